@@ -2,7 +2,7 @@ import { assert } from "../base/assert.ts";
 import { TXN_READ_KEYS_MAX, WRITE_UNITS_MAX } from "../base/limits.ts";
 import { ComparePass, compareUnits } from "./compare.ts";
 import { IntervalTree } from "./interval_tree.ts";
-import { isSingleKey, keyInterval } from "./key_interval.ts";
+import { isFromKey, isSingleKey, keyInterval } from "./key_interval.ts";
 import type * as etcd from "./results.ts";
 import { type MvccReason, NO_LEASE, type OpResult, type TxnResult } from "./results.ts";
 import { keysToRead, RangePass } from "./range_pass.ts";
@@ -143,7 +143,7 @@ function choosePath(store: MvccStore, request: TxnRequest, budget: StepBudget): 
 }
 
 /**
- * What speaks against running a path. `deleted` gathers what its deletes cover so far.
+ * What speaks against running a path. `deleted` gathers its open-ended deletes so far.
  *
  * Why: a delete "from this key on" and a put below it pass the static check. If that put keeps the
  * value or lease of a key that is then gone, etcd 3.8 panics; here the transaction fails as a whole.
@@ -167,8 +167,8 @@ function refusePath(
         reason = "key not found";
       }
     } else if (op.requestDeleteRange !== undefined) {
-      const interval = keyInterval(op.requestDeleteRange.key, op.requestDeleteRange.rangeEnd);
-      if (interval !== null) deleted.set(interval, true);
+      const { key, rangeEnd } = op.requestDeleteRange;
+      if (isFromKey(rangeEnd)) deleted.set({ start: key, end: null }, true);
       budget.units -= deleteUnits(store, op.requestDeleteRange);
       if (budget.units < 0) reason = "write too large";
     } else if (op.requestTxn !== undefined) {

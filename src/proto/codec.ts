@@ -106,7 +106,10 @@ export function mergeField<T extends object>(
   } else {
     const value = readValue(field, reader, previous);
     if (field.oneof !== undefined) {
-      for (const { oneof, key } of schema.fields) if (oneof === field.oneof) delete fields[key];
+      for (const { oneof, key } of schema.fields) {
+        // `delete` is slow even if there is nothing to delete.
+        if (oneof === field.oneof && fields[key] !== undefined) delete fields[key];
+      }
     }
     fields[key] = value;
   }

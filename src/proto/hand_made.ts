@@ -164,15 +164,20 @@ function mergeTxn(txn: TxnRequest, reader: WireReader): void {
 /** The ids of the last header, and how they were written: a replica says the same in every answer. */
 let [lastClusterId, lastMemberId, lastIds]: [bigint, bigint, Uint8Array] = [0n, 0n, EMPTY_BYTES];
 
-function writeHeaderFields(header: ResponseHeader, writer: ByteWriter): void {
-  const { clusterId, memberId } = header;
+function encodedIds(clusterId: bigint, memberId: bigint): Uint8Array {
   if (clusterId !== lastClusterId || memberId !== lastMemberId) {
     const ids = new ByteWriter();
     writeId(0x08, clusterId, ids);
     writeId(0x10, memberId, ids);
     [lastClusterId, lastMemberId, lastIds] = [clusterId, memberId, ids.copy()];
   }
-  writer.raw(lastIds);
+  return lastIds;
+}
+
+function writeHeaderFields(header: ResponseHeader, writer: ByteWriter): void {
+  const { clusterId, memberId } = header;
+  // The headers inside a transaction have no ids, and must not displace the cached ones.
+  if (clusterId !== 0n || memberId !== 0n) writer.raw(encodedIds(clusterId, memberId));
   writeNumber(0x18, header.revision, writer);
   writeNumber(0x20, header.raftTerm, writer);
 }

@@ -1,4 +1,5 @@
 import { assertEquals } from "@std/assert";
+import fc from "fast-check";
 import {
   checkDeleteRangeRequest,
   checkPutRequest,
@@ -7,6 +8,8 @@ import {
 } from "../../src/mvcc/check_request.ts";
 import { bytesOf } from "../../src/simulator/model/kv_model.ts";
 import type { RequestOp, TxnRequest } from "../../src/proto/kv.ts";
+import { faultOfTxn } from "../../src/simulator/model/txn_faults.ts";
+import * as arbitrary from "./arbitraries.ts";
 import { rangeRequest } from "./store_harness.ts";
 
 function put(key: string): RequestOp {
@@ -59,6 +62,15 @@ Deno.test("checkTxnRequest() finds what is written twice", () => {
     ["a key with a zero byte after", txn([del("a"), put("a\0")]), null],
   ];
   for (const [what, request, reason] of cases) assertEquals(checkTxnRequest(request), reason, what);
+});
+
+Deno.test("checkTxnRequest() finds the same overlaps as the plain model", () => {
+  fc.assert(
+    fc.property(arbitrary.txn, (request) => {
+      assertEquals(checkTxnRequest(request), faultOfTxn(request));
+    }),
+    { numRuns: 5_000 },
+  );
 });
 
 Deno.test("checkTxnRequest() counts operations, nested ones against what is left", () => {
