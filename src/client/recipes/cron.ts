@@ -1,4 +1,5 @@
-import { Cron } from "croner";
+// deno-lint-ignore no-import-prefix -- the client must load without an import map
+import { Cron } from "npm:croner@11.0.0";
 import { textOf } from "../arguments.ts";
 
 /** The least and the greatest value of each field. */

@@ -1,0 +1,17 @@
+import { assert, assertEquals } from "@std/assert";
+import { fileURLToPath } from "node:url";
+import config from "../../deno.json" with { type: "json" };
+import { runDeno } from "../../tools/run_deno.ts";
+
+const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+
+Deno.test("The client loads by its path, without an import map", async () => {
+  const program = 'console.log(typeof (await import("./mod.ts")).schedule)';
+  const { stdout, output } = await runDeno(ROOT, ["eval", "--no-config", "--no-lock", program]);
+  assertEquals(stdout, "function\n", output);
+});
+
+Deno.test("The client imports the version of Croner that the npm package depends on", () => {
+  const source = Deno.readTextFileSync(`${ROOT}/src/client/recipes/cron.ts`);
+  assert(source.includes(`"${config.imports.croner}"`));
+});
