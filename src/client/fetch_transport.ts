@@ -14,7 +14,7 @@ import type { Rpc } from "../proto/rpc.ts";
 import { PLATFORM_CLOCK } from "../platform/clock.ts";
 import { PLATFORM_PRNG } from "../platform/prng.ts";
 import { pause } from "./pause.ts";
-import { linkSignals } from "./recipes/signals.ts";
+import { linkSignals } from "./signals.ts";
 import { type Attempts, RetryPolicy, unansweredError } from "./retry_policy.ts";
 import { SharedToken } from "./shared_token.ts";
 import type { CallOptions, ClientStream, ClientTransport } from "./transport.ts";

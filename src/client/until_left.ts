@@ -1,3 +1,5 @@
+import { linkSignals } from "./signals.ts";
+
 /**
  * Gives values as they come until whoever takes them has left. Why: a generator by itself waits for its next
  * value before it ends, for ever perhaps. So it would be with a `ReadableStream.from` it whose reader has gone.
@@ -11,10 +13,13 @@ export function untilLeft<T>(
 ): AsyncGenerator<T, void, undefined> {
   const left = new AbortController();
   const values = (async function* () {
+    const either = linkSignals(left.signal, signal);
     try {
-      yield* generate(AbortSignal.any([left.signal, signal ?? left.signal]), left.signal);
+      yield* generate(either.signal, left.signal);
     } catch (error) {
       if (!left.signal.aborted) throw error;
+    } finally {
+      either.release();
     }
   })();
   const leave = values.return;

@@ -9,6 +9,7 @@ import { CompactedError, KvorumError, refusal } from "./errors.ts";
 import { type KeyRange, toInterval } from "./key_range.ts";
 import { KeyValue, optionalKeyValue } from "./key_value.ts";
 import { pause } from "./pause.ts";
+import { withSignals } from "./signals.ts";
 import type { ClientStream, ClientTransport } from "./transport.ts";
 import { RETRY } from "./limits.ts";
 import { TokenRejectedError } from "./login.ts";
@@ -221,7 +222,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
         }
         const pauseMs = attempt === 0 ? 0 : backoffMs(RETRY, attempt - 1);
         const ended = this.#transport.status?.ended;
-        await pause(this.#clock, pauseMs, AbortSignal.any([signal, ended ?? signal]));
+        await withSignals([signal, ended], (either) => pause(this.#clock, pauseMs, either));
         ended?.throwIfAborted();
       }
       this.#signal?.throwIfAborted();

@@ -260,6 +260,6 @@ function isSecure({ url }: Request): boolean {
 }
 
 function logError(error: Error): void {
-  // deno-lint-ignore no-console
+  // deno-lint-ignore no-console -- the caller passed no handler, and failures must be visible
   console.error("kvorum:", error);
 }

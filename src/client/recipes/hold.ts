@@ -6,7 +6,7 @@ import { KvorumError } from "../errors.ts";
 import { endSession, Session, SessionLostError } from "./session.ts";
 import { type RecipeOptions, waiting } from "./wait.ts";
 import { SESSION_RETRY_MS, TTL_SECONDS } from "../limits.ts";
-import { isAbortOf, linkSignals, withSignals } from "./signals.ts";
+import { isAbortOf, linkSignals, withSignals } from "../signals.ts";
 
 /** The cluster counts as unreachable if it does not respond within this time. */
 const PROBE_MS = 1_000;

@@ -4,7 +4,7 @@ import { KvorumError } from "../errors.ts";
 import type { KeyValue } from "../key_value.ts";
 import type { Held } from "./hold.ts";
 import type { Claim, Outcome } from "./job_claims.ts";
-import { isAbortOf, linkSignals } from "./signals.ts";
+import { isAbortOf, linkSignals } from "../signals.ts";
 
 /** A stored error message is cut to this many characters. */
 const ERROR_LENGTH_MAX = 1_000;

@@ -3,6 +3,7 @@ import type { KvorumClient } from "../client.ts";
 import { pause } from "../pause.ts";
 import type { KeyRange } from "../key_range.ts";
 import type { KeyValue } from "../key_value.ts";
+import { linkSignals } from "../signals.ts";
 import { watchState } from "../state_watch.ts";
 import { passes } from "./hold.ts";
 import { RETRY } from "../limits.ts";
@@ -50,7 +51,8 @@ export class Live<T> extends EventTarget implements AsyncDisposable {
     alongside: (signal: AbortSignal) => Promise<void> = () => Promise.resolve(),
   ) {
     super();
-    const signal = AbortSignal.any([this.#closing.signal, client.status.ended]);
+    const { signal, release } = linkSignals(this.#closing.signal, client.status.ended);
+    signal.addEventListener("abort", release);
     const tasks = [this.#follow(client, range, toValue, signal), alongside(signal)];
     this.#done = Promise.all(tasks).then(
       () => this.#ended.abort(signal.reason),

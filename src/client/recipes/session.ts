@@ -5,7 +5,7 @@ import type { KvorumClient, WaitOptions } from "../client.ts";
 import { KvorumError } from "../errors.ts";
 import { pause } from "../pause.ts";
 import { RENEWAL_PAUSE_MAX_MS, RENEWALS_PER_LIFE } from "../limits.ts";
-import { type LinkedSignal, linkSignals } from "./signals.ts";
+import { type LinkedSignal, linkSignals } from "../signals.ts";
 
 const CLIENT_CLOSED = "the client is closed";
 

@@ -4,7 +4,7 @@ import { CompactedError, KvorumError } from "../errors.ts";
 import type { KeyRange } from "../key_range.ts";
 import type { KeyValue } from "../key_value.ts";
 import type { WatchOptions } from "../watch.ts";
-import { linkSignals } from "./signals.ts";
+import { linkSignals } from "../signals.ts";
 
 /** Limits on how long a recipe waits. */
 export interface RecipeOptions {

@@ -6,7 +6,7 @@ import { type Job, JobHandler, type JobPolicy } from "./job_handler.ts";
 import { JobKeys } from "./job_keys.ts";
 import { JobSlots, JobWorker } from "./job_worker.ts";
 import { isStoreFull } from "./refusals.ts";
-import { linkSignals } from "./signals.ts";
+import { linkSignals } from "../signals.ts";
 
 /** Options of {@linkcode work}. */
 export interface WorkOptions extends Omit<HoldOptions, "deadlineMs"> {

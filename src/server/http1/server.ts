@@ -25,7 +25,7 @@ export class Http1Server {
   constructor(
     handler: PortHandler,
     clock: Clock,
-    // deno-lint-ignore no-console
+    // deno-lint-ignore no-console -- failures must be visible without a handler
     onError: (error: unknown) => void = console.error,
   ) {
     this.#options = { handler, clock, onError };

@@ -200,7 +200,7 @@ export class DenoKvCache implements SnapshotCache {
     }
   }
 
-  // deno-lint-ignore require-await
+  // deno-lint-ignore require-await -- a failure must reject, not throw
   async close(): Promise<void> {
     this.#kv.close();
   }

@@ -6,6 +6,7 @@ import {
   Lock,
   lock,
   namespaced,
+  Queue,
   Session,
   SessionLostError,
 } from "../../../src/client/mod.ts";
@@ -35,14 +36,32 @@ Deno.test("close() gives up on a cluster that does not respond", () =>
     await Promise.all([closing.close(), pass(1_000)]);
   }));
 
+/** A signal that never aborts, and its current listeners. */
+function observedSignal() {
+  const { signal } = new AbortController();
+  const listeners = new Set();
+  const [add, remove] = [signal.addEventListener, signal.removeEventListener];
+  signal.addEventListener = (type, f) => (listeners.add(f), add.call(signal, type, f));
+  signal.removeEventListener = (type, f) => (listeners.delete(f), remove.call(signal, type, f));
+  return { signal, listeners };
+}
+
 Deno.test("lock() leaves no listener on a long-lived signal", () =>
   withClient(async ({ client }) => {
-    const { signal } = new AbortController();
-    const listeners = new Set();
-    const [add, remove] = [signal.addEventListener, signal.removeEventListener];
-    signal.addEventListener = (type, f) => (listeners.add(f), add.call(signal, type, f));
-    signal.removeEventListener = (type, f) => (listeners.delete(f), remove.call(signal, type, f));
+    const { signal, listeners } = observedSignal();
     await lock(client, "l", { signal }, () => assertEquals(listeners.size, 1));
+    assertEquals(listeners.size, 0);
+  }));
+
+Deno.test("Queue.items() leaves no listener on a long-lived signal", () =>
+  withClient(async ({ client }) => {
+    const { signal, listeners } = observedSignal();
+    const queue = new Queue(client, "q");
+    await queue.enqueue("a");
+    const items = queue.items({ signal });
+    await items.next();
+    assertEquals(listeners.size, 1);
+    await items.return();
     assertEquals(listeners.size, 0);
   }));
 
