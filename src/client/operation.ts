@@ -66,6 +66,7 @@ export interface RangeOptions extends GetOptions {
 /** The options that a request has by the same names: all but the order. */
 export const PLAIN_OPTIONS: string = "revision serializable limit keysOnly countOnly " +
   "minModRevision maxModRevision minCreateRevision maxCreateRevision";
+const PLAIN_NAMES = /* @__PURE__ */ PLAIN_OPTIONS.split(" ");
 
 /** The request of a put. */
 export function putRequest(key: Data, value: Data, options: PutOptions = {}): PutRequest {
@@ -95,7 +96,7 @@ export function getRequest(key: Data, options: GetOptions = {}): RangeRequest {
 /** The request of a range. */
 export function rangeRequest(range: KeyRange, options: RangeOptions = {}): RangeRequest {
   const request: object = create(RangeRequest, toInterval(range));
-  for (const name of PLAIN_OPTIONS.split(" ")) {
+  for (const name of PLAIN_NAMES) {
     const value = Reflect.get(options, name);
     if (value !== undefined) Reflect.set(request, name, value);
   }
