@@ -31,6 +31,8 @@ const BATCH_BYTES_MAX = 262_144;
 const SCAN_INTERVAL_MS = 1_000;
 /** An older view is read again before anything in it is claimed. */
 const VIEW_AGE_MS_MAX = 1_000;
+/** A worker without competitors reads the head again at least this often, to see new retries. */
+const REUSE_MS_MAX = 100;
 
 /** The head of the queue at one revision. */
 export interface View {
@@ -78,6 +80,8 @@ export class JobRounds {
   #itemBytes = INLINE_BYTES_MAX;
   /** Rounds that still read the head without values, because it held large ones. */
   #keysOnlyRounds = 0;
+  /** Whether the previous round kept the view instead of reading a new one. */
+  #isReused = false;
 
   constructor(session: Session, keys: JobKeys, concurrency: number) {
     this.#session = session;
@@ -119,7 +123,7 @@ export class JobRounds {
     const { client } = this.#session;
     const batchMax = Math.ceil(BATCH_MAX / this.#divisor);
     const settled = outcomes.slice(0, batchMax).map((outcome) => settling(this.#keys, outcome));
-    const guard = hasWaited ? this.#guard() : [];
+    const guard = hasWaited || this.#isReused ? this.#guard() : [];
     const candidates = guard === null ? [] : this.candidates();
     const chains = this.#chains(candidates, Math.min(free, batchMax));
     const claims = chains.length === 0
@@ -127,8 +131,11 @@ export class JobRounds {
       : [nested(guard ?? [], chains.map((chain) => firstChoice(chain)))];
     const isScanned = mustScan || (this.view?.abandoned.length ?? 0) > 0 ||
       client.clock.nowMs() - this.#scannedMs >= SCAN_INTERVAL_MS;
+    const reuses = !isScanned && chains.length > 0 &&
+      outcomes.every(({ type }) => type === "done") &&
+      this.#outlasts(chains.length + Math.min(this.#concurrency, batchMax));
     const hasValues = this.#keysOnlyRounds-- <= 0 && this.#itemBytes <= INLINE_BYTES_MAX;
-    const reads = isEnding ? [] : this.#reads(isScanned, hasValues);
+    const reads = isEnding || reuses ? [] : this.#reads(isScanned, hasValues);
     const { revision, results } = await hanging(
       client.txn().do(...claims, ...settled, ...reads).commit(untilLost(this.#session)),
     );
@@ -140,8 +147,17 @@ export class JobRounds {
       choice === null ? [] : [{ ...chains[i][choice.index].claim, token: revision }]
     );
     for (const { id } of won) this.#held.add(id);
+    const view = this.view as View;
+    if (chosen.length > 0) this.#adapt(chosen, revision - view.revision);
+    this.#isReused = reuses;
+    if (reuses) {
+      // A lost claim or a failed guard shows that the view is out of date.
+      const queued = view.queued.slice(won.length);
+      this.view = won.length === chains.length ? { ...view, queued } : null;
+      this.blockedRounds = 0;
+      return won;
+    }
     const pages = results.slice(-reads.length) as RangeResult[];
-    if (chosen.length > 0) this.#adapt(chosen, revision - (this.view as View).revision);
     this.view = await this.#viewOf(revision, pages, hasValues);
     const isBlocked = chosen.length > 0 && won.length === 0 &&
       this.candidates()[0]?.kv.modRevision === candidates[0].kv.modRevision;
@@ -158,6 +174,14 @@ export class JobRounds {
     if (!view?.isCurrent) return null;
     const ageMs = this.#session.client.clock.nowMs() - view.atMs;
     return ageMs <= VIEW_AGE_MS_MAX ? [view.isCurrent] : null;
+  }
+
+  /** Whether the view has this many items for a worker without competitors, and nothing else. */
+  #outlasts(count: number): boolean {
+    const { view } = this;
+    if (!view?.isCurrent || this.#spread > 1 || view.retries.length > 0) return false;
+    const ageMs = this.#session.client.clock.nowMs() - view.atMs;
+    return view.queued.length >= count && ageMs < REUSE_MS_MAX;
   }
 
   /** One list of choices per wanted job: the next in order, then alternatives. */

@@ -134,6 +134,31 @@ Deno.test("work() runs jobs by priority, including one enqueued by the previous 
     assertEquals(texts(jobs), ["3", "urgent", "7", "9"]);
   }));
 
+Deno.test("work() reads the head of a backlog once for several jobs", () =>
+  withClient(async ({ client }) => {
+    const items = Array.from({ length: 60 }, (_, i) => `${i}`);
+    for (const item of items) await new Queue(client, "q").enqueue(item);
+    let reads = 0;
+    const send = client.transport.call.bind(client.transport);
+    client.transport.call = (method, request, ...rest) => {
+      if (request.success?.some(({ requestRange }) => requestRange)) reads++;
+      return send(method, request, ...rest);
+    };
+    assertEquals(texts(await take(client, 60)), items);
+    assert(reads <= 6, `${reads} reads`);
+  }));
+
+Deno.test("work() notices what changes in a backlog between two reads of its head", () =>
+  withClient(async ({ client }) => {
+    const queue = new PriorityQueue(client, "q");
+    for (let i = 0; i < 30; i++) await queue.enqueue(`${i}`, 5);
+    const jobs = await take(client, 9, {}, async ({ item }) => {
+      if (item.text() === "2") await queue.enqueue("urgent", 0);
+      if (item.text() === "5") assertEquals((await queue.tryDequeue()).text(), "6");
+    });
+    assertEquals(texts(jobs), ["0", "1", "2", "urgent", "3", "4", "5", "7", "8"]);
+  }));
+
 Deno.test("work() retries with backoff, then keeps a dead letter that can be requeued", () =>
   withClient(async ({ client, pass }) => {
     const queue = new Queue(client, "q");
