@@ -4,6 +4,13 @@ import { compare, type Comparison, op, type Operation } from "../txn.ts";
 import type { JobKeys, JobRecord } from "./job_keys.ts";
 import { type Choice, nested } from "./nested_txn.ts";
 
+/** Outcomes, and claims, in one request. This keeps it well within 128 operations. */
+export const BATCH_MAX = 32;
+/** Values up to this size are read with the head of the queue and moved by the claim itself. */
+export const INLINE_BYTES_MAX = 16_384;
+/** The most bytes of such values in one request. */
+export const BATCH_BYTES_MAX = 262_144;
+
 /** A job that was free when the worker last read the queue. */
 export interface Candidate {
   readonly id: string;

@@ -41,8 +41,8 @@ export class JobDrain {
     const { kvs, more } = await this.#client.range({ from: this.#from, to }, options);
     const items = this.#items.among(kvs);
     while (items.length > 0) {
-      const [{ key }] = items.splice(this.#isShared ? prng.between(0, items.length) : 0, 1);
-      const item = await this.#client.get(key, { signal });
+      const [{ kv }] = items.splice(this.#isShared ? prng.between(0, items.length) : 0, 1);
+      const item = await this.#client.get(kv.key, { signal });
       if (item === null) this.#isShared = true;
       else await this.#run(item, signal);
     }

@@ -1,52 +1,25 @@
 /** A worker's requests: each records outcomes, claims jobs and reads the head of the queue. */
-import { toInterval } from "../key_range.ts";
-import type { KeyValue } from "../key_value.ts";
 import type { RangeResult } from "../results.ts";
-import { compare, type Comparison, op, type Operation } from "../txn.ts";
 import {
+  BATCH_BYTES_MAX,
+  BATCH_MAX,
   type Candidate,
   type Claim,
   type ClaimChoice,
   claiming,
+  INLINE_BYTES_MAX,
   type Outcome,
   settling,
 } from "./job_claims.ts";
-import type { JobKeys, StoredJob } from "./job_keys.ts";
+import { HEAD_SIZE_MAX, JobHead, type View } from "./job_head.ts";
+import type { JobKeys } from "./job_keys.ts";
 import { type Chosen, firstChoice, nested, type NestedResult } from "./nested_txn.ts";
-import { digitsAfter, HEAD_SIZE, isItemId, keyAfter, priorityOf } from "./queue_items.ts";
+import { priorityOf } from "./queue_items.ts";
 import { isTooLarge } from "./refusals.ts";
 import { hanging, type Session, untilLost } from "./session.ts";
 
-/** Outcomes, and claims, in one request. This keeps it well within 128 operations. */
-const BATCH_MAX = 32;
-/** Items that one request reads. Competing workers may start jobs out of order by this many. */
-const HEAD_SIZE_MAX = 128;
 /** Other items that a claim tries if another worker has taken the first. */
 const ALTERNATIVES = 3;
-/** Values up to this size are read with the head of the queue and moved by the claim itself. */
-const INLINE_BYTES_MAX = 16_384;
-/** The most bytes of such values in one request. */
-const BATCH_BYTES_MAX = 262_144;
-/** A busy worker searches for abandoned jobs this often. */
-const SCAN_INTERVAL_MS = 1_000;
-/** An older view is read again before anything in it is claimed. */
-const VIEW_AGE_MS_MAX = 1_000;
-/** A worker without competitors reads the head again at least this often, to see new retries. */
-const REUSE_MS_MAX = 100;
-
-/** The head of the queue at one revision. */
-export interface View {
-  readonly revision: number;
-  readonly atMs: number;
-  /** Whether it includes a search for abandoned jobs. */
-  readonly isScanned: boolean;
-  readonly abandoned: readonly Candidate[];
-  /** In the order in which they are due. */
-  readonly retries: readonly StoredJob[];
-  readonly queued: readonly Candidate[];
-  /** Holds until an item is enqueued ahead of `queued`. Null if that cannot be checked cheaply. */
-  readonly isCurrent: Comparison | null;
-}
 
 /** What a worker wants from one request. */
 export interface Round {
@@ -63,7 +36,7 @@ export interface Round {
 
 /** The requests of one worker in one session. */
 export class JobRounds {
-  view: View | null = null;
+  readonly head: JobHead;
   /** Consecutive rounds in which every candidate was being copied by another worker. */
   blockedRounds = 0;
   readonly #session: Session;
@@ -75,37 +48,12 @@ export class JobRounds {
   #spread = 1;
   /** Divides the size of requests, for servers with lower limits than the default. */
   #divisor = 1;
-  #scannedMs = -Infinity;
-  /** The expected size of a job. The first read assumes large ones, and so fetches few. */
-  #itemBytes = INLINE_BYTES_MAX;
-  /** Rounds that still read the head without values, because it held large ones. */
-  #keysOnlyRounds = 0;
-  /** Whether the previous round kept the view instead of reading a new one. */
-  #isReused = false;
 
   constructor(session: Session, keys: JobKeys, concurrency: number) {
     this.#session = session;
     this.#keys = keys;
     this.#concurrency = concurrency;
-  }
-
-  /** The jobs of the view that may run now: by priority, then interrupted ones first. */
-  candidates(): Candidate[] {
-    if (this.view === null) return [];
-    const { abandoned, retries, queued } = this.view;
-    const nowMs = this.#session.client.clock.wallMs();
-    const due = retries.filter((job) => this.#keys.dueMsOf(job) <= nowMs)
-      .map((job): Candidate => ({ ...job, state: "retry", hasValue: false }));
-    // A job that was abandoned before its value was moved is still in the queue as well.
-    const ids = new Set(abandoned.map(({ id }) => id));
-    return [...abandoned, ...due, ...queued.filter(({ id }) => !ids.has(id))].sort((a, b) =>
-      priorityOf(a.id) - priorityOf(b.id)
-    );
-  }
-
-  /** Notes the size of a job, as a forecast for the next ones. */
-  sawItem({ value }: KeyValue): void {
-    this.#itemBytes = value.length;
+    this.head = new JobHead(session, keys);
   }
 
   /** Sends one request, and returns the jobs that it claimed. */
@@ -120,24 +68,26 @@ export class JobRounds {
   }
 
   async #send({ outcomes, free, hasWaited, mustScan, isEnding }: Round): Promise<Claim[]> {
-    const { client } = this.#session;
+    const { head } = this;
     const batchMax = Math.ceil(BATCH_MAX / this.#divisor);
     const settled = outcomes.slice(0, batchMax).map((outcome) => settling(this.#keys, outcome));
-    const guard = hasWaited || this.#isReused ? this.#guard() : [];
-    const candidates = guard === null ? [] : this.candidates();
+    const guard = head.guard(hasWaited);
+    const candidates = guard === null ? [] : head.candidates();
     const chains = this.#chains(candidates, Math.min(free, batchMax));
     const claims = chains.length === 0
       ? []
       : [nested(guard ?? [], chains.map((chain) => firstChoice(chain)))];
-    const isScanned = mustScan || (this.view?.abandoned.length ?? 0) > 0 ||
-      client.clock.nowMs() - this.#scannedMs >= SCAN_INTERVAL_MS;
-    const reuses = !isScanned && chains.length > 0 &&
+    const isScanned = mustScan || head.isScanDue;
+    // Without competitors, one read of the head lasts for several rounds.
+    const keepsView = this.#spread === 1 && chains.length > 0 && !isScanned &&
       outcomes.every(({ type }) => type === "done") &&
-      this.#outlasts(chains.length + Math.min(this.#concurrency, batchMax));
-    const hasValues = this.#keysOnlyRounds-- <= 0 && this.#itemBytes <= INLINE_BYTES_MAX;
-    const reads = isEnding || reuses ? [] : this.#reads(isScanned, hasValues);
+      head.covers(chains.length + Math.min(this.#concurrency, batchMax));
+    const read = isEnding || keepsView
+      ? null
+      : head.read(this.#concurrency * this.#spread, isScanned);
     const { revision, results } = await hanging(
-      client.txn().do(...claims, ...settled, ...reads).commit(untilLost(this.#session)),
+      this.#session.client.txn().do(...claims, ...settled, ...read?.operations ?? [])
+        .commit(untilLost(this.#session)),
     );
     for (const { claim } of outcomes.splice(0, settled.length)) this.#held.delete(claim.id);
     if (isEnding) return [];
@@ -147,41 +97,16 @@ export class JobRounds {
       choice === null ? [] : [{ ...chains[i][choice.index].claim, token: revision }]
     );
     for (const { id } of won) this.#held.add(id);
-    const view = this.view as View;
-    if (chosen.length > 0) this.#adapt(chosen, revision - view.revision);
-    this.#isReused = reuses;
-    if (reuses) {
-      // A lost claim or a failed guard shows that the view is out of date.
-      const queued = view.queued.slice(won.length);
-      this.view = won.length === chains.length ? { ...view, queued } : null;
-      this.blockedRounds = 0;
-      return won;
-    }
-    const pages = results.slice(-reads.length) as RangeResult[];
-    this.view = await this.#viewOf(revision, pages, hasValues);
+    if (chosen.length > 0) this.#adapt(chosen, revision - (head.view as View).revision);
+    const pages = results.slice(claims.length + settled.length) as RangeResult[];
+    if (read !== null) await read.apply(revision, pages, this.#held);
+    else if (won.length === chains.length) head.advance(won.length);
+    // A lost claim or a failed guard shows that the view is out of date.
+    else head.view = null;
     const isBlocked = chosen.length > 0 && won.length === 0 &&
-      this.candidates()[0]?.kv.modRevision === candidates[0].kv.modRevision;
+      head.candidates()[0]?.kv.modRevision === candidates[0].kv.modRevision;
     this.blockedRounds = isBlocked ? this.blockedRounds + 1 : 0;
     return won;
-  }
-
-  /**
-   * The conditions under which a view from before a wait may still be claimed from, which saves a
-   * request per job. Null if that is not worth trying.
-   */
-  #guard(): Comparison[] | null {
-    const { view } = this;
-    if (!view?.isCurrent) return null;
-    const ageMs = this.#session.client.clock.nowMs() - view.atMs;
-    return ageMs <= VIEW_AGE_MS_MAX ? [view.isCurrent] : null;
-  }
-
-  /** Whether the view has this many items for a worker without competitors, and nothing else. */
-  #outlasts(count: number): boolean {
-    const { view } = this;
-    if (!view?.isCurrent || this.#spread > 1 || view.retries.length > 0) return false;
-    const ageMs = this.#session.client.clock.nowMs() - view.atMs;
-    return view.queued.length >= count && ageMs < REUSE_MS_MAX;
   }
 
   /** One list of choices per wanted job: the next in order, then alternatives. */
@@ -223,79 +148,4 @@ export class JobRounds {
     const least = worst === Infinity ? Math.max(1, 4 * writes) : 1;
     this.#spread = Math.min(HEAD_SIZE_MAX, Math.max(least, this.#spread * factor));
   }
-
-  #reads(isScanned: boolean, hasValues: boolean): Operation<RangeResult>[] {
-    const { items, retry, active, hands, taken } = this.#keys;
-    const affordable = hasValues ? BATCH_BYTES_MAX / this.#itemBytes : Infinity;
-    const limit = Math.ceil(Math.min(HEAD_SIZE_MAX, affordable, this.#concurrency * this.#spread));
-    const head = [
-      op.range(items.range, { limit: Math.max(HEAD_SIZE, limit), keysOnly: !hasValues }),
-      op.range(digitsAfter(retry), { limit: Math.min(BATCH_MAX, limit) + 1 }),
-    ];
-    if (!isScanned) return head;
-    return [
-      ...head,
-      op.range(digitsAfter(active)),
-      op.range(digitsAfter(hands), { keysOnly: true }),
-      op.range(digitsAfter(taken), { keysOnly: true }),
-    ];
-  }
-
-  async #viewOf(
-    revision: number,
-    [head, retries, ...scan]: readonly RangeResult[],
-    hasValues: boolean,
-  ): Promise<View> {
-    const { client, lost } = this.#session;
-    const { items, retry } = this.#keys;
-    const atMs = client.clock.nowMs();
-    const isScanned = scan.length > 0;
-    if (isScanned) this.#scannedMs = atMs;
-    const headBytes = head.kvs.reduce((sum, { value }) => sum + value.length, 0);
-    if (headBytes > 2 * BATCH_BYTES_MAX) this.#keysOnlyRounds = head.kvs.length;
-    if (hasValues && head.kvs.length > 0) this.#itemBytes = headBytes / head.kvs.length;
-    let kvs = items.among(head.kvs);
-    let isCurrent: Comparison | null = null;
-    if (kvs.length > 0) {
-      const to = keyAfter(head.kvs[head.kvs.length - 1]);
-      const { key, rangeEnd } = toInterval({ from: items.range.from, to });
-      isCurrent = { wire: { ...compare.modRevision(key, "<", revision + 1).wire, rangeEnd } };
-    } else {
-      kvs = await items.beyond(client, head, lost);
-    }
-    const isFree = ({ id }: Candidate) => !this.#held.has(id);
-    const hasValue = hasValues && isCurrent !== null;
-    return {
-      revision,
-      atMs,
-      isScanned,
-      isCurrent,
-      abandoned: isScanned ? this.#abandonedIn(scan).filter(isFree) : [],
-      retries: this.#keys.jobsIn(retry, retries.kvs),
-      queued: kvs.map((kv) => newCandidate(items.idOf(kv), "queued", kv, hasValue)).filter(isFree),
-    };
-  }
-
-  #abandonedIn([active, hands, taken]: readonly RangeResult[]): Candidate[] {
-    const keys = this.#keys;
-    const held = new Set(hands.kvs.map(({ name }) => name.slice(keys.hands.length)));
-    const jobs = keys.jobsIn(keys.active, active.kvs);
-    const known = new Set(jobs.map(({ id }) => id));
-    const older = taken.kvs.map((kv) => ({ kv, itemId: kv.name.slice(keys.taken.length) }))
-      .filter(({ itemId }) => isItemId(itemId) && !held.has(itemId))
-      .map(({ kv, itemId }) => newCandidate(itemId, "taken", kv, false))
-      .filter(({ id }) => !known.has(id));
-    const abandoned = jobs.filter(({ id }) => !held.has(id))
-      .map((job): Candidate => ({ ...job, state: "abandoned", hasValue: false }));
-    return [...older, ...abandoned];
-  }
-}
-
-function newCandidate(
-  itemId: string,
-  state: "queued" | "taken",
-  kv: KeyValue,
-  hasValue: boolean,
-): Candidate {
-  return { id: `${itemId}.${kv.modRevision}`, state, kv, record: { attempts: 0 }, hasValue };
 }

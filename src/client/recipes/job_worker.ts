@@ -100,7 +100,7 @@ export class JobWorker {
   #delayMs(): number {
     const { client } = this.#session;
     const { clock } = client;
-    const { view } = this.#rounds;
+    const { view } = this.#rounds.head;
     if (view === null) return 0;
     const [retry] = view.retries;
     const retryInMs = retry === undefined ? Infinity : this.#keys.dueMsOf(retry) - clock.wallMs();
@@ -144,7 +144,7 @@ export class JobWorker {
     }
     const rounds = this.#rounds;
     const hasWaited = this.#hasWaited;
-    const mustScan = this.#watch?.mustScan ?? rounds.view?.queued.length === 0;
+    const mustScan = this.#watch?.mustScan ?? rounds.head.view?.queued.length === 0;
     const free = isEnding ? 0 : this.#slots.free;
     let claims: Claim[];
     try {
@@ -155,7 +155,8 @@ export class JobWorker {
       return;
     }
     this.#hasWaited = false;
-    if (rounds.view !== null) this.#watch?.read(rounds.view.revision, rounds.view.isScanned);
+    const { view } = rounds.head;
+    if (view !== null) this.#watch?.read(view.revision, view.isScanned);
     const { clock, prng } = this.#session.client;
     this.#blockedUntilMs = rounds.blockedRounds === 0
       ? -Infinity
@@ -182,7 +183,7 @@ export class JobWorker {
     if (loaded === null) return { type: "done", claim };
     // Safety: the process may have been suspended while the response was on its way.
     if (!this.#session.isLive) return { type: "released", claim: loaded };
-    this.#rounds.sawItem(loaded.item);
+    this.#rounds.head.sawItem(loaded.item);
     return await this.#handler.attempt(loaded, this.#keys.hands + claim.id, this.#signal);
   }
 

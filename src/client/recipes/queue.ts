@@ -114,7 +114,7 @@ export abstract class ItemQueue {
       if (items.length === 0) items = await this.#items.beyond(client, page, signal);
       if (items.length === 0) return { item: null, revision };
       signal.throwIfAborted();
-      const choices = items.slice(0, depth).map(({ key, modRevision }) => ({
+      const choices = items.slice(0, depth).map(({ kv: { key, modRevision } }) => ({
         conditions: [compare.modRevision(key, "==", modRevision)],
         operations: [op.delete(key, { previous: true })],
       }));

@@ -37,6 +37,12 @@ export function keyAfter({ key }: KeyValue): Uint8Array {
   return concatBytes([key, new Uint8Array(1)]);
 }
 
+/** An item, and its key after `name/`. */
+export interface Item {
+  readonly id: string;
+  readonly kv: KeyValue;
+}
+
 /** The items of one queue. */
 export class QueueItems {
   readonly prefix: string;
@@ -53,15 +59,14 @@ export class QueueItems {
   }
 
   /** The items among some keys, in delivery order. */
-  among(kvs: readonly KeyValue[]): KeyValue[] {
+  among(kvs: readonly KeyValue[]): Item[] {
     return kvs.map((kv) => ({ kv, id: this.idOf(kv) }))
       .filter(({ id }) => isItemId(id))
-      .sort((a, b) => priorityOf(a.id) - priorityOf(b.id) || a.kv.modRevision - b.kv.modRevision)
-      .map(({ kv }) => kv);
+      .sort((a, b) => priorityOf(a.id) - priorityOf(b.id) || a.kv.modRevision - b.kv.modRevision);
   }
 
   /** The first items, without values, that follow a page which holds none. */
-  async beyond(client: KvorumClient, page: RangeResult, signal: AbortSignal): Promise<KeyValue[]> {
+  async beyond(client: KvorumClient, page: RangeResult, signal: AbortSignal): Promise<Item[]> {
     while (page.more) {
       const range = { from: keyAfter(page.kvs[page.kvs.length - 1]), to: this.range.to };
       page = await client.range(range, { limit: SEARCH_PAGE_SIZE, keysOnly: true, signal });
