@@ -50,7 +50,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     file: "client/recipes/schedule.ts",
     search: "= await lastRunMs(client, name, signal);",
     replace: "= await lastRunMs(client, name, signal) && client.clock.wallMs();",
-    seedsMax: 50,
+    seedsMax: 200,
   },
   {
     name: "the first to enter a barrier leaves before the others",
