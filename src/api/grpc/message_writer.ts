@@ -26,8 +26,9 @@ export class MessageWriter {
     message: T,
     call: GrpcCall,
   ): Uint8Array | Promise<LargeMessage> {
-    return this.#lend(schema, message)?.slice() ?? this.#make(schema, message) ??
-      this.#measure(schema, message, call);
+    this.#writer.reset();
+    if (isWritten(schema, message, this.#writer)) return this.#writer.copy();
+    return this.#make(schema, message) ?? this.#measure(schema, message, call);
   }
 
   /** Sends a message on a stream. If there is no room for more, the result is when there is. */

@@ -3,6 +3,8 @@ import { readSome, type Socket } from "./socket.ts";
 /** What an idle connection keeps; a busy one may have so much read ahead. */
 const BUFFER_BYTES_MIN = 4_096;
 const BUFFER_BYTES_MAX = 65_536;
+/** The buffer shrinks after this many small reads in a row: a busy peer alternates small and large. */
+const SMALL_READS_MAX = 16;
 /** Room for more is made only when so much has come: anybody can promise much. */
 const PROMISED_BYTES_MAX = 1_048_576;
 
@@ -14,6 +16,7 @@ export class SocketReader {
   #start = 0;
   /** … to here. */
   #end = 0;
+  #smallReads = 0;
   /** How often the socket was asked: between two times nothing else has had its turn. */
   reads = 0;
 
@@ -112,7 +115,12 @@ export class SocketReader {
   /** The buffer grows for who sends much, and gets small again with who does not. */
   #adapt(wasFilled: boolean): void {
     const { length } = this.#buffer;
-    const wanted = wasFilled ? 2 * length : this.#end < length / 4 ? length / 2 : length;
+    this.#smallReads = this.#end < length / 4 ? this.#smallReads + 1 : 0;
+    const wanted = wasFilled
+      ? 2 * length
+      : this.#smallReads >= SMALL_READS_MAX
+      ? length / 2
+      : length;
     const bounded = Math.min(Math.max(wanted, BUFFER_BYTES_MIN), BUFFER_BYTES_MAX);
     if (bounded === length) return;
     const other = new Uint8Array(bounded);

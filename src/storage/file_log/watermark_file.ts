@@ -1,4 +1,6 @@
 import { ByteReader } from "../../base/byte_reader.ts";
+import { ByteWriter } from "../../base/byte_writer.ts";
+import { crc32 } from "../../base/crc32.ts";
 import { StorageDamagedError } from "../errors.ts";
 import type { Watermark, WatermarkStore } from "../journal/medium.ts";
 import { decodeObject, encodeObject } from "../journal/object_record.ts";
@@ -26,6 +28,8 @@ export class WatermarkFile implements WatermarkStore {
   readonly #fs: FileSystem;
   readonly #name: string;
   readonly #flushesDrive: boolean;
+  /** Reused, because every batch writes a watermark. */
+  readonly #writer = new ByteWriter();
   #exists = false;
   #file: OpenFile | null = null;
   #timer: ReturnType<typeof setTimeout> | null = null;
@@ -58,16 +62,13 @@ export class WatermarkFile implements WatermarkStore {
     }
   }
 
-  async write({ incarnation, sequence, snapshotIndex }: Watermark): Promise<void> {
-    const bytes = encodeObject(WATERMARK, (writer) => {
-      for (const value of [incarnation, sequence, snapshotIndex]) writer.uint64(BigInt(value));
-    });
+  async write(watermark: Watermark): Promise<void> {
     const file = this.#file;
-    if (file === null) return await this.#writeFirst(bytes);
+    if (file === null) return await this.#writeFirst(encode(watermark, new ByteWriter()));
     // Safety: before the write, or the watermark could reach the disk ahead of the log.
     if (this.#flushesDrive) await this.#sync(file);
     if (this.#failure !== null) throw this.#failure.error;
-    const writing = file.write(bytes, 0);
+    const writing = file.write(encode(watermark, this.#writer), 0);
     if (writing !== undefined) await writing;
     this.#timer ??= setTimeout(() => {
       this.#timer = null;
@@ -98,4 +99,14 @@ export class WatermarkFile implements WatermarkStore {
     this.#file?.close();
     this.#file = null;
   }
+}
+
+function encode(
+  { incarnation, sequence, snapshotIndex }: Watermark,
+  writer: ByteWriter,
+): Uint8Array {
+  const writePayload = () => {
+    for (const value of [incarnation, sequence, snapshotIndex]) writer.uint64(BigInt(value));
+  };
+  return encodeObject(WATERMARK, writePayload, crc32, writer);
 }

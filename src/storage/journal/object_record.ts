@@ -2,6 +2,7 @@ import { ByteReader, MalformedBytesError } from "../../base/byte_reader.ts";
 import { ByteWriter } from "../../base/byte_writer.ts";
 import { crc32 } from "../../base/crc32.ts";
 import type { MemberId } from "../../base/ids.ts";
+import { encodeUtf8 } from "../../base/utf8.ts";
 import type { Configuration } from "../../raft/configuration.ts";
 import type { SnapshotManifest } from "../../raft/snapshot.ts";
 import { StorageDamagedError, StorageVersionError } from "../errors.ts";
@@ -15,7 +16,6 @@ export const META = "meta";
 export const MANIFEST = "manifest";
 
 const SEGMENT_PREFIX = "segment-";
-const utf8 = new TextEncoder();
 
 /** The name of the object that holds a segment. */
 export function segmentName(id: string): string {
@@ -36,17 +36,18 @@ export interface Meta {
 /**
  * An object as it is stored: one frame, with the name's checksum in the place of a predecessor's, so
  * that an object under a wrong name is noticed.
+ *
+ * @param writer Holds the result, until it is used again.
  */
 export function encodeObject(
   name: string,
   writePayload: (writer: ByteWriter) => void,
   payloadCrc32: Checksum = crc32,
-  capacityBytes?: number,
+  writer: ByteWriter = new ByteWriter(),
 ): Uint8Array {
-  const writer = new ByteWriter(capacityBytes);
   beginFrame(writer);
   writePayload(writer);
-  endFrame(writer, 0, crc32(utf8.encode(name)), payloadCrc32);
+  endFrame(writer, 0, crc32(encodeUtf8(name)), payloadCrc32);
   return writer.view();
 }
 
@@ -58,7 +59,7 @@ export function decodeObject(
   payloadCrc32: Checksum = crc32,
 ): Uint8Array {
   const frame = readFrame(bytes, 0, payloadCrc32);
-  if (frame === null || frame.sequence !== 0 || frame.previous !== crc32(utf8.encode(name))) {
+  if (frame === null || frame.sequence !== 0 || frame.previous !== crc32(encodeUtf8(name))) {
     throw damaged(`${place}: checksum mismatch in "${name}"`);
   }
   return frame.payload;
@@ -78,7 +79,7 @@ export function encodeSegment(
       writer.raw(content);
     },
     payloadCrc32,
-    capacityBytes,
+    new ByteWriter(capacityBytes),
   );
 }
 
@@ -141,7 +142,7 @@ export function encodeManifest(manifest: SnapshotManifest): Uint8Array {
     writer.bytes(manifest.header);
     writer.varint(manifest.segments.length);
     for (const segment of manifest.segments) {
-      writer.bytes(utf8.encode(segment.id));
+      writer.bytes(encodeUtf8(segment.id));
       writer.varint(segment.byteLength);
     }
   });
