@@ -3,14 +3,24 @@ import { explainWebError } from "../web/web_error.ts";
 
 const CACHE_NAME = "kvorum-watermarks";
 
+/** The content of one cache entry. The higher generation was written later. */
+interface Stored extends Watermark {
+  readonly generation?: number;
+}
+
 /**
  * A watermark in the Cache API, which pages and all workers have and which shares no file with IndexedDB.
  * It is written in the background, so it lags the log by one write to the cache.
+ *
+ * Safety: writes alternate between two entries. Chromium deletes an entry before it stores the
+ * replacement, so a crash would often leave a single entry missing.
  */
 export class CachedWatermark implements WatermarkStore {
   readonly description: string;
-  /** A cache key must be an HTTP URL. It is never fetched. */
-  readonly #key: string;
+  /** Cache keys must be HTTP URLs. They are never fetched. */
+  readonly #keys: readonly string[];
+  /** Of the newest entry. Its parity is that entry's place in `#keys`. */
+  #generation = 0;
   #cache: Cache | null = null;
   #next: Watermark | null = null;
   #writing: Promise<void> | null = null;
@@ -18,7 +28,8 @@ export class CachedWatermark implements WatermarkStore {
 
   constructor(databaseName: string) {
     this.description = `"${databaseName}" in the cache "${CACHE_NAME}"`;
-    this.#key = `https://kvorum.invalid/?${new URLSearchParams({ databaseName })}`;
+    const query = new URLSearchParams({ databaseName });
+    this.#keys = [`https://kvorum.invalid/?${query}`, `https://kvorum.invalid/odd?${query}`];
   }
 
   /**
@@ -29,7 +40,7 @@ export class CachedWatermark implements WatermarkStore {
   async open(isNewDatabase: boolean): Promise<string[]> {
     try {
       const cache = await caches.open(CACHE_NAME);
-      if (isNewDatabase) await cache.delete(this.#key);
+      if (isNewDatabase) await Promise.all(this.#keys.map((key) => cache.delete(key)));
       this.#cache = cache;
       return [];
     } catch (error) {
@@ -38,11 +49,21 @@ export class CachedWatermark implements WatermarkStore {
   }
 
   async read(): Promise<Watermark | "unreadable" | null> {
+    const found = await Promise.all(this.#keys.map((key) => this.#readEntry(key)));
+    const [newest] = found.filter((entry) => entry !== null && entry !== "unreadable")
+      .sort((a, b) => (b.generation ?? 0) - (a.generation ?? 0));
+    if (newest === undefined) return found.includes("unreadable") ? "unreadable" : null;
+    const { generation = 0, ...watermark } = newest;
+    this.#generation = generation;
+    return watermark;
+  }
+
+  async #readEntry(key: string): Promise<Stored | "unreadable" | null> {
     try {
-      const response = await this.#cache?.match(this.#key);
+      const response = await this.#cache?.match(key);
       return response === undefined ? null : await response.json();
     } catch {
-      // Recovery logs this and writes a new one.
+      // Without the other entry, recovery logs this and writes a new one.
       return "unreadable";
     }
   }
@@ -59,7 +80,9 @@ export class CachedWatermark implements WatermarkStore {
     try {
       for (let next; (next = this.#next) !== null;) {
         this.#next = null;
-        await cache.put(this.#key, new Response(JSON.stringify(next)));
+        const generation = ++this.#generation;
+        const stored: Stored = { ...next, generation };
+        await cache.put(this.#keys[generation % 2], new Response(JSON.stringify(stored)));
       }
     } catch (error) {
       this.#failure = explainWebError(error, this.description);

@@ -12,6 +12,7 @@ import {
   StorageTakenError,
   StorageVersionError,
 } from "../../../src/storage/errors.ts";
+import { CachedWatermark } from "../../../src/storage/indexeddb/cached_watermark.ts";
 import { indexedDbLogStore } from "../../../src/storage/indexeddb/indexeddb_log_store.ts";
 import { StrictStore } from "../../../src/storage/indexeddb/strict_store.ts";
 import { encodeObject, META } from "../../../src/storage/journal/object_record.ts";
@@ -48,6 +49,35 @@ async function flip(store: StrictStore, key: IDBValidKey, at: number): Promise<v
 
 /** What only IndexedDB can suffer, for the worker that runs the suite. */
 export function registerIndexedDbTests(register: Register): void {
+  register(
+    "CachedWatermark survives a crash that leaves the entry being replaced deleted",
+    async () => {
+      const name = `crashing-${databaseCount++}`;
+      const at = (sequence) => ({ incarnation: 1, sequence, snapshotIndex: 0 });
+      const write = async (sequence) => {
+        const watermark = new CachedWatermark(name);
+        await watermark.open(false);
+        const found = await watermark.read();
+        await watermark.write(at(sequence));
+        await watermark.close();
+        return found;
+      };
+      const { put } = Cache.prototype;
+      // Cutting a corrupted log lowers the watermark, so the last one counts and not the highest.
+      for (const sequence of [5, 6, 3]) {
+        await write(sequence);
+        Cache.prototype.put = function (key) {
+          return this.delete(key);
+        };
+        try {
+          assertEquals([await write(9), await write(9)], [at(sequence), at(sequence)]);
+        } finally {
+          Cache.prototype.put = put;
+        }
+      }
+    },
+  );
+
   register("indexedDbLogStore() is no owner any more when its lock was stolen", async () => {
     const name = await databaseWith(() => Promise.resolve());
     const log = indexedDbLogStore(name);
