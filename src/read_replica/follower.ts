@@ -154,7 +154,9 @@ export class Follower {
   get failure(): Error | null {
     const failure = this.#failure;
     const { status } = this.#options.transport;
-    if (this.#state === "closed" || !(failure instanceof KvorumError)) return failure;
+    // A server's refusal is newer than the transport's diagnosis of an outage before it.
+    if (this.#state === "closed" || this.#state === "refused") return failure;
+    if (!(failure instanceof KvorumError)) return failure;
     if (status === undefined || status.state === "connected") return failure;
     if (status.reason.includes(failure.message)) return failure;
     // The feed waits for a connection without failing, so only the transport has the current cause.

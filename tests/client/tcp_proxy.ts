@@ -20,6 +20,8 @@ export class TcpProxy implements AsyncDisposable {
   refuses = false;
   /** How many connections were accepted. */
   accepted = 0;
+  /** How many connections were broken at once. */
+  refused = 0;
   readonly #targetPort: number;
   readonly #listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   readonly #pairs = new Set<Pair>();
@@ -61,6 +63,7 @@ export class TcpProxy implements AsyncDisposable {
     for await (const client of this.#listener) {
       const server = this.refuses ? null : await this.#reach();
       if (server === null) {
+        this.refused++;
         close(client);
         continue;
       }
