@@ -145,3 +145,18 @@ Deno.test("Replica asks for reads that came behind a question as soon as that is
     assert(cluster.clock.nowMs() - begunMs <= 400);
   }
 });
+
+Deno.test("ReadBarriers ignores a response to a request from before a restart", async () => {
+  const crashed = new ReadBarriers(1);
+  read(crashed);
+  const earlier = crashed.openRound(0);
+  const barriers = new ReadBarriers(2);
+  const waiting = read(barriers);
+  const current = barriers.openRound(0);
+  barriers.take([{ context: earlier, index: 7 }], 7);
+  await Promise.resolve();
+  assert(!waiting.isServed);
+  barriers.take([{ context: current, index: 9 }], 9);
+  await Promise.resolve();
+  assert(waiting.isServed);
+});
