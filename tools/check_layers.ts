@@ -45,8 +45,7 @@ function edgeProblem(edge: ImportEdge, doors: ReadonlySet<string>): string | und
 function packageProblem(place: string, room: string, specifier: string): string | undefined {
   const { packages = [], platform } = ROOMS[room];
   if (specifier.startsWith("node:") && platform === "deno") return undefined;
-  const bare = specifier.replace(/^npm:(.+)@[\d.]+$/, "$1");
-  const allowed = packages.some((name) => bare === name || bare.startsWith(`${name}/`));
+  const allowed = packages.some((name) => specifier === name || specifier.startsWith(`${name}/`));
   if (allowed) return undefined;
   return `${place}: ${room} may use ${packages.length > 0 ? packages.join(", ") : "no package"}`;
 }

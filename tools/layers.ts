@@ -158,7 +158,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     holds: "the client and its recipes",
     platform: "web",
     mayImport: ["src/channel", "src/proto", ...PLATFORM_TIME],
-    packages: ["croner"],
+    packages: ["npm:croner@11.0.0"],
     isSimulated: true,
   },
   "src/read_replica": {
