@@ -168,6 +168,7 @@ function refusePath(
       }
     } else if (op.requestDeleteRange !== undefined) {
       const { key, rangeEnd } = op.requestDeleteRange;
+      // Invariant: `checkTxnRequest` has rejected a put after any other delete of its key.
       if (isFromKey(rangeEnd)) deleted.set({ start: key, end: null }, true);
       budget.units -= deleteUnits(store, op.requestDeleteRange);
       if (budget.units < 0) reason = "write too large";

@@ -26,8 +26,7 @@ export class MessageWriter {
     message: T,
     call: GrpcCall,
   ): Uint8Array | Promise<LargeMessage> {
-    this.#writer.reset();
-    if (isWritten(schema, message, this.#writer)) return this.#writer.copy();
+    if (this.#writeSmall(schema, message)) return this.#writer.copy();
     return this.#make(schema, message) ?? this.#measure(schema, message, call);
   }
 
@@ -38,7 +37,9 @@ export class MessageWriter {
     call: GrpcStreamCall,
     meter: MethodMeter,
   ): Promise<void> | null {
-    const bytes = this.#lend(schema, message) ?? this.#make(schema, message);
+    const bytes = this.#writeSmall(schema, message)
+      ? this.#writer.view()
+      : this.#make(schema, message);
     if (bytes === null) {
       return this.#measure(schema, message, call).then((large) => {
         meter.sent();
@@ -49,10 +50,10 @@ export class MessageWriter {
     return call.send(bytes) ? null : call.drained();
   }
 
-  /** A small message, which the next one overwrites, or null. */
-  #lend<T extends object>(schema: MessageSchema<T>, message: T): Uint8Array | null {
+  /** Replaces the content of the shared buffer with a message. Returns false if it does not fit. */
+  #writeSmall<T extends object>(schema: MessageSchema<T>, message: T): boolean {
     this.#writer.reset();
-    return isWritten(schema, message, this.#writer) ? this.#writer.view() : null;
+    return isWritten(schema, message, this.#writer);
   }
 
   /** A message that is not small, unless it has to go in slices. */

@@ -116,11 +116,8 @@ export class SocketReader {
   #adapt(wasFilled: boolean): void {
     const { length } = this.#buffer;
     this.#smallReads = this.#end < length / 4 ? this.#smallReads + 1 : 0;
-    const wanted = wasFilled
-      ? 2 * length
-      : this.#smallReads >= SMALL_READS_MAX
-      ? length / 2
-      : length;
+    const isQuiet = this.#smallReads >= SMALL_READS_MAX;
+    const wanted = wasFilled ? 2 * length : isQuiet ? length / 2 : length;
     const bounded = Math.min(Math.max(wanted, BUFFER_BYTES_MIN), BUFFER_BYTES_MAX);
     if (bounded === length) return;
     const other = new Uint8Array(bounded);

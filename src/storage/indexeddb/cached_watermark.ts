@@ -5,6 +5,7 @@ const CACHE_NAME = "kvorum-watermarks";
 
 /** The content of one cache entry. The higher generation was written later. */
 interface Stored extends Watermark {
+  /** Absent from entries that predate the second key. */
   readonly generation?: number;
 }
 
@@ -13,13 +14,13 @@ interface Stored extends Watermark {
  * It is written in the background, so it lags the log by one write to the cache.
  *
  * Safety: writes alternate between two entries. Chromium deletes an entry before it stores the
- * replacement, so a crash would often leave a single entry missing.
+ * replacement, so with only one entry a crash would often leave no watermark.
  */
 export class CachedWatermark implements WatermarkStore {
   readonly description: string;
   /** Cache keys must be HTTP URLs. They are never fetched. */
   readonly #keys: readonly string[];
-  /** Of the newest entry. Its parity is that entry's place in `#keys`. */
+  /** The newest entry's generation, as `read` found it. Its parity is the entry's index in `#keys`. */
   #generation = 0;
   #cache: Cache | null = null;
   #next: Watermark | null = null;
