@@ -85,7 +85,9 @@ for (const { name, ignore, start } of ENGINES) {
       const leader = () => textOf(tab, ".replica.running.leader .name");
       await until(async () => await leader() !== null);
       const old = await leader();
-      await press(tab, "Kill"); // The leader is selected by default.
+      // The panel selects the leader, but is drawn separately and may lag behind the picture.
+      await shows(tab, "#replica-title", new RegExp(`^Member ${old} leader`));
+      await press(tab, "Kill");
       await until(async () => ![old, null].includes(await leader()));
       await press(tab, "Start all"); // The write may go through the killed member.
       await press(tab, "Write");
