@@ -1,4 +1,5 @@
 /** The pages in Firefox and WebKit. The other page tests use Chromium. */
+import { assertEquals } from "@std/assert";
 import { buildSite } from "../../tools/build_site.ts";
 import { bundle } from "../browser/site.ts";
 import { LocalCluster } from "../e2e/local_cluster.ts";
@@ -38,6 +39,17 @@ const SLOW_FRAMES = `{
   sheet.replaceSync("* { animation: none !important; transition: none !important }");
   document.adoptedStyleSheets = [sheet];
 }`;
+
+/**
+ * Kills the member that the panel shows as leader and returns its name, or null if there is none.
+ * One script does both, so that no election comes between them.
+ */
+const KILL_LEADER = `(() => {
+  const title = document.querySelector("#replica-title")?.textContent ?? "";
+  if (!title.endsWith(" leader")) return null;
+  document.querySelector(".replica-panel button.bad").click();
+  return title.split(" ")[1];
+})()`;
 
 const textOf = (tab: Tab, selector: string) =>
   tab.evaluate<string | null>(`document.querySelector("${selector}")?.textContent ?? null`);
@@ -83,11 +95,12 @@ for (const { name, ignore, start } of ENGINES) {
     await t.step("the playground replaces a killed leader and commits a write", async () => {
       const tab = await open("/playground");
       const leader = () => textOf(tab, ".replica.running.leader .name");
-      await until(async () => await leader() !== null);
-      const old = await leader();
-      // The panel selects the leader, but is drawn separately and may lag behind the picture.
-      await shows(tab, "#replica-title", new RegExp(`^Member ${old} leader`));
-      await press(tab, "Kill");
+      let old: string | null = null;
+      await until(async () => {
+        assertEquals(await textOf(tab, ".problem"), null);
+        old = await tab.evaluate(KILL_LEADER);
+        return old !== null;
+      });
       await until(async () => ![old, null].includes(await leader()));
       await press(tab, "Start all"); // The write may go through the killed member.
       await press(tab, "Write");
