@@ -50,7 +50,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     file: "client/recipes/schedule.ts",
     search: "= await lastRunMs(client, name, signal);",
     replace: "= await lastRunMs(client, name, signal) && client.clock.wallMs();",
-    seedsMax: 200,
+    seedsMax: 50,
   },
   {
     name: "the first to enter a barrier leaves before the others",

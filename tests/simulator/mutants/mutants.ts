@@ -232,7 +232,7 @@ const STORAGE: readonly Mutant[] = [
     file: "storage/journal/journal_log_store.ts",
     search: "const oldest = this.#shape.oldestFrame() ?? this.#newest.sequence;",
     replace: "const oldest = this.#newest.sequence;",
-    seedsMax: 200,
+    seedsMax: 50,
   },
   {
     name: "what is left of a torn write stays",
@@ -335,6 +335,13 @@ const REPLICA: readonly Mutant[] = [
       "for (const { body } of batch.commands) this.#byteLength -= body.length + COMMAND_OVERHEAD_BYTES;",
     replace: "void batch.commands;",
     seedsMax: 10,
+  },
+  {
+    name: "the numbers of reads begin anew with each start",
+    file: "replica/read_barriers.ts",
+    search: "this.#nextContext = (incarnation % 2 ** 20) * CONTEXTS_PER_INCARNATION + 1;",
+    replace: "this.#nextContext = 1 + 0 * incarnation * CONTEXTS_PER_INCARNATION;",
+    seedsMax: 1_000,
   },
   {
     name: "who leaves goes before the joint configuration is left",
@@ -469,13 +476,6 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     file: "replica/lease_clock.ts",
     search: "if (term === this.#followedTerm) this.#hear(",
     replace: "this.#hear(",
-    seedsMax: 3_000,
-  },
-  {
-    name: "the numbers of reads begin anew with each start",
-    file: "replica/read_barriers.ts",
-    search: "this.#nextContext = (incarnation % 2 ** 20) * CONTEXTS_PER_INCARNATION + 1;",
-    replace: "this.#nextContext = 1 + 0 * incarnation * CONTEXTS_PER_INCARNATION;",
     seedsMax: 3_000,
   },
 ];
