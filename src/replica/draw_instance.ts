@@ -30,7 +30,11 @@ async function generateKeyPair(): Promise<CryptoKeyPair> {
     } catch (cause) {
       const isRetryable = cause instanceof DOMException && cause.name === "OperationError";
       if (isRetryable && attempt < KEY_ATTEMPTS_MAX) continue;
-      throw new Error(`Cannot generate the member's Ed25519 key pair: ${cause}`, { cause });
+      throw new Error(
+        `Cannot generate the member's key pair (${cause}): use a runtime whose Web Crypto ` +
+          "supports Ed25519 and, in a browser, open the page over HTTPS or on localhost",
+        { cause },
+      );
     }
   }
 }

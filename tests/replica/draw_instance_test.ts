@@ -26,7 +26,7 @@ Deno.test("drawInstance() retries only an OperationError, and not forever", asyn
     let calls = 0;
     crypto.subtle.generateKey = () => (calls++, Promise.reject(cause));
     try {
-      const message = `Cannot generate the member's Ed25519 key pair: ${name}: refused`;
+      const message = `Cannot generate the member's key pair (${name}: refused): use a runtime`;
       const error = await assertRejects(() => drawInstance(), Error, message);
       assertEquals([error.cause, calls], [cause, attempts]);
     } finally {
