@@ -91,7 +91,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
   "src/storage": {
     holds: "the durable log: a journal over a storage medium",
     platform: "web",
-    mayImport: ["src/raft"],
+    mayImport: ["src/raft", ...PLATFORM_TIME],
   },
   "src/storage/conformance": {
     holds: "the conformance suite for storage adapters",
@@ -205,6 +205,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       "src/mvcc",
       "src/lease",
       "src/machine",
+      "src/storage/sqlite_retry.ts",
       "src/replica",
       "src/api",
       "src/client",

@@ -1,5 +1,6 @@
 import { concatBytes } from "../base/bytes.ts";
 import type { Stoppable } from "../base/clock.ts";
+import { retryWhileLocked } from "../storage/sqlite_retry.ts";
 import * as db from "./database.ts";
 
 /** Values hold 64 KiB. A shorter page, possibly empty, ends its entry, mail or object. */
@@ -67,6 +68,7 @@ export class DenoKvDatabase implements db.SharedDatabase {
   readonly #kv: KvHandle;
   readonly #log: KvKey;
   readonly #snapshot: KvKey;
+  readonly #closed = new AbortController();
 
   /** @param kv Stays open when the store closes. */
   constructor(kv: KvHandle, name?: string) {
@@ -102,14 +104,14 @@ export class DenoKvDatabase implements db.SharedDatabase {
         commit.delete([...this.#log, "waiting", mail.id, at]);
       }
     }
-    const result = await commit.commit();
+    const result = await this.#commit(commit);
     return result.ok ? { tip: { index, entryId, version: result.versionstamp } } : null;
   }
 
   async post({ id, bytes }: db.Mail): Promise<void> {
     const commit = this.#kv.atomic();
     pagesOf(bytes).forEach((page, at) => commit.set([...this.#log, "waiting", id, at], page));
-    await commit.commit();
+    await this.#commit(commit);
   }
 
   async trim(index: number): Promise<void> {
@@ -150,7 +152,8 @@ export class DenoKvDatabase implements db.SharedDatabase {
     const { value, versionstamp } = await this.#kv.get(key);
     const generation = (value as db.SnapshotPointer | null)?.generation ?? 0;
     if (generation !== pointer.generation - 1) return false;
-    return (await this.#kv.atomic().check({ key, versionstamp }).set(key, pointer).commit()).ok;
+    return (await this.#commit(this.#kv.atomic().check({ key, versionstamp }).set(key, pointer)))
+      .ok;
   }
 
   async putObject(name: string, bytes: Uint8Array): Promise<void> {
@@ -161,7 +164,7 @@ export class DenoKvDatabase implements db.SharedDatabase {
       pages.slice(from, from + COMMIT_PAGES_MAX).forEach((page, at) =>
         commit.set([...this.#snapshot, "object", name, from + at], page)
       );
-      await commit.commit();
+      await this.#commit(commit);
     }
   }
 
@@ -188,7 +191,12 @@ export class DenoKvDatabase implements db.SharedDatabase {
   }
 
   close(): Promise<void> {
+    this.#closed.abort();
     return Promise.resolve();
+  }
+
+  #commit(transaction: KvTransaction): ReturnType<KvTransaction["commit"]> {
+    return retryWhileLocked(() => transaction.commit(), { signal: this.#closed.signal });
   }
 
   async #pageCounts(): Promise<Map<string, number>> {
@@ -208,7 +216,7 @@ export class DenoKvDatabase implements db.SharedDatabase {
     for (let from = 0; from < keys.length; from += ROWS_MAX / 2) {
       const commit = this.#kv.atomic();
       for (const key of keys.slice(from, from + ROWS_MAX / 2)) commit.delete(key);
-      await commit.commit();
+      await this.#commit(commit);
     }
   }
 }

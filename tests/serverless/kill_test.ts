@@ -104,7 +104,10 @@ async function killAtRandom(databases: readonly string[]): Promise<void> {
 }
 
 Deno.test("instances on a local Deno KV file lose nothing when killed", async () => {
-  await killAtRandom(Array(4).fill(`${tempDirectory()}/kv`));
+  const path = `${tempDirectory()}/kv`;
+  // The instances call Deno.openKv() themselves, which can fail if several create the file at once.
+  (await Deno.openKv(path)).close();
+  await killAtRandom(Array(4).fill(path));
 });
 
 Deno.test("instances on a remote Deno KV database lose nothing when killed", async () => {

@@ -4,6 +4,7 @@ import { DatabaseUnavailableError, forCaller, StoreDataError } from "../../serve
 import { KvorumError } from "../../client/errors.ts";
 import { checkEnvironment } from "../../storage/deno_kv/local_database.ts";
 import { PRIVATE_FILE_MODE } from "../../storage/file/private_files.ts";
+import { retryWhileLocked } from "../../storage/sqlite_retry.ts";
 import type { BackendSettings } from "../flags/backend_flags.ts";
 import { CommandError, reasonOf } from "../flags/command_error.ts";
 
@@ -19,7 +20,8 @@ export async function openBackendDatabase(
       return resources.adopt(postgresDatabase(location, { name, listenUrl }), (it) => it.close());
     }
     if (kind === "file") await prepareFile(location);
-    return new DenoKvDatabase(resources.use(await Deno.openKv(location)), name);
+    const kv = await retryWhileLocked(() => Deno.openKv(location));
+    return new DenoKvDatabase(resources.use(kv), name);
   } catch (error) {
     throw new CommandError(`Cannot open the --backend database: ${reasonOf(error)}`);
   }

@@ -1,5 +1,6 @@
 import { JournalLogStore } from "../journal/journal_log_store.ts";
 import type { LogStore } from "../log_store.ts";
+import { retryWhileLocked } from "../sqlite_retry.ts";
 import { explainKvError } from "./fenced_kv.ts";
 import { DenoKvCache } from "./kv_cache.ts";
 import { DenoKvMedium, PREFIX } from "./kv_medium.ts";
@@ -85,7 +86,7 @@ export async function openDenoKvLogStore(path?: string): Promise<LogStore> {
   if (isLocalFile) return new JournalLogStore(await openLocalDatabase(path, "serve"));
   const description = path ?? "the Deno KV database";
   try {
-    return denoKvLogStore(await Deno.openKv(path), { description });
+    return denoKvLogStore(await retryWhileLocked(() => Deno.openKv(path)), { description });
   } catch (error) {
     throw explainKvError(error, description);
   }

@@ -1,6 +1,7 @@
 import { StorageError, StorageLockedError, StorageTakenError } from "../errors.ts";
 import type { LockFile } from "../file/lock_file.ts";
 import { damaged } from "../journal/object_record.ts";
+import { retryWhileLocked } from "../sqlite_retry.ts";
 
 /** What stands under the owner's key: how the owner makes sure that it is the owner still. */
 const Mode = {
@@ -106,7 +107,7 @@ export class FencedKv {
   async #explained<T>(call: () => Promise<T>): Promise<T> {
     await this.#enter();
     try {
-      return await call();
+      return await retryWhileLocked(call);
     } catch (error) {
       throw explainKvError(error, this.description);
     } finally {

@@ -11,6 +11,7 @@ import {
 import { readStoredSegment } from "../journal/stored_log.ts";
 import type { Segment, SegmentRef, SnapshotManifest } from "../seam.ts";
 import type { CachedSnapshot, SnapshotCache } from "../snapshot_cache.ts";
+import { retryWhileLocked } from "../sqlite_retry.ts";
 import { explainKvError } from "./fenced_kv.ts";
 import { COMMIT_PAGES_MAX, COMMIT_REMOVALS_MAX, pagesOf, VALUE_BYTES_MAX } from "./kv_limits.ts";
 import { DenoKvMedium } from "./kv_medium.ts";
@@ -178,7 +179,7 @@ export class DenoKvCache implements SnapshotCache {
     const operation = this.#kv.atomic().check({ key, versionstamp: this.#head.versionstamp });
     operation.set(key, manifest === null ? new Uint8Array() : encodeManifest(manifest).slice());
     fill(operation);
-    const result = await operation.commit();
+    const result = await retryWhileLocked(() => operation.commit());
     if (result.ok) this.#head = { versionstamp: result.versionstamp, manifest };
     return result.ok;
   }

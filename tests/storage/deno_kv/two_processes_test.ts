@@ -50,15 +50,14 @@ Deno.test("denoKvLogStore() takes the data from another process, whose writes fa
   const path = `${directory}/data.kv`;
   let durable = 0;
   for (let round = 0; round < ROUNDS; round++) {
-    // Opened before the other begins: opening writes too, and would be in its way.
+    // Opened first, because Deno.openKv() can fail if two processes create the file at once.
     const kv = await Deno.openKv(path);
     const output = startWriter(path).output();
     await recordAppears(kv, durable + 20);
     kv.close();
     const [store, { entries }] = await takeOver(path);
     const run: BoundedRun = JSON.parse(new TextDecoder().decode((await output).stdout));
-    // SQLite lets one of two commits that meet fail; which of the two is a matter of time.
-    assertMatch(run.error ?? "", /^Storage\w+Error: .*another process (has opened|is using)/);
+    assertMatch(run.error ?? "", /^Storage\w+Error: .*another process has opened/);
     assertEquals(run.found, durable);
     // What the other was told is all that there is, and nothing came after.
     assertEquals(entries, entriesOf(1, durable + run.acknowledged, 1, ENTRY_BYTES));

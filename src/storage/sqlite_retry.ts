@@ -1,0 +1,42 @@
+import { backoffMs } from "../base/backoff.ts";
+import type { Clock } from "../base/clock.ts";
+import { PLATFORM_CLOCK } from "../platform/clock.ts";
+import { PLATFORM_PRNG } from "../platform/prng.ts";
+
+/** Shorter than the timeout of a serverless store's calls, so that its error names the lock. */
+export const LOCK_WAIT_MS_MAX = 3_000;
+/** Another writer holds the lock for about one fsync. */
+const RETRY = { minMs: 1, maxMs: 16 };
+
+/** Options for {@linkcode retryWhileLocked}. */
+interface RetryOptions {
+  /** Ends the retries early. */
+  readonly signal?: AbortSignal;
+  readonly clock?: Clock;
+}
+
+/**
+ * Retries a commit to a Deno KV file, or its opening, while another connection holds SQLite's write lock.
+ * Deno retries reads itself. Rejects with Deno's error if the lock is held for `LOCK_WAIT_MS_MAX`.
+ *
+ * Safety: SQLite refuses the lock before the commit's first change, and a retry repeats its checks.
+ * Ref: denoland/denokv, `atomic_write_once` in sqlite/backend.rs
+ */
+export async function retryWhileLocked<T>(
+  attempt: () => Promise<T>,
+  { signal, clock = PLATFORM_CLOCK }: RetryOptions = {},
+): Promise<T> {
+  const deadlineMs = clock.nowMs() + LOCK_WAIT_MS_MAX;
+  for (let retries = 0;; retries++) {
+    try {
+      return await attempt();
+    } catch (error) {
+      // Deno reports SQLITE_BUSY as a TypeError without a code.
+      const isLocked = error instanceof Error && error.message.includes("database is locked");
+      if (!isLocked || clock.nowMs() >= deadlineMs) throw error;
+      const delayMs = backoffMs(RETRY, retries, PLATFORM_PRNG);
+      await new Promise<void>((resolve) => clock.after(delayMs, resolve));
+      if (signal?.aborted) throw error;
+    }
+  }
+}
