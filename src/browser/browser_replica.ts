@@ -129,7 +129,7 @@ export class BrowserReplica implements AsyncDisposable {
     }
     left.resolve();
     if (!this.#isSignedOut) this.#told = emptyStatus("closed", "the replica is closed");
-    else if (database !== null) await eraseAfterSignOut(name, database).catch(onError);
+    else await eraseAfterSignOut(name, database).catch(onError);
   }
 
   /** Uses one user's worker until the user changes or the replica closes. Returns the user's database. */

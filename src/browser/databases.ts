@@ -4,6 +4,8 @@ import { explainWebError } from "../storage/web/web_error.ts";
 
 /** How long to wait for a lock that a closing tab is about to release. */
 export const LOCK_WAIT_MS = 1_000;
+/** How long to wait for a request, which a frozen tab can block until it resumes or closes. */
+const REQUEST_WAIT_MS = 3_000;
 
 /** Returns the names of this origin's IndexedDB databases. @throws {StorageError} */
 export async function databaseNames(): Promise<string[]> {
@@ -27,20 +29,45 @@ export async function eraseDatabase(name: string): Promise<void> {
   } catch (error) {
     if (!signal.aborted) throw error;
     // A deletion would wait for a frozen tab, and so would every later attempt to open the database.
-    const store = await openDatabase(name);
-    await store.use("readwrite", (keys) => {
-      keys.clear();
-      return promisifyRequest(keys.transaction);
-    }).finally(() => store.close());
+    if (await completesSoon(clearDatabase(name))) return;
+    // The tab froze inside a transaction, so later attempts wait in any case.
+    await deleteDatabase(name);
   }
 }
 
-/** Also resolves if a frozen tab has the database open: the browser deletes it when that tab lets go. */
-export function deleteDatabase(name: string): Promise<void> {
+async function clearDatabase(name: string): Promise<void> {
+  const store = await openDatabase(name);
+  await store.use("readwrite", (keys) => {
+    keys.clear();
+    return promisifyRequest(keys.transaction);
+  }).finally(() => store.close());
+}
+
+/**
+ * Also resolves if a frozen tab has the database open, which Chromium does not report as `blocked`.
+ *
+ * Safety: the browser deletes the database when that tab lets go, and before it opens it for any other.
+ */
+export async function deleteDatabase(name: string): Promise<void> {
+  await completesSoon(
+    new Promise<void>((resolve, reject) => {
+      const request = indexedDB.deleteDatabase(name);
+      request.onsuccess = request.onblocked = () => resolve();
+      request.onerror = () => reject(request.error);
+    }),
+  );
+}
+
+/** Waits for IndexedDB requests, and returns false if they are blocked. They then stay queued. */
+export function completesSoon(requests: Promise<void>): Promise<boolean> {
   return new Promise((resolve, reject) => {
-    const request = indexedDB.deleteDatabase(name);
-    request.onsuccess = request.onblocked = () => resolve();
-    request.onerror = () => reject(request.error);
+    let onError = reject;
+    const timer = setTimeout(() => {
+      onError = reportError;
+      resolve(false);
+    }, REQUEST_WAIT_MS);
+    requests.then(() => resolve(true), (error) => onError(error))
+      .finally(() => clearTimeout(timer));
   });
 }
 

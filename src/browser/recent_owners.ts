@@ -1,11 +1,14 @@
 /** The list of owners whose copies this browser stores, the most recent first. */
 import { get, set } from "idb-keyval";
-import { databaseNames, eraseDatabase, openDatabase } from "./databases.ts";
+import { databaseNames, deleteDatabase, eraseDatabase, openDatabase } from "./databases.ts";
 import { databaseOf, ownersDatabaseOf } from "./names.ts";
 
 /** Copies per replica name. Opening another one deletes the least recently opened. */
 const COPIES_MAX = 8;
 const KEY = "owners";
+
+/** This tab's running updates. They continue after a sign-out. */
+const updates = new Set<Promise<void>>();
 
 /** An entry of the list. */
 export interface RecentOwner {
@@ -23,7 +26,26 @@ export async function recentOwners(name: string): Promise<readonly RecentOwner[]
 }
 
 /** Puts an owner first, and deletes the copies that are `outdated` or exceed the limit. */
-export async function rememberOwner(
+export function rememberOwner(
+  name: string,
+  entry: RecentOwner,
+  outdated: (entry: RecentOwner) => boolean,
+): Promise<void> {
+  const update = putFirst(name, entry, outdated).finally(() => updates.delete(update));
+  updates.add(update);
+  return update;
+}
+
+/** Waits for this tab's updates, and deletes the list if none of its copies exists. */
+export async function deleteUnusedOwners(name: string): Promise<void> {
+  await Promise.allSettled(updates);
+  const owners = await recentOwners(name);
+  const databases = await databaseNames();
+  if (owners.some(({ owner }) => databases.includes(databaseOf(name, owner)))) return;
+  if (databases.includes(ownersDatabaseOf(name))) await deleteDatabase(ownersDatabaseOf(name));
+}
+
+async function putFirst(
   name: string,
   { owner, user }: RecentOwner,
   outdated: (entry: RecentOwner) => boolean,

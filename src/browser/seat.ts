@@ -190,7 +190,8 @@ export class Seat {
       );
       const refusal = await Promise.race([opening, broken, over]);
       if (refusal) throw new KvorumError(refusal.code, refusal.message);
-      this.#isHolder = !signal.aborted;
+      // The tab may have opened on the worker's first status, and be closing already.
+      this.#isHolder ||= !signal.aborted;
       this.#failures = 0;
       await Promise.race([over, broken]);
       if (!this.#isHolder || !this.#isClosing || !this.#savesOnClose) return;

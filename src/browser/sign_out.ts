@@ -2,10 +2,11 @@
  * Every open tab holds the session lock in shared mode, and signing out steals it. Unlike a message, that
  * also reaches a tab that is still opening, and keeps new tabs waiting until the copies are deleted.
  */
-import { databaseNames, eraseDatabase, isStorageBlocked } from "./databases.ts";
+import { completesSoon, databaseNames, eraseDatabase, isStorageBlocked } from "./databases.ts";
 import { deleteStoredData, workersStopped } from "./forget.ts";
 import { DEFAULT_NAME, sessionOf } from "./names.ts";
 import { checkEnvironment } from "./options.ts";
+import { deleteUnusedOwners } from "./recent_owners.ts";
 
 const SHARED = { mode: "shared" } as const;
 
@@ -73,11 +74,15 @@ export function joinSession(
   });
 }
 
-/** Deletes a copy that this tab's worker wrote after the sign-out, as that of a frozen tab can. */
-export async function eraseAfterSignOut(name: string, database: string): Promise<void> {
+/**
+ * Deletes what this tab and its worker wrote after the sign-out, as a frozen tab can.
+ * @param database The worker's copy, or null if the tab had not started one.
+ */
+export async function eraseAfterSignOut(name: string, database: string | null): Promise<void> {
   try {
     await navigator.locks.request(sessionOf(name), SHARED, async () => {
-      if ((await databaseNames()).includes(database)) await eraseDatabase(database);
+      if (database && (await databaseNames()).includes(database)) await eraseDatabase(database);
+      await completesSoon(deleteUnusedOwners(name));
     });
   } catch (error) {
     if (!isStorageBlocked(error) && Object(error).name !== "AbortError") throw error;

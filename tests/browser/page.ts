@@ -21,6 +21,7 @@ let replica: BrowserReplica;
 let live: Live<string>;
 let token: string | null = null;
 const errors: string[] = [];
+let vacate = () => {};
 
 async function copies(): Promise<string[]> {
   const names = (await indexedDB.databases()).map(({ name }) => name!);
@@ -192,6 +193,66 @@ Object.assign(globalThis, {
           resolve();
         };
       });
+    },
+    /** Writes a key, and stays in one stage of using the database until `vacate`. */
+    occupy(name: string, stage: "upgrade" | "transaction" | "open"): Promise<void> {
+      const vacated = Promise.withResolvers<void>();
+      const occupied = Promise.withResolvers<void>();
+      let isVacated = false;
+      vacate = () => (isVacated = true, vacated.resolve());
+      const write = (keys: IDBObjectStore, repeats: boolean) => {
+        keys.put("secret", "earlier user").onsuccess = () => {
+          if (repeats) occupied.resolve();
+          if (repeats && !isVacated) write(keys, true);
+        };
+      };
+      const use = () => {
+        const open = indexedDB.open(name, 1);
+        open.onupgradeneeded = () =>
+          write(open.result.createObjectStore("kvorum"), stage === "upgrade");
+        open.onsuccess = () => {
+          vacated.promise.then(() => open.result.close());
+          if (stage !== "transaction") return occupied.resolve();
+          write(open.result.transaction("kvorum", "readwrite").objectStore("kvorum"), true);
+        };
+        return vacated.promise;
+      };
+      // A worker holds this lock on its copy.
+      if (name.includes("-copy-")) navigator.locks.request(name, { mode: "shared" }, use);
+      else use();
+      return occupied.promise;
+    },
+    /** Delays this page's listings of databases until `vacate`. */
+    delayListings(): void {
+      const { promise, resolve } = Promise.withResolvers<void>();
+      const list = indexedDB.databases.bind(indexedDB);
+      indexedDB.databases = () => promise.then(list);
+      vacate = resolve;
+    },
+    vacate: () => vacate(),
+    async hasKey(name: string, key: string): Promise<boolean> {
+      const database = await openDatabase(name);
+      return await get(key, database.use).finally(() => database.close()) !== undefined;
+    },
+    /** Keeps the result of the next worker's `open` from the page, which still gets its status. */
+    dropFirstWorkerMessage(): void {
+      globalThis.Worker = class extends Worker {
+        constructor(url: string | URL, options?: WorkerOptions) {
+          super(url, options);
+          const drop = (event: Event) => event.stopImmediatePropagation();
+          this.addEventListener("message", drop, { once: true });
+        }
+      };
+    },
+    /** Closes right after two writes: the second falls between two periodic saves. */
+    async putTwiceAndClose(key: string): Promise<number> {
+      let revision = 0;
+      for (const value of ["1", "2"]) {
+        ({ revision } = await replica.client.put(key, value));
+        while ((await this.local(key)).revision < revision) continue;
+      }
+      await replica.close();
+      return revision;
     },
     /** What the site has stored, in either way. */
     async stored(): Promise<string[]> {

@@ -1,0 +1,76 @@
+import { assertEquals } from "@std/assert";
+import { databaseOf, ownersDatabaseOf } from "../../src/browser/names.ts";
+import { LocalCluster } from "../e2e/local_cluster.ts";
+import { ChromiumPage } from "../storage/browser/chromium.ts";
+import { tempDirectory } from "../temp_directory.ts";
+import { until } from "../until.ts";
+import { run } from "./driven_page.ts";
+import { Site, WORKER } from "./site.ts";
+
+/** The package that brings Chromium has it for Linux. */
+const ignore = Deno.build.os !== "linux";
+const COPY = databaseOf("browser", `${"a".repeat(24)}.${"b".repeat(24)}`);
+const OWNERS = ownersDatabaseOf("browser");
+
+Deno.test("a browser replica handles interrupted storage and workers", { ignore }, async (t) => {
+  await using cluster = new LocalCluster(1, ["--storage", "memory", "--cors", "*"]);
+  const [site] = await Promise.all([
+    Site.open({ "/page.js": new URL("page.ts", import.meta.url), "/worker.js": WORKER }),
+    cluster.start(),
+  ]);
+  await using _site = site;
+  const { clientUrl } = cluster.replicas[0];
+  await using chromium = await ChromiumPage.open(tempDirectory(), site.url);
+  const newTab = async () => {
+    const page = await chromium.page.context().newPage();
+    await page.goto(site.url);
+    return page;
+  };
+
+  const cases = [
+    ["has the list of owners open", OWNERS, "open"],
+    ["is creating a copy", COPY, "upgrade"],
+    ["is writing a copy", COPY, "transaction"],
+  ];
+  for (const [what, database, stage] of cases) {
+    await t.step(`sign-out completes beside a frozen tab that ${what}`, async () => {
+      await using frozen = await newTab();
+      await using page = await newTab();
+      const process = await chromium.processOf(frozen);
+      await run(frozen, "occupy", database, stage);
+      Deno.kill(process, "SIGSTOP");
+      try {
+        // Sites usually leave the page after a sign-out.
+        await using leaving = await newTab();
+        await run(leaving, "signOutWithoutReplica");
+        await leaving.close();
+        assertEquals(await run(page, "open", clientUrl), "open", "the next user can open");
+      } finally {
+        Deno.kill(process, "SIGCONT");
+      }
+      await run(frozen, "vacate");
+      assertEquals(await run(page, "hasKey", database, "earlier user"), false);
+      await run(page, "signOut");
+      await until(async () => (await run<string[]>(page, "stored")).length === 0);
+    });
+  }
+
+  await t.step("a tab that records its user after the sign-out deletes the record", async () => {
+    await using slow = await newTab();
+    await using page = await newTab();
+    await run(slow, "delayListings");
+    assertEquals(await run(slow, "open", clientUrl), "open");
+    await run(page, "signOutWithoutReplica");
+    await run(slow, "vacate");
+    await run(slow, "close");
+    await until(async () => (await run<string[]>(page, "stored")).length === 0);
+  });
+
+  await t.step("close() stores the copy before the worker has confirmed the open", async () => {
+    await using page = await newTab();
+    await run(page, "dropFirstWorkerMessage");
+    assertEquals(await run(page, "open", clientUrl), "open");
+    const revision = await run<number>(page, "putTwiceAndClose", "k");
+    assertEquals(await run(page, "keptRevision"), revision);
+  });
+});
