@@ -44,9 +44,10 @@ async function clearDatabase(name: string): Promise<void> {
 }
 
 /**
- * Also resolves if a frozen tab has the database open, which Chromium does not report as `blocked`.
+ * Deletes a database. If a frozen tab has it open, resolves with the deletion still queued. Chromium fires
+ * no `blocked` event for such a tab, so the wait has a timeout.
  *
- * Safety: the browser deletes the database when that tab lets go, and before it opens it for any other.
+ * Safety: later opens queue behind the deletion. The queue is lost if the browser exits.
  */
 export async function deleteDatabase(name: string): Promise<void> {
   await completesSoon(

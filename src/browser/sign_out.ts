@@ -15,6 +15,9 @@ const SHARED = { mode: "shared" } as const;
  * included. Each tab gets the state `closed`; its calls, watches and live views end. End the session on
  * your server first, so that no tab gets another token. No replica has to be open in the calling tab.
  *
+ * If a frozen tab blocks a deletion and the browser exits before that tab resumes or closes, the data stays
+ * on disk until the next sign-out.
+ *
  * @param name The `name` option of {@linkcode openBrowserReplica}.
  *
  * @example Sign out

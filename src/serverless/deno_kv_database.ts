@@ -152,8 +152,8 @@ export class DenoKvDatabase implements db.SharedDatabase {
     const { value, versionstamp } = await this.#kv.get(key);
     const generation = (value as db.SnapshotPointer | null)?.generation ?? 0;
     if (generation !== pointer.generation - 1) return false;
-    return (await this.#commit(this.#kv.atomic().check({ key, versionstamp }).set(key, pointer)))
-      .ok;
+    const commit = this.#kv.atomic().check({ key, versionstamp }).set(key, pointer);
+    return (await this.#commit(commit)).ok;
   }
 
   async putObject(name: string, bytes: Uint8Array): Promise<void> {

@@ -31,7 +31,7 @@ export async function retryWhileLocked<T>(
     try {
       return await attempt();
     } catch (error) {
-      // Deno reports SQLITE_BUSY as a TypeError without a code.
+      // Deno's error for SQLITE_BUSY has no code, only this text.
       const isLocked = error instanceof Error && error.message.includes("database is locked");
       if (!isLocked || clock.nowMs() >= deadlineMs) throw error;
       const delayMs = backoffMs(RETRY, retries, PLATFORM_PRNG);

@@ -1,11 +1,10 @@
 import { assertEquals } from "@std/assert";
 import { databaseOf, ownersDatabaseOf } from "../../src/browser/names.ts";
-import { LocalCluster } from "../e2e/local_cluster.ts";
 import { ChromiumPage } from "../storage/browser/chromium.ts";
 import { tempDirectory } from "../temp_directory.ts";
 import { until } from "../until.ts";
+import { openClusterSite } from "./cluster_site.ts";
 import { run } from "./driven_page.ts";
-import { Site, WORKER } from "./site.ts";
 
 /** The package that brings Chromium has it for Linux. */
 const ignore = Deno.build.os !== "linux";
@@ -13,13 +12,8 @@ const COPY = databaseOf("browser", `${"a".repeat(24)}.${"b".repeat(24)}`);
 const OWNERS = ownersDatabaseOf("browser");
 
 Deno.test("a browser replica handles interrupted storage and workers", { ignore }, async (t) => {
-  await using cluster = new LocalCluster(1, ["--storage", "memory", "--cors", "*"]);
-  const [site] = await Promise.all([
-    Site.open({ "/page.js": new URL("page.ts", import.meta.url), "/worker.js": WORKER }),
-    cluster.start(),
-  ]);
-  await using _site = site;
-  const { clientUrl } = cluster.replicas[0];
+  await using site = await openClusterSite();
+  const { clientUrl } = site;
   await using chromium = await ChromiumPage.open(tempDirectory(), site.url);
   const newTab = async () => {
     const page = await chromium.page.context().newPage();
@@ -54,6 +48,23 @@ Deno.test("a browser replica handles interrupted storage and workers", { ignore 
       await until(async () => (await run<string[]>(page, "stored")).length === 0);
     });
   }
+
+  await t.step(
+    "the browser completes a blocked deletion when the frozen tab is killed",
+    async () => {
+      await using frozen = await newTab();
+      await using page = await newTab();
+      const process = await chromium.processOf(frozen);
+      await run(frozen, "occupy", COPY, "transaction");
+      Deno.kill(process, "SIGSTOP");
+      try {
+        await run(page, "signOutWithoutReplica");
+      } finally {
+        Deno.kill(process, "SIGKILL");
+      }
+      await until(async () => (await run<string[]>(page, "stored")).length === 0);
+    },
+  );
 
   await t.step("a tab that records its user after the sign-out deletes the record", async () => {
     await using slow = await newTab();

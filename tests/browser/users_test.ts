@@ -3,12 +3,11 @@ import { openBrowserReplica } from "../../src/browser/mod.ts";
 import { authEnable, connect, issueToken, logIn, Roles, Users } from "../../src/client/mod.ts";
 import { legacyOwner } from "../../src/read_replica/copy_owner.ts";
 import { TcpProxy } from "../client/tcp_proxy.ts";
-import { LocalCluster } from "../e2e/local_cluster.ts";
 import { ChromiumPage } from "../storage/browser/chromium.ts";
 import { tempDirectory } from "../temp_directory.ts";
 import { until } from "../until.ts";
+import { openClusterSite } from "./cluster_site.ts";
 import { isLive, type Page, run, type Status } from "./driven_page.ts";
-import { Site, WORKER } from "./site.ts";
 
 /** The package that brings Chromium has it for Linux. */
 const ignore = Deno.build.os !== "linux";
@@ -21,13 +20,8 @@ Deno.test("openBrowserReplica() names the cause during server-side rendering", a
 });
 
 Deno.test("openBrowserReplica() keeps the users of one browser apart", { ignore }, async (t) => {
-  await using cluster = new LocalCluster(1, ["--storage", "memory", "--cors", "*"]);
-  const [site] = await Promise.all([
-    Site.open({ "/page.js": new URL("page.ts", import.meta.url), "/worker.js": WORKER }),
-    cluster.start(),
-  ]);
-  await using _site = site;
-  const { clientUrl } = cluster.replicas[0];
+  await using site = await openClusterSite();
+  const { clientUrl } = site;
   await using wire = new TcpProxy(Number(new URL(clientUrl).port));
   const { url } = wire;
   const setOnline = (isOnline: boolean) => {
