@@ -1,7 +1,8 @@
 /**
- * A paged Durable Object with a million keys and 100,000 leases, and one with 1,000 keys, beside an object
- * of release 0.4.0 with 1,000 keys, in local workerd. Keys have 32 bytes, and values 256. Times are the CPU
- * time of all of workerd's threads, and include the calling Worker.
+ * A paged Durable Object with a million keys and 100,000 leases, and one with 1,000 keys, in local workerd.
+ * Each runs beside its twin on the previous release, and beside an object of release 0.4.0 that holds 1,000
+ * keys in memory. Keys have 32 bytes, and values 256. Times are the CPU time of all of workerd's threads,
+ * and include the calling Worker.
  *
  * deno task bench paged_object [--only calls,rows,wake,memory,expiry] [--rounds N] [--keys N]
  */
@@ -10,13 +11,15 @@ import { encodeUtf8 } from "../src/base/utf8.ts";
 import { connect, defragment, snapshot } from "../src/client/mod.ts";
 import { Machine } from "../src/core/state_machine/machine.ts";
 import { encodeSnapshotFile } from "../src/core/state_machine/snapshot_file.ts";
-import { bundleWithInMemoryRelease } from "../tests/host/cloudflare/in_memory_release.ts";
+import { bundleWithRelease } from "../tests/host/cloudflare/release_bundle.ts";
 import { Workerd } from "../tests/host/cloudflare/workerd.ts";
 import { bundleProgram } from "../tests/support/bundle_program.ts";
 import { freePorts } from "../tests/support/free_ports.ts";
 import { sleep } from "../tests/support/sleep.ts";
+import { PREVIOUS } from "../tests/upgrade/releases.ts";
 import { flag } from "../tools/program.ts";
 import { say } from "../tools/say.ts";
+import { compared } from "./support/ratios.ts";
 
 const MIB = 1_048_576;
 /** Covers the checkpoint that an object saves before it hibernates. */
@@ -25,11 +28,13 @@ const IDLE_MS = 1_500;
 const STRIDE = 611_953;
 const WORKER = new URL("support/paged_object_worker.js", import.meta.url);
 const parts = flag("only", "calls,rows,wake,memory,expiry").split(",");
-const rounds = Number(flag("rounds", "5"));
+const rounds = Number(flag("rounds", "15"));
 const largeCount = Number(flag("keys", "1000000"));
 
-await using old = await Workerd.start(await bundleWithInMemoryRelease(WORKER), { Store: "Store" });
-await using current = await Workerd.start(await bundleProgram(WORKER), { Store: "Store" });
+const start = (script: string) => Workerd.start(script, { Store: "Store" });
+await using inMemory = await start(await bundleWithRelease("0.4.0", WORKER));
+await using previous = await start(await bundleWithRelease(PREVIOUS, WORKER));
+await using current = await start(await bundleProgram(WORKER));
 
 interface Subject {
   readonly title: string;
@@ -38,10 +43,18 @@ interface Subject {
   readonly keyCount: number;
 }
 
-const BASE: Subject = { title: "0.4.0", workerd: old, name: "small", keyCount: 1_000 };
+const BASE: Subject = { title: "0.4.0", workerd: inMemory, name: "small", keyCount: 1_000 };
 const SMALL: Subject = { title: "small", workerd: current, name: "small", keyCount: 1_000 };
 const LARGE: Subject = { title: "large", workerd: current, name: "large", keyCount: largeCount };
-const SUBJECTS = [BASE, SMALL, LARGE];
+const [SMALL_TWIN, LARGE_TWIN] = [SMALL, LARGE].map((it): Subject => ({
+  ...it,
+  title: `${it.title} on ${PREVIOUS}`,
+  workerd: previous,
+}));
+const SMALL_SUBJECTS = [BASE, SMALL, SMALL_TWIN];
+const LARGE_SUBJECTS = [LARGE, LARGE_TWIN];
+const SUBJECTS = [...SMALL_SUBJECTS, ...LARGE_SUBJECTS];
+const COMPARISONS = [[SMALL, BASE], [LARGE, BASE], [SMALL, SMALL_TWIN], [LARGE, LARGE_TWIN]];
 
 function run({ workerd, name, keyCount }: Subject, action: string, more = {}): Promise<number> {
   return workerd.run(action, `Store/${name}`, JSON.stringify({ keyCount, ...more }));
@@ -64,18 +77,18 @@ function summary(values: readonly number[]): string {
   return `${sorted[sorted.length >> 1]} (${sorted[0]} to ${sorted.at(-1)})`;
 }
 
-/** Measures the subjects in turn, and prints each relative to 0.4.0. The first round warms up. */
+/** Measures the subjects in turn, in alternating order, and prints ratios. The first round warms up. */
 async function compare(title: string, measure: (it: Subject) => Promise<number>): Promise<void> {
-  const times = SUBJECTS.map((): number[] => []);
+  const times = new Map(SUBJECTS.map((subject) => [subject, [] as number[]]));
   for (let round = 0; round <= rounds; round++) {
-    for (const [at, subject] of SUBJECTS.entries()) {
+    for (const subject of round % 2 === 0 ? SUBJECTS : SUBJECTS.toReversed()) {
       const ms = await measure(subject);
-      if (round > 0) times[at].push(ms);
+      if (round > 0) times.get(subject)!.push(ms);
     }
   }
-  for (const [at, subject] of SUBJECTS.entries()) {
-    const ratio = summary(times[at].map((ms, round) => ms / times[0][round]));
-    say(`${title}, ${subject.title}: ${summary(times[at])} ms, ratio ${ratio}`);
+  say(`${title}, in ms`);
+  for (const [a, b] of COMPARISONS) {
+    say(`  ${a.title} / ${b.title}: ${compared(times.get(a)!, times.get(b)!, 3)}`);
   }
 }
 
@@ -98,19 +111,19 @@ function backupOf(keyCount: number, ttlSeconds?: number): ReadableStream<Uint8Ar
   return ReadableStream.from([...file, hash.digest()]);
 }
 
-async function restore(name: string, keyCount: number, ttlSeconds?: number): Promise<number> {
+async function restore({ workerd, name, keyCount }: Subject, ttlSeconds?: number): Promise<number> {
   const backup = backupOf(keyCount, ttlSeconds);
   // workerd closes an idle connection while the backup is built, and `fetch` must notice that first.
   await sleep(IDLE_MS);
-  return await cpuMsOf(current, () => current.run("restore", `Store/${name}`, backup));
+  return await cpuMsOf(workerd, () => workerd.run("restore", `Store/${name}`, backup));
 }
 
 async function measureCalls(): Promise<void> {
   const count = 1_000;
-  for (const action of ["puts", "gets"]) {
+  for (const [action, callers] of [["puts", 1], ["gets", 1], ["puts", 64]] as const) {
     const measure = async (it: Subject) =>
-      await cpuMsOf(it.workerd, () => run(it, action, { count })) / count;
-    await compare(`CPU of one of the ${action}`, measure);
+      await cpuMsOf(it.workerd, () => run(it, action, { count, callers })) / count;
+    await compare(`CPU of one of the ${action} at ${callers} callers`, measure);
   }
 }
 
@@ -124,10 +137,10 @@ async function measureRows(): Promise<void> {
 }
 
 async function measureWaking(): Promise<void> {
-  await run(LARGE, "fillRetryTable");
+  for (const subject of LARGE_SUBJECTS) await run(subject, "fillRetryTable");
   // The small stores are new ones, without the history and the retry table of the other measurements.
-  const wakingOf = (it: Subject) => it === LARGE ? it : { ...it, name: "new" };
-  for (const subject of [BASE, SMALL]) await run(wakingOf(subject), "fill");
+  const wakingOf = (it: Subject) => LARGE_SUBJECTS.includes(it) ? it : { ...it, name: "new" };
+  for (const subject of SMALL_SUBJECTS) await run(wakingOf(subject), "fill");
   await sleep(IDLE_MS);
   await compare("CPU to wake in a new isolate", async (subject) => {
     const it = wakingOf(subject);
@@ -138,11 +151,12 @@ async function measureWaking(): Promise<void> {
 }
 
 /** Local workerd does not enforce the 128 MB, so its inspector reports the heap and the buffers. */
-async function measureMemory(): Promise<void> {
+async function measureMemory(subject: Subject): Promise<void> {
+  const { title, workerd } = subject;
   const address = `127.0.0.1:${freePorts(1)[0]}`;
-  current.flags = [`--inspector-addr=${address}`];
-  await current.restart();
-  await run(LARGE, "idle");
+  workerd.flags = [`--inspector-addr=${address}`];
+  await workerd.restart();
+  await run(subject, "idle");
   const socket = new WebSocket(`ws://${address}/main`);
   await new Promise((resolve, reject) =>
     Object.assign(socket, { onopen: resolve, onerror: reject })
@@ -162,11 +176,11 @@ async function measureMemory(): Promise<void> {
   };
   const idleMib = await heldMib();
   const report = async (when: string) =>
-    say(`memory held ${when}: +${(await heldMib() - idleMib).toFixed(1)} MiB`);
-  await run(LARGE, "puts", { callers: 64, count: 4_000 });
-  await run(LARGE, "gets", { count: 1_000 });
+    say(`memory held ${when}, ${title}: +${(await heldMib() - idleMib).toFixed(1)} MiB`);
+  await run(subject, "puts", { callers: 64, count: 4_000 });
+  await run(subject, "gets", { count: 1_000 });
   await report("after puts and gets");
-  await using client = connect(current.urlOf("Store/large"), { silenceTimeoutMs: 120_000 });
+  await using client = connect(workerd.urlOf("Store/large"), { silenceTimeoutMs: 120_000 });
   let byteLength = 0;
   for await (const chunk of snapshot(client)) {
     if ((byteLength += chunk.length) < largeCount * 100) continue;
@@ -177,10 +191,11 @@ async function measureMemory(): Promise<void> {
 }
 
 /** The latency of gets and puts of random keys, while all leases of a large store expire at once. */
-async function measureExpiry(): Promise<void> {
+async function measureExpiry(subject: Subject): Promise<void> {
+  const { title, workerd } = subject;
   const ttlSeconds = 5;
-  await restore("expiring", largeCount, ttlSeconds);
-  const newClient = () => connect(current.urlOf("Store/expiring"), { deadlineMs: 600_000 });
+  await restore({ ...subject, name: "expiring" }, ttlSeconds);
+  const newClient = () => connect(workerd.urlOf("Store/expiring"), { deadlineMs: 600_000 });
   let lastRevision: number;
   {
     // While a client is connected, the alarm would start the expiry.
@@ -194,32 +209,34 @@ async function measureExpiry(): Promise<void> {
     const startMs = performance.now();
     return await call.finally(() => times.push(performance.now() - startMs));
   };
-  const cpuMs = await cpuMsOf(current, async () => {
+  const cpuMs = await cpuMsOf(workerd, async () => {
     for (let i = 1, revision = 0; revision < lastRevision; i++, lastRevision++) {
       await timed(client.get(keyOf(i * 7_919 % largeCount)));
       ({ revision } = await timed(client.put(keyOf(1 + 10 * i), "")));
     }
   });
-  say(`CPU to expire ${largeCount / 10} leases: ${cpuMs.toFixed(0)} ms`);
+  say(`CPU to expire ${largeCount / 10} leases, ${title}: ${cpuMs.toFixed(0)} ms`);
   say(`  latency of ${times.length} gets and puts meanwhile: ${summary(times)} ms`);
 }
 
-await restore("warm", largeCount / 50);
-const [tenthMs, wholeMs] = [
-  await restore("tenth", largeCount / 10),
-  await restore("large", largeCount),
-];
-say(`CPU to restore ${largeCount} keys: ${wholeMs.toFixed(0)} ms`);
-say(`  ${(wholeMs / tenthMs).toFixed(1)} times that of ${largeCount / 10}`);
-for (const subject of [BASE, SMALL]) await run(subject, "fill");
-{
+async function measureRestore(subject: Subject): Promise<void> {
+  await restore({ ...subject, name: "warm", keyCount: largeCount / 50 });
+  const tenthMs = await restore({ ...subject, name: "tenth", keyCount: largeCount / 10 });
+  const wholeMs = await restore(subject);
+  say(`CPU to restore ${largeCount} keys, ${subject.title}: ${wholeMs.toFixed(0)} ms`);
+  say(`  ${(wholeMs / tenthMs).toFixed(1)} times that of ${largeCount / 10}`);
   // The first write starts to compact the restored history, which must not count as its cost.
-  await using client = connect(current.urlOf("Store/large"), { deadlineMs: 600_000 });
-  await run(LARGE, "puts", { count: 1 });
+  await using client = connect(subject.workerd.urlOf("Store/large"), { deadlineMs: 600_000 });
+  await run(subject, "puts", { count: 1 });
   await defragment(client);
 }
+
+for (const subject of LARGE_SUBJECTS) await measureRestore(subject);
+for (const subject of SMALL_SUBJECTS) await run(subject, "fill");
 if (parts.includes("calls")) await measureCalls();
 if (parts.includes("rows")) await measureRows();
 if (parts.includes("wake")) await measureWaking();
-if (parts.includes("memory")) await measureMemory();
-if (parts.includes("expiry")) await measureExpiry();
+for (const subject of LARGE_SUBJECTS) {
+  if (parts.includes("memory")) await measureMemory(subject);
+  if (parts.includes("expiry")) await measureExpiry(subject);
+}

@@ -19,7 +19,7 @@ import { scaled } from "../../support/soak.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 import { until } from "../../support/until.ts";
 import { hasHistory } from "../../upgrade/releases.ts";
-import { bundleWithInMemoryRelease } from "./in_memory_release.ts";
+import { bundleWithRelease } from "./release_bundle.ts";
 import { Workerd } from "./workerd.ts";
 
 const WORKER = new URL("paged_worker.ts", import.meta.url);
@@ -50,7 +50,7 @@ async function withClient<T>(
 Deno.test("an object of 0.4.0 converts to pages only when it must", {
   ignore: ignore || !hasHistory,
 }, async (t) => {
-  const [old, current] = [await bundleWithInMemoryRelease(WORKER), await bundleProgram(WORKER)];
+  const [old, current] = [await bundleWithRelease("0.4.0", WORKER), await bundleProgram(WORKER)];
   await using workerd = await start(old);
   const levelOf = async (name: string) => (await withClient(workerd, name, status)).level;
   const hashOf = async (name: string) => (await withClient(workerd, name, hashKv)).hash;
