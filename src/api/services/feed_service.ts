@@ -5,7 +5,7 @@ import type { Empty } from "../../proto/rpc.ts";
 import { type CallContext, proposeOptions, requireServing } from "../call_context.ts";
 import type { Auditor } from "../audit.ts";
 import { rpcError } from "../errors.ts";
-import type { Backend } from "../../backend/backend.ts";
+import { type Backend, NO_LEASES } from "../../backend/backend.ts";
 import type { FeedCall, FeedSource } from "./feed_call.ts";
 import { Feeds } from "./feeds.ts";
 import { responseHeader } from "./header.ts";
@@ -34,7 +34,7 @@ export class FeedService {
   /** Returns the caller's permissions, after a linearizable read. */
   async rights(_request: Empty, context: CallContext): Promise<RightsResponse> {
     requireServing(this.#backend, context, { allowLearner: false });
-    await this.#backend.linearize(proposeOptions(context));
+    await this.#backend.linearize({ ...proposeOptions(context), ...NO_LEASES });
     const { auth, store } = this.#backend.machine;
     const user = auth.rightsOf(context.caller);
     // A client must learn that its token has become invalid.

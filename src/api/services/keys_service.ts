@@ -1,4 +1,4 @@
-import type { Backend } from "../../backend/backend.ts";
+import { type Backend, NO_LEASES } from "../../backend/backend.ts";
 import { COUNTERS_LEVEL } from "../../base/level.ts";
 import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
 import { mayExtendedTxn } from "../../core/state_machine/auth/access.ts";
@@ -90,7 +90,7 @@ export class KeysService {
   /** Raising the level cannot be undone, so only a permitted request that needs it may do so. */
   async #admitFirstUse(request: ExtendedTxnRequest, context: CallContext): Promise<void> {
     // Safety: a member that lags would reject the retry of a request that has been applied.
-    await this.#backend.linearize(proposeOptions(context));
+    await this.#backend.linearize({ ...proposeOptions(context), ...NO_LEASES });
     const { auth, level } = this.#backend.machine;
     if (level >= COUNTERS_LEVEL) return;
     if (!countsOrTouches(request)) throw rpcError("level too low");

@@ -10,6 +10,7 @@ import { CLOCK } from "../../proto/clock.ts";
 import { CLUSTER } from "../../proto/cluster.ts";
 import { DATABASES } from "../../proto/database.ts";
 import { ELECTION } from "../../proto/election.ts";
+import { FEED } from "../../proto/feed.ts";
 import { KEYS } from "../../proto/keys.ts";
 import { KV, type RangeRequest, type TxnRequest } from "../../proto/kv.ts";
 import { LEASE } from "../../proto/lease.ts";
@@ -48,11 +49,13 @@ const OVERTAKING: readonly unknown[] = [
   KV.Range,
   KV.RangeStream,
   KV.Txn,
-  KEYS.Get,
+  FEED.Rights,
   LEASE.LeaseTimeToLive,
   CLOCK.Now,
+  MAINTENANCE.Alarm,
+  MAINTENANCE.Defragment,
   MAINTENANCE.Status,
-  ...[AUTH, CLUSTER, DATABASES, ELECTION, LOCK, TOKENS].flatMap(Object.values),
+  ...[AUTH, CLUSTER, DATABASES, ELECTION, KEYS, LOCK, TOKENS].flatMap(Object.values),
 ];
 
 /** Makes every call wait for the backend as far as it needs to. */

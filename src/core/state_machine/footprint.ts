@@ -16,6 +16,18 @@ export const SEARCHED_KEYS_MAX = 2_000;
 /** The same for the bytes that it reads. */
 const SEARCHED_BYTES_MAX = 16 * 1_048_576;
 
+/** Commands whose result no lease changes. A Deno KV write compares the expiry time in each entry. */
+const WITHOUT_LEASES: readonly CommandKind[] = [
+  CommandKind.Alarm,
+  CommandKind.Auth,
+  CommandKind.AuthDisable,
+  CommandKind.AuthEnable,
+  CommandKind.Compaction,
+  CommandKind.DatabaseWrite,
+  CommandKind.Level,
+  CommandKind.TokenSecret,
+];
+
 /** A key or a range of keys, in request form. */
 export interface KeyRange {
   readonly key: Uint8Array;
@@ -58,16 +70,27 @@ export function footprintOfCommands(commands: readonly Command[]): Footprint | n
   }
 }
 
+/**
+ * A put, delete or transaction as one operation of etcd's, or null for any other command.
+ *
+ * @throws {MalformedBytesError} If the body cannot be decoded.
+ */
+export function operationOf({ kind, body }: Command): RequestOp | null {
+  if (kind === CommandKind.Put) return { requestPut: decode(PutRequest, body) };
+  if (kind === CommandKind.Txn) return { requestTxn: decode(TxnRequest, body) };
+  if (kind === CommandKind.DeleteRange) {
+    return { requestDeleteRange: decode(DeleteRangeRequest, body) };
+  }
+  if (kind !== CommandKind.ExtendedTxn) return null;
+  return { requestTxn: outlineOfTxn(decode(ExtendedTxnRequest, body)) };
+}
+
 /** Returns whether the command's footprint is known. */
-function addCommand(draft: Draft, { kind, body }: Command): boolean {
-  if (isWithheldBody(body) || kind === CommandKind.Compaction) return true;
-  // A Deno KV write compares the expiry time in each entry, so a due lease cannot change its result.
-  if (kind === CommandKind.DatabaseWrite) return true;
-  if (kind === CommandKind.Put) addOperation(draft, { requestPut: decode(PutRequest, body) });
-  else if (kind === CommandKind.Txn) addOperation(draft, { requestTxn: decode(TxnRequest, body) });
-  else if (kind === CommandKind.ExtendedTxn) {
-    addOperation(draft, { requestTxn: outlineOfTxn(decode(ExtendedTxnRequest, body)) });
-  } else if (kind === CommandKind.DeleteRange) draft.ranges.push(decode(DeleteRangeRequest, body));
+function addCommand(draft: Draft, command: Command): boolean {
+  const { kind, body } = command;
+  if (isWithheldBody(body) || WITHOUT_LEASES.includes(kind)) return true;
+  const operation = operationOf(command);
+  if (operation !== null) addOperation(draft, operation);
   else if (kind === CommandKind.LeaseGrant) draft.leases.push(decode(LeaseGrantRequest, body).id);
   else if (kind === CommandKind.LeaseRevoke) draft.leases.push(decode(LeaseRevokeRequest, body).id);
   else if (kind === CommandKind.LeaseRenew) {

@@ -4,13 +4,18 @@ import { PagedLoader } from "../../../src/backend/serverless/paged/paged_loader.
 import { openKv } from "../../../src/client/deno_kv/mod.ts";
 import { SEARCHED_KEYS_MAX } from "../../../src/core/state_machine/footprint.ts";
 import {
+  alarms,
   compare,
+  defragment,
   type KvorumClient,
   KvorumError,
   op,
   status,
   type Store,
+  Users,
 } from "../../../src/host/serverless/mod.ts";
+import { FEED } from "../../../src/proto/feed.ts";
+import { KEYS } from "../../../src/proto/keys.ts";
 import { MemoryPages } from "../../core/mvcc/paged/memory_pages.ts";
 import { Deployment, NEAR } from "./deployment.ts";
 
@@ -141,6 +146,33 @@ Deno.test("Deno KV and the status overtake a backlog", () =>
     await kv.set(["key"], 1);
     assertEquals([(await kv.get(["key"])).value, store.nextDueMs !== null], [1, true]);
   }));
+
+/** Each gets a store of its own, because the first use of a call may take other steps than the next. */
+const UNRELATED: Record<string, (client: KvorumClient) => Promise<unknown>> = {
+  "an expiring put": (it) => it.put("new", "", { ttlSeconds: 600 }),
+  "the first increment": (it) => it.increment("new"),
+  "a rise of the feature level": (it) => it.call(KEYS.RaiseLevel, () => ({ level: 5 }), () => {}),
+  "a new user": (it) => new Users(it).add("user", null),
+  "a read replica's check of its rights": (it) => it.call(FEED.Rights, () => ({}), () => {}),
+  "the list of alarms": alarms,
+  "a defragmentation": defragment,
+};
+
+for (const [title, request] of Object.entries(UNRELATED)) {
+  Deno.test(`${title} overtakes a backlog`, () =>
+    new Deployment().run(async (deployment) => {
+      await using store = await openPaged(deployment);
+      const { client } = store;
+      await putMany(client, "due/", 2 * BACKLOG, { ttlSeconds: 10 });
+      const { revision: before } = await client.put("kept", "");
+      // By then the client has forgotten the store's feature level.
+      await deployment.sleep(3_600_000);
+      await request(client);
+      // Each lease takes a revision.
+      const expiredCount = (await client.put("kept", "")).revision - before;
+      assert(expiredCount < 2 * BACKLOG, `${expiredCount} leases have expired first`);
+    }));
+}
 
 Deno.test("a write waits until all the leases that it can see have expired", () =>
   new Deployment().run(async (deployment) => {

@@ -12,7 +12,7 @@ Deno.test("footprintOfCommands() names each lease, and gives up on a command it 
     { kind: CommandKind.Put, body: WITHHELD_BODY, identity: null },
   ];
   assertEquals(footprintOfCommands(known), { ranges: [], leases: [1n, 2n, 3n] });
-  for (const kind of [CommandKind.AuthEnable, CommandKind.Put]) {
+  for (const kind of [CommandKind.LeaseExpire, CommandKind.Put]) {
     const unknown = { kind, body: Uint8Array.of(0x0a, 0x7f), identity: null };
     assertEquals(footprintOfCommands([...known, unknown]), null);
   }

@@ -1,7 +1,7 @@
 import { JOSEError } from "jose/errors";
 import { SignJWT } from "jose/jwt/sign";
 import { jwtVerify } from "jose/jwt/verify";
-import type { Backend } from "../../../backend/backend.ts";
+import { type Backend, NO_LEASES } from "../../../backend/backend.ts";
 import { SignedTokens } from "../../../api/auth/signed_tokens.ts";
 import type { TokenLogin, Tokens, VerifiedUser } from "../../../api/auth/tokens.ts";
 import { GrpcCode, RpcError } from "../../../base/rpc_error.ts";
@@ -85,7 +85,9 @@ export class JsonWebTokens implements Tokens {
     const claims = await this.#read(token);
     if (claims === null) return null;
     // The issuer is ahead of this member, which may be missing a password change.
-    if (claims.revision > this.#backend.machine.auth.revision) await this.#backend.linearize();
+    if (claims.revision > this.#backend.machine.auth.revision) {
+      await this.#backend.linearize(NO_LEASES);
+    }
     const login = this.#loginBy(claims);
     if (typeof login !== "number") return login;
     const [oldest] = this.#cache.keys();

@@ -2,7 +2,7 @@ import { sleep } from "../../../base/sleep.ts";
 import { INTERNAL_CONTEXT } from "../../../api/call_context.ts";
 import { Logins } from "../../../api/auth/logins.ts";
 import { AuthService } from "../../../api/services/auth_service.ts";
-import type { Backend } from "../../../backend/backend.ts";
+import { type Backend, NO_LEASES } from "../../../backend/backend.ts";
 import { NEW_PASSWORD_FILE, PASSWORD_FILE, type SecureFolder } from "./secure_folder.ts";
 
 const ROOT = "root";
@@ -39,7 +39,7 @@ export async function bootstrapRootUser(
     const isLeader = backend.isReady && backend.leader === backend.memberId;
     if (isLeader || machine.auth.checkEnable() === null) {
       // This member may not have applied another member's changes yet.
-      await backend.linearize({ signal });
+      await backend.linearize({ signal, ...NO_LEASES });
       if (machine.auth.isEnabled) return;
       if (machine.auth.checkEnable() === null) {
         return void await auth.authEnable({}, INTERNAL_CONTEXT);
@@ -50,7 +50,7 @@ export async function bootstrapRootUser(
   }
   const password = requested.trim() || generatePassword();
   await folder.write(NEW_PASSWORD_FILE, password);
-  await backend.linearize({ signal });
+  await backend.linearize({ signal, ...NO_LEASES });
   const user = { name: ROOT, password, hashedPassword: "" };
   if (machine.auth.user(ROOT) === null) await auth.userAdd(user, INTERNAL_CONTEXT);
   else await auth.userChangePassword(user, INTERNAL_CONTEXT);
