@@ -13,7 +13,7 @@ const REVISION_BYTES = 12;
 /** Entries are positive 31-bit numbers, like those of the index in memory. */
 const ENTRY_MASK = 0x3fff_ffff;
 /** The budget units for reading a key, which usually reads a page. */
-const KEY_UNITS = 32;
+export const KEY_UNITS = 32;
 
 /** The key that was looked up last. */
 interface Found {

@@ -2,7 +2,7 @@ import { assert } from "../../../base/assert.ts";
 import type { ByteReader } from "../../../base/byte_reader.ts";
 import type { ByteWriter } from "../../../base/byte_writer.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { RecordLog, type RecordReader } from "../record_log.ts";
+import { type RecordDraft, RecordLog, type RecordReader } from "../record_log.ts";
 import { Segment } from "../segment.ts";
 import {
   type CorruptedPageError,
@@ -173,6 +173,16 @@ export class PagedLog extends RecordLog {
     this.segment = segment;
     this.offset = offset;
     return true;
+  }
+
+  /** A jump link only shortens searches, so a record gets none if that needs an unreadable page. */
+  override link(
+    draft: RecordDraft,
+    segment: Segment,
+    offset: number,
+    compactRevision: number,
+  ): void {
+    unlessCorrupted(() => super.link(draft, segment, offset, compactRevision));
   }
 
   /** The records of a page. */

@@ -1,19 +1,26 @@
 import { MalformedBytesError } from "../../../base/byte_reader.ts";
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { concatBytes } from "../../../base/bytes.ts";
+import { TXN_READ_KEYS_MAX, WRITE_UNITS_MAX } from "../../../base/limits.ts";
+import type { StepBudget } from "../../../base/step_budget.ts";
 import { decode } from "../../../proto/codec.ts";
 import { type Command, CommandKind } from "../../../proto/command.ts";
-import { ExtendedTxnRequest, outlineOfTxn } from "../../../proto/keys.ts";
-import { DeleteRangeRequest, PutRequest, type RequestOp, TxnRequest } from "../../../proto/kv.ts";
+import { DatabaseWriteRequest } from "../../../proto/database.ts";
+import type { RangeRequest, RequestOp } from "../../../proto/kv.ts";
 import { LeaseRevokeRequest } from "../../../proto/lease.ts";
 import { Login } from "../../../proto/login.ts";
+import { ComparePass, compareUnits } from "../../mvcc/compare.ts";
 import { keyInterval } from "../../mvcc/key_interval.ts";
 import type { PagedContainers } from "../../mvcc/paged/paged_containers.ts";
+import { KEY_UNITS } from "../../mvcc/paged/paged_index.ts";
 import { PagedCursor } from "../../mvcc/paged/paged_tree.ts";
 import { SIZE } from "../../mvcc/paged/tree_node.ts";
+import { beginRange, executeRange, keysToRead } from "../../mvcc/range_pass.ts";
 import { RECORD_HEADER_BYTES } from "../../mvcc/record.ts";
+import type { StoreView } from "../../mvcc/store_view.ts";
 import { mayOperate } from "../auth/access.ts";
 import type { AuthTable } from "../auth/auth_table.ts";
-import type { KeyRange } from "../footprint.ts";
+import type { KnownDatabases } from "../databases/known_databases.ts";
+import { type KeyRange, operationOf } from "../footprint.ts";
 import type { PagedLeases } from "./paged_leases.ts";
 
 /** One command revokes no more keys of a lease than this. See `PagedLeases`. */
@@ -21,13 +28,20 @@ const REVOKED_KEYS_MAX = 150_000;
 
 /** The parts of a machine that an estimate reads. */
 interface CostedState {
+  readonly store: StoreView;
+  readonly databases: KnownDatabases;
   readonly parts: PagedContainers;
   readonly leases: PagedLeases;
   readonly auth: AuthTable;
   readonly pageBytes: number;
 }
 
-/** Estimates the storage and memory that applying the commands of one entry takes. It changes nothing. */
+/**
+ * Estimates the storage and memory that applying the commands of one entry takes. It changes nothing.
+ *
+ * Safety: it also reads the records that the commands will read. If one of those reads failed after the
+ * commit, so would every replay.
+ */
 export class EntryCost {
   /** Whether any command puts a key or grants a lease. */
   grows = false;
@@ -64,23 +78,21 @@ export class EntryCost {
     }
   }
 
-  #addCommand({ kind, body, login = Login.Anonymous }: Command): void {
+  #addCommand(command: Command): void {
+    const { kind, body, login = Login.Anonymous } = command;
     const { auth } = this.#state;
     const user = auth.isEnabled ? auth.rightsOf(login) : null;
     // Safety: a caller without permission must not cause a scan, or learn the size of a range.
     if (typeof user === "string") return;
-    const addIfPermitted = (op: RequestOp) => {
-      if (user === null || mayOperate(user, op)) this.#addOperation(op);
-    };
+    const operation = operationOf(command);
+    if (operation !== null) {
+      if (user !== null && !mayOperate(user, operation)) return;
+      return this.#addOperation(operation, { units: WRITE_UNITS_MAX });
+    }
     switch (kind) {
-      case CommandKind.Put:
-        return addIfPermitted({ requestPut: decode(PutRequest, body) });
-      case CommandKind.DeleteRange:
-        return addIfPermitted({ requestDeleteRange: decode(DeleteRangeRequest, body) });
-      case CommandKind.Txn:
-        return addIfPermitted({ requestTxn: decode(TxnRequest, body) });
-      case CommandKind.ExtendedTxn:
-        return addIfPermitted({ requestTxn: outlineOfTxn(decode(ExtendedTxnRequest, body)) });
+      case CommandKind.DatabaseWrite:
+        this.#requireEntries(decode(DatabaseWriteRequest, body));
+        return this.#addRecord(2 * body.length, 1);
       case CommandKind.LeaseRevoke: {
         const { id } = decode(LeaseRevokeRequest, body);
         return user?.mayWriteKeysOf(id) === false ? undefined : this.#addRevocation(id);
@@ -97,19 +109,34 @@ export class EntryCost {
     }
   }
 
-  #addOperation({ requestRange, requestPut, requestDeleteRange, requestTxn }: RequestOp): void {
+  /** @param budget Limits the reads of one command, as the machine does. */
+  #addOperation(operation: RequestOp, budget: StepBudget): void {
+    const { requestRange, requestPut, requestDeleteRange, requestTxn } = operation;
+    const { store, parts: { index } } = this.#state;
     if (requestPut !== undefined) {
       const { key, value, prevKv, ignoreValue } = requestPut;
       this.grows = true;
       this.#requireReadable(key);
-      const keptBytes = ignoreValue ? this.#state.parts.index.aliveBytesOf(key) : 0;
+      const keptBytes = ignoreValue ? index.aliveBytesOf(key) : 0;
       this.#addRecord(2 * key.length + value.length + keptBytes, 1);
-      if (prevKv) this.#addRead({ key, rangeEnd: EMPTY_BYTES }, 0);
+      if (prevKv) this.#readBytes += index.aliveBytesOf(key);
     } else if (requestDeleteRange !== undefined) this.#addDelete(requestDeleteRange);
-    else if (requestRange !== undefined && !requestRange.countOnly && !requestRange.keysOnly) {
-      this.#addRead(requestRange, requestRange.limit);
-    } else if (requestTxn !== undefined) {
-      for (const op of [...requestTxn.success, ...requestTxn.failure]) this.#addOperation(op);
+    else if (requestRange !== undefined) this.#addRange(requestRange, budget);
+    else if (requestTxn !== undefined) {
+      const { compare, success, failure } = requestTxn;
+      if (compareUnits(store, compare) <= budget.units) {
+        // An earlier command of the entry may change which comparison is the first to fail.
+        for (const it of compare) new ComparePass(store, [it], store.revision).step(budget);
+      }
+      for (const inner of [...success, ...failure]) this.#addOperation(inner, budget);
+    }
+  }
+
+  #requireEntries({ database, write }: DatabaseWriteRequest): void {
+    const prefix = this.#state.databases.find(database)?.prefix;
+    if (prefix === undefined || write === undefined) return;
+    for (const { key } of [...write.checks, ...write.mutations]) {
+      this.#requireReadable(concatBytes([prefix, key]));
     }
   }
 
@@ -119,10 +146,18 @@ export class EntryCost {
     this.#keyCount++;
   }
 
-  #addRead({ key, rangeEnd }: KeyRange, limit: number): void {
-    const { index } = this.#state.parts;
+  #addRange(request: RangeRequest, budget: StepBudget): void {
+    const { store, parts: { index } } = this.#state;
+    const { key, rangeEnd, limit, countOnly, keysOnly } = request;
+    // The machine only begins a larger range. The API completes it after the commit.
+    const keyCount = keysToRead(store, request);
+    if (keyCount > Math.min(TXN_READ_KEYS_MAX, budget.units)) beginRange(store, request);
+    else {
+      executeRange(store, request);
+      budget.units -= keyCount * KEY_UNITS;
+    }
     const interval = keyInterval(key, rangeEnd);
-    if (interval === null) return;
+    if (interval === null || countOnly || keysOnly) return;
     const share = limit > 0 ? Math.min(1, limit / index.countAlive(interval)) : 1;
     this.#readBytes += share * index.aliveBytes(interval);
   }
@@ -138,7 +173,7 @@ export class EntryCost {
     }
   }
 
-  /** A write reads its key's newest record. If that failed after the commit, so would every replay. */
+  /** A write reads its key's newest record. */
   #requireReadable(key: Uint8Array): void {
     const { index } = this.#state.parts;
     const entry = index.find(key);

@@ -18,6 +18,7 @@ import { ACCESS_BYTES } from "../../mvcc/paged/paged_scrub.ts";
 import { type PageCounts, Pager, type PagingOptions } from "../../mvcc/paged/pager.ts";
 import { CorruptedSnapshotError } from "../../mvcc/segment.ts";
 import { FIRST_REVISION, MvccStore, NEVER_COMPACTED } from "../../mvcc/store.ts";
+import { KnownDatabases } from "../databases/known_databases.ts";
 import type { FrozenData } from "../etcd_file/export.ts";
 import {
   type AppliedBatch,
@@ -104,6 +105,7 @@ export class PagedMachine extends Machine {
   declare readonly leases: PagedLeases;
   readonly #pager: Pager;
   readonly #parts: PagedContainers;
+  readonly #databases = new KnownDatabases(this.store);
   #unsavedWork = 0;
   /** Whether a checkpoint must delete all unused pages, once compaction is complete. */
   #isDefragmenting = false;
@@ -197,7 +199,15 @@ export class PagedMachine extends Machine {
   /** Starts the estimate for an entry that would be applied next. */
   beginEstimate(): EntryCost {
     const { pageBytes } = this.#pager;
-    return new EntryCost({ parts: this.#parts, leases: this.leases, auth: this.auth, pageBytes });
+    const { store, leases, auth } = this;
+    return new EntryCost({
+      store,
+      leases,
+      auth,
+      databases: this.#databases,
+      parts: this.#parts,
+      pageBytes,
+    });
   }
 
   #change<T>(change: () => T): T {

@@ -10,9 +10,12 @@ import { hash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
 import { sqliteDatabase } from "../../../../src/backend/serverless/adapters/sqlite/mod.ts";
+import { openKv } from "../../../../src/client/deno_kv/mod.ts";
 import {
+  compare,
   defragment,
   KvorumError,
+  op,
   openStore,
   restoreStore,
   salvageStore,
@@ -74,15 +77,69 @@ Deno.test("a store that has lost only an overwritten value compacts, warns and k
   ]);
 });
 
-Deno.test("a write that needs a lost page is rejected, and the store stays open", async () => {
-  const path = await damagedFile(() => {});
-  await using store = await openStore({ database: paged(path), onEvent() {} });
-  const { client } = store;
-  for (const write of [() => client.put("draft", "new"), () => client.delete({ all: true })]) {
-    assertEquals((await assertRejects(write, Error, "Cannot read page")).code, "DATA_LOSS");
+Deno.test("a key stays writable whichever of its overwritten values is lost", async () => {
+  for (let lost = 0; lost < 6; lost++) {
+    const path = await damagedFile(async (client) => {
+      for (let at = 0; at <= lost + 1; at++) await client.put("key", at === lost ? MARKED : "old");
+    });
+    const revisions = [];
+    {
+      await using store = await openStore({ database: paged(path), onEvent() {} });
+      for (let at = 0; at < 16; at++) {
+        revisions.push((await store.client.put("key", `${at}`)).revision);
+      }
+    }
+    await using store = await openStore({ database: paged(path), onEvent() {} });
+    for (const [at, revision] of revisions.entries()) {
+      assertEquals(`${await store.client.get("key", { revision })}`, `${at}`);
+    }
   }
-  assertEquals((await client.put("settings", "2", { previous: true })).previous?.text(), "1");
 });
+
+const ALL_EXIST = { wire: { ...compare.exists("a").wire, rangeEnd: Uint8Array.of(0) } };
+const CHANGE = op.put("settings", "changed");
+const overwrite = (client) => client.put("draft", "new");
+const withKv = (use) => async (client) => {
+  using kv = await openKv(client);
+  await use(kv);
+};
+const setEntry = withKv((kv) => kv.set(["entry"], MARKED));
+
+/** Each write, and what the store held besides "draft" before it lost the pages. */
+const NEEDING_LOST_PAGE = {
+  "a put": [overwrite],
+  "a delete": [(it) => it.delete({ all: true })],
+  "a comparison": [(it) => it.txn().when(compare.exists("draft")).do(CHANGE).commit()],
+  "a comparison of a range": [
+    (it) => it.txn().when(ALL_EXIST).do(CHANGE).commit(),
+  ],
+  "a get in a write": [(it) => it.txn().do(CHANGE, op.get("draft")).commit()],
+  "a list of keys in a write": [
+    (it) => it.txn().do(CHANGE, op.range({ all: true }, { keysOnly: true })).commit(),
+  ],
+  "a get of history in a write": [
+    (it) => it.txn().do(CHANGE, op.get("draft", { revision: 2 })).commit(),
+    overwrite,
+  ],
+  "a set of Deno KV": [withKv((kv) => kv.set(["entry"], 1)), setEntry],
+  "a check of Deno KV": [
+    withKv((kv) =>
+      kv.atomic().check({ key: ["entry"], versionstamp: null }).set(["other"], 1).commit()
+    ),
+    setEntry,
+  ],
+};
+
+for (const [title, [write, prepare = () => {}]] of Object.entries(NEEDING_LOST_PAGE)) {
+  Deno.test(`${title} that needs a lost page is rejected, and the store stays open`, async () => {
+    const path = await damagedFile(prepare);
+    await using store = await openStore({ database: paged(path), onEvent() {} });
+    const { client } = store;
+    const error = await assertRejects(() => write(client), Error, "Cannot read page");
+    if (prepare !== setEntry) assertEquals(error.code, "DATA_LOSS");
+    assertEquals((await client.put("settings", "2", { previous: true })).previous?.text(), "1");
+  });
+}
 
 Deno.test("salvageStore() stops before a log entry that needs a lost page", async () => {
   const path = await damagedFile(() => {}, async (client) => {
