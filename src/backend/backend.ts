@@ -8,9 +8,9 @@ import type { Prng } from "../base/prng.ts";
 import type { RpcError } from "../base/rpc_error.ts";
 import type { SliceScheduler } from "../base/slice_scheduler.ts";
 import type { Footprint } from "../core/state_machine/footprint.ts";
+import type { Freezer } from "../core/state_machine/freezer.ts";
 import type { Machine } from "../core/state_machine/machine.ts";
 import type { MembershipChange } from "../core/state_machine/membership_change.ts";
-import type { PagedMachine } from "../core/state_machine/paged/paged_machine.ts";
 import type { CommandResult, Reason } from "../core/state_machine/result.ts";
 import type { Command, CommandKind, RequestAttempt } from "../proto/command.ts";
 import type { MemberCounts, MemberStatus } from "./status.ts";
@@ -54,10 +54,9 @@ export interface Backend extends Host {
   readonly lateCommits: LateCommits | null;
   /** Null if the backend has no disk of its own. */
   readonly disk: OwnDisk | null;
-  /** Set if `machine` takes no snapshots, so that a backup or a hash must freeze its state. */
-  readonly freezer?: Freezer | undefined;
-  /** Raises the limit of a paged store on the keys and values that one request may read, in bytes. */
-  readonly readBytesMax?: number | undefined;
+  /** Reads the whole state, for a backup or a hash. */
+  readonly freezer: Freezer;
+  readonly dataLimits: DataLimits;
   /** How the backend treats a write that does not fit its quota. */
   readonly whenFull: RaisesAlarm | MakesSpace;
   /** Commits a command, and resolves with its result once `machine` has applied it. */
@@ -114,17 +113,22 @@ export interface LateCommits {
   expectWatcher(): void;
 }
 
+/** The keys and values that one request may hold in memory, in bytes. */
+export interface DataLimits {
+  /** For a request that only reads. */
+  readonly readBytesMax: number;
+  /** For the data that a write reads or deletes. */
+  readonly writeBytesMax: number;
+}
+
+/** The responses of a store in memory refer to its own records. */
+export const NO_DATA_LIMITS: DataLimits = { readBytesMax: Infinity, writeBytesMax: Infinity };
+
 /** A backend's own disk. */
 export interface OwnDisk {
   /** Returns the disk space of compacted history. */
   defragment(): Promise<void>;
 }
-
-/** Keeps a state readable while later writes and compactions change the machine. */
-export type Freezer = Pick<
-  PagedMachine,
-  "beginBackup" | "beginSalvage" | "beginFrozenHash" | "freezeData"
->;
 
 /** A backend that raises the NOSPACE alarm when it is full, as etcd does. */
 export interface RaisesAlarm {

@@ -2,7 +2,13 @@
  * A single-member backend without a Raft log, which applies proposals to a real state machine at
  * once.
  */
-import type { Backend, LeaseTime, ProposeOptions } from "../../src/backend/backend.ts";
+import { memoryFreezer } from "../../src/core/state_machine/freezer.ts";
+import {
+  type Backend,
+  type LeaseTime,
+  NO_DATA_LIMITS,
+  type ProposeOptions,
+} from "../../src/backend/backend.ts";
 import { ByteWriter } from "../../src/base/byte_writer.ts";
 import type { Clock } from "../../src/base/clock.ts";
 import type { Prng } from "../../src/base/prng.ts";
@@ -52,6 +58,8 @@ export class LocalMember implements Backend, Disposable {
   isReady = true;
   ready = Promise.resolve(true);
   readonly machine = new Machine();
+  readonly freezer = memoryFreezer(this.machine);
+  readonly dataLimits = NO_DATA_LIMITS;
   readonly slices: SliceScheduler;
   leaseSecondsMin = 2;
   readonly state: LocalMemberState = {

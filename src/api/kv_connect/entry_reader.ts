@@ -8,7 +8,7 @@ import { create } from "../../proto/codec.ts";
 import { type KeyValue, RangeRequest, SortOrder, SortTarget } from "../../proto/kv.ts";
 import type { KvEntry, ReadRange } from "../../proto/kv_connect.ts";
 import type { Backend } from "../../backend/backend.ts";
-import { readBytesMaxOf, TooMuchDataError } from "../services/byte_limits.ts";
+import { TooMuchDataError } from "../services/byte_limits.ts";
 
 /** Expired entries, not yet deleted, that one read may skip. */
 const SKIPPED_MAX = 10_000;
@@ -60,7 +60,7 @@ export class EntryReader {
       sortOrder: reverse ? SortOrder.DESCEND : SortOrder.ASCEND,
     });
     const entries: KvEntry[] = [];
-    const bytesMax = readBytesMaxOf(this.#backend);
+    const bytesMax = this.#backend.dataLimits.readBytesMax;
     for (let skipped = 0, byteCount = 0; skipped <= SKIPPED_MAX;) {
       request.limit = Math.max(limit - entries.length, skipped === 0 ? 1 : PAGE_ENTRIES_MIN);
       if (bytesMax < Infinity) request.limit = Math.min(request.limit, PAGE_ENTRIES_MIN);

@@ -1,7 +1,4 @@
-/**
- * The limits on the data that one request to a paged store holds in memory. A store in memory needs none,
- * because its responses refer to its own records.
- */
+/** Enforces `Backend.dataLimits`, the limits on the data that one request holds in memory. */
 import type { Backend } from "../../backend/backend.ts";
 import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
 import { type KeyInterval, keyInterval } from "../../core/mvcc/key_interval.ts";
@@ -9,24 +6,8 @@ import { sizeOfKeys } from "../../core/mvcc/range_pass.ts";
 import type { MvccStore } from "../../core/mvcc/store.ts";
 import type { RangeRequest, RequestOp } from "../../proto/kv.ts";
 
-/** Two such responses and their encodings fit a Worker's 128 MB, beside the page cache. */
-const BYTES_MAX = 16 * 1_048_576;
-/** Up to this quota, which an object of release 0.4 could hold, one request can cover a whole store. */
-const WHOLE_QUOTA_BYTES_MAX = 32 * 1_048_576;
 const READ_REMEDY = "read the range in key order with a limit, as entries() does";
 const DELETE_REMEDY = "delete the range in parts, as deleteAll() does";
-
-/** The keys and values that one request may read or delete, in bytes. */
-export function requestBytesMaxOf(backend: Backend): number {
-  if (!backend.machine.store.isPaged) return Infinity;
-  const { quotaBytes } = backend.status();
-  return quotaBytes <= WHOLE_QUOTA_BYTES_MAX ? Math.max(quotaBytes, BYTES_MAX) : BYTES_MAX;
-}
-
-/** The same for a request that only reads. A host with more memory than a Worker allows more. */
-export function readBytesMaxOf(backend: Backend): number {
-  return Math.max(requestBytesMaxOf(backend), backend.readBytesMax ?? 0);
-}
 
 /** A request exceeds the limit. Clients recognize "too much data", and retry with smaller pages. */
 export class TooMuchDataError extends RpcError {
@@ -48,7 +29,8 @@ export function rangeTooLarge(bytesMax: number): TooMuchDataError {
  *
  * @throws {TooMuchDataError} if any branch of the operations would exceed the limit now
  */
-export function checkWriteBytes(store: MvccStore, op: RequestOp, bytesMax: number): void {
+export function checkWriteBytes({ machine: { store }, dataLimits }: Backend, op: RequestOp): void {
+  const bytesMax = dataLimits.writeBytesMax;
   if (bytesMax === Infinity || store.bytesTotal <= bytesMax && op.requestTxn === undefined) return;
   // A backup of a cluster can hold one value that exceeds the limit.
   if (op.requestDeleteRange?.rangeEnd.length === 0) return;

@@ -42,7 +42,7 @@ import type { Backend } from "../../backend/backend.ts";
 import { isHeadroomTxn } from "../../proto/headroom.ts";
 import { proposeInHeadroom } from "./headroom.ts";
 import { putCost, reclaimSpaceOrThrow, txnCost, waitForCompaction } from "./quota.ts";
-import { checkWriteBytes, readBytesMaxOf, requestBytesMaxOf } from "./byte_limits.ts";
+import { checkWriteBytes } from "./byte_limits.ts";
 import { readWithoutExpired, refuseExpired } from "./expired_keys.ts";
 import { responseHeader } from "./header.ts";
 import { LongReads } from "./long_reads.ts";
@@ -84,9 +84,6 @@ export class KvService {
   readonly #backend: Backend;
   readonly #limits: KvLimits;
   readonly #writeSeconds: Histogram | null;
-  /** The keys and values that one write may read or delete. */
-  readonly #bytesMax: number;
-  readonly #readBytesMax: number;
   readonly #reads: LongReads;
   readonly #longWrites: LongWrites;
   /** Reused, so that encoding a request allocates only its result. */
@@ -101,9 +98,7 @@ export class KvService {
     this.#backend = backend;
     this.#limits = { ...DEFAULT_KV_LIMITS, ...limits };
     this.#writeSeconds = writeSeconds;
-    this.#bytesMax = requestBytesMaxOf(backend);
-    this.#readBytesMax = readBytesMaxOf(backend);
-    this.#reads = new LongReads(backend.slices, { bytesMax: this.#readBytesMax });
+    this.#reads = new LongReads(backend.slices, { bytesMax: backend.dataLimits.readBytesMax });
     this.#longWrites = new LongWrites(backend.slices);
   }
 
@@ -146,7 +141,7 @@ export class KvService {
     const begin = () => {
       const pass = store.beginRange(request);
       const mayShorten = context.acceptsShortPages && typeof pass !== "string";
-      return mayShorten ? pass.shortenTo(this.#readBytesMax) : pass;
+      return mayShorten ? pass.shortenTo(this.#backend.dataLimits.readBytesMax) : pass;
     };
     const read = isOneKey
       ? this.#reads.readKey(() => store.range(request), abortCheckOf(context))
@@ -168,7 +163,7 @@ export class KvService {
   ): AsyncGenerator<RangeStreamResponse> {
     requireStreamable(request);
     const read = (page: RangeRequest) => this.range(page, context);
-    if (this.#bytesMax === Infinity) yield* partsOf(await read(request));
+    if (this.#backend.dataLimits.readBytesMax === Infinity) yield* partsOf(await read(request));
     else yield* partsInPages(request, read);
   }
 
@@ -202,7 +197,7 @@ export class KvService {
     if (this.#willBeDenied((user) => mayDeleteRange(user, request), context)) {
       return await propose() as DeleteRangeResponse;
     }
-    checkWriteBytes(this.#backend.machine.store, { requestDeleteRange: request }, this.#bytesMax);
+    checkWriteBytes(this.#backend, { requestDeleteRange: request });
     const work = deleteRangeWork(this.#backend.machine.store, request);
     return await this.#proposeLong(work, propose, context) as DeleteRangeResponse;
   }
@@ -250,7 +245,7 @@ export class KvService {
     if (this.#willBeDenied((user) => mayTxn(user, request), context)) {
       return await propose() as TxnResponse;
     }
-    checkWriteBytes(this.#backend.machine.store, { requestTxn: request }, this.#bytesMax);
+    checkWriteBytes(this.#backend, { requestTxn: request });
     const costBytes = txnCost(request);
     const usesHeadroom = isHeadroomTxn(request);
     if (!usesHeadroom && !this.#backend.hasSpaceFor(costBytes)) {
@@ -348,7 +343,7 @@ export class KvService {
     if (result.reason !== null) throw rpcError(result.reason);
     for (const { pass, settle } of result.pending ?? []) {
       // The write has been applied, so the only alternative to a short page is an unknown outcome.
-      pass.shortenTo(this.#readBytesMax);
+      pass.shortenTo(this.#backend.dataLimits.readBytesMax);
       settle(this.#reads.keep(await this.#reads.finish(pass, abortCheckOf(context))));
     }
     const header = responseHeader(this.#backend, result.revision);

@@ -24,7 +24,7 @@ import { limitError, rpcError } from "../errors.ts";
 import type { Backend } from "../../backend/backend.ts";
 import { isHeadroomLease } from "../../proto/headroom.ts";
 import { proposeInHeadroom } from "./headroom.ts";
-import { readBytesMaxOf, TooMuchDataError } from "./byte_limits.ts";
+import { TooMuchDataError } from "./byte_limits.ts";
 import { responseHeader } from "./header.ts";
 import { LongWrites } from "./long_writes.ts";
 import { reclaimSpaceOrThrow } from "./quota.ts";
@@ -154,7 +154,7 @@ export class LeaseService {
     const user = auth.isEnabled ? auth.rightsOf(context.caller) : null;
     if (typeof user === "string") throw rpcError(user);
     if (user?.mayReadKeysOf(id) === false) throw rpcError("permission denied");
-    const bytesMax = readBytesMaxOf(this.#backend);
+    const bytesMax = this.#backend.dataLimits.readBytesMax;
     if (bytesMax < Infinity) return this.#keysWithin(id, bytesMax);
     const sort = new MergeSort(leases.keyTextsOf(id), (a, b) => a < b ? -1 : 1);
     const keys: Uint8Array[] = [];
@@ -210,7 +210,7 @@ export class LeaseService {
   #listFor(context: CallContext): Promise<LeaseStatus[] | null> {
     const { slices, machine: { auth, leases } } = this.#backend;
     const { version } = auth;
-    const bytesMax = readBytesMaxOf(this.#backend);
+    const bytesMax = this.#backend.dataLimits.readBytesMax;
     if (leases.size * LISTED_LEASE_BYTES > bytesMax) {
       throw new TooMuchDataError("reads", bytesMax, "list keys by range, which shows their leases");
     }

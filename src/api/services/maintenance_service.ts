@@ -128,14 +128,11 @@ export class MaintenanceService {
     };
   }
 
-  /** A paged store may take minutes, so it hashes a frozen state that compaction cannot restart. */
-  async #hashHistory(revision: number, context: CallContext): Promise<KvHash | MvccReason> {
-    const { machine, freezer, slices } = this.#backend;
-    const frozen = freezer?.beginFrozenHash(revision) ?? null;
-    const pass = frozen?.pass ?? machine.store.beginHash(revision);
+  #hashHistory(revision: number, context: CallContext): Promise<KvHash | MvccReason> {
+    const { freezer, slices } = this.#backend;
+    const { pass, msMax, release } = freezer.beginFrozenHash(revision);
     const step = () => pass.step(HASH_STEP_BYTES);
-    if (frozen === null) return await slices.run(step, abortCheckOf(context));
-    return await slices.run(step, abortCheckOf(context), Infinity).finally(frozen.release);
+    return slices.run(step, abortCheckOf(context), msMax).finally(release);
   }
 
   /**
@@ -152,13 +149,9 @@ export class MaintenanceService {
    * Streams a snapshot file. Learners serve it too, and so does a member without a leader, even if
    * the client requires one: a backup matters most when the quorum is lost.
    */
-  snapshot(
-    _request: Empty,
-    context: CallContext,
-  ): AsyncGenerator<SnapshotResponse> {
-    const start = () => snapshotMessages(this.#backend, context, this.#options);
-    const caughtUp = this.#backend.lateCommits?.catchUp();
-    return caughtUp ? startAfter(caughtUp, start) : start();
+  async *snapshot(_request: Empty, context: CallContext): AsyncGenerator<SnapshotResponse> {
+    await this.#backend.lateCommits?.catchUp();
+    yield* snapshotMessages(this.#backend, context, this.#options);
   }
 
   /**
@@ -184,15 +177,6 @@ export class MaintenanceService {
     const version = checkDowngrade(request.action, request.version, level);
     return { header: responseHeader(this.#backend, revision), version };
   }
-}
-
-/** Starts a stream once `ready` has resolved. */
-async function* startAfter<T>(
-  ready: Promise<void>,
-  start: () => AsyncGenerator<T>,
-): AsyncGenerator<T> {
-  await ready;
-  yield* start();
 }
 
 /** An alarm as etcd prints it, in protobuf's text format. */

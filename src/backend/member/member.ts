@@ -19,6 +19,7 @@ import { REQUEST_BYTES_LIMIT } from "../../base/limits.ts";
 import type { Prng } from "../../base/prng.ts";
 import type { SliceScheduler } from "../../base/slice_scheduler.ts";
 import { leaseRenewal, renewedSeconds } from "../../core/state_machine/own_commands.ts";
+import { type Freezer, memoryFreezer } from "../../core/state_machine/freezer.ts";
 import type { Machine } from "../../core/state_machine/machine.ts";
 import {
   decodeMembershipChanges,
@@ -33,14 +34,16 @@ import { MemberError } from "../errors.ts";
 import { Loop } from "./loop.ts";
 import { type OpenedParts, openParts } from "./open.ts";
 import { leaseSecondsMin, type MemberOptions, requestTimeoutMs } from "./options.ts";
-import type {
-  Backend,
-  LateCommits,
-  LeaseTime,
-  OwnDisk,
-  ProposeOptions,
-  RaisesAlarm,
-  WaitOptions,
+import {
+  type Backend,
+  type DataLimits,
+  type LateCommits,
+  type LeaseTime,
+  NO_DATA_LIMITS,
+  type OwnDisk,
+  type ProposeOptions,
+  type RaisesAlarm,
+  type WaitOptions,
 } from "../backend.ts";
 import { deliverInSlices } from "../late_watchers.ts";
 import type { MemoryUse } from "./maintenance/memory_guard.ts";
@@ -79,6 +82,8 @@ export class Member implements Backend, AsyncDisposable {
   /** Resolves when the member has stopped: with the failure, or with undefined after `close`. */
   readonly closed: Promise<Error | undefined>;
   readonly onDemand = null;
+  readonly dataLimits: DataLimits = NO_DATA_LIMITS;
+  readonly freezer: Freezer;
   readonly lateCommits: LateCommits = this;
   readonly disk: OwnDisk = this;
   readonly whenFull: RaisesAlarm = this;
@@ -99,6 +104,7 @@ export class Member implements Backend, AsyncDisposable {
     this.memberId = parts.identity.memberId;
     this.instanceId = parts.identity.storageIdentity.id;
     this.machine = parts.machine;
+    this.freezer = memoryFreezer(parts.machine);
     this.clock = parts.options.clock;
     this.prng = parts.options.prng;
     this.slices = parts.slices;

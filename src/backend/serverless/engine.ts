@@ -7,10 +7,12 @@ import type { LeaseId } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";
 import type { SliceScheduler } from "../../base/slice_scheduler.ts";
 import type { Footprint } from "../../core/state_machine/footprint.ts";
+import type { Freezer } from "../../core/state_machine/freezer.ts";
 import type { Machine } from "../../core/state_machine/machine.ts";
+import type { PagedMachine } from "../../core/state_machine/paged/paged_machine.ts";
 import type { CommandResult } from "../../core/state_machine/result.ts";
 import type { Command } from "../../proto/command.ts";
-import type { Freezer, OwnDisk } from "../backend.ts";
+import type { DataLimits, OwnDisk } from "../backend.ts";
 import type { SharedDatabase } from "./database.ts";
 import type { Batch } from "./entry.ts";
 import type { StoreEvent } from "./events.ts";
@@ -21,10 +23,8 @@ import type { Position, Snapshot } from "./snapshots/snapshots.ts";
 /** A state machine, and how it is saved and kept within its limits. */
 export interface Engine extends OwnDisk {
   readonly machine: Machine;
-  /** See `Backend.freezer`. */
-  readonly freezer?: Freezer;
-  /** See `Backend.readBytesMax`. */
-  readonly readBytesMax?: number | undefined;
+  readonly freezer: Freezer;
+  readonly dataLimits: DataLimits;
   /** Set if the host moves a larger store to another engine. */
   readonly sizeLimit?: SizeLimit | undefined;
   /** Automatic compaction waits until it can remove this many revisions. */
@@ -97,7 +97,7 @@ export interface EngineLoader {
 
 /** A store's state before the first log entry that cannot be applied, if there is one. */
 export interface ReplayedStore {
-  readonly machine: Freezer;
+  readonly machine: PagedMachine;
   readonly position: Position;
   readonly lostEntryCount: number;
 }
@@ -121,6 +121,7 @@ export interface LoadedStore {
 
 /** What an engine's background work needs of its instance. */
 export interface EngineHost {
+  readonly quotaBytes: number;
   readonly slices: SliceScheduler;
   /** Calls `Engine.save` once any save in progress has ended. Resolves with the failure, if any. */
   saveNow(): Promise<{ readonly error: unknown } | null>;

@@ -1,10 +1,12 @@
 import { ByteWriter } from "../../base/byte_writer.ts";
 import type { Prng } from "../../base/prng.ts";
+import { type Freezer, memoryFreezer } from "../../core/state_machine/freezer.ts";
 import { Machine } from "../../core/state_machine/machine.ts";
 import { isCheckpoint } from "../../core/state_machine/machine_snapshot.ts";
 import type { CommandResult } from "../../core/state_machine/result.ts";
 import { decodeSnapshotFile } from "../../core/state_machine/snapshot_file.ts";
 import type { Command } from "../../proto/command.ts";
+import { NO_DATA_LIMITS } from "../backend.ts";
 import type { SharedDatabase } from "./database.ts";
 import type * as engine from "./engine.ts";
 import { StoreDataError, unloadableSnapshot } from "./errors.ts";
@@ -16,7 +18,9 @@ import { type Position, saveSnapshot, type Snapshot } from "./snapshots/snapshot
 /** Holds the whole store in memory. Any number of instances may do so at once. */
 export class MemoryEngine implements engine.Engine {
   readonly machine: Machine;
+  readonly freezer: Freezer;
   readonly sizeLimit: engine.SizeLimit | undefined;
+  readonly dataLimits = NO_DATA_LIMITS;
   readonly isShortOfSpace = false;
   readonly hasSlowReplay = false;
 
@@ -25,6 +29,7 @@ export class MemoryEngine implements engine.Engine {
     const hashSeed = prng.between(0, 2 ** 32);
     // Raft spreads a compaction over empty entries to keep its heartbeats. Here each would cost a commit.
     this.machine = new Machine({ hashSeed, compactionStepBytes: Infinity, onLeaseGrowth });
+    this.freezer = memoryFreezer(this.machine);
     this.sizeLimit = sizeLimit;
     this.restore(snapshot);
   }

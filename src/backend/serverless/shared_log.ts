@@ -6,6 +6,7 @@ import type { Prng } from "../../base/prng.ts";
 import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
 import { SliceScheduler } from "../../base/slice_scheduler.ts";
 import type { Footprint } from "../../core/state_machine/footprint.ts";
+import type { Freezer } from "../../core/state_machine/freezer.ts";
 import type { Machine } from "../../core/state_machine/machine.ts";
 import * as own from "../../core/state_machine/own_commands.ts";
 import type { CommandResult, Reason } from "../../core/state_machine/result.ts";
@@ -16,7 +17,7 @@ import { MemberError } from "../errors.ts";
 import type {
   Backend,
   BlockedExpiry,
-  Freezer,
+  DataLimits,
   LeaseTime,
   OnDemandState,
   OwnDisk,
@@ -91,8 +92,8 @@ export class SharedLog implements Backend, AsyncDisposable {
   readonly onDemand: OnDemandState = this;
   readonly lateCommits = null;
   readonly disk: OwnDisk = { defragment: () => this.#defragment() };
-  readonly freezer: Freezer | undefined;
-  readonly readBytesMax: number | undefined;
+  readonly freezer: Freezer;
+  readonly dataLimits: DataLimits;
   readonly whenFull: StoreSpace;
   /** Called after an entry was applied, before its results are sent, and when a watcher comes or goes. */
   onChange: () => void = () => {};
@@ -128,6 +129,7 @@ export class SharedLog implements Backend, AsyncDisposable {
     const fail = (error: unknown) => this.#fail(error);
     const wait = (delayMs: number) => this.wait(delayMs);
     const engine = store.startEngine({
+      quotaBytes: options.quotaBytes,
       slices: this.slices,
       saveNow: () => this.#snapshots.saveNow(),
       saveSoon: () => this.#snapshots.scheduleEarly(),
@@ -137,7 +139,7 @@ export class SharedLog implements Backend, AsyncDisposable {
     const machine = this.machine = engine.machine;
     this.#engine = engine;
     this.freezer = engine.freezer;
-    this.readBytesMax = engine.readBytesMax;
+    this.dataLimits = engine.dataLimits;
     this.clusterId = this.memberId = store.position.clusterId;
     this.instanceId = machine.members.list()[0].instanceId;
 

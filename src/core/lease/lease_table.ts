@@ -12,7 +12,9 @@ import type { ByteWriter } from "../../base/byte_writer.ts";
 import { latin1, latin1Bytes } from "../../base/bytes.ts";
 import type { LeaseId } from "../../base/ids.ts";
 import { LARGE_LEASE_KEYS, LEASE_BYTES } from "../../base/limits.ts";
+import type { KeySet } from "../mvcc/key_set.ts";
 import type { Lease, LeaseCounts, LeaseObserver, Leases } from "./leases.ts";
+import { textMatcherOf } from "./text_matcher.ts";
 
 export type { Lease, LeaseObserver };
 
@@ -37,6 +39,18 @@ export interface Attachment {
   readonly number: number;
   previous: Attachment | null;
   next: Attachment | null;
+}
+
+/** The maximum number of cached lease checks per key set. The cache is cleared when it is full. */
+const KNOWN_LEASES_MAX = 4_096;
+
+/**
+ * A cached lease check: a key on the lease that is outside the set, or the attachment number below
+ * which all keys are inside it.
+ */
+interface KnownLease {
+  readonly forbiddenKey: Attachment | null;
+  readonly checkedBefore: number;
 }
 
 /** The mutable form of a lease. */
@@ -116,11 +130,6 @@ export class LeaseTable implements Leases {
     return this.#leases.get(id) ?? null;
   }
 
-  /** A table in memory revokes any lease at once. */
-  revokesAtOnce(): boolean {
-    return true;
-  }
-
   /** Whether the lease has so many keys that listing or revoking it should run in steps. */
   isLarge(id: LeaseId): boolean {
     return (this.#leases.get(id)?.keyCount ?? 0) >= LARGE_LEASE_KEYS;
@@ -139,13 +148,11 @@ export class LeaseTable implements Leases {
   }
 
   /** The leases that end by `endMs`, in grant order. */
-  due(endMs: number, countMax: number, keysMax = Infinity): LeaseId[] {
+  due(endMs: number, countMax: number): LeaseId[] {
     const ids: LeaseId[] = [];
-    for (const { id, endsMs, keyCount } of this.#leases.values()) {
-      if (ids.length >= countMax || keysMax <= 0) break;
-      if (endsMs > endMs) continue;
-      ids.push(id);
-      keysMax -= keyCount;
+    for (const { id, endsMs } of this.#leases.values()) {
+      if (ids.length >= countMax) break;
+      if (endsMs <= endMs) ids.push(id);
     }
     return ids;
   }
@@ -321,14 +328,23 @@ export class LeaseTable implements Leases {
     return this.keysOf(id);
   }
 
-  /** The first of a lease's keys at or after `start`, by a scan of them all. */
-  firstKeyFrom(id: LeaseId, start: Uint8Array): Uint8Array | null {
-    const startText = latin1(start);
-    let first: string | null = null;
-    for (const text of this.keyTextsOf(id)) {
-      if (text >= startText && (first === null || text < first)) first = text;
-    }
-    return first === null ? null : latin1Bytes(first);
+  /** It caches, because every put on a lease repeats the check and a lease can have a million keys. */
+  keyCheckOf(keys: KeySet): (id: LeaseId) => boolean {
+    const checks = new Map<LeaseId, KnownLease>();
+    const hasText = textMatcherOf(keys);
+    return (id) => {
+      const { forbiddenKey: known = null, checkedBefore: since = 0 } = checks.get(id) ?? {};
+      if (known !== null && this.isAttached(known, id)) return false;
+      // A large lease whose keys share a permitted range needs no key-by-key check.
+      const span = since === 0 ? this.spanOf(id) : null;
+      const isCovered = span !== null && keys.includes({ intervals: [span] });
+      const forbiddenKey = isCovered ? null : this.findNewest(id, since, (text) => !hasText(text));
+      if (checks.size >= KNOWN_LEASES_MAX) checks.clear();
+      // The scan stopped at the forbidden key, so older attachments are still unchecked.
+      const checkedBefore = forbiddenKey === null ? this.#attachedTotal : since;
+      checks.set(id, { forbiddenKey, checkedBefore });
+      return forbiddenKey === null;
+    };
   }
 
   /** The keys attached to a lease as Latin-1 text, unsorted. A million take some milliseconds. */

@@ -1,6 +1,7 @@
 import type { ByteReader } from "../../base/byte_reader.ts";
 import type { ByteWriter } from "../../base/byte_writer.ts";
 import type { LeaseId } from "../../base/ids.ts";
+import type { KeySet } from "../mvcc/key_set.ts";
 
 /** A lease. Its keys are deleted unless it is renewed within its TTL. */
 export interface Lease {
@@ -61,20 +62,14 @@ export interface Leases {
   get(id: LeaseId): Lease | null;
   /** Whether the lease has so many keys that listing or revoking it should run in steps. */
   isLarge(id: LeaseId): boolean;
-  /** Whether one `revoke` would surely return all of the lease's keys. */
-  revokesAtOnce(id: LeaseId): boolean;
   /** Whether the lease exists and has reached its deadline. */
   isExpired(id: LeaseId): boolean;
   /** All leases, in the same order on all members. */
   list(): IterableIterator<Lease>;
   /** The earliest deadline, or `Infinity` if there is no lease. */
   soonestEndMs(): number;
-  /**
-   * Up to `countMax` leases whose deadline is at or before `endMs`.
-   *
-   * @param keysMax Stops once the returned leases have this many attached keys.
-   */
-  due(endMs: number, countMax: number, keysMax?: number): LeaseId[];
+  /** Up to `countMax` leases whose deadline is at or before `endMs`. */
+  due(endMs: number, countMax: number): LeaseId[];
   /** Advances the lease clock to an entry's timestamp. An earlier timestamp is ignored. */
   advance(clockMs: number): void;
   /**
@@ -101,8 +96,8 @@ export interface Leases {
   keysInOrder(id: LeaseId): Iterable<Uint8Array>;
   /** The same keys as Latin-1 text, in any order. */
   keyTextsOf(id: LeaseId): string[];
-  /** The first of a lease's keys at or after `start`, or null. */
-  firstKeyFrom(id: LeaseId, start: Uint8Array): Uint8Array | null;
+  /** Returns a test of whether all keys of a lease are in `keys`. It may cache, so reuse it. */
+  keyCheckOf(keys: KeySet): (id: LeaseId) => boolean;
   /** Writes the table's part of a snapshot or checkpoint. */
   snapshot(writer: ByteWriter): void;
   /** Replaces the table with what `snapshot` wrote. */

@@ -1,17 +1,11 @@
 /** The _scrub_: incrementally removes the records that a compaction has made unreachable. */
-import { SEGMENT_BYTES, SEGMENT_RECORDS_MAX } from "../../base/limits.ts";
+import { RECORD_BYTES_MIN, SEGMENT_RECORDS_MAX } from "../../base/limits.ts";
 import type { KeyLookup } from "./containers.ts";
 import { type KeyTable, PREFETCH_KEYS_MAX } from "./index/key_table.ts";
 import type { KeyTree } from "./index/key_tree.ts";
 import type { RecordLog } from "./record_log.ts";
 import type { RevisionLog } from "./revision_log.ts";
 import type { Segment } from "./segment.ts";
-
-/**
- * The minimum that a record costs in a step's byte budget, because small records take as long to
- * check as larger ones.
- */
-export const RECORD_BYTES_MIN = Math.ceil(SEGMENT_BYTES / SEGMENT_RECORDS_MAX);
 
 /** The progress of a scrub. It is part of snapshots. */
 export interface ScrubState {

@@ -1,10 +1,11 @@
 /**
- * What the store needs of its indexes. `index/` implements them in memory, and `paged/` in pages.
+ * What the store needs of its containers. `MemoryContainers` and `PagedContainers` implement it.
  *
  * An _entry_ is a number that stands for an indexed key. In pages it is valid only until the next lookup.
  */
 import type { KeyInterval } from "./key_interval.ts";
 import type { RecordLog } from "./record_log.ts";
+import type { ReplacedRecords } from "./replaced_records.ts";
 import type { Segment } from "./segment.ts";
 
 /** Finds the newest record of a key. */
@@ -75,23 +76,48 @@ export interface KeyCursor {
   fill(entries: Uint32Array, onlyAlive?: boolean): number;
 }
 
-/** The containers of a store that keeps its data in pages. */
-export interface PagedParts {
-  readonly log: RecordLog & {
-    /** The approximate size of the records from a revision on. */
-    bytesFrom(main: number): number;
-  };
-  readonly index: KeyLookup & KeyOrder;
-  /** The estimated size of the index. */
+/** Where a store keeps its records and keys, and what reading them costs. */
+export interface Containers {
+  readonly log: RecordLog;
+  readonly table: KeyLookup;
+  readonly tree: KeyOrder;
+  readonly bounds: ReadBounds;
+  /** The size of the indexes, as far as it counts against the quota. */
   readonly indexBytes: number;
-  readonly scrub: {
-    /** Whether `step` has work to do. */
-    readonly isPending: boolean;
-    /** The log's readers skip every record that was replaced before this revision. */
-    readonly walkedBefore: number;
-    /** Called after the compact revision has advanced from `previousRevision`. */
-    begin(previousRevision: number): void;
-    /** Removes compacted records, reading about `budgetBytes` of pages. */
-    step(compactRevision: number, budgetBytes: number): void;
-  };
+  /** Whether `scrubStep` has work to do. */
+  readonly isScrubbing: boolean;
+  /** Called at the store's `revision`, after its compact revision has advanced from `previous`. */
+  beginScrub(revision: number, previous: number): void;
+  /** Removes compacted records, reading about `budgetBytes`. */
+  scrubStep(compactRevision: number, budgetBytes: number): void;
+  /** The cost, in small keys, of reading `keyCount` live keys from `start` on. They must exist. */
+  rangeCost(keyCount: number, start: Uint8Array): number;
+  /** The cost, in small keys, of reading one key at an uncompacted revision, or at 0 for now. */
+  valueCost(key: Uint8Array, revision: number): number;
+  /** Whether reading all history after a revision costs less than visiting the keys of an interval. */
+  isHistoryCheaper(revision: number, interval: KeyInterval): boolean;
+  /** Starts to collect the records replaced through a revision. Null if looking each up is as fast. */
+  findReplaced(through: number, compactRevision: number): ReplacedRecords | null;
+  /** Whether a read threw this error because of the storage, so that other reads may continue. */
+  isReadFailure(error: unknown): boolean;
+}
+
+/** The limits on the data that reads load and copy. */
+export interface ReadBounds {
+  /** Visiting this many bytes of records costs one budget unit. */
+  readonly unitBytes: number;
+  /** Up to this limit, a sorted or filtered range drops keys that cannot be among its results. */
+  readonly prunedLimitMax: number;
+  /** A read-only transaction with more keys runs in steps. */
+  readonly shortTxnKeysMax: number;
+  /** The keys that one search for expired keys visits, and the bytes that it reads. */
+  readonly searchedKeysMax: number;
+  readonly searchedBytesMax: number;
+  /** The history that a watcher reads in one step, and the events that its stream queues. */
+  readonly watchStepBytes: number;
+  /** The events of one revision that a watcher receives, and the bytes of their keys and values. */
+  readonly revisionEventsMax: number;
+  readonly revisionBytesMax: number;
+  /** The size of the cache of encoded changes for read replicas. */
+  readonly feedCacheBytes: number;
 }

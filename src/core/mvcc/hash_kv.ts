@@ -1,11 +1,12 @@
 import { assert } from "../../base/assert.ts";
 import { ByteWriter } from "../../base/byte_writer.ts";
 import { crc32c } from "../../base/crc32.ts";
-import { isNewestAt, RECORD_BYTES_MIN } from "./compaction.ts";
+import { RECORD_BYTES_MIN } from "../../base/limits.ts";
+import { isNewestAt } from "./compaction.ts";
 import type { MvccReason } from "./results.ts";
 import { RecordKeyValue } from "./record_key_value.ts";
 import type { RecordLog, RecordReader } from "./record_log.ts";
-import { ReplacedRecords } from "./replaced_records.ts";
+import type { ReplacedRecords } from "./replaced_records.ts";
 import type { Segment } from "./segment.ts";
 import type { StoreView } from "./store_view.ts";
 
@@ -67,7 +68,7 @@ export class HashPass {
    */
   #newestAt = 0;
   #hash = 0;
-  /** In a paged store, the records that are not the newest at `#newestAt`. */
+  /** The records that are not the newest at `#newestAt`, if the containers collect them. */
   #replaced: ReplacedRecords | null = null;
 
   /**
@@ -103,12 +104,9 @@ export class HashPass {
 
   /** Returns false if more steps are needed. */
   #findReplaced(budgetBytes: number): boolean {
-    const { paged, log } = this.#store;
-    if (paged === null || this.#compactRevision <= 0) return true;
-    if (this.#replaced === null) {
-      const from = paged.scrub.walkedBefore;
-      this.#replaced = new ReplacedRecords(log, from, this.#newestAt, this.#compactRevision);
-    } else if (this.#replaced.isComplete) return true;
+    if (this.#compactRevision <= 0) return true;
+    this.#replaced ??= this.#store.parts.findReplaced(this.#newestAt, this.#compactRevision);
+    if (this.#replaced === null || this.#replaced.isComplete) return true;
     if (!this.#replaced.step(budgetBytes)) return false;
     // Only a new reader skips all that the scrub has found in the meantime.
     this.#reader = this.#readAll();

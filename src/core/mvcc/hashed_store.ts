@@ -1,6 +1,5 @@
 import { hashKv, HashPass, KeptHashes, type KvHash } from "./hash_kv.ts";
 import type { MvccReason } from "./results.ts";
-import type { Segment } from "./segment.ts";
 import type { RestoredParts } from "./snapshot.ts";
 import { MvccStore } from "./store.ts";
 
@@ -8,7 +7,8 @@ import { MvccStore } from "./store.ts";
 export class HashedStore extends MvccStore {
   /**
    * Called at each compaction with a pass that hashes the history as it was just before. The pass
-   * fails with "compacted" if another compaction happens before it finishes.
+   * fails with "compacted" if another compaction happens before it finishes. Only a store in memory
+   * may have this callback.
    */
   onCompaction: ((hash: HashPass) => void) | null = null;
 
@@ -30,15 +30,13 @@ export class HashedStore extends MvccStore {
     super.endRestore(pass);
   }
 
-  override noteCompaction(
-    revision: number,
-    compactRevision: number,
-    segments: readonly Segment[],
-  ): void {
+  override compact(revision: number): MvccReason | null {
+    const { compactRevision } = this;
+    const reason = super.compact(revision);
     // There is no history before revision 1, and a pass would read 0 as "current".
-    if (revision === 0) return;
-    this.onCompaction?.(
-      new HashPass(this, revision, { segments: segments.slice(), compactRevision }),
-    );
+    if (reason !== null || revision === 0 || this.onCompaction === null) return reason;
+    const segments = this.memory.log.segments.slice();
+    this.onCompaction(new HashPass(this, revision, { segments, compactRevision }));
+    return null;
   }
 }

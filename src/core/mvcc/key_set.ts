@@ -97,7 +97,7 @@ export class KeySet {
   }
 
   /** Whether `other` is a subset of this set. */
-  includes(other: KeySet): boolean {
+  includes(other: Pick<KeySet, "intervals">): boolean {
     return other.intervals.every(({ start, end }) => {
       const around = this.around(start);
       if (around === null) return false;

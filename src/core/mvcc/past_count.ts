@@ -5,9 +5,6 @@ import type { Moment } from "./pass.ts";
 import type { RecordReader } from "./record_log.ts";
 import type { StoreView } from "./store_view.ts";
 
-/** Reading a key from its page costs about as much as reading this many bytes of history in order. */
-const KEY_READ_BYTES = 4_096;
-
 /**
  * Counts the keys of an interval at an older revision, in steps: it takes the current count, and undoes
  * the creations and deletions since.
@@ -25,36 +22,14 @@ export class PastCount {
   /** Null when the count is complete. */
   #reader: RecordReader | null;
 
-  private constructor(
-    store: StoreView,
-    interval: KeyInterval,
-    revision: number,
-    now: Moment,
-    count: number,
-  ) {
+  /** @param now The store's current moment. */
+  constructor(store: StoreView, interval: KeyInterval, revision: number, now: Moment) {
     this.#store = store;
     this.#interval = interval;
     this.#revision = revision;
     this.#now = now;
-    this.count = count;
+    this.count = store.tree.countAlive(interval);
     this.#reader = store.log.readFrom(revision + 1);
-  }
-
-  /**
-   * Starts a count, or returns null if a scan is cheaper.
-   *
-   * @param now The store's current moment.
-   */
-  static begin(
-    store: StoreView,
-    interval: KeyInterval,
-    revision: number,
-    now: Moment,
-  ): PastCount | null {
-    if (store.paged === null) return null;
-    const count = store.tree.countAlive(interval);
-    if (store.paged.log.bytesFrom(revision + 1) >= count * KEY_READ_BYTES) return null;
-    return new PastCount(store, interval, revision, now, count);
   }
 
   /** Whether compaction has passed the revision, so the count cannot continue. */

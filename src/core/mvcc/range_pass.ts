@@ -1,4 +1,4 @@
-import { isSingleKey, keyAfter, type KeyInterval, keyInterval } from "./key_interval.ts";
+import { isSingleKey, type KeyInterval, keyInterval } from "./key_interval.ts";
 import { KeyScan, type VisitRecord } from "./index/key_scan.ts";
 import { MergeSort, type Order } from "./merge_sort.ts";
 import { type Moment, type Pass, SHORT_KEYS_MAX } from "./pass.ts";
@@ -12,11 +12,7 @@ import { type RangeRequest, SortOrder, SortTarget } from "../../proto/kv.ts";
 import { TXN_READ_KEYS_MAX } from "../../base/limits.ts";
 import { assert } from "../../base/assert.ts";
 
-/** In a paged store, reading this many bytes counts as reading a key. */
-const PAGED_KEY_BYTES = 4_096;
-/** Up to this limit, a range of a paged store drops keys that cannot be among its results. */
-const PRUNED_LIMIT_MAX = 1_024;
-/** It does so whenever it holds this many keys beyond its limit. */
+/** A range that prunes does so whenever it holds this many keys beyond its limit. */
 const SURPLUS_KEYS_MAX = 256;
 /** Or this many bytes more than after the last time. */
 const SURPLUS_BYTES_MAX = 1_048_576;
@@ -58,6 +54,7 @@ export class RangePass implements Pass<RangeResult> {
    * @param moment The moment to read if the request has no revision. Default: the current revision.
    */
   constructor(store: StoreView, request: RangeRequest, moment: Moment = newest(store)) {
+    const { parts } = store;
     const isNow = request.revision <= 0 || request.revision === moment.revision;
     const interval = keyInterval(request.key, request.rangeEnd);
     // The tree's live counts describe the visible revision, including the open transaction's writes
@@ -66,16 +63,16 @@ export class RangePass implements Pass<RangeResult> {
     const isNewest = isNow && isMomentNewest;
     const count = isNewest && interval !== null ? store.tree.countAlive(interval) : 0;
     const revision = isNow ? moment.revision : request.revision;
-    this.#pastCount = isNewest || interval === null
+    this.#pastCount = isNewest || interval === null || !parts.isHistoryCheaper(revision, interval)
       ? null
-      : PastCount.begin(store, interval, revision, isMomentNewest ? moment : newest(store));
+      : new PastCount(store, interval, revision, isMomentNewest ? moment : newest(store));
     this.#countIsKnown = isNewest || this.#pastCount !== null;
     const needsNoScan = this.#countIsKnown && request.countOnly || isNewest && count === 0;
     this.#request = request;
     this.#result = { revision: moment.revision, kvs: [], more: false, count };
     const isFromEnd = isNewest && wantsLast(request) && count > request.limit;
     this.#fetchMax = request.countOnly ? 0 : isFromEnd ? request.limit + 1 : fetchLimit(request);
-    const prunes = store.paged !== null && request.limit > 0 && request.limit <= PRUNED_LIMIT_MAX;
+    const prunes = request.limit > 0 && request.limit <= parts.bounds.prunedLimitMax;
     this.#pruneAtBytes = prunes && this.#fetchMax === Infinity ? SURPLUS_BYTES_MAX : Infinity;
     const scanned = needsNoScan || interval === null
       ? null
@@ -225,20 +222,9 @@ function lastOf(
   return { start: tree.keyAtRank(tree.rank(start) + count - wanted), end };
 }
 
-/**
- * The cost, in keys, of reading the first `keyCount` live keys of an interval. In a paged store large
- * values cost more, because the result holds copies of them. A cost above `costMax` may be too low.
- */
-function weighed(
-  { tree, paged }: StoreView,
-  interval: KeyInterval,
-  keyCount: number,
-  costMax: number,
-): number {
-  if (paged === null || keyCount === 0 || keyCount > costMax) return keyCount;
-  const end = keyAfter(tree.keyAtRank(tree.rank(interval.start) + keyCount - 1));
-  const byteCount = tree.aliveBytes({ start: interval.start, end }) ?? 0;
-  return Math.max(keyCount, Math.floor(byteCount / PAGED_KEY_BYTES));
+/** The cost, in keys, of reading an interval's first live keys. Above `costMax` it may be too low. */
+function weighed(store: StoreView, keys: KeyInterval, keyCount: number, costMax: number): number {
+  return keyCount > costMax ? keyCount : store.parts.rangeCost(keyCount, keys.start);
 }
 
 function newest({ visibleRevision }: StoreView): Moment {
@@ -261,12 +247,8 @@ export function keysToRead(store: StoreView, request: RangeRequest): number {
 
 /** The cost, in keys, of a range of one key. */
 function keyCost(store: StoreView, { key, revision, keysOnly, countOnly }: RangeRequest): number {
-  if (store.paged === null || keysOnly || countOnly) return 1;
-  const { table, log, visibleRevision, compactRevision } = store;
-  const at = revision > 0 ? revision : visibleRevision;
-  const entry = at < compactRevision ? -1 : table.find(key);
-  if (entry < 0 || !store.locate(entry, at)) return 1;
-  return Math.max(1, Math.floor(log.segment.valueBytes(log.offset) / PAGED_KEY_BYTES));
+  const readsNoValue = keysOnly || countOnly || revision > 0 && revision < store.compactRevision;
+  return readsNoValue ? 1 : store.parts.valueCost(key, revision);
 }
 
 /** The key-value to return for a record, or null if the request's filters exclude it. */

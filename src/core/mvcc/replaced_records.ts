@@ -1,4 +1,4 @@
-import { RECORD_BYTES_MIN } from "./compaction.ts";
+import { RECORD_BYTES_MIN } from "../../base/limits.ts";
 import { AT_PREV_MAIN, AT_PREV_SUB } from "./record.ts";
 import type { RecordLog, RecordReader } from "./record_log.ts";
 import type { Segment } from "./segment.ts";

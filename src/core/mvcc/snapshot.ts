@@ -34,15 +34,11 @@ export interface RestoredHeader {
   readonly scrub: ScrubState | null;
 }
 
-/** The containers of a store in memory. */
-export interface MemoryParts {
+/** The parts of a restored store, for `MvccStore.endRestore`. */
+export interface RestoredParts {
   readonly log: RevisionLog;
   readonly table: KeyTable;
   readonly tree: KeyTree;
-}
-
-/** The parts of a restored store, for `MvccStore.endRestore`. */
-export interface RestoredParts extends MemoryParts {
   readonly header: RestoredHeader;
 }
 

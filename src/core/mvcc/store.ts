@@ -6,15 +6,15 @@
  * in order (`KeyTree`); older ones are linked from it. `txn.ts` executes etcd's requests, and long
  * reads run in steps as a `Pass`. `watch/` serves watches, and `feed/` serves read replicas.
  *
- * A store that is larger than memory runs the same code on the log and index of `paged/`.
+ * A store that is larger than memory runs the same code on the containers of `paged/`.
  *
  * @module
  */
 import { assert } from "../../base/assert.ts";
-import { type ScrubState, scrubStep } from "./compaction.ts";
-import type { KeyLookup, KeyOrder, PagedParts } from "./containers.ts";
+import type { Containers, KeyLookup, KeyOrder } from "./containers.ts";
 import { KeyTable } from "./index/key_table.ts";
 import { KeyTree } from "./index/key_tree.ts";
+import { MemoryContainers } from "./memory_containers.ts";
 import type { MvccReason, RangeResult } from "./results.ts";
 import {
   type LeaseAttachments,
@@ -27,14 +27,12 @@ import { RecordKeyValue } from "./record_key_value.ts";
 import {
   encodeHeader,
   type LeasedKey,
-  type MemoryParts,
   type RestoredParts,
   RestorePass,
   type Snapshot,
 } from "./snapshot.ts";
 import { emptyDraft, type RecordDraft, type RecordLog } from "./record_log.ts";
 import { RevisionLog } from "./revision_log.ts";
-import type { Segment } from "./segment.ts";
 import { WriteTxn } from "./write_txn.ts";
 import type { KeyValue, RangeRequest } from "../../proto/kv.ts";
 
@@ -61,11 +59,18 @@ export interface MvccOptions {
   readonly segmentBytes?: number;
 }
 
-/** The containers and revisions of a paged store. */
-export interface PagedStart {
-  readonly parts: PagedParts;
+/** The containers and revisions that a store starts from. */
+export interface StoreStart {
+  readonly parts: Containers;
   readonly revision: number;
   readonly compactRevision: number;
+}
+
+function emptyInMemory({ segmentBytes, hashSeed = 0 }: MvccOptions): StoreStart {
+  const log = new RevisionLog(segmentBytes);
+  const table = new KeyTable(log, hashSeed);
+  const parts = new MemoryContainers(log, table, new KeyTree(table), null);
+  return { parts, revision: FIRST_REVISION, compactRevision: NEVER_COMPACTED };
 }
 
 const NO_ATTACHMENTS: LeaseAttachments = { attach() {}, detach() {} };
@@ -80,47 +85,27 @@ export class MvccStore implements WritableStore {
   leases: LeaseAttachments = NO_ATTACHMENTS;
   /** The watch hub, and the feed hub while it has cursors. */
   listeners: readonly StoreListener[] = [];
+  /** The open feeds of read replicas. */
+  feedCount = 0;
   /** Called after a watcher or a feed was added or removed. */
   onObserversChanged: () => void = () => {};
 
   /** Counters for metrics. They are not replicated. */
   readonly counts: OperationCounts = noOperations();
 
-  /** The containers of a paged store; null for one in memory. */
-  readonly paged: PagedParts | null;
-
   readonly #options: MvccOptions;
-  #memory: MemoryParts | null = null;
-  #log: RecordLog;
-  #table: KeyLookup;
-  #tree: KeyOrder;
-  #revision = FIRST_REVISION;
-  #visibleRevision = FIRST_REVISION;
-  #compactRevision = NEVER_COMPACTED;
-  /** The progress of removing compacted records, or null if there are none to remove. */
-  #scrub: ScrubState | null = null;
+  #parts: Containers;
+  #revision: number;
+  #visibleRevision: number;
+  #compactRevision: number;
   #txnOpen = false;
   readonly #draft: RecordDraft = emptyDraft();
 
-  constructor(options: MvccOptions = {}, paged: PagedStart | null = null) {
+  constructor(options: MvccOptions = {}, start: StoreStart = emptyInMemory(options)) {
     this.#options = options;
-    this.paged = paged?.parts ?? null;
-    if (paged === null) {
-      const log = this.#log = new RevisionLog(options.segmentBytes);
-      const table = this.#table = new KeyTable(log, this.hashSeed);
-      const tree = this.#tree = new KeyTree(table);
-      this.#memory = { log, table, tree };
-    } else {
-      this.#log = paged.parts.log;
-      this.#table = this.#tree = paged.parts.index;
-      this.#revision = this.#visibleRevision = paged.revision;
-      this.#compactRevision = paged.compactRevision;
-    }
-  }
-
-  /** Whether the data is in pages. Such a store has checkpoints in place of snapshots. */
-  get isPaged(): boolean {
-    return this.paged !== null;
+    this.#parts = start.parts;
+    this.#revision = this.#visibleRevision = start.revision;
+    this.#compactRevision = start.compactRevision;
   }
 
   /** The revision of the last command that changed something. */
@@ -135,22 +120,22 @@ export class MvccStore implements WritableStore {
 
   /** The number of live keys. */
   get keyCount(): number {
-    return this.#table.aliveCount;
+    return this.#parts.table.aliveCount;
   }
 
   /** The total size of all records, and of the index if it is in pages. */
   get bytesInUse(): number {
-    return this.#log.bytesInUse + (this.paged?.indexBytes ?? 0);
+    return this.#parts.log.bytesInUse + this.#parts.indexBytes;
   }
 
   /** The space allocated for the same. */
   get bytesTotal(): number {
-    return this.#log.bytesTotal + (this.paged?.indexBytes ?? 0);
+    return this.#parts.log.bytesTotal + this.#parts.indexBytes;
   }
 
   /** The current key-value of a key, or null. */
   get(key: Uint8Array): KeyValue | null {
-    const table = this.#table;
+    const { table } = this.#parts;
     if (table.find(key) < 0 || !table.foundAlive) return null;
     return new RecordKeyValue(table.foundSegment, table.foundOffset);
   }
@@ -182,33 +167,14 @@ export class MvccStore implements WritableStore {
     if (revision <= this.#compactRevision) return "compacted";
     if (revision > this.#revision) return "future revision";
     for (const listener of this.listeners) listener.onCompact(revision);
-    const before = this.#compactRevision;
+    this.#parts.beginScrub(this.#revision, this.#compactRevision);
     this.#compactRevision = revision;
-    if (this.paged !== null) {
-      this.paged.scrub.begin(before);
-      return null;
-    }
-    const { log } = this.memory;
-    // Only sealed segments can be rewritten, and in a small store the tail holds every record.
-    log.sealTail();
-    this.noteCompaction(revision, before, log.segments);
-    this.#scrub = { endMain: this.#revision + 1, done: 0 };
     return null;
   }
 
-  /**
-   * A hook for subclasses, called at each compaction in memory with the previous compact revision
-   * and the segments before the scrub.
-   */
-  noteCompaction(
-    _revision: number,
-    _compactRevision: number,
-    _segments: readonly Segment[],
-  ): void {}
-
   /** Whether compacted records remain to be removed. */
   get compacting(): boolean {
-    return this.paged?.scrub.isPending ?? this.#scrub !== null;
+    return this.#parts.isScrubbing;
   }
 
   /**
@@ -218,13 +184,8 @@ export class MvccStore implements WritableStore {
    */
   compactStep(budgetBytes: number): boolean {
     assert(!this.#txnOpen, "A compaction step must not run within a transaction");
-    this.paged?.scrub.step(this.#compactRevision, budgetBytes);
-    if (this.#scrub === null) return !this.compacting;
-    const { log, table, tree } = this.memory;
-    if (scrubStep(log, table, tree, this.#compactRevision, this.#scrub, budgetBytes)) {
-      this.#scrub = null;
-    }
-    return this.#scrub === null;
+    this.#parts.scrubStep(this.#compactRevision, budgetBytes);
+    return !this.compacting;
   }
 
   /**
@@ -256,8 +217,8 @@ export class MvccStore implements WritableStore {
     const header = encodeHeader({
       revision: this.#revision,
       compactRevision: this.#compactRevision,
-      scrub: this.#scrub,
-      tailIsEmpty: this.#log.tail.count === 0,
+      scrub: this.memory.scrub,
+      tailIsEmpty: this.#parts.log.tail.count === 0,
       ids,
     });
     return { header, segments };
@@ -296,15 +257,11 @@ export class MvccStore implements WritableStore {
   /** Replaces the store's contents with the result of a completed restore or import. */
   endRestore({ header, log, table, tree }: RestoredParts): void {
     assert(!this.#txnOpen, "A snapshot must not be restored within a transaction");
-    assert(this.paged === null, "A paged store is opened again, not restored");
+    assert(this.#parts instanceof MemoryContainers, "A paged store is opened again, not restored");
     const revisionBefore = this.#revision;
-    this.#memory = { log, table, tree };
-    this.#log = log;
-    this.#table = table;
-    this.#tree = tree;
+    this.#parts = new MemoryContainers(log, table, tree, header.scrub);
     this.#revision = this.#visibleRevision = header.revision;
     this.#compactRevision = header.compactRevision;
-    this.#scrub = header.scrub;
     for (const listener of this.listeners) listener.onRestore(revisionBefore);
   }
 
@@ -315,25 +272,30 @@ export class MvccStore implements WritableStore {
     return this.#options.hashSeed ?? 0;
   }
 
-  /** The containers of a store that is not paged. */
-  get memory(): MemoryParts {
-    assert(this.#memory !== null, "A paged store has no containers in memory");
-    return this.#memory;
+  /** The records and their indexes. */
+  get parts(): Containers {
+    return this.#parts;
+  }
+
+  /** The same, for snapshots and other work that only a store in memory does. */
+  get memory(): MemoryContainers {
+    assert(this.#parts instanceof MemoryContainers, "A paged store has no containers in memory");
+    return this.#parts;
   }
 
   /** The records. */
   get log(): RecordLog {
-    return this.#log;
+    return this.#parts.log;
   }
 
   /** The index from key to newest record. */
   get table(): KeyLookup {
-    return this.#table;
+    return this.#parts.table;
   }
 
   /** The ordered index of keys. */
   get tree(): KeyOrder {
-    return this.#tree;
+    return this.#parts.tree;
   }
 
   /**
@@ -362,8 +324,7 @@ export class MvccStore implements WritableStore {
 
   /** See {@linkcode StoreView.locate}. */
   locate(entry: number, revision: number, subBefore = Infinity): boolean {
-    const table = this.#table;
-    const log = this.#log;
+    const { table, log } = this.#parts;
     if (revision === this.#visibleRevision && subBefore === Infinity) {
       if (table.alive(entry) === 0) return false;
       log.segment = table.segment(entry);

@@ -1,4 +1,4 @@
-import type { KeyLookup, KeyOrder, PagedParts } from "./containers.ts";
+import type { Containers, KeyLookup, KeyOrder } from "./containers.ts";
 import type { MvccReason, RangeResult } from "./results.ts";
 import type { RecordLog } from "./record_log.ts";
 import type { KeyValue, RangeRequest } from "../../proto/kv.ts";
@@ -22,8 +22,8 @@ export interface StoreView {
   readonly table: KeyLookup;
   /** The ordered index of keys. */
   readonly tree: KeyOrder;
-  /** The containers of a paged store; null for one in memory. */
-  readonly paged: PagedParts | null;
+  /** The owner of these three. */
+  readonly parts: Containers;
   /** Counters for metrics. They are not replicated. */
   readonly counts: OperationCounts;
   /**

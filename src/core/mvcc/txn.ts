@@ -54,9 +54,6 @@ export interface TxnLimits {
 
 const TXN_LIMITS: TxnLimits = { readKeysMax: TXN_READ_KEYS_MAX, writeUnitsMax: WRITE_UNITS_MAX };
 
-/** The keys of a short transaction on a paged store. Each may read a page as large as a request. */
-const PAGED_SHORT_KEYS_MAX = 4;
-
 /** Executes a standalone put. */
 export function executePut(
   store: MvccStore,
@@ -352,8 +349,8 @@ export class ReadTxnPass implements Pass<TxnResult | MvccReason> {
     const isOfOne = ({ rangeEnd }: { readonly rangeEnd: Uint8Array }) => isSingleKey(rangeEnd);
     const reads = ({ requestRange }: RequestOp) =>
       requestRange === undefined || isOfOne(requestRange);
-    const isFew = this.#store.paged === null ||
-      compare.length + Math.max(success.length, failure.length) <= PAGED_SHORT_KEYS_MAX;
+    const isFew = compare.length + Math.max(success.length, failure.length) <=
+      this.#store.parts.bounds.shortTxnKeysMax;
     return isFew && compare.every(isOfOne) && success.every(reads) && failure.every(reads);
   }
 

@@ -7,8 +7,6 @@ import type {
   LeaseKeepAliveResponse,
   LeaseRevokeRequest,
 } from "../../proto/lease.ts";
-import { LeaseTable } from "../lease/lease_table.ts";
-import { LargeRevocation } from "./large_revocation.ts";
 import type { MachineState, Outcome } from "./outcome.ts";
 import { AlarmType } from "../../proto/maintenance.ts";
 
@@ -29,9 +27,11 @@ export function applyLeaseGrant(state: MachineState, { id, ttl }: LeaseGrantRequ
 export function applyLeaseRevoke(state: MachineState, { id }: LeaseRevokeRequest): Outcome {
   if (state.alarms.has(AlarmType.CORRUPT)) return "corrupt";
   const { store, leases, prepared } = state;
-  if (leases instanceof LeaseTable && leases.isLarge(id)) {
-    const isPrepared = prepared?.id === id && prepared.isCurrent;
-    (isPrepared ? prepared : new LargeRevocation({ store, leases }, id)).commit();
+  const revocation = prepared?.id === id && prepared.isCurrent
+    ? prepared
+    : state.beginRevocation(id);
+  if (revocation !== null) {
+    revocation.commit();
     return {};
   }
   const keys = leases.revoke(id);

@@ -11,11 +11,6 @@ import { isFromKey, isSingleKey, keyInterval } from "../mvcc/key_interval.ts";
 import { NO_LEASE } from "../mvcc/results.ts";
 import type { Machine } from "./machine.ts";
 
-/** The keys that one search of a paged store visits, about 0.1 s of work. */
-export const SEARCHED_KEYS_MAX = 2_000;
-/** The same for the bytes that it reads. */
-const SEARCHED_BYTES_MAX = 16 * 1_048_576;
-
 /** Commands whose result no lease changes. A Deno KV write compares the expiry time in each entry. */
 const WITHOUT_LEASES: readonly CommandKind[] = [
   CommandKind.Alarm,
@@ -115,30 +110,31 @@ function addOperation(draft: Draft, op: RequestOp): void {
 /**
  * The live keys in `ranges` whose leases end by `endMs`. Overlapping ranges may repeat a key.
  *
- * @returns null if the store is paged, and both the ranges and the due leases are too large to search.
+ * @returns null if both the ranges and the due leases exceed the store's `ReadBounds`.
  */
 export function dueKeysIn(
   machine: Machine,
   ranges: readonly KeyRange[],
   endMs: number,
 ): DueKey[] | null {
-  if (!machine.store.isPaged) return searchLeases(machine, ranges, endMs, Infinity, Infinity);
-  return searchRanges(machine, ranges, endMs) ??
-    searchLeases(machine, ranges, endMs, SEARCHED_KEYS_MAX, SEARCHED_BYTES_MAX);
+  return searchRanges(machine, ranges, endMs) ?? searchLeases(machine, ranges, endMs);
 }
 
+/** Returns null unless the index shows that the ranges are small. */
 function searchRanges(
   machine: Machine,
   ranges: readonly KeyRange[],
   endMs: number,
 ): DueKey[] | null {
-  const { tree, table } = machine.store;
+  const { tree, table, parts: { bounds } } = machine.store;
   const intervals = ranges.flatMap(({ key, rangeEnd }) => keyInterval(key, rangeEnd) ?? []);
   let [keyCount, byteCount] = [0, 0];
   for (const interval of intervals) {
+    const intervalBytes = tree.aliveBytes(interval);
+    if (intervalBytes === null) return null;
     keyCount += tree.countAlive(interval);
-    byteCount += tree.aliveBytes(interval) ?? 0;
-    if (keyCount > SEARCHED_KEYS_MAX || byteCount > SEARCHED_BYTES_MAX) return null;
+    byteCount += intervalBytes;
+    if (keyCount > bounds.searchedKeysMax || byteCount > bounds.searchedBytesMax) return null;
   }
   const due: DueKey[] = [];
   for (const interval of intervals) {
@@ -152,12 +148,11 @@ function searchRanges(
 }
 
 function searchLeases(
-  { leases }: Machine,
+  { leases, store }: Machine,
   ranges: readonly KeyRange[],
   endMs: number,
-  keysMax: number,
-  bytesMax: number,
 ): DueKey[] | null {
+  const { searchedKeysMax: keysMax, searchedBytesMax: bytesMax } = store.parts.bounds;
   const ids = leases.due(endMs, keysMax + 1);
   if (ids.length > keysMax) return null;
   const due: DueKey[] = [];

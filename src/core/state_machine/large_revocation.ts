@@ -29,6 +29,20 @@ interface State {
 /** Work that yields the units that it has used. */
 type Steps = Generator<number, void>;
 
+/** A machine's leases, and how it revokes a large one. */
+export interface RevocableLeases {
+  readonly leases: Leases;
+  /** Null if the keys of this lease are deleted one by one. */
+  beginRevocation(id: LeaseId): LargeRevocation | null;
+}
+
+/** The leases of a machine in memory. */
+export function revocableInBulk(store: MvccStore, leases: LeaseTable): RevocableLeases {
+  const beginRevocation = (id: LeaseId) =>
+    leases.isLarge(id) ? new LargeRevocation({ store, leases }, id) : null;
+  return { leases, beginRevocation };
+}
+
 /** The large lease that a command revokes or expires; null for any other command. */
 export function largeLeaseOf(
   leases: Leases,

@@ -21,7 +21,7 @@ import { dropIfEmpty, isLeaseOfKey } from "../lease/key_leases.ts";
 import type { Leases } from "../lease/leases.ts";
 import { hashBytes } from "../mvcc/index/key_hash.ts";
 import { HashedStore } from "../mvcc/hashed_store.ts";
-import type { MvccOptions, PagedStart } from "../mvcc/store.ts";
+import type { MvccOptions, StoreStart } from "../mvcc/store.ts";
 import type { TxnLimits } from "../mvcc/txn.ts";
 import { WatchHub } from "../mvcc/watch/watch_hub.ts";
 import {
@@ -48,7 +48,7 @@ import {
   IdentityTable,
 } from "./identity_table.ts";
 import type { StoredResult } from "./stored_result.ts";
-import { largeLeaseOf, LargeRevocation } from "./large_revocation.ts";
+import { largeLeaseOf, revocableInBulk, type RevocableLeases } from "./large_revocation.ts";
 import {
   type MachineSnapshot,
   openSnapshotHeader,
@@ -94,9 +94,8 @@ export interface MachineOptions extends MvccOptions {
   readonly onLeaseGrowth?: (heapBytes: number) => void;
 }
 
-/** The state that a `PagedMachine` starts from. */
-export interface PagedMachineStart extends PagedStart {
-  readonly leases: Leases;
+/** The state that a machine starts from. By default it is empty, and in memory. */
+export interface MachineStart extends StoreStart, RevocableLeases {
   readonly level: number;
 }
 
@@ -151,17 +150,19 @@ export class Machine {
 
   constructor(
     { compactionStepBytes, levelMax, identityBounds, ...options }: MachineOptions = {},
-    paged: PagedMachineStart | null = null,
+    start?: MachineStart,
   ) {
     this.identities = new IdentityTable(identityBounds, () => this.leases.clockMs);
     this.#compactionStepBytes = compactionStepBytes ?? COMPACTION_STEP_BYTES;
     this.#levelMax = levelMax ?? LEVEL;
-    this.store = new HashedStore(options, paged);
+    this.store = new HashedStore(options, start);
     this.#onLeaseGrowth = options.onLeaseGrowth ?? (() => {});
-    this.leases = paged?.leases ?? new LeaseTable(this.#onLeaseGrowth);
+    const { leases, beginRevocation } = start ??
+      revocableInBulk(this.store, new LeaseTable(this.#onLeaseGrowth));
+    this.leases = leases;
     this.auth = new AuthTable(this.leases, () => hasDatabases(this.store));
     this.watches = new WatchHub(this.store, options.watchersAtOnceMax);
-    const { store, leases, members, alarms, auth } = this;
+    const { store, members, alarms, auth } = this;
     store.leases = {
       attach: (lease, key) => leases.attach(lease, key),
       detach: (lease, key) => {
@@ -170,12 +171,13 @@ export class Machine {
       },
     };
     const leaseExists = (lease: LeaseId) => leases.has(lease);
-    const level = paged?.level ?? LEVEL_FIRST;
+    const level = start?.level ?? LEVEL_FIRST;
     const databases = new KnownDatabases(store);
     this.#state = {
       level,
       store,
       leases,
+      beginRevocation,
       members,
       alarms,
       auth,
@@ -207,7 +209,7 @@ export class Machine {
 
   /** Whether any watcher or read replica feed is listening for changes. */
   get isObserved(): boolean {
-    return this.watches.watcherCount > 0 || this.store.listeners.length > 1;
+    return this.watches.watcherCount > 0 || this.store.feedCount > 0;
   }
 
   /**
@@ -226,8 +228,8 @@ export class Machine {
    * @throws {MalformedBytesError} As `apply` does.
    */
   prepare(data: Uint8Array): ((budget: StepBudget) => boolean) | null {
-    const { store, leases } = this;
-    if (!(leases instanceof LeaseTable) || leases.attachedKeyCount < LARGE_LEASE_KEYS) return null;
+    const { leases } = this;
+    if (leases.attachedKeyCount < LARGE_LEASE_KEYS) return null;
     const reader = new ByteReader(data);
     const clockMs = Math.max(leases.clockMs, decodeStamp(reader));
     const { origin, count } = decodeBatchHead(reader);
@@ -239,8 +241,8 @@ export class Machine {
     if (kind === CommandKind.LeaseExpire && leases.get(id)!.endsMs > clockMs) return null;
     const user = this.#principalOf(kind, login, origin);
     if (typeof user === "string" || user?.mayWriteKeysOf(id) === false) return null;
-    const revocation = this.#state.prepared = new LargeRevocation({ store, leases }, id);
-    return (budget) => revocation.prepare(budget);
+    const revocation = this.#state.prepared = this.#state.beginRevocation(id);
+    return revocation && ((budget) => revocation.prepare(budget));
   }
 
   /**

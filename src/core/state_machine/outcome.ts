@@ -1,19 +1,17 @@
 import type { AlarmTable } from "./alarms.ts";
 import type { AuthTable } from "./auth/auth_table.ts";
 import type { KnownDatabases } from "./databases/known_databases.ts";
-import type { LargeRevocation } from "./large_revocation.ts";
-import type { Leases } from "../lease/leases.ts";
+import type { LargeRevocation, RevocableLeases } from "./large_revocation.ts";
 import type { MembersTable } from "./members.ts";
 import type { MvccStore } from "../mvcc/store.ts";
 import type { LeaseExists, TxnLimits } from "../mvcc/txn.ts";
 import type { PartialResponse, Reason } from "./result.ts";
 
 /** The state that commands read and modify. */
-export interface MachineState {
+export interface MachineState extends RevocableLeases {
   /** The cluster's feature level. The state contains nothing from a higher level. */
   level: number;
   readonly store: MvccStore;
-  readonly leases: Leases;
   readonly members: MembersTable;
   readonly alarms: AlarmTable;
   readonly auth: AuthTable;

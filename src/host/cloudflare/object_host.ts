@@ -2,6 +2,7 @@ import { assert } from "../../base/assert.ts";
 import { messageOf } from "../../base/error_message.ts";
 import type { KvorumClient } from "../../client/client.ts";
 import { KvorumError } from "../../client/errors.ts";
+import { PagedMachine } from "../../core/state_machine/paged/paged_machine.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { type Salvage, salvageOf, salvageStore } from "../serverless/salvage.ts";
 import { ObjectTasks } from "./alarm/object_tasks.ts";
@@ -143,9 +144,9 @@ export class ObjectHost {
     if (!this.#exists) throw new KvorumError("NOT_FOUND", "The object has no store");
     // An open store reuses pages, so only its own machine can keep them readable.
     const store = await this.open();
-    if (store instanceof ObjectStore && store.log.freezer) {
+    if (store instanceof ObjectStore && store.log.machine instanceof PagedMachine) {
       const { clusterId, appliedIndex: index } = store.log.status();
-      return await salvageOf(store.log.freezer, { clusterId, index }, PLATFORM_CLOCK);
+      return await salvageOf(store.log.machine, { clusterId, index }, PLATFORM_CLOCK);
     }
     return await salvageStore({ database: objectDatabase(storage, options) });
   }

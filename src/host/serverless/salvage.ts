@@ -1,9 +1,9 @@
-import type { Freezer } from "../../backend/backend.ts";
 import { asRequestError, StoreDataError } from "../../backend/serverless/errors.ts";
 import { settingsOf, type StoreLocation } from "../../backend/serverless/options.ts";
 import type { Clock } from "../../base/clock.ts";
 import { sleep } from "../../base/sleep.ts";
 import type { PagedBackup } from "../../core/state_machine/paged/paged_backup.ts";
+import type { PagedMachine } from "../../core/state_machine/paged/paged_machine.ts";
 import type { SnapshotOrigin } from "../../core/state_machine/snapshot_file.ts";
 import { createSha256 } from "../../platform/sha256.ts";
 import { forCaller } from "./caller_error.ts";
@@ -64,7 +64,7 @@ export async function salvageStore(location: StoreLocation): Promise<Salvage> {
 
 /** Salvages a machine, which may keep running. @param onEnd Called when the backup has ended. */
 export async function salvageOf(
-  machine: Freezer,
+  machine: PagedMachine,
   { clusterId, index }: Omit<SnapshotOrigin, "term">,
   clock: Clock,
   onEnd?: () => Promise<void>,

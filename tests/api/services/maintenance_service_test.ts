@@ -139,17 +139,17 @@ Deno.test("MaintenanceService.downgrade() reports whether a rollback is possible
   assertEquals((await send(DowngradeAction.CANCEL, "")).version, "3.6");
 });
 
-Deno.test("MaintenanceService.snapshot() streams the state at the time of the call, then a digest", async () => {
+Deno.test("MaintenanceService.snapshot() streams the state at its first message, then a digest", async () => {
   const { member, kv, maintenance } = setUp();
   for (let i = 0; i < 50; i++) await kv.put(put(`k${i}`, 20_000), ANONYMOUS_CONTEXT);
   const expected = member.machine.hash();
   const messages = maintenance.snapshot({}, ANONYMOUS_CONTEXT);
-  await kv.put(put("later", 10), ANONYMOUS_CONTEXT);
   const blobs: Uint8Array[] = [];
   const remaining: number[] = [];
   for await (const { blob, remainingBytes } of messages) {
     blobs.push(blob);
     remaining.push(remainingBytes);
+    await kv.put(put("later", 10), ANONYMOUS_CONTEXT);
   }
   const digest = blobs.pop() as Uint8Array;
   const content = concatBytes(blobs);

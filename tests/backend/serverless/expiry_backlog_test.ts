@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { PagedLoader } from "../../../src/backend/serverless/paged/paged_loader.ts";
 import { openKv } from "../../../src/client/deno_kv/mod.ts";
-import { SEARCHED_KEYS_MAX } from "../../../src/core/state_machine/footprint.ts";
+import { PAGED_BOUNDS } from "../../../src/core/mvcc/paged/paged_containers.ts";
 import {
   alarms,
   compare,
@@ -21,6 +21,7 @@ import { Deployment, NEAR } from "./deployment.ts";
 
 /** Ten entries expire this many leases. */
 const BACKLOG = 2_500;
+const SEARCHED_KEYS_MAX = PAGED_BOUNDS.searchedKeysMax;
 const SERIALIZABLE = { serializable: true };
 
 async function openPaged(deployment: Deployment, appendMs = () => NEAR.requestMs) {

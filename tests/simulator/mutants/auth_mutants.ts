@@ -424,9 +424,9 @@ export const AUTH_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "a lease's cached permission ignores newly attached keys",
-    file: "core/state_machine/auth/user_rights.ts",
-    search: "if (known !== null && leases.isAttached(known, id)) return false;",
-    replace: "if (known !== null || this.#leases.has(id)) return known === null;",
+    file: "core/lease/lease_table.ts",
+    search: "if (known !== null && this.isAttached(known, id)) return false;",
+    replace: "if (known !== null || checks.has(id)) return known === null;",
     caughtBy: [
       "core/state_machine/access_test.ts",
       "Machine.apply() requires write access to all keys on a lease to use it",

@@ -155,7 +155,7 @@ export const MACHINE_MUTANTS: readonly Mutant[] = [
   {
     name: "a restore abandons a running compaction",
     file: "core/mvcc/store.ts",
-    search: "this.#scrub = header.scrub;",
+    search: "tree, header.scrub);",
     replace: "",
     caughtBy: ["core/mvcc/snapshot_test.ts", "MvccStore.restore() resumes a pending compaction"],
   },

@@ -21,7 +21,7 @@ export interface PagingPolicy extends Pick<PagingOptions, "cacheBytes" | "pageBy
   readonly isDefault: boolean;
   /** Whether opening converts a store that is held in memory. */
   readonly converts: boolean;
-  /** See `Backend.readBytesMax`. */
+  /** Raises `DataLimits.readBytesMax`, on a host with more memory than a Worker. */
   readonly readBytesMax?: number | undefined;
   /** The size at which a store that is held in memory stops, so that its host can convert it. */
   readonly memoryLimit?: SizeLimit | undefined;

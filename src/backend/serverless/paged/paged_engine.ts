@@ -8,6 +8,7 @@ import type { PagedMachine } from "../../../core/state_machine/paged/paged_machi
 import type { CommandResult } from "../../../core/state_machine/result.ts";
 import type { Command } from "../../../proto/command.ts";
 import { Login } from "../../../proto/login.ts";
+import type { DataLimits } from "../../backend.ts";
 import type { SharedDatabase } from "../database.ts";
 import type { DueLeases, Engine, EngineHost, ExpiryPlan } from "../engine.ts";
 import { asRequestError, StoreDataError } from "../errors.ts";
@@ -16,6 +17,10 @@ import { dueLeasesOf, planExpirySlice } from "./expiry_slices.ts";
 import { PageSpace } from "./page_space.ts";
 import type { PageStorage } from "./page_storage.ts";
 
+/** Two such responses and their encodings fit a Worker's 128 MB, beside the page cache. */
+const DATA_BYTES_MAX = 16 * 1_048_576;
+/** Up to this quota, which an object of release 0.4 could hold, one request can cover a whole store. */
+const WHOLE_QUOTA_BYTES_MAX = 32 * 1_048_576;
 /** The interval between checks for the space that a compaction frees. */
 const POLL_MS = 25;
 /** Replaying this much `Pager.work` is noticeable: it changes about 1,500 keys or 256 pages. */
@@ -30,7 +35,7 @@ const UNSAVED_COMPACTION_BYTES_MAX = 8 * 1_048_576;
 export class PagedEngine implements Engine {
   readonly machine: PagedMachine;
   readonly freezer: PagedMachine;
-  readonly readBytesMax: number | undefined;
+  readonly dataLimits: DataLimits;
   /** Compaction visits only the history that it removes. */
   readonly compactionRevisionsMin = 0;
   readonly #space: PageSpace;
@@ -46,7 +51,10 @@ export class PagedEngine implements Engine {
   /** @param headerBytes The size of the last checkpoint. */
   constructor(machine: PagedMachine, pages: PageStorage, host: EngineHost, headerBytes: number) {
     this.machine = this.freezer = machine;
-    this.readBytesMax = pages.policy.readBytesMax;
+    const wholeBytes = host.quotaBytes <= WHOLE_QUOTA_BYTES_MAX ? host.quotaBytes : 0;
+    const writeBytesMax = Math.max(wholeBytes, DATA_BYTES_MAX);
+    const readBytesMax = Math.max(writeBytesMax, pages.policy.readBytesMax ?? 0);
+    this.dataLimits = { readBytesMax, writeBytesMax };
     this.#space = new PageSpace(machine, pages, headerBytes);
     this.#host = host;
     pages.onLost = host.fail;

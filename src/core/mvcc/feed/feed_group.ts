@@ -184,9 +184,8 @@ class Batch {
   /** Adds a record as an event if its key is in `keys`. */
   examine(keys: KeySet, segment: Segment, offset: number): void {
     this.isNew = false;
-    this.#budget.units -= RECORD_UNITS;
-    // In a paged store, even a record that is skipped has to be read.
-    if (this.#store.paged !== null) this.#budget.units -= segment.recordBytes(offset) / UNIT_BYTES;
+    const { unitBytes } = this.#store.parts.bounds;
+    this.#budget.units -= RECORD_UNITS + segment.recordBytes(offset) / unitBytes;
     if (!keys.has(segment.key(offset))) return;
     const byteCount = segment.keyBytes(offset) + segment.valueBytes(offset) + EVENT_BYTES;
     this.#budget.units -= EVENT_UNITS + byteCount / UNIT_BYTES;

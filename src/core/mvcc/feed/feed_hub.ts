@@ -10,7 +10,7 @@ import { RECORD_HEADER_BYTES } from "../record.ts";
 import { FeedCursor } from "./feed_cursor.ts";
 import { FeedGroup } from "./feed_group.ts";
 import { FeedMessage } from "./feed_message.ts";
-import { FEED_STEPS_BYTES_MAX, PAGED_STEPS_BYTES_MAX, StepCache } from "./feed_steps.ts";
+import { StepCache } from "./feed_steps.ts";
 import { IntervalTree } from "../watch/interval_tree.ts";
 import type { KeyInterval } from "../key_interval.ts";
 import type { KeySet } from "../key_set.ts";
@@ -41,6 +41,7 @@ interface FeedLimits {
 /** A store that accepts commit listeners. */
 export interface ObservableStore extends StoreView {
   listeners: readonly StoreListener[];
+  feedCount: number;
 }
 
 type Group = FeedGroup<FeedCursor>;
@@ -81,8 +82,7 @@ export class FeedHub implements StoreListener {
     this.#knownAfter = knownAfter;
     this.store = store;
     this.#onDue = onDue;
-    stepsBytesMax ??= store.paged === null ? FEED_STEPS_BYTES_MAX : PAGED_STEPS_BYTES_MAX;
-    this.#steps = new StepCache(stepsBytesMax);
+    this.#steps = new StepCache(stepsBytesMax ?? store.parts.bounds.feedCacheBytes);
   }
 
   /** The size of the cached steps. */
@@ -97,6 +97,7 @@ export class FeedHub implements StoreListener {
    * @param onReady Called when `take` may have a response after it returned null.
    */
   open(keys: KeySet, afterRevision: number, onReady: () => void): FeedCursor {
+    this.store.feedCount++;
     if (this.cursorCount++ === 0) this.store.listeners = [...this.store.listeners, this];
     this.store.onObserversChanged?.();
     const group = this.#groupOf(keys);
@@ -127,6 +128,7 @@ export class FeedHub implements StoreListener {
   /** Releases a closed cursor's share of its group. */
   forget(group: Group): void {
     if (--group.cursorCount === 0) this.#dropGroup(group);
+    this.store.feedCount--;
     if (--this.cursorCount > 0) return;
     this.store.listeners = this.store.listeners.filter((listener) => listener !== this);
     this.store.onObserversChanged?.();
@@ -221,7 +223,7 @@ export class FeedHub implements StoreListener {
         group.readAhead(budget);
       } catch (error) {
         // A cursor that needs the unreadable page gets this error from `take`. Other groups continue.
-        if (this.store.paged === null) throw error;
+        if (!this.store.parts.isReadFailure(error)) throw error;
       }
       this.#wakeAll(group);
       if (!this.#wakeDue(budget)) return false;

@@ -1,11 +1,5 @@
 import type { FeedMessage } from "./feed_message.ts";
 
-/**
- * The default size of the step cache, which holds a few seconds of changes of a very busy store.
- */
-export const FEED_STEPS_BYTES_MAX = 16 * 1_048_576;
-/** The same for a paged store, in which a step also holds copies of its records. */
-export const PAGED_STEPS_BYTES_MAX = 1_048_576;
 /** The estimated memory of a step without its message bytes. */
 const STEP_BYTES = 400;
 

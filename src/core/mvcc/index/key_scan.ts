@@ -2,7 +2,7 @@ import { concatBytes } from "../../../base/bytes.ts";
 import type { KeyInterval } from "../key_interval.ts";
 import type { Moment } from "../pass.ts";
 import type { Segment } from "../segment.ts";
-import { type StepBudget, UNIT_BYTES } from "../../../base/step_budget.ts";
+import type { StepBudget } from "../../../base/step_budget.ts";
 import type { StoreView } from "../store_view.ts";
 
 const ZERO = new Uint8Array(1);
@@ -49,7 +49,7 @@ export class KeyScan {
     const { table, log } = store;
     const { revision, subBefore } = this.#moment;
     const isNow = revision === store.visibleRevision && subBefore === Infinity;
-    const isPaged = store.paged !== null;
+    const { unitBytes } = store.parts.bounds;
     const cursor = store.tree.range(this.#left);
     const wanted = isNow ? Math.min(expected, budget.units) : budget.units;
     const chunk = new Uint32Array(Math.max(1, Math.min(wanted, store.tree.chunkEntriesMax)));
@@ -60,7 +60,7 @@ export class KeyScan {
       table.touch(chunk, count);
       for (let i = 0; i < count; i++) {
         if (!store.locate(chunk[i], revision, subBefore)) continue;
-        if (isPaged) budget.units -= Math.floor(log.segment.recordBytes(log.offset) / UNIT_BYTES);
+        budget.units -= Math.floor(log.segment.recordBytes(log.offset) / unitBytes);
         if (!visit(log.segment, log.offset)) return this.#end();
       }
       if (count < chunk.length) return this.#end();

@@ -18,21 +18,13 @@ const SCAN_RECORDS = 50_000;
  * instead.
  */
 const CHAIN_RECORDS = 4_000;
-/** In a paged store, the bytes that one step scans, or that the pages of a chain hold. */
-const PAGED_STEP_BYTES = 2 * 1_048_576;
-/**
- * The events of one revision that a paged store holds for a watcher, and the bytes of their keys and
- * values. Both cover the largest delete and revocation that such a store applies itself.
- */
-export const PAGED_REVISION_EVENTS_MAX = 524_288;
-export const PAGED_REVISION_BYTES_MAX: number = 40 * 1_048_576;
 
 /**
  * Returns the next bounded batch of events that a watcher has missed, and advances its
  * `nextRevision`. The watcher has caught up once that exceeds the store's revision. `nextRevision`
  * must not be compacted.
  *
- * @returns "too large" if the events of `nextRevision` exceed the limits of a paged store.
+ * @returns "too large" if the events of `nextRevision` exceed the store's `ReadBounds`.
  */
 export function readHistory(store: StoreView, watcher: Watcher): Event[] | "too large" {
   const chain = watcher.interval === null ? recordsOfKey(store, watcher) : null;
@@ -46,7 +38,7 @@ export function readHistory(store: StoreView, watcher: Watcher): Event[] | "too 
   }
   const { key, interval } = watcher;
   const reader = store.log.readFrom(watcher.nextRevision);
-  let bytesLeft = store.paged === null ? Infinity : PAGED_STEP_BYTES;
+  let bytesLeft = store.parts.bounds.watchStepBytes;
   for (let records = 0; reader.next(); records++) {
     const { segment, offset } = reader;
     const isSpent = records >= SCAN_RECORDS || bytesLeft <= 0;
@@ -72,7 +64,7 @@ function recordsOfKey(store: StoreView, watcher: Watcher): RecordAddress[] | nul
   if (entry < 0) return addresses;
   let segment = table.segment(entry);
   let offset = table.offset(entry);
-  let bytesLeft = store.paged === null ? Infinity : PAGED_STEP_BYTES;
+  let bytesLeft = store.parts.bounds.watchStepBytes;
   while (segment.main(offset) >= watcher.nextRevision) {
     if (addresses.length === CHAIN_RECORDS || bytesLeft <= 0) return null;
     if (segment !== addresses.at(-1)?.segment) bytesLeft -= segment.length;
@@ -138,12 +130,12 @@ class HistoryBatch {
     const event = makeEvent(this.#store, segment, offset, this.#watcher.prevKv);
     this.#bytes += eventBytes(event);
     this.events.push(event);
-    if (this.#store.paged === null) return true;
+    const { revisionEventsMax, revisionBytesMax } = this.#store.parts.bounds;
     this.#revisionBytes += dataBytes(event);
     const count = this.events.length - this.#revisionStart;
     // A single event is already in memory, whatever its size.
-    this.#isTooLarge = count > PAGED_REVISION_EVENTS_MAX ||
-      count > 1 && this.#revisionBytes > PAGED_REVISION_BYTES_MAX;
+    this.#isTooLarge = count > revisionEventsMax ||
+      count > 1 && this.#revisionBytes > revisionBytesMax;
     if (!this.#isTooLarge) return true;
     this.events.length = this.#revisionStart;
     this.#watcher.nextRevision = main;

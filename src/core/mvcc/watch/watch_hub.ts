@@ -12,7 +12,7 @@ import { RECORD_HEADER_BYTES } from "../record.ts";
 import type { RecordReader } from "../record_log.ts";
 import type { Segment } from "../segment.ts";
 import type { MvccStore, StoreListener } from "../store.ts";
-import { dataBytes, makeEvent, PAGED_REVISION_BYTES_MAX } from "./watch_history.ts";
+import { dataBytes, makeEvent } from "./watch_history.ts";
 import { type StreamHub, WatchStream } from "./watch_stream.ts";
 import { NONE_PENDING, type Watcher } from "./watcher.ts";
 import { WatcherIndex } from "./watcher_index.ts";
@@ -56,7 +56,7 @@ export class WatchHub implements StoreListener, StreamHub {
   #unmatched: RecordReader | null = null;
   /** The number of events gathered for the current commit. */
   #gatheredCount = 0;
-  /** In a paged store, the size of their keys and values. */
+  /** The size of their keys and values. */
   #gatheredBytes = 0;
   /**
    * Called when the hub becomes late. The owner must then call {@linkcode WatchHub.deliver} until
@@ -170,7 +170,7 @@ export class WatchHub implements StoreListener, StreamHub {
       const countBefore = this.#gatheredCount;
       this.#match(reader.segment, reader.offset);
       budget.units -= 1 + this.#gatheredCount - countBefore;
-      const isTooLarge = this.#gatheredBytes > PAGED_REVISION_BYTES_MAX;
+      const isTooLarge = this.#gatheredBytes > this.store.parts.bounds.revisionBytesMax;
       if (isTooLarge || this.#gatheredCount > this.#gatheredEventsMax) {
         this.#readHistoryAfter(revision - 1);
         return true;
@@ -200,7 +200,7 @@ export class WatchHub implements StoreListener, StreamHub {
     try {
       return this.#deliver(budget);
     } catch (error) {
-      if (!this.store.isPaged) throw error;
+      if (!this.store.parts.isReadFailure(error)) throw error;
       // Safety: the commit is partly matched, so resuming would skip an event. Each watcher reads it
       // from history instead, and one that needs the unreadable page gets this error from `take`.
       this.#readHistoryAfter(this.store.revision);
@@ -258,7 +258,7 @@ export class WatchHub implements StoreListener, StreamHub {
     }
     found.length = 0;
     const largest = withPrevious ?? plain;
-    if (largest !== null && this.store.isPaged) this.#gatheredBytes += dataBytes(largest[0]);
+    if (largest !== null) this.#gatheredBytes += dataBytes(largest[0]);
   }
 
   /** Makes the watchers read the changes that a snapshot brought from history. */

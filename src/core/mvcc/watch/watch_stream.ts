@@ -34,8 +34,6 @@ export interface StreamHub {
 const NO_WATCH_ID: -1 = -1;
 /** The most history steps that one `take` runs without finding an event. */
 const EMPTY_STEPS_MAX = 4;
-/** The events that a stream of a paged store queues, in bytes. They are copies of the records. */
-const PAGED_QUEUE_BYTES_MAX = 2 * 1_048_576;
 const NO_EVENTS: readonly Event[] = [];
 const ZERO_KEY = new Uint8Array(1);
 
@@ -66,7 +64,7 @@ export class WatchStream implements WatcherOwner {
   /** The unsynced watchers still to be served in the current round. */
   #round: Iterator<Watcher> = [][Symbol.iterator]();
   #queue: WatchResponse[] = [];
-  /** The size of the queued events in a paged store, otherwise 0. */
+  /** The size of the queued events. */
   #queuedBytes = 0;
   #nextId = 0;
   /** Whether `onReady` has been called since `take` last returned null. */
@@ -88,7 +86,7 @@ export class WatchStream implements WatcherOwner {
   /** Whether the queue is full. The caller should then stop reading this client's requests. */
   get full(): boolean {
     return this.#queue.length >= WATCH_QUEUE_RESPONSES_MAX ||
-      this.#queuedBytes >= PAGED_QUEUE_BYTES_MAX;
+      this.#queuedBytes >= this.#hub.store.parts.bounds.watchStepBytes;
   }
 
   /** The number of watchers. */
@@ -265,7 +263,6 @@ export class WatchStream implements WatcherOwner {
   }
 
   #bytesOf({ events }: WatchResponse): number {
-    if (this.#hub.store.paged === null) return 0;
     return events.reduce((sum, event) => sum + eventBytes(event), 0);
   }
 

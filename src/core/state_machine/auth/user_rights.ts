@@ -1,23 +1,10 @@
-import { compareBytes, EMPTY_BYTES, latin1 } from "../../../base/bytes.ts";
+import { compareBytes } from "../../../base/bytes.ts";
 import type { LeaseId } from "../../../base/ids.ts";
-import { type Attachment, LeaseTable } from "../../lease/lease_table.ts";
 import type { Leases } from "../../lease/leases.ts";
-import { type KeyInterval, keyInterval } from "../../mvcc/key_interval.ts";
+import { keyInterval } from "../../mvcc/key_interval.ts";
 import { EVERY_KEY, KeySet } from "../../mvcc/key_set.ts";
 import { type Permission, PermissionType } from "../../../proto/auth.ts";
 import { DATABASE_KEYS } from "../databases/layout.ts";
-
-/** The maximum number of cached lease checks per key set. The cache is cleared when it is full. */
-const KNOWN_LEASES_MAX = 4_096;
-
-/**
- * A cached lease check: a key on the lease that is outside the set, or the attachment number below
- * which all keys are inside it.
- */
-interface KnownLease {
-  readonly forbiddenKey: Attachment | null;
-  readonly checkedBefore: number;
-}
 
 /** The keys of a list of permissions, by permission type. They never include database keys. */
 export type GrantedKeys = ReadonlyMap<number, KeySet>;
@@ -101,10 +88,8 @@ export class UserRights {
 
 /** The keys that a non-root user may access, with a cache of lease checks. */
 class PermittedKeys extends KeySet {
-  readonly #leases = new Map<LeaseId, KnownLease>();
   readonly #hasDatabases: () => boolean;
-  /** The intervals that a search has visited, as Latin-1 text, by index. */
-  readonly #intervalTexts: (IntervalText | undefined)[] = [];
+  #keyCheck: ((id: LeaseId) => boolean) | undefined;
 
   constructor(sets: readonly KeySet[], hasDatabases: () => boolean) {
     super([], sets);
@@ -122,59 +107,10 @@ class PermittedKeys extends KeySet {
     return !this.#hasDatabases() && parts.every((part) => super.covers(part.key, part.rangeEnd));
   }
 
-  /**
-   * Whether all keys on a lease are in the set. The result is cached, because every put on a lease
-   * repeats the check and a lease can have a million keys.
-   */
+  /** Whether all keys on a lease are in the set. `leases` must be the same in every call. */
   coversKeysOf(id: LeaseId, leases: Leases): boolean {
-    if (!(leases instanceof LeaseTable)) return this.#coversSortedKeys(id, leases);
-    const { forbiddenKey: known = null, checkedBefore: since = 0 } = this.#leases.get(id) ?? {};
-    if (known !== null && leases.isAttached(known, id)) return false;
-    // A large lease whose keys share a permitted range needs no key-by-key check.
-    const span = since === 0 ? leases.spanOf(id) : null;
-    const isCovered = span !== null && super.covers(span.start, span.end);
-    const forbiddenKey = isCovered
-      ? null
-      : leases.findNewest(id, since, (keyText) => !this.#hasText(keyText));
-    if (this.#leases.size >= KNOWN_LEASES_MAX) this.#leases.clear();
-    // The scan stopped at the forbidden key, so older attachments are still unchecked.
-    const checkedBefore = forbiddenKey === null ? leases.attachedTotal : since;
-    this.#leases.set(id, { forbiddenKey, checkedBefore });
-    return forbiddenKey === null;
+    return (this.#keyCheck ??= leases.keyCheckOf(this))(id);
   }
-
-  /** Paged leases keep their keys sorted, so one lookup checks all keys in one of the intervals. */
-  #coversSortedKeys(id: LeaseId, leases: Leases): boolean {
-    for (let key = leases.firstKeyFrom(id, EMPTY_BYTES); key !== null;) {
-      const around = this.around(key);
-      if (around === null) return false;
-      key = around.end === null ? null : leases.firstKeyFrom(id, around.end);
-    }
-    return true;
-  }
-
-  /** `has` for a key as Latin-1 text. Converting a lease's keys to bytes would take most of a check. */
-  #hasText(keyText: string): boolean {
-    let low = 0;
-    let high = this.intervals.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      const { start, end } = this.#intervalTexts[middle] ??= textOf(this.intervals[middle]);
-      if (keyText < start) high = middle;
-      else if (end === null || keyText < end) return true;
-      else low = middle + 1;
-    }
-    return false;
-  }
-}
-
-interface IntervalText {
-  readonly start: string;
-  readonly end: string | null;
-}
-
-function textOf({ start, end }: KeyInterval): IntervalText {
-  return { start: latin1(start), end: end && latin1(end) };
 }
 
 type Span = Pick<Permission, "key" | "rangeEnd">;

@@ -1,13 +1,11 @@
 import { compareBytes } from "../../../base/bytes.ts";
 import { encodeUtf8 } from "../../../base/utf8.ts";
-import type { Lease } from "../../lease/lease_table.ts";
-import { MergeSort } from "../../mvcc/merge_sort.ts";
 import { RecordKeyValue } from "../../mvcc/record_key_value.ts";
-import { type RecordAddress, Segment } from "../../mvcc/segment.ts";
-import type { SnapshotSegment } from "../../mvcc/snapshot.ts";
+import type { RecordAddress } from "../../mvcc/segment.ts";
 import { Role, User } from "../../../proto/auth.ts";
 import { create, encode, encodeToBytes } from "../../../proto/codec.ts";
 import { KeyValue } from "../../../proto/kv.ts";
+import { type FrozenData, memoryFreezer } from "../freezer.ts";
 import type { Machine } from "../machine.ts";
 import type { SnapshotOrigin } from "../snapshot_file.ts";
 import type { Pair } from "./bolt_format.ts";
@@ -32,29 +30,16 @@ const CONF_STATE = '{"auto_leave":false}';
 /** A key in the reserved database prefix, whose tombstone marks a revision that changed no key. */
 const REVISION_MARKER_KEY = encodeUtf8("\0kv.revision");
 
-/** The comparisons made per step when sorting leases. */
-const SORT_STEP_UNITS = 4_096;
-
-type LeaseCopy = Pick<Lease, "id" | "ttlSeconds" | "endsMs">;
-
-/** The records and leases of one moment. Each function returns the same items at every call. */
-export interface FrozenData {
-  /** In order of revision. An address is valid until the next. */
-  records(): Iterable<RecordAddress>;
-  /** By ID as an unsigned number. */
-  leases(): Iterable<LeaseCopy>;
-}
-
 /**
  * Captures the machine's current state as an etcd database. The generator lays out the file in
  * steps, during which the machine may change.
  *
- * @param frozen The current data of a paged machine, which must stay valid until the file is read.
+ * @param frozen The machine's current data, which must stay valid until the file is read.
  */
 export function exportToEtcd(
   machine: Machine,
   origin: SnapshotOrigin,
-  frozen?: FrozenData,
+  frozen: FrozenData = memoryFreezer(machine).freezeData(),
 ): Generator<void, BoltFile> {
   const { auth, store, leases } = machine;
   const { revision, compactRevision } = store;
@@ -84,39 +69,13 @@ export function exportToEtcd(
       [encodeUtf8("revision"), encodeNumber(revision)],
       [encodeUtf8("leaseClockMs"), encodeNumber(leases.clockMs)],
     ]),
+    ...leaseBuckets(frozen.leases),
+    key: () => historyOf(frozen.records(), revision, compactRevision),
   };
-  const layOut = ({ records, leases }: FrozenData) =>
-    layOutBoltFile({
-      ...buckets,
-      ...leaseBuckets(leases),
-      key: () => historyOf(records(), revision, compactRevision),
-    });
-  return frozen === undefined ? layOutFromMemory(machine, layOut) : layOut(frozen);
-}
-
-/** Captures the data at once, and sorts the leases in steps. */
-function layOutFromMemory(
-  { store, leases }: Machine,
-  layOut: (data: FrozenData) => Generator<void, BoltFile>,
-): Generator<void, BoltFile> {
-  const { segments } = store.snapshot();
-  const copies: LeaseCopy[] = [];
-  for (const { id, ttlSeconds, endsMs } of leases.list()) copies.push({ id, ttlSeconds, endsMs });
   return (function* () {
-    const sort = new MergeSort(copies, compareLeaseKeys);
-    for (;; yield) {
-      const sorted = sort.step({ units: SORT_STEP_UNITS });
-      if (sorted === null) continue;
-      return yield* layOut({ records: () => recordsIn(segments), leases: () => sorted });
-    }
+    while (!frozen.sortLeases()) yield;
+    return yield* layOutBoltFile(buckets);
   })();
-}
-
-function* recordsIn(segments: readonly SnapshotSegment[]): Generator<RecordAddress> {
-  for (const { id, bytes } of segments) {
-    const segment = Segment.adopt(0, bytes, id, true);
-    for (let i = 0; i < segment.count; i++) yield { segment, offset: segment.offsetAt(i) };
-  }
 }
 
 function leaseBuckets(leases: FrozenData["leases"]): Buckets {
@@ -135,12 +94,6 @@ function leaseBuckets(leases: FrozenData["leases"]): Buckets {
       for (const { id, endsMs } of leases()) yield [numberOf(id), numberOf(endsMs)];
     },
   };
-}
-
-/** Orders distinct leases by their big-endian keys, which puts negative IDs last. */
-function compareLeaseKeys({ id: a }: LeaseCopy, { id: b }: LeaseCopy): number {
-  if ((a < 0n) !== (b < 0n)) return a < 0n ? 1 : -1;
-  return a < b ? -1 : 1;
 }
 
 function* historyOf(

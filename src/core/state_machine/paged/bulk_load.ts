@@ -100,7 +100,7 @@ export class BulkLoad {
     const view = this.#view;
     this.#value.set(value);
     const [main, sub] = [view.getFloat64(0), view.getUint32(AT_SUB)];
-    this.#state.parts.index.setNewest(key, main, sub, view.getUint32(AT_ALIVE_BYTES));
+    this.#state.parts.table.setNewest(key, main, sub, view.getUint32(AT_ALIVE_BYTES));
     const lease = view.getBigInt64(AT_LEASE);
     if (lease !== NO_LEASE) this.#leases.add(leaseKey(lease, key), EMPTY_BYTES);
   }

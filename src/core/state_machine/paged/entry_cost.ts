@@ -112,14 +112,14 @@ export class EntryCost {
   /** @param budget Limits the reads of one command, as the machine does. */
   #addOperation(operation: RequestOp, budget: StepBudget): void {
     const { requestRange, requestPut, requestDeleteRange, requestTxn } = operation;
-    const { store, parts: { index } } = this.#state;
+    const { store, parts: { table } } = this.#state;
     if (requestPut !== undefined) {
       const { key, value, prevKv, ignoreValue } = requestPut;
       this.grows = true;
       this.#requireReadable(key);
-      const keptBytes = ignoreValue ? index.aliveBytesOf(key) : 0;
+      const keptBytes = ignoreValue ? table.aliveBytesOf(key) : 0;
       this.#addRecord(2 * key.length + value.length + keptBytes, 1);
-      if (prevKv) this.#readBytes += index.aliveBytesOf(key);
+      if (prevKv) this.#readBytes += table.aliveBytesOf(key);
     } else if (requestDeleteRange !== undefined) this.#addDelete(requestDeleteRange);
     else if (requestRange !== undefined) this.#addRange(requestRange, budget);
     else if (requestTxn !== undefined) {
@@ -147,7 +147,7 @@ export class EntryCost {
   }
 
   #addRange(request: RangeRequest, budget: StepBudget): void {
-    const { store, parts: { index } } = this.#state;
+    const { store, parts: { table } } = this.#state;
     const { key, rangeEnd, limit, countOnly, keysOnly } = request;
     // The machine only begins a larger range. The API completes it after the commit.
     const keyCount = keysToRead(store, request);
@@ -158,14 +158,14 @@ export class EntryCost {
     }
     const interval = keyInterval(key, rangeEnd);
     if (interval === null || countOnly || keysOnly) return;
-    const share = limit > 0 ? Math.min(1, limit / index.countAlive(interval)) : 1;
-    this.#readBytes += share * index.aliveBytes(interval);
+    const share = limit > 0 ? Math.min(1, limit / table.countAlive(interval)) : 1;
+    this.#readBytes += share * table.aliveBytes(interval);
   }
 
   #addDelete({ key, rangeEnd }: KeyRange): void {
     const interval = keyInterval(key, rangeEnd);
     if (interval === null) return;
-    const cursor = new PagedCursor(this.#state.parts.index.keys, interval.start, interval.end);
+    const cursor = new PagedCursor(this.#state.parts.table.keys, interval.start, interval.end);
     for (let entry, lastLeaf; (entry = cursor.next(true)) !== null; lastLeaf = entry.leaf) {
       this.#addRecord(cursor.key.length, entry.leaf === lastLeaf ? 0 : 1);
       this.#readBytes += entry.leaf.weight(entry.at, SIZE);
@@ -175,9 +175,9 @@ export class EntryCost {
 
   /** A write reads its key's newest record. */
   #requireReadable(key: Uint8Array): void {
-    const { index } = this.#state.parts;
-    const entry = index.find(key);
-    if (entry >= 0) index.segment(entry);
+    const { table } = this.#state.parts;
+    const entry = table.find(key);
+    if (entry >= 0) table.segment(entry);
   }
 
   #addRevocation(id: bigint): void {

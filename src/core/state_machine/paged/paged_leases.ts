@@ -5,6 +5,7 @@ import { EMPTY_BYTES, latin1 } from "../../../base/bytes.ts";
 import type { LeaseId } from "../../../base/ids.ts";
 import { LARGE_LEASE_KEYS } from "../../../base/limits.ts";
 import type { Lease, LeaseCounts, LeaseObserver, Leases } from "../../lease/leases.ts";
+import type { KeySet } from "../../mvcc/key_set.ts";
 import type { CorruptedPageError } from "../../mvcc/paged/page_format.ts";
 import type { PagedIndex } from "../../mvcc/paged/paged_index.ts";
 import { PagedCursor, PagedTree, type TreeEntry } from "../../mvcc/paged/paged_tree.ts";
@@ -167,7 +168,7 @@ export class PagedLeases implements Leases {
     return (this.get(id)?.keyCount ?? 0) >= LARGE_LEASE_KEYS;
   }
 
-  /** It does not add up the keys of a large lease. */
+  /** Whether one `revoke` would surely return all keys. It does not add up those of a large lease. */
   revokesAtOnce(id: LeaseId): boolean {
     const { keyCount = 0, ttlSeconds } = this.get(id) ?? {};
     if (keyCount <= 1) return true;
@@ -214,15 +215,13 @@ export class PagedLeases implements Leases {
   }
 
   /** The leases that end by `endMs`, soonest first. */
-  due(endMs: number, countMax: number, keysMax = Infinity): LeaseId[] {
+  due(endMs: number, countMax: number): LeaseId[] {
     const ids: LeaseId[] = [];
     const cursor = this.#deadlines();
-    while (ids.length < countMax && keysMax > 0 && cursor.next() !== null) {
+    while (ids.length < countMax && cursor.next() !== null) {
       const view = viewOf(cursor.key);
       if (view.getFloat64(1) > endMs) break;
-      const id = view.getBigInt64(9);
-      ids.push(id);
-      if (keysMax !== Infinity) keysMax -= this.get(id)?.keyCount ?? 0;
+      ids.push(view.getBigInt64(9));
     }
     return ids;
   }
@@ -346,6 +345,19 @@ export class PagedLeases implements Leases {
     return Array.from(this.keysInOrder(id), (key) => latin1(key));
   }
 
+  /** The keys are sorted, so one lookup checks all those in one interval of the set. */
+  keyCheckOf(keys: KeySet): (id: LeaseId) => boolean {
+    return (id) => {
+      for (let key = this.firstKeyFrom(id, EMPTY_BYTES); key !== null;) {
+        const around = keys.around(key);
+        if (around === null) return false;
+        key = around.end === null ? null : this.firstKeyFrom(id, around.end);
+      }
+      return true;
+    };
+  }
+
+  /** The first of a lease's keys at or after `start`, or null. */
   firstKeyFrom(id: LeaseId, start: Uint8Array): Uint8Array | null {
     const cursor = this.#keysFrom(id, start);
     return cursor.next(true) === null ? null : cursor.key.subarray(HEAD_BYTES);

@@ -19,13 +19,8 @@ import { type PageCounts, Pager, type PagingOptions } from "../../mvcc/paged/pag
 import { CorruptedSnapshotError } from "../../mvcc/segment.ts";
 import { FIRST_REVISION, MvccStore, NEVER_COMPACTED } from "../../mvcc/store.ts";
 import { KnownDatabases } from "../databases/known_databases.ts";
-import type { FrozenData } from "../etcd_file/export.ts";
-import {
-  type AppliedBatch,
-  Machine,
-  type MachineOptions,
-  type PagedMachineStart,
-} from "../machine.ts";
+import type { Freezer, FrozenData } from "../freezer.ts";
+import { type AppliedBatch, Machine, type MachineOptions, type MachineStart } from "../machine.ts";
 import {
   CHECKPOINT_VERSION,
   guarded,
@@ -64,7 +59,7 @@ export interface Checkpoint extends MachineSnapshot {
 }
 
 /** The pages of a machine, and the containers in them. */
-export interface PagedState extends PagedMachineStart {
+export interface PagedState extends MachineStart {
   readonly pager: Pager;
   readonly parts: PagedContainers;
   readonly leases: PagedLeases;
@@ -76,7 +71,8 @@ export function emptyState(pager: Pager): PagedState {
   return {
     pager,
     parts,
-    leases: new PagedLeases(pager, parts.index),
+    leases: new PagedLeases(pager, parts.table),
+    beginRevocation: () => null,
     level: PAGED_LEVEL,
     revision: FIRST_REVISION,
     compactRevision: NEVER_COMPACTED,
@@ -101,7 +97,7 @@ function contentOf({ parts: { log, scrub }, leases }: PagedState): BackupContent
  * Safety: a change that throws may have left the cached pages inconsistent, so the machine then rejects
  * every access to them. The last published checkpoint is unaffected.
  */
-export class PagedMachine extends Machine {
+export class PagedMachine extends Machine implements Freezer {
   declare readonly leases: PagedLeases;
   readonly #pager: Pager;
   readonly #parts: PagedContainers;
@@ -314,19 +310,16 @@ export class PagedMachine extends Machine {
     return new PagedBackup({ ...state, tables: tables.view() }, origin, release);
   }
 
-  /**
-   * Starts a HashKV of the current state, which no later compaction interrupts. Until its `release`,
-   * replaced pages are not reused.
-   */
-  beginFrozenHash(revision: number): { readonly pass: HashPass; release(): void } {
+  /** A hash may take minutes, so it has no timeout, and no later compaction interrupts it. */
+  beginFrozenHash(revision: number): { pass: HashPass; msMax: number; release(): void } {
     const { state, release } = this.#freeze();
-    return { pass: new HashPass(new MvccStore({}, state), revision), release };
+    return { pass: new HashPass(new MvccStore({}, state), revision), msMax: Infinity, release };
   }
 
   /** Freezes the current data for an export. Until its `release`, replaced pages are not reused. */
-  freezeData(): FrozenData & { release(): void } {
+  freezeData(): FrozenData {
     const { state, release } = this.#freeze();
-    return { ...contentOf(state), release };
+    return { ...contentOf(state), sortLeases: () => true, release };
   }
 
   #freeze(): { readonly state: PagedState; release(): void } {

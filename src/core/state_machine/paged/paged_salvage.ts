@@ -36,7 +36,7 @@ export class PagedSalvage implements BackupContent {
       this.#onLost(error);
       this.lostKeys.push(interval);
     };
-    for (const { key } of this.#parts.index.keys.readableEntries(onLost)) {
+    for (const { key } of this.#parts.table.keys.readableEntries(onLost)) {
       // While every page is readable, so is every key.
       const isLost = this.lostPages.size > 0 && this.#newestOf(key) === undefined;
       if (isLost) this.lostKeys.push({ start: key, end: keyAfter(key) });
@@ -62,11 +62,11 @@ export class PagedSalvage implements BackupContent {
 
   /** The revision of a key: null if it is deleted, undefined if it or its lease is unreadable. */
   #newestOf(key: Uint8Array): { main: number; sub: number } | null | undefined {
-    const { index } = this.#parts;
+    const { table } = this.#parts;
     return unlessCorrupted(() => {
-      const entry = index.find(key);
-      if (entry < 0 || !index.foundAlive) return null;
-      const [segment, offset] = [index.segment(entry), index.offset(entry)];
+      const entry = table.find(key);
+      if (entry < 0 || !table.foundAlive) return null;
+      const [segment, offset] = [table.segment(entry), table.offset(entry)];
       // Safety: without its lease, the key would never expire.
       if (segment.lease(offset) !== 0n) this.#leases.get(segment.lease(offset));
       return { main: segment.main(offset), sub: segment.sub(offset) };

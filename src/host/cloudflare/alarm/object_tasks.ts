@@ -181,9 +181,7 @@ export class ObjectTasks {
   /** Every request expires leases first, so only a client that waits needs that done on time. */
   #expiryDueMs({ log: { nextDueMs, machine }, hasSockets }: ObjectStore): number {
     if (nextDueMs === null) return Infinity;
-    // The first listener is the hub of watchers, and any other serves read replicas.
-    const servesReplicas = machine.store.listeners.length > 1;
-    const isAwaited = hasSockets || servesReplicas ||
+    const isAwaited = hasSockets || machine.store.feedCount > 0 ||
       machine.watches.watcherCount > this.#ownWatcherCount ||
       this.#declared.some(({ awaitsExpiry }) => awaitsExpiry);
     return isAwaited || this.alarm.isRinging ? nextDueMs : nextDueMs + PURGE_DELAY_MS;

@@ -64,7 +64,7 @@ Deno.test("PagedMachine opens without reading a page, and finds keys and due lea
   assertAtMost(readsOf(machine, () => assert(machine.store.get(keyOf(77)) !== null)), 5);
   assertAtMost(readsOf(machine, () => assertEquals(machine.leases.soonestEndMs(), 1_000)), 3);
   assertAtMost(
-    readsOf(machine, () => assertEquals(machine.leases.due(9_000, 5, 3), [1n, 2n, 3n])),
+    readsOf(machine, () => assertEquals(machine.leases.due(9_000, 3), [1n, 2n, 3n])),
     3,
   );
   // The quota follows the real size.

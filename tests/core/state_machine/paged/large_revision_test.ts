@@ -1,7 +1,7 @@
 /** Watches of a paged store at a revision whose events do not fit in memory. */
 import { assertEquals } from "@std/assert";
 import { unlimited } from "../../../../src/base/step_budget.ts";
-import { PAGED_REVISION_EVENTS_MAX } from "../../../../src/core/mvcc/watch/watch_history.ts";
+import { PAGED_BOUNDS } from "../../../../src/core/mvcc/paged/paged_containers.ts";
 import { Machine } from "../../../../src/core/state_machine/machine.ts";
 import { PagedMachine } from "../../../../src/core/state_machine/paged/paged_machine.ts";
 import { create } from "../../../../src/proto/codec.ts";
@@ -72,8 +72,10 @@ Deno.test("a watch of a paged store ends as compacted at a revision of too many 
   // Writing that many records takes seconds, so the log repeats one.
   const reader = log.readFrom(2);
   reader.next();
-  for (const [count, expected] of [[0, PAGED_REVISION_EVENTS_MAX], [1, "compacted 3"]] as const) {
-    let left = PAGED_REVISION_EVENTS_MAX + count;
+  for (
+    const [count, expected] of [[0, PAGED_BOUNDS.revisionEventsMax], [1, "compacted 3"]] as const
+  ) {
+    let left = PAGED_BOUNDS.revisionEventsMax + count;
     const { segment, offset } = reader;
     log.readFrom = () => ({ segment, offset, next: () => left-- > 0 });
     assertEquals(watch(machine, { startRevision: 2 })(), [expected]);

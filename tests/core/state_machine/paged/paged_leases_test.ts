@@ -60,12 +60,11 @@ Deno.test("PagedLeases calls a lease large from the same size as a table in memo
   assertEquals([leases.isLarge(1n), leases.revokesAtOnce(1n)], [true, false]);
 });
 
-Deno.test("PagedLeases.due() lists leases from their deadline on, within both limits", () => {
+Deno.test("PagedLeases.due() lists leases from their deadline on, up to a count", () => {
   const { leases, grant } = setUp();
   for (const [id, ttlSeconds] of [[1n, 3], [2n, 2], [3n, 1]]) grant(id, ttlSeconds, 2);
   assertEquals([leases.due(1_999, 9), leases.due(2_000, 9)], [[3n], [3n, 2n]]);
-  assertEquals([leases.due(9_000, 2), leases.due(9_000, 9, 2)], [[3n, 2n], [3n]]);
-  assertEquals(leases.due(9_000, 9, 3), [3n, 2n]);
+  assertEquals(leases.due(9_000, 2), [3n, 2n]);
   const expiredAt = (clockMs) => (leases.advance(clockMs), leases.isExpired(3n));
   assertEquals([999, 1_000, 500].map(expiredAt), [false, true, true]);
   assertEquals([leases.renew(3n).endsMs, leases.soonestEndMs()], [2_000, 2_000]);

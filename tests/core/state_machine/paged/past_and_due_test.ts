@@ -3,13 +3,10 @@ import { dueLeasesOf } from "../../../../src/backend/serverless/paged/expiry_sli
 import { assertEquals } from "@std/assert";
 import { unlimited } from "../../../../src/base/step_budget.ts";
 import { Pager } from "../../../../src/core/mvcc/paged/pager.ts";
+import { PAGED_BOUNDS } from "../../../../src/core/mvcc/paged/paged_containers.ts";
 import { PastCount } from "../../../../src/core/mvcc/past_count.ts";
 import { ReplacedRecords } from "../../../../src/core/mvcc/replaced_records.ts";
-import {
-  dueKeysIn,
-  footprintOfCommands,
-  SEARCHED_KEYS_MAX,
-} from "../../../../src/core/state_machine/footprint.ts";
+import { dueKeysIn, footprintOfCommands } from "../../../../src/core/state_machine/footprint.ts";
 import { Machine } from "../../../../src/core/state_machine/machine.ts";
 import {
   emptyState,
@@ -62,12 +59,15 @@ Deno.test("dueKeysIn() gives up only if both the ranges and the due keys exceed 
   const { machine } = pagedWith([
     make.leaseGrant({ id: 1n, ttl: 60 }),
     putText("lasting", ""),
-    ...Array.from({ length: SEARCHED_KEYS_MAX }, (_, i) => putText(`k${i}`, "", { lease: 1n })),
+    ...Array.from(
+      { length: PAGED_BOUNDS.searchedKeysMax },
+      (_, i) => putText(`k${i}`, "", { lease: 1n }),
+    ),
   ]);
   const countIn = (...ranges) => dueKeysIn(machine, ranges, 1e15)?.length;
-  assertEquals(countIn(ALL_KEYS), SEARCHED_KEYS_MAX);
+  assertEquals(countIn(ALL_KEYS), PAGED_BOUNDS.searchedKeysMax);
   applyOne(machine, putText("z", "", { lease: 1n }));
-  assertEquals(countIn(rangeOf("k", "l")), SEARCHED_KEYS_MAX);
+  assertEquals(countIn(rangeOf("k", "l")), PAGED_BOUNDS.searchedKeysMax);
   assertEquals([countIn(ALL_KEYS), countIn(rangeOf("k", "l"), rangeOf("z"))], [
     undefined,
     undefined,
@@ -81,7 +81,7 @@ Deno.test("PastCount undoes only the creations and deletions in its interval, up
   machine.apply(batch([remove("b"), remove("x"), ...[..."acef"].map((key) => putText(key, ""))]));
   const interval = { start: bytes("b"), end: bytes("x") };
   const now = { revision: store.revision, subBefore: Infinity };
-  const [stepped, overtaken] = [1, 2].map(() => PastCount.begin(store, interval, revision, now));
+  const [stepped, overtaken] = [1, 2].map(() => new PastCount(store, interval, revision, now));
   applyOne(machine, putText("g", ""));
   let stepCount = 0;
   while (!stepped.step({ units: 1 })) stepCount++;
@@ -92,7 +92,11 @@ Deno.test("PastCount undoes only the creations and deletions in its interval, up
   };
   assertEquals([revision, revision + 1].map(compactedAt), [[false, false], [false, true]]);
   // A scan of no keys is cheaper.
-  assertEquals(PastCount.begin(store, { start: bytes("y"), end: null }, revision + 1, now), null);
+  const intervals = [interval, { start: bytes("y"), end: null }];
+  assertEquals(intervals.map((it) => store.parts.isHistoryCheaper(revision + 1, it)), [
+    true,
+    false,
+  ]);
 });
 
 Deno.test("ReplacedRecords finds what its span has replaced, through the compact revision", () => {

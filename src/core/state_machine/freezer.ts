@@ -1,0 +1,83 @@
+import { SLICED_WORK_MS_MAX } from "../../base/limits.ts";
+import type { Lease } from "../lease/leases.ts";
+import type { HashPass } from "../mvcc/hash_kv.ts";
+import { MergeSort } from "../mvcc/merge_sort.ts";
+import { type RecordAddress, Segment } from "../mvcc/segment.ts";
+import type { Machine } from "./machine.ts";
+import { encodeSnapshotFile, type SnapshotOrigin } from "./snapshot_file.ts";
+
+/** The comparisons made per step when sorting leases. */
+const SORT_STEP_UNITS = 4_096;
+
+type LeaseCopy = Pick<Lease, "id" | "ttlSeconds" | "endsMs">;
+
+/**
+ * Reads all of a machine's current state while later writes change it. The caller must `release` each
+ * result. `PagedMachine` and {@linkcode memoryFreezer} implement it.
+ */
+export interface Freezer {
+  beginBackup(origin: SnapshotOrigin): Backup;
+  /** Starts a HashKV, which times out after `msMax`. */
+  beginFrozenHash(revision: number): { pass: HashPass; msMax: number; release(): void };
+  freezeData(): FrozenData;
+}
+
+/** A snapshot file without its digest. */
+export interface Backup {
+  /** Runs one step of finding the file's layout. Returns whether `byteLength` and `parts` are ready. */
+  measure(): boolean;
+  readonly byteLength: number;
+  parts(): Iterable<Uint8Array>;
+  release(): void;
+}
+
+/** The records and leases of one moment. Each function returns the same items at every call. */
+export interface FrozenData {
+  /** In order of revision. An address is valid until the next. */
+  records(): Iterable<RecordAddress>;
+  /** Runs one step of sorting the leases. Returns whether `leases` is ready. */
+  sortLeases(): boolean;
+  /** By ID as an unsigned number. */
+  leases(): Iterable<LeaseCopy>;
+  release(): void;
+}
+
+/** A machine in memory shares its immutable segments, so it has nothing to release. */
+export function memoryFreezer(machine: Machine): Freezer {
+  return {
+    beginBackup(origin) {
+      const parts = encodeSnapshotFile({ ...origin, ...machine.snapshot({ isBackup: true }) });
+      const byteLength = parts.reduce((sum, part) => sum + part.length, 0);
+      return { measure: () => true, byteLength, parts: () => parts, release() {} };
+    },
+    beginFrozenHash(revision) {
+      return { pass: machine.store.beginHash(revision), msMax: SLICED_WORK_MS_MAX, release() {} };
+    },
+    freezeData: () => dataOf(machine),
+  };
+}
+
+function dataOf({ store, leases }: Machine): FrozenData {
+  const { segments } = store.snapshot();
+  const copies: LeaseCopy[] = [];
+  for (const { id, ttlSeconds, endsMs } of leases.list()) copies.push({ id, ttlSeconds, endsMs });
+  const sort = new MergeSort(copies, compareUnsignedIds);
+  let sorted: LeaseCopy[] | null = null;
+  return {
+    *records() {
+      for (const { id, bytes } of segments) {
+        const segment = Segment.adopt(0, bytes, id, true);
+        for (let i = 0; i < segment.count; i++) yield { segment, offset: segment.offsetAt(i) };
+      }
+    },
+    sortLeases: () => (sorted ??= sort.step({ units: SORT_STEP_UNITS })) !== null,
+    leases: () => sorted!,
+    release() {},
+  };
+}
+
+/** Orders distinct leases by their big-endian keys, which puts negative IDs last. */
+function compareUnsignedIds({ id: a }: LeaseCopy, { id: b }: LeaseCopy): number {
+  if ((a < 0n) !== (b < 0n)) return a < 0n ? 1 : -1;
+  return a < b ? -1 : 1;
+}
