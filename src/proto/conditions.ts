@@ -10,6 +10,8 @@ const CONDITIONS = {
   "member not found": /member not found/,
   /** The store has reached its quota, and accepts only reads and deletes. */
   "no space": /database space exceeded$/,
+  /** The same, because the storage has filled before the quota. */
+  "storage full": /its storage is full/,
   /** The request exceeds `--max-request-bytes` or `--max-txn-ops`. */
   "request too large": /request is too large|larger than max|too many operations/,
   /** A read exceeds the byte limit of a paged store, so a smaller page may succeed. */

@@ -3,6 +3,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { limitError, rpcError } from "../../src/api/errors.ts";
 import { rangeTooLarge, TooMuchDataError } from "../../src/api/services/byte_limits.ts";
+import { NoRoomError } from "../../src/backend/serverless/errors.ts";
 import { reportsCondition } from "../../src/proto/conditions.ts";
 
 /** By the server's reason: its sentence, and every condition that a client finds in it. */
@@ -49,6 +50,14 @@ const SENTENCES = {
 
 /** Sentences with variable parts: the server's error, its sentence, and the conditions. */
 const COMPOSED = [
+  [
+    new NoRoomError(9, true, () => false),
+    "kvorum: the request does not fit: the store needs 9 free bytes to apply it, and its storage " +
+    "is full: database space exceeded",
+    "no space",
+    "storage full",
+    "rejected by state",
+  ],
   [limitError("9 watches"), "kvorum: the limit of 9 watches is reached: too many requests", "busy"],
   [
     rangeTooLarge(9),

@@ -42,11 +42,11 @@ import { ENTRY_RESERVED_BYTES, LogWriter } from "./log/log_writer.ts";
 import { retryWhileUnavailable } from "./log/open_retry.ts";
 import { ReadBarrier } from "./log/read_barrier.ts";
 import { SnapshotSchedule } from "./log/snapshot_schedule.ts";
+import { StoreSpace } from "./log/store_space.ts";
 import { Ticker } from "./log/ticker.ts";
 import type { QueuedCommand } from "./log/write_queue.ts";
 import { MEMORY_LOADER } from "./memory_engine.ts";
 import type { SharedLogOptions } from "./options.ts";
-import { StoreSpace } from "./store_space.ts";
 import type { TabsTail } from "./tabs.ts";
 
 export type { SharedLogOptions };
@@ -111,7 +111,6 @@ export class SharedLog implements Backend, AsyncDisposable {
   readonly #snapshots: SnapshotSchedule;
   readonly #closed = Promise.withResolvers<Error | undefined>();
   readonly #waits = new Waits();
-  #stopped: MemberError | null = null;
   #closing: Promise<void> | null = null;
 
   private constructor(options: SharedLogOptions, database: GuardedDatabase, store: LoadedStore) {
@@ -150,33 +149,23 @@ export class SharedLog implements Backend, AsyncDisposable {
     const context = { ...options, database, engine, state, leaseClock, leases, freshness, fail };
     const reader = this.#reader = new LogReader({
       ...context,
-      onMail: (mail) => writer.onMail(mail),
       onTail: (tail, started) => this.#onTail(tail, started),
       onRestored: () => this.#onRestored(),
     });
-    const writer: LogWriter = this.#writer = new LogWriter({
+    const snapshots = this.#snapshots = new SnapshotSchedule(context);
+    const space = this.whenFull = new StoreSpace({ ...context, log: this });
+    const writer = this.#writer = new LogWriter({
       ...context,
       reader,
+      snapshots,
+      space,
       wait,
-      compaction: () => this.whenFull.compaction(),
-      onLogFull: () => this.#snapshots.saveNow(),
       onAttempted: () => this.#ticker.update(),
     });
-    const barrier = this.#barrier = new ReadBarrier({
-      ...context,
-      reader,
-      writer,
-      stopped: () => this.#stopped,
-    });
-    const poller = this.#poller = new ChangePoller({
-      ...context,
-      reader,
-      isOwn: (id) => writer.isOwn(id),
-    });
+    const barrier = this.#barrier = new ReadBarrier({ ...context, reader, writer });
+    const poller = this.#poller = new ChangePoller({ ...context, reader, writer });
     const { hasAlarm = options.onDue !== undefined } = options;
     this.#ticker = new Ticker({ ...context, writer, barrier, poller, hasAlarm });
-    this.#snapshots = new SnapshotSchedule(context);
-    this.whenFull = new StoreSpace({ ...context, log: this });
 
     if (options.database.tabs) options.database.tabs.onChange = () => reader.refresh();
     deliverInSlices(this, fail);
@@ -236,7 +225,7 @@ export class SharedLog implements Backend, AsyncDisposable {
   }
 
   #enqueue(command: QueuedCommand, timeoutMs: number): Promise<CommandResult> {
-    if (this.#stopped !== null) return Promise.reject(this.#stopped);
+    if (this.#database.stopped !== null) return Promise.reject(this.#database.stopped);
     const result = this.#writer.queue.add(command, this.clock.nowMs() + timeoutMs);
     this.#writer.wake();
     this.#ticker.update();
@@ -287,7 +276,9 @@ export class SharedLog implements Backend, AsyncDisposable {
 
   /** This instance while the database responds, so that health checks report an outage. */
   get leader(): MemberId {
-    return (this.#stopped ?? this.#database.outageError) === null ? this.memberId : NO_MEMBER;
+    return (this.#database.stopped ?? this.#database.outageError) === null
+      ? this.memberId
+      : NO_MEMBER;
   }
 
   get leaseClockMs(): number {
@@ -437,7 +428,7 @@ export class SharedLog implements Backend, AsyncDisposable {
   }
 
   #fail(thrown: unknown): void {
-    if (this.#stopped !== null) return;
+    if (this.#database.stopped !== null) return;
     const error = thrown instanceof Error ? thrown : new Error(String(thrown));
     const shutdown = this.#shutDown(error);
     this.#closing ??= shutdown;
@@ -445,12 +436,11 @@ export class SharedLog implements Backend, AsyncDisposable {
   }
 
   async #shutDown(failure: Error | undefined): Promise<void> {
-    if (this.#stopped !== null) return void await this.closed;
+    if (this.#database.stopped !== null) return void await this.closed;
     const stopped = new MemberError("stopped", failure?.message ?? "The store is closed");
-    this.#stopped = stopped;
+    this.#database.stop(stopped);
     this.#ticker.stop();
     this.#snapshots.stop();
-    this.#database.stop(stopped);
     this.#reader.stop();
     this.#writer.queue.expire(Infinity, () => stopped);
     this.slices.rejectAll(stopped);

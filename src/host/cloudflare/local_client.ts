@@ -6,6 +6,7 @@ import type { ClientTransport } from "../../client/transport/transport.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { PLATFORM_PRNG } from "../../platform/prng.ts";
 import { decode, encodeToBytes } from "../../proto/codec.ts";
+import { reportsCondition } from "../../proto/conditions.ts";
 import { KV } from "../../proto/kv.ts";
 import { MAINTENANCE } from "../../proto/maintenance.ts";
 import type { Rpc } from "../../proto/rpc.ts";
@@ -75,7 +76,7 @@ async function callGuest<Q extends object, A extends object>(
   const result = Array.isArray(response) ? response[0] : response;
   if (result instanceof Uint8Array) return decode(method.response, result);
   // A guest cannot write pages, and takes that for full storage.
-  const context = result.message.includes("its storage is full")
+  const context = reportsCondition(result.message, "storage full")
     ? "Cannot write inside storage.transaction or blockConcurrencyWhile, where changed pages must " +
       "also fit into memory: "
     : "";

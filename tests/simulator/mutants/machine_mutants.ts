@@ -156,7 +156,7 @@ export const MACHINE_MUTANTS: readonly Mutant[] = [
     name: "a restore abandons a running compaction",
     file: "core/mvcc/store.ts",
     search: "tree, header.scrub);",
-    replace: "",
+    replace: "tree, null);",
     caughtBy: ["core/mvcc/snapshot_test.ts", "MvccStore.restore() resumes a pending compaction"],
   },
   {

@@ -232,7 +232,7 @@ export const SERVERLESS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "a full store compacts history that the user retains",
-    file: "backend/serverless/store_space.ts",
+    file: "backend/serverless/log/store_space.ts",
     search: "retainedRevisions === undefined && ",
     replace: "",
     caughtBy: [

@@ -1,10 +1,9 @@
 import { backoffMs } from "../../../base/backoff.ts";
-import type { Clock, Stoppable } from "../../../base/clock.ts";
-import type { Prng } from "../../../base/prng.ts";
-import type { LogTip, SharedDatabase } from "../database.ts";
-import type { StoreEvent } from "../events.ts";
+import type { Stoppable } from "../../../base/clock.ts";
+import type { LogTip } from "../database.ts";
+import type { LogContext } from "./context.ts";
 import type { LogReader } from "./log_reader.ts";
-import type { LogState } from "./log_state.ts";
+import type { LogWriter } from "./log_writer.ts";
 
 /** Without notifications, the poll interval is this fraction of the time since the last change. */
 const QUIET_FRACTION = 1 / 8;
@@ -12,15 +11,10 @@ const QUIET_FRACTION = 1 / 8;
 const RESUBSCRIBE = { minMs: 500, maxMs: 60_000 };
 
 /** What the poller needs of its instance. */
-interface PollerContext {
-  readonly database: SharedDatabase;
-  readonly state: LogState;
+interface PollerContext extends LogContext {
   readonly reader: LogReader;
-  readonly clock: Clock;
-  readonly prng: Prng;
+  readonly writer: LogWriter;
   readonly pollIntervalMs: number;
-  isOwn(entryId: string): boolean;
-  onEvent(event: StoreEvent): void;
 }
 
 /**
@@ -44,9 +38,9 @@ export class ChangePoller {
 
   /** Records the entry that was just applied. */
   onApplied(entryId: string): void {
-    const { state, clock, isOwn } = this.#context;
+    const { state, clock, writer } = this.#context;
     this.#changedMs = clock.nowMs();
-    if (!isOwn(entryId)) this.#foreignIndex = state.index;
+    if (!writer.isOwn(entryId)) this.#foreignIndex = state.index;
   }
 
   /** Subscribes or polls if it is time to. Called while the instance has watchers. */
@@ -78,11 +72,11 @@ export class ChangePoller {
   }
 
   #onTip({ index, entryId }: LogTip): void {
-    const { state, reader, isOwn } = this.#context;
+    const { state, reader, writer } = this.#context;
     this.#failures = 0;
-    if (isOwn(entryId) && this.#announcedIndex >= 0) return;
+    if (writer.isOwn(entryId) && this.#announcedIndex >= 0) return;
     this.#announcedIndex = index;
-    if (index > state.index && !isOwn(entryId)) reader.refresh();
+    if (index > state.index && !writer.isOwn(entryId)) reader.refresh();
   }
 
   #onEnd(error: unknown): void {

@@ -33,6 +33,8 @@ export class GuardedDatabase implements db.SharedDatabase {
   readonly isExclusive: boolean;
   readonly openTimeoutMs: number | undefined;
   readonly hasCostlyReads: boolean;
+  /** Why the instance has stopped, or null while it runs. */
+  stopped: Error | null = null;
   readonly #inner: db.SharedDatabase;
   readonly #clock: Clock;
   readonly #onEvent: (event: StoreEvent) => void;
@@ -43,7 +45,6 @@ export class GuardedDatabase implements db.SharedDatabase {
   #startedMs = 0;
   #failedMs = 0;
   #warnedMs = -Infinity;
-  #stopped: Error | null = null;
 
   constructor(inner: db.SharedDatabase, clock: Clock, onEvent: (event: StoreEvent) => void) {
     this.kind = inner.kind;
@@ -114,7 +115,7 @@ export class GuardedDatabase implements db.SharedDatabase {
 
   /** Rejects all current and future calls with `error`. */
   stop(error: Error): void {
-    this.#stopped ??= error;
+    this.stopped ??= error;
     for (const abort of this.#aborts) abort(error);
   }
 
@@ -127,7 +128,7 @@ export class GuardedDatabase implements db.SharedDatabase {
   }
 
   async #call<T>(timeoutMs: number, start: () => Promise<T>): Promise<T> {
-    if (this.#stopped !== null) throw this.#stopped;
+    if (this.stopped !== null) throw this.stopped;
     const isThrottled = this.#abandonedCount >= ABANDONED_CALLS_MAX &&
       this.#clock.nowMs() - this.#startedMs < PROBE_INTERVAL_MS;
     if (isThrottled && this.#outage !== null) {
@@ -154,7 +155,7 @@ export class GuardedDatabase implements db.SharedDatabase {
       this.#outage = null;
       return result;
     } catch (cause) {
-      throw this.#stopped ?? this.#noteFailure(cause, startedMs);
+      throw this.stopped ?? this.#noteFailure(cause, startedMs);
     } finally {
       timer?.stop();
       this.#aborts.delete(abort);

@@ -1,11 +1,11 @@
 import { assert } from "../../../base/assert.ts";
 import { backoffMs } from "../../../base/backoff.ts";
-import type { Clock, Stoppable } from "../../../base/clock.ts";
-import type { Prng } from "../../../base/prng.ts";
-import type { LogTail, Mail, SharedDatabase } from "../database.ts";
+import type { Stoppable } from "../../../base/clock.ts";
+import type { LogTail, Mail } from "../database.ts";
 import { isDatabaseFailure, StoreDataError } from "../errors.ts";
-import type { Freshness, Instant } from "./freshness.ts";
-import { historyChanged, type LogState } from "./log_state.ts";
+import type { LogContext } from "./context.ts";
+import type { Instant } from "./freshness.ts";
+import { historyChanged } from "./log_state.ts";
 import { loadSnapshot } from "../snapshots/snapshots.ts";
 
 /** A second read may overlap the first, so that a request does not wait behind a poll. */
@@ -14,19 +14,11 @@ const READS_IN_FLIGHT_MAX = 2;
 const RETRY = { minMs: 20, maxMs: 500 };
 
 /** What the reader needs of its instance. */
-interface ReaderContext {
-  readonly database: SharedDatabase;
-  readonly state: LogState;
-  readonly freshness: Freshness;
-  readonly clock: Clock;
-  readonly prng: Prng;
+interface ReaderContext extends LogContext {
   /** The read that began at `started` has ended at the state's current index. */
   onTail(tail: LogTail, started: Instant): void;
-  /** A read has returned this mail. It counts even if an append has overtaken the read. */
-  onMail(mail: readonly Mail[]): void;
   /** A snapshot has replaced the state. */
   onRestored(): void;
-  fail(error: unknown): void;
 }
 
 /** Applies what other instances have appended. */
@@ -43,6 +35,8 @@ export class LogReader {
   #isStopped = false;
   /** When the last read started, by the monotonic clock. */
   startedMs = 0;
+  /** The mailbox at the last read, even if an append overtook that. The writer removes what it takes. */
+  mail: readonly Mail[] = [];
 
   constructor(context: ReaderContext) {
     this.#context = context;
@@ -116,7 +110,7 @@ export class LogReader {
   }
 
   async #readToTip(): Promise<void> {
-    const { database, state, freshness, onMail, onTail } = this.#context;
+    const { database, state, freshness, onTail } = this.#context;
     for (;;) {
       const knownIndex = state.index;
       const started = freshness.now();
@@ -130,7 +124,7 @@ export class LogReader {
       else if (tip !== null) {
         state.noteTip(tip);
         freshness.confirm(started);
-        onMail(tail.mail);
+        this.mail = tail.mail;
         if (tip.index === state.index) onTail(tail, started);
         return;
       }

@@ -1,11 +1,8 @@
 import { assert } from "../../../base/assert.ts";
 import { backoffMs } from "../../../base/backoff.ts";
-import type { Clock } from "../../../base/clock.ts";
-import type { Prng } from "../../../base/prng.ts";
 import type { CommandResult } from "../../../core/state_machine/result.ts";
-import type { Command } from "../../../proto/command.ts";
 import { AppendScreen, RetryScreen } from "../../retry_screen.ts";
-import type { Appended, LogTip, Mail, SharedDatabase } from "../database.ts";
+import type { Appended, LogTip, Mail } from "../database.ts";
 import {
   durableIndexIn,
   encodeCommands,
@@ -21,12 +18,12 @@ import {
   RequestRejectedError,
 } from "../errors.ts";
 import type { Engine } from "../engine.ts";
-import type { Freshness } from "./freshness.ts";
-import type { LeaseClock } from "./lease_clock.ts";
-import type { LeaseExpiry } from "./lease_expiry.ts";
+import type { LogContext } from "./context.ts";
 import type { LogReader } from "./log_reader.ts";
-import type { AppliedEntry, LogState } from "./log_state.ts";
+import type { AppliedEntry } from "./log_state.ts";
 import { barrierMail, selectBatches } from "./mailbox.ts";
+import type { SnapshotSchedule } from "./snapshot_schedule.ts";
+import type { StoreSpace } from "./store_space.ts";
 import { WriteQueue } from "./write_queue.ts";
 
 /** The part of an entry that is reserved for its header, lease expiries and a compaction. */
@@ -49,24 +46,13 @@ const STUCK_FAILURES = 3;
 const RETRY = { minMs: 20, maxMs: 1_000 };
 
 /** What the writer needs of its instance. */
-interface WriterContext {
-  readonly database: SharedDatabase;
-  readonly engine: Engine;
-  readonly state: LogState;
+interface WriterContext extends LogContext {
   readonly reader: LogReader;
-  readonly leases: LeaseExpiry;
-  readonly leaseClock: LeaseClock;
-  readonly freshness: Freshness;
-  readonly clock: Clock;
-  readonly prng: Prng;
-  /** The compaction that is due, if any. */
-  compaction(): Command[];
+  readonly space: StoreSpace;
+  readonly snapshots: SnapshotSchedule;
   wait(delayMs: number): Promise<void>;
-  /** The log takes no entry until a snapshot is saved. */
-  onLogFull(): void;
   /** The queue may have become empty. */
   onAttempted(): void;
-  fail(error: unknown): void;
 }
 
 /** This instance's batch, once an applied entry holds it. */
@@ -96,8 +82,6 @@ export class LogWriter {
   readonly #context: WriterContext;
   /** Starts the id of each entry that this instance writes. */
   readonly #name: string;
-  /** The mailbox at the last read. */
-  #mailbox: readonly Mail[] = [];
   #nameCount = 0;
   #isRunning = false;
   #attempted: PromiseWithResolvers<void> | null = null;
@@ -152,11 +136,6 @@ export class LogWriter {
     const { promise } = this.#attempted;
     if (!this.#isRunning) this.#run();
     return promise;
-  }
-
-  /** Called when a read has reached the tip. */
-  onMail(mailbox: readonly Mail[]): void {
-    this.#mailbox = mailbox;
   }
 
   /** Keeps the results of this instance's batch if the entry holds it, until they are durable. */
@@ -249,7 +228,7 @@ export class LogWriter {
       this.failure = error;
       this.#failedMs = clock.nowMs();
       if (error instanceof RequestRejectedError) this.#rejectQueue(error);
-      else if (error.cause instanceof LogFullError) this.#context.onLogFull();
+      else if (error.cause instanceof LogFullError) this.#context.snapshots.saveNow();
     }
   }
 
@@ -315,16 +294,14 @@ export class LogWriter {
 
   /** Returns false if the tip has moved. */
   async #append(after: LogTip): Promise<boolean> {
-    const { database, state, leases, leaseClock, freshness, clock, compaction } = this.#context;
+    const { database, state, leases, leaseClock, freshness, clock, reader, space } = this.#context;
     const nowMs = leaseClock.nowMs();
     assert(after.index === state.index, "An append must follow the last applied entry");
     // An entry without the applied batch confirms it.
     const own = this.#unconfirmed === null ? this.queue.batch : null;
     const bytesMax = database.entryBytesMax - ENTRY_RESERVED_BYTES;
     // The last read may have missed this instance's own mail, which would then stay behind.
-    const mailbox = this.#posted?.batch === own
-      ? [this.#posted.mail, ...this.#mailbox]
-      : this.#mailbox;
+    const mailbox = this.#posted?.batch === own ? [this.#posted.mail, ...reader.mail] : reader.mail;
     // Safety: no write may see a lease that is due. Expiries come first in the entry, and writes wait
     // while they could see one that the entry does not hold.
     const { commands: expiries, mayWrite } = leases.expiries(mailbox.length === 0 ? own : null);
@@ -337,7 +314,7 @@ export class LogWriter {
       id,
       commands: screen.screen(commands, after.index + 1),
     }));
-    const maintenance = [...expiries, ...compaction()];
+    const maintenance = [...expiries, ...space.compaction()];
     const entryId = entryIdOf(this.#nextName(), after.index + 1, this.#durableIndex);
     const bytes = encodeEntry({
       id: entryId,
@@ -367,7 +344,7 @@ export class LogWriter {
     freshness.confirm(started);
     this.#noteDurable(tip.index);
     const taken = new Set(takenMail.map(({ id }) => id));
-    this.#mailbox = this.#mailbox.filter(({ id }) => !taken.has(id));
+    reader.mail = reader.mail.filter(({ id }) => !taken.has(id));
     this.#appendedMs = clock.nowMs();
     return true;
   }

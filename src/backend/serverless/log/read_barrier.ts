@@ -1,4 +1,3 @@
-import type { Clock } from "../../../base/clock.ts";
 import { REQUEST_TIMEOUT_BASE_MS } from "../../../base/limits.ts";
 import type { Footprint } from "../../../core/state_machine/footprint.ts";
 import type { BlockedExpiry } from "../../backend.ts";
@@ -8,10 +7,7 @@ import {
   RequestRejectedError,
   timedOut,
 } from "../errors.ts";
-import type { Freshness } from "./freshness.ts";
-import type { GuardedDatabase } from "./guarded_database.ts";
-import type { LeaseClock } from "./lease_clock.ts";
-import type { LeaseExpiry } from "./lease_expiry.ts";
+import type { LogContext } from "./context.ts";
 import type { LogReader } from "./log_reader.ts";
 import type { LogWriter } from "./log_writer.ts";
 
@@ -22,16 +18,9 @@ const OVERDUE_MS = 100;
 const NOTHING: Footprint = { ranges: [], leases: [] };
 
 /** What the barrier needs of its instance. */
-interface BarrierContext {
-  readonly database: GuardedDatabase;
+interface BarrierContext extends LogContext {
   readonly reader: LogReader;
   readonly writer: LogWriter;
-  readonly leases: LeaseExpiry;
-  readonly leaseClock: LeaseClock;
-  readonly freshness: Freshness;
-  readonly clock: Clock;
-  /** Why the instance has stopped, or null while it runs. */
-  stopped(): Error | null;
 }
 
 /** Holds a read until the instance's copy is recent enough for it, and has no lease that is due. */
@@ -56,7 +45,7 @@ export class ReadBarrier {
   }
 
   async #catchUp(footprint: Footprint | undefined, expiryMsMax: number): Promise<void> {
-    const { database, reader, clock, stopped } = this.#context;
+    const { database, reader, clock } = this.#context;
     const startedMs = clock.nowMs();
     const deadlineAtMs = startedMs + REQUEST_TIMEOUT_BASE_MS;
     let error = this.failFast();
@@ -66,7 +55,7 @@ export class ReadBarrier {
         return await this.#expireLeases(footprint, startedMs + expiryMsMax);
       } catch (thrown) {
         const mayRetry = thrown instanceof DatabaseUnavailableError && clock.nowMs() < deadlineAtMs;
-        error = stopped() ?? database.outageError ?? (mayRetry ? null : thrown as Error);
+        error = database.stopped ?? database.outageError ?? (mayRetry ? null : thrown as Error);
       }
     }
     this.failedCount++;
@@ -121,26 +110,26 @@ export class ReadBarrier {
 
   /** The error of a request during an outage. The request starts a read that may find it over. */
   failFast(): Error | null {
-    const { database, stopped } = this.#context;
-    const error = stopped() ?? database.outageError;
+    const { database } = this.#context;
+    const error = database.stopped ?? database.outageError;
     if (error !== null) this.prefetch();
     return error;
   }
 
   /** Starts a read in the background, unless one is running. */
   prefetch(): void {
-    const { reader, stopped } = this.#context;
-    if (stopped() === null && !reader.isReading) reader.refresh();
+    const { database, reader } = this.#context;
+    if (database.stopped === null && !reader.isReading) reader.refresh();
   }
 
   async #expireLeases(footprint: Footprint | undefined, deadlineAtMs: number): Promise<void> {
-    const { writer, leases, leaseClock, clock, stopped } = this.#context;
+    const { database, writer, leases, leaseClock, clock } = this.#context;
     const nowMs = leaseClock.nowMs();
     // Reads continue on a read-only database. The services hide the keys: see `blockedExpiry`.
     while (!writer.isRejected && leases.holdsUp(footprint, Math.min(nowMs, leaseClock.nowMs()))) {
       if (clock.nowMs() > deadlineAtMs) throw timedOut();
       await writer.nextAttempt();
-      const error = stopped() ?? (writer.isRejected ? null : writer.failure);
+      const error = database.stopped ?? (writer.isRejected ? null : writer.failure);
       if (error !== null) throw error;
     }
     if (leases.isBacklogged) writer.wake();

@@ -1,11 +1,7 @@
-import type { Clock, Stoppable } from "../../../base/clock.ts";
-import type { Prng } from "../../../base/prng.ts";
+import type { Stoppable } from "../../../base/clock.ts";
 import { MemberError } from "../../errors.ts";
-import type { SharedDatabase } from "../database.ts";
-import type { Engine } from "../engine.ts";
 import { asRequestError } from "../errors.ts";
-import type { StoreEvent } from "../events.ts";
-import type { LogState } from "./log_state.ts";
+import type { LogContext } from "./context.ts";
 
 /** A starting instance that replays this many snapshot intervals writes the overdue snapshot. */
 const OVERDUE_INTERVALS = 3;
@@ -13,16 +9,10 @@ const OVERDUE_INTERVALS = 3;
 const EARLY_INTERVALS = 1 / 4;
 
 /** What the schedule needs of its instance. */
-interface ScheduleContext {
-  readonly database: SharedDatabase;
-  readonly engine: Engine;
-  readonly state: LogState;
-  readonly clock: Clock;
-  readonly prng: Prng;
+interface ScheduleContext extends LogContext {
   /** The weight of the log between two snapshots. */
   readonly snapshotBytes: number;
   readonly earlySnapshotMs?: number;
-  onEvent(event: StoreEvent): void;
 }
 
 /**

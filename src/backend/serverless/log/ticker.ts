@@ -1,21 +1,17 @@
-import type { Clock, Stoppable } from "../../../base/clock.ts";
+import type { Stoppable } from "../../../base/clock.ts";
 import { timedOut } from "../errors.ts";
+import type { LogContext } from "./context.ts";
 import type { ChangePoller } from "./change_poller.ts";
-import type { GuardedDatabase } from "./guarded_database.ts";
-import type { LogState } from "./log_state.ts";
 import type { LogWriter } from "./log_writer.ts";
 import type { ReadBarrier } from "./read_barrier.ts";
 
 const TICK_MS = 25;
 
 /** What the ticker needs of its instance. */
-interface TickerContext {
-  readonly database: GuardedDatabase;
-  readonly state: LogState;
+interface TickerContext extends LogContext {
   readonly writer: LogWriter;
   readonly barrier: ReadBarrier;
   readonly poller: ChangePoller;
-  readonly clock: Clock;
   /** Whether the host calls `runDue` when a lease is due. */
   readonly hasAlarm: boolean;
 }

@@ -28,7 +28,6 @@ function setUp() {
     prng: { next: () => 1 },
     database: { read: () => reads[reads.push(Promise.withResolvers()) - 1].promise },
     freshness: { now() {}, confirm() {}, fail() {} },
-    onMail: () => {},
     onTail: ({ tip }) => tails.push(tip.index),
     fail: (error) => failures.push(error),
   } as never);

@@ -46,6 +46,7 @@ function setUp(...outcomes: (Error | null)[]) {
   const reader = {
     isReading: false,
     startedMs: 0,
+    mail: [],
     refresh() {},
     async catchUp() {
       await null;
@@ -63,7 +64,7 @@ function setUp(...outcomes: (Error | null)[]) {
   const writer = new LogWriter({
     ...{ clock, state, database, reader, leases, leaseClock: leases, freshness },
     prng: { id: () => ++lastId, next: () => 1 },
-    compaction: () => [],
+    space: { compaction: () => [] },
     wait: (ms) => new Promise<void>((resolve) => clock.after(ms, resolve)),
     onAttempted() {},
     fail: (error) => calls.push(`fail: ${error}`),

@@ -24,7 +24,7 @@ function setUp(
   };
   const context = {
     clock,
-    database: { isExclusive, isFailing, outageError: null as Error | null },
+    database: { isExclusive, isFailing, stopped: null, outageError: null as Error | null },
     freshness: { ageMs, ageMsMax: 1_000, isBestEffort },
     reader: {
       isReading: false,
@@ -44,7 +44,6 @@ function setUp(
       isDue: (nowMs = clock.nowMs()) => nowMs >= dueAtMs,
       holdsUp: (_footprint, nowMs) => nowMs >= dueAtMs && calls.length < 20,
     },
-    stopped: (): Error | null => null,
   };
   return { ...context, context, calls, barrier: new ReadBarrier(context as never) };
 }
@@ -77,7 +76,7 @@ Deno.test("a read fails at once in a long outage, and probes unless the store ha
   reader.isReading = true;
   barrier.failFast();
   reader.isReading = false;
-  context.stopped = () => REJECTION;
+  context.database.stopped = REJECTION;
   assertStrictEquals(barrier.failFast(), REJECTION);
   assertEquals(calls, ["prefetch"]);
 });

@@ -1,13 +1,13 @@
-import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
-import { compactCommand } from "../../core/state_machine/own_commands.ts";
-import type { Command } from "../../proto/command.ts";
-import { Login } from "../../proto/login.ts";
-import type { Backend, MakesSpace } from "../backend.ts";
-import { MemberError } from "../errors.ts";
-import { type MemoryBudget, MemoryGuard } from "../member/maintenance/memory_guard.ts";
-import type { Engine } from "./engine.ts";
-import { NoRoomError } from "./errors.ts";
-import { compactionDue, type Retention } from "./log/retention.ts";
+import { GrpcCode, RpcError } from "../../../base/rpc_error.ts";
+import { compactCommand } from "../../../core/state_machine/own_commands.ts";
+import type { Command } from "../../../proto/command.ts";
+import { Login } from "../../../proto/login.ts";
+import type { Backend, MakesSpace } from "../../backend.ts";
+import { MemberError } from "../../errors.ts";
+import { type MemoryBudget, MemoryGuard } from "../../member/maintenance/memory_guard.ts";
+import type { Engine } from "../engine.ts";
+import { NoRoomError } from "../errors.ts";
+import { compactionDue, type Retention } from "./retention.ts";
 
 /** What the space needs of its instance. */
 interface SpaceContext extends Retention {
