@@ -1,3 +1,4 @@
+import { abortable } from "../../platform/abortable.ts";
 import type { KvorumClient } from "../client.ts";
 import { Turn } from "./stm_turns.ts";
 import { type RecipeOptions, withWaitLimits } from "./wait.ts";
@@ -118,7 +119,7 @@ async function attemptUntilCommitted<T>(
     snapshot = null;
     let value: T | undefined;
     try {
-      value = await untilAborted(apply(attempt), signal);
+      value = await abortable(Promise.resolve(apply(attempt)), signal);
     } catch (error) {
       if (!attempt.isOutdated) throw error;
     }
@@ -184,18 +185,6 @@ function changedKeys(before: Snapshot["kvs"], { kvs }: Snapshot): string[] {
   return [...before.keys()].filter((key) =>
     kvs.get(key)?.modRevision !== before.get(key)?.modRevision
   );
-}
-
-/** The function's result, or the signal's reason if that comes first. */
-async function untilAborted<T>(result: T | Promise<T>, signal: AbortSignal): Promise<T> {
-  let onAbort = () => {};
-  const aborted = new Promise<never>((_resolve, reject) => onAbort = () => reject(signal.reason));
-  signal.addEventListener("abort", onAbort);
-  try {
-    return await Promise.race([result, aborted]);
-  } finally {
-    signal.removeEventListener("abort", onAbort);
-  }
 }
 
 /**

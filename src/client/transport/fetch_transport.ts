@@ -1,3 +1,4 @@
+import { abortable } from "../../platform/abortable.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Prng } from "../../base/prng.ts";
 import { AuthenticateRequest } from "../../proto/auth.ts";
@@ -340,7 +341,7 @@ export class FetchTransport implements ClientTransport {
     if (this.#token === null) return await this.#fetch(this.#post(path, body, headers, signal));
     for (let isLast = false;; isLast = true) {
       const token = this.#token.get();
-      const authorization = await unlessAborted(token, signal);
+      const authorization = await abortable(token, signal);
       const request = this.#post(path, body, { ...headers, authorization }, signal);
       const response = await this.#fetch(request);
       if (response.status !== UNAUTHORIZED || isLast) return response;
@@ -412,14 +413,4 @@ function parse(text: string): JsonError & { readonly result?: object } {
       cause,
     });
   }
-}
-
-/** Awaits a shared promise, and rejects early if the signal aborts. */
-function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const onAbort = () => reject(signal.reason);
-    if (signal.aborted) onAbort();
-    signal.addEventListener("abort", onAbort, { once: true });
-    promise.then(resolve, reject).finally(() => signal.removeEventListener("abort", onAbort));
-  });
 }

@@ -1,3 +1,4 @@
+import { formatId } from "../../base/ids.ts";
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { formatBytes } from "../../base/format_bytes.ts";
@@ -232,7 +233,7 @@ function LeaseFact(
   const left = data === null
     ? ""
     : `, expires in ${formatExact(Math.max(0, data.remainingSeconds))} s`;
-  const id = lease.toString(16);
+  const id = formatId(lease);
   return (
     <li>
       <a href={hrefOf("leases", { lease: id })}>lease {id}</a>

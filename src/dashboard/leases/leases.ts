@@ -1,3 +1,4 @@
+import { formatId } from "../../base/ids.ts";
 import { toText } from "../../client/data.ts";
 import { type KvorumClient, KvorumError } from "../../client/mod.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
@@ -82,7 +83,7 @@ export async function readLease(
     ? await client.leases.state(id, { ...WAIT, keys: true }).catch(ignoreTooMuch)
     : undefined;
   const state = listed ?? await client.leases.state(id, WAIT);
-  return { ...state, id: id.toString(16), keys: known ?? listed?.keys ?? null };
+  return { ...state, id: formatId(id), keys: known ?? listed?.keys ?? null };
 }
 
 /** Reads a lease ID in hexadecimal. etcd's IDs are signed. */
@@ -115,7 +116,7 @@ async function readLock(client: KvorumClient, name: string): Promise<LockRow[]> 
   const { kvs, count } = await client.range({ prefix: `${name}/` }, options);
   return kvs.map((kv) => ({
     name,
-    holder: kv.lease.toString(16),
+    holder: formatId(kv.lease),
     value: kv.text().slice(0, 80),
     token: kv.createRevision,
     waiterCount: count - 1,

@@ -1,3 +1,4 @@
+import { formatId } from "../../base/ids.ts";
 import type { ReadReplicaStatus } from "../../host/browser/mod.ts";
 import type { ReplicaView } from "../picture/moment.ts";
 import type { LiveMember } from "./live_member.ts";
@@ -88,7 +89,7 @@ export function shortNames(members: readonly Pick<Member, "id" | "name">[]): Map
   const names = new Map<bigint, string>();
   const taken = new Set<string>();
   for (const { id, name } of members) {
-    const wanted = name === "" ? id.toString(16).slice(0, 4) : shorten(name);
+    const wanted = name === "" ? formatId(id).slice(0, 4) : shorten(name);
     let unique = wanted;
     for (let count = 2; taken.has(unique); count++) unique = `${wanted} ${count}`;
     taken.add(unique);

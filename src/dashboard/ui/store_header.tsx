@@ -1,3 +1,4 @@
+import { formatId } from "../../base/ids.ts";
 import type { VNode } from "preact";
 import { storeName } from "../session/store_address.ts";
 
@@ -15,7 +16,7 @@ export function StoreHeader({ clusterId }: { readonly clusterId?: bigint }): VNo
       <h1>
         Kvorum <span style={{ background: `var(${colour})` }}>{storeName()}</span>
       </h1>
-      {clusterId !== undefined && <p class="hint">cluster {clusterId.toString(16)}</p>}
+      {clusterId !== undefined && <p class="hint">cluster {formatId(clusterId)}</p>}
     </header>
   );
 }

@@ -1,6 +1,6 @@
 import { REQUEST_TIMEOUT_BASE_MS } from "../../../base/limits.ts";
 import type { Footprint } from "../../../core/state_machine/footprint.ts";
-import type { BlockedExpiry } from "../../backend.ts";
+import { type BlockedExpiry, NO_LEASES } from "../../backend.ts";
 import {
   DatabaseUnavailableError,
   isDatabaseFailure,
@@ -15,7 +15,6 @@ import type { LogWriter } from "./log_writer.ts";
 const PREFETCH_FRACTION = 0.8;
 /** A serializable read waits for an expiry that is this late. A busy writer is faster. */
 const OVERDUE_MS = 100;
-const NOTHING: Footprint = { ranges: [], leases: [] };
 
 /** What the barrier needs of its instance. */
 interface BarrierContext extends LogContext {
@@ -78,7 +77,7 @@ export class ReadBarrier {
       if (mustWait || isNearlyStale) this.prefetch();
       return null;
     }
-    const refreshing = this.#linearizeUnlessOutage(NOTHING);
+    const refreshing = this.#linearizeUnlessOutage(NO_LEASES.footprint);
     if (isStrict) return refreshing;
     return this.#refreshing = refreshing.finally(() => this.#refreshing = null);
   }

@@ -1,3 +1,4 @@
+import { NO_LEASES } from "../../../backend/backend.ts";
 import { BodyIntake } from "../../../api/gateway/body_intake.ts";
 import { createServices, type Services } from "../../../api/services/services.ts";
 import { type FetchHandler, ServingStack } from "../../../api/serving_stack.ts";
@@ -212,7 +213,7 @@ export class ObjectStore {
   /** Applies the entries that a `GuestStore` has committed. */
   async catchUp(): Promise<void> {
     this.#onEvent();
-    await this.#log.linearize({ footprint: { ranges: [], leases: [] } });
+    await this.#log.linearize(NO_LEASES);
     // This sets aside the reserve for full storage, which a guest cannot write.
     this.#log.hasSpaceFor(1);
   }

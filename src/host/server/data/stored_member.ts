@@ -1,10 +1,9 @@
+import { operationOf } from "../../../core/state_machine/footprint.ts";
 import { watchedMachine } from "../memory_limits.ts";
 import type { Machine } from "../../../core/state_machine/machine.ts";
 import { decodeMembershipChanges } from "../../../core/state_machine/membership_change.ts";
-import { decode } from "../../../proto/codec.ts";
 import { type Command, CommandKind, decodeEntry } from "../../../proto/command.ts";
-import { ExtendedTxnRequest, operationsOf, outlineOfTxn } from "../../../proto/keys.ts";
-import { PutRequest } from "../../../proto/kv.ts";
+import { operationsOf } from "../../../proto/keys.ts";
 import { decodeConfigurationChange } from "../../../core/raft/configuration_change.ts";
 import { type Entry, EntryKind } from "../../../core/raft/entry.ts";
 import type { SegmentRef, SnapshotManifest } from "../../../core/raft/snapshot.ts";
@@ -175,12 +174,11 @@ export function summarize(entries: readonly Entry[]): EntrySummary {
 }
 
 /** The keys that a command may put. */
-function keysOf({ kind, body }: Command): readonly Uint8Array[] {
+function keysOf(command: Command): readonly Uint8Array[] {
   try {
-    if (kind === CommandKind.Put) return [decode(PutRequest, body).key];
-    if (kind !== CommandKind.Txn && kind !== CommandKind.ExtendedTxn) return [];
-    const outline = outlineOfTxn(decode(ExtendedTxnRequest, body));
-    return operationsOf(outline).flatMap(({ requestPut }) => requestPut ? [requestPut.key] : []);
+    const op = operationOf(command) ?? {};
+    const operations = op.requestTxn ? operationsOf(op.requestTxn) : [op];
+    return operations.flatMap(({ requestPut }) => requestPut ? [requestPut.key] : []);
   } catch {
     // The state machine rejects a malformed body, so it writes no key.
     return [];
