@@ -17,11 +17,20 @@ export function encode<T extends object>(
   else writeFields(schema, message, writer);
 }
 
+/** Reused, because allocating a buffer costs more than encoding most messages. Null while in use. */
+let spareWriter: ByteWriter | null = null;
+/** The buffer of a larger message is not worth holding. */
+const SPARE_BYTES_MAX = 16_384;
+
 /** Returns the protobuf encoding of `message`. */
 export function encodeToBytes<T extends object>(schema: MessageSchema<T>, message: T): Uint8Array {
-  const writer = new ByteWriter();
+  const writer = spareWriter ?? new ByteWriter();
+  spareWriter = null;
+  writer.reset();
   encode(schema, message, writer);
-  return writer.copy();
+  const bytes = writer.copy();
+  if (bytes.length <= SPARE_BYTES_MAX) spareWriter = writer;
+  return bytes;
 }
 
 /** Side results of decoding a message. */

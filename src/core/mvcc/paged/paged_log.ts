@@ -7,7 +7,6 @@ import { Segment } from "../segment.ts";
 import {
   type CorruptedPageError,
   type PageRef,
-  readRef,
   REF_BYTES,
   unlessCorrupted,
   writeRef,
@@ -27,18 +26,16 @@ export class LogPage {
   readonly position: Uint8Array;
   /** The page's reference, then a bit for each dead record. */
   readonly value: Uint8Array;
+  readonly ref: PageRef;
   readonly byteLength: number;
   deadBytes: number;
 
   constructor({ leaf, at }: TreeEntry) {
     this.position = leaf.key(at);
     this.value = leaf.value(at);
+    this.ref = leaf.ref(at);
     this.byteLength = leaf.weight(at, SIZE);
     this.deadBytes = leaf.weight(at, COUNT);
-  }
-
-  get ref(): PageRef {
-    return readRef(new DataView(this.value.buffer), 0);
   }
 
   isDead(ordinal: number): boolean {

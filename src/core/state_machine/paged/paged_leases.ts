@@ -17,6 +17,9 @@ const DEADLINE = 0;
 const LEASE = 1;
 /** The length of a lease's own key: the tag and the ID. */
 const HEAD_BYTES = 9;
+/** A scratch head. A view of each new key would move that key off the heap, which is slow. */
+const HEAD = new Uint8Array(HEAD_BYTES).fill(LEASE);
+const HEAD_VIEW = new DataView(HEAD.buffer);
 
 /**
  * The largest lease that is revoked at one revision. Release 0.4 held no more in a whole Durable Object.
@@ -36,8 +39,8 @@ type Entry = readonly [key: Uint8Array, value: Uint8Array];
 /** The tree key of a lease, or of one of its keys. These follow the lease, and so share its page. */
 export function leaseKey(id: LeaseId, key: Uint8Array = EMPTY_BYTES): Uint8Array {
   const bytes = new Uint8Array(HEAD_BYTES + key.length);
-  bytes[0] = LEASE;
-  new DataView(bytes.buffer).setBigInt64(1, id);
+  HEAD_VIEW.setBigInt64(1, id);
+  bytes.set(HEAD);
   bytes.set(key, HEAD_BYTES);
   return bytes;
 }
@@ -256,7 +259,7 @@ export class PagedLeases implements Leases {
   load(key: Uint8Array, value: Uint8Array): boolean {
     const isLease = key[0] === LEASE && key.length === HEAD_BYTES;
     const isAttachment = key[0] === LEASE && !isLease;
-    if (isAttachment && this.#tree.find(key.subarray(0, HEAD_BYTES)) === null) return false;
+    if (isAttachment && this.#tree.find(key.slice(0, HEAD_BYTES)) === null) return false;
     this.#tree.set(key, value, isAttachment ? 1 : 0, isLease ? 1 : 0);
     return true;
   }
@@ -334,7 +337,7 @@ export class PagedLeases implements Leases {
 
   *keysInOrder(id: LeaseId): Iterable<Uint8Array> {
     const cursor = this.#keysFrom(id, EMPTY_BYTES);
-    while (cursor.next(true) !== null) yield cursor.key.subarray(HEAD_BYTES);
+    while (cursor.next(true) !== null) yield cursor.key.slice(HEAD_BYTES);
   }
 
   keysOf(id: LeaseId): Uint8Array[] {
@@ -360,7 +363,7 @@ export class PagedLeases implements Leases {
   /** The first of a lease's keys at or after `start`, or null. */
   firstKeyFrom(id: LeaseId, start: Uint8Array): Uint8Array | null {
     const cursor = this.#keysFrom(id, start);
-    return cursor.next(true) === null ? null : cursor.key.subarray(HEAD_BYTES);
+    return cursor.next(true) === null ? null : cursor.key.slice(HEAD_BYTES);
   }
 
   /** Writes the clock and the tree's root. */

@@ -187,7 +187,8 @@ export class BindingTransport implements ClientTransport {
   #schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
-    this.#clock.defer(() => {
+    // In workerd, `queueMicrotask` costs many times as much.
+    Promise.resolve().then(() => {
       this.#isScheduled = false;
       for (let batch = this.#nextBatch(); batch.length > 0; batch = this.#nextBatch()) {
         this.#exchange(batch);

@@ -50,7 +50,7 @@ export async function readResults(
   responding: Promise<BindingResult[] | BindingError>,
 ): Promise<CallResult[] | BindingError> {
   const response = await responding;
-  if (!Array.isArray(response)) return response;
+  if (!Array.isArray(response) || response.every((it) => it instanceof Uint8Array)) return response;
   return await Promise.all(response.map(async (result) => {
     if (!(result instanceof ReadableStream)) return result;
     return new Uint8Array(await new Response(result).arrayBuffer());

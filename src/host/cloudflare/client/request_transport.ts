@@ -61,7 +61,8 @@ export class RequestTransport implements ClientTransport {
     const calling = part.transport.call(method, request, toResult, options);
     // A read counts too, because a write may follow it.
     if (!method.waits && "WebSocketPair" in globalThis) keepAliveFor(calling);
-    if (method.path === KEYS.Txn.path) part.attempts.add(calling);
+    if (method.path !== KEYS.Txn.path) return await calling;
+    part.attempts.add(calling);
     return await calling.finally(() => part.attempts.delete(calling));
   }
 
