@@ -149,7 +149,8 @@ export class PagedLog extends RecordLog {
     this.appendedCount++;
   }
 
-  #isInTail(main: number, sub: number): boolean {
+  /** Whether no page holds a record at or after this revision. */
+  isInTail(main: number, sub: number): boolean {
     const tail = this.#tail;
     if (tail.count === 0) return false;
     return tail.firstMain < main || (tail.firstMain === main && tail.firstSub <= sub);
@@ -157,7 +158,7 @@ export class PagedLog extends RecordLog {
 
   /** The segment that holds the record with this revision, if there is such a record. */
   segmentAt(main: number, sub: number): Segment | null {
-    if (this.#isInTail(main, sub)) return this.#tail;
+    if (this.isInTail(main, sub)) return this.#tail;
     const entry = this.#directory.floor(this.#positionOf(main, sub));
     return entry === null ? null : this.#pager.get(entry.leaf.ref(entry.at), this.#kind);
   }
@@ -243,7 +244,7 @@ export class PagedLog extends RecordLog {
    * the page that it read, or null.
    */
   markDead(main: number, sub: number): LogPage | null {
-    assert(!this.#isInTail(main, sub), "The tail must be sealed before its records die");
+    assert(!this.isInTail(main, sub), "The tail must be sealed before its records die");
     const page = this.pageAt(main, sub);
     if (page === null) return null;
     const segment = this.read(page);
@@ -317,7 +318,7 @@ class PagedReader implements RecordReader {
 
   #seek(main: number, sub: number): void {
     const log = this.#log;
-    const isInTail = log.tail.count > 0 && log.tail.firstMain < main;
+    const isInTail = log.isInTail(main, sub);
     if (!isInTail && this.#enter(log.pageAt(main, sub), main, sub)) return;
     if (!isInTail && this.#enter(log.pageFrom(main, sub), main, sub)) return;
     this.#page = null;

@@ -41,9 +41,13 @@ async function damagedFile(write, writeLater = (_client) => {}) {
     await defragment(store.client);
     await writeLater(store.client);
   }
+  loseMarkedPages(path);
+  return path;
+}
+
+function loseMarkedPages(path) {
   using file = new DatabaseSync(path);
   file.exec(`DELETE FROM "kvorum:default:pages" WHERE instr(bytes, CAST('MARKED' AS BLOB))`);
-  return path;
 }
 
 async function contentOf(backup) {
@@ -93,6 +97,24 @@ Deno.test("a key stays writable whichever of its overwritten values is lost", as
     for (const [at, revision] of revisions.entries()) {
       assertEquals(`${await store.client.get("key", { revision })}`, `${at}`);
     }
+  }
+});
+
+Deno.test("a watcher receives a write that follows a lost page", async () => {
+  const path = `${tempDirectory()}/app.db`;
+  {
+    await using store = await openStore({ database: paged(path) });
+    await store.client.put("draft", MARKED);
+    await defragment(store.client);
+  }
+  loseMarkedPages(path);
+  await using store = await openStore({ database: paged(path), onEvent() {} });
+  const watch = store.client.watch("key");
+  await watch.opened;
+  const { revision } = await store.client.txn().do(op.put("key", ""), op.put("other", "")).commit();
+  for await (const { events } of watch) {
+    assertEquals(events.map(({ kv }) => kv.modRevision), [revision]);
+    break;
   }
 });
 
