@@ -146,6 +146,12 @@ class Series {
 /** The registry of a server's metrics. */
 export class Metrics {
   readonly #metrics: Metric[] = [];
+  readonly #more: () => readonly Metric[];
+
+  /** @param more Returns further metrics for each scrape. They cost nothing until then. */
+  constructor(more: () => readonly Metric[] = () => []) {
+    this.#more = more;
+  }
 
   /** Registers metrics. */
   add(...metrics: readonly Metric[]): void {
@@ -164,7 +170,7 @@ export class Metrics {
   /** Renders all metrics, sorted by name. Ref: Prometheus's text exposition format 0.0.4. */
   text(): string {
     let text = "";
-    const sorted = this.#metrics.toSorted((a, b) => a.name < b.name ? -1 : 1);
+    const sorted = [...this.#metrics, ...this.#more()].sort((a, b) => a.name < b.name ? -1 : 1);
     for (const metric of sorted) {
       const { name, help, type } = metric;
       text += `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`;

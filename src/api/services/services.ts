@@ -113,8 +113,7 @@ export function createServices(
   const lease = guard.protect(LEASE, LEASE_ACCESS, new LeaseService(backend));
   const queue = new KeyQueue(kv, watch, lease);
   const { intake = new BodyIntake(backend.clock), onInternalError = () => {}, auditor } = options;
-  const { metrics = new Metrics() } = options;
-  if (options.metrics === undefined) metrics.add(...memberMetrics(backend));
+  const { metrics = new Metrics(() => memberMetrics(backend)) } = options;
   const stop = new AbortController();
   const { signal } = stop;
   const kvConnect = new KvConnect({ backend, intake, signal, auditor, onInternalError });

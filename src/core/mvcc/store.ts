@@ -83,7 +83,7 @@ const NO_ATTACHMENTS: LeaseAttachments = { attach() {}, detach() {} };
 export class MvccStore implements WritableStore {
   /** Notified when keys are attached to or detached from leases. */
   leases: LeaseAttachments = NO_ATTACHMENTS;
-  /** The watch hub, and the feed hub while it has cursors. */
+  /** The watch hub, the feed hub while it has cursors, and any of the host's. */
   listeners: readonly StoreListener[] = [];
   /** The open feeds of read replicas. */
   feedCount = 0;

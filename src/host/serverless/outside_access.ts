@@ -46,9 +46,9 @@ export class OutsideAccess {
     const retry: FetchHandler = (request) => this.stack.fetch(request);
     this.stack = new ServingStack(served, [
       () => allowUnauthenticated ? () => null : requireAuthentication(log, retry),
-      dataRoutes,
+      onFirstUse(dataRoutes),
       host.sockets,
-      probeRoutes,
+      onFirstUse(probeRoutes),
       () => (_path, request) => dashboard(request),
     ], host.socketLimits);
     this.fetch = guardOrigins(this.stack.fetch, cors);
@@ -62,6 +62,13 @@ export class OutsideAccess {
   disconnectIfExposed(): void {
     if (this.#isExposed()) this.stack.sockets.disconnect();
   }
+}
+
+/** A store that wakes for its own program's calls may never need its routes. */
+function onFirstUse(protocol: Protocol<HttpServiceSet>): Protocol<HttpServiceSet> {
+  let route: Route | undefined;
+  return (services, sockets) => (path, request) =>
+    (route ??= protocol(services, sockets))(path, request);
 }
 
 /** Refuses every request while authentication is disabled. */

@@ -477,19 +477,3 @@ Deno.test("WatchStream.cancel() keeps the canceled response of an earlier watch 
   }
   assertEquals(s.lines(), ["5@1: created", "5@1: canceled", "5@1: created", "5@1: canceled"]);
 });
-
-Deno.test("a stream with mayWant skips the keys that it rules out, and no other stream does", () => {
-  const fixture = new Fixture();
-  fixture.watch("a", "z");
-  const picky = fixture.hub.openStream(() => {}, (key) => text(key) === "b");
-  picky.create(create(WatchCreateRequest, { key: bytesOf("a"), rangeEnd: bytesOf("z") }));
-  for (const key of ["a", "b", "c"]) fixture.put(key, "");
-  const keysOf = (stream: WatchStream) => {
-    const keys = [];
-    for (let response; (response = stream.take()) !== null;) {
-      keys.push(...response.events.map(({ kv }) => text(kv.key)));
-    }
-    return keys;
-  };
-  assertEquals([keysOf(picky), keysOf(fixture.stream)], [["b"], ["a", "b", "c"]]);
-});

@@ -84,11 +84,9 @@ export class WatchHub implements StoreListener, StreamHub {
   /**
    * Opens a stream. `onReady` is called when responses become available after `take` returned null.
    * It may run during a commit, so it should only schedule work.
-   *
-   * @param mayWant See `WatcherOwner.mayWant`.
    */
-  openStream(onReady: () => void, mayWant?: WatchStream["mayWant"]): WatchStream {
-    const stream = new WatchStream(this, onReady, mayWant);
+  openStream(onReady: () => void): WatchStream {
+    const stream = new WatchStream(this, onReady);
     this.#streams.add(stream);
     return stream;
   }
@@ -246,7 +244,6 @@ export class WatchHub implements StoreListener, StreamHub {
     const tombstone = segment.isTombstone(offset);
     for (const watcher of found) {
       if (watcher.nextRevision > revision || !watcher.wants(tombstone)) continue;
-      if (watcher.stream.mayWant?.(segment.key(offset)) === false) continue;
       const events: Event[] = watcher.prevKv
         ? withPrevious ??= [makeEvent(this.store, segment, offset, true)]
         : plain ??= [makeEvent(this.store, segment, offset, false)];

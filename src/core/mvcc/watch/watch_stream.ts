@@ -50,7 +50,6 @@ const ZERO_KEY = new Uint8Array(1);
  * overtakes it.
  */
 export class WatchStream implements WatcherOwner {
-  readonly mayWant: WatcherOwner["mayWant"];
   readonly #hub: StreamHub;
   readonly #onReady: () => void;
   readonly #watchers = new Map<number, Watcher>();
@@ -70,8 +69,7 @@ export class WatchStream implements WatcherOwner {
   /** Whether `onReady` has been called since `take` last returned null. */
   #notified = false;
 
-  constructor(hub: StreamHub, onReady: () => void, mayWant?: WatcherOwner["mayWant"]) {
-    this.mayWant = mayWant;
+  constructor(hub: StreamHub, onReady: () => void) {
     this.#hub = hub;
     this.#onReady = onReady;
   }

@@ -32,8 +32,6 @@ export const NONE_PENDING: Event[] = [];
 
 /** The stream that receives a watcher's events. */
 export interface WatcherOwner {
-  /** If it returns false, a commit builds no event for the key. Events from history are not checked. */
-  readonly mayWant?: ((key: Uint8Array) => boolean) | undefined;
   /**
    * Queues a commit's events for a synced watcher. If the queue is full, the watcher reads them
    * from history later.

@@ -8,9 +8,6 @@ import { WatchCreateRequest } from "../../../proto/watch.ts";
 /** What a task watches. */
 interface Following {
   readonly ranges: readonly KeyRange[];
-  readonly filters?: WatchCreateRequest["filters"];
-  /** Rules out keys cheaply, where no range can. `onEvent` may still receive them. */
-  readonly mayWant?: (key: Uint8Array) => boolean;
   onEvent(event: Event): void;
   /** Called after each batch of events. */
   onChange(): void;
@@ -23,9 +20,9 @@ interface Following {
 export function followEvents(
   machine: Machine,
   clock: Clock,
-  { ranges, filters = [], mayWant, onEvent, onChange }: Following,
+  { ranges, onEvent, onChange }: Following,
 ): number {
-  const stream = machine.watches.openStream(() => clock.defer(takeEvents), mayWant);
+  const stream = machine.watches.openStream(() => clock.defer(takeEvents));
   const takeEvents = () => {
     for (let response = stream.take(); response !== null; response = stream.take()) {
       for (const event of response.events) onEvent(event);
@@ -34,7 +31,7 @@ export function followEvents(
     onChange();
   };
   for (const range of ranges) {
-    stream.create(create(WatchCreateRequest, { ...toInterval(range), filters }));
+    stream.create(create(WatchCreateRequest, toInterval(range)));
   }
   return ranges.length;
 }

@@ -1,10 +1,8 @@
+import { decodeUtf8 } from "../../../base/utf8.ts";
 import type { KvorumClient } from "../../../client/client.ts";
-import { KeyValue } from "../../../client/key_value.ts";
 import { JobKeys } from "../../../client/recipes/jobs/layout/keys.ts";
 import type { Machine } from "../../../core/state_machine/machine.ts";
-import { WatchFilter } from "../../../proto/watch.ts";
 import type { ObjectNote } from "../store/object_notes.ts";
-import { followEvents } from "./follow_events.ts";
 import type { DeclaredTask } from "./object_tasks.ts";
 
 /** A worker outside the object has this long to take a job that is due. */
@@ -13,6 +11,8 @@ const WAIT_MS_MAX = 5 * 60_000;
 const CHECK_INTERVAL_MS = 86_400_000;
 /** Further queues go unchecked until the next interval. */
 const QUEUES_MAX = 16;
+/** Further changes of one command go unchecked, so that a large delete is not read twice. */
+const CHANGES_MAX = 1_024;
 /** The keys of a job that waits: a record with the time at which it is due, or an item. */
 const WAITING_JOB = /^__(.+)\/\.retry\/(\d{16})\/|^(.+)\/(?:\d{23}|\d{5}\/\d{16})$/;
 const ITEM_DIGITS_MIN = 16;
@@ -45,14 +45,25 @@ export class UnattendedQueues implements DeclaredTask {
     this.#context = context;
   }
 
-  follow({ clock }: KvorumClient, machine: Machine, onChange: () => void): number {
-    return followEvents(machine, clock, {
-      ranges: [{ all: true }],
-      filters: [WatchFilter.NODELETE],
-      mayWant: mayBeWaitingJob,
-      onEvent: ({ kv }) => this.#notePut(new KeyValue(kv!).name, clock.wallMs()),
-      onChange,
-    });
+  /** A watcher of all keys would build an event for every put, so this reads the commit's keys. */
+  follow({ clock }: KvorumClient, { store }: Machine, onChange: () => void): number {
+    const onCommit = (revision: number, changes: number) => {
+      const keys: string[] = [];
+      const reader = store.log.readFrom(revision);
+      for (let left = Math.min(changes, CHANGES_MAX); left > 0 && reader.next(); left--) {
+        const key = reader.segment.key(reader.offset);
+        if (!reader.segment.isTombstone(reader.offset) && mayBeWaitingJob(key)) {
+          keys.push(decodeUtf8(key));
+        }
+      }
+      if (keys.length === 0) return;
+      clock.defer(() => {
+        for (const key of keys) this.#notePut(key, clock.wallMs());
+        onChange();
+      });
+    };
+    store.listeners = [...store.listeners, { onCommit, onCompact() {}, onRestore() {} }];
+    return 0;
   }
 
   // deno-lint-ignore require-await -- it rejects instead of throwing
