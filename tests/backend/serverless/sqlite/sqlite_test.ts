@@ -206,6 +206,13 @@ Deno.test("sqliteDatabase() names what is wrong with a path", async () => {
   await assertRejects(() => open(walPath), KvorumError, "WAL mode");
 });
 
+Deno.test("a path that Deno denies is reported as a rejection, not retried", {
+  permissions: "none",
+}, async () => {
+  const error = await assertRejects(() => open("/denied/store.db"), KvorumError, "access to");
+  assertEquals(error.code, "FAILED_PRECONDITION");
+});
+
 Deno.test("a SQLite file that was emptied is reported, also through a symbolic link", async () => {
   const [path, link] = [newPath(), newPath()];
   await (await open(path)).close();

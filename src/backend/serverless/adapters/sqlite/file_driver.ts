@@ -114,7 +114,9 @@ export class FileDriver implements SoleSqlDriver {
       this.#heldMs = 0;
       await setTimeout(TURN_PAUSE_MS);
     }
-    if (this.#connection === null) await this.#rejectTruncatedFile();
+    if (this.#connection === null) {
+      await this.#rejectTruncatedFile().catch((error) => Promise.reject(classify(error)));
+    }
     const deadlineAtMs = performance.now() + LOCK_WAIT_MS_MAX;
     for (;;) {
       try {
@@ -406,6 +408,10 @@ function rollBack(connection: DatabaseSync): void {
 function classify(error: unknown): unknown {
   if (error instanceof StoreDataError || error instanceof DatabaseRejectedError) return error;
   const message = messageOf(error);
+  // Deno has denied access to a file.
+  if (Object(error).name === "NotCapable") {
+    return new DatabaseRejectedError(message, { cause: error });
+  }
   if (CORRUPT.test(message)) return corruptionError("SQLite", message, error);
   if (!REJECTED.test(message)) return error;
   return new DatabaseRejectedError(`SQLite reports: ${message}`, { cause: error });
