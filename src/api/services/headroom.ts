@@ -4,8 +4,10 @@
  */
 import type { Backend } from "../../backend/backend.ts";
 import { MemberError } from "../../backend/errors.ts";
+import { messageOf } from "../../base/error_message.ts";
 import { clearAlarmCommand, raiseAlarmCommand } from "../../core/state_machine/own_commands.ts";
 import type { Command } from "../../proto/command.ts";
+import { reportsCondition } from "../../proto/conditions.ts";
 import { Login } from "../../proto/login.ts";
 import { type AlarmResponse, AlarmType } from "../../proto/maintenance.ts";
 import { rpcError } from "../errors.ts";
@@ -41,10 +43,7 @@ export async function proposeInHeadroom<T>(
   propose: () => Promise<T>,
 ): Promise<T> {
   const netBytes = costBytes - headroomBytesOf(backend.status().quotaBytes);
-  if (!backend.hasSpaceFor(netBytes)) {
-    if ("requireMemoryFor" in backend.whenFull) backend.whenFull.requireMemoryFor(netBytes);
-    throw rpcError("no space");
-  }
+  if (!backend.hasSpaceFor(netBytes)) await reclaimHeadroom(backend, netBytes);
   const sinceDisarmMs = backend.clock.nowMs() - (disarmedAtMs.get(backend) ?? -Infinity);
   if (sinceDisarmMs < AFTER_DISARM_MS) return await propose();
   const members = backend.machine.alarms.get(AlarmType.NOSPACE).map(({ memberId }) => memberId);
@@ -60,6 +59,18 @@ export async function proposeInHeadroom<T>(
   const raised = members.map((id) => proposeOwn(backend, raiseAlarmCommand(id, AlarmType.NOSPACE)));
   const [result] = await Promise.all([written, ...restored, ...raised]);
   return result;
+}
+
+/** The history of earlier claims can fill the headroom, and a full store may get no other write. */
+async function reclaimHeadroom({ whenFull }: Backend, netBytes: number): Promise<void> {
+  if ("requireMemoryFor" in whenFull) {
+    whenFull.requireMemoryFor(netBytes);
+    throw rpcError("no space");
+  }
+  await whenFull.makeSpaceFor(netBytes).catch((cause) => {
+    // Its message would give the net size, which is usually negative.
+    throw reportsCondition(messageOf(cause), "no space") ? rpcError("no space", { cause }) : cause;
+  });
 }
 
 /** Null if the outcome is unknown. The client's write then fails for the same reason. */
