@@ -4,6 +4,7 @@ import { TXN_OPERATIONS_MAX } from "../base/limits.ts";
 import { warnOfNames } from "./arguments.ts";
 import type { KvorumClient } from "./client.ts";
 import { type Data, toBytes } from "./data.ts";
+import { failedWith } from "./errors.ts";
 import type { KeyValue } from "./key_value.ts";
 import { RETRY } from "./limits.ts";
 import { pause } from "./pause.ts";
@@ -242,9 +243,21 @@ class MirrorWriter {
 
   async #flush(): Promise<void> {
     if (this.#operations.length === 0) return;
-    await this.#target.txn().do(...this.#operations).commit(this.#wait);
+    await this.#commit(this.#operations);
     this.#operations = [];
     this.#byteLength = 0;
+  }
+
+  /** A paged target limits the size of the deleted values, which a delete's event does not show. */
+  async #commit(operations: readonly Operation<unknown>[]): Promise<void> {
+    try {
+      await this.#target.txn().do(...operations).commit(this.#wait);
+    } catch (error) {
+      if (operations.length === 1 || !failedWith(error, "delete too large")) throw error;
+      const half = operations.length >> 1;
+      await this.#commit(operations.slice(0, half));
+      await this.#commit(operations.slice(half));
+    }
   }
 }
 

@@ -96,6 +96,8 @@ const CONFLICT_PAUSE_MS_MAX = 500;
 const STARVED_CONFLICTS = 4;
 /** Bounds those reads per attempt. A commit that waits for a disk takes about as long as they do. */
 const POLLS_MAX = 32;
+/** The values that one request reads again after a conflict, well below a paged store's limit. */
+const REREAD_BYTES_MAX = 4 * 1_048_576;
 
 async function attemptUntilCommitted<T>(
   client: KvorumClient,
@@ -151,7 +153,7 @@ async function attemptUntilCommitted<T>(
     await pause(clock, pauseMs, signal);
     // After a wait, the values that came with the conflict are probably outdated.
     if (!hasWaited && pauseMs === 0) continue;
-    snapshot = await readSnapshot(client, attempt.readKeys, signal);
+    snapshot = await readSnapshot(client, attempt.keysToReread, signal);
     if (conflicts >= STARVED_CONFLICTS) {
       snapshot = await afterNextWrite(client, snapshot, attemptMs, signal);
     }
@@ -299,14 +301,14 @@ class StmAttempt implements TransactionalMemory {
   }
 
   /**
-   * Commits the writes unless there is a conflict. After one, it returns the current values of the
-   * keys that were read.
+   * Commits the writes unless there is a conflict. After one, it returns the current values of
+   * `keysToReread`.
    */
   async commit(deadlineMs: number): Promise<
     | { readonly succeeded: true; readonly revision: number }
     | { readonly succeeded: false; readonly snapshot: Snapshot }
   > {
-    const keys = this.readKeys;
+    const keys = this.keysToReread;
     // No signal: once the commit is sent, the caller needs its outcome.
     const outcome = await this.#client.txn()
       .when(...this.#conditions())
@@ -324,12 +326,15 @@ class StmAttempt implements TransactionalMemory {
     return canConflict ? [...this.#writes.keys()] : [];
   }
 
-  /** The keys that it has read. */
-  get readKeys(): string[] {
-    return [...this.#seen.keys()];
+  /** The first keys that it has read. The next attempt fetches the others as it needs them. */
+  get keysToReread(): string[] {
+    let bytesLeft = REREAD_BYTES_MAX;
+    return [...this.#seen].filter(([, kv]) => (bytesLeft -= kv?.value.length ?? 0) >= 0).map((
+      [key],
+    ) => key);
   }
 
-  /** The keys that it has read and that differ in a later snapshot. */
+  /** The keys that it has read, and that a later snapshot lacks or has changed. */
   changedIn(snapshot: Snapshot): string[] {
     return changedKeys(this.#seen, snapshot);
   }

@@ -1,4 +1,4 @@
-import { failedWith, KvorumError } from "../../client/errors.ts";
+import { failedWith, isTooMuchData, KvorumError } from "../../client/errors.ts";
 import { deleteInParts, wholeRange } from "../../client/large_ranges.ts";
 import type { KeyValue, RangeResult } from "../../client/mod.ts";
 import { CommandError } from "../../base/command_error.ts";
@@ -16,15 +16,24 @@ async function get(invocation: Invocation): Promise<number> {
   const options = { ...rangeOptionsOf(flags), ...wait };
   const client = invocation.client();
   const { sortBy, descending, ...pageOptions } = options;
-  const isPaged = sortBy === undefined && !descending && !options.countOnly && !invocation.isJson;
-  if (isPaged) {
+  const isStreamed = sortBy === undefined && !descending && !options.countOnly &&
+    !invocation.isJson;
+  if (isStreamed) {
     const parts = { key: !flags.boolean("print-value-only"), value: !flags.boolean("keys-only") };
     for await (const kv of client.entries(range, pageOptions)) {
       invocation.write(keyLines(kv, parts));
     }
     return 0;
   }
-  const result = await wholeRange(client, range, options);
+  const result = await wholeRange(client, range, options).catch(async (error) => {
+    if (!isTooMuchData(error) || options.keysOnly) throw error;
+    // A sorted range has no pages, so the server sorts the keys, and the values follow one by one.
+    const listed = await client.range(range, { ...options, keysOnly: true });
+    const at = { ...wait, revision: options.revision || listed.revision };
+    const kvs: KeyValue[] = [];
+    for (const { key } of listed.kvs) kvs.push(...(await client.range(key, at)).kvs);
+    return { ...listed, kvs };
+  });
   if (invocation.isJson) invocation.printJson(rangeToJson(result));
   else if (options.countOnly) invocation.print(String(result.count));
   else {

@@ -37,7 +37,8 @@ async function txn(invocation: Invocation): Promise<number> {
     .otherwise(...otherwise.map(({ operation }): Operation<unknown> => operation))
     .commit(wait);
   const { succeeded, revision, results } = outcome;
-  const responses = (succeeded ? then : otherwise).map(({ kind }: TxnOperation, i) =>
+  const branch = succeeded ? then : otherwise;
+  const responses = branch.map(({ kind }: TxnOperation, i) =>
     // An operation's kind determines the type of its result.
     ({ kind, result: results[i] }) as OperationResult
   );
@@ -47,9 +48,17 @@ async function txn(invocation: Invocation): Promise<number> {
   }
   const style = succeeded ? "green" : "yellow";
   invocation.print(invocation.styled(succeeded ? "SUCCESS" : "FAILURE", style));
-  for (const response of responses) {
+  for (const [i, response] of responses.entries()) {
     invocation.print("");
     show(invocation, response);
+    if (response.kind !== "get") continue;
+    const { kvs: { length }, more } = response.result;
+    const { limit = 0 } = branch[i].operation.wire.requestRange ?? {};
+    if (more && length < limit) {
+      terminal.printError(
+        `Warning: at the store's byte limit, a get returned ${length} of ${limit} keys`,
+      );
+    }
   }
   return 0;
 }

@@ -2,8 +2,10 @@ import { concatBytes } from "../../../base/bytes.ts";
 import { messageOf } from "../../../base/error_message.ts";
 import { toHex } from "../../../base/hex.ts";
 import { sleep } from "../../../base/sleep.ts";
+import { PageSizes } from "../../../base/page_sizes.ts";
 import { PLATFORM_CLOCK } from "../../../platform/clock.ts";
 import { create, decode, encodeToBytes } from "../../../proto/codec.ts";
+import { reportsCondition } from "../../../proto/conditions.ts";
 import {
   AtomicWrite,
   AtomicWriteOutput,
@@ -14,7 +16,7 @@ import {
   SnapshotRead,
   SnapshotReadOutput,
 } from "../../../proto/kv_connect.ts";
-import type { RawDatabase, RawEntry } from "./raw_database.ts";
+import { BATCH_ENTRIES_MAX, type RawDatabase, type RawEntry } from "./raw_database.ts";
 
 /** Every encoded key starts with a type tag between these two bytes. */
 const KEYS_START = Uint8Array.of(0x00);
@@ -48,6 +50,7 @@ export class RemoteDatabase implements RawDatabase {
   readonly #signal: AbortSignal;
   #metadata: Metadata | null = null;
   #newestVersion = 0n;
+  readonly #pages = new PageSizes(BATCH_ENTRIES_MAX);
 
   constructor(url: string, accessToken: string, signal: AbortSignal) {
     this.#url = url;
@@ -55,9 +58,24 @@ export class RemoteDatabase implements RawDatabase {
     this.#signal = signal;
   }
 
-  read(afterKey: Uint8Array | null, limit: number): Promise<readonly RawEntry[]> {
+  async read(afterKey: Uint8Array | null, limit: number): Promise<readonly RawEntry[]> {
     const start = afterKey === null ? KEYS_START : concatBytes([afterKey, KEYS_START]);
-    return this.#readRange({ start, end: KEYS_END, limit, reverse: false });
+    const pages = this.#pages;
+    for (;;) {
+      try {
+        const range = {
+          start,
+          end: KEYS_END,
+          limit: Math.min(limit, pages.keyCount),
+          reverse: false,
+        };
+        const kvs = await this.#readRange(range);
+        pages.adaptTo({ kvs });
+        return kvs;
+      } catch (error) {
+        if (!reportsCondition(messageOf(error), "page too large") || !pages.shrink()) throw error;
+      }
+    }
   }
 
   async lastKey(): Promise<Uint8Array | null> {

@@ -1,5 +1,5 @@
 /** Ordinary callers on a paged store whose data exceeds a Worker's limit for one request. */
-import { assert, assertEquals, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { ANONYMOUS_CONTEXT } from "../../../../src/api/call_context.ts";
 import { createServices } from "../../../../src/api/services/services.ts";
 import { SqlDatabase } from "../../../../src/backend/serverless/adapters/sql_database.ts";
@@ -10,6 +10,7 @@ import { SharedLog } from "../../../../src/backend/serverless/shared_log.ts";
 import { openKv } from "../../../../src/client/deno_kv/mod.ts";
 import { rangeRequest } from "../../../../src/client/operation.ts";
 import * as kvorum from "../../../../src/host/serverless/mod.ts";
+import { CliRunner } from "../../../host/cli/fake_terminal.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";
 
 const LARGE = "x".repeat(1_400_000);
@@ -24,7 +25,7 @@ function limitedDatabase() {
 }
 
 async function openFilled(database = limitedDatabase()) {
-  const store = await kvorum.openStore({ database });
+  const store = await kvorum.openStore({ database, allowUnauthenticated: true });
   for (let i = 0; i < COUNT; i++) await store.client.put(`docs/${10 + i}`, `"${LARGE}"`);
   return store;
 }
@@ -119,3 +120,90 @@ Deno.test("databaseDrop() drops a database that exceeds one request", async () =
   await kvorum.databaseDrop(client, "old");
   assertEquals((await client.range({ all: true }, { countOnly: true })).count, 0);
 });
+
+Deno.test("mirror() deletes more from its target than one request may", async () => {
+  await using source = await kvorum.openStore({ database: limitedDatabase() });
+  await using target = await openFilled();
+  const { revision } = await source.client.put("docs/new", "kept");
+  for await (
+    const _ of kvorum.mirror(source.client, target.client, { ...DOCS, progressKey: "p" })
+  ) break;
+  const { kvs } = await target.client.range({ all: true });
+  assertEquals(kvs.map((kv) => `${kv.name}=${kv}`), ["docs/new=kept", `p=${revision}`]);
+});
+
+Deno.test("transact() reads more than one request may, and notices a change of any key", async () => {
+  await using store = await openFilled();
+  const { client } = store;
+  const changed = ["docs/10", `docs/${9 + COUNT}`];
+  const { attempts } = await kvorum.transact(client, async (memory) => {
+    let largeCount = 0;
+    for (let i = 0; i < COUNT; i++) {
+      if ((await memory.get(`docs/${10 + i}`)).value.length > 0) largeCount++;
+    }
+    memory.put("count", `${largeCount}`);
+    if (changed.length > 0) await client.put(changed.pop(), "");
+  }, { deadlineMs: 300_000 });
+  assertEquals([attempts, `${await client.get("count")}`], [3, `${COUNT - 2}`]);
+});
+
+Deno.test("workers drain a full store whose headroom holds only history", async () => {
+  await using store = await kvorum.openStore({ database: limitedDatabase(), quotaBytes: 24e6 });
+  const { client } = store;
+  const queue = new kvorum.Queue(client, "mail");
+  await queue.enqueue(LARGE);
+  await assertRejects(
+    async () => {
+      for (let i = 0;; i++) await client.put(`docs/${i}`, LARGE);
+    },
+    Error,
+    "space exceeded",
+  );
+  // An earlier worker has copied values in the headroom, and deleted them.
+  const inHeadroom = () => client.txn().when(kvorum.compare.missing("mail/.headroom"));
+  for (let i = 0; i < 8; i++) {
+    await inHeadroom().do(kvorum.op.put("copy", LARGE)).commit();
+    await client.delete("copy");
+  }
+  const lengths = [];
+  await kvorum.work(
+    queue,
+    { untilEmpty: true },
+    ({ item }) => void lengths.push(item.value.length),
+  );
+  assertEquals(lengths, [LARGE.length]);
+});
+
+/** Runs `use` with the command and a client, on a filled store behind a port. */
+async function withCommand(use) {
+  await using store = await openFilled();
+  await using server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, store.fetch);
+  await use(new CliRunner(`http://127.0.0.1:${server.addr.port}`), store.client);
+}
+
+Deno.test("kvorum get sorts more data than one request may read", () =>
+  withCommand(async (cli) => {
+    const lines = (await cli.succeeds("get docs/ --prefix --order DESCEND --limit 13")).trim()
+      .split("\n");
+    const expected = Array.from({ length: 13 }, (_, i) => [`docs/${9 + COUNT - i}`, "large"]);
+    assertEquals(lines.map((line) => line === `"${LARGE}"` ? "large" : line), expected.flat());
+  }));
+
+Deno.test("kvorum txn warns of a range that the byte limit has cut short", () =>
+  withCommand(async (cli) => {
+    const run = (limit) => cli.run(["txn"], `\nput a 1\nget docs/ --prefix --limit ${limit}\n\n`);
+    assertStringIncludes((await run(13)).stderr, "returned 11 of 13 keys");
+    assertEquals((await run(2)).stderr, "");
+  }));
+
+Deno.test("kvorum kv exports and imports a database that exceeds one request", () =>
+  withCommand(async (cli, client) => {
+    using kv = await openKv(client, "old");
+    await Promise.all(Array.from({ length: 301 }, (_, i) => kv.set([i], new Uint8Array(60_000))));
+    const file = `${tempDirectory()}/copy.kv`;
+    await cli.succeeds("kv create new");
+    for (const args of [["export", "old"], ["import", "new"]]) {
+      const { code, text, stderr } = await cli.run(["kv", ...args, file]);
+      assertEquals([code, /entries\W+(\d+)/i.exec(text)?.[1]], [0, "301"], stderr);
+    }
+  }));
