@@ -1,9 +1,14 @@
 /** Server errors that recipes work around. */
-import { failedWith } from "../errors.ts";
+import { failedWith, OutcomeUnknownError } from "../errors.ts";
 
 /** Whether the store has reached its quota and accepts only reads and deletes. */
 export function isStoreFull(error: unknown): boolean {
   return failedWith(error, "no space");
+}
+
+/** Whether a full store has rejected every attempt of a write, so that it had no effect. */
+export function isRejectedAsFull(error: unknown): boolean {
+  return isStoreFull(error) && !(error instanceof OutcomeUnknownError);
 }
 
 /** Whether a request exceeds `--max-request-bytes`, `--max-txn-ops` or a paged store's byte limit. */

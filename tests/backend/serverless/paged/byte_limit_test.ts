@@ -174,6 +174,25 @@ Deno.test("workers drain a full store whose headroom holds only history", async 
   assertEquals(lengths, [LARGE.length]);
 });
 
+for (const paged of [true, false]) {
+  Deno.test(`a worker drains a full store with more large jobs at once than its headroom holds (paged: ${paged})`, async () => {
+    const database = sqliteDatabase(`${tempDirectory()}/a.db`, { paged });
+    await using store = await kvorum.openStore({ database, quotaBytes: 16e6 });
+    const queue = new kvorum.Queue(store.client, "mail");
+    const [enqueued, ran] = [[], []];
+    await assertRejects(
+      async () => {
+        for (;; enqueued.push(LARGE.length)) await queue.enqueue(LARGE);
+      },
+      Error,
+      "space exceeded",
+    );
+    const options = { untilEmpty: true, concurrency: 16 };
+    await kvorum.work(queue, options, ({ item }) => void ran.push(item.value.length));
+    assertEquals(ran, enqueued);
+  });
+}
+
 /** Runs `use` with the command and a client, on a filled store behind a port. */
 async function withCommand(use) {
   await using store = await openFilled();

@@ -2,12 +2,11 @@
 import { backoffMs } from "../../../../base/backoff.ts";
 import { warnOnce } from "../../../../platform/warnings.ts";
 import type { KvorumClient } from "../../../client.ts";
-import { OutcomeUnknownError } from "../../../errors.ts";
 import { SESSION_RETRY_MS } from "../../../limits.ts";
 import { pause } from "../../../pause.ts";
 import { linkSignals } from "../../../signals.ts";
 import { type HoldOptions, isTransient, runInSessions } from "../../hold.ts";
-import { isStoreFull } from "../../server_errors.ts";
+import { isRejectedAsFull, isStoreFull } from "../../server_errors.ts";
 import { nextDueMs, untilDue } from "./due.ts";
 import type { IdleState } from "./watch.ts";
 import { HOLD_OFF, JobWorker, type WorkerContext } from "./worker.ts";
@@ -47,7 +46,7 @@ export async function runJobs(
       if (!untilEmpty) await untilDue(client, keys, idle, holdOffMs(), signal);
     } catch (error) {
       hasFailed = true;
-      if (isStoreFull(error) && !(error instanceof OutcomeUnknownError)) {
+      if (isRejectedAsFull(error)) {
         warnOnce("the store is full and has no headroom for claims; job workers wait for space");
         await pause(clock, FULL_RETRY_MS, signal);
       } else if (isStoreFull(error) || isTransient(error, signal)) {

@@ -1,5 +1,5 @@
 /** Fetches the value of a claimed job. */
-import { isTooLarge } from "../../server_errors.ts";
+import { isRejectedAsFull, isTooLarge } from "../../server_errors.ts";
 import type { KeyValue } from "../../../key_value.ts";
 import { compare, op } from "../../../txn.ts";
 import { type Claim, isHeld } from "./claims.ts";
@@ -56,19 +56,27 @@ async function move(
     compare.modRevision(key, "==", modRevision),
     compare.missing(keys.hands + itemIdOf(id)),
   );
-  for (let part = 0;; part++) {
-    const end = (part + 1) * partBytes;
-    const copy = held.do(op.put(keys.partOf(id, part), value.subarray(end - partBytes, end)));
-    if (end < value.length) {
-      if (!(await copy.commit(untilLost(session))).succeeded) return null;
-      continue;
+  const deleteFrom = (part: number) =>
+    op.delete({ from: keys.partOf(id, part), to: `${keys.dataOf(id).prefix}:` });
+  try {
+    for (let part = 0;; part++) {
+      const end = (part + 1) * partBytes;
+      const copy = held.do(op.put(keys.partOf(id, part), value.subarray(end - partBytes, end)));
+      if (end < value.length) {
+        if (!(await copy.commit(untilLost(session))).succeeded) return null;
+        continue;
+      }
+      const { succeeded, revision } = await copy.do(
+        // An interrupted copy may have used smaller parts, and so more of them.
+        deleteFrom(part + 1),
+        op.put(keys.active + id, JSON.stringify(record)),
+        op.delete(key),
+      ).commit(untilLost(session));
+      return succeeded ? revision : null;
     }
-    const { succeeded, revision } = await copy.do(
-      // An interrupted copy may have used smaller parts, and so more of them.
-      op.delete({ from: keys.partOf(id, part + 1), to: `${keys.dataOf(id).prefix}:` }),
-      op.put(keys.active + id, JSON.stringify(record)),
-      op.delete(key),
-    ).commit(untilLost(session));
-    return succeeded ? revision : null;
+  } catch (error) {
+    // Unfinished copies could fill the headroom for good. Safety: `held` proves that the original exists.
+    if (isRejectedAsFull(error)) await held.do(deleteFrom(0)).commit(untilLost(session));
+    throw error;
   }
 }

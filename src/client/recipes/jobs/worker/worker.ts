@@ -9,7 +9,7 @@ import type { JobKeys } from "../layout/keys.ts";
 import { JobRounds } from "./rounds.ts";
 import { withItem } from "./value.ts";
 import { type IdleState, JobWatch } from "./watch.ts";
-import { isStoreFull } from "../../server_errors.ts";
+import { isRejectedAsFull, isStoreFull } from "../../server_errors.ts";
 import { type Session, SessionLostError } from "../../session.ts";
 import { SCAN_INTERVAL_MS } from "./head.ts";
 import type { JobSlots } from "./slots.ts";
@@ -51,6 +51,7 @@ export class JobWorker {
   #runningCount = 0;
   #failure: { readonly error: unknown } | null = null;
   #watch: JobWatch | null = null;
+  #lastRetry: Promise<unknown> = Promise.resolve();
   #busyRounds = 0;
   #hasWaited = false;
   /** Whether the worker was woken from idling and has claimed nothing since. */
@@ -221,7 +222,7 @@ export class JobWorker {
   async #attempt(claim: Claim): Promise<Outcome> {
     // Its worker has crashed or stopped, and it was cancelled or has a successor.
     if (claim.record.isReplaced) return { type: "done", claim };
-    const loaded = await withItem(this.#session, this.#keys, claim).catch((error) => {
+    const loaded = await this.#load(claim).catch((error) => {
       if (!isStoreFull(error)) throw error;
       return this.#fail(error);
     });
@@ -233,6 +234,16 @@ export class JobWorker {
     const { handler, interrupt } = this.#context;
     const interrupts = [this.#session.retain(), interrupt];
     return await handler.attempt(loaded, this.#keys.hands + claim.id, interrupts);
+  }
+
+  /** A full store may have room to copy only one large value at a time, so retries take turns. */
+  #load(claim: Claim): ReturnType<typeof withItem> {
+    const load = () => withItem(this.#session, this.#keys, claim);
+    return load().catch((error) => {
+      // Safety: if the copy may be complete, a retry would take the missing original for a finished job.
+      if (!isRejectedAsFull(error)) throw error;
+      return this.#lastRetry = this.#lastRetry.then(load, load);
+    });
   }
 
   readonly #fail = (error: unknown): undefined => {

@@ -4,10 +4,9 @@ import { KV, type TxnRequest } from "../../../../proto/kv.ts";
 import { LEASE, type LeaseGrantRequest } from "../../../../proto/lease.ts";
 import type { Rpc } from "../../../../proto/rpc.ts";
 import { KvorumClient } from "../../../client.ts";
-import { OutcomeUnknownError } from "../../../errors.ts";
 import type { ClientTransport } from "../../../transport/transport.ts";
 import { compare } from "../../../txn.ts";
-import { isStoreFull } from "../../server_errors.ts";
+import { isRejectedAsFull } from "../../server_errors.ts";
 import type { JobKeys } from "../layout/keys.ts";
 
 /**
@@ -29,8 +28,7 @@ export function workerClient(client: KvorumClient, keys: JobKeys): KvorumClient 
     call: (method, request, toResult, options) =>
       inner.call(method, request, toResult, options).catch((error) => {
         // Safety: an earlier attempt may have claimed jobs. Only the end of the session frees those.
-        const wasRejected = isStoreFull(error) && !(error instanceof OutcomeUnknownError);
-        const retry = wasRejected ? marked(method, request) : null;
+        const retry = isRejectedAsFull(error) ? marked(method, request) : null;
         if (retry === null) throw error;
         return inner.call(method, retry, toResult, options);
       }),
