@@ -208,6 +208,14 @@ Deno.test("kvorum get sorts more data than one request may read", () =>
     assertEquals(lines.map((line) => line === `"${LARGE}"` ? "large" : line), expected.flat());
   }));
 
+Deno.test("kvorum get --rev returns the old values of a sorted range that exceeds one request", () =>
+  withCommand(async (cli, client) => {
+    const { revision } = await client.put("docs/z", "old");
+    await client.put("docs/z", "new");
+    const text = await cli.succeeds(`get docs/ --prefix --order DESCEND --rev ${revision}`);
+    assertEquals(text.split("\n", 2), ["docs/z", "old"]);
+  }));
+
 Deno.test("kvorum txn warns of a range that the byte limit has cut short", () =>
   withCommand(async (cli) => {
     const run = (limit) => cli.run(["txn"], `\nput a 1\nget docs/ --prefix --limit ${limit}\n\n`);
