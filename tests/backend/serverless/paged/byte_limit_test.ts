@@ -65,6 +65,12 @@ Deno.test("a paged file reads more in one request than a Worker does", async () 
   assertEquals((await store.client.range(DOCS)).kvs.length, COUNT);
 });
 
+Deno.test("a paged file deletes no more in one request than a Worker does", async () => {
+  await using store = await openFilled(sqliteDatabase(`${tempDirectory()}/a.db`, { paged: true }));
+  await assertRejects(() => store.client.delete(DOCS), Error, "deletes too much data");
+  assertEquals((await store.client.range(DOCS, { countOnly: true })).count, COUNT);
+});
+
 Deno.test("deleteAll() deletes a range that one request cannot, and nothing else", async () => {
   await using store = await openFilled();
   const { client } = store;
