@@ -4,6 +4,7 @@ import type { FeedCursor } from "../../../src/core/mvcc/feed/feed_cursor.ts";
 import { FeedHub } from "../../../src/core/mvcc/feed/feed_hub.ts";
 import { FeedPosition, StepCache } from "../../../src/core/mvcc/feed/feed_steps.ts";
 import { EVERY_KEY, KeySet } from "../../../src/core/mvcc/key_set.ts";
+import { Machine } from "../../../src/core/state_machine/machine.ts";
 import type { FeedResponse } from "../../../src/proto/feed.ts";
 import { bytesOf } from "../../simulator/model/kv_model.ts";
 import { StoreHarness } from "./store_harness.ts";
@@ -137,6 +138,17 @@ Deno.test("FeedHub caches nothing after its last cursor closes", () => {
   cursor.close();
   s.deliver();
   assertEquals([s.hub.keptBytes, s.notified, s.store.listeners.length], [0, 0, 0]);
+});
+
+Deno.test("FeedHub keeps a machine observed until its last feed closes", () => {
+  const machine = new Machine();
+  const hub = new FeedHub(machine.store, () => {});
+  const cursors = [EVERY_KEY, QUIET].map((keys) => hub.open(keys, 0, () => {}));
+  for (const cursor of cursors) {
+    assertEquals(machine.isObserved, true);
+    cursor.close();
+  }
+  assertEquals(machine.isObserved, false);
 });
 
 Deno.test("FeedHub reports changes that arrive in a snapshot", () => {
