@@ -283,15 +283,35 @@ function range(
   request: RangeRequest,
   budget: StepBudget,
 ): etcd.OpResult {
-  const units = keysToRead(store, request);
-  if (units > budget.units) {
-    store.counts.ranges++;
-    return { rangePass: new RangePass(store, request, txn.moment) };
+  try {
+    const units = keysToRead(store, request);
+    if (units > budget.units) {
+      store.counts.ranges++;
+      return { rangePass: new RangePass(store, request, txn.moment) };
+    }
+    budget.units -= units;
+    const range = store.range(request);
+    assert(typeof range !== "string", "A transaction's range must be validated before it runs");
+    return { range };
+  } catch (error) {
+    // Safety: the command is committed, so a read that only feeds its response must not fail it.
+    if (!store.parts.isReadFailure(error)) throw error;
+    return { rangePass: failedRange(error) };
   }
-  budget.units -= units;
-  const range = store.range(request);
-  assert(typeof range !== "string", "A transaction's range must be validated before it runs");
-  return { range };
+}
+
+function failedRange(error: unknown): etcd.DeferredRange {
+  const pass: etcd.DeferredRange = {
+    isShort: true,
+    isCompacted: false,
+    keyCount: 0,
+    byteCount: 0,
+    shortenTo: () => pass,
+    step() {
+      throw error;
+    },
+  };
+  return pass;
 }
 
 function put(store: MvccStore, txn: WriteTxn, request: PutRequest): etcd.PutResult {

@@ -347,7 +347,7 @@ export const SERVERLESS_MUTANTS: readonly Mutant[] = [
   {
     name: "a notification triggers no read",
     file: "backend/serverless/log/change_poller.ts",
-    search: "if (index > state.index && !isOwn(entryId)) reader.refresh();",
+    search: "if (index > state.index && !writer.isOwn(entryId)) reader.refresh();",
     replace: "",
     caughtBy: [
       "backend/serverless/notifications_test.ts",

@@ -17,6 +17,7 @@ import {
   KvorumError,
   op,
   openStore,
+  OutcomeUnknownError,
   restoreStore,
   salvageStore,
   StoreDataError,
@@ -98,6 +99,24 @@ Deno.test("a key stays writable whichever of its overwritten values is lost", as
       assertEquals(`${await store.client.get("key", { revision })}`, `${at}`);
     }
   }
+});
+
+Deno.test("a range that reaches a lost page only after its transaction's delete stops no store", async () => {
+  const path = await damagedFile((client) =>
+    client.txn().do(...["a", "b", "c"].map((key) => op.put(key, ""))).commit()
+  );
+  const open = () => openStore({ database: paged(path), onEvent() {} });
+  {
+    await using store = await open();
+    const txn = store.client.txn().do(
+      op.delete({ from: "a", to: "d" }),
+      op.range({ all: true }, { limit: 1 }),
+    );
+    await assertRejects(() => txn.commit(), OutcomeUnknownError);
+    await store.client.put("settings", "2");
+  }
+  await using store = await open();
+  assertEquals([await store.client.get("a"), `${await store.client.get("settings")}`], [null, "2"]);
 });
 
 Deno.test("a watcher receives a write that follows a lost page", async () => {
