@@ -15,6 +15,7 @@ function storageOf() {
   const [notes, alarms] = [new Map(), []];
   const exec = (sql: string, name, json) => {
     if (sql.startsWith("INSERT")) notes.set(name, json);
+    if (sql.includes("sqlite_master")) return { toArray: () => notes.size > 0 ? [{}] : [] };
     return { toArray: () => notes.has(name) ? [{ json: notes.get(name) }] : [] };
   };
   return {
@@ -27,8 +28,8 @@ function storageOf() {
   };
 }
 
-function storeOf({ nextDueMs = null, watcherCount = 0, listeners = 1, hasSockets = false } = {}) {
-  const machine = { watches: { watcherCount }, store: { listeners: Array(listeners) } };
+function storeOf({ nextDueMs = null, watcherCount = 0, feedCount = 0, hasSockets = false } = {}) {
+  const machine = { watches: { watcherCount }, store: { feedCount } };
   return { log: { nextDueMs, machine }, hasSockets };
 }
 
@@ -55,7 +56,7 @@ Deno.test("ObjectTasks expires leases on time only while a client or a queue wai
     [{}, null, HOUR_MS],
     [{ hasSockets: true }, null, 0],
     [{ watcherCount: 1 }, null, 0],
-    [{ listeners: 2 }, null, 0],
+    [{ feedCount: 1 }, null, 0],
     [{ watcherCount: 3 }, {}, HOUR_MS],
     [{ watcherCount: 4 }, {}, 0],
     [{ watcherCount: 3 }, { awaitsExpiry: true }, 0],
@@ -173,7 +174,7 @@ Deno.test("SubclassAlarm spends the budget, and leaves nothing after a handler d
 const failingWith = (message: string) => ({ sql: { exec: () => assert(false, message) } });
 
 Deno.test("ObjectNote.read() takes only a missing table for no value", () => {
-  assertEquals(new ObjectNote(failingWith("no such table: t"), "alarm").read(), null);
+  assertEquals(new ObjectNote(storageOf(), "alarm").read(), null);
   assertThrows(() => new ObjectNote(failingWith("I/O error"), "alarm").read(), Error, "I/O");
 });
 
