@@ -39,7 +39,9 @@ export function toRpcError(thrown: unknown): RpcError {
   // The work of one request is bounded, so a timeout means that the server is overloaded.
   if (thrown instanceof SlicesTimeoutError) return rpcError("too many requests", { cause: thrown });
   if (thrown instanceof CorruptedPageError) {
-    return new RpcError(GrpcCode.DATA_LOSS, `kvorum: ${thrown.message}`, { cause: thrown });
+    // By this suffix a client knows that an earlier attempt of a write may have been applied.
+    const message = `kvorum: ${thrown.message}: request rejected`;
+    return new RpcError(GrpcCode.DATA_LOSS, message, { cause: thrown });
   }
   if (thrown instanceof DOMException) {
     if (thrown.name === "AbortError") return rpcError("canceled", { cause: thrown });
