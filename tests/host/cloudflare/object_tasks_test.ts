@@ -15,7 +15,6 @@ function storageOf() {
   const [notes, alarms] = [new Map(), []];
   const exec = (sql: string, name, json) => {
     if (sql.startsWith("INSERT")) notes.set(name, json);
-    if (sql.includes("sqlite_master")) return { toArray: () => notes.size > 0 ? [{}] : [] };
     return { toArray: () => notes.has(name) ? [{ json: notes.get(name) }] : [] };
   };
   return {
@@ -174,7 +173,7 @@ Deno.test("SubclassAlarm spends the budget, and leaves nothing after a handler d
 const failingWith = (message: string) => ({ sql: { exec: () => assert(false, message) } });
 
 Deno.test("ObjectNote.read() takes only a missing table for no value", () => {
-  assertEquals(new ObjectNote(storageOf(), "alarm").read(), null);
+  assertEquals(new ObjectNote(failingWith("no such table: t"), "alarm").read(), null);
   assertThrows(() => new ObjectNote(failingWith("I/O error"), "alarm").read(), Error, "I/O");
 });
 

@@ -1,9 +1,9 @@
+import { messageOf } from "../../../base/error_message.ts";
 import type { ObjectStorage } from "../platform.ts";
 
 type NoteName = "alarm" | "deleted" | "login failures" | "queues" | "retries" | "sessions";
 
-const TABLE_NAME = "kvorum:notes";
-const TABLE = `"${TABLE_NAME}"`;
+const TABLE = '"kvorum:notes"';
 
 /** A small value that outlives hibernation, but is not part of the store or its backups. */
 export class ObjectNote<T> {
@@ -17,12 +17,14 @@ export class ObjectNote<T> {
 
   /** Returns the value, or null if there is none. */
   read(): T | null {
-    const { sql } = this.#storage;
-    // Most objects have no note, and a failed statement would slow down their waking.
-    const tables = sql.exec("SELECT 1 FROM sqlite_master WHERE name = ?", TABLE_NAME).toArray();
-    if (tables.length === 0) return null;
-    const [row] = sql.exec(`SELECT json FROM ${TABLE} WHERE name = ?`, this.#name).toArray();
-    return row === undefined ? null : JSON.parse(row.json as string);
+    try {
+      const query = `SELECT json FROM ${TABLE} WHERE name = ?`;
+      const [row] = this.#storage.sql.exec(query, this.#name).toArray();
+      return row === undefined ? null : JSON.parse(row.json as string);
+    } catch (error) {
+      if (/no such table/.test(messageOf(error))) return null;
+      throw error;
+    }
   }
 
   /** Replaces the value, which writes one row. */
