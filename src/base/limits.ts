@@ -88,13 +88,6 @@ export const SEGMENT_BYTES = 1_048_576;
 /** It is also sealed at this many records, because compacting or restoring it is one step. */
 export const SEGMENT_RECORDS_MAX = 3_072;
 /**
- * The minimum that a record costs in a step's byte budget, because small records take as long to
- * check as larger ones.
- */
-export const RECORD_BYTES_MIN: number = /* @__PURE__ */ Math.ceil(
-  SEGMENT_BYTES / SEGMENT_RECORDS_MAX,
-);
-/**
  * Large JSON messages are encoded in pieces of about this size, 1 to 2 ms each, so that heartbeats
  * continue.
  */

@@ -1,11 +1,11 @@
 /** The _scrub_: incrementally removes the records that a compaction has made unreachable. */
-import { RECORD_BYTES_MIN, SEGMENT_RECORDS_MAX } from "../../base/limits.ts";
+import { SEGMENT_RECORDS_MAX } from "../../base/limits.ts";
 import type { KeyLookup } from "./containers.ts";
 import { type KeyTable, PREFETCH_KEYS_MAX } from "./index/key_table.ts";
 import type { KeyTree } from "./index/key_tree.ts";
 import type { RecordLog } from "./record_log.ts";
 import type { RevisionLog } from "./revision_log.ts";
-import type { Segment } from "./segment.ts";
+import { RECORD_BYTES_MIN, type Segment } from "./segment.ts";
 
 /** The progress of a scrub. It is part of snapshots. */
 export interface ScrubState {

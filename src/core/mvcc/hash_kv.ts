@@ -1,13 +1,12 @@
 import { assert } from "../../base/assert.ts";
 import { ByteWriter } from "../../base/byte_writer.ts";
 import { crc32c } from "../../base/crc32.ts";
-import { RECORD_BYTES_MIN } from "../../base/limits.ts";
 import { isNewestAt } from "./compaction.ts";
 import type { MvccReason } from "./results.ts";
 import { RecordKeyValue } from "./record_key_value.ts";
 import type { RecordLog, RecordReader } from "./record_log.ts";
 import type { ReplacedRecords } from "./replaced_records.ts";
-import type { Segment } from "./segment.ts";
+import { RECORD_BYTES_MIN, type Segment } from "./segment.ts";
 import type { StoreView } from "./store_view.ts";
 
 /**

@@ -1,7 +1,6 @@
-import { RECORD_BYTES_MIN } from "../../base/limits.ts";
 import { AT_PREV_MAIN, AT_PREV_SUB } from "./record.ts";
 import type { RecordLog, RecordReader } from "./record_log.ts";
-import type { Segment } from "./segment.ts";
+import { RECORD_BYTES_MIN, type Segment } from "./segment.ts";
 
 /** The most records remembered, about 4 MB. */
 const RECORDS_MAX = 65_536;

@@ -1,8 +1,15 @@
 import { assert } from "../../base/assert.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { SEGMENT_BYTES, SEGMENT_RECORDS_MAX } from "../../base/limits.ts";
 import { contentSums } from "./content_sums.ts";
 import { NO_LEASE } from "./results.ts";
 import * as at from "./record.ts";
+
+/**
+ * The minimum that a record costs in a step's byte budget, because small records take as long to
+ * check as larger ones.
+ */
+export const RECORD_BYTES_MIN: number = Math.ceil(SEGMENT_BYTES / SEGMENT_RECORDS_MAX);
 
 const DIRECTORY_MIN = 16;
 
