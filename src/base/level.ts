@@ -16,9 +16,9 @@ export const LEVEL_FIRST = 2;
 /**
  * The highest level that this release supports. Level 3 adds the level command itself,
  * authentication and databases. Level 4 adds the checkpoints of paged stores, and level 5 counters
- * and key leases.
+ * and key leases. Level 6 adds the command that hands out jobs, and appends that a database orders.
  */
-export const LEVEL = 5;
+export const LEVEL = 6;
 
 /** The lowest level of a paged store. A store in memory skips it, so a level never shows paging. */
 export const PAGED_LEVEL = 4;
@@ -36,7 +36,7 @@ export const DATABASES_LEVEL = 3;
 export const COUNTERS_LEVEL = 5;
 
 /** The highest level that the previous release supports. Up to it, a rollback is possible. */
-export const LEVEL_BEFORE = 4;
+export const LEVEL_BEFORE = 5;
 
 /** Thrown for data written at a level that this release does not support. */
 export class UnknownLevelError extends Error {
