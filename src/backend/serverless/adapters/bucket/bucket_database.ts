@@ -8,7 +8,7 @@ import { erased, forAll } from "./bucket.ts";
 import { Mailbox } from "./mailbox.ts";
 import { putWhenFree, readRecord } from "./records.ts";
 import { Ring, type RingContext } from "./ring.ts";
-import { Turns } from "./turns.ts";
+import { AppendBackoff } from "./append_backoff.ts";
 
 const SNAPSHOT = "snapshot";
 const OBJECTS = "objects/";
@@ -31,7 +31,7 @@ export class BucketDatabase implements db.SharedDatabase {
   readonly #context: RingContext;
   readonly #slotCount: number;
   readonly #mailbox: Mailbox;
-  readonly #turns: Turns;
+  readonly #backoff: AppendBackoff;
   #ring: Ring | null = null;
   /** The last entry that a snapshot is known to cover. Only such entries may be replaced. */
   #coveredIndex = 0;
@@ -43,7 +43,7 @@ export class BucketDatabase implements db.SharedDatabase {
     this.#context = context;
     this.#slotCount = slotCount;
     this.#mailbox = new Mailbox(context.bucket, context.clock);
-    this.#turns = new Turns(context.clock);
+    this.#backoff = new AppendBackoff(context.clock);
   }
 
   async read(index: number): Promise<db.LogTail> {
@@ -51,7 +51,7 @@ export class BucketDatabase implements db.SharedDatabase {
     const log = ring === null
       ? { entries: [], tip: db.EMPTY_TIP }
       : await this.#readLog(ring, index);
-    if (log.entries.length > 0) this.#turns.onLogMoved();
+    if (log.entries.length > 0) this.#backoff.onLogMoved();
     return { ...log, mail: this.#mailbox.mail };
   }
 
@@ -90,16 +90,16 @@ export class BucketDatabase implements db.SharedDatabase {
 
   async append(append: db.Append): Promise<db.Appended | null> {
     const { clock } = this.#context;
-    if (this.#turns.mustWait) {
+    if (this.#backoff.mustWait) {
       // The store reads the log and calls again.
-      await sleep(clock, this.#turns.quietMs / 2);
+      await sleep(clock, this.#backoff.quietMs / 2);
       return null;
     }
     const ring = await this.#createRing();
-    if (this.#turns.mayHaveMail) this.#inBackground(this.#mailbox.refresh());
+    if (this.#backoff.mayHaveMail) this.#inBackground(this.#mailbox.refresh());
     const startedMs = clock.nowMs();
     const hasWon = await this.#write(ring, append);
-    this.#turns.onRaced(hasWon, startedMs);
+    this.#backoff.onRaced(hasWon, startedMs);
     if (!hasWon) return null;
     this.#inBackground(this.#mailbox.remove(append.takenMail));
     return { tip: { index: append.after.index + 1, entryId: append.entryId, version: null } };
@@ -121,7 +121,7 @@ export class BucketDatabase implements db.SharedDatabase {
   async post(mail: db.Mail): Promise<void> {
     // An object is durable as soon as it can be read.
     if (mail.isBarrier) return;
-    this.#turns.onPosted();
+    this.#backoff.onPosted();
     await this.#mailbox.post(mail);
   }
 

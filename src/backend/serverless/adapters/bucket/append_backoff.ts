@@ -1,18 +1,18 @@
 import type { Clock } from "../../../../base/clock.ts";
 
 /** An instance races again if its mail has not been taken within this time. */
-const PATIENCE_MS = 1_000;
+const HANDOFF_TIMEOUT_MS = 1_000;
 /** A busy instance appends at least once in this many times the duration of a write. */
 const QUIET_WRITES = 2.5;
 const WRITE_MS_MIN = 40;
-/** This many lost races show a crowd, which one entry should serve instead of one entry each. */
-const CROWD_LOSSES = 3;
+/** After this many lost races the log is contended, and one entry should hold all waiting batches. */
+const CONTENDED_LOSSES = 3;
 
 /**
  * Decides when an instance races for the log. Every attempt is billed, and the last winner is a read
  * ahead of the others. A loser therefore leaves its batches to that winner while it stays busy.
  */
-export class Turns {
+export class AppendBackoff {
   readonly #clock: Clock;
   /** The races that this instance has lost in a row. */
   #losses = 0;
@@ -33,13 +33,13 @@ export class Turns {
   /** Whether another instance is about to append this one's mail. */
   get mustWait(): boolean {
     const nowMs = this.#clock.nowMs();
-    return this.#losses > 0 && nowMs - this.#postedMs < PATIENCE_MS &&
+    return this.#losses > 0 && nowMs - this.#postedMs < HANDOFF_TIMEOUT_MS &&
       nowMs - this.#movedMs < this.quietMs;
   }
 
-  /** Whether this instance appends so often that others may be waiting for it, or is in a crowd. */
+  /** Whether this instance appends so often that others may be waiting for it, or the log is contended. */
   get mayHaveMail(): boolean {
-    return this.#losses >= CROWD_LOSSES || this.#clock.nowMs() - this.#wonMs < this.quietMs;
+    return this.#losses >= CONTENDED_LOSSES || this.#clock.nowMs() - this.#wonMs < this.quietMs;
   }
 
   /** Records an attempt to append, which began at `startedMs`. */
