@@ -63,6 +63,8 @@ interface Lane {
   readonly unsent: Set<Call>;
   /** Sent or not. */
   unsettledCount: number;
+  /** The last unsettled call of each subject. */
+  readonly lastCalls: Map<string, Call>;
 }
 
 /** Each client's lanes, by key prefix. A prefix is present while its calls are being written. */
@@ -83,8 +85,9 @@ export function writeInOrder<T, R = boolean>(
     const { signal, deadlineMs = client.deadlineMs } = options;
     signal?.throwIfAborted();
     const byPrefix = lanes.get(scopeOf(client)) ?? new Map<string, Lane>();
-    const lane = byPrefix.get(below) ?? { unsent: new Set<Call>(), unsettledCount: 0 };
-    const { unsent } = lane;
+    const lane: Lane = byPrefix.get(below) ??
+      { unsent: new Set(), unsettledCount: 0, lastCalls: new Map() };
+    const { unsent, lastCalls } = lane;
     const linked = signal && linkSignals(signal);
     const settle = () => {
       if (call.isSettled) return;
@@ -93,6 +96,7 @@ export function writeInOrder<T, R = boolean>(
       linked?.release();
       unsent.delete(call);
       lane.unsettledCount--;
+      if (subject !== undefined && lastCalls.get(subject) === call) lastCalls.delete(subject);
     };
     const call: Call = {
       kind,
@@ -118,6 +122,7 @@ export function writeInOrder<T, R = boolean>(
     };
     linked?.signal.addEventListener("abort", () => call.reject(linked.signal.reason));
     unsent.add(call);
+    if (subject !== undefined) lastCalls.set(subject, call);
     if (++lane.unsettledCount > 1) startTimer(client, call);
     if (byPrefix.has(below)) return;
     lanes.set(scopeOf(client), byPrefix.set(below, lane));
@@ -127,6 +132,11 @@ export function writeInOrder<T, R = boolean>(
       byPrefix.delete(below);
     });
   });
+}
+
+/** Whether the client is still writing its last call with this subject and key prefix. */
+export function isWriting(client: KvorumClient, below: string, subject: string): boolean {
+  return lanes.get(scopeOf(client))?.get(below)?.lastCalls.has(subject) ?? false;
 }
 
 function startTimer(client: KvorumClient, call: Call): void {

@@ -89,3 +89,18 @@ Deno.test("enqueueJob() returns the id under which get() and the handler see the
     assertEquals([jobs[5].isAdded, duplicate], [true, { id: jobs[5].id, isAdded: false }]);
     for (const { id, item } of await take(client, 6)) assertEquals(id, jobs[item.text()].id);
   }));
+
+for (const delayMs of [0, 1_000]) {
+  Deno.test(`a duplicate gets the id of the replacement before it, with delayMs ${delayMs}`, () =>
+    withClient(async ({ client }) => {
+      const queue = new Queue(client, "q");
+      const [first, replacement, duplicate] = await Promise.all([
+        queue.enqueueJob("first", { jobId: "a", delayMs }),
+        queue.enqueueJob("replacement", { jobId: "a", delayMs, replace: true }),
+        queue.enqueueJob("duplicate", { jobId: "a", delayMs }),
+      ]);
+      assertEquals([first.isAdded, replacement.isAdded], [true, true]);
+      assertEquals(duplicate, { id: replacement.id, isAdded: false });
+      assertEquals(texts([await queue.get(duplicate)]), ["replacement"]);
+    }));
+}

@@ -193,12 +193,15 @@ interface MergedWrite {
  */
 function mergeEqualIds(batch: readonly DirectCall[]): MergedWrite[] {
   const writes = new Map<string | DirectJob, MergedWrite>();
+  /** The writes whose further calls wait for the next request. */
+  const closed = new Set<MergedWrite>();
   for (const call of batch) {
     const job = call.payload;
     const write = writes.get(job.record.jobId ?? job) ?? { job, calls: [] };
     writes.set(job.record.jobId ?? job, write);
     // Only the store can tell whether the earlier call is a duplicate, so this one is written next.
-    if (job.replaces && !write.job.replaces) continue;
+    if (job.replaces && !write.job.replaces) closed.add(write);
+    if (closed.has(write)) continue;
     if (job.replaces) write.job = job;
     write.calls.push(call);
   }

@@ -25,7 +25,7 @@ import {
   type NewItem,
   unreadItemId,
 } from "./enqueue.ts";
-import { type WriteBatch, writeInOrder } from "../../write_batcher.ts";
+import { isWriting, type WriteBatch, writeInOrder } from "../../write_batcher.ts";
 import { JobKeys, type TraceHeaders } from "../layout/keys.ts";
 import { currentTrace, sweepingOldTraces, sweepTraces } from "../layout/traces.ts";
 import { nested } from "../layout/nested_txn.ts";
@@ -89,8 +89,11 @@ export class Producer<T> {
       );
     const kind = `direct jobs of ${this.#name}`;
     // Due times order the delayed jobs, so they need not split the batches of the others. Calls that
-    // replace each other must keep their order, whatever their due times and priorities.
-    const lane = dueMs === null && !replaces ? below : this.#keys.retry;
+    // replace each other must keep their order, whatever their due times and priorities, and a
+    // duplicate must not overtake them.
+    const { retry } = this.#keys;
+    const isDuplicate = jobId !== undefined && isWriting(client, retry, jobId);
+    const lane = dueMs === null && !replaces && !isDuplicate ? below : retry;
     const call = { kind, write, payload, byteLength: value.length, subject: jobId };
     return writeInOrder(client, lane, call, options);
   }
