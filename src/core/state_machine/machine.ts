@@ -2,22 +2,19 @@
  * The replicated state machine: all state that the log determines.
  *
  * {@linkcode Machine} applies batches of commands to the MVCC store and to the tables of leases,
- * members, alarms and users, and deduplicates retried batches and requests. `apply_command.ts`
- * dispatches each command kind. `auth/` holds users and permissions, `databases/` implements Deno
- * KV writes, `etcd_file/` converts to and from etcd's snapshot format, and `paged/` keeps a
- * machine's data in pages.
+ * members, alarms and users, and deduplicates retried batches. `command_runner.ts` runs each
+ * request once, and `apply_command.ts` dispatches each command kind. `auth/` holds users and
+ * permissions, `databases/` implements Deno KV writes, `etcd_file/` converts to and from etcd's
+ * snapshot format, and `paged/` keeps a machine's data in pages.
  *
  * @module
  */
 import { ByteReader, MalformedBytesError } from "../../base/byte_reader.ts";
-import { ByteWriter, FullWriterError } from "../../base/byte_writer.ts";
-import { EMPTY_BYTES } from "../../base/bytes.ts";
-import { type LeaseId, type MemberId, NO_MEMBER } from "../../base/ids.ts";
-import { COUNTERS_LEVEL, LEVEL, LEVEL_FIRST } from "../../base/level.ts";
+import type { LeaseId } from "../../base/ids.ts";
+import { LEVEL, LEVEL_FIRST } from "../../base/level.ts";
 import { LARGE_LEASE_KEYS } from "../../base/limits.ts";
 import type { StepBudget } from "../../base/step_budget.ts";
 import { ATTACHMENT_BYTES, LeaseTable } from "../lease/lease_table.ts";
-import { dropIfEmpty, isLeaseOfKey } from "../lease/key_leases.ts";
 import type { Leases } from "../lease/leases.ts";
 import { hashBytes } from "../mvcc/index/key_hash.ts";
 import { HashedStore } from "../mvcc/hashed_store.ts";
@@ -31,24 +28,16 @@ import {
   decodeBatchHead,
   decodeCommand,
   decodeStamp,
-  isInternalCommand,
-  isWithheldBody,
-  levelOf,
-  type RequestIdentity,
 } from "../../proto/command.ts";
 import { Login } from "../../proto/login.ts";
 import { KnownDatabases } from "./databases/known_databases.ts";
 import { hasDatabases } from "./databases/layout.ts";
 import { AlarmTable } from "./alarms.ts";
 import { AuthTable } from "./auth/auth_table.ts";
-import { applyCommand, decodeResponse, encodeResponse } from "./apply_command.ts";
-import {
-  IDENTITY_RESPONSE_BYTES_MAX,
-  type IdentityBounds,
-  IdentityTable,
-} from "./identity_table.ts";
-import type { StoredResult } from "./stored_result.ts";
+import { CommandRunner } from "./command_runner.ts";
+import { type IdentityBounds, IdentityTable } from "./identity_table.ts";
 import { largeLeaseOf, revocableInBulk, type RevocableLeases } from "./large_revocation.ts";
+import { LOOK_AHEAD_COMMANDS, lookAhead } from "./look_ahead.ts";
 import {
   type MachineSnapshot,
   openSnapshotHeader,
@@ -60,10 +49,8 @@ import type { MemberRecord } from "./member.ts";
 import type { MembershipChange } from "./membership_change.ts";
 import { MembersTable } from "./members.ts";
 import type { MachineState } from "./outcome.ts";
-import { type CommandResult, PartialResponse, type Reason } from "./result.ts";
+import type { CommandResult, Reason } from "./result.ts";
 import { ProposerTable } from "./proposer_table.ts";
-import type { UserRights } from "./auth/user_rights.ts";
-import { PREFETCH_KEYS_MAX } from "../mvcc/index/key_table.ts";
 
 /**
  * The bytes of records that compaction scans after each batch.
@@ -138,15 +125,12 @@ export class Machine {
   /** The results of recent requests, for their retries. */
   readonly identities: IdentityTable;
 
-  /** Encodes responses for retries. The extra 64 bytes cover what the writer reserves ahead. */
-  readonly #writer = new ByteWriter(256, IDENTITY_RESPONSE_BYTES_MAX + 64);
   readonly #compactionStepBytes: number;
   readonly #levelMax: number;
   readonly #onLeaseGrowth: (heapBytes: number) => void;
   readonly #proposers = new ProposerTable();
   readonly #state: MachineState;
-  /** Key leases that their key has left. They last until the command ends, which may still use them. */
-  readonly #leftLeases: LeaseId[] = [];
+  readonly #runner: CommandRunner;
 
   constructor(
     { compactionStepBytes, levelMax, identityBounds, ...options }: MachineOptions = {},
@@ -163,13 +147,6 @@ export class Machine {
     this.auth = new AuthTable(this.leases, () => hasDatabases(this.store));
     this.watches = new WatchHub(this.store, options.watchersAtOnceMax);
     const { store, members, alarms, auth } = this;
-    store.leases = {
-      attach: (lease, key) => leases.attach(lease, key),
-      detach: (lease, key) => {
-        leases.detach(lease, key);
-        if (this.level >= COUNTERS_LEVEL && isLeaseOfKey(lease, key)) this.#leftLeases.push(lease);
-      },
-    };
     const leaseExists = (lease: LeaseId) => leases.has(lease);
     const level = start?.level ?? LEVEL_FIRST;
     const databases = new KnownDatabases(store);
@@ -186,6 +163,7 @@ export class Machine {
       txnLimits: options.txnLimits,
       prepared: null,
     };
+    this.#runner = new CommandRunner(this.#state, this.identities);
     this.tables = [leases, members, alarms, this.#proposers, this.identities, auth];
   }
 
@@ -239,7 +217,7 @@ export class Machine {
     if (id === null) return null;
     // A command that will have no effect must not hold up later entries.
     if (kind === CommandKind.LeaseExpire && leases.get(id)!.endsMs > clockMs) return null;
-    const user = this.#principalOf(kind, login, origin);
+    const user = this.#runner.principalOf(kind, login, origin);
     if (typeof user === "string" || user?.mayWriteKeysOf(id) === false) return null;
     const revocation = this.#state.prepared = this.#state.beginRevocation(id);
     return revocation && ((budget) => revocation.prepare(budget));
@@ -266,7 +244,7 @@ export class Machine {
         const countNow = Math.min(count - results.length, LOOK_AHEAD_COMMANDS);
         while (commands.length < countNow) commands.push(decodeCommand(reader));
         lookAhead(this.store, commands);
-        for (const command of commands) results.push(this.#applyCommand(command, origin));
+        for (const command of commands) results.push(this.#runner.apply(command, origin));
       }
       if (reader.remaining > 0) {
         throw new MalformedBytesError(
@@ -286,13 +264,8 @@ export class Machine {
   }
 
   /** The stored result of a command with a request identity, or null if none is known. */
-  storedResultOf(
-    { kind, identity, login = Login.Anonymous }: Omit<Command, "body">,
-  ): CommandResult | null {
-    const known = identity === null ? null : this.identities.recall(identity);
-    // A withheld command is stored as malformed, which says nothing about its original.
-    const isWithheld = known !== "expired" && known?.reason === "malformed command";
-    return known === null ? null : this.#replay(isWithheld ? "expired" : known, kind, login);
+  storedResultOf(command: Omit<Command, "body">): CommandResult | null {
+    return this.#runner.storedResultOf(command);
   }
 
   /**
@@ -303,82 +276,6 @@ export class Machine {
     const reason = this.members.apply(change);
     if (reason === null && change.kind === "remove") this.#proposers.forget(change.id);
     return reason;
-  }
-
-  #applyCommand(command: Command, origin: MemberId): CommandResult {
-    const { kind, body, identity, login = Login.Anonymous } = command;
-    // Safety: a command above the cluster's feature level should never be proposed. If one is, the
-    // state must stay readable by older members, so not even the rejection is stored.
-    if (levelOf(kind) > this.level) return refused("malformed command", this.store.revision);
-    const user = this.#principalOf(kind, login, origin);
-    // Not stored either, because the client logs in again and retries with the same identity.
-    if (typeof user === "string") return refused(user, this.store.revision);
-    if (identity === null) return this.#run(kind, body, user);
-    const known = this.identities.find(identity);
-    const result = known === null ? this.#run(kind, body, user) : this.#replay(known, kind, login);
-    // Safety: denials are not stored, or a user without permissions could evict the results that
-    // other clients need for their retries.
-    const isStored = known === null && result.reason !== "permission denied";
-    if (isStored) this.#keep(identity, kind, login, result);
-    return isWithheldBody(body) ? this.storedResultOf(command) ?? result : result;
-  }
-
-  /**
-   * Returns the user to authorize a command for, or null if it needs no authorization. Returns a
-   * reason if the login is no longer valid, or is missing because the command was sent before
-   * authentication was enabled.
-   */
-  #principalOf(kind: CommandKind, login: number, origin: MemberId): UserRights | null | Reason {
-    // A batch without an origin was created by the leader itself, and is trusted.
-    if (!this.auth.isEnabled || origin === NO_MEMBER || isInternalCommand(kind)) return null;
-    return this.auth.rightsOf(login);
-  }
-
-  #run(kind: CommandKind, body: Uint8Array, user: UserRights | null): CommandResult {
-    const outcome = applyCommand(this.#state, kind, body, user);
-    while (this.#leftLeases.length > 0) dropIfEmpty(this.leases, this.#leftLeases.pop()!);
-    const { revision } = this.store;
-    if (typeof outcome === "string") return { reason: outcome, response: null, revision };
-    if (outcome instanceof PartialResponse) {
-      const { response, pending } = outcome;
-      return { reason: null, response, pending, revision };
-    }
-    return { reason: null, response: outcome, revision };
-  }
-
-  /** The result that a retry receives. */
-  #replay(known: StoredResult | "expired", kind: CommandKind, login: number): CommandResult {
-    // Safety: only the login that sent a request may read its response. Others learn only that the
-    // identity was used.
-    const isSameLogin = known !== "expired" && (known.login === login || !this.auth.isEnabled);
-    if (!isSameLogin) return refused("identity expired", this.store.revision);
-    const { reason, response, revision } = known;
-    if (known.kind !== kind) return refused("malformed command", revision);
-    if (reason !== null) return refused(reason, revision);
-    if (response === null) return refused("identity expired", revision);
-    return { reason: null, response: decodeResponse(kind, response), revision };
-  }
-
-  #keep(identity: RequestIdentity, kind: CommandKind, login: number, result: CommandResult): void {
-    const { reason, revision, pending } = result;
-    const isWhole = reason === null && pending === undefined;
-    const response = isWhole ? this.#encoded(kind, result.response as object) : null;
-    this.identities.record(identity, { kind, reason, revision, response, login });
-  }
-
-  /** Encodes a response, or returns null if it is too large to store. */
-  #encoded(kind: CommandKind, response: object): Uint8Array | null {
-    const writer = this.#writer;
-    writer.reset();
-    try {
-      encodeResponse(kind, response, writer);
-    } catch (error) {
-      if (error instanceof FullWriterError) return null;
-      throw error;
-    }
-    // Most responses, such as those to plain puts, are empty and need no allocation.
-    if (writer.length === 0) return EMPTY_BYTES;
-    return writer.length <= IDENTITY_RESPONSE_BYTES_MAX ? writer.copy() : null;
   }
 
   /**
@@ -470,29 +367,4 @@ export class Machine {
   hash(): number {
     return hashBytes(this.snapshot().header, 0);
   }
-}
-
-function refused(reason: Reason, revision: number): CommandResult {
-  return { reason, response: null, revision };
-}
-
-/** How many commands are decoded and prefetched at a time. */
-const LOOK_AHEAD_COMMANDS: number = PREFETCH_KEYS_MAX;
-
-const KEY_TAG = 0x0a;
-
-/**
- * Prefetches into the CPU cache the index entries that upcoming puts and deletes will read.
- *
- * Why: in a large store each put suffers several dependent cache misses; prefetching overlaps those
- * of many puts. This is only a hint. It assumes a well-formed body that starts with a short key,
- * and a wrong guess is harmless.
- */
-function lookAhead({ table }: HashedStore, commands: readonly Command[]): void {
-  for (const { kind, body } of commands) {
-    if (kind !== CommandKind.Put && kind !== CommandKind.DeleteRange) continue;
-    const end = 2 + body[1];
-    if (body[0] === KEY_TAG && end <= body.length) table.expect(body, 2, end);
-  }
-  table.touchExpected();
 }

@@ -314,8 +314,8 @@ export const AUTH_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "the state machine accepts unknown logins",
-    file: "core/state_machine/machine.ts",
-    search: 'if (typeof user === "string") return refused(user, this.store.revision);',
+    file: "core/state_machine/command_runner.ts",
+    search: 'if (typeof user === "string") return refused(user, this.#state.store.revision);',
     replace: 'if (typeof user === "string") return this.#run(kind, body, null);',
     caughtBy: [
       "core/state_machine/access_test.ts",
@@ -324,9 +324,9 @@ export const AUTH_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "a stored result is returned to another user",
-    file: "core/state_machine/machine.ts",
-    search: 'known !== "expired" && (known.login === login || !this.auth.isEnabled)',
-    replace: 'known !== "expired"',
+    file: "core/state_machine/command_runner.ts",
+    search: "(known.login === login || !this.#state.auth.isEnabled)",
+    replace: "true",
     caughtBy: [
       "core/state_machine/access_test.ts",
       "Machine.apply() returns a stored response only to the login that sent the request",
@@ -334,7 +334,7 @@ export const AUTH_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "a denied request stores its result under the identity",
-    file: "core/state_machine/machine.ts",
+    file: "core/state_machine/command_runner.ts",
     search: ' && result.reason !== "permission denied"',
     replace: "",
     caughtBy: [

@@ -84,9 +84,9 @@ export const MACHINE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "a request with an identity is applied twice",
-    file: "core/state_machine/machine.ts",
-    search: "const known = this.identities.find(identity);",
-    replace: "const known = [this.identities.find(identity)].find(() => false) ?? null;",
+    file: "core/state_machine/command_runner.ts",
+    search: "const known = this.#identities.find(identity);",
+    replace: "const known = [this.#identities.find(identity)].find(() => false) ?? null;",
     caughtBy: [
       "core/state_machine/machine_test.ts",
       "Machine.apply() returns the original result for a retried request",
