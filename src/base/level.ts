@@ -35,6 +35,9 @@ export const DATABASES_LEVEL = 3;
 /** The level from which extended transactions exist, and a key lease ends with its key. */
 export const COUNTERS_LEVEL = 5;
 
+/** The level from which one command finishes jobs and takes others. */
+export const JOBS_LEVEL = 6;
+
 /** The highest level that the previous release supports. Up to it, a rollback is possible. */
 export const LEVEL_BEFORE = 5;
 

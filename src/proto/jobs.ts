@@ -1,0 +1,142 @@
+/** Kvorum's own service that hands out the jobs of a queue. See `docs/internals/jobs.md`. */
+import { HEADER, type ResponseHeader } from "./header.ts";
+import { KeyValue, TxnRequest, TxnResponse } from "./kv.ts";
+import { Done, service, unary } from "./rpc.ts";
+import {
+  bool,
+  bytes,
+  int64,
+  int64Id,
+  message,
+  MessageSchema,
+  repeated,
+  string,
+  uint32,
+} from "./schema.ts";
+
+/** The most jobs that one request finishes, and the most that it takes. */
+export const NEXT_JOBS_MAX = 128;
+
+/** Names a queue. Its items are below `NAMESPACE QUEUE/`, and its other keys below `NAMESPACE __QUEUE/`. */
+export interface QueueName {
+  namespace: Uint8Array;
+  queue: Uint8Array;
+}
+
+/** A job whose handler has succeeded. */
+export interface FinishedJob {
+  id: string;
+  /** The revision that created its claim. Without that claim, nothing is deleted. */
+  token: number;
+  /** The producer's ID for deduplication; empty if it has none. */
+  jobId: Uint8Array;
+  /** Whether its value is a single key, which is cheaper to delete than a range. */
+  hasOnePart: boolean;
+}
+export const FinishedJob: MessageSchema<FinishedJob> = /* @__PURE__ */ new MessageSchema<
+  FinishedJob
+>(() => ({ id: string(1), token: int64(2), jobId: bytes(3), hasOnePart: bool(4) }));
+
+/** Runs a transaction, finishes jobs and takes others, in that order and in one command. */
+export interface NextRequest extends QueueName {
+  /** It has a revision of its own, and the rest of the command sees its writes. */
+  txn?: TxnRequest;
+  finished: FinishedJob[];
+  /** The most jobs to take. */
+  limit: number;
+  /** The lease of the claims. */
+  lease: bigint;
+  /** The worker's clock, in ms since 1970. It decides which jobs are due. */
+  nowMs: number;
+  /** Whether each job will run without others beside it. */
+  isIsolated: boolean;
+  /** Whether to take jobs instead of stopping with {@linkcode NextStop.UNSORTED}. */
+  takesUnsorted: boolean;
+}
+export const NextRequest: MessageSchema<NextRequest> = /* @__PURE__ */ new MessageSchema<
+  NextRequest
+>(() => ({
+  namespace: bytes(1),
+  queue: bytes(2),
+  txn: message(3, () => TxnRequest),
+  finished: repeated(message(4, () => FinishedJob)),
+  limit: int64(5),
+  lease: int64Id(6),
+  nowMs: int64(7),
+  isIsolated: bool(8),
+  takesUnsorted: bool(9),
+}));
+
+/** A job that is now claimed. The token of its claim is the revision of the response. */
+export interface TakenJob {
+  id: string;
+  /** Its record as it is now stored, in JSON. */
+  record: Uint8Array;
+  /** The item, or else the only part of its value. Absent if the worker must read the value. */
+  kv?: KeyValue;
+  isItem: boolean;
+  /** See {@linkcode FinishedJob.hasOnePart}. */
+  hasOnePart: boolean;
+  /** The tracing context that was stored beside the item, if any. */
+  trace: Uint8Array;
+}
+export const TakenJob: MessageSchema<TakenJob> = /* @__PURE__ */ new MessageSchema<TakenJob>(
+  () => ({
+    id: string(1),
+    record: bytes(2),
+    kv: message(3, () => KeyValue),
+    isItem: bool(4),
+    hasOnePart: bool(5),
+    trace: bytes(6),
+  }),
+);
+
+/** Why a command took no further job. */
+export const NextStop = {
+  /** It has reached its limit of jobs or bytes. */
+  LIMIT: 0,
+  /** No further job is due. */
+  EMPTY: 1,
+  /** The worker must claim the next job with a transaction. */
+  BLOCKED: 2,
+  /** It took nothing, because an urgent job may be hidden among the many that are due. */
+  UNSORTED: 3,
+} as const;
+
+/** The response to {@linkcode NextRequest}. */
+export interface NextResponse {
+  header?: ResponseHeader;
+  txn?: TxnResponse;
+  taken: TakenJob[];
+  /** One of {@linkcode NextStop}. */
+  stop: number;
+  /** Whether a claimed job has lost its worker. Only a transaction can claim it again. */
+  hasAbandoned: boolean;
+  /** With {@linkcode NextStop.EMPTY}, when the next job is due; zero if none is scheduled. */
+  dueMs: number;
+}
+export const NextResponse: MessageSchema<NextResponse> = /* @__PURE__ */ new MessageSchema<
+  NextResponse
+>(() => ({
+  header: HEADER,
+  txn: message(2, () => TxnResponse),
+  taken: repeated(message(3, () => TakenJob)),
+  stop: uint32(4),
+  hasAbandoned: bool(5),
+  dueMs: int64(6),
+}));
+
+/** Waits until a queue may have a job. Each job wakes one caller. */
+export interface WaitRequest extends QueueName {
+  /** The worker's clock, in ms since 1970. It decides when jobs are due. */
+  nowMs: number;
+}
+export const WaitRequest: MessageSchema<WaitRequest> = /* @__PURE__ */ new MessageSchema<
+  WaitRequest
+>(() => ({ namespace: bytes(1), queue: bytes(2), nowMs: int64(3) }));
+
+/** The Jobs service. A server before release 0.7 responds with `UNIMPLEMENTED`. */
+export const JOBS = /* @__PURE__ */ service("kvorum.Jobs", "/v3/jobs", () => ({
+  Next: unary(140, "next", "identified", NextRequest, NextResponse),
+  Wait: unary(141, "wait", "always", WaitRequest, Done, { waits: true }),
+}));
