@@ -140,6 +140,17 @@ const DISCARDED_BYTES_MAX = 67_108_864;
  */
 const SMALL_BYTES_MAX = 65_535;
 
+/** A request's body as a stream. Firefox has no `Request.body`, and can only read a body whole. */
+export function bodyOf(request: Request): ReadableStream<Uint8Array> | null {
+  if (request.body !== undefined) return request.body;
+  return new ReadableStream({
+    async pull(controller) {
+      controller.enqueue(await request.bytes());
+      controller.close();
+    },
+  });
+}
+
 /**
  * Reads a request's whole body.
  * @throws {RpcError} if it is too large or too slow, the budget is exhausted, or the client
@@ -148,7 +159,7 @@ const SMALL_BYTES_MAX = 65_535;
 export async function readBody(request: Request, intake: BodyIntake): Promise<Uint8Array> {
   const length = request.headers.get("content-length");
   if (length === null || Number(length) > SMALL_BYTES_MAX) {
-    return await readInParts(intake.open(request.body), intake);
+    return await readInParts(intake.open(bodyOf(request)), intake);
   }
   try {
     return await intake.withTimeout(request.bytes());

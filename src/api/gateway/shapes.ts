@@ -7,7 +7,7 @@ import { type CallContext, withoutLeaderRequirement } from "../call_context.ts";
 import { reported, toRpcError } from "../errors.ts";
 import type { BidiStream, ServedAs } from "../contract.ts";
 import type { HttpServiceSet } from "../served_api.ts";
-import { readBody } from "./body_intake.ts";
+import { bodyOf, readBody } from "./body_intake.ts";
 import { decodeJson, decodeValue } from "./json_decode.ts";
 import {
   errorLine,
@@ -92,7 +92,7 @@ export async function serveUnaryStream(
   context: CallContext,
   { intake, onInternalError }: HttpServiceSet,
 ): Promise<Response> {
-  const messages = new JsonMessages(request.body, intake);
+  const messages = new JsonMessages(bodyOf(request), intake);
   let first: string | null;
   try {
     first = await respondToNext(messages, served, context);
@@ -145,7 +145,7 @@ export async function serveBidiStream(
   { intake, slices, onInternalError }: HttpServiceSet,
 ): Promise<Response> {
   const call = serve(context);
-  const messages = new JsonMessages(request.body, intake);
+  const messages = new JsonMessages(bodyOf(request), intake);
   /** Forwards the next message, and returns whether there was one. */
   const receive = async () => {
     const text = await messages.next();

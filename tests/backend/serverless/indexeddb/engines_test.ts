@@ -50,6 +50,34 @@ for (const { name, ignore, start } of ENGINES) {
       }
     });
 
+    await t.step("store.fetch() reads the bodies of calls and streams", async () => {
+      const results = await inPage(
+        tab,
+        `await open("fetch", { allowUnauthenticated: true });
+        const post = async (path, message) => {
+          const init = { method: "POST", body: JSON.stringify(message) };
+          const reader = (await store.fetch(new Request("/v3/" + path, init))).body.getReader();
+          const { value } = await reader.read();
+          await reader.cancel();
+          return JSON.parse(new TextDecoder().decode(value).split("\\n")[0]);
+        };
+        const key = btoa("owner");
+        const create = {
+          compare: [{ key, target: "CREATE", create_revision: 0 }],
+          success: [{ request_put: { key, value: btoa("me") } }],
+        };
+        const lease = await client.leases.grant(60);
+        return [
+          (await post("kv/txn", create)).succeeded,
+          (await post("kv/txn", create)).succeeded ?? false,
+          (await client.get("owner"))?.text(),
+          (await post("lease/keepalive", { ID: String(lease.id) })).result.TTL,
+          (await post("watch", { create_request: { key } })).result.created,
+        ];`,
+      );
+      assertEquals(results, [true, false, "me", "60", true]);
+    });
+
     await t.step("a lost race is no uncaught error", async () => {
       assertEquals(await inPage(tab, "return errors;"), []);
     });
