@@ -2,7 +2,7 @@
 import { assertEquals } from "@std/assert";
 import { JobKeys } from "../../../src/client/recipes/jobs/layout/keys.ts";
 import {
-  sweepingOldTraces,
+  sweepOldTracesOp,
   sweepTraces,
   traceOf,
 } from "../../../src/client/recipes/jobs/layout/traces.ts";
@@ -42,7 +42,7 @@ Deno.test("a sweep stops at the first item, also one that arrives ahead of it me
 Deno.test("a transaction sweeps contexts older than ten minutes, unless such an item waits", () =>
   withClient(async ({ client }) => {
     const items = [itemAt(NOW_MS - 600_001), itemAt(NOW_MS - 600_000)];
-    const sweep = () => client.txn().do(sweepingOldTraces(keys, NOW_MS)).commit();
+    const sweep = () => client.txn().do(sweepOldTracesOp(keys, NOW_MS)).commit();
     await putTraces(client, items);
     await client.put(items[0], "");
     await sweep();

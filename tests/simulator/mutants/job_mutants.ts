@@ -62,8 +62,8 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   {
     name: "a dead letter keeps its jobId",
     file: "client/recipes/jobs/worker/claims.ts",
-    search: '[ending, ...keys.freeingJobId(id, record, outcome.type === "dead")]',
-    replace: 'outcome.type === "dead" ? [ending] : [ending, ...keys.freeingJobId(id, record)]',
+    search: '[ending, ...keys.freeJobIdOps(id, record, outcome.type === "dead")]',
+    replace: 'outcome.type === "dead" ? [ending] : [ending, ...keys.freeJobIdOps(id, record)]',
     caughtBy: [
       "client/recipes/job_races_test.ts",
       "a requeued job leaves the jobId of a newer job in place",

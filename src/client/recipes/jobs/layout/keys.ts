@@ -65,7 +65,7 @@ export interface JobRecord {
   readonly isolatedAttempt?: number | undefined;
   /** Equals `attempts` if the last worker returned the job when it stopped, and did not crash. */
   readonly releasedAfter?: number | undefined;
-  /** Whether this claimed job was replaced or cancelled. It then gets no further attempt. */
+  /** Also set by `cancel`. Use {@linkcode isLastAttempt} and {@linkcode asLastAttempt}. */
   readonly isReplaced?: true | undefined;
   /** The ID of the running job that this one has replaced. It starts only after that has ended. */
   readonly after?: string | undefined;
@@ -152,7 +152,7 @@ export class JobKeys {
   }
 
   /** Writes the record of a job that waits again, and replaces the hints to it. */
-  waitingAgain(id: string, record: JobRecord, dueMs: number | null): Operation<unknown>[] {
+  waitAgainOps(id: string, record: JobRecord, dueMs: number | null): Operation<unknown>[] {
     const hints = this.dueHintsOf(id);
     return [
       op.put(this.waitingKeyOf(id, dueMs), JSON.stringify(record)),
@@ -203,7 +203,7 @@ export class JobKeys {
   }
 
   /** Deletes a dead letter's record and the hint to it. */
-  forgettingDead(id: string, { jobId }: JobRecord): Operation<unknown>[] {
+  deleteDeadOps(id: string, { jobId }: JobRecord): Operation<unknown>[] {
     const hint = jobId === undefined ? [] : [op.delete(this.failedOf(jobId) + id)];
     return [op.delete(this.dead + id), ...hint];
   }
@@ -212,12 +212,22 @@ export class JobKeys {
    * Frees a job's `jobId`, unless a newer job has it. That ID then names no older dead letter.
    * @param isDead Whether the job becomes a dead letter, which the ID keeps naming.
    */
-  freeingJobId(id: string, { jobId }: JobRecord, isDead = false): Operation<unknown>[] {
+  freeJobIdOps(id: string, { jobId }: JobRecord, isDead = false): Operation<unknown>[] {
     if (jobId === undefined) return [];
     const [key, failed] = [this.ids + jobId, this.failedOf(jobId)];
     const hints = isDead ? onlyHintOps(failed, id) : [op.delete({ prefix: failed })];
     return [nested([compare.value(key, "==", id)], [op.delete(key), ...hints])];
   }
+}
+
+/** Whether a claimed job was replaced or cancelled, so that it gets no further attempt. */
+export function isLastAttempt(record: JobRecord): boolean {
+  return record.isReplaced === true;
+}
+
+/** The record of a claimed job that has been replaced or cancelled. */
+export function asLastAttempt(record: JobRecord): JobRecord {
+  return { ...record, isReplaced: true };
 }
 
 /** Writes a hint, and deletes the others with its prefix. */

@@ -61,7 +61,7 @@ export interface ClaimedJobs {
 }
 
 /** The reads for {@linkcode claimedJobsIn}. */
-export function readingClaims({ active, hands, taken }: JobKeys): Operation<RangeResult>[] {
+export function readClaimsOps({ active, hands, taken }: JobKeys): Operation<RangeResult>[] {
   return [
     op.range(digitsAfter(active)),
     op.range(digitsAfter(hands), { keysOnly: true }),
@@ -70,7 +70,7 @@ export function readingClaims({ active, hands, taken }: JobKeys): Operation<Rang
 }
 
 /** The reads for {@linkcode mayHaveUnheldJobs}. Their size does not grow with the number of workers. */
-export function countingClaims({ active, hands, taken }: JobKeys): Operation<RangeResult>[] {
+export function countClaimsOps({ active, hands, taken }: JobKeys): Operation<RangeResult>[] {
   return [active, hands, taken].map((prefix) => op.range(digitsAfter(prefix), { countOnly: true }));
 }
 
@@ -115,7 +115,7 @@ export async function countJobs(
     op.range({ from: keys.ready.from, to: dueEnd }, { countOnly: true }),
     op.range({ from: dueEnd, to: keys.scheduled.to }, { countOnly: true }),
     op.range(digitsAfter(keys.dead), { countOnly: true }),
-    ...readingClaims(keys),
+    ...readClaimsOps(keys),
   );
   const read = await asOperation("count jobs", () => txn.commit(options));
   assert(read.succeeded, "A transaction without conditions succeeds");
@@ -173,7 +173,7 @@ export async function* listJobs(
   if (state !== "active" && state !== "waiting") {
     throw invalidArgument("state", state, "waiting, delayed, active or dead");
   }
-  const { results } = await client.txn().do(...readingClaims(keys)).commit(options);
+  const { results } = await client.txn().do(...readClaimsOps(keys)).commit(options);
   const { held, unheld } = claimedJobsIn(keys, results);
   if (state === "active") return yield* withItems(held);
   yield* withItems(unheld);

@@ -102,7 +102,7 @@ export async function sweepTraces(
 }
 
 /** The sweep of a producer that cannot read first. It takes effect if no old timed item is waiting. */
-export function sweepingOldTraces(keys: JobKeys, nowMs: number): Operation<unknown> {
+export function sweepOldTracesOp(keys: JobKeys, nowMs: number): Operation<unknown> {
   // A timed item's key begins with the 13 digits of its time, and the first of them is not zero.
   const from = `${keys.items.prefix}1`;
   const to = keys.items.prefix + Math.floor(nowMs - SWEPT_AGE_MS_MIN);

@@ -5,7 +5,13 @@
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
 import type { KeyValue } from "../../../key_value.ts";
 import { compare, type Comparison, op, type Operation } from "../../../txn.ts";
-import { itemIdOf, type JobKeys, type JobRecord, revisionOf } from "../layout/keys.ts";
+import {
+  asLastAttempt,
+  itemIdOf,
+  type JobKeys,
+  type JobRecord,
+  revisionOf,
+} from "../layout/keys.ts";
 import {
   despiteCompaction,
   findJob,
@@ -33,26 +39,26 @@ export function isUnclaimed(keys: JobKeys, { id, kv, place }: PlacedJob): Compar
 }
 
 /** Deletes a job that is not running, but not the key of its `jobId`. */
-function removing(keys: JobKeys, job: PlacedJob): Operation<unknown>[] {
+function deleteOps(keys: JobKeys, job: PlacedJob): Operation<unknown>[] {
   const { id, record, place } = job;
-  if (place === "item") return leaving(keys, job);
-  const records = place === "dead" ? keys.forgettingDead(id, record) : leaving(keys, job);
+  if (place === "item") return unlinkOps(keys, job);
+  const records = place === "dead" ? keys.deleteDeadOps(id, record) : unlinkOps(keys, job);
   return [...records, op.delete(keys.dataOf(id))];
 }
 
 /** Deletes a job that is not running, and gives up its `jobId`. */
-export function cancelling(keys: JobKeys, job: PlacedJob): Operation<unknown>[] {
+export function cancelOps(keys: JobKeys, job: PlacedJob): Operation<unknown>[] {
   const { id, record: { jobId, after } } = job;
-  const freeing = keys.freeingJobId(id, job.record);
-  if (jobId === undefined || after === undefined) return [...removing(keys, job), ...freeing];
+  const freeOps = keys.freeJobIdOps(id, job.record);
+  if (jobId === undefined || after === undefined) return [...deleteOps(keys, job), ...freeOps];
   // The ID returns to a predecessor that is still running, so that no job starts beside it.
   const idKey = keys.ids + jobId;
   const returns = [compare.value(idKey, "==", id), compare.exists(keys.hands + after)];
-  return [...removing(keys, job), nested(returns, [op.put(idKey, after)], freeing)];
+  return [...deleteOps(keys, job), nested(returns, [op.put(idKey, after)], freeOps)];
 }
 
 /** Takes a job out of its place, and its value out of the queue if that is still there. */
-function leaving(keys: JobKeys, job: PlacedJob): Operation<unknown>[] {
+function unlinkOps(keys: JobKeys, job: PlacedJob): Operation<unknown>[] {
   const trace = op.delete(keys.traceOf(keys.items.prefix + itemIdOf(job.id)));
   return [op.delete(job.kv.key), ...job.place === "item" ? [trace] : deleteSourceOps(job)];
 }
@@ -81,7 +87,7 @@ export function cancelJob(
       if (isRunning && job.place === "item") return false;
       const txn = client.txn()
         .when(...isUnclaimed(keys, job))
-        .do(...isRunning ? lastAttemptOps(job) : cancelling(keys, job));
+        .do(...isRunning ? lastAttemptOps(job) : cancelOps(keys, job));
       if ((await txn.commit(options)).succeeded) return !isRunning;
     }
   });
@@ -89,8 +95,7 @@ export function cancelJob(
 
 /** Makes a running attempt the job's last. A value that is still being copied never runs. */
 function lastAttemptOps(job: PlacedJob): Operation<unknown>[] {
-  const marked: JobRecord = { ...job.record, isReplaced: true };
-  return [op.put(job.kv.key, JSON.stringify(marked)), ...deleteSourceOps(job)];
+  return [op.put(job.kv.key, JSON.stringify(asLastAttempt(job.record))), ...deleteSourceOps(job)];
 }
 
 /**
@@ -129,14 +134,16 @@ async function rescheduleOps(
   const isInPlace = dueMs === null ? state === "waiting" : kv.name === keys.retryOf(id, dueMs);
   if (isInPlace) return [];
   const record: JobRecord = { ...stored, inOrder: undefined, postponed: undefined };
-  if (source === undefined) return [...leaving(keys, job), ...keys.waitingAgain(id, record, dueMs)];
+  if (source === undefined) {
+    return [...unlinkOps(keys, job), ...keys.waitAgainOps(id, record, dueMs)];
+  }
   const [item, beside] = await Promise.all([
     itemOf(client, keys, job, options),
     client.get(keys.traceOf(keys.items.prefix + itemIdOf(id)), options),
   ]);
   return item && [
-    ...leaving(keys, job),
-    ...keys.waitingAgain(id, { ...record, trace: traceOf(item, beside ?? undefined) }, dueMs),
+    ...unlinkOps(keys, job),
+    ...keys.waitAgainOps(id, { ...record, trace: traceOf(item, beside ?? undefined) }, dueMs),
     op.put(keys.partOf(id, 0), item.value),
     // An interrupted copy may have left further parts.
     op.delete({ from: keys.partOf(id, 1), to: `${keys.dataOf(id).prefix}:` }),
@@ -147,26 +154,26 @@ async function rescheduleOps(
  * Replaces the job that holds a `jobId`. A running one is marked, so that it gets no further attempt.
  *
  * @param idKey The key of the `jobId`, as it was read.
- * @param writing Writes the new job and that key, given the job that must end before it starts.
+ * @param writeOps Writes the new job and that key, given the job that must end before it starts.
  * @returns false if the holder has changed meanwhile
  */
 export async function replaceJob(
   client: KvorumClient,
   keys: JobKeys,
   idKey: KeyValue,
-  writing: (after: string | undefined) => Operation<unknown>[],
+  writeOps: (after: string | undefined) => Operation<unknown>[],
   options: WaitOptions,
 ): Promise<boolean> {
   const old = await despiteCompaction(() => findJob(client, keys, { id: idKey.text() }, options));
   const conditions = [compare.modRevision(idKey.key, "==", idKey.modRevision)];
   let operations: Operation<unknown>[];
-  if (old === null || old.state === "dead") operations = writing(undefined);
+  if (old === null || old.state === "dead") operations = writeOps(undefined);
   else if (old.state === "active") {
     conditions.push(compare.modRevision(old.kv.key, "==", old.kv.modRevision));
-    operations = [...lastAttemptOps(old), ...writing(old.id)];
+    operations = [...lastAttemptOps(old), ...writeOps(old.id)];
   } else {
     conditions.push(...isUnclaimed(keys, old));
-    operations = [...removing(keys, old), ...writing(old.record.after)];
+    operations = [...deleteOps(keys, old), ...writeOps(old.record.after)];
   }
   return (await client.txn().when(...conditions).do(...operations).commit(options)).succeeded;
 }

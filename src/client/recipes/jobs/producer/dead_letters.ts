@@ -118,7 +118,7 @@ export class DeadLetters {
   ): Promise<boolean> {
     const txn = this.#client.txn()
       .when(compare.exists(this.#keyOf(id)))
-      .do(...this.#keys.forgettingDead(id, record), ...also);
+      .do(...this.#keys.deleteDeadOps(id, record), ...also);
     return (await txn.commit(options)).succeeded;
   }
 

@@ -135,14 +135,14 @@ function nextSequence(client: KvorumClient): string {
 }
 
 /** Writes a job unless it exists or its `jobId` is taken. It then reads the key of that `jobId`. */
-export function storing(keys: JobKeys, job: DirectJob): Operation<NestedResult> {
+export function storeOp(keys: JobKeys, job: DirectJob): Operation<NestedResult> {
   const isNew = compare.missing(keys.partOf(job.id, 0));
-  if (job.record.jobId === undefined) return nested([isNew], writing(keys, job));
+  if (job.record.jobId === undefined) return nested([isNew], writeOps(keys, job));
   const idKey = keys.ids + job.record.jobId;
-  return nested([isNew, compare.missing(idKey)], writing(keys, job), [op.get(idKey)]);
+  return nested([isNew, compare.missing(idKey)], writeOps(keys, job), [op.get(idKey)]);
 }
 
-function writing(keys: JobKeys, { id, value, record, dueMs }: DirectJob): Operation<unknown>[] {
+function writeOps(keys: JobKeys, { id, value, record, dueMs }: DirectJob): Operation<unknown>[] {
   const idKey = record.jobId === undefined ? [] : [op.put(keys.ids + record.jobId, id)];
   const waiting = op.put(keys.waitingKeyOf(id, dueMs), JSON.stringify(record));
   // Invariant: at most three, since they count against the limit of an `enqueueOp`'s transaction.
@@ -158,7 +158,7 @@ export async function writeDirectJobs(
 ): Promise<void> {
   while (batch.length > 0) {
     const writes = mergeEqualIds(batch);
-    const txn = client.txn().do(...writes.map(({ job }) => storing(keys, job)));
+    const txn = client.txn().do(...writes.map(({ job }) => storeOp(keys, job)));
     const results = (await txn.commit(options)).results as readonly NestedResult[];
     const resolved = new Set<DirectCall>();
     const verdicts = await Promise.allSettled(writes.map(async ({ job, calls }, i) => {
@@ -220,7 +220,8 @@ async function contest(
   options: WaitOptions,
 ): Promise<boolean | null> {
   if (!job.replaces) return await freeIfStale(client, keys, idKey, options) ? null : false;
-  const successor = (after?: string) => writing(keys, { ...job, record: { ...job.record, after } });
+  const successor = (after?: string) =>
+    writeOps(keys, { ...job, record: { ...job.record, after } });
   return await replaceJob(client, keys, idKey, successor, options) ? true : null;
 }
 

@@ -15,7 +15,7 @@ import {
   type EnqueuedJob,
   jobIdOf,
   type JobOptions,
-  storing,
+  storeOp,
   writeDirectJobs,
 } from "./direct_jobs.ts";
 import {
@@ -27,7 +27,7 @@ import {
 } from "./enqueue.ts";
 import { isWriting, type WriteBatch, writeInOrder } from "../../write_batcher.ts";
 import { JobKeys, type TraceHeaders } from "../layout/keys.ts";
-import { currentTrace, sweepingOldTraces, sweepTraces } from "../layout/traces.ts";
+import { currentTrace, sweepOldTracesOp, sweepTraces } from "../layout/traces.ts";
 import { nested } from "../layout/nested_txn.ts";
 
 /** A traced item takes two operations. Counting it as this large keeps a batch within 50 of them. */
@@ -108,14 +108,14 @@ export class Producer<T> {
     }
     const value = toBytes(this.#encode(given), "value");
     const [jobId, trace] = [jobIdOf(options), currentTrace()];
-    const direct = storing(keys, directJob(client, value, priority, dueMs, { jobId, trace }));
+    const direct = storeOp(keys, directJob(client, value, priority, dueMs, { jobId, trace }));
     if (priority !== null || dueMs !== null || jobId !== undefined) {
       return { wire: direct.wire, toResult: (response) => direct.toResult(response).succeeded };
     }
     const key = keys.items.prefix + unreadItemId(client);
     const writes: Operation<unknown>[] = [op.put(key, value)];
     if (trace !== undefined) {
-      writes.push(this.#tracing(key, trace), sweepingOldTraces(keys, client.clock.wallMs()));
+      writes.push(this.#traceOp(key, trace), sweepOldTracesOp(keys, client.clock.wallMs()));
     }
     // Safety: the operation cannot retry with another key, and must not overwrite an item.
     const { wire } = nested([compare.missing(key)], writes, [direct]);
@@ -144,7 +144,7 @@ export class Producer<T> {
     const payload = {
       value,
       lease: 0n,
-      beside: trace && ((key: string) => this.#tracing(key, trace)),
+      beside: trace && ((key: string) => this.#traceOp(key, trace)),
     };
     const byteLength = Math.max(value.length, trace ? TRACED_ITEM_BYTES_MIN : 0);
     const kind = `items of ${this.#name}`;
@@ -175,7 +175,7 @@ export class Producer<T> {
     }
   }
 
-  #tracing(itemKey: string, trace: TraceHeaders): Operation<unknown> {
+  #traceOp(itemKey: string, trace: TraceHeaders): Operation<unknown> {
     return op.put(this.#keys.traceOf(itemKey), JSON.stringify(trace));
   }
 }

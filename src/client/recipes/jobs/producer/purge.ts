@@ -4,9 +4,9 @@ import type { KvorumClient, WaitOptions } from "../../../client.ts";
 import type { Data } from "../../../data.ts";
 import type { KeyValue } from "../../../key_value.ts";
 import { isTooLarge } from "../../server_errors.ts";
-import { cancelling, isUnclaimed, type PlacedJob } from "./changes.ts";
+import { cancelOps, isUnclaimed, type PlacedJob } from "./changes.ts";
 import type { JobKeys, StoredJob } from "../layout/keys.ts";
-import { claimedJobsIn, type JobState, readingClaims } from "../layout/states.ts";
+import { claimedJobsIn, type JobState, readClaimsOps } from "../layout/states.ts";
 import { nested, type NestedResult } from "../layout/nested_txn.ts";
 import { digitsAfter, keyAfter } from "../layout/queue_items.ts";
 
@@ -81,7 +81,7 @@ class Purge {
 
   async abandoned(): Promise<void> {
     const keys = this.#keys;
-    const { results } = await this.#client.txn().do(...readingClaims(keys)).commit(this.#wait);
+    const { results } = await this.#client.txn().do(...readClaimsOps(keys)).commit(this.#wait);
     const placeOf = ({ kv }: StoredJob) => kv.name.startsWith(keys.taken) ? "item" : "active";
     const { unheld } = claimedJobsIn(keys, results);
     await this.#remove(unheld.map((job) => ({ ...job, place: placeOf(job) })));
@@ -115,7 +115,7 @@ class Purge {
     const keys = this.#keys;
     while (jobs.length > 0) {
       const removals = beforeConflict(jobs.slice(0, this.#batchSize))
-        .map((job) => nested(isUnclaimed(keys, job), cancelling(keys, job)));
+        .map((job) => nested(isUnclaimed(keys, job), cancelOps(keys, job)));
       try {
         const { results } = await this.#client.txn().do(...removals).commit(this.#wait);
         this.count += (results as readonly NestedResult[]).filter((each) => each.succeeded).length;

@@ -10,7 +10,7 @@ import type { KvorumClient, WaitOptions } from "../../../client.ts";
 import { type Data, toBytes } from "../../../data.ts";
 import type { KeyValue } from "../../../key_value.ts";
 import { compare, op } from "../../../txn.ts";
-import { directJob, storing } from "./direct_jobs.ts";
+import { directJob, storeOp } from "./direct_jobs.ts";
 import type { JobKeys } from "../layout/keys.ts";
 import { keyAfter } from "../layout/queue_items.ts";
 
@@ -112,7 +112,7 @@ export async function adoptStranded(
         .when(compare.modRevision(kv.key, "==", kv.modRevision), compare.missing(keys.hands + name))
         .do(
           op.delete(kv.key),
-          storing(keys, directJob(client, kv.value, null, null, { name })),
+          storeOp(keys, directJob(client, kv.value, null, null, { name })),
         )
         .commit(wait);
       if (succeeded) adopted++;

@@ -77,7 +77,7 @@ export interface ClaimChoice extends Choice {
  * @param movesValue Whether this request also carries the value out of the queue. Otherwise the item
  * stays in place until the worker has copied it, so that an item of any size can be claimed.
  */
-export function claiming(
+export function claimChoice(
   keys: JobKeys,
   { id, state, kv, record: before }: Candidate,
   lease: bigint,
@@ -118,7 +118,7 @@ export function claiming(
  * due time, which keeps it from blocking the head of the queue.
  * @param ending The claim of its predecessor, if the same request records that job's outcome.
  */
-export function claimingSuccessor(
+export function successorChoices(
   keys: JobKeys,
   { id, kv, record }: Candidate,
   choice: ClaimChoice,
@@ -130,7 +130,7 @@ export function claimingSuccessor(
   // A missing key has the revision zero.
   const hasEnded = compare.createRevision(keys.hands + after, "<", (ending?.token ?? 0) + 1);
   const dueMs = Math.max(nowMs, keys.dueMsOf(kv)) + backoffMs(SUCCESSOR_DELAY, postponed);
-  const later = keys.waitingAgain(id, { ...record, postponed: postponed + 1 }, dueMs);
+  const later = keys.waitAgainOps(id, { ...record, postponed: postponed + 1 }, dueMs);
   return [
     { ...choice, conditions: [...choice.conditions, hasEnded] },
     { conditions: choice.conditions, operations: [op.delete(kv.key), ...later], claim: null },
@@ -143,10 +143,10 @@ export function isHeld(keys: JobKeys, { id, token }: Claim): Comparison {
 }
 
 /** Records an outcome, unless the claim has expired. */
-export function settling(keys: JobKeys, outcome: Outcome): Operation<unknown> {
+export function outcomeOps(keys: JobKeys, outcome: Outcome): Operation<unknown> {
   const { claim, type } = outcome;
   const release = op.delete(keys.hands + claim.id);
-  const operations = recording(keys, outcome);
+  const operations = recordOps(keys, outcome);
   const mayRunAgain = type === "retry" || type === "released";
   // A job that was cancelled before its value was copied has lost that value, so it cannot run again.
   if (!mayRunAgain || claim.record.source !== undefined) {
@@ -158,11 +158,11 @@ export function settling(keys: JobKeys, outcome: Outcome): Operation<unknown> {
     "==",
     claim.copiedAt ?? claim.token,
   );
-  const dropping = recording(keys, { type: "done", claim });
-  return nested([isHeld(keys, claim)], [release, nested([isCurrent], operations, dropping)]);
+  const dropOps = recordOps(keys, { type: "done", claim });
+  return nested([isHeld(keys, claim)], [release, nested([isCurrent], operations, dropOps)]);
 }
 
-function recording(keys: JobKeys, outcome: Outcome): Operation<unknown>[] {
+function recordOps(keys: JobKeys, outcome: Outcome): Operation<unknown>[] {
   const { id, record, hasOnePart } = outcome.claim;
   if (outcome.type === "released") {
     const attempts = record.attempts - 1;
@@ -170,8 +170,8 @@ function recording(keys: JobKeys, outcome: Outcome): Operation<unknown>[] {
     return [op.put(keys.active + id, JSON.stringify(released))];
   }
   const ending = op.delete(keys.active + id);
-  if (outcome.type === "retry") return [ending, ...keys.waitingAgain(id, record, outcome.dueMs)];
-  const operations = [ending, ...keys.freeingJobId(id, record, outcome.type === "dead")];
+  if (outcome.type === "retry") return [ending, ...keys.waitAgainOps(id, record, outcome.dueMs)];
+  const operations = [ending, ...keys.freeJobIdOps(id, record, outcome.type === "dead")];
   if (outcome.type === "done") {
     // Why: the server finds one key in a hash table, but has to search its ordered index for a range.
     operations.push(op.delete(hasOnePart ? keys.partOf(id, 0) : keys.dataOf(id)));

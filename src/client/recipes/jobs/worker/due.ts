@@ -8,7 +8,7 @@ import { asOperation } from "../../../trace_context.ts";
 import { op } from "../../../txn.ts";
 import { aborted } from "../../wait.ts";
 import { JobKeys } from "../layout/keys.ts";
-import { claimedJobsIn, readingClaims } from "../layout/states.ts";
+import { claimedJobsIn, readClaimsOps } from "../layout/states.ts";
 import { type IdleState, JobWatch } from "./watch.ts";
 import { digitsAfter, HEAD_SIZE } from "../layout/queue_items.ts";
 
@@ -78,7 +78,7 @@ async function readNextDue(
   const txn = client.txn().do(
     op.range(keys.items.range, { limit: HEAD_SIZE, keysOnly: true }),
     op.range(digitsAfter(keys.retry), { limit: HEAD_SIZE }),
-    ...readingClaims(keys),
+    ...readClaimsOps(keys),
   );
   const { revision, results } = await asOperation("find due jobs", () => txn.commit(options));
   const [head, records, ...claims] = results as readonly RangeResult[];

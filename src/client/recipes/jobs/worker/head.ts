@@ -17,9 +17,9 @@ import {
 import { type Session, untilLost } from "../../session.ts";
 import {
   claimedJobsIn,
-  countingClaims,
+  countClaimsOps,
   mayHaveUnheldJobs,
-  readingClaims,
+  readClaimsOps,
 } from "../layout/states.ts";
 
 /** Items that one request reads. Competing workers may start jobs out of order by this many. */
@@ -170,7 +170,7 @@ export class JobHead {
         ...ranges.map((range) =>
           op.range(range, { limit: Math.min(HEAD_SIZE_MAX, Math.ceil(wanted) + 1) })
         ),
-        ...isScanned ? countingClaims(this.#keys) : [],
+        ...isScanned ? countClaimsOps(this.#keys) : [],
       ],
       apply: (revision, [head, ...rest], held) =>
         this.#replace(
@@ -229,7 +229,7 @@ export class JobHead {
   }
 
   async #readAbandoned(): Promise<Candidate[]> {
-    const read = this.#session.client.txn().do(...readingClaims(this.#keys));
+    const read = this.#session.client.txn().do(...readClaimsOps(this.#keys));
     const { results } = await read.commit(untilLost(this.#session));
     return claimedJobsIn(this.#keys, results).unheld.map((job) => ({
       ...job,

@@ -7,11 +7,11 @@ import {
   type Candidate,
   type Claim,
   type ClaimChoice,
-  claiming,
-  claimingSuccessor,
+  claimChoice,
   INLINE_BYTES_MAX,
   type Outcome,
-  settling,
+  outcomeOps,
+  successorChoices,
 } from "./claims.ts";
 import { HEAD_SIZE_MAX, type HeadRead, JobHead, type View } from "./head.ts";
 import type { JobKeys } from "../layout/keys.ts";
@@ -46,7 +46,7 @@ const PROMOTIONS_MAX = 1_024;
 
 /** What a worker wants from one request. */
 export interface Round {
-  /** Those that are sent are removed. */
+  /** Finished jobs to record. `send` removes each one that it has written. */
   readonly outcomes: Outcome[];
   /** How many jobs to claim. */
   readonly free: number;
@@ -135,7 +135,7 @@ export class JobRounds {
     const { head } = this;
     const batchMax = Math.ceil(BATCH_MAX / this.#divisor);
     const ending = beforeRepeatedJobId(outcomes.slice(0, batchMax));
-    const settled = ending.map((outcome) => settling(this.#keys, outcome));
+    const settled = ending.map((outcome) => outcomeOps(this.#keys, outcome));
     const guard = head.guard(hasWaited);
     const candidates = guard === null ? [] : this.#slots.select(head.candidates());
     const chains = this.#chains(candidates, Math.min(free, batchMax), ending);
@@ -188,7 +188,7 @@ export class JobRounds {
       const { length } = candidate.kv.value;
       const movesValue = candidate.hasValue && length <= Math.min(INLINE_BYTES_MAX, bytesLeft);
       if (movesValue) bytesLeft -= length;
-      const choice = claiming(
+      const choice = claimChoice(
         this.#keys,
         candidate,
         this.#session.lease,
@@ -210,7 +210,7 @@ export class JobRounds {
     if (state === "retry" && after !== undefined) {
       const predecessor = ending.find(({ claim }) => claim.id === after)?.claim;
       const nowMs = this.#session.client.clock.wallMs();
-      return claimingSuccessor(this.#keys, candidate, choice, predecessor, nowMs);
+      return successorChoices(this.#keys, candidate, choice, predecessor, nowMs);
     }
     if (state !== "queued" || !isTracing()) return [choice];
     const takeTrace = op.delete(this.#keys.traceOf(kv.name), { previous: true });

@@ -5,7 +5,7 @@ import { asOperation } from "../../../trace_context.ts";
 import type { Claim, Outcome } from "./claims.ts";
 import { SLEEP_MS_MAX } from "./due.ts";
 import type { JobHandler } from "./handler.ts";
-import type { JobKeys } from "../layout/keys.ts";
+import { isLastAttempt, type JobKeys } from "../layout/keys.ts";
 import { JobRounds } from "./rounds.ts";
 import { withItem } from "./value.ts";
 import { type IdleState, JobWatch } from "./watch.ts";
@@ -221,7 +221,7 @@ export class JobWorker {
 
   async #attempt(claim: Claim): Promise<Outcome> {
     // Its worker has crashed or stopped, and it was cancelled or has a successor.
-    if (claim.record.isReplaced) return { type: "done", claim };
+    if (isLastAttempt(claim.record)) return { type: "done", claim };
     const loaded = await this.#load(claim).catch((error) => {
       if (!isStoreFull(error)) throw error;
       return this.#fail(error);
