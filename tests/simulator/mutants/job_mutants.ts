@@ -71,7 +71,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "a producer frees a jobId that was taken again",
-    file: "client/recipes/jobs/producer/direct_jobs.ts",
+    file: "client/recipes/jobs/layout/legacy.ts",
     search: '.when(compare.modRevision(idKey.key, "==", idKey.modRevision))',
     replace: "",
     caughtBy: [

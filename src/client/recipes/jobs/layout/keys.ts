@@ -1,5 +1,5 @@
 /**
- * The keys of the queue `name`, apart from its items (see `queue_items.ts`):
+ * The keys of the queue `name`, apart from its items (`queue_items.ts`) and those of `legacy.ts`:
  *
  *     __name/.data/ID/PART     the value, written once and deleted when the job is done
  *     __name/.data/ID/~DUE     empty; tells where below `.retry` the job's record is
@@ -10,7 +10,6 @@
  *     __name/.ids/JOB_ID       the ID of the unfinished job that was enqueued with this `jobId`
  *     __name/.failed/JOB_ID/ID empty; the newest job with this `jobId` (percent-encoded) is dead
  *     __name/.trace/ITEM       the tracing context of an item's producer
- *     __name/taken/ITEM        value of a job claimed by release 0.2, with `hands/ITEM`
  *
  * For a job that began as an item, ID is `ITEM.REVISION`: a priority queue reuses an item's key, but
  * never at the same revision. A job that is written here directly has the ID `ITEM.0RANDOM`,
@@ -30,6 +29,7 @@ import { concatBytes } from "../../../../base/bytes.ts";
 import { toBytes } from "../../../data.ts";
 import { KeyValue } from "../../../key_value.ts";
 import { compare, op, type Operation } from "../../../txn.ts";
+import { LegacyClaims } from "./legacy.ts";
 import { nested } from "./nested_txn.ts";
 import { isItemId, priorityOf, QueueItems } from "./queue_items.ts";
 
@@ -105,7 +105,7 @@ export class JobKeys {
   readonly retry: string;
   readonly dead: string;
   readonly ids: string;
-  readonly taken: string;
+  readonly legacy: LegacyClaims;
   /** The records below `retry` that are ready to run, by priority. */
   readonly ready: KeyInterval;
   /** The other records below `retry`, by due time. */
@@ -120,7 +120,7 @@ export class JobKeys {
     this.retry = `${this.prefix}.retry/`;
     this.dead = `${this.prefix}.dead/`;
     this.ids = `${this.prefix}.ids/`;
-    this.taken = `${this.prefix}taken/`;
+    this.legacy = new LegacyClaims(this.prefix);
     this.ready = { from: `${this.retry}0.`, to: `${this.retry}0/` };
     this.scheduled = { from: `${this.retry}00`, to: `${this.retry}:` };
   }

@@ -129,12 +129,7 @@ async function findById(
 ): Promise<FoundJob | null> {
   const itemId = itemIdOf(id);
   const records = [keys.active + id, keys.readyOf(id), keys.dead + id];
-  const others = [
-    keys.hands + id,
-    keys.items.prefix + itemId,
-    keys.taken + itemId,
-    keys.hands + itemId,
-  ];
+  const others = [keys.hands + id, keys.items.prefix + itemId, ...keys.legacy.keysOf(itemId)];
   const read = await client.txn().do(
     op.range(keys.dataOf(id), { revision: atRevision, keysOnly: true }),
     ...records.map((key) => op.range(key, { revision: atRevision })),
@@ -142,7 +137,7 @@ async function findById(
   ).commit(options);
   const revision = atRevision || read.revision;
   const [data, ...pages] = read.results as readonly RangeResult[];
-  const [active, ready, dead, claim, queued, taken, oldClaim] = pages.map(({ kvs }) => kvs.at(0));
+  const [active, ready, dead, claim, queued, moved, movedClaim] = pages.map(({ kvs }) => kvs.at(0));
   const found = (kv: KeyValue, place: FoundJob["place"], state: JobState): FoundJob => {
     const record = place === "item" ? { attempts: 0, source: kv.name } : kv.json<JobRecord>();
     return { id, kv, record, place, state, revision };
@@ -150,8 +145,8 @@ async function findById(
   if (active) return found(active, "active", claim ? "active" : "waiting");
   if (ready) return found(ready, "retry", "waiting");
   if (dead) return found(dead, "dead", "dead");
-  const item = [queued, taken].find((kv) => kv?.modRevision === revisionOf(id));
-  if (item) return found(item, "item", item === taken && oldClaim ? "active" : "waiting");
+  const item = [queued, moved].find((kv) => kv?.modRevision === revisionOf(id));
+  if (item) return found(item, "item", item === moved && movedClaim ? "active" : "waiting");
   if (data.kvs.length === 0) return null;
   const kv = await findScheduled(client, keys, id, data.kvs, { ...options, revision });
   return kv && found(kv, "retry", keys.dueMsOf(kv) > client.clock.wallMs() ? "delayed" : "waiting");

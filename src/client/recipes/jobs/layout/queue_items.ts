@@ -5,17 +5,10 @@ import type { KvorumClient } from "../../../client.ts";
 import type { Data } from "../../../data.ts";
 import type { KeyValue } from "../../../key_value.ts";
 import type { RangeResult } from "../../../results.ts";
+import { isLegacyItem, legacySearchEnd } from "./legacy.ts";
 
 /** After `name/`: a timestamp of etcd's queue or of ours, or a priority and a sequence number. */
 const ITEM_ID = /^(?:\d{19}|\d{23}|\d{5}\/\d{16})$/;
-/**
- * The last ten digits of a timed item's key are below this if release 0.2 or 0.3 wrote it. Release 0.2
- * drew them at random, so only revisions tell the order of its items.
- */
-export const LEGACY_SUFFIX_END = 0x1_0000_0000;
-const TIME_DIGITS = 13;
-/** Older items are sorted by revision in a queue up to this length, and per millisecond beyond it. */
-const SORTED_KEYS_MAX = 1_000;
 /** The priority of items that have none: they come after all others. */
 export const NO_PRIORITY = 100_000;
 /** Keys per request while searching for items among other keys. */
@@ -79,7 +72,7 @@ export class QueueItems {
   isUniform(kvs: readonly KeyValue[]): boolean {
     const ids = kvs.map((kv) => this.idOf(kv));
     return ids.every((id) =>
-      isItemId(id) && !isLegacy(id) && priorityOf(id) === priorityOf(ids[0])
+      isItemId(id) && !isLegacyItem(id) && priorityOf(id) === priorityOf(ids[0])
     );
   }
 
@@ -96,12 +89,10 @@ export class QueueItems {
     const items = this.among(page.kvs);
     if (items.length === 0) return await this.#beyond(client, page, signal);
     const lastId = this.idOf(page.kvs.findLast((kv) => isItemId(this.idOf(kv))) as KeyValue);
-    if (!page.more || !isLegacy(lastId)) return items;
+    if (!page.more || !isLegacyItem(lastId)) return items;
     // Items with a lower revision may follow the page.
     const from = keyAfter(page.kvs[page.kvs.length - 1]);
-    const to = page.count <= SORTED_KEYS_MAX
-      ? this.range.to
-      : `${this.prefix}${lastId.slice(0, TIME_DIGITS)}:`;
+    const to = this.prefix + legacySearchEnd(lastId, page.count);
     const limit = page.kvs.length;
     const { kvs } = await client.range({ from, to }, { sortBy: "mod", limit, keysOnly, signal });
     return this.among([...page.kvs, ...kvs]).slice(0, limit);
@@ -117,8 +108,4 @@ export class QueueItems {
     }
     return [];
   }
-}
-
-function isLegacy(id: string): boolean {
-  return id.length === 23 && Number(id.slice(TIME_DIGITS)) < LEGACY_SUFFIX_END;
 }

@@ -54,51 +54,56 @@ export interface JobInfo {
   readonly failedAt?: Date;
 }
 
+/** A job that has been claimed. */
+export interface ClaimedRecord extends StoredJob {
+  /** What `kv` is: a record below `active`, or the item itself if the claim is a legacy one. */
+  readonly place: "active" | "item";
+}
+
 /** The jobs that have been claimed, by whether their worker still holds them. */
 export interface ClaimedJobs {
-  readonly held: StoredJob[];
-  readonly unheld: StoredJob[];
+  readonly held: ClaimedRecord[];
+  readonly unheld: ClaimedRecord[];
 }
 
 /** The reads for {@linkcode claimedJobsIn}. */
-export function readClaimsOps({ active, hands, taken }: JobKeys): Operation<RangeResult>[] {
+export function readClaimsOps({ active, hands, legacy }: JobKeys): Operation<RangeResult>[] {
   return [
     op.range(digitsAfter(active)),
     op.range(digitsAfter(hands), { keysOnly: true }),
-    op.range(digitsAfter(taken), { keysOnly: true }),
+    op.range(digitsAfter(legacy.prefix), { keysOnly: true }),
   ];
 }
 
 /** The reads for {@linkcode mayHaveUnheldJobs}. Their size does not grow with the number of workers. */
-export function countClaimsOps({ active, hands, taken }: JobKeys): Operation<RangeResult>[] {
-  return [active, hands, taken].map((prefix) => op.range(digitsAfter(prefix), { countOnly: true }));
+export function countClaimsOps({ active, hands, legacy }: JobKeys): Operation<RangeResult>[] {
+  return [active, hands, legacy.prefix]
+    .map((prefix) => op.range(digitsAfter(prefix), { countOnly: true }));
 }
 
-/** Invariant: every claim has a record below `active` or, from release 0.2, a key below `taken`. */
-export function mayHaveUnheldJobs([active, hands, taken]: readonly RangeResult[]): boolean {
-  return active.count !== hands.count || taken.count > 0;
+/** Invariant: every claim has a record below `active`, or is a legacy one. */
+export function mayHaveUnheldJobs([active, hands, legacy]: readonly RangeResult[]): boolean {
+  return active.count !== hands.count || legacy.count > 0;
 }
 
-/** The claimed jobs. Those of release 0.2 come first, with the key that holds their value as `kv`. */
+/** The claimed jobs, those with a legacy claim first. */
 export function claimedJobsIn(
   keys: JobKeys,
-  [active, hands, taken]: readonly RangeResult[],
+  [active, hands, legacy]: readonly RangeResult[],
 ): ClaimedJobs {
   const claims = new Set(hands.kvs.map(({ name }) => name.slice(keys.hands.length)));
   const jobs = keys.jobsIn(keys.active, active.kvs);
   const known = new Set(jobs.map(({ id }) => id));
   const result: ClaimedJobs = { held: [], unheld: [] };
-  for (const kv of taken.kvs) {
-    const itemId = kv.name.slice(keys.taken.length);
+  const add = (claim: string, job: ClaimedRecord) =>
+    result[claims.has(claim) ? "held" : "unheld"].push(job);
+  for (const kv of legacy.kvs) {
+    const itemId = keys.legacy.itemIdOf(kv) as string;
     const id = `${itemId}.${kv.modRevision}`;
     if (!isItemId(itemId) || known.has(id)) continue;
-    result[claims.has(itemId) ? "held" : "unheld"].push({
-      id,
-      kv,
-      record: { attempts: 0, source: kv.name },
-    });
+    add(itemId, { id, kv, record: { attempts: 0, source: kv.name }, place: "item" });
   }
-  for (const job of jobs) result[claims.has(job.id) ? "held" : "unheld"].push(job);
+  for (const job of jobs) add(job.id, { ...job, place: "active" });
   return result;
 }
 

@@ -30,11 +30,11 @@ export function isUnclaimed(keys: JobKeys, { id, kv, place }: PlacedJob): Compar
   // Every other claim deletes or rewrites `kv`.
   const isUnchanged = compare.modRevision(kv.key, "==", kv.modRevision);
   if (place !== "item") return [isUnchanged];
-  // A large item stays in place until its worker, also one of release 0.2, has copied it.
+  // A large item stays in place until its worker has copied it.
   return [
     isUnchanged,
     compare.missing(keys.active + id),
-    compare.missing(keys.hands + itemIdOf(id)),
+    keys.legacy.isUnheld(itemIdOf(id)),
   ];
 }
 
@@ -83,7 +83,7 @@ export function cancelJob(
       const job = await findJob(client, keys, ref, options);
       if (job === null || job.state === "dead") return false;
       const isRunning = job.state === "active";
-      // A worker of release 0.2 keeps no record that could be marked.
+      // A legacy claim has no record that could be marked.
       if (isRunning && job.place === "item") return false;
       const txn = client.txn()
         .when(...isUnclaimed(keys, job))

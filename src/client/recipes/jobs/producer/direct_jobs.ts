@@ -19,6 +19,7 @@ import {
   type JobRecord,
   RUNNING_JOB_ID,
 } from "../layout/keys.ts";
+import { freeStaleJobId } from "../layout/legacy.ts";
 import { nested, type NestedResult } from "../layout/nested_txn.ts";
 
 const SEQUENCE_DIGITS = 16;
@@ -219,30 +220,12 @@ async function contest(
   idKey: KeyValue,
   options: WaitOptions,
 ): Promise<boolean | null> {
-  if (!job.replaces) return await freeIfStale(client, keys, idKey, options) ? null : false;
+  if (!job.replaces) {
+    const id = idKey.text();
+    const isUnfinished = [compare.exists(keys.partOf(id, 0)), compare.missing(keys.dead + id)];
+    return await freeStaleJobId(client, idKey, isUnfinished, options) ? null : false;
+  }
   const successor = (after?: string) =>
     writeOps(keys, { ...job, record: { ...job.record, after } });
   return await replaceJob(client, keys, idKey, successor, options) ? true : null;
-}
-
-/**
- * Deletes the key of a `jobId` whose job has ended. A worker of release 0.3 leaves that key behind.
- * @returns false if the job is unfinished
- */
-async function freeIfStale(
-  client: KvorumClient,
-  keys: JobKeys,
-  idKey: KeyValue,
-  options: WaitOptions,
-): Promise<boolean> {
-  const id = idKey.text();
-  const { succeeded: isUnfinished } = await client.txn()
-    .when(compare.exists(keys.partOf(id, 0)), compare.missing(keys.dead + id))
-    .commit(options);
-  if (isUnfinished) return false;
-  await client.txn()
-    .when(compare.modRevision(idKey.key, "==", idKey.modRevision))
-    .do(op.delete(idKey.key))
-    .commit(options);
-  return true;
 }

@@ -9,7 +9,8 @@ import { KvorumError } from "../../../errors.ts";
 import type { RangeResult } from "../../../results.ts";
 import { op, type Operation } from "../../../txn.ts";
 import { isEmpty } from "../layout/nested_txn.ts";
-import { digitsAfter, LEGACY_SUFFIX_END } from "../layout/queue_items.ts";
+import { LEGACY_SUFFIX_END } from "../layout/legacy.ts";
+import { digitsAfter } from "../layout/queue_items.ts";
 
 /** A timed item's number is a time in milliseconds followed by ten digits. */
 const TIME_DIGITS = 23;

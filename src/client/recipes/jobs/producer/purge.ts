@@ -5,7 +5,7 @@ import type { Data } from "../../../data.ts";
 import type { KeyValue } from "../../../key_value.ts";
 import { isTooLarge } from "../../server_errors.ts";
 import { cancelOps, isUnclaimed, type PlacedJob } from "./changes.ts";
-import type { JobKeys, StoredJob } from "../layout/keys.ts";
+import type { JobKeys } from "../layout/keys.ts";
 import { claimedJobsIn, type JobState, readClaimsOps } from "../layout/states.ts";
 import { nested, type NestedResult } from "../layout/nested_txn.ts";
 import { digitsAfter, keyAfter } from "../layout/queue_items.ts";
@@ -82,9 +82,7 @@ class Purge {
   async abandoned(): Promise<void> {
     const keys = this.#keys;
     const { results } = await this.#client.txn().do(...readClaimsOps(keys)).commit(this.#wait);
-    const placeOf = ({ kv }: StoredJob) => kv.name.startsWith(keys.taken) ? "item" : "active";
-    const { unheld } = claimedJobsIn(keys, results);
-    await this.#remove(unheld.map((job) => ({ ...job, place: placeOf(job) })));
+    await this.#remove(claimedJobsIn(keys, results).unheld);
   }
 
   async items(): Promise<void> {

@@ -19,8 +19,7 @@ const SUCCESSOR_DELAY = { minMs: 50, maxMs: 2_000 };
 /** A job that was free when the worker last read the queue. */
 export interface Candidate {
   readonly id: string;
-  /** `taken`: left behind by a worker of release 0.2. */
-  readonly state: "queued" | "taken" | "abandoned" | "retry";
+  readonly state: "queued" | "abandoned" | "retry";
   /** The key that shows the job in that state. */
   readonly kv: KeyValue;
   readonly record: JobRecord;
@@ -84,7 +83,8 @@ export function claimChoice(
   movesValue: boolean,
   { recovery, isIsolated }: ClaimPlan,
 ): ClaimChoice {
-  const isNew = state === "queued" || state === "taken";
+  // Whether `kv` is the item itself, and not a record.
+  const isNew = state === "queued" || before.source === kv.name;
   assert(!movesValue || state === "queued", "Only an item's claim carries its value");
   const source = isNew && !movesValue ? kv.name : before.source;
   const attempts = before.attempts + 1;

@@ -231,11 +231,8 @@ export class JobHead {
   async #readAbandoned(): Promise<Candidate[]> {
     const read = this.#session.client.txn().do(...readClaimsOps(this.#keys));
     const { results } = await read.commit(untilLost(this.#session));
-    return claimedJobsIn(this.#keys, results).unheld.map((job) => ({
-      ...job,
-      state: job.kv.name.startsWith(this.#keys.taken) ? "taken" : "abandoned",
-      hasValue: false,
-    }));
+    return claimedJobsIn(this.#keys, results).unheld
+      .map((job) => ({ ...job, state: "abandoned", hasValue: false }));
   }
 
   #isDue({ kv }: StoredJob): boolean {

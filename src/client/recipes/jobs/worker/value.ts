@@ -54,7 +54,7 @@ async function move(
   const held = session.client.txn().when(
     isHeld(keys, claim),
     compare.modRevision(key, "==", modRevision),
-    compare.missing(keys.hands + itemIdOf(id)),
+    keys.legacy.isUnheld(itemIdOf(id)),
   );
   const deleteFrom = (part: number) =>
     op.delete({ from: keys.partOf(id, part), to: `${keys.dataOf(id).prefix}:` });

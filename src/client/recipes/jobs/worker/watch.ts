@@ -127,7 +127,7 @@ export class JobWatch {
       const prefix = [keys.hands, keys.dead].find((prefix) => name.startsWith(prefix));
       if (prefix === undefined) continue;
       const id = name.slice(prefix.length);
-      const isGone = deleted.has(keys.partOf(id, 0)) || deleted.has(keys.taken + id);
+      const isGone = deleted.has(keys.partOf(id, 0));
       if (!isGone && isItemId(itemIdOf(id))) this.#add(JOB_RETURNED, revision);
     }
   }
