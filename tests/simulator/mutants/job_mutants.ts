@@ -171,7 +171,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "a worker claims from an outdated view",
-    file: "client/recipes/jobs/worker/rounds.ts",
+    file: "client/recipes/jobs/worker/compare_claimer.ts",
     search: "guard ?? []",
     replace: "[]",
     caughtBy: [

@@ -5,8 +5,8 @@
  * - `layout/`: the keys that a queue stores, and the reads that find its jobs.
  * - `producer/`: adds, changes and removes jobs.
  * - `worker/`: `sessions.ts` keeps a session while jobs are due. A `JobWorker` claims and runs jobs for
- *   one session, using `JobRounds` for its requests, `JobSlots` for concurrency and `JobHandler` to call
- *   the user's function.
+ *   one session. `nextStep` decides what it does, a `Claimer` sends its requests, `JobSlots` limits its
+ *   concurrency and `JobHandler` calls the user's function.
  */
 import type { Stoppable } from "../../../base/clock.ts";
 import { messageOf } from "../../../base/error_message.ts";

@@ -3,7 +3,7 @@ import { assert } from "../../../../base/assert.ts";
 import { backoffMs } from "../../../../base/backoff.ts";
 import type { KeyValue } from "../../../key_value.ts";
 import { compare, type Comparison, op, type Operation } from "../../../txn.ts";
-import type { JobKeys, JobRecord } from "../layout/keys.ts";
+import type { JobKeys, JobRecord, StoredJob } from "../layout/keys.ts";
 import { type Choice, nested } from "../layout/nested_txn.ts";
 
 /** Outcomes, and claims, in one request. This keeps it well within 128 operations. */
@@ -135,6 +135,18 @@ export function successorChoices(
     { ...choice, conditions: [...choice.conditions, hasEnded] },
     { conditions: choice.conditions, operations: [op.delete(kv.key), ...later], claim: null },
   ];
+}
+
+/** Whether one of these waiting jobs has replaced a job, and has been postponed for it. */
+export function hasSuccessor(waiting: readonly StoredJob[], id: string): boolean {
+  return waiting.some(({ record }) => record.postponed && record.after === id);
+}
+
+/** The first outcomes that one request can record: two of one `jobId` would write the same hints. */
+export function beforeRepeatedJobId(outcomes: readonly Outcome[]): readonly Outcome[] {
+  const jobIds = outcomes.map(({ claim }) => claim.record.jobId);
+  const end = jobIds.findIndex((jobId, at) => jobId !== undefined && jobIds.indexOf(jobId) < at);
+  return end === -1 ? outcomes : outcomes.slice(0, end);
 }
 
 /** Holds while the claim has not expired. */

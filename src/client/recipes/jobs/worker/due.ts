@@ -9,7 +9,8 @@ import { op } from "../../../txn.ts";
 import { aborted } from "../../wait.ts";
 import { JobKeys } from "../layout/keys.ts";
 import { claimedJobsIn, readClaimsOps } from "../layout/states.ts";
-import { type IdleState, JobWatch } from "./watch.ts";
+import type { IdleState } from "./claimer.ts";
+import { JobWatch } from "./watch.ts";
 import { digitsAfter, HEAD_SIZE } from "../layout/queue_items.ts";
 
 /** The wall clock, by which jobs are due, is consulted at least this often. */

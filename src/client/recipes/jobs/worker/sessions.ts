@@ -8,8 +8,9 @@ import { linkSignals } from "../../../signals.ts";
 import { type HoldOptions, isTransient, runInSessions } from "../../hold.ts";
 import { isRejectedAsFull, isStoreFull } from "../../server_errors.ts";
 import { nextDueMs, untilDue } from "./due.ts";
-import type { IdleState } from "./watch.ts";
-import { HOLD_OFF, JobWorker, type WorkerContext } from "./worker.ts";
+import type { IdleState } from "./claimer.ts";
+import { HOLD_OFF } from "./steps.ts";
+import { JobWorker, type WorkerContext } from "./worker.ts";
 import { workerClient } from "./worker_client.ts";
 
 /** A worker retries this often while the store rejects its claims as full. */

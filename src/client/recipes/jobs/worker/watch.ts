@@ -4,6 +4,7 @@ import { HistoryChangedError } from "../../../watch_history.ts";
 import type { Watch, WatchBatch } from "../../../watch.ts";
 import { itemIdOf, type JobKeys } from "../layout/keys.ts";
 import { isItemId } from "../layout/queue_items.ts";
+import type { IdleWatch } from "./claimer.ts";
 
 /** Beyond this many unclaimed items, the watch stops tracking them one by one. */
 const TRACKED_MAX = 1_000;
@@ -11,22 +12,13 @@ const TRACKED_MAX = 1_000;
 const MANY_ITEMS = "many";
 const JOB_RETURNED = "returned";
 
-/** What a worker without jobs knows: when its next job is due, and the changes since. */
-export interface IdleState {
-  readonly dueMs: number;
-  readonly watch: JobWatch;
-}
-
 /**
  * Watches the queue for an idle worker, and records the reasons to read it again. An item that another
  * worker claims stops being one, so a worker that waits a little sends no request for it.
  */
-export class JobWatch {
-  /** Whether events were lost. The worker must read the queue and open a new watch. */
+export class JobWatch implements IdleWatch {
   isBroken = false;
-  /** The error that has ended the watch for good. */
   failure: { readonly error: unknown } | null = null;
-  /** Called when there is a first reason to read, a sooner due time, a break or a failure. */
   wake: () => void = () => {};
   readonly #client: KvorumClient;
   readonly #keys: JobKeys;
@@ -54,23 +46,19 @@ export class JobWatch {
     this.#follow(jobs, (batch) => this.#onJobs(batch)).catch(fail);
   }
 
-  /** When the oldest reason arose, by the client's monotonic clock. Infinity if there is none. */
   get sinceMs(): number {
     const [oldest] = this.#reasons.values();
     return oldest?.atMs ?? Infinity;
   }
 
-  /** When the first job that was scheduled since the last read is due. Infinity if there is none. */
   get dueMs(): number {
     return this.#scheduled?.dueMs ?? Infinity;
   }
 
-  /** Whether a job may have been abandoned, postponed or requeued. */
   get mustScan(): boolean {
     return this.#reasons.has(JOB_RETURNED);
   }
 
-  /** Drops the reasons that a read at this revision has covered. */
   read(revision: number, isScanned: boolean): void {
     this.#readRevision = revision;
     if ((this.#scheduled?.revision ?? 0) <= revision) this.#scheduled = null;

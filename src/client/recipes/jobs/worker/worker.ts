@@ -1,30 +1,20 @@
 import { assert } from "../../../../base/assert.ts";
 import { backoffMs } from "../../../../base/backoff.ts";
-import { RETRY } from "../../../limits.ts";
 import { asOperation } from "../../../trace_context.ts";
-import type { Claim, Outcome } from "./claims.ts";
-import { SLEEP_MS_MAX } from "./due.ts";
-import type { JobHandler } from "./handler.ts";
-import { isLastAttempt, type JobKeys } from "../layout/keys.ts";
-import { JobRounds } from "./rounds.ts";
-import { withItem } from "./value.ts";
-import { type IdleState, JobWatch } from "./watch.ts";
 import { isRejectedAsFull, isStoreFull } from "../../server_errors.ts";
 import { type Session, SessionLostError } from "../../session.ts";
-import { SCAN_INTERVAL_MS } from "./head.ts";
+import { isLastAttempt, type JobKeys } from "../layout/keys.ts";
+import type { Claimer, IdleState, IdleWatch, Outlook } from "./claimer.ts";
+import type { Claim, Outcome } from "./claims.ts";
+import { CompareClaimer } from "./compare_claimer.ts";
+import { SLEEP_MS_MAX } from "./due.ts";
+import type { JobHandler } from "./handler.ts";
 import type { JobSlots } from "./slots.ts";
+import { HOLD_OFF, nextStep, type Situation, type WorkerState } from "./steps.ts";
+import { withItem } from "./value.ts";
 
-/**
- * How long an idle worker leaves a new item to others after it has lost races for earlier ones.
- * Why: otherwise every idle worker would send requests for every item.
- */
-export const HOLD_OFF = { minMs: 50, maxMs: 1_000 };
 /** A worker that stays busy for this many rounds closes its watches, which deliver every item. */
 const WATCHED_ROUNDS_MAX = 16;
-/** A worker that has sent no request for this long ends its session, and so stops renewing a lease. */
-const IDLE_MS = 2_000;
-/** With `untilEmpty`, a worker stops waiting for items that others are copying after so many rounds. */
-const BLOCKED_ROUNDS_MAX = 4;
 
 /** What the workers of one call of `work` share across sessions. */
 export interface WorkerContext {
@@ -46,19 +36,18 @@ export class JobWorker {
   readonly #keys: JobKeys;
   readonly #context: WorkerContext;
   readonly #slots: JobSlots;
-  readonly #rounds: JobRounds;
+  readonly #claimer: Claimer;
+  #state: WorkerState = "busy";
   #outcomes: Outcome[] = [];
   #runningCount = 0;
   #failure: { readonly error: unknown } | null = null;
-  #watch: JobWatch | null = null;
+  #watch: IdleWatch | null = null;
   #lastRetry: Promise<unknown> = Promise.resolve();
+  /** Rounds since the worker was last idle. */
   #busyRounds = 0;
   #hasWaited = false;
-  /** Whether the worker was woken from idling and has claimed nothing since. */
-  #isRacing = false;
   #lostRaces = 0;
   #holdOffMs = 0;
-  #blockedUntilMs = 0;
   /** When it last sent a request, by the monotonic clock. */
   #lastRoundAtMs = 0;
   /** The jobs that it has run, and whose successors are still postponed for them. */
@@ -71,7 +60,7 @@ export class JobWorker {
     this.#context = context;
     this.#keys = context.keys;
     this.#slots = context.slots;
-    this.#rounds = new JobRounds(session, context.keys, context.slots);
+    this.#claimer = new CompareClaimer(session, context.keys, context.slots);
   }
 
   /**
@@ -80,78 +69,71 @@ export class JobWorker {
    * @returns Its open watch, if it ended because no job is due. The caller must close that.
    */
   async run(): Promise<IdleState | null> {
-    const { lost } = this.#session;
+    const { lost, client } = this.#session;
     const wake = () => this.#slots.wake();
     for (const signal of [this.#signal, lost]) signal.addEventListener("abort", wake);
     try {
       while (!lost.aborted) {
         this.#failure ??= this.#watch?.failure ?? null;
-        const isEnding = this.#signal.aborted || this.#failure !== null;
-        if (this.#outcomes.length === 0) {
-          if (isEnding && this.#runningCount === 0) break;
-          const delayMs = isEnding || this.#slots.free === 0 ? Infinity : this.#delayMs();
-          if (delayMs === null) return this.#handOver();
-          if (delayMs > 0) {
-            await this.#sleep(delayMs);
-            continue;
-          }
+        if (this.#signal.aborted || this.#failure !== null) this.#state = "stopping";
+        const outlook = this.#claimer.outlook();
+        const step = nextStep(this.#situation(outlook));
+        this.#state = step.state;
+        if (step.state === "idle") this.#busyRounds = 0;
+        switch (step.action) {
+          case "claim":
+            await this.#round();
+            break;
+          case "sleep":
+            await this.#sleep(step.delayMs);
+            break;
+          case "watch":
+            this.#watch ??= this.#claimer.watch(outlook as Outlook);
+            this.#watch.wake = wake;
+            break;
+          case "holdOff":
+            this.#holdOffMs = backoffMs(HOLD_OFF, 2 * this.#lostRaces++, client.prng);
+            break;
+          case "leave":
+            if (this.#failure !== null) throw this.#failure.error;
+            return step.state === "stopping" ? null : this.#handOver(outlook as Outlook);
         }
-        await this.#round(isEnding);
       }
     } finally {
-      await this.#watch?.close();
+      await this.#closeWatch();
     }
-    if (this.#failure !== null) throw this.#failure.error;
-    lost.throwIfAborted();
-    return null;
+    throw this.#failure === null ? lost.reason : this.#failure.error;
   }
 
-  #handOver(): IdleState | null {
+  #situation(outlook: Outlook | null): Situation {
+    const { clock } = this.#session.client;
+    return {
+      state: this.#state,
+      nowMs: clock.nowMs(),
+      wallMs: clock.wallMs(),
+      hasOutcomes: this.#outcomes.length > 0,
+      isRunning: this.#runningCount > 0,
+      hasFreeSlot: this.#slots.free > 0,
+      hasWaited: this.#hasWaited,
+      lastRoundAtMs: this.#lastRoundAtMs,
+      holdOffMs: this.#holdOffMs,
+      untilEmpty: this.#context.untilEmpty,
+      awaitsSuccessor: this.#predecessors.length > 0,
+      outlook,
+      watch: this.#watch,
+    };
+  }
+
+  #handOver({ dueMs }: Outlook): IdleState | null {
     const watch = this.#watch;
     if (watch === null || this.#context.untilEmpty) return null;
     this.#watch = null;
-    return { watch, dueMs: this.#retryDueMs() };
+    return { watch, dueMs };
   }
 
-  /** When the first retry or delayed job of the last read is due. Infinity if there is none. */
-  #retryDueMs(): number {
-    const retry = this.#rounds.head.view?.retries[0];
-    return retry === undefined ? Infinity : this.#keys.dueMsOf(retry.kv);
-  }
-
-  /** The time until the next request is worth sending. Null if the worker is idle. */
-  #delayMs(): number | null {
-    const { client } = this.#session;
-    const { clock } = client;
-    const { view } = this.#rounds.head;
-    if (view === null) return 0;
-    const isSuspectWaiting = view.abandoned.length > 0 &&
-      this.#slots.select(this.#rounds.head.candidates()).length === 0;
-    // Another worker may claim the suspect while this one finishes its other jobs.
-    if (isSuspectWaiting) return view.atMs + SCAN_INTERVAL_MS - clock.nowMs();
-    const dueMs = Math.min(this.#retryDueMs(), this.#watch?.dueMs ?? Infinity);
-    const retryInMs = dueMs - clock.wallMs();
-    const hasJobsInView = view.queued.length + view.abandoned.length > 0;
-    // A retry that became due during a wait is subject to the hold-off below.
-    const hasRetryInView = retryInMs <= 0 && !this.#hasWaited;
-    const mayLeave = this.#runningCount === 0 && this.#context.untilEmpty;
-    if (mayLeave && this.#rounds.blockedRounds >= BLOCKED_ROUNDS_MAX) return null;
-    if (hasJobsInView || hasRetryInView) return this.#blockedUntilMs - clock.nowMs();
-    if (mayLeave && retryInMs > 0 && this.#predecessors.length === 0) return null;
-    if (this.#watch === null) {
-      // Safety: a claim that expired since the last scan would go unnoticed.
-      if (!view.isScanned) return 0;
-      this.#watch = new JobWatch(client, this.#keys, view.revision + 1);
-      this.#watch.wake = () => this.#slots.wake();
-    }
-    if (this.#watch.isBroken) return 0;
-    this.#busyRounds = 0;
-    if (this.#isRacing) this.#holdOffMs = backoffMs(HOLD_OFF, 2 * this.#lostRaces++, client.prng);
-    const delayMs = Math.min(retryInMs, this.#watch.sinceMs - clock.nowMs()) + this.#holdOffMs;
-    this.#isRacing = delayMs <= 0 && !this.#watch.mustScan;
-    if (delayMs <= HOLD_OFF.maxMs || this.#runningCount > 0) return delayMs;
-    const idleInMs = this.#lastRoundAtMs + IDLE_MS - clock.nowMs();
-    return idleInMs > 0 ? Math.min(delayMs, idleInMs) : null;
+  async #closeWatch(): Promise<void> {
+    await this.#watch?.close();
+    this.#watch = null;
   }
 
   async #sleep(delayMs: number): Promise<void> {
@@ -166,21 +148,23 @@ export class JobWorker {
     this.#hasWaited = true;
   }
 
-  async #round(isEnding: boolean): Promise<void> {
-    if (this.#watch?.isBroken || ++this.#busyRounds > WATCHED_ROUNDS_MAX) {
-      await this.#watch?.close();
-      this.#watch = null;
-    }
-    const rounds = this.#rounds;
-    const hasWaited = this.#hasWaited;
-    const mustScan = this.#watch?.mustScan ?? rounds.head.view?.queued.length === 0;
-    const ended = [...this.#predecessors, ...this.#outcomes.map(({ claim }) => claim.id)];
-    const free = isEnding ? 0 : this.#slots.free;
+  async #round(): Promise<void> {
+    const isUnwanted = ++this.#busyRounds > WATCHED_ROUNDS_MAX;
+    if (this.#watch !== null && (this.#watch.isBroken || isUnwanted)) await this.#closeWatch();
+    const claimer = this.#claimer;
+    const isEnding = this.#state === "stopping";
+    const ended = this.#possiblePredecessors();
+    const round = {
+      outcomes: this.#outcomes,
+      free: isEnding ? 0 : this.#slots.free,
+      hasWaited: this.#hasWaited,
+      mustScan: this.#watch?.mustScan,
+      isEnding,
+    };
     try {
-      const round = { outcomes: this.#outcomes, free, hasWaited, mustScan, isEnding };
-      const claims = await asOperation("claim jobs", () => rounds.send(round));
+      const claims = await asOperation("claim jobs", () => claimer.send(round));
       for (const claim of claims) this.#start(claim);
-      if (!isEnding) await asOperation("promote jobs", () => rounds.promote());
+      if (!isEnding) await asOperation("promote jobs", () => claimer.prepare());
     } catch (error) {
       if (error instanceof SessionLostError) throw error;
       // Safety: the session must outlast the running handlers, or their jobs would run twice at once.
@@ -191,21 +175,22 @@ export class JobWorker {
       this.#slots.isClaimingSuspect = false;
     }
     this.#hasWaited = false;
-    const { view } = rounds.head;
-    if (view !== null) this.#watch?.read(view.revision, view.isScanned);
-    this.#predecessors = ended.filter((id) =>
-      view === null || view.retries.some(({ record }) => record.postponed && record.after === id)
-    );
-    const { clock, prng } = this.#session.client;
-    this.#lastRoundAtMs = clock.nowMs();
-    this.#blockedUntilMs = rounds.blockedRounds === 0
-      ? -Infinity
-      : clock.nowMs() + backoffMs(RETRY, rounds.blockedRounds - 1, prng);
+    this.#lastRoundAtMs = this.#session.client.clock.nowMs();
+    this.#predecessors = ended.filter((id) => claimer.mayHaveSuccessor(id));
+    const outlook = claimer.outlook();
+    if (outlook !== null) this.#watch?.read(outlook.revision, outlook.isScanned);
+  }
+
+  /** The ended jobs whose successors the worker would wait for. Only a `jobId` can be replaced. */
+  #possiblePredecessors(): string[] {
+    if (!this.#context.untilEmpty) return [];
+    const named = this.#outcomes.filter(({ claim }) => claim.record.jobId !== undefined);
+    return [...this.#predecessors, ...named.map(({ claim }) => claim.id)];
   }
 
   #start(claim: Claim): void {
     this.hasClaimed = true;
-    this.#isRacing = false;
+    this.#state = "busy";
     this.#lostRaces = this.#holdOffMs = 0;
     this.#runningCount++;
     const slots = this.#slots;
@@ -230,7 +215,7 @@ export class JobWorker {
     if (loaded === null) return { type: "done", claim };
     // Safety: the process may have been suspended while the response was on its way.
     if (!this.#session.isLive || this.#signal.aborted) return { type: "released", claim: loaded };
-    this.#rounds.head.sawItem(loaded.item);
+    this.#claimer.sawItem(loaded.item);
     const { handler, interrupt } = this.#context;
     const interrupts = [this.#session.retain(), interrupt];
     return await handler.attempt(loaded, this.#keys.hands + claim.id, interrupts);

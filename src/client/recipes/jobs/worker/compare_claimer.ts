@@ -1,19 +1,29 @@
-/** A worker's requests: each records outcomes, claims jobs and reads the head of the queue. */
+/**
+ * Claims jobs with etcd's transactions, which every server has. Each request records outcomes, claims
+ * the jobs that the previous one has read if they are unchanged, and reads the head of the queue again.
+ */
 import { assert } from "../../../../base/assert.ts";
+import { backoffMs } from "../../../../base/backoff.ts";
+import type { KeyValue } from "../../../key_value.ts";
+import { RETRY } from "../../../limits.ts";
+import type { Claimer, IdleWatch, Outlook, Round } from "./claimer.ts";
+import { JobWatch } from "./watch.ts";
 import type { DeleteResult, RangeResult } from "../../../results.ts";
 import {
   BATCH_BYTES_MAX,
   BATCH_MAX,
+  beforeRepeatedJobId,
   type Candidate,
   type Claim,
   type ClaimChoice,
   claimChoice,
+  hasSuccessor,
   INLINE_BYTES_MAX,
   type Outcome,
   outcomeOps,
   successorChoices,
 } from "./claims.ts";
-import { HEAD_SIZE_MAX, type HeadRead, JobHead, type View } from "./head.ts";
+import { HEAD_SIZE_MAX, type HeadRead, JobHead, SCAN_INTERVAL_MS, type View } from "./head.ts";
 import type { JobKeys } from "../layout/keys.ts";
 import { type Chosen, firstChoice, nested, type NestedResult } from "../layout/nested_txn.ts";
 import { priorityOf } from "../layout/queue_items.ts";
@@ -44,24 +54,9 @@ const CANDIDATES_PER_RIVAL = 4;
 /** The most due jobs that a worker promotes at once. */
 const PROMOTIONS_MAX = 1_024;
 
-/** What a worker wants from one request. */
-export interface Round {
-  /** Finished jobs to record. `send` removes each one that it has written. */
-  readonly outcomes: Outcome[];
-  /** How many jobs to claim. */
-  readonly free: number;
-  /** Whether the worker has waited since the previous round. */
-  readonly hasWaited: boolean;
-  readonly mustScan: boolean;
-  /** Whether it only records outcomes. */
-  readonly isEnding: boolean;
-}
-
-/** The requests of one worker in one session. */
-export class JobRounds {
-  readonly head: JobHead;
-  /** Consecutive rounds in which every candidate was being copied by another worker. */
-  blockedRounds = 0;
+/** Claims by comparing revisions. Workers that read the same jobs race for them. */
+export class CompareClaimer implements Claimer {
+  readonly #head: JobHead;
   readonly #session: Session;
   readonly #keys: JobKeys;
   readonly #slots: JobSlots;
@@ -75,22 +70,23 @@ export class JobRounds {
   #divisor = 1;
   /** How many due jobs the worker may still promote. */
   #promotionCredit = PROMOTIONS_MAX;
+  #blockedRounds = 0;
+  #blockedUntilMs = -Infinity;
 
   constructor(session: Session, keys: JobKeys, slots: JobSlots) {
     this.#session = session;
     this.#keys = keys;
     this.#slots = slots;
-    this.head = new JobHead(session, keys);
+    this.#head = new JobHead(session, keys);
   }
 
-  /** Sends one request, and returns the jobs that it claimed. */
   async send(round: Round): Promise<Claim[]> {
     for (;; this.#divisor *= 2) {
       try {
         return await this.#send(round);
       } catch (error) {
         if (!isTooLarge(error) || this.#divisor > BATCH_BYTES_MAX) throw error;
-        this.head.omitValues();
+        this.#head.omitValues();
       }
     }
   }
@@ -99,10 +95,10 @@ export class JobRounds {
    * Marks due jobs as ready, which sorts them by priority, if an urgent one may be hidden among them.
    * Each claim earns one promotion, so that the cost per job does not grow with the number that are due.
    */
-  async promote(): Promise<void> {
+  async prepare(): Promise<void> {
     const limit = Math.ceil(BATCH_MAX / this.#divisor);
     const budget = this.#promotionCredit;
-    if (budget < limit || !this.head.mayHideUrgentJob()) return;
+    if (budget < limit || !this.#head.mayHideUrgentJob()) return;
     const keys = this.#keys;
     const { client } = this.#session;
     const wait = untilLost(this.#session);
@@ -125,14 +121,44 @@ export class JobRounds {
       if (!isTooLarge(error) || limit === 1) throw error;
       this.#divisor *= 2;
     }
-    const read = this.head.read(this.#slots.count * this.#spread, true);
+    const read = this.#head.read(this.#slots.count * this.#spread, true);
     const { revision, results } = await client.txn().do(...read.operations).commit(wait);
     await read.apply(revision, results, this.#held);
   }
 
+  outlook(): Outlook | null {
+    const { view } = this.#head;
+    if (view === null) return null;
+    const { revision, isScanned, atMs, queued, abandoned, retries: [retry] } = view;
+    const isSuspectWaiting = abandoned.length > 0 &&
+      this.#slots.select(this.#head.candidates()).length === 0;
+    return {
+      revision,
+      isScanned,
+      hasJobs: queued.length + abandoned.length > 0,
+      dueMs: retry === undefined ? Infinity : this.#keys.dueMsOf(retry.kv),
+      rescanAtMs: isSuspectWaiting ? atMs + SCAN_INTERVAL_MS : null,
+      blockedRounds: this.#blockedRounds,
+      blockedUntilMs: this.#blockedUntilMs,
+    };
+  }
+
+  mayHaveSuccessor(id: string): boolean {
+    const { view } = this.#head;
+    return view === null || hasSuccessor(view.retries, id);
+  }
+
+  watch({ revision }: Outlook): IdleWatch {
+    return new JobWatch(this.#session.client, this.#keys, revision + 1);
+  }
+
+  sawItem(item: KeyValue): void {
+    this.#head.sawItem(item);
+  }
+
   async #send({ outcomes, free, hasWaited, mustScan, isEnding }: Round): Promise<Claim[]> {
     assert(!isEnding || free === 0, "A worker that is ending claims no job");
-    const { head } = this;
+    const head = this.#head;
     const batchMax = Math.ceil(BATCH_MAX / this.#divisor);
     const ending = beforeRepeatedJobId(outcomes.slice(0, batchMax));
     const settled = ending.map((outcome) => outcomeOps(this.#keys, outcome));
@@ -142,7 +168,7 @@ export class JobRounds {
     const claims = chains.length === 0
       ? []
       : [nested(guard ?? [], chains.map((chain) => firstChoice(chain)))];
-    const isScanned = mustScan || head.isScanDue;
+    const isScanned = (mustScan ?? head.view?.queued.length === 0) || head.isScanDue;
     // Without competitors, one read of the head lasts for several rounds.
     const isUncontested = this.#spread === 1 && chains.length > 0;
     const returnsNoJob = outcomes.every(({ type }) => type === "done");
@@ -171,7 +197,11 @@ export class JobRounds {
     else head.view = null;
     const lostEveryClaim = chosen.length > 0 && won.length === 0;
     const isBlocked = lostEveryClaim && isSameJob(head.candidates()[0], candidates[0]);
-    this.blockedRounds = isBlocked ? this.blockedRounds + 1 : 0;
+    const { clock, prng } = this.#session.client;
+    this.#blockedUntilMs = isBlocked
+      ? clock.nowMs() + backoffMs(RETRY, this.#blockedRounds, prng)
+      : -Infinity;
+    this.#blockedRounds = isBlocked ? this.#blockedRounds + 1 : 0;
     return won;
   }
 
@@ -243,9 +273,9 @@ export class JobRounds {
    */
   #readHead(isScanned: boolean): HeadRead {
     const { count } = this.#slots;
-    if (this.#spread === 1) return this.head.read(count, isScanned);
+    if (this.#spread === 1) return this.#head.read(count, isScanned);
     const { prng } = this.#session.client;
-    return this.head.read(2 ** Math.ceil(Math.log2(count * this.#spread)), isScanned, (limit) => {
+    return this.#head.read(2 ** Math.ceil(Math.log2(count * this.#spread)), isScanned, (limit) => {
       const first = Array.from({ length: Math.min(count, BATCH_MAX, limit - 1) }, (_, i) => i);
       const between = this.#hasLost ? first.map(() => prng.between(first.length, limit)) : [];
       return [...first, ...between, ...first.map((i) => limit - 1 - i)];
@@ -260,13 +290,6 @@ export class JobRounds {
     const scaled = this.#spread * spreadFactorOf(worstIndex);
     this.#spread = Math.min(HEAD_SIZE_MAX, Math.max(least, scaled));
   }
-}
-
-/** The first outcomes that one request can record: two of one `jobId` would write the same hints. */
-function beforeRepeatedJobId(outcomes: readonly Outcome[]): readonly Outcome[] {
-  const jobIds = outcomes.map(({ claim }) => claim.record.jobId);
-  const end = jobIds.findIndex((jobId, at) => jobId !== undefined && jobIds.indexOf(jobId) < at);
-  return end === -1 ? outcomes : outcomes.slice(0, end);
 }
 
 /** The claim that a choice has made, or null if it has postponed its job. */
