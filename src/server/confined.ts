@@ -37,7 +37,7 @@ async function serveConfined(flags: readonly string[]): Promise<number> {
     // No name contains an equals sign.
     env: { ...env, [NAMES_VARIABLE]: processEnvironment().names!.join("=") },
     stdio: [ownsInput ? "pipe" : "inherit", "inherit", "inherit"],
-  });
+  }, "SIGKILL");
 }
 
 /** Runs the command again with Deno KV, which `deno run` leaves out without `--unstable-kv`. */
@@ -46,14 +46,19 @@ function runWithKv(args: readonly string[]): Promise<number> {
     `--allow-${kind}`
   );
   const run = ["run", "--quiet", "--no-prompt", ...permissions, ...denoProgram()];
-  return runChild(process.execPath, [...run, ...args], { stdio: "inherit" });
+  // The command exits at a second signal, and `lock` kills its program first.
+  return runChild(process.execPath, [...run, ...args], { stdio: "inherit" }, "SIGTERM");
 }
 
-/** Forwards signals to a child process and returns its exit code. */
+/**
+ * Forwards a signal to a child process and returns its exit code.
+ * @param onRepeat The signal that the child gets for each later one.
+ */
 async function runChild(
   path: string,
   args: readonly string[],
   options: SpawnOptions,
+  onRepeat: "SIGKILL" | "SIGTERM",
 ): Promise<number> {
   const child = spawn(path, args, options);
   return await untilSignal(async (signal) => {
@@ -65,7 +70,7 @@ async function runChild(
     };
     signal.addEventListener("abort", forward, { once: true });
     return (await exitOf(child)).code;
-  }, () => child.kill("SIGKILL"));
+  }, () => child.kill(onRepeat));
 }
 
 const args = process.argv.slice(2);

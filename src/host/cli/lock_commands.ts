@@ -1,5 +1,6 @@
 import {
   type KvorumClient,
+  KvorumError,
   leaderOf,
   Leadership,
   Lock,
@@ -10,7 +11,7 @@ import { CommandError } from "../../base/command_error.ts";
 import { STORE_FLAGS } from "../flags/backend_flags.ts";
 import { booleanFlag, numberFlag } from "../flags/flags.ts";
 import type { Command, Invocation } from "./command.ts";
-import { keyLines, keyValueToJson } from "./output.ts";
+import { explain, keyLines, keyValueToJson } from "./output.ts";
 import { runProgram } from "./program.ts";
 import { withClientOfAnyStore } from "./store_client.ts";
 
@@ -30,16 +31,10 @@ async function lock(invocation: Invocation, client: KvorumClient): Promise<numbe
     const held = await Lock.acquire(session, name, { signal });
     if (program.length > 0) {
       const env = { ETCD_LOCK_KEY: held.key, ETCD_LOCK_REV: String(held.token) };
-      const code = await runProgram(
-        program,
-        env,
-        terminal,
-        AbortSignal.any([signal, held.lost]),
-      );
+      const code = await runProgram(program, env, terminal, AbortSignal.any([signal, held.lost]));
       if (held.lost.aborted) {
         throw new CommandError(`The lock ${name} was lost: its lease expired or was revoked`);
       }
-      await held.release();
       return code;
     }
     if (invocation.isJson) invocation.printJson({ key: held.key, token: held.token });
@@ -49,10 +44,9 @@ async function lock(invocation: Invocation, client: KvorumClient): Promise<numbe
       held.lost,
       `The lock ${name} was lost: its lease expired or was revoked`,
     );
-    await held.release();
     return 0;
   } finally {
-    await session.close();
+    await release(invocation, session);
   }
 }
 
@@ -74,10 +68,9 @@ async function elect(invocation: Invocation, client: KvorumClient): Promise<numb
       leadership.lost,
       `The leadership of ${name} was lost: its lease expired or was revoked`,
     );
-    await leadership.resign();
     return 0;
   } finally {
-    await session.close();
+    await release(invocation, session);
   }
 }
 
@@ -99,6 +92,18 @@ async function observe(
 async function openSession(invocation: Invocation, client: KvorumClient): Promise<Session> {
   const ttlSeconds = invocation.flags.number("ttl");
   return await Session.open(client, { ttlSeconds });
+}
+
+/** Revokes the session's lease, and so its key. A failure must not replace the exit code. */
+async function release({ args: [name], terminal }: Invocation, session: Session): Promise<void> {
+  try {
+    await session.close();
+  } catch (error) {
+    if (!(error instanceof KvorumError)) throw error;
+    terminal.printError(
+      `kvorum: Cannot release ${name}, which stays held for up to --ttl: ${explain(error)}`,
+    );
+  }
 }
 
 /** Waits until the user interrupts. @throws {CommandError} with `loss` if `lost` aborts first */
@@ -124,7 +129,8 @@ export const LOCK_COMMANDS: readonly Command[] = [
     help: "Acquire a distributed lock",
     description: "Holds the lock while PROGRAM runs and exits with its exit code, or without " +
       "PROGRAM until interrupted. PROGRAM gets the lock key in ETCD_LOCK_KEY and a " +
-      "fencing token in ETCD_LOCK_REV, and receives SIGTERM if the lock is lost.",
+      "fencing token in ETCD_LOCK_REV. If the command is interrupted or the lock is lost, " +
+      "PROGRAM and its child processes receive SIGTERM, and the command waits for all of them.",
     examples: [["Run a script on one machine at a time", "kvorum lock migration -- ./migrate.sh"], [
       "Hold the lock until Ctrl-C",
       "kvorum lock migration",

@@ -1,13 +1,25 @@
 import { spawn } from "node:child_process";
 import process from "node:process";
 import { CommandError, reasonOf } from "../../base/command_error.ts";
+import { sleep } from "../../base/sleep.ts";
+import { pause } from "../../client/pause.ts";
+import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { UTF8_VARIABLE } from "../runtime/arguments.ts";
 import { exitOf } from "../runtime/child_process.ts";
+import { ProcessTree } from "./process_tree.ts";
 import type { Terminal } from "./terminal.ts";
 
+/** Identifies one run of a program, in the environment of all its processes. */
+const RUN_VARIABLE = "KVORUM_LOCK_RUN";
+/** How often the processes of a running program are listed, and those of a stopping one. */
+const RUNNING_POLL_MS = 1_000;
+const STOPPING_POLL_MS = 200;
+/** After this many polls, the command says which processes it is waiting for. */
+const QUIET_POLLS = 10;
+
 /**
- * Runs a program with extra environment variables, and waits for it to exit. When `signal` aborts,
- * the program gets SIGTERM.
+ * Runs a program with extra environment variables, and waits for it to exit. If `signal` aborts or
+ * a signal kills the program, stops all of its processes and waits for them too.
  *
  * @returns its exit code, or as in shells, 128 plus the number of the signal that killed it
  * @throws {CommandError} if it cannot be started
@@ -18,22 +30,88 @@ export async function runProgram(
   terminal: Terminal,
   signal: AbortSignal,
 ): Promise<number> {
+  signal.throwIfAborted();
   // The variable vouches for this command line, not for those that the program runs.
   const { [UTF8_VARIABLE]: _vouched, ...inherited } = process.env;
+  const runId = crypto.randomUUID();
+  const endWitness = startWitness(terminal);
   const child = spawn(file, args, {
-    env: { ...inherited, ...env },
+    env: { ...inherited, ...env, [RUN_VARIABLE]: runId },
     stdio: ["inherit", terminal.isProcessStdio ? "inherit" : "pipe", "inherit"],
   });
   const exited = exitOf(child);
   child.stdout?.on("data", (bytes) => terminal.write(bytes));
-  const stop = () => child.kill("SIGTERM");
-  if (signal.aborted) stop();
-  signal.addEventListener("abort", stop, { once: true });
+  const ended = new AbortController();
+  child.on("exit", () => ended.abort());
+  exited.catch(() => ended.abort());
+
+  const tree = new ProcessTree(child, `${RUN_VARIABLE}=${runId}`);
+  await track(tree, AbortSignal.any([signal, ended.signal]));
+  const groupSignal = await endWitness();
+  if (child.pid !== undefined && (signal.aborted || groupSignal || child.signalCode)) {
+    // A second interrupt exits at once. The lock then expires, so no process may remain.
+    const kill = () => tree.kill();
+    process.prependListener("exit", kill);
+    await Promise.all([stop(tree, groupSignal, terminal), exited])
+      .finally(() => process.off("exit", kill));
+  }
   try {
     return (await exited).code;
   } catch (error) {
     throw new CommandError(`Cannot run ${file}: ${reasonOf(error)}`);
-  } finally {
-    signal.removeEventListener("abort", stop);
+  }
+}
+
+/**
+ * Starts an idle process, which only a signal to the whole process group reaches. A process cannot
+ * otherwise tell Ctrl-C, which its children receive too, from a signal that was sent to it alone.
+ *
+ * @returns a function that ends it, and returns the signal that had killed it, if any
+ */
+function startWitness(terminal: Terminal): () => Promise<string | null> {
+  const witness = spawn("cat", [], { stdio: ["pipe", "ignore", "ignore"] });
+  const killedBy = exitOf(witness).then(({ signal }) => signal, (error) => {
+    // Without a witness, every process gets SIGTERM. Windows has no `cat`.
+    if (error.code !== "ENOENT") terminal.printError(`kvorum: Cannot run cat: ${reasonOf(error)}`);
+    return null;
+  });
+  return () => {
+    witness.stdin?.destroy();
+    return killedBy;
+  };
+}
+
+/** Keeps the tree current until `signal` aborts. */
+async function track(tree: ProcessTree, signal: AbortSignal): Promise<void> {
+  for (;;) {
+    await pause(PLATFORM_CLOCK, RUNNING_POLL_MS, signal);
+    if (signal.aborted) return;
+    // `stop` reports a failure that lasts.
+    await Promise.allSettled([tree.refresh()]);
+  }
+}
+
+/** Signals the processes to stop, and waits until they have exited. */
+async function stop(
+  tree: ProcessTree,
+  groupSignal: string | null,
+  terminal: Terminal,
+): Promise<void> {
+  try {
+    await tree.refresh().finally(() => tree.terminate(groupSignal));
+    for (let polls = 1; tree.pids.length > 0; polls++) {
+      if (polls === QUIET_POLLS) {
+        terminal.printError(
+          `kvorum: Waiting for the program to stop (process IDs: ${tree.pids.join(", ")}). ` +
+            "Interrupt again to kill it",
+        );
+      }
+      await sleep(PLATFORM_CLOCK, STOPPING_POLL_MS);
+      await tree.refresh();
+    }
+  } catch (error) {
+    terminal.printError(
+      `kvorum: Cannot list the program's child processes, which may still run: ${reasonOf(error)}`,
+    );
   }
 }

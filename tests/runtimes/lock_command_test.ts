@@ -1,0 +1,176 @@
+/** `kvorum lock` and the processes of its program, on the runtime of `KVORUM_TEST_RUNTIME`. */
+import { assert, assertEquals, assertFalse, assertStringIncludes } from "@std/assert";
+import { spawn } from "node:child_process";
+import { existsSync } from "node:fs";
+import { connect } from "../../src/client/mod.ts";
+import { listFromPs, listProcesses } from "../../src/host/runtime/process_table.ts";
+import { LocalMember } from "../support/local_member.ts";
+import { lacks } from "../support/programs.ts";
+import { ServedMember } from "../support/served_member.ts";
+import { kvorumCommand, SERVER_RUNTIME } from "../support/server_runtime.ts";
+import { tempDirectory } from "../support/temp_directory.ts";
+import { until } from "../support/until.ts";
+
+const COMMAND = await kvorumCommand(SERVER_RUNTIME);
+
+/** Records its signals in `$1.signals`, and exits only once the file `finish` exists. */
+const TOOL = `
+trap 'echo TERM >> $1.signals' TERM
+trap 'echo INT >> $1.signals' INT
+echo $$ > $1.tmp; mv $1.tmp $1.pid
+while [ ! -e finish ] && [ -e tool.sh ]; do sleep 0.1; done
+`;
+
+async function isRunning(pid: number) {
+  return (await listProcesses("none")).some((entry) => entry.pid === pid);
+}
+
+/** Runs a script under the lock `job`, in a process group of its own or on a pseudo-terminal. */
+function startJob(script: string, { hasTerminal = false, flags = [] as string[] } = {}) {
+  const served = new ServedMember(new LocalMember());
+  const client = connect(served.url);
+  const cwd = tempDirectory();
+  Deno.writeTextFileSync(`${cwd}/tool.sh`, TOOL);
+  Deno.writeTextFileSync(`${cwd}/job.sh`, script);
+  const line = [...COMMAND, "lock", `--endpoints=${served.url}`, ...flags, "job", "sh", "job.sh"];
+  const [file, ...args] = hasTerminal
+    ? ["script", "-qec", `exec ${line.map((word) => `'${word}'`).join(" ")}`, "/dev/null"]
+    : line;
+  const child = spawn(file, args, { cwd, detached: true });
+  const read = (name: string) =>
+    existsSync(`${cwd}/${name}`) ? Deno.readTextFileSync(`${cwd}/${name}`) : "";
+  let stopped: Promise<void> | undefined;
+  const job = {
+    client,
+    read,
+    pid: child.pid!,
+    output: "",
+    code: new Promise((resolve) => child.on("exit", resolve)),
+    type: (keys: string) => child.stdin.write(keys),
+    finish: () => Deno.writeTextFileSync(`${cwd}/finish`, ""),
+    stopServer: () => stopped ??= served[Symbol.asyncDispose](),
+    holder: async () => (await client.range({ prefix: "job/" })).kvs[0] ?? null,
+    async pidOf(tool: string) {
+      await until(() => read(`${tool}.pid`) !== "");
+      return Number(read(`${tool}.pid`));
+    },
+    /** Waits until the command has noticed processes that outlast its signal. */
+    untilWaiting: () =>
+      until(() => {
+        assertEquals(child.exitCode, null, job.output);
+        return job.output.includes("Waiting for the program to stop");
+      }),
+    async [Symbol.asyncDispose]() {
+      job.finish();
+      child.stdin.destroy();
+      await closed;
+      await client.close();
+      await job.stopServer();
+    },
+  };
+  for (const stream of [child.stdout, child.stderr]) stream.on("data", (it) => job.output += it);
+  const closed = new Promise((resolve) => child.on("close", resolve));
+  return job;
+}
+
+Deno.test("a cancelled lock is held until all processes of its program have exited", async () => {
+  await Promise.all(["command", "group"].map(async (target) => {
+    await using job = startJob(`
+      (sh tool.sh orphan &)
+      env -i sh tool.sh bare &
+      sh tool.sh child
+      echo continued
+    `);
+    // Only its ancestry shows that the second belongs to the program.
+    const tools = target === "command" ? ["orphan", "bare", "child"] : ["orphan", "child"];
+    for (const tool of tools) await job.pidOf(tool);
+    Deno.kill(target === "command" ? job.pid : -job.pid, "SIGTERM");
+    await job.untilWaiting();
+    assert(await job.holder() !== null);
+    for (const tool of tools) assertEquals(job.read(`${tool}.signals`), "TERM\n", tool);
+    job.finish();
+    assertEquals(await job.code, 143);
+    assertEquals(await job.holder(), null);
+    assertFalse(job.output.includes("continued"));
+  }));
+});
+
+Deno.test("a lost lock, or the death of a script, stops the script's children", async () => {
+  await Promise.all(["lost", "killed"].map(async (cause) => {
+    await using job = startJob("echo $$ > job.pid; sh tool.sh child; true", { flags: ["--ttl=9"] });
+    await job.pidOf("child");
+    if (cause === "lost") await job.client.leases.revoke((await job.holder())!.lease!);
+    else Deno.kill(await job.pidOf("job"), "SIGKILL");
+    await job.untilWaiting();
+    assertEquals(job.read("child.signals"), "TERM\n");
+    job.finish();
+    assertEquals(await job.code, cause === "lost" ? 1 : 137);
+  }));
+});
+
+Deno.test("a second interrupt kills the processes of a lock's program", async () => {
+  await using job = startJob("sh tool.sh child; true");
+  const pid = await job.pidOf("child");
+  Deno.kill(job.pid, "SIGTERM");
+  await job.untilWaiting();
+  Deno.kill(job.pid, "SIGTERM");
+  assertEquals(await job.code, 1);
+  await until(async () => !await isRunning(pid));
+});
+
+Deno.test("a program that succeeds may leave a background process", async () => {
+  await using job = startJob("sh tool.sh server > /dev/null 2>&1 &");
+  assertEquals(await job.code, 0);
+  assertEquals(await job.holder(), null);
+  assert(await isRunning(await job.pidOf("server")));
+  assertEquals(job.read("server.signals"), "");
+});
+
+Deno.test("a failed release keeps the exit code of a lock's program", async () => {
+  await Promise.all([0, 7].map(async (code) => {
+    await using job = startJob(`sh tool.sh child; exit ${code}`, {
+      flags: ["--command-timeout=3s"],
+    });
+    await job.pidOf("child");
+    await job.stopServer();
+    job.finish();
+    assertEquals(await job.code, code);
+    await until(() => job.output.includes("kvorum: Cannot release job"));
+  }));
+});
+
+Deno.test("a lock's program reads the terminal, and its children get Ctrl-C once", {
+  ignore: lacks("script"),
+}, async () => {
+  await using job = startJob(
+    `read first; read second < /dev/tty; echo "got $first $second"
+    sh tool.sh background &
+    sh tool.sh foreground; true`,
+    { hasTerminal: true },
+  );
+  job.type("one\rtwo\r");
+  for (const tool of ["background", "foreground"]) await job.pidOf(tool);
+  job.type("\x03");
+  await job.untilWaiting();
+  assertStringIncludes(job.output, "got one two");
+  assertEquals(job.read("foreground.signals"), "INT\n");
+  // A script's background job ignores SIGINT.
+  assertEquals(job.read("background.signals"), "TERM\n");
+  assert(await job.holder() !== null);
+  job.finish();
+  await job.code;
+  assertEquals(await job.holder(), null);
+});
+
+Deno.test("ps finds a process by its environment, as /proc does", {
+  ignore: lacks("ps"),
+}, async () => {
+  const id = crypto.randomUUID();
+  await using child = new Deno.Command("sleep", { args: ["600"], env: { MARK: id } }).spawn();
+  const marked = async (list: typeof listProcesses) =>
+    (await list(`MARK=${id}`)).filter(({ isMarked }) => isMarked)
+      .map(({ pid, parent, group }) => [pid, parent, group]);
+  const expected = await marked(listProcesses);
+  assertEquals(expected.map(([pid, parent]) => [pid, parent]), [[child.pid, Deno.pid]]);
+  assertEquals(await marked(listFromPs), expected);
+});
