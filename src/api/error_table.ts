@@ -19,6 +19,7 @@ type EdgeReason =
   | "rights changed"
   | "malformed feed"
   | "level too low"
+  | "level too low for jobs"
   | "unknown method";
 
 /** Every reason that can reach a client. */
@@ -87,6 +88,10 @@ export const ERROR_TABLE: Readonly<Record<ApiReason, Row>> = {
   "overflow": [
     GrpcCode.OUT_OF_RANGE,
     "kvorum: cannot increment the key: a count must stay within 2^53 - 1 of zero",
+  ],
+  "level too low for jobs": [
+    GrpcCode.FAILED_PRECONDITION,
+    'kvorum: the store is below feature level 6; raise it with "kvorum level raise 6"',
   ],
   "level too low": [
     GrpcCode.FAILED_PRECONDITION,

@@ -12,6 +12,8 @@ export interface Clock {
   wallMs(): number;
   /** Calls `fn` once, `delayMs` from now. */
   after(delayMs: number, fn: () => void): Stoppable;
+  /** If set, a timer with at least this delay may not fire until the host's next event. */
+  readonly lazyFromMs?: number;
   /** Calls `fn` every `periodMs`. Missed calls are skipped. */
   every(periodMs: number, fn: () => void): Stoppable;
   /** Calls `fn` after all tasks that are already pending. If absent, a timer is used instead. */

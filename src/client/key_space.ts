@@ -17,6 +17,7 @@ import {
   type TxnRequest,
   type TxnResponse,
 } from "../proto/kv.ts";
+import { JOBS, type NextRequest, type NextResponse, type QueueName } from "../proto/jobs.ts";
 import { type ExtendedOp, type GetResponse, KEYS } from "../proto/keys.ts";
 import { LEASE, type LeaseTimeToLiveResponse } from "../proto/lease.ts";
 import { type ChargeRequest, OWNER, type ReplaceRequest } from "../proto/owner.ts";
@@ -56,6 +57,8 @@ export class KeySpace {
       ...[KEYS.Increment, KEYS.Touch, KEYS.Get].map(({ number }) =>
         [number, (request: { key: Uint8Array }) => this.#keyed(request)] as const
       ),
+      [JOBS.Next.number, (request: NextRequest) => this.#next(request)],
+      [JOBS.Wait.number, (request: QueueName) => this.#queue(request)],
       [DATABASE_READ, rejectDatabase],
       [DATABASE_WRITE, rejectDatabase],
       [WATCH.Watch.number, (request: WatchRequest) => this.#watch(request)],
@@ -83,6 +86,7 @@ export class KeySpace {
         KEYS.Get.number,
         ({ kv, ...rest }: GetResponse) => kv ? { ...rest, kv: this.#stripped(kv) } : rest,
       ],
+      [JOBS.Next.number, (response: NextResponse) => this.#nextResponse(response)],
       [WATCH.Watch.number, (response: WatchResponse) => this.#watchResponse(response)],
       [FEED.Follow.number, (response: FeedResponse) => this.#feedResponse(response)],
       [LEASE.LeaseTimeToLive.number, (response: LeaseTimeToLiveResponse) => this.#lease(response)],
@@ -146,6 +150,21 @@ export class KeySpace {
       return { requestDeleteRange: this.#interval(requestDeleteRange) };
     }
     return requestTxn === undefined ? operation : { requestTxn: this.#txn(requestTxn) };
+  }
+
+  #queue<T extends QueueName>(request: T): T {
+    return { ...request, namespace: concatBytes([this.#prefix, request.namespace]) };
+  }
+
+  #next({ txn, ...request }: NextRequest): NextRequest {
+    return { ...this.#queue(request), ...txn && { txn: this.#txn(txn) } };
+  }
+
+  #nextResponse({ txn, ...response }: NextResponse): NextResponse {
+    const taken = response.taken.map((job) =>
+      job.kv ? { ...job, kv: this.#stripped(job.kv) } : job
+    );
+    return { ...response, taken, ...txn && { txn: this.#txnResponse(txn) } };
   }
 
   #watch(request: WatchRequest): WatchRequest {

@@ -4,6 +4,7 @@ import { CLUSTER } from "./cluster.ts";
 import { DATABASES } from "./database.ts";
 import { ELECTION } from "./election.ts";
 import { FEED } from "./feed.ts";
+import { JOBS } from "./jobs.ts";
 import { KEYS } from "./keys.ts";
 import { KV } from "./kv.ts";
 import { LEASE } from "./lease.ts";
@@ -17,6 +18,7 @@ import { WATCH } from "./watch.ts";
 export const ALL_CALLS: readonly Rpc[] = [
   KV,
   KEYS,
+  JOBS,
   WATCH,
   FEED,
   LEASE,

@@ -2,7 +2,13 @@ import { Login } from "./login.ts";
 import { ByteReader, MalformedBytesError } from "../base/byte_reader.ts";
 import { ByteWriter } from "../base/byte_writer.ts";
 import type { MemberId } from "../base/ids.ts";
-import { AUTH_LEVEL, COUNTERS_LEVEL, DATABASES_LEVEL, LEVEL_FIRST } from "../base/level.ts";
+import {
+  AUTH_LEVEL,
+  COUNTERS_LEVEL,
+  DATABASES_LEVEL,
+  JOBS_LEVEL,
+  LEVEL_FIRST,
+} from "../base/level.ts";
 import { LEASE_CLOCK_MS_MAX } from "../base/limits.ts";
 
 /**
@@ -40,6 +46,8 @@ export const CommandKind = {
   DatabaseWrite: 16,
   /** A transaction that may have expiring puts, increments and touches (`keys.ts`). */
   ExtendedTxn: 17,
+  /** Finishes jobs of a queue and takes others (`jobs.ts`). */
+  Next: 18,
 } as const;
 /** One of the values of {@linkcode CommandKind}. */
 export type CommandKind = typeof CommandKind[keyof typeof CommandKind];
@@ -54,6 +62,7 @@ const LEVELS: { readonly [K in CommandKind]?: number } = {
   [CommandKind.TokenSecret]: AUTH_LEVEL,
   [CommandKind.DatabaseWrite]: DATABASES_LEVEL,
   [CommandKind.ExtendedTxn]: COUNTERS_LEVEL,
+  [CommandKind.Next]: JOBS_LEVEL,
 };
 
 /** The lowest level at which a command of this kind may be proposed. */
@@ -296,7 +305,7 @@ export function outlineBatch(reader: ByteReader): BatchOutline {
 
 function kindOf(tag: number): CommandKind {
   const kind = tag & ~(HAS_IDENTITY | HAS_LOGIN);
-  if (kind < CommandKind.Put || kind > CommandKind.ExtendedTxn) {
+  if (kind < CommandKind.Put || kind > CommandKind.Next) {
     throw new MalformedBytesError(
       `Unknown command kind ${kind}: written by a newer release`,
     );

@@ -34,8 +34,8 @@ const CONDITIONS = {
   "identity expired": /kvorum: request identity expired$/,
   /** The current state rejects a write, so an earlier attempt of it may have been applied. */
   "rejected by state": /(permission denied|space exceeded|request rejected)$/,
-  /** The store's feature level does not allow an expiring put as one request. */
-  "level too low": /below feature level 5/,
+  /** The store's feature level does not allow an expiring put as one request, or `Next`. */
+  "level too low": /below feature level \d/,
 
   "authentication off": /authentication is not enabled$/,
   "wrong password": /invalid user ID or password/,

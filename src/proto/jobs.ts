@@ -50,8 +50,6 @@ export interface NextRequest extends QueueName {
   nowMs: number;
   /** Whether each job will run without others beside it. */
   isIsolated: boolean;
-  /** Whether to take jobs instead of stopping with {@linkcode NextStop.UNSORTED}. */
-  takesUnsorted: boolean;
 }
 export const NextRequest: MessageSchema<NextRequest> = /* @__PURE__ */ new MessageSchema<
   NextRequest
@@ -64,7 +62,6 @@ export const NextRequest: MessageSchema<NextRequest> = /* @__PURE__ */ new Messa
   lease: int64Id(6),
   nowMs: int64(7),
   isIsolated: bool(8),
-  takesUnsorted: bool(9),
 }));
 
 /** A job that is now claimed. The token of its claim is the revision of the response. */
@@ -99,8 +96,6 @@ export const NextStop = {
   EMPTY: 1,
   /** The worker must claim the next job with a transaction. */
   BLOCKED: 2,
-  /** It took nothing, because an urgent job may be hidden among the many that are due. */
-  UNSORTED: 3,
 } as const;
 
 /** The response to {@linkcode NextRequest}. */
@@ -110,10 +105,10 @@ export interface NextResponse {
   taken: TakenJob[];
   /** One of {@linkcode NextStop}. */
   stop: number;
-  /** Whether a claimed job has lost its worker. Only a transaction can claim it again. */
-  hasAbandoned: boolean;
   /** With {@linkcode NextStop.EMPTY}, when the next job is due; zero if none is scheduled. */
   dueMs: number;
+  /** The server's clock, in ms since 1970. It is not in the log. */
+  wallMs: number;
 }
 export const NextResponse: MessageSchema<NextResponse> = /* @__PURE__ */ new MessageSchema<
   NextResponse
@@ -122,18 +117,18 @@ export const NextResponse: MessageSchema<NextResponse> = /* @__PURE__ */ new Mes
   txn: message(2, () => TxnResponse),
   taken: repeated(message(3, () => TakenJob)),
   stop: uint32(4),
-  hasAbandoned: bool(5),
-  dueMs: int64(6),
+  dueMs: int64(5),
+  wallMs: int64(6),
 }));
 
 /** Waits until a queue may have a job. Each job wakes one caller. */
 export interface WaitRequest extends QueueName {
-  /** The worker's clock, in ms since 1970. It decides when jobs are due. */
-  nowMs: number;
+  /** The worker's clock minus the server's. Unlike a time, it stays true for a late retry. */
+  skewMs: number;
 }
 export const WaitRequest: MessageSchema<WaitRequest> = /* @__PURE__ */ new MessageSchema<
   WaitRequest
->(() => ({ namespace: bytes(1), queue: bytes(2), nowMs: int64(3) }));
+>(() => ({ namespace: bytes(1), queue: bytes(2), skewMs: int64(3) }));
 
 /** The Jobs service. A server before release 0.7 responds with `UNIMPLEMENTED`. */
 export const JOBS = /* @__PURE__ */ service("kvorum.Jobs", "/v3/jobs", () => ({

@@ -5,7 +5,7 @@
  * Ref: etcd server/etcdserver/api/v3rpc and server/etcdserver/apply/auth.go.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
-import { mayRange, mayTxn } from "../../core/state_machine/auth/access.ts";
+import { mayRange, mayTxn, mayWait } from "../../core/state_machine/auth/access.ts";
 import type { UserRights } from "../../core/state_machine/auth/user_rights.ts";
 import { checkRangeRequest, checkTxnRequest } from "../../core/mvcc/check_request.ts";
 import { isReadOnlyTxn } from "../../core/mvcc/txn.ts";
@@ -15,6 +15,7 @@ import type { CLUSTER } from "../../proto/cluster.ts";
 import type { DATABASES } from "../../proto/database.ts";
 import type { ELECTION } from "../../proto/election.ts";
 import type { FEED } from "../../proto/feed.ts";
+import type { JOBS } from "../../proto/jobs.ts";
 import type { KEYS } from "../../proto/keys.ts";
 import type { KV, RangeRequest, TxnRequest } from "../../proto/kv.ts";
 import type { LEASE } from "../../proto/lease.ts";
@@ -76,6 +77,8 @@ export const KEYS_ACCESS: AccessOf<typeof KEYS> = {
   Get: (user, { key }) => key.length === 0 || user.mayRead(key, EMPTY_BYTES),
   RaiseLevel: "confirmed root",
 };
+
+export const JOBS_ACCESS: AccessOf<typeof JOBS> = { Next: "log", Wait: mayWait };
 
 export const LEASE_ACCESS: AccessOf<typeof LEASE> = {
   LeaseGrant: "log",

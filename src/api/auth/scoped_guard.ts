@@ -6,6 +6,7 @@
 import {
   mayDeleteRange,
   mayExtendedTxn,
+  mayNext,
   mayPut,
   mayTxn,
 } from "../../core/state_machine/auth/access.ts";
@@ -14,6 +15,7 @@ import { AUTH } from "../../proto/auth.ts";
 import { CLOCK } from "../../proto/clock.ts";
 import { ELECTION } from "../../proto/election.ts";
 import { FEED } from "../../proto/feed.ts";
+import { JOBS } from "../../proto/jobs.ts";
 import { type IncrementRequest, KEYS, type TouchRequest, txnOf } from "../../proto/keys.ts";
 import { KV } from "../../proto/kv.ts";
 import { LEASE, type LeaseGrantRequest, type LeaseRevokeRequest } from "../../proto/lease.ts";
@@ -32,6 +34,7 @@ const CHECKED_LOCALLY: ReadonlySet<object> = new Set([
   KV.Range,
   KV.RangeStream,
   KEYS.Get,
+  JOBS.Wait,
   WATCH.Watch,
   LEASE.LeaseTimeToLive,
   MAINTENANCE.Status,
@@ -58,6 +61,7 @@ const WRITES = new Map<object, (bearer: ScopedRights, request: never) => boolean
     KEYS.Touch,
     (bearer, requestTouch: TouchRequest) => mayExtendedTxn(bearer, txnOf({ requestTouch })),
   ],
+  [JOBS.Next, mayNext],
   [LEASE.LeaseGrant, (bearer) => bearer.mayWriteAny],
   [LEASE.LeaseRevoke, ownsLease],
   [LEASE.LeaseKeepAlive, ownsLease],

@@ -11,6 +11,7 @@ import { reportsCondition } from "../../proto/conditions.ts";
 import { Login } from "../../proto/login.ts";
 import { type AlarmResponse, AlarmType } from "../../proto/maintenance.ts";
 import { rpcError } from "../errors.ts";
+import { reclaimSpaceOrThrow } from "./quota.ts";
 
 /** Holds the copy that a claim makes of the largest job, at the default `--max-request-bytes`. */
 const HEADROOM_BYTES_MIN = 2_097_152;
@@ -59,6 +60,25 @@ export async function proposeInHeadroom<T>(
   const raised = members.map((id) => proposeOwn(backend, raiseAlarmCommand(id, AlarmType.NOSPACE)));
   const [result] = await Promise.all([written, ...restored, ...raised]);
   return result;
+}
+
+/**
+ * Admits a `Next`, which needs no mark. Returns null if it fits the quota. Otherwise the store reacts as
+ * to any write that does not fit, and the promise resolves if the headroom has room.
+ *
+ * @param unknownBytes The most that it can add beyond `costBytes`. This never raises an alarm.
+ */
+export function reserveHeadroom(
+  backend: Backend,
+  costBytes: number,
+  unknownBytes: number,
+): Promise<void> | null {
+  if (costBytes === 0 || backend.hasSpaceFor(costBytes)) return null;
+  return reclaimSpaceOrThrow(backend, costBytes).catch(async (error) => {
+    if (!reportsCondition(messageOf(error), "no space")) throw error;
+    const netBytes = costBytes + unknownBytes - headroomBytesOf(backend.status().quotaBytes);
+    if (!backend.hasSpaceFor(netBytes)) await reclaimHeadroom(backend, netBytes);
+  });
 }
 
 /** The history of earlier claims can fill the headroom, and a full store may get no other write. */

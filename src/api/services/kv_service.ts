@@ -69,6 +69,13 @@ export interface KvLimits {
   readonly namesLimits?: boolean;
 }
 
+/** The rules of a command that also writes keys which it does not name. */
+interface WiderWrite {
+  isPermitted(user: UserRights): boolean;
+  /** Replaces the check of the quota, given the cost of the named keys. Null admits it at once. */
+  reserve(costBytes: number): Promise<void> | null;
+}
+
 /** etcd's defaults. */
 const DEFAULT_KV_LIMITS: KvLimits = {
   requestBytesMax: REQUEST_BYTES_MAX,
@@ -137,7 +144,7 @@ export class KvService {
   async #readRange(request: RangeRequest, context: CallContext): Promise<RangeResponse> {
     const { store } = this.#backend.machine;
     const isOneKey = request.rangeEnd.length === 0;
-    if (!isOneKey && !store.tree.isOrdered) await this.#order(context);
+    if (!isOneKey && !store.tree.isOrdered) await this.order(context);
     const begin = () => {
       const pass = store.beginRange(request);
       const mayShorten = context.acceptsShortPages && typeof pass !== "string";
@@ -192,7 +199,7 @@ export class KvService {
     requireServing(this.#backend, context, { allowLearner: false });
     throwIfInvalid(checkDeleteRangeRequest(request));
     const { tree } = this.#backend.machine.store;
-    if (request.rangeEnd.length > 0 && !tree.isOrdered) await this.#order(context);
+    if (request.rangeEnd.length > 0 && !tree.isOrdered) await this.order(context);
     const propose = () => this.#propose(CommandKind.DeleteRange, encoded, context);
     if (this.#willBeDenied((user) => mayDeleteRange(user, request), context)) {
       return await propose() as DeleteRangeResponse;
@@ -212,7 +219,7 @@ export class KvService {
     this.checkTxn(request, context);
     if (isReadOnlyTxn(request)) {
       const { tree } = this.#backend.machine.store;
-      if (!tree.isOrdered && namesIntervals(request)) await this.#order(context);
+      if (!tree.isOrdered && namesIntervals(request)) await this.order(context);
       return await this.#readTxn(request, context);
     }
     // Encode after validation, which bounds the nesting depth.
@@ -233,29 +240,33 @@ export class KvService {
   }
 
   /** Proposes a command within the limits and the quota, as judged by the valid transaction `request`. */
-  async writeTxn(
+  async writeTxn<A extends object = TxnResponse>(
     request: TxnRequest,
     kind: CommandKind,
     body: Uint8Array,
     context: CallContext,
-  ): Promise<TxnResponse> {
+    wider?: WiderWrite,
+  ): Promise<A> {
     const { tree } = this.#backend.machine.store;
-    if (!tree.isOrdered && namesIntervals(request)) await this.#order(context);
+    if (!tree.isOrdered && (wider || namesIntervals(request))) await this.order(context);
     const propose = () => this.#propose(kind, body, context);
-    if (this.#willBeDenied((user) => mayTxn(user, request), context)) {
-      return await propose() as TxnResponse;
+    if (this.#willBeDenied(wider?.isPermitted ?? ((user) => mayTxn(user, request)), context)) {
+      return await propose() as A;
     }
     checkWriteBytes(this.#backend, { requestTxn: request });
     const costBytes = txnCost(request);
     const usesHeadroom = isHeadroomTxn(request);
-    if (!usesHeadroom && !this.#backend.hasSpaceFor(costBytes)) {
+    if (wider !== undefined) {
+      const reserved = wider.reserve(costBytes);
+      if (reserved !== null) await reserved;
+    } else if (!usesHeadroom && !this.#backend.hasSpaceFor(costBytes)) {
       await reclaimSpaceOrThrow(this.#backend, costBytes);
     }
     const write = usesHeadroom
       ? () => proposeInHeadroom(this.#backend, costBytes, propose)
       : propose;
     const work = txnWork(this.#backend.machine.store, request);
-    return await this.#proposeLong(work, write, context) as TxnResponse;
+    return await this.#proposeLong(work, write, context) as A;
   }
 
   /** Discards the history before a revision. */
@@ -289,7 +300,7 @@ export class KvService {
    * Sorts the key index of a member that has just started, in slices, so that other requests are
    * not blocked.
    */
-  #order(context: CallContext): Promise<true> {
+  order(context: CallContext): Promise<true> {
     const { machine: { store }, slices } = this.#backend;
     return slices.run(() => store.tree.order() || null, abortCheckOf(context));
   }

@@ -8,6 +8,7 @@ import { CLUSTER } from "../../proto/cluster.ts";
 import { DATABASES } from "../../proto/database.ts";
 import { ELECTION } from "../../proto/election.ts";
 import { FEED } from "../../proto/feed.ts";
+import { JOBS } from "../../proto/jobs.ts";
 import { KEYS } from "../../proto/keys.ts";
 import { KV } from "../../proto/kv.ts";
 import { LEASE } from "../../proto/lease.ts";
@@ -22,6 +23,7 @@ import {
   DATABASES_ACCESS,
   ELECTION_ACCESS,
   FEED_ACCESS,
+  JOBS_ACCESS,
   KEYS_ACCESS,
   KV_ACCESS,
   LEASE_ACCESS,
@@ -48,6 +50,7 @@ import { type ClusterOptions, ClusterService } from "./cluster_service.ts";
 import { DatabaseService } from "./database_service.ts";
 import { ElectionService } from "./election_service.ts";
 import { FeedService } from "./feed_service.ts";
+import { JobsService } from "./jobs_service.ts";
 import { KeyQueue } from "./key_queue.ts";
 import { KeysService } from "./keys_service.ts";
 import { type KvLimits, KvService } from "./kv_service.ts";
@@ -63,6 +66,7 @@ import { WatchService } from "./watch_service.ts";
 export interface Services extends HttpServiceSet {
   readonly kv: Guarded<typeof KV>;
   readonly keys: Guarded<typeof KEYS>;
+  readonly jobs: Guarded<typeof JOBS>;
   readonly watch: WatchService;
   readonly watchCalls: Guarded<typeof WATCH>;
   readonly feed: Guarded<typeof FEED>;
@@ -128,6 +132,7 @@ export function createServices(
     slices: backend.slices,
     kv,
     keys: guard.protect(KEYS, KEYS_ACCESS, new KeysService(backend, unguardedKv)),
+    jobs: guard.protect(JOBS, JOBS_ACCESS, new JobsService(backend, unguardedKv, watch)),
     watch,
     watchCalls: guard.protect(WATCH, WATCH_ACCESS, watch),
     feed: guard.protect(FEED, FEED_ACCESS, feed),
@@ -159,6 +164,7 @@ function servedBy(services: Omit<Services, "served">): readonly Served[] {
   return [
     ...serve(KV, services.kv),
     ...serve(KEYS, services.keys),
+    ...serve(JOBS, services.jobs),
     ...serve(WATCH, services.watchCalls),
     ...serve(FEED, services.feed),
     ...serve(LEASE, services.lease),

@@ -11,6 +11,7 @@ import { CLUSTER } from "../../proto/cluster.ts";
 import { DATABASES } from "../../proto/database.ts";
 import { ELECTION } from "../../proto/election.ts";
 import { FEED } from "../../proto/feed.ts";
+import { JOBS } from "../../proto/jobs.ts";
 import { KEYS } from "../../proto/keys.ts";
 import { KV, type RangeRequest, type TxnRequest } from "../../proto/kv.ts";
 import { LEASE } from "../../proto/lease.ts";
@@ -36,6 +37,7 @@ const WRITES: readonly unknown[] = [
   KEYS.Txn,
   KEYS.Increment,
   KEYS.Touch,
+  JOBS.Next,
   LEASE.LeaseGrant,
   LEASE.LeaseRevoke,
   LEASE.LeaseKeepAlive,
@@ -49,6 +51,7 @@ const OVERTAKING: readonly unknown[] = [
   KV.Range,
   KV.RangeStream,
   KV.Txn,
+  JOBS.Wait,
   FEED.Rights,
   LEASE.LeaseTimeToLive,
   CLOCK.Now,

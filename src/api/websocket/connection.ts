@@ -82,6 +82,8 @@ export class Connection {
   #client: bigint | null = null;
   /** No request is served before the server's hello. */
   #hasSentHello = false;
+  /** The blocking calls that a client may always repeat. They are saved as streams are. */
+  readonly #repeatable = new Set<number>();
   /** The connection's current login. */
   #caller: number;
   readonly #remote: Remote;
@@ -128,14 +130,15 @@ export class Connection {
 
   /** The state for {@linkcode Connection.resume}, or null while a handshake, frame or call is pending. */
   save(): SavedConnection | null {
-    const isIdle = this.#hasSentHello && this.#callCount === 0 && this.#unreadBytes === 0;
+    const isIdle = this.#hasSentHello && this.#callCount === this.#repeatable.size &&
+      this.#unreadBytes === 0;
     if (!isIdle || this.#client === null || this.#certificateName !== "") return null;
     return {
       client: this.#client,
       // Safety: the login number of a scoped token is valid only in this process.
       caller: this.#token === "" ? this.#caller : Login.Anonymous,
       token: this.#token,
-      streamIds: [...this.#streams.keys(), ...this.#opening.keys()],
+      streamIds: [...this.#streams.keys(), ...this.#opening.keys(), ...this.#repeatable],
     };
   }
 
@@ -274,6 +277,7 @@ export class Connection {
     // closes.
     if (this.#waiting.has(id)) return this.close(ChannelCode.Malformed, "duplicate call ID");
     this.#callCount++;
+    if (rpc.waits && rpc.retry === "always") this.#repeatable.add(id);
     this.#callBytes += body.length;
     try {
       const request = decodeRequest(rpc.request, body, this.#reading);
@@ -307,6 +311,7 @@ export class Connection {
     }
     this.#endWaiting(id);
     this.#callCount--;
+    this.#repeatable.delete(id);
     this.#callBytes -= body.length;
     if (this.#isDraining) this.leave();
   }

@@ -16,6 +16,12 @@ export interface KeyInterval {
   readonly end: Uint8Array | null;
 }
 
+/** A key or a range of keys, in request form. */
+export interface KeyRange {
+  readonly key: Uint8Array;
+  readonly rangeEnd: Uint8Array;
+}
+
 /** Converts a request's key and range end to an interval, or null if it is empty. */
 export function keyInterval(key: Uint8Array, rangeEnd: Uint8Array): KeyInterval | null {
   if (isSingleKey(rangeEnd)) return { start: key, end: keyAfter(key) };

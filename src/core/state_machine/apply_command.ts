@@ -22,10 +22,11 @@ import {
 } from "../../proto/lease.ts";
 import { AlarmAction, AlarmRequest, AlarmResponse, AlarmType } from "../../proto/maintenance.ts";
 import { DatabaseWriteRequest, DatabaseWriteResponse } from "../../proto/database.ts";
+import { NextRequest, NextResponse } from "../../proto/jobs.ts";
 import { ExtendedTxnRequest, ExtendedTxnResponse } from "../../proto/keys.ts";
 import { Empty } from "../../proto/rpc.ts";
 import type { MessageSchema } from "../../proto/schema.ts";
-import { mayDeleteRange, mayExtendedTxn, mayPut, mayTxn } from "./auth/access.ts";
+import { mayDeleteRange, mayExtendedTxn, mayNext, mayPut, mayTxn } from "./auth/access.ts";
 import {
   applyAuth,
   applyAuthDisable,
@@ -46,6 +47,7 @@ import {
   applyLeaseRevoke,
 } from "./apply_lease.ts";
 import { applyDatabaseWrite } from "./databases/apply_write.ts";
+import { applyNext } from "./jobs/apply_next.ts";
 import { decodeMemberAttributes, type MemberAttributes } from "./member.ts";
 import type { MachineState, Outcome } from "./outcome.ts";
 import type { UserRights } from "./auth/user_rights.ts";
@@ -163,6 +165,7 @@ const HANDLERS: Readonly<Record<CommandKind, Handler>> = {
     ExtendedTxnResponse,
     mayExtendedTxn,
   ),
+  [CommandKind.Next]: handler(reads(NextRequest), applyNext, NextResponse, mayNext),
 };
 
 /**

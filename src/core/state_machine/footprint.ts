@@ -4,11 +4,13 @@ import { compareBytes, EMPTY_BYTES, equalBytes } from "../../base/bytes.ts";
 import type { LeaseId } from "../../base/ids.ts";
 import { decode } from "../../proto/codec.ts";
 import { type Command, CommandKind, isWithheldBody } from "../../proto/command.ts";
+import { NextRequest } from "../../proto/jobs.ts";
 import { ExtendedTxnRequest, outlineOfTxn } from "../../proto/keys.ts";
 import { DeleteRangeRequest, PutRequest, type RequestOp, TxnRequest } from "../../proto/kv.ts";
 import { LeaseGrantRequest, LeaseKeepAliveRequest, LeaseRevokeRequest } from "../../proto/lease.ts";
-import { isFromKey, isSingleKey, keyInterval } from "../mvcc/key_interval.ts";
+import { isFromKey, isSingleKey, keyInterval, type KeyRange } from "../mvcc/key_interval.ts";
 import { NO_LEASE } from "../mvcc/results.ts";
+import { outlineOfNext } from "./jobs/queue_keys.ts";
 import type { Machine } from "./machine.ts";
 
 /** Commands whose result no lease changes. A Deno KV write compares the expiry time in each entry. */
@@ -22,12 +24,6 @@ const WITHOUT_LEASES: readonly CommandKind[] = [
   CommandKind.Level,
   CommandKind.TokenSecret,
 ];
-
-/** A key or a range of keys, in request form. */
-export interface KeyRange {
-  readonly key: Uint8Array;
-  readonly rangeEnd: Uint8Array;
-}
 
 /** No key outside `ranges`, and no lease but these and those of the keys, affects the requests. */
 export interface Footprint {
@@ -86,7 +82,9 @@ function addCommand(draft: Draft, command: Command): boolean {
   if (isWithheldBody(body) || WITHOUT_LEASES.includes(kind)) return true;
   const operation = operationOf(command);
   if (operation !== null) addOperation(draft, operation);
-  else if (kind === CommandKind.LeaseGrant) draft.leases.push(decode(LeaseGrantRequest, body).id);
+  else if (kind === CommandKind.Next) {
+    addOperation(draft, { requestTxn: outlineOfNext(decode(NextRequest, body)) });
+  } else if (kind === CommandKind.LeaseGrant) draft.leases.push(decode(LeaseGrantRequest, body).id);
   else if (kind === CommandKind.LeaseRevoke) draft.leases.push(decode(LeaseRevokeRequest, body).id);
   else if (kind === CommandKind.LeaseRenew) {
     draft.leases.push(decode(LeaseKeepAliveRequest, body).id);

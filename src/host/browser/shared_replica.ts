@@ -8,6 +8,7 @@ import { CachedReplicator, type ReadReplicaOptions } from "../read_replica/cache
 import { LOCAL_CALLER } from "../read_replica/local_caller.ts";
 import type { MvccStore } from "../../core/mvcc/store.ts";
 import { Login } from "../../proto/login.ts";
+import { JOBS } from "../../proto/jobs.ts";
 import { KEYS } from "../../proto/keys.ts";
 import { KV } from "../../proto/kv.ts";
 import { LEASE } from "../../proto/lease.ts";
@@ -17,10 +18,10 @@ import type { WorkerStatus } from "./status.ts";
 import { failingOfflineWrites } from "./offline_writes.ts";
 
 /**
- * The calls that tabs may make: keys, watches and leases, on which all recipes build.
+ * The calls that tabs may make: keys, jobs, watches and leases, on which all recipes build.
  * Administration is left out to keep the worker small.
  */
-const TAB_CALLS = [KV, KEYS, WATCH, LEASE]
+const TAB_CALLS = [KV, KEYS, JOBS, WATCH, LEASE]
   .flatMap((service) => Object.values<Rpc>(service as Record<string, Rpc>));
 
 /** All tabs that share a worker have the same user, so they get the replica's own rights. */

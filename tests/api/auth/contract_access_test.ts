@@ -5,6 +5,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { createFetchHandler } from "../../../src/api/fetch_handler.ts";
 import { MultiplexServer } from "../../../src/api/websocket/multiplex_server.ts";
+import { encodeUtf8 } from "../../../src/base/utf8.ts";
 import { channelPair } from "../../../src/net/channel/channel.ts";
 import { AUTH, AuthenticateRequest, UserAddOptions } from "../../../src/proto/auth.ts";
 import { create, decode, encodeToBytes } from "../../../src/proto/codec.ts";
@@ -14,6 +15,7 @@ import { PutRequest, RangeRequest } from "../../../src/proto/kv.ts";
 import type { Rpc } from "../../../src/proto/rpc.ts";
 import { WATCH, WatchCreateRequest, WatchResponse } from "../../../src/proto/watch.ts";
 import { TestClient } from "../grpc/grpc_test_client.ts";
+import { raiseTo6 } from "../services/job_calls.ts";
 import { GuardedMember, PASSWORD } from "../users.ts";
 import { RawClient } from "../websocket/raw_client.ts";
 
@@ -33,6 +35,8 @@ const FIELDS: Readonly<Record<string, object>> = {
   "Keys/Touch": { key: KEY, ttl: 10 },
   "Keys/Get": { key: KEY },
   "Keys/RaiseLevel": { level: 5 },
+  "Jobs/Next": { queue: KEY },
+  "Jobs/Wait": { queue: ELECTED },
   "Watch/Watch": { createRequest: create(WatchCreateRequest, { key: KEY }) },
   "Feed/Follow": { openRequest: create(FeedOpenRequest) },
   "Auth/Authenticate": { name: "ann", password: PASSWORD },
@@ -144,6 +148,11 @@ async function walk(open: Open, user: string | null): Promise<Map<string, string
     const member = await GuardedMember.with({ ann: [] });
     const put = create(PutRequest, { key: Uint8Array.of(...ELECTED, 47, 49) });
     await member.services.kv.put(put, member.as("root"));
+    if (name.startsWith("Jobs/")) {
+      await raiseTo6(member);
+      const item = create(PutRequest, { key: encodeUtf8(`b/${"1".repeat(19)}`) });
+      await member.services.kv.put(item, member.as("root"));
+    }
     const token = user === null ? null : await member.tokenOf(user);
     const request = create(rpc.request, FIELDS[name] ?? {});
     const reply = await (await open(member))(rpc, request, token);

@@ -104,7 +104,7 @@ Deno.test("A scoped token permits its prefixes and nothing else, without a write
   ]]);
 });
 
-Deno.test("A scoped token of root makes no call but those for keys, leases and locks", async () => {
+Deno.test("A scoped token of root makes no call but those for keys, jobs, leases and locks", async () => {
   await using site = await setUp();
   const permissions: Permission[] = [{ access: "readwrite", range: { all: true } }];
   const { token } = await issueToken(site.own, { permissions });
@@ -113,7 +113,7 @@ Deno.test("A scoped token of root makes no call but those for keys, leases and l
   const allowed: string[] = [];
   for (const one of site.member.services.served) {
     const name = one.rpc.name.replace(/^.*\./, "");
-    if (one.shape === "bidiStream" || /^(Lock|Election)\//.test(name)) continue;
+    if (one.shape === "bidiStream" || /^(Lock\/|Election\/|Jobs\/Wait)/.test(name)) continue;
     const request = create(one.rpc.request, { key: encodeUtf8("k") });
     const call = one.shape === "serverStream"
       ? Array.fromAsync(one.serve(request, context))
@@ -127,6 +127,7 @@ Deno.test("A scoped token of root makes no call but those for keys, leases and l
     "Auth/Authenticate",
     "Clock/Now",
     "Feed/Rights",
+    "Jobs/Next",
     "KV/DeleteRange",
     "KV/Put",
     "KV/Range",

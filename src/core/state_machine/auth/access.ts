@@ -10,7 +10,9 @@ import type {
   RequestOp,
   TxnRequest,
 } from "../../../proto/kv.ts";
+import type { NextRequest, QueueName } from "../../../proto/jobs.ts";
 import { type ExtendedTxnRequest, outlineOfTxn } from "../../../proto/keys.ts";
+import { outlineOfNext, QueueKeys } from "../jobs/queue_keys.ts";
 import type { UserRights } from "./user_rights.ts";
 
 /** A range requires read access to its interval. */
@@ -49,6 +51,16 @@ export function mayTxn(user: UserRights, { compare, success, failure }: TxnReque
 /** An increment requires read and write access to its key; an expiring put or a touch, write access. */
 export function mayExtendedTxn(user: UserRights, request: ExtendedTxnRequest): boolean {
   return user.isRoot || mayTxn(user, outlineOfTxn(request));
+}
+
+/** A `Next` requires read and write access to all keys of its queue, and permission for its transaction. */
+export function mayNext(user: UserRights, request: NextRequest): boolean {
+  return user.isRoot || mayTxn(user, outlineOfNext(request));
+}
+
+/** A `Wait` requires read access to all keys of its queue. */
+export function mayWait(user: UserRights, queue: QueueName): boolean {
+  return new QueueKeys(queue).ranges.every(({ key, rangeEnd }) => user.mayRead(key, rangeEnd));
 }
 
 /** Whether a user may run one operation of a transaction. */

@@ -1,15 +1,16 @@
 import { MalformedBytesError } from "../../../base/byte_reader.ts";
-import { concatBytes } from "../../../base/bytes.ts";
+import { concatBytes, EMPTY_BYTES, latin1 } from "../../../base/bytes.ts";
 import { TXN_READ_KEYS_MAX, WRITE_UNITS_MAX } from "../../../base/limits.ts";
 import type { StepBudget } from "../../../base/step_budget.ts";
 import { decode } from "../../../proto/codec.ts";
 import { type Command, CommandKind } from "../../../proto/command.ts";
 import { DatabaseWriteRequest } from "../../../proto/database.ts";
+import { NextRequest } from "../../../proto/jobs.ts";
 import type { RangeRequest, RequestOp } from "../../../proto/kv.ts";
 import { LeaseRevokeRequest } from "../../../proto/lease.ts";
 import { Login } from "../../../proto/login.ts";
 import { ComparePass, compareUnits } from "../../mvcc/compare.ts";
-import { keyInterval } from "../../mvcc/key_interval.ts";
+import { keyInterval, type KeyRange } from "../../mvcc/key_interval.ts";
 import type { PagedContainers } from "../../mvcc/paged/paged_containers.ts";
 import { KEY_UNITS } from "../../mvcc/paged/paged_index.ts";
 import { PagedCursor } from "../../mvcc/paged/paged_tree.ts";
@@ -17,14 +18,21 @@ import { SIZE } from "../../mvcc/paged/tree_node.ts";
 import { beginRange, executeRange, keysToRead } from "../../mvcc/range_pass.ts";
 import { RECORD_HEADER_BYTES } from "../../mvcc/record.ts";
 import type { StoreView } from "../../mvcc/store_view.ts";
-import { mayOperate } from "../auth/access.ts";
+import { mayNext, mayOperate } from "../auth/access.ts";
 import type { AuthTable } from "../auth/auth_table.ts";
 import type { KnownDatabases } from "../databases/known_databases.ts";
-import { type KeyRange, operationOf } from "../footprint.ts";
+import { operationOf } from "../footprint.ts";
+import { brokenRuleOf, rangesToFinish } from "../jobs/apply_next.ts";
+import { abandonedCount, nextDueMs, WINDOW_JOBS_MIN, windowOf } from "../jobs/queue_head.ts";
+import { itemIdOf, QueueKeys } from "../jobs/queue_keys.ts";
+import { TAKEN_BYTES_MAX } from "../jobs/take_jobs.ts";
 import type { PagedLeases } from "./paged_leases.ts";
 
 /** One command revokes no more keys of a lease than this. See `PagedLeases`. */
 const REVOKED_KEYS_MAX = 150_000;
+
+/** The keys that the claim of an item puts or deletes. */
+const CLAIM_KEYS = 5;
 
 /** The parts of a machine that an estimate reads. */
 interface CostedState {
@@ -52,6 +60,11 @@ export class EntryCost {
   #readBytes = 0;
   #keyCount = 0;
   #indexLeafCount = 0;
+  /** The keys that the commands so far may put or delete, and the jobs that they may take. */
+  readonly #writtenKeys: Uint8Array[] = [];
+  #takenCount = 0;
+  /** The jobs whose keys have been read. */
+  readonly #readJobs = new Set<string>();
 
   constructor(state: CostedState) {
     this.#state = state;
@@ -93,6 +106,12 @@ export class EntryCost {
       case CommandKind.DatabaseWrite:
         this.#requireEntries(decode(DatabaseWriteRequest, body));
         return this.#addRecord(2 * body.length, 1);
+      case CommandKind.Next: {
+        const request = decode(NextRequest, body);
+        const isRejected = brokenRuleOf(request) !== null ||
+          user !== null && !mayNext(user, request);
+        return isRejected ? undefined : this.#addNext(request);
+      }
       case CommandKind.LeaseRevoke: {
         const { id } = decode(LeaseRevokeRequest, body);
         return user?.mayWriteKeysOf(id) === false ? undefined : this.#addRevocation(id);
@@ -116,6 +135,7 @@ export class EntryCost {
     if (requestPut !== undefined) {
       const { key, value, prevKv, ignoreValue } = requestPut;
       this.grows = true;
+      this.#writtenKeys.push(key);
       this.#requireReadable(key);
       const keptBytes = ignoreValue ? table.aliveBytesOf(key) : 0;
       this.#addRecord(2 * key.length + value.length + keptBytes, 1);
@@ -130,6 +150,56 @@ export class EntryCost {
       }
       for (const inner of [...success, ...failure]) this.#addOperation(inner, budget);
     }
+  }
+
+  #addNext(request: NextRequest): void {
+    const { txn: requestTxn, finished, limit } = request;
+    const keys = new QueueKeys(request);
+    if (requestTxn !== undefined) this.#addOperation({ requestTxn }, { units: WRITE_UNITS_MAX });
+    for (const range of rangesToFinish(keys, finished)) this.#addDelete(range);
+    for (const { id, jobId } of finished) {
+      const named = [keys.keyOf("hands", id), keys.keyOf(".active", id)];
+      if (jobId.length > 0) named.push(keys.keyOf(".ids", latin1(jobId)));
+      for (const key of named) this.#addDelete({ key, rangeEnd: EMPTY_BYTES });
+    }
+    if (limit > 0) this.#addTaking(keys, request);
+  }
+
+  /** Earlier commands decide which jobs a `Next` takes, so this reads all that it could reach. */
+  #addTaking(keys: QueueKeys, { limit, nowMs }: NextRequest): void {
+    const { store } = this.#state;
+    const written = this.#writtenKeys.flatMap((key) =>
+      keys.idOf(latin1(key), store.revision) ?? []
+    );
+    const count = Math.max(WINDOW_JOBS_MIN, limit + 1) + this.#takenCount + written.length;
+    const jobs = [keys.ready, keys.dueBy(nowMs), keys.items]
+      .flatMap((range) => windowOf(store, keys, range, count).jobs);
+    abandonedCount(store, keys);
+    nextDueMs(store, keys, nowMs);
+    const ids = [...written, ...jobs.map(({ id }) => id)];
+    for (const id of ids) if (!this.#readJobs.has(keys.prefix + id)) this.#requireJob(keys, id);
+    const takenCount = Math.min(limit, ids.length);
+    if (takenCount === 0) return;
+    this.grows = true;
+    this.#takenCount += takenCount;
+    const largest = written.length > 0
+      ? Infinity
+      : jobs.reduce((max, it) => Math.max(max, it.valueBytes), 0);
+    this.#addedBytes += Math.min(takenCount * largest, TAKEN_BYTES_MAX);
+    this.#readBytes += TAKEN_BYTES_MAX;
+    const keyBytes = keys.firstPartOf(ids[0]).length;
+    for (let i = 0; i < takenCount * CLAIM_KEYS; i++) this.#addRecord(2 * keyBytes, 1);
+  }
+
+  #requireJob(keys: QueueKeys, id: string): void {
+    this.#readJobs.add(keys.prefix + id);
+    const itemId = itemIdOf(id);
+    const named = [[".active", id], ["hands", id], ["hands", itemId], [".trace", itemId]] as const;
+    for (const [folder, name] of named) this.#requireReadable(keys.keyOf(folder, name));
+    this.#requireReadable(keys.firstPartOf(id));
+    const { key: start, rangeEnd: end } = keys.dataOf(id);
+    const cursor = this.#state.store.tree.range({ start, end });
+    if (cursor.nextAlive() >= 0) cursor.nextAlive();
   }
 
   #requireEntries({ database, write }: DatabaseWriteRequest): void {
@@ -170,6 +240,7 @@ export class EntryCost {
       this.#addRecord(cursor.key.length, entry.leaf === lastLeaf ? 0 : 1);
       this.#readBytes += entry.leaf.weight(entry.at, SIZE);
       this.#requireReadable(cursor.key);
+      this.#writtenKeys.push(cursor.key.slice());
     }
   }
 

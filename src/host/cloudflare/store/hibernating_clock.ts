@@ -1,9 +1,6 @@
 import { assert } from "../../../base/assert.ts";
 import type { Clock, Stoppable } from "../../../base/clock.ts";
 
-/** Shorter one-off timers belong to work in progress, and always run. */
-const LAZY_MS_MIN = 1_000;
-
 interface LazyTimer {
   dueMs: number;
   /** Null if the timer fires once. */
@@ -18,6 +15,8 @@ interface LazyTimer {
  * handles its next event, before that event, and on time only while the clock is held.
  */
 export class HibernatingClock implements Clock {
+  /** Shorter one-off timers belong to work in progress, and always run. */
+  readonly lazyFromMs = 1_000;
   readonly #inner: Clock;
   readonly #timers = new Set<LazyTimer>();
   /** Invariant: no lazy timer is due before this. */
@@ -42,7 +41,8 @@ export class HibernatingClock implements Clock {
   }
 
   after(delayMs: number, fn: () => void): Stoppable {
-    return delayMs < LAZY_MS_MIN ? this.#inner.after(delayMs, fn) : this.#add(delayMs, null, fn);
+    if (delayMs < this.lazyFromMs) return this.#inner.after(delayMs, fn);
+    return this.#add(delayMs, null, fn);
   }
 
   every(periodMs: number, fn: () => void): Stoppable {

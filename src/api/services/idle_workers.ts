@@ -1,0 +1,151 @@
+import type { Backend } from "../../backend/backend.ts";
+import type { Stoppable } from "../../base/clock.ts";
+import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
+import {
+  abandonedCount,
+  isClaimed,
+  nextDueMs,
+  WINDOW_JOBS_MIN,
+  windowOf,
+} from "../../core/state_machine/jobs/queue_head.ts";
+import type { QueueKeys } from "../../core/state_machine/jobs/queue_keys.ts";
+import { WatchFilter } from "../../proto/watch.ts";
+import { INTERNAL_CONTEXT } from "../call_context.ts";
+import { watchEvents, type WatchService } from "./watch_service.ts";
+
+/** A job that is still there this long after a wake-up wakes another worker. */
+const OFFER_MS = 250;
+/** The wall clock may jump, so it is read at least this often while a job is scheduled. */
+const TIMER_MS_MAX = 60_000;
+
+interface Waiter {
+  /** Its wall clock minus the server's. */
+  readonly skewMs: number;
+  /** Ends its call, with an error if there is one. */
+  readonly settle: (error?: unknown) => void;
+}
+
+/**
+ * The callers of `Wait` on one queue, who share one set of watches and one timer.
+ *
+ * Each available job is _offered_ to one waiter. Only the store's contents decide which jobs those are, so
+ * no wake-up is lost when a worker crashes, or cannot use its own.
+ */
+export class IdleWorkers {
+  readonly #backend: Backend;
+  readonly #keys: QueueKeys;
+  readonly #onEnd: () => void;
+  readonly #ended = new AbortController();
+  /** Oldest first. */
+  readonly #waiters: Waiter[] = [];
+  /** When each job that was available at the last check was offered. */
+  #offeredAtMs = new Map<string, number>();
+  #timer: Stoppable | null = null;
+
+  /** @param onEnd Called when the last waiter has left. The object is then of no further use. */
+  constructor(backend: Backend, watches: WatchService, keys: QueueKeys, onEnd: () => void) {
+    this.#backend = backend;
+    this.#keys = keys;
+    this.#onEnd = onEnd;
+    this.#follow(watches).catch((error) => this.#settleAll(error));
+  }
+
+  /** Resolves when a job is offered to this caller. */
+  wait(skewMs: number, signal: AbortSignal | undefined): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const abort = () => waiter.settle(signal?.reason);
+      const waiter: Waiter = {
+        skewMs,
+        settle: (error) => {
+          signal?.removeEventListener("abort", abort);
+          this.#remove(waiter);
+          if (error === undefined) resolve();
+          else reject(error);
+        },
+      };
+      signal?.addEventListener("abort", abort);
+      this.#waiters.push(waiter);
+      this.#check();
+    });
+  }
+
+  async #follow(watches: WatchService): Promise<void> {
+    const keys = this.#keys;
+    const startRevision = this.#backend.machine.store.revision + 1;
+    const watched = [
+      { ...keys.items, startRevision, filters: [WatchFilter.NODELETE] },
+      { ...keys.between(".retry"), startRevision, filters: [WatchFilter.NODELETE] },
+      { ...keys.between("hands"), startRevision, filters: [WatchFilter.NOPUT] },
+    ];
+    // A member that is cut off from its leader sees no new job, so its waiters must move to another.
+    const context = { ...INTERNAL_CONTEXT, requireLeader: true, signal: this.#ended.signal };
+    try {
+      for await (const _changes of watchEvents(watches, watched, context)) this.#check();
+    } catch (error) {
+      if (!(error instanceof RpcError && error.code === GrpcCode.OUT_OF_RANGE)) throw error;
+      // The missed changes have been compacted. Each worker reads the queue and waits again.
+      this.#settleAll(undefined);
+    }
+  }
+
+  #check(): void {
+    try {
+      if (this.#waiters.length > 0) this.#offer();
+    } catch (error) {
+      this.#settleAll(error);
+    }
+  }
+
+  #offer(): void {
+    const { clock, machine: { store } } = this.#backend;
+    const waiters = this.#waiters;
+    const atMs = clock.nowMs();
+    const nowMs = Math.floor(clock.wallMs() + waiters[waiters.length - 1].skewMs);
+    const before = this.#offeredAtMs;
+    const offered = this.#offeredAtMs = new Map();
+    let delayMs = TIMER_MS_MAX;
+    for (const id of this.#availableJobs(nowMs, before.size + waiters.length)) {
+      const lastMs = before.get(id);
+      const isOpen = lastMs !== undefined && atMs - lastMs < OFFER_MS;
+      // The newest waiter probably still has its session. It may also be the one that has passed a job by.
+      if (!isOpen) waiters[lastMs === undefined ? waiters.length - 1 : 0].settle();
+      if (waiters.length === 0) return;
+      offered.set(id, isOpen ? lastMs : atMs);
+      delayMs = Math.min(delayMs, offered.get(id) + OFFER_MS - atMs);
+    }
+    const dueMs = nextDueMs(store, this.#keys, nowMs);
+    if (dueMs > 0) delayMs = Math.min(delayMs, dueMs - nowMs);
+    this.#timer?.stop();
+    if (dueMs === 0 && offered.size === 0) return;
+    if (delayMs >= (clock.lazyFromMs ?? Infinity)) {
+      const message = "kvorum: a store that hibernates cannot wait for a due time; watch the queue";
+      throw new RpcError(GrpcCode.UNIMPLEMENTED, message);
+    }
+    this.#timer = clock.after(Math.ceil(delayMs), () => this.#check());
+  }
+
+  /** Names each job that a worker could claim, or at least `count` of them. */
+  *#availableJobs(nowMs: number, count: number): Generator<string> {
+    const [{ store }, keys] = [this.#backend.machine, this.#keys];
+    for (let left = abandonedCount(store, keys); left > 0; left--) yield `abandoned ${left}`;
+    for (const range of [keys.ready, keys.dueBy(nowMs), keys.items]) {
+      const { jobs, rest } = windowOf(store, keys, range, Math.max(WINDOW_JOBS_MIN, count));
+      for (const { id, modRevision } of jobs) {
+        if (!isClaimed(store, keys, id)) yield `${id} ${modRevision}`;
+      }
+      if (rest !== "none") yield "unseen";
+    }
+  }
+
+  #settleAll(error: unknown): void {
+    while (this.#waiters.length > 0) this.#waiters[this.#waiters.length - 1].settle(error);
+  }
+
+  #remove(waiter: Waiter): void {
+    this.#waiters.splice(this.#waiters.lastIndexOf(waiter), 1);
+    if (this.#waiters.length > 0) return;
+    this.#timer?.stop();
+    this.#ended.abort();
+    this.#onEnd();
+  }
+}
