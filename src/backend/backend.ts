@@ -61,6 +61,8 @@ export interface Backend extends Host {
   readonly whenFull: RaisesAlarm | MakesSpace;
   /** Commits a command, and resolves with its result once `machine` has applied it. */
   propose(kind: CommandKind, body: Uint8Array, options?: ProposeOptions): Promise<CommandResult>;
+  /** Raises the feature level to at least `level`, which cannot be undone. */
+  reachLevel(level: number): Promise<void>;
   /** Resolves once `machine` has applied every write acknowledged anywhere before the call. */
   linearize(options?: ReadOptions): Promise<void>;
   /** Resolves with the granted TTL in seconds, zero for an unknown lease, or the refusal. */

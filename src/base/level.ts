@@ -3,13 +3,14 @@
  * a release can read something that earlier ones cannot: a command, a snapshot section or a peer
  * message. See `docs/operate/upgrades.md`.
  *
- * Rule: a release writes only what the previous release can read, until a client uses a new
- * feature. The cluster's level is then raised, provided that all members support it.
+ * Rule: a new store starts at the newest level. In an existing one, a release writes only what the
+ * previous release can read, until a client uses a new feature. The level is then raised, provided
+ * that all members support it.
  */
 
 /**
- * The level of a new cluster: the version of the protocols and snapshots when levels were
- * introduced.
+ * The level of a cluster's first snapshot: the version of the protocols and snapshots when levels
+ * were introduced.
  */
 export const LEVEL_FIRST = 2;
 
@@ -23,7 +24,7 @@ export const LEVEL = 6;
 /** The lowest level of a paged store. A store in memory skips it, so a level never shows paging. */
 export const PAGED_LEVEL = 4;
 
-/** The level of a new serverless store, and the one that etcd's calls and Deno KV require at most. */
+/** The lowest level of a serverless store, and the one that etcd's calls and Deno KV require at most. */
 export const COMMANDS_LEVEL = 3;
 
 /** The level from which authentication can be enabled and commands carry a login. */
@@ -40,6 +41,11 @@ export const JOBS_LEVEL = 6;
 
 /** The highest level that the previous release supports. Up to it, a rollback is possible. */
 export const LEVEL_BEFORE = 5;
+
+/** The level that a store in memory has in place of `level`. Only paging leads to the paged level. */
+export function unpagedLevel(level: number): number {
+  return level === PAGED_LEVEL ? COMMANDS_LEVEL : level;
+}
 
 /** Thrown for data written at a level that this release does not support. */
 export class UnknownLevelError extends Error {

@@ -96,6 +96,10 @@ export class LocalMember implements Backend, Disposable {
     return this.state.isLearner;
   }
 
+  async reachLevel(level: number): Promise<void> {
+    if (level > this.machine.level) await this.propose(CommandKind.Level, encodeLevel(level));
+  }
+
   propose(
     kind: CommandKind,
     body: Uint8Array,

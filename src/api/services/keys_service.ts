@@ -1,5 +1,5 @@
 import { type Backend, NO_LEASES } from "../../backend/backend.ts";
-import { COUNTERS_LEVEL } from "../../base/level.ts";
+import { COUNTERS_LEVEL, LEVEL } from "../../base/level.ts";
 import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
 import { mayExtendedTxn } from "../../core/state_machine/auth/access.ts";
 import { checkTtls } from "../../core/state_machine/extended_operations.ts";
@@ -74,17 +74,17 @@ export class KeysService {
     return { ...found, ttl: Math.floor(remainingMs / 1_000) };
   }
 
-  /** Raises the feature level, by proposing an empty command of that level. */
+  /** Raises the feature level, unless the store already has it. */
   async raiseLevel({ level }: RaiseLevelRequest, context: CallContext): Promise<Done> {
-    if (level !== COUNTERS_LEVEL) {
-      const message = `kvorum: cannot raise the feature level to ${level}`;
-      throw new RpcError(GrpcCode.INVALID_ARGUMENT, `${message}: expected ${COUNTERS_LEVEL}`);
+    if (level < COUNTERS_LEVEL || level > LEVEL) {
+      throw new RpcError(
+        GrpcCode.INVALID_ARGUMENT,
+        `kvorum: cannot raise the feature level to ${level}: expected ${COUNTERS_LEVEL} to ${LEVEL}`,
+      );
     }
     await context.confirm?.();
-    const { identity: _never, ...options } = proposeOptions(context);
-    const result = await this.#backend.propose(CommandKind.ExtendedTxn, new Uint8Array(), options);
-    if (result.reason !== null) throw rpcError(result.reason);
-    return { header: responseHeader(this.#backend, result.revision) };
+    await this.#backend.reachLevel(level);
+    return { header: responseHeader(this.#backend, this.#backend.machine.store.revision) };
   }
 
   /** Raising the level cannot be undone, so only a permitted request that needs it may do so. */

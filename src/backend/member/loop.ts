@@ -146,7 +146,14 @@ export class Loop {
       proposeAsLeader: (commands: readonly Command[]) => this.#proposeAsLeader(commands),
       wait: (delayMs: number) => this.wait(delayMs),
     };
-    this.levels = new Levels({ ...parts, ...context, id: raft.id, calls: this.calls, onEvent });
+    this.levels = new Levels({
+      ...context,
+      id: raft.id,
+      raft,
+      calls: this.calls,
+      levelMax: Math.min(parts.levelMax, options.featureLevel ?? Infinity),
+      onEvent,
+    });
     this.leases = new LeaseKeeper({ ...context, raft }, parts.leaseClock);
     this.#ownership = new Ownership(storage, context.nowMs, (error) => this.fail(error));
     this.#outbox = new Outbox(

@@ -40,6 +40,8 @@ export interface OpenedParts {
   readonly leaseClock: LeaseClock;
   /** The highest feature level that this member supports. */
   readonly levelMax: number;
+  /** Whether this start wrote the cluster's first snapshot to empty storage. */
+  readonly hasBootstrapped: boolean;
   /**
    * Identifies this start. It increases with each one, and is at least the Unix time in
    * milliseconds.
@@ -99,6 +101,7 @@ export async function openParts(options: MemberOptions): Promise<OpenedParts> {
         timing.electionTimeoutMs,
       ),
       levelMax,
+      hasBootstrapped: recovered.snapshot === null && snapshot !== null,
       incarnation: recovered.incarnation,
       snapshot: snapshot ?? { index: 0, term: 0 },
     };

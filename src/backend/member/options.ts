@@ -72,6 +72,16 @@ export interface MemberOptions {
    */
   readonly levelMax?: number;
   /**
+   * The feature level to raise the cluster to once all members support it. This member confirms no
+   * higher one, so no request can raise the level further.
+   */
+  readonly featureLevel?: number | undefined;
+  /**
+   * Whether a cluster that this member bootstraps rises to the newest level that all its members
+   * confirm. Default false.
+   */
+  readonly startsAtNewestLevel?: boolean;
+  /**
    * State machine options, which must be equal on all members. Tests lower the limits to reach them
    * with little data.
    */

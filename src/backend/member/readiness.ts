@@ -1,5 +1,6 @@
 import { MemberError } from "../errors.ts";
 import type { Loop } from "./loop.ts";
+import { reachStartingLevel } from "./membership/starting_level.ts";
 import type { OpenedParts } from "./open.ts";
 
 /** Delay before a failed readiness read is retried. */
@@ -8,6 +9,7 @@ const RETRY_MS = 100;
 /** The part of a member that the readiness check needs. */
 interface Readable {
   linearize(): Promise<void>;
+  reachLevel(level: number): Promise<void>;
 }
 
 /**
@@ -23,9 +25,10 @@ interface Readable {
  */
 export async function untilReady(
   member: Readable,
-  { raft, barriers, options }: OpenedParts,
+  parts: OpenedParts,
   loop: Loop,
 ): Promise<boolean> {
+  const { raft, barriers, options } = parts;
   const { checksDataAtStart } = options;
   const recoveredIndex = raft.lastIndex;
   const applied = loop.caughtUp.then((commitIndex) => {
@@ -37,6 +40,7 @@ export async function untilReady(
       if (isRetry) await loop.wait(RETRY_MS);
       await Promise.race([applied, member.linearize()]);
       if (checksDataAtStart === true) await loop.maintenance.hashes.checkOwn();
+      await reachStartingLevel(member, parts, loop);
       return true;
     } catch (error) {
       if (!(error instanceof MemberError)) throw error;

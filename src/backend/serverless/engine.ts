@@ -108,6 +108,8 @@ export interface LoadContext {
   readonly prng: Prng;
   /** The ID of the store, if it has to be created. By default it is random. */
   readonly newClusterId?: bigint | undefined;
+  /** The feature level to create the store at or raise it to. No request may raise it further. */
+  readonly featureLevel?: number | undefined;
   readonly onEvent: (event: StoreEvent) => void;
   /** Called with the heap that leases take, whenever that grows. */
   readonly onLeaseGrowth?: (heapBytes: number) => void;

@@ -158,3 +158,12 @@ export function asRequestError(error: unknown): unknown {
   if (!(error instanceof CorruptedPageError)) return error;
   return new StoreDataError(error.message, { cause: error });
 }
+
+/** The error for a request that needs a higher feature level than this instance may raise the store to. */
+export function levelHeldBack(required: number, level: number): RpcError {
+  return new RpcError(
+    GrpcCode.FAILED_PRECONDITION,
+    `kvorum: the request requires feature level ${required}, and the store is at level ${level}; ` +
+      `upgrade all instances, then set featureLevel to ${required} (--feature-level in the command)`,
+  );
+}

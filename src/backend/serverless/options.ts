@@ -83,10 +83,12 @@ export interface StoreOptions extends StoreLocation {
    */
   readonly pollIntervalMs?: number;
   /**
-   * Raises the store's feature level, which cannot be undone and stops instances of older releases.
-   * Calls that need a higher level then fail. Without it, the first such call raises the level.
+   * The feature level at which the store is created, or to which it is raised. Raising cannot be undone,
+   * and stops instances of older releases. Calls that need a higher level fail.
+   *
+   * @default {the newest for a new store; an existing one keeps its level until a call needs more}
    */
-  readonly featureLevel?: number;
+  readonly featureLevel?: number | undefined;
   /**
    * For hosts with an alarm: receives the time (ms since 1970) at which to call `Store.runDue`. It is
    * called while leases exist: on open, after `runDue` and whenever the time moves earlier. It must not
@@ -126,8 +128,6 @@ export interface SharedLogOptions extends LoadContext, OpenOptions, Retention {
   readonly snapshotBytes: number;
   /** Writes a snapshot this long after a quarter of that weight. Only for a store's sole instance. */
   readonly earlySnapshotMs?: number;
-  /** The feature level to raise the store to, and that no request may raise it beyond. */
-  readonly featureLevel?: number | undefined;
   /** Whether the host calls `runDue` when a lease is due. By default, it does if it sets `onDue`. */
   readonly hasAlarm?: boolean;
   /** Receives the wall-clock time at which the host should call `runDue`. */

@@ -1,6 +1,6 @@
 import type { Clock } from "../../base/clock.ts";
 import { type ClusterId, type LeaseId, type MemberId, NO_MEMBER } from "../../base/ids.ts";
-import { COMMANDS_LEVEL, COUNTERS_LEVEL, PAGED_LEVEL } from "../../base/level.ts";
+import { COUNTERS_LEVEL, unpagedLevel } from "../../base/level.ts";
 import { REQUEST_TIMEOUT_BASE_MS, REQUEST_TIMEOUT_MS_PER_MIB } from "../../base/limits.ts";
 import type { Prng } from "../../base/prng.ts";
 import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
@@ -31,7 +31,7 @@ import type { MemberCounts, MemberStatus } from "../status.ts";
 import { Waits } from "../waits.ts";
 import { ChangePoller } from "./log/change_poller.ts";
 import type { Engine, LoadedStore } from "./engine.ts";
-import { asRequestError, timedOut } from "./errors.ts";
+import { asRequestError, levelHeldBack, timedOut } from "./errors.ts";
 import { Freshness, type Instant } from "./log/freshness.ts";
 import { GuardedDatabase } from "./log/guarded_database.ts";
 import { LeaseClock } from "./log/lease_clock.ts";
@@ -216,12 +216,20 @@ export class SharedLog implements Backend, AsyncDisposable {
     if (refusal !== null) return Promise.reject(refusal);
     if (signal?.aborted) return Promise.reject(signal.reason);
     if (levelOf(kind) > this.machine.level) {
-      return this.#reachLevel(levelOf(kind)).then(() => this.propose(kind, body, options));
+      return this.reachLevel(levelOf(kind)).then(() => this.propose(kind, body, options));
     }
     const timeoutMs = options.timeoutMs ??
       REQUEST_TIMEOUT_BASE_MS + REQUEST_TIMEOUT_MS_PER_MIB * body.length / 1_048_576;
     const command = { kind, body, identity: identity ?? null, login };
     return abortable(this.whenFull.withRoom(() => this.#enqueue(command, timeoutMs)), signal);
+  }
+
+  async reachLevel(level: number): Promise<void> {
+    if (level <= this.machine.level) return;
+    const { featureLevel = level } = this.#options;
+    if (level > featureLevel) throw levelHeldBack(level, this.machine.level);
+    const { kind, body } = own.raiseLevelCommand(level);
+    await this.propose(kind, body);
   }
 
   #enqueue(command: QueuedCommand, timeoutMs: number): Promise<CommandResult> {
@@ -253,11 +261,7 @@ export class SharedLog implements Backend, AsyncDisposable {
     if (levelOf(kind) <= this.machine.level) return null;
     // Only calls that no older release has may raise the level, and so stop its instances.
     if (levelOf(kind) >= COUNTERS_LEVEL && this.#options.featureLevel === undefined) return null;
-    return new RpcError(
-      GrpcCode.FAILED_PRECONDITION,
-      `kvorum: the request requires feature level ${levelOf(kind)}, and the store is at level ` +
-        `${this.machine.level}; upgrade all instances, then set featureLevel to ${levelOf(kind)}`,
-    );
+    return levelHeldBack(levelOf(kind), this.machine.level);
   }
 
   #onApplied(applied: AppliedEntry): void {
@@ -402,14 +406,7 @@ export class SharedLog implements Backend, AsyncDisposable {
     this.#leases.restartReports();
     await this.#snapshots.onStarted(loadedWeight);
     this.#engine.afterEntry();
-    // Only paging takes a store to the paged level.
-    const { featureLevel = 0 } = this.#options;
-    await this.#reachLevel(featureLevel === PAGED_LEVEL ? COMMANDS_LEVEL : featureLevel);
-  }
-
-  async #reachLevel(level: number): Promise<void> {
-    const { kind, body } = own.raiseLevelCommand(level);
-    if (level > this.machine.level) await this.propose(kind, body);
+    await this.reachLevel(unpagedLevel(this.#options.featureLevel ?? 0));
   }
 
   #onTail({ nowMs, abandonedLeases = [] }: TabsTail, started: Instant): void {

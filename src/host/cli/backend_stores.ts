@@ -4,7 +4,7 @@
  */
 import { stat } from "node:fs/promises";
 import type { SharedDatabase } from "../../backend/serverless/database.ts";
-import type { StoreLocation } from "../../backend/serverless/options.ts";
+import type { StoreOptions } from "../../backend/serverless/options.ts";
 import { CommandError, reasonOf } from "../../base/command_error.ts";
 import type { BackendSettings } from "../flags/backend_flags.ts";
 import { asCommandError, openBackendDatabase } from "../server/data/backend_database.ts";
@@ -32,7 +32,8 @@ export async function openExisting(
   backend: BackendSettings,
   resources: AsyncDisposableStack,
 ): Promise<Store> {
-  const open = (database: SharedDatabase) => openExistingStore(locationOf(database, invocation));
+  const open = (database: SharedDatabase) =>
+    openExistingStore(optionsOf(database, backend, invocation));
   const store = await openExistingDatabase(backend, resources, open);
   if (store !== null) return resources.use(store);
   throw new CommandError(
@@ -46,10 +47,10 @@ export async function openOrCreate(
   backend: BackendSettings,
   resources: AsyncDisposableStack,
 ): Promise<Store> {
-  const location = locationOf(await openBackendDatabase(backend, resources), invocation);
-  const existing = await openExistingStore(location).catch(explain);
+  const options = optionsOf(await openBackendDatabase(backend, resources), backend, invocation);
+  const existing = await openExistingStore(options).catch(explain);
   if (existing !== null) return resources.use(existing);
-  await (await openStore(location).catch(explain)).close();
+  await (await openStore(options).catch(explain)).close();
   invocation.terminal.printError(
     `kvorum: Created the empty store "${backend.name}" in the database`,
   );
@@ -72,9 +73,13 @@ export async function openInstances(
   return stores.map((store) => ({ client: store.connect({ deadlineMs }), closed: store.closed }));
 }
 
-function locationOf(database: SharedDatabase, { wait }: Invocation): StoreLocation {
+function optionsOf(
+  database: SharedDatabase,
+  { featureLevel }: BackendSettings,
+  { wait }: Invocation,
+): StoreOptions {
   const { signal, deadlineMs } = wait;
-  return { database, signal, openTimeoutMs: deadlineMs && Math.ceil(deadlineMs) };
+  return { database, featureLevel, signal, openTimeoutMs: deadlineMs && Math.ceil(deadlineMs) };
 }
 
 function explain(error: unknown): never {

@@ -41,7 +41,7 @@ export const COUNTER_COMMANDS: readonly Command[] = [
     name: "increment",
     usage: "KEY",
     help: "Add to a counter, and print the new count",
-    description: "A missing key counts as 0. The first use raises the feature level to 5.",
+    description: "A missing key counts as 0. It raises a lower feature level to 5.",
     examples: [["Count within one minute", "kvorum increment hits/ann --ttl 60"]],
     flags: [
       textFlag("by", "The integer to add, which may be negative.", "1"),
@@ -54,8 +54,7 @@ export const COUNTER_COMMANDS: readonly Command[] = [
     name: "touch",
     usage: "KEY SECONDS",
     help: "Set when a key expires",
-    description:
-      "Exits with 1 if the key does not exist. The first use raises the feature level to 5.",
+    description: "Exits with 1 if the key does not exist. It raises a lower feature level to 5.",
     examples: [["Keep a session for another hour", "kvorum touch sessions/7 3600"]],
     flags: [],
     args: [2, 2],

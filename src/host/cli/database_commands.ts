@@ -157,7 +157,7 @@ async function advance(
     return false;
   }
   terminal.printError(
-    `The store is at feature level ${COUNTERS_LEVEL}, which the source's versionstamps require`,
+    `The store has reached feature level ${COUNTERS_LEVEL}, which the source's versionstamps require`,
   );
   return true;
 }

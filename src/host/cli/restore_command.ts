@@ -162,10 +162,11 @@ async function restoreBackend(invocation: Invocation, backend: BackendSettings):
   await using resources = new AsyncDisposableStack();
   let revision: number;
   try {
-    const location = { database: await openBackendDatabase(backend, resources) };
+    const { featureLevel } = backend;
+    const options = { database: await openBackendDatabase(backend, resources), featureLevel };
     revision = read === null
-      ? await restoreBackup(snapshotChunks(path, byteProgress(invocation, "Restoring")), location)
-      : await restoreMachine(read.machine, location);
+      ? await restoreBackup(snapshotChunks(path, byteProgress(invocation, "Restoring")), options)
+      : await restoreMachine(read.machine, options);
   } catch (error) {
     throw asCommandError("restore the backup", error);
   }

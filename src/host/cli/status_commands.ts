@@ -1,6 +1,14 @@
 import { formatBytes } from "../../base/format_bytes.ts";
 import { formatId } from "../../base/ids.ts";
-import { alarms, defragment, disarm, KvorumError, moveLeader } from "../../client/mod.ts";
+import { LEVEL } from "../../base/level.ts";
+import {
+  alarms,
+  defragment,
+  disarm,
+  KvorumError,
+  moveLeader,
+  status as statusOf,
+} from "../../client/mod.ts";
 import type { MemberReport as Report } from "../../client/admin/diagnosis.ts";
 import { withHexIds } from "../../client/hex_ids.ts";
 import { CLUSTER } from "../../proto/cluster.ts";
@@ -174,8 +182,10 @@ async function defrag(invocation: Invocation): Promise<number> {
 }
 
 async function raiseLevel(invocation: Invocation): Promise<number> {
-  const level = parseNumber("level", invocation.args[0]);
-  await callKeys(invocation.client(), KEYS.RaiseLevel, { level }, invocation.wait);
+  const [client, wanted] = [invocation.client(), parseNumber("level", invocation.args[0])];
+  await callKeys(client, KEYS.RaiseLevel, { level: wanted }, invocation.wait);
+  // The store may have been at a higher level already.
+  const level = Math.max(wanted, (await statusOf(client, invocation.wait)).level);
   if (invocation.isJson) invocation.printJson({ level });
   else invocation.print(`The feature level is ${level}`);
   return 0;
@@ -209,7 +219,7 @@ export const STATUS_COMMANDS: readonly Command[] = [
     usage: "LEVEL",
     help: "Raise the feature level, which rules out a rollback",
     description: 'Every member must be up and support the level. "kvorum status" shows both.',
-    examples: [["Let expiring puts take one request", "kvorum level raise 5"]],
+    examples: [["Use every feature of this release", `kvorum level raise ${LEVEL}`]],
     flags: [],
     args: [1, 1],
     run: raiseLevel,

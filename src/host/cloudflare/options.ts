@@ -50,9 +50,9 @@ export interface ObjectOptions {
    */
   readonly retainedRevisions?: number;
   /**
-   * Raises the store's feature level, which cannot be undone. Level 4 converts a store of release 0.4 to
-   * pages at once. With level 3, a new store too stays readable by that release until it outgrows it.
-   * Below level 5, `increment` and `touch` fail. Without this option, their first use raises the level.
+   * The feature level at which the store is created, or to which it is raised for good. Calls that need a
+   * higher one fail. From level 4, a store of release 0.4 converts to pages at once; with level 3, a new
+   * store stays readable by that release until it outgrows it. By default, a new store gets the newest.
    */
   readonly featureLevel?: number;
   /** Receives operational events and must not throw. By default, failures go to `console.error`. */

@@ -112,6 +112,8 @@ export class InProcessMember implements AsyncDisposable {
       prng,
       bootstrap: () => bootstrap === null ? embeddedBootstrap(options) : Promise.resolve(bootstrap),
       attributes: { name, clientUrls },
+      featureLevel: options.featureLevel,
+      startsAtNewestLevel: true,
       connect(identity, roster) {
         const admission = new Admission(roster);
         return peers = new PeerMesh({

@@ -1,4 +1,5 @@
 import type { Clock } from "../../base/clock.ts";
+import { LEVEL, LEVEL_FIRST } from "../../base/level.ts";
 import type { Prng } from "../../base/prng.ts";
 import { atLeast, checkString } from "../../client/arguments.ts";
 import type { Timing } from "../../backend/member/options.ts";
@@ -74,6 +75,13 @@ export interface EmbeddedOptions {
    * @default {2 GiB, with history compacted as that nears}
    */
   readonly maintenance?: Partial<MaintenanceOptions>;
+  /**
+   * The feature level to raise the cluster to once all members support it, which cannot be undone. Calls
+   * that need a higher level fail.
+   *
+   * @default {the newest for a new cluster; an existing one keeps its level until a call needs more}
+   */
+  readonly featureLevel?: number | undefined;
   /** @deprecated Use {@linkcode EmbeddedOptions.maintenance}, which takes precedence. */
   readonly upkeep?: Partial<MaintenanceOptions>;
   /**
@@ -105,6 +113,12 @@ export interface EmbeddedOptions {
 export function checkOptions(options: EmbeddedOptions): void {
   const { name, members = [], timing, maintenance = options.upkeep } = options;
   if (name !== undefined) checkString(name);
+  const level = options.featureLevel ?? LEVEL;
+  if (!Number.isInteger(level) || level < LEVEL_FIRST || level > LEVEL) {
+    throw new TypeError(
+      `Invalid option featureLevel: must be an integer from ${LEVEL_FIRST} to ${LEVEL}`,
+    );
+  }
   for (const member of members) checkString(member.name, "members' name");
   for (const [option, value] of Object.entries(timing ?? {})) atLeast(0, value, option);
   const { quotaBytes = 0, hashCheckIntervalMs = 0, compaction = null } = maintenance ?? {};

@@ -2,10 +2,11 @@ import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { CommandError } from "../../base/command_error.ts";
 import { booleanFlag, type FlagSpec, type FlagValues, textFlag } from "./flags.ts";
+import { LEVEL_FLAG, parseFeatureLevel } from "./level_flag.ts";
 import { parseInteger } from "./values.ts";
 
 /** The flags that name a serverless store. */
-export const STORE_FLAGS: readonly FlagSpec[] = [
+const LOCATION_FLAGS: readonly FlagSpec[] = [
   textFlag(
     "backend",
     "Use a shared database in place of Raft and a data directory: postgres://..., sqlite:PATH, " +
@@ -19,9 +20,12 @@ export const STORE_FLAGS: readonly FlagSpec[] = [
   ),
 ];
 
-/** The flags of an instance of a serverless store. */
+/** The flags of a command that opens a serverless store. */
+export const STORE_FLAGS: readonly FlagSpec[] = [...LOCATION_FLAGS, LEVEL_FLAG];
+
+/** The flags of `kvorum serve` that apply only to an instance of a serverless store. */
 export const BACKEND_FLAGS: readonly FlagSpec[] = [
-  ...STORE_FLAGS,
+  ...LOCATION_FLAGS,
   textFlag(
     "backend-listen-url",
     "Direct PostgreSQL URL for change notifications, if --backend names a pooler.",
@@ -41,6 +45,7 @@ export interface BackendSettings extends BackendTarget {
   readonly name: string;
   readonly schema?: string | undefined;
   readonly isPaged?: boolean;
+  readonly featureLevel?: number | undefined;
   readonly listenUrl?: string | undefined;
   readonly poolSize?: number | undefined;
 }
@@ -67,6 +72,14 @@ export function parseBackend(
   flags: FlagValues,
   raftFlags: readonly string[],
 ): BackendSettings | null {
+  const backend = parseStore(flags, raftFlags);
+  if (backend !== null || parseFeatureLevel(flags) === undefined) return backend;
+  throw new CommandError(
+    "--feature-level requires --backend; for a cluster, pass it to the members",
+  );
+}
+
+function parseStore(flags: FlagValues, raftFlags: readonly string[]): BackendSettings | null {
   requirePostgres(flags, "backend-schema");
   const isPaged = flags.boolean("backend-paged");
   if (isPaged && backendTarget(flags.get("backend"))?.kind !== "sqlite") {
@@ -86,7 +99,8 @@ export function parseBackend(
   const schema = flags.get("backend-schema") || undefined;
   const conflict = raftFlags.find((name) => flags.isGiven(name));
   if (conflict === undefined) {
-    return { ...target, name: flags.get("backend-name"), schema, isPaged };
+    const featureLevel = parseFeatureLevel(flags);
+    return { ...target, name: flags.get("backend-name"), schema, isPaged, featureLevel };
   }
   throw new CommandError(`--${conflict} applies to a Raft member: remove it or --backend`);
 }
@@ -96,7 +110,7 @@ export function parseServedBackend(
   flags: FlagValues,
   raftFlags: readonly string[],
 ): BackendSettings | null {
-  const backend = parseBackend(flags, raftFlags);
+  const backend = parseStore(flags, raftFlags);
   requirePostgres(flags, "backend-listen-url");
   requirePostgres(flags, "backend-pool-size");
   if (backend?.kind !== "postgres") return backend;

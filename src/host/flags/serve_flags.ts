@@ -8,6 +8,7 @@ import {
 } from "./client_port_flags.ts";
 import { CLUSTER_FLAGS, type ClusterSettings, parseCluster } from "./cluster_flags.ts";
 import { CommandError } from "../../base/command_error.ts";
+import { AUTH_LEVEL } from "../../base/level.ts";
 import { type ConfigFile, readConfigFile } from "./config_file.ts";
 import { DISCOVERY_FLAGS, type DiscoverySettings, parseDiscovery } from "./discovery_flags.ts";
 import type { Environment } from "./environment.ts";
@@ -30,6 +31,7 @@ import {
 } from "./flags.ts";
 import type { FlagNote } from "../../net/tls/settings.ts";
 import type { FlagSections } from "./help_page.ts";
+import { LEVEL_FLAG, parseFeatureLevel } from "./level_flag.ts";
 import { isWildcard } from "./listen_url.ts";
 import { LOG_FLAGS, type LogLevel, parseLogLevel, parseLogOutputs } from "./log_flags.ts";
 import { parseSecure, SECURE_FLAGS, secureDefaults, type SecureSettings } from "./secure_flags.ts";
@@ -51,6 +53,7 @@ export const SERVE_FLAG_SECTIONS: FlagSections = {
     textFlag("name", "Human-readable name of this member.", "default"),
     textFlag("config-file", "YAML configuration file. Other flags and variables are then ignored."),
     FEATURE_GATES_FLAG,
+    LEVEL_FLAG,
     booleanFlag("exit-with-stdin", "Shut down when standard input closes."),
   ],
   Storage: STORAGE_FLAGS,
@@ -79,6 +82,8 @@ const RAFT_FLAGS: readonly string[] = [
 export interface ServeOptions
   extends ClusterSettings, SharedPortSettings, StorageSettings, BrowserSettings, FeatureGates {
   readonly name: string;
+  /** Undefined unless the operator pins the level. */
+  readonly featureLevel: number | undefined;
   /** Null if the operator manages certificates and users. */
   readonly secure: SecureSettings | null;
   /** The shared database of a serverless instance, or null for a Raft member. */
@@ -114,6 +119,10 @@ export async function parseServeOptions(
   const given = read(specs);
   const backend = parseServedBackend(given, RAFT_FLAGS);
   const secure = parseSecure(given);
+  const featureLevel = parseFeatureLevel(given);
+  if (secure !== null && (featureLevel ?? AUTH_LEVEL) < AUTH_LEVEL) {
+    throw new CommandError(`--secure requires a --feature-level of at least ${AUTH_LEVEL}`);
+  }
   const defaults = secure === null ? {} : secureDefaults(given, secure);
   const flags = read(
     specs.map((spec) => ({ ...spec, default: defaults[spec.name] ?? spec.default })),
@@ -130,6 +139,7 @@ export async function parseServeOptions(
   const peerTls = parseTls(flags, "peer-", peersAreSecure, `${storage.dataDir}/fixtures/peer`);
   return {
     name,
+    featureLevel,
     secure,
     backend,
     keepsAllHistory: !storage.maintenance.compactsNearQuota &&

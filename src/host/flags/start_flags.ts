@@ -1,5 +1,6 @@
 import { CommandError } from "../../base/command_error.ts";
 import { booleanFlag, type FlagSpec, numberFlag, parseFlags, textFlag } from "./flags.ts";
+import { LEVEL_FLAG, parseFeatureLevel } from "./level_flag.ts";
 import { STORAGE_FLAG, STORAGES } from "./storage_flags.ts";
 
 const MEMBERS_FLAG = numberFlag(
@@ -23,6 +24,7 @@ export const START_FLAGS: readonly FlagSpec[] = [
   MEMBERS_FLAG,
   textFlag("data", "Directory for the members' data.", "./kvorum-data"),
   STORAGE_FLAG,
+  LEVEL_FLAG,
   textFlag("cors", "Comma-separated browser origins to allow, or * for all."),
   booleanFlag(
     "secure",
@@ -68,6 +70,7 @@ export function planStart(args: readonly string[]): StartPlan {
     );
   }
   const storage = flags.oneOf("storage", STORAGES);
+  const level = parseFeatureLevel(flags);
   const names = Array.from({ length: count }, (_, i) => `n${i + 1}`);
   const isSecure = flags.boolean("secure");
   const scheme = isSecure ? "https" : "http";
@@ -103,6 +106,7 @@ export function planStart(args: readonly string[]): StartPlan {
       "--cors",
       flags.get("cors"),
       "--exit-with-stdin",
+      ...(level === undefined ? [] : ["--feature-level", String(level)]),
       ...(secureDir === null ? [] : ["--secure", "--secure-dir", secureDir]),
     ],
   }));

@@ -307,6 +307,8 @@ async function openMember(
     maintenance: options.maintenance,
     checksDataAtStart: options.checksDataAtStart,
     defersCommitNotices: true,
+    featureLevel: options.featureLevel,
+    startsAtNewestLevel: true,
     onEvent: (event) => {
       metrics.events.onEvent(event);
       logMemberEvent(logger, self, event);

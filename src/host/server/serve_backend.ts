@@ -115,6 +115,7 @@ async function openLog(
       ...DEFAULT_SETTINGS,
       ...machine,
       memory,
+      featureLevel: backend.featureLevel,
       database: await openBackendDatabase(backend, resources),
       clock: SERVER_CLOCK,
       signal,

@@ -10,7 +10,11 @@ import { asRequestError, StoreDataError } from "../../backend/serverless/errors.
 import { forCaller } from "./caller_error.ts";
 import { GuardedDatabase } from "../../backend/serverless/log/guarded_database.ts";
 import { retryWhileUnavailable } from "../../backend/serverless/log/open_retry.ts";
-import { settingsOf, type StoreLocation } from "../../backend/serverless/options.ts";
+import {
+  settingsOf,
+  type StoreLocation,
+  type StoreOptions,
+} from "../../backend/serverless/options.ts";
 import type { SharedLogOptions } from "../../backend/serverless/shared_log.ts";
 
 /**
@@ -44,16 +48,16 @@ export async function restoreStore(backup: BackupSource, location: StoreLocation
 /** Like {@linkcode restoreStore}, but leaves the database open and returns the store's revision. */
 export async function restoreBackup(
   backup: BackupSource,
-  location: StoreLocation,
+  options: StoreOptions,
 ): Promise<number> {
-  const settings = settingsOf(location);
+  const settings = settingsOf(options);
   const loader = settings.database.loader ?? MEMORY_LOADER;
   return await createFrom(settings, await loader.readBackup(backup, settings.clock));
 }
 
 /** The same for the state of `machine`. */
-export function restoreMachine(machine: Machine, location: StoreLocation): Promise<number> {
-  return createFrom(settingsOf(location), builderOf(machine));
+export function restoreMachine(machine: Machine, options: StoreOptions): Promise<number> {
+  return createFrom(settingsOf(options), builderOf(machine));
 }
 
 async function createFrom(settings: SharedLogOptions, build: StoreBuilder): Promise<number> {

@@ -1,5 +1,5 @@
 import { GuardedDatabase } from "../../backend/serverless/log/guarded_database.ts";
-import { settingsOf, type StoreLocation } from "../../backend/serverless/options.ts";
+import { settingsOf, type StoreOptions } from "../../backend/serverless/options.ts";
 import { retryWhileUnavailable } from "../../backend/serverless/log/open_retry.ts";
 import { openStore, type Store } from "./store.ts";
 
@@ -9,13 +9,13 @@ import { openStore, type Store } from "./store.ts";
  *
  * @returns null if the store does not exist
  */
-export async function openExistingStore(location: StoreLocation): Promise<Store | null> {
-  const settings = settingsOf(location);
+export async function openExistingStore(options: StoreOptions): Promise<Store | null> {
+  const settings = settingsOf(options);
   // Failures reach the caller as errors.
   const onEvent = () => {};
   const guarded = new GuardedDatabase(settings.database, settings.clock, onEvent);
   const pointer = await retryWhileUnavailable(guarded, settings, () => guarded.readSnapshot());
   if (pointer === null) return null;
   const limits = { retainedRevisions: Infinity, quotaBytes: Number.MAX_SAFE_INTEGER };
-  return await openStore({ ...location, ...limits, onEvent });
+  return await openStore({ ...options, ...limits, onEvent });
 }

@@ -37,6 +37,8 @@ export type NodeOptions = Partial<
     | "maintenance"
     | "checksDataAtStart"
     | "levelMax"
+    | "featureLevel"
+    | "startsAtNewestLevel"
     | "defersCommitNotices"
     | "machine"
     | "clock"
@@ -81,6 +83,11 @@ export class VirtualCluster implements AsyncDisposable {
       peerUrls: [`test://${i + 1}`],
       isLearner: false,
     }));
+  }
+
+  /** A cluster none of whose members has started. */
+  static stopped(size: number): VirtualCluster {
+    return new VirtualCluster(size, {});
   }
 
   /** Starts a cluster and waits for its leader. */

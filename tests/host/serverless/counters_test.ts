@@ -12,6 +12,7 @@ import { until } from "../../support/until.ts";
 
 Deno.test("instances of a store count together, and the first increment raises its level", async () => {
   using kv = await Deno.openKv(":memory:");
+  await (await openStore({ kv, featureLevel: 3 })).close();
   await using first = await openStore({ kv });
   await using second = await openStore({ kv });
   await first.client.put("k", "v", { ttlSeconds: 600 });
@@ -42,7 +43,7 @@ Deno.test("featureLevel keeps a store below level 5, or raises it to that", asyn
 
 Deno.test("a counter's lease stays its own in a restored backup, and expires there", async () => {
   using kv = await Deno.openKv(":memory:");
-  await using source = await openStore({ kv });
+  await using source = await openStore({ kv, featureLevel: 5 });
   const { revision } = await source.client.increment("n", { ttlSeconds: 600 });
   const path = `${tempDirectory()}/copy.db`;
   await restoreStore(await new Response(snapshot(source.client)).bytes(), {

@@ -30,7 +30,7 @@ interface LevelsContext {
   readonly raft: Pick<RaftNode, "isReconfiguring">;
   readonly machine: Machine;
   readonly calls: PeerCalls;
-  /** The highest feature level that this member supports. */
+  /** The highest feature level that this member confirms. */
   readonly levelMax: number;
   nowMs(): number;
   /** Whether this member leads and has applied an entry of its own term. */
@@ -96,7 +96,13 @@ export class Levels {
     }
   }
 
-  async #requireSupport(level: number): Promise<void> {
+  /** The highest level that every member confirms, or 0 if one does not respond. */
+  async commonLevel(): Promise<number> {
+    return Math.min(...(await this.#support()).map(({ level }) => level));
+  }
+
+  /** The name of each member, and the level that it confirms. */
+  async #support(): Promise<{ name: string; level: number }[]> {
     const known = new Map<MemberId, number>();
     await Promise.all(
       this.#members().map(async ({ id }) => {
@@ -105,13 +111,16 @@ export class Levels {
     );
     // Re-read the table: a member added meanwhile must confirm too, and a removed one need not.
     const members = this.#members();
-    if (!members.every(({ id }) => known.has(id))) return await this.#requireSupport(level);
-    const behind = members.filter(({ id }) => (known.get(id) ?? 0) < level)
-      .map(({ id, name }) => name || formatId(id));
+    if (!members.every(({ id }) => known.has(id))) return await this.#support();
+    return members.map(({ id, name }) => ({ name: name || formatId(id), level: known.get(id)! }));
+  }
+
+  async #requireSupport(level: number): Promise<void> {
+    const behind = (await this.#support()).filter((it) => it.level < level).map(({ name }) => name);
     if (behind.length === 0) return;
     const reason =
       `Requires feature level ${level}; no support confirmed by ${behind.join(", ")}: ` +
-      "upgrade all members, and start or remove any that are down";
+      "upgrade all members, start or remove any that are down, and check their --feature-level";
     this.#context.onEvent({ type: "levelHeldBack", reason });
     throw new MemberError("not capable", reason);
   }

@@ -1,6 +1,6 @@
 import type { Clock } from "../../../base/clock.ts";
 import { STORAGE_ID_BYTES } from "../../../base/storage_identity.ts";
-import { COMMANDS_LEVEL } from "../../../base/level.ts";
+import { COMMANDS_LEVEL, LEVEL, unpagedLevel } from "../../../base/level.ts";
 import { type Prng, randomBytes } from "../../../base/prng.ts";
 import type { Machine } from "../../../core/state_machine/machine.ts";
 import type { MachineSnapshot } from "../../../core/state_machine/machine_snapshot.ts";
@@ -29,9 +29,13 @@ interface CreationContext {
   readonly clock: Clock;
   readonly prng: Prng;
   readonly newClusterId?: bigint | undefined;
+  readonly featureLevel?: number | undefined;
 }
 
-/** Loads the store's last snapshot or checkpoint. It first creates the store, if that does not exist. */
+/**
+ * Loads the store's last snapshot or checkpoint. If the store does not exist, it first creates an
+ * empty one, by default at the newest feature level.
+ */
 export async function loadOrCreate(
   database: SharedDatabase,
   build: StoreBuilder,
@@ -41,7 +45,7 @@ export async function loadOrCreate(
     const snapshot = await loadSnapshot(database);
     if (snapshot !== null) return snapshot;
     await refuseUnfinishedRestore(database);
-    await createStore(database, build, context);
+    await createStore(database, build, { ...context, featureLevel: context.featureLevel ?? LEVEL });
   }
 }
 
@@ -53,7 +57,7 @@ export async function loadOrCreate(
 export async function createStore(
   database: SharedDatabase,
   build: StoreBuilder,
-  { clock, prng, newClusterId }: CreationContext,
+  { clock, prng, newClusterId, featureLevel = 0 }: CreationContext,
 ): Promise<number | null> {
   const { machine, snapshot } = await build(database);
   const { tip, nowMs = Math.floor(clock.wallMs()) } = await database.read(1);
@@ -72,8 +76,9 @@ export async function createStore(
     isLearner: false,
     instanceId: randomBytes(prng, STORAGE_ID_BYTES),
   }]);
-  if (machine.level < COMMANDS_LEVEL) {
-    machine.apply(stampBatch(encodeCommands([raiseLevelCommand(COMMANDS_LEVEL)]), 0));
+  const level = Math.max(COMMANDS_LEVEL, unpagedLevel(featureLevel));
+  if (machine.level < level) {
+    machine.apply(stampBatch(encodeCommands([raiseLevelCommand(level)]), 0));
   }
   const position = {
     clusterId,

@@ -10,7 +10,7 @@
 import { assert } from "../../../base/assert.ts";
 import { ByteReader } from "../../../base/byte_reader.ts";
 import { ByteWriter } from "../../../base/byte_writer.ts";
-import { COMMANDS_LEVEL, LEVEL, PAGED_LEVEL } from "../../../base/level.ts";
+import { LEVEL, PAGED_LEVEL, unpagedLevel } from "../../../base/level.ts";
 import { HashPass } from "../../mvcc/hash_kv.ts";
 import { hashBytes } from "../../mvcc/index/key_hash.ts";
 import { PagedContainers } from "../../mvcc/paged/paged_containers.ts";
@@ -303,7 +303,7 @@ export class PagedMachine extends Machine implements Freezer {
     release: () => void,
   ): PagedBackup {
     // The paged level changes only how state is stored, so the previous release can restore the backup.
-    const level = this.level === PAGED_LEVEL ? COMMANDS_LEVEL : this.level;
+    const level = unpagedLevel(this.level);
     const tables = new ByteWriter(1_024);
     for (const table of this.tables.slice(1)) table.snapshot(tables, level, true);
     const state = { content, leaseClockMs: this.leases.clockMs, level, revision, compactRevision };

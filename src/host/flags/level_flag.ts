@@ -1,0 +1,22 @@
+import { CommandError } from "../../base/command_error.ts";
+import { LEVEL, LEVEL_FIRST } from "../../base/level.ts";
+import { type FlagSpec, type FlagValues, textFlag } from "./flags.ts";
+import { parseInteger } from "./values.ts";
+
+/** The flag that pins the feature level of a cluster or a serverless store. */
+export const LEVEL_FLAG: FlagSpec = textFlag(
+  "feature-level",
+  "Create the store at this feature level or raise it to it, and let no request raise it further. " +
+    "By default a new store gets the newest level.",
+);
+
+/** Reads the flag, or returns undefined if it is empty. @throws {CommandError} */
+export function parseFeatureLevel(flags: FlagValues): number | undefined {
+  const text = flags.get(LEVEL_FLAG.name);
+  if (text === "") return undefined;
+  const level = parseInteger(text);
+  if (level !== null && level >= LEVEL_FIRST && level <= LEVEL) return level;
+  throw new CommandError(
+    `--feature-level must be an integer from ${LEVEL_FIRST} to ${LEVEL}: it is "${text}"`,
+  );
+}
