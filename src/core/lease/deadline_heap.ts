@@ -12,6 +12,11 @@ export class DeadlineHeap<Item> {
     return this.#items.length;
   }
 
+  /** The time at which the earliest item was queued to be due, or `Infinity`. */
+  get soonestMs(): number {
+    return this.#dueMs[0] ?? Infinity;
+  }
+
   /** Queues `item` for `dueMs`. */
   push(dueMs: number, item: Item): void {
     let at = this.#items.length;

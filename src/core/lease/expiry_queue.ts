@@ -1,18 +1,14 @@
 import type { LeaseId } from "../../base/ids.ts";
-import { DeadlineHeap } from "./deadline_heap.ts";
+import { LeaseOrder } from "./lease_order.ts";
 import type { Lease, LeaseObserver, Leases } from "./leases.ts";
 
 /** How long to wait for a proposed expiry to be applied before proposing it again. */
 export const LEASE_END_RETRY_MS = 500;
 
-/**
- * Leases in order of deadline, from which the leader proposes expiries. It is local, not
- * replicated, state. Renewals cost nothing here: a renewed lease is requeued when its old deadline
- * comes up.
- */
+/** The leases from which the leader proposes expiries. It is local, not replicated, state. */
 export class ExpiryQueue implements LeaseObserver {
   readonly #table: Leases;
-  #ends = new DeadlineHeap<Lease>();
+  #ends = new LeaseOrder();
 
   constructor(table: Leases) {
     this.#table = table;
@@ -32,7 +28,7 @@ export class ExpiryQueue implements LeaseObserver {
   /** Stops observing the table and empties the queue. */
   close(): void {
     this.#table.observe(null);
-    this.#ends = new DeadlineHeap();
+    this.#ends = new LeaseOrder();
   }
 
   /**
@@ -45,29 +41,22 @@ export class ExpiryQueue implements LeaseObserver {
     const ids: LeaseId[] = [];
     let keyCount = 0;
     while (ids.length < limit && keyCount < keysMax) {
-      const lease = this.#ends.popDue(clockMs);
+      const lease = this.#ends.popEnded(clockMs);
       if (lease === undefined) break;
-      if (lease.isRemoved) continue;
-      if (lease.endsMs > clockMs) {
-        this.#ends.push(lease.endsMs, lease);
-      } else {
-        ids.push(lease.id);
-        keyCount += lease.keyCount;
-        this.#ends.push(clockMs + LEASE_END_RETRY_MS, lease);
-      }
+      ids.push(lease.id);
+      keyCount += lease.keyCount;
+      this.#ends.add(lease, clockMs + LEASE_END_RETRY_MS);
     }
     return ids;
   }
 
   /** @inheritdoc */
   granted(lease: Lease): void {
-    this.#ends.push(lease.endsMs, lease);
+    this.#ends.add(lease);
   }
 
-  /** Purges revoked leases once they make up most of the heap, which bounds its size. */
+  /** @inheritdoc */
   revoked(): void {
-    if (this.#ends.size > 2 * this.#table.size + 1_024) {
-      this.#ends.retain((lease) => !lease.isRemoved);
-    }
+    this.#ends.purge(this.#table.size);
   }
 }

@@ -13,6 +13,7 @@ import { latin1, latin1Bytes } from "../../base/bytes.ts";
 import type { LeaseId } from "../../base/ids.ts";
 import { LARGE_LEASE_KEYS, LEASE_BYTES } from "../../base/limits.ts";
 import type { KeySet } from "../mvcc/key_set.ts";
+import { LeaseOrder } from "./lease_order.ts";
 import type { Lease, LeaseCounts, LeaseObserver, Leases } from "./leases.ts";
 import { textMatcherOf } from "./text_matcher.ts";
 
@@ -82,6 +83,8 @@ export class LeaseTable implements Leases {
   /** Counters since the process started. They are not replicated. */
   readonly counts: LeaseCounts = { granted: 0, renewed: 0, revoked: 0, expired: 0 };
   #observer: LeaseObserver | null = null;
+  /** Built at the first search by deadline, which a Raft member never makes. */
+  #order: LeaseOrder | null = null;
   #clockMs = 0;
   #attachedTotal = 0;
 
@@ -140,21 +143,26 @@ export class LeaseTable implements Leases {
     return this.#leases.values();
   }
 
-  /** The earliest deadline, by a scan of all leases. */
+  /** @inheritdoc */
   soonestEndMs(): number {
-    let soonestMs = Infinity;
-    for (const { endsMs } of this.#leases.values()) soonestMs = Math.min(soonestMs, endsMs);
-    return soonestMs;
+    return this.#ordered().soonestEndMs();
   }
 
-  /** The leases that end by `endMs`, in grant order. */
+  /** @inheritdoc */
   due(endMs: number, countMax: number): LeaseId[] {
-    const ids: LeaseId[] = [];
-    for (const { id, endsMs } of this.#leases.values()) {
-      if (ids.length >= countMax) break;
-      if (endsMs <= endMs) ids.push(id);
+    const order = this.#ordered();
+    const leases: Lease[] = [];
+    while (leases.length < countMax) {
+      const lease = order.popEnded(endMs);
+      if (lease === undefined) break;
+      leases.push(lease);
     }
-    return ids;
+    for (const lease of leases) order.add(lease);
+    return leases.map(({ id }) => id);
+  }
+
+  #ordered(): LeaseOrder {
+    return this.#order ??= new LeaseOrder(this.#leases.values());
   }
 
   /** Advances the lease clock to an entry's timestamp. An earlier timestamp is ignored. */
@@ -180,6 +188,7 @@ export class LeaseTable implements Leases {
       isRemoved: false,
     };
     this.#leases.set(id, lease);
+    this.#order?.add(lease);
     this.counts.granted++;
     this.#onGrowth(this.heapBytes);
     this.#observer?.granted(lease);
@@ -212,6 +221,7 @@ export class LeaseTable implements Leases {
     this.#attachedKeyCount -= lease.keyCount;
     this.#leases.delete(id);
     lease.isRemoved = true;
+    this.#order?.purge(this.#leases.size);
     this.counts.revoked++;
     if (lease.endsMs <= this.#clockMs) this.counts.expired++;
     this.#observer?.revoked();
@@ -371,6 +381,7 @@ export class LeaseTable implements Leases {
   restore(reader: ByteReader): void {
     for (const lease of this.#leases.values()) lease.isRemoved = true;
     this.#leases.clear();
+    this.#order = null;
     this.#attachments.clear();
     this.#attachedKeyCount = 0;
     this.#attachedKeyBytes = 0;

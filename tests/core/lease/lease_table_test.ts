@@ -166,3 +166,40 @@ Deno.test("LeaseTable.counts counts grants, renewals, revocations and expiries",
   leases.revoke(1n);
   assertEquals(leases.counts, { granted: 2, renewed: 1, revoked: 2, expired: 1 });
 });
+
+Deno.test("LeaseTable finds due leases as a scan does, through renewals and restores", () => {
+  const step = fc.tuple(fc.nat(5), fc.bigInt(1n, 12n), fc.integer({ min: 1, max: 6 }));
+  fc.assert(fc.property(fc.array(step, { minLength: 40, maxLength: 200 }), (steps) => {
+    const table = new LeaseTable();
+    for (const [action, id, seconds] of steps) {
+      if (action <= 1) table.grant(id, seconds);
+      else if (action === 2) table.renew(id);
+      else if (action === 3) table.revoke(id);
+      else if (action === 4) table.advance(table.clockMs + 400 * seconds);
+      else {
+        const writer = new ByteWriter();
+        table.snapshot(writer);
+        table.restore(new ByteReader(writer.copy()));
+      }
+      const ends = Array.from(table.list(), ({ endsMs }) => endsMs).sort((a, b) => a - b);
+      assertEquals(table.soonestEndMs(), ends[0] ?? Infinity);
+      const due = table.due(table.clockMs, seconds);
+      const expectedCount = Math.min(seconds, ends.filter((ms) => ms <= table.clockMs).length);
+      assertEquals([new Set(due).size, due.length], [expectedCount, expectedCount]);
+      assertEquals(due.filter((id) => !table.isExpired(id)), []);
+    }
+  }));
+});
+
+Deno.test("LeaseTable finds due leases without reading the others", () => {
+  const table = new LeaseTable();
+  let readCount = 0;
+  for (let id = 1n; id <= 1_000n; id++) {
+    table.grant(id, 1_000);
+    Object.defineProperty(table.get(id), "endsMs", { get: () => (readCount++, 1_000_000) });
+  }
+  table.grant(-1n, 1);
+  assertEquals(table.soonestEndMs(), 1_000);
+  readCount = 0;
+  assertEquals([table.soonestEndMs(), table.due(5_000, 100), readCount], [1_000, [-1n], 0]);
+});
