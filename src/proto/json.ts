@@ -2,6 +2,7 @@
 import { decodeBase64, encodeBase64 } from "./base64.ts";
 import { create, isZero, schemaOf } from "./codec.ts";
 import { fieldsByJsonName, jsonNamesOf } from "./json_names.ts";
+import { ExpiringPutRequest, IncrementRequest, TouchRequest } from "./keys.ts";
 import type { Field, FieldKind, MessageSchema } from "./schema.ts";
 import { MESSAGE_DEPTH_MAX } from "./wire_reader.ts";
 import { splittableSchemaOf } from "./repeated_fields.ts";
@@ -59,7 +60,7 @@ function messageFromJson<T extends object>(
   const fields = message as Record<string, unknown>;
   const known = fieldsByJsonName(schema);
   const seen = new Set<Field | string>();
-  for (const [name, content] of Object.entries(value)) {
+  for (const [name, content] of Object.entries(withTtlAliases(schema, value))) {
     const field = known.get(name);
     if (field === undefined) continue;
     if (seen.has(field)) {
@@ -85,6 +86,13 @@ function messageFromJson<T extends object>(
     if (parsed !== undefined) fields[field.key] = parsed;
   }
   return message;
+}
+
+/** Ignoring another spelling of `TTL`, as etcd's requests do, would make an expiring key permanent. */
+function withTtlAliases(schema: object, value: { ttl?: unknown; ttlSeconds?: unknown }): object {
+  const isOwn = schema === IncrementRequest || schema === ExpiringPutRequest ||
+    schema === TouchRequest;
+  return isOwn ? { TTL: value.ttl ?? value.ttlSeconds ?? null, ...value } : value;
 }
 
 /** The value of a field, or undefined for one that is ignored. */

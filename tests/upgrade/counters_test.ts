@@ -22,9 +22,10 @@ Deno.test("a cluster rolls back until its first increment, which waits for every
   ignore,
 }, async () => {
   const old = await checkOut(RELEASES["0.5.0"]);
-  await using cluster = new LocalCluster(3, ["--storage", "file"]);
+  await using cluster = new LocalCluster(3, ["--storage", "file"], old.program);
   await cluster.start();
   const [first, , last] = cluster.members;
+  for (const member of cluster.members) await replace(member, KVORUM);
   await using client = connect(first.clientUrl, { deadlineMs });
   await client.put("before", "v", TTL);
   assertEquals((await client.getWithTtl("before")).kv.text(), "v");
@@ -62,11 +63,11 @@ Deno.test(
   async () => {
     const { root } = await checkOut(RELEASES["0.5.0"]);
     using kv = await Deno.openKv(":memory:");
-    await using store = await openStore({ kv });
     await using old = await (await import(`${root}/src/host/serverless/mod.ts`)).openStore({
       kv,
       onEvent() {},
     });
+    await using store = await openStore({ kv });
     await store.client.put("k", "v", TTL);
     assertEquals((await old.client.get("k")).text(), "v");
     await store.client.increment("n");

@@ -88,15 +88,15 @@ Deno.test({
     const before = await checkOut(LEVEL_2);
     const dir = await Deno.makeTempDir({ prefix: "kvorum-newcomer-" });
     const program = await programWithNewFeature(dir);
-    await using cluster = new LocalCluster(3, ["--storage", "file"], program);
+    await using cluster = new LocalCluster(3, ["--storage", "file"], before.program);
     await cluster.start();
-    const [first, , last] = cluster.members;
+    const [first, second, last] = cluster.members;
     const addUser = async () => {
       const body = JSON.stringify({ name: "ann", options: { no_password: true } });
       const response = await fetch(`${first.clientUrl}/v3/auth/user/add`, { method: "POST", body });
       return (await response.json()).message ?? "added";
     };
-    await replace(last, before.program);
+    for (const member of [first, second]) await replace(member, program);
     assertEquals(await addUser(), "etcdserver: not capable");
     await first.line("no support confirmed by n3");
     assert(await first.call("/v3/kv/put", { key: "YQ==" }) !== null);

@@ -7,14 +7,12 @@ import { create, encodeToBytes } from "../../proto/codec.ts";
 import { CommandKind } from "../../proto/command.ts";
 import {
   countsOrTouches,
-  type ExtendedOp,
   ExtendedTxnRequest,
   type ExtendedTxnResponse,
   type GetRequest,
   type GetResponse,
   type IncrementRequest,
   type IncrementResponse,
-  mapOperations,
   outlineOfTxn,
   type RaiseLevelRequest,
   type TouchRequest,
@@ -45,8 +43,8 @@ export class KeysService {
     const reason = checkTtls(request);
     if (reason !== null) throw rpcError(reason);
     if (this.#backend.machine.level < COUNTERS_LEVEL) await this.#admitFirstUse(request, context);
-    const granted = mapOperations(request, (op) => this.#withMinimumTtl(op));
-    const body = encodeToBytes(ExtendedTxnRequest, granted);
+    // The minimum TTL of leases lets a renewal outlast an election. A key's own TTL has no renewals.
+    const body = encodeToBytes(ExtendedTxnRequest, request);
     return await this.#kv.writeTxn(outline, CommandKind.ExtendedTxn, body, context);
   }
 
@@ -97,15 +95,5 @@ export class KeysService {
     const user = auth.isEnabled ? auth.rightsOf(context.caller) : null;
     if (typeof user === "string") throw rpcError(user);
     if (user !== null && !mayExtendedTxn(user, request)) throw rpcError("permission denied");
-  }
-
-  #withMinimumTtl(op: ExtendedOp): ExtendedOp {
-    const raised = <T extends { ttl: number }>(request: T): T =>
-      request.ttl === 0
-        ? request
-        : { ...request, ttl: Math.max(request.ttl, this.#backend.leaseSecondsMin) };
-    if (op.requestExpiringPut) return { requestExpiringPut: raised(op.requestExpiringPut) };
-    if (op.requestIncrement) return { requestIncrement: raised(op.requestIncrement) };
-    return op.requestTouch ? { requestTouch: raised(op.requestTouch) } : op;
   }
 }

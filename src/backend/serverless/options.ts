@@ -72,7 +72,7 @@ export interface StoreOptions extends StoreLocation {
    * The largest expected difference (ms) between the instances' clocks. Leases expire this much later.
    * Does not apply to PostgreSQL, where leases follow the database's clock.
    *
-   * @default {500}
+   * @default {500} or no delay on SQLite, whose instances share one clock
    */
   readonly clockSkewMs?: number;
   /**
@@ -108,6 +108,8 @@ export interface ExtendedDatabase extends SharedDatabase {
   /** Without it, the store is held in memory. */
   readonly loader?: EngineLoader | undefined;
   readonly tabs?: Tabs;
+  /** Whether all instances read the same wall clock, so that leases need not expire late. */
+  readonly hasOneClock?: boolean;
   /** Returns unused space to the file system. */
   shrink?(): Promise<void>;
   /** Applies as much of a paged store's log as it can, and writes nothing. */
@@ -122,7 +124,7 @@ export interface SharedLogOptions extends LoadContext, OpenOptions, Retention {
   readonly requestBytesMax: number;
   /** The URLs at which this instance serves clients, for the member list. */
   readonly clientUrls?: readonly string[];
-  readonly clockSkewMs: number;
+  readonly clockSkewMs?: number;
   readonly pollIntervalMs: number;
   /** The weight of the log between two snapshots, in bytes. */
   readonly snapshotBytes: number;
@@ -142,7 +144,6 @@ export const DEFAULT_SETTINGS: Omit<SharedLogOptions, "database"> = {
   prng: PLATFORM_PRNG,
   quotaBytes: MEMORY_LOADER.quotaBytes,
   requestBytesMax: REQUEST_BYTES_MAX,
-  clockSkewMs: 500,
   pollIntervalMs: 1_000,
   snapshotBytes: 1_048_576,
   onEvent: logFailure,

@@ -143,7 +143,7 @@ export class SharedLog implements Backend, AsyncDisposable {
     this.instanceId = machine.members.list()[0].instanceId;
 
     const state = this.#state = new LogState(engine, store.position, (it) => this.#onApplied(it));
-    const leaseClock = this.#leaseClock = new LeaseClock(state, clock, options.clockSkewMs);
+    const leaseClock = this.#leaseClock = new LeaseClock(state, options);
     const leases = this.#leases = new LeaseExpiry({ ...options, engine, leaseClock });
     const freshness = new Freshness(clock, STALE_INTERVALS * options.pollIntervalMs);
     const context = { ...options, database, engine, state, leaseClock, leases, freshness, fail };

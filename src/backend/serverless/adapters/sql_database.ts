@@ -53,6 +53,7 @@ export class SqlDatabase implements SalvagedDatabase {
   readonly kind: string;
   readonly isExclusive: boolean;
   readonly entryBytesMax = BLOB_BYTES_MAX;
+  readonly hasOneClock = true;
   /** Null unless the store may be paged. */
   readonly pages: SqlPages | null;
   readonly loader: PagedLoader | undefined;

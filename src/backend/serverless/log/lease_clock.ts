@@ -6,11 +6,20 @@ import type { LogState } from "./log_state.ts";
 const JUMP_MS_MAX = 365 * 86_400_000;
 /** A reading of the database's clock that may be this far behind is repeated before the next append. */
 const LAG_MS_MAX = 100;
+/** The default for the largest difference between the clocks of instances. */
+const SKEW_MS_DEFAULT = 500;
+
+/** What the lease clock needs of its instance's options. */
+interface LeaseClockOptions {
+  readonly clock: Clock;
+  readonly clockSkewMs?: number;
+  readonly database: { readonly hasOneClock?: boolean };
+}
 
 /**
  * The lease clock is a time source plus an offset that entries carry, so it runs while no instance does.
  * The source is the database's clock if it has one. Otherwise it is each instance's wall clock, and
- * leases expire `skewMs` late to cover the difference between instances.
+ * leases expire late to cover the difference between instances on several machines.
  *
  * The machine's clock never goes back, so one entry from a clock that is a year ahead would stop expiry
  * for a year. An instance that finds itself behind the log by more than the skew therefore raises its
@@ -20,6 +29,8 @@ export class LeaseClock {
   readonly #state: LogState;
   readonly #clock: Clock;
   readonly #skewMs: number;
+  /** How late leases expire by the instances' wall clocks. */
+  readonly #delayMs: number;
   /** The database's time minus the monotonic clock, or null if the database has no clock. */
   #databaseAheadMs: number | null = null;
   /** Whether that estimate rests on a slow read alone. */
@@ -28,10 +39,11 @@ export class LeaseClock {
   #calibrated: Instant | null = null;
   #offsetMs: number | null = null;
 
-  constructor(state: LogState, clock: Clock, skewMs: number) {
+  constructor(state: LogState, { clock, clockSkewMs, database }: LeaseClockOptions) {
     this.#state = state;
     this.#clock = clock;
-    this.#skewMs = skewMs;
+    this.#skewMs = clockSkewMs ?? SKEW_MS_DEFAULT;
+    this.#delayMs = clockSkewMs ?? (database.hasOneClock ? 0 : SKEW_MS_DEFAULT);
   }
 
   /**
@@ -91,7 +103,7 @@ export class LeaseClock {
 
   /** Leases that end up to here are due. Stamps are rounded down, hence the extra millisecond. */
   endMs(nowMs: number = this.nowMs()): number {
-    return nowMs - 1 - (this.#databaseAheadMs === null ? this.#skewMs : 0);
+    return nowMs - 1 - (this.#databaseAheadMs === null ? this.#delayMs : 0);
   }
 
   #corrected(timeMs: number, offsetMs: number): number {

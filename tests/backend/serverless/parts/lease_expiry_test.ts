@@ -24,7 +24,7 @@ function setUp(endsMs: number[] = [], { isPaged = false, keyCount = 1 } = {}) {
     ? (due) => planExpirySlice(state.machine, due)
     : MemoryEngine.prototype.planExpiries;
   const engine = { machine: state.machine, planExpiries };
-  const leaseClock = new LeaseClock(state as never, clock, 500);
+  const leaseClock = new LeaseClock(state as never, { clock, database: {} });
   const expiry = new LeaseExpiry({ engine, leaseClock, clock } as never);
   const read = (databaseMs: number | undefined, tookMs = 0) => {
     const started = { nowMs: clock.nowMs(), wallMs: clock.wallMs() };
