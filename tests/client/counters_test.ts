@@ -141,7 +141,7 @@ Deno.test("touch() of an expiring key lengthens or shortens its time, without a 
   atLevel5(async ({ client, pass }) => {
     const { revision } = await client.put("k", "v", TTL);
     await pass(5_000);
-    for (const [ttlSeconds, expected] of [[60, 60], [600, 600], [10, 10], [0.1, 2]]) {
+    for (const [ttlSeconds, expected] of [[60, 60], [600, 600], [10, 10], [0.1, 1]]) {
       await client.touch("k", { ttlSeconds });
       assertEquals([await remainingOf(client, "k"), (await client.range("k")).revision], [
         expected,
@@ -169,11 +169,11 @@ Deno.test("touch() extends no lease of a session or of other keys", () =>
     assertEquals((await client.get("borrower")).lease, lease);
   }));
 
-Deno.test("a short TTL is raised to the store's minimum in a put and in an increment", () =>
+Deno.test("a short TTL is rounded up to one second in a put and in an increment", () =>
   atLevel5(async ({ client }) => {
     await client.put("put", "v", { ttlSeconds: 0.1 });
     await client.increment("counted", { ttlSeconds: 0.1 });
-    assertEquals([await remainingOf(client, "put"), await remainingOf(client, "counted")], [2, 2]);
+    assertEquals([await remainingOf(client, "put"), await remainingOf(client, "counted")], [1, 1]);
   }));
 
 Deno.test("the lease of a deleted key does not reach the next key of that name", () =>

@@ -28,6 +28,8 @@ async function openPaged(deployment: Deployment, appendMs = () => NEAR.requestMs
   const policy = { isDefault: true, converts: false };
   const pages = Object.assign(new MemoryPages(), { policy, reset() {}, reserve: () => true });
   Object.assign(deployment.database, { loader: new PagedLoader(pages), isExclusive: true });
+  // Some tests need a store whose level can still rise.
+  await (await deployment.open({ featureLevel: 4 })).store.close();
   const { store } = await deployment.open({
     fate: (method) => method === "append" ? { ...NEAR, requestMs: appendMs() } : NEAR,
   });

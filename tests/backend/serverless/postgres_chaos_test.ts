@@ -98,8 +98,9 @@ async function run(hasOldInstances: boolean): Promise<void> {
   const urlOf = (...servers: PostgresServer[]) =>
     `postgres://kvorum@${servers.map(({ port }) => `127.0.0.1:${port}`).join()}/postgres`;
   const [url, reversed] = [urlOf(first, second), urlOf(second, first)];
-  await using fleet = await Fleet.start([url, url, reversed]);
+  // The old instances create the store, at a level that they can read.
   await using old = hasOldInstances ? await startOldInstances(url) : null;
+  await using fleet = await Fleet.start([url, url, reversed]);
   const { ground } = fleet;
   const pause = () => sleep(ground, 1_500 + ground.prng.next() * 1_500);
   const accepts = (instance = fleet.pick()) =>

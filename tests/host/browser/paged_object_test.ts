@@ -1,5 +1,6 @@
 /** A browser replica of a paged Durable Object, whose cache holds a fraction of the data. */
 import { assertEquals } from "@std/assert";
+import { LEVEL } from "../../../src/base/level.ts";
 import { connect, defragment, status } from "../../../src/client/mod.ts";
 import { runtimesIgnored } from "../../runtimes/runtimes.ts";
 import { bundleProgram } from "../../support/bundle_program.ts";
@@ -41,7 +42,7 @@ Deno.test("openBrowserReplica() follows a paged Durable Object", { ignore }, asy
 
   await t.step("it loads the keys", async () => {
     await fill(0, 3_000);
-    assertEquals((await status(client)).level, 4);
+    assertEquals((await status(client)).level, LEVEL);
     assertEquals(await run(page, "open", url), "open");
     await assertCopied(3_000);
   });

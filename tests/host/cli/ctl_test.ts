@@ -394,7 +394,7 @@ Deno.test("kvorum increments and touches keys, and raises the feature level on p
   withCli(async (cli, { machine }) => {
     assertEquals(await cli.succeeds("put k v --ttl 60"), "OK\n");
     assertEquals([machine.level, machine.leases.size], [2, 1]);
-    assertStringIncludes(await cli.fails("level raise 6"), "expected 5");
+    assertStringIncludes(await cli.fails("level raise 7"), "expected 5 to 6");
     assertEquals(await cli.succeeds("level raise 5"), "The feature level is 5\n");
     assertEquals(machine.level, 5);
     assertEquals(await cli.succeeds("increment n --ttl 60"), "1\n");

@@ -90,6 +90,7 @@ for (
 }
 
 test("leaves the feature level as it is", async (it) => {
+  await it.open({ featureLevel: 3 });
   assertEquals((await verify(it, ["--duration=6s"])).code, 0);
   assertEquals((await it.start()).log.machine.level, 3);
 });

@@ -110,7 +110,9 @@ export function snapshotTimes(name: string, count: number): string {
 export function raceToCreate(name: string, libraries = "[kvorum, kvorum]"): string {
   return `const stores = [];
   for (const { openStore, indexedDbDatabase } of ${libraries}) {
-    stores.push(await openStore({ database: indexedDbDatabase({ name: "${name}" }) }));
+    const database = indexedDbDatabase({ name: "${name}" });
+    // Every release can open a store of this level.
+    stores.push(await openStore({ database, featureLevel: 3 }));
   }
   const results = await Promise.all(stores.map(({ client }, at) => {
     const { compare, op } = ${libraries}[at];

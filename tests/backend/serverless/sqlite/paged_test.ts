@@ -26,6 +26,7 @@ import {
   streamRange,
 } from "../../../../src/host/serverless/mod.ts";
 import { PLATFORM_CLOCK } from "../../../../src/platform/clock.ts";
+import { LEVEL } from "../../../../src/base/level.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";
 
 const MIB = 1_048_576;
@@ -76,7 +77,7 @@ Deno.test("a paged store keeps keys, history and leases across a restart", async
   }
   await using store = await open(path);
   const { level, quotaBytes } = await status(store.client);
-  assertEquals([level, quotaBytes], [4, 2 ** 30]);
+  assertEquals([level, quotaBytes], [LEVEL, 2 ** 30]);
   assertEquals((await hashKv(store.client)).hash, hash.hash);
   assertEquals((await store.client.get(keyOf(0), { revision: 2 }))?.text().trim(), "0");
   assert(store.nextDueMs !== null);
@@ -257,7 +258,7 @@ Deno.test("backups restore between a paged store and one in memory", async () =>
   await restoreStore(new Blob(parts).stream(), { kv });
   await using inMemory = await openStore({ kv });
   assertEquals((await hashKv(inMemory.client)).hash, hash);
-  assertEquals((await status(inMemory.client)).level, 3);
+  assertEquals((await status(inMemory.client)).level, LEVEL);
   const path = newPath();
   await restoreStore(snapshot(inMemory.client), { database: paged(path) });
   await using copy = await open(path);
