@@ -10,7 +10,6 @@ import type { KeyRange } from "./key_range.ts";
 import { KeyValue } from "./key_value.ts";
 import { Leases } from "./leases.ts";
 import { PAGE_SIZE } from "./limits.ts";
-import { PLATFORM_CLOCK } from "../platform/clock.ts";
 import { countsOrTouches, KEYS } from "../proto/keys.ts";
 import { KV } from "../proto/kv.ts";
 import type { Rpc } from "../proto/rpc.ts";
@@ -45,6 +44,7 @@ import {
 } from "./results.ts";
 import { Shutdown } from "./shutdown.ts";
 import { hasTimedPut, timedPut, timedTxn } from "./timed_put.ts";
+import { traced } from "./traces.ts";
 import type { ClientTransport } from "./transport/transport.ts";
 import { type CommitTxn, op, Txn } from "./txn.ts";
 import { Watch, type WatchOptions } from "./watch.ts";
@@ -80,9 +80,6 @@ export interface PageOptions extends WaitOptions, Omit<RangeOptions, "sortBy" | 
 }
 
 const PAGE_OPTIONS = [...RANGE_OPTIONS, "pageSize"];
-
-/** The global under which OpenTelemetry registers its API. Using it avoids a dependency. */
-const OPEN_TELEMETRY = Symbol.for("opentelemetry.js.api.1");
 
 /** The settings of a client, which its wrappers inherit. */
 export interface ClientSettings {
@@ -378,9 +375,7 @@ export class KvorumClient implements AsyncDisposable {
       checkWait(options);
       const { signal, deadlineMs = this.deadlineMs } = options;
       const call = () => this.transport.call(method, request, toResult, { signal, deadlineMs });
-      // A simulated clock would not wait for the dynamic import.
-      if (!(OPEN_TELEMETRY in globalThis) || this.clock !== PLATFORM_CLOCK) return call();
-      return import("./traces.ts").then(({ traced }) => traced(method, this.status, call), call);
+      return traced(method, this.status, call);
     } catch (error) {
       return Promise.reject(error);
     }

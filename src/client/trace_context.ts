@@ -5,7 +5,7 @@
 
 const API = /* @__PURE__ */ Symbol.for("opentelemetry.js.api.1");
 /** The context value that names the spans of a recipe's requests. */
-const OPERATION = /* @__PURE__ */ Symbol.for("kvorum.operation");
+export const OPERATION: symbol = /* @__PURE__ */ Symbol.for("kvorum.operation");
 
 /** An immutable set of values that follows asynchronous calls. */
 export interface Context {

@@ -1,16 +1,12 @@
 /**
- * OpenTelemetry spans, following the conventions for database clients. This file is loaded only if
- * the program or its runtime has registered OpenTelemetry.
+ * OpenTelemetry spans, following the conventions for database clients.
  *
  * Ref: https://opentelemetry.io/docs/specs/semconv/db/database-spans/
  */
 import type { Rpc } from "../proto/rpc.ts";
-import type { OpenTelemetry } from "./trace_context.ts";
+import { openTelemetry, OPERATION } from "./trace_context.ts";
 import type { ConnectionStatus } from "./transport/connection_status.ts";
 
-/** As in `trace_context.ts`. Importing that file would add it to the first download of every page. */
-const API = Symbol.for("opentelemetry.js.api.1");
-const OPERATION = Symbol.for("kvorum.operation");
 /** `SpanKind.CLIENT` and `SpanStatusCode.ERROR`. */
 const CLIENT = 2;
 const ERROR = 2;
@@ -21,7 +17,7 @@ export function traced<R>(
   status: ConnectionStatus,
   call: () => Promise<R>,
 ): Promise<R> {
-  const { trace, context }: OpenTelemetry = Reflect.get(globalThis, API) ?? {};
+  const { trace, context } = openTelemetry();
   if (trace === undefined) return call();
   const operation = String(context?.active().getValue(OPERATION) ?? name.replace(/.*\//, ""));
   const span = trace.getTracer("@kvorum/kvorum").startSpan(operation, {

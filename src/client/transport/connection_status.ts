@@ -3,6 +3,9 @@ import { reportsCondition } from "../../proto/conditions.ts";
 import { KvorumError } from "../errors.ts";
 import { DIAGNOSIS_INTERVAL_MS } from "../limits.ts";
 
+/** Bounds the stores whose cluster a client remembers. It forgets the oldest first. */
+const STORES_MAX = 10_000;
+
 /** The state of a client's connection to its cluster. */
 export type ConnectionState = "connecting" | "connected" | "lost" | "closed";
 
@@ -36,7 +39,8 @@ export class ConnectionStatus extends EventTarget {
   readonly #diagnosedMs = new Map<string, number>();
   #diagnosis: Promise<void> = Promise.resolve();
   #isLost = false;
-  #clusterId = 0n;
+  /** The cluster that last served each store, by the `storeId` of `servedBy`. */
+  readonly #clusterIds = new Map<string, bigint>();
   /**
    * How many connections have been established.
    * @internal
@@ -193,12 +197,16 @@ export class ConnectionStatus extends EventTarget {
 
   /**
    * Records which cluster serves the client; 0 if the server does not know.
+   * @param storeId Tells stores apart, for a Worker's client whose requests reach different ones.
    * @internal
    */
-  servedBy(clusterId: bigint): void {
-    const before = this.#clusterId;
-    this.#clusterId = clusterId || before;
-    if (before !== 0n && before !== this.#clusterId) this.dispatchEvent(new Event("replaced"));
+  servedBy(clusterId: bigint, storeId = ""): void {
+    const known = this.#clusterIds;
+    const before = known.get(storeId);
+    if (clusterId === 0n || clusterId === before) return;
+    known.set(storeId, clusterId);
+    if (known.size > STORES_MAX) known.delete(known.keys().next().value!);
+    if (before !== undefined) this.dispatchEvent(new Event("replaced"));
   }
 
   /**

@@ -30,6 +30,8 @@ export interface MultiplexTransportOptions extends ConnectionOptions {
   readonly leaderSearch: typeof LeaderSearch | null;
   /** The login that starts each connection, or null. */
   readonly login: Login | null;
+  /** See `ConnectionStatus.servedBy`. */
+  readonly storeId?: string | undefined;
 }
 
 /**
@@ -107,7 +109,7 @@ export class MultiplexTransport implements ClientTransport {
         this.#clock.nowMs() + deadlineMs,
         (response: { header?: ResponseHeader }) => {
           // Safety: a read replica keeps its connections open when its cluster is restored.
-          this.status.servedBy(response.header?.clusterId ?? 0n);
+          this.status.servedBy(response.header?.clusterId ?? 0n, this.#options.storeId);
           resolve(toResult(response as A));
         },
         reject,
@@ -204,7 +206,7 @@ export class MultiplexTransport implements ClientTransport {
         }
       }
     }
-    if (cluster !== "foreign") this.status.servedBy(hello.clusterId);
+    if (cluster !== "foreign") this.status.servedBy(hello.clusterId, this.#options.storeId);
     if (this.#connection !== connection) return;
     if (cluster === "foreign") {
       connection.close("the endpoint belongs to another cluster");

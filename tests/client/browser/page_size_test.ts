@@ -21,7 +21,6 @@ Deno.test("a page that uses connect() and lock() loads at most 23.6 kB", async (
     transact: "repeatable-reads",
     FetchTransport: "application/json",
     "connection diagnosis": "has an untrusted certificate",
-    "traces": "db.system.name",
   };
   const found = Object.entries(unused).filter(([, word]) => scripts.join("").includes(word));
   assertEquals(found.map(([name]) => name), []);

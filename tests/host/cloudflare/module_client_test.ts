@@ -29,5 +29,24 @@ Deno.test("connectObject() outlives a request", { ignore }, async (t) => {
     assertMatch(await act("readWatch"), /watch or stream that another request opened/);
   });
 
+  await t.step("each request may select another object", async () => {
+    for (const name of ["ann", "bob", "ann"]) {
+      assertEquals(await act("lockTenant", name), [name, 0]);
+    }
+  });
+
+  await t.step("a call for a second object never reaches the request's first", async () => {
+    const [first, second, stored] = await act("switchTenant");
+    assertEquals([first, stored], ["stored", "ann"]);
+    assertMatch(second, /returned two objects in one request/);
+  });
+
   assertEquals(failures(), []);
+
+  await t.step("a client works after Vitest has reset the objects", async () => {
+    assertEquals(await act("useAroundReset", "deleteAllDurableObjects"), [null, null]);
+    // The client still notices that a tenant's own store is a new one.
+    assertEquals(await act("lockTenant", "bob"), ["bob", 1]);
+    assertEquals(await act("useAroundReset", "abortAllDurableObjects"), ["kept", "kept"]);
+  });
 });

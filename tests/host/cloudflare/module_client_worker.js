@@ -1,5 +1,6 @@
 /** Clients that live in module variables, and writes that no handler awaits. */
 import { env } from "cloudflare:workers";
+import unsafe from "workerd:unsafe";
 import { lock, Queue, transact } from "@kvorum/kvorum";
 import { connectObject } from "@kvorum/kvorum/cloudflare/client";
 import { openKv } from "@kvorum/kvorum/kv";
@@ -14,6 +15,10 @@ const whileLoading = await shared.get("k").catch(messageOf);
 const kvs = [await openKv(shared), await openKv(() => connectObject(newStub()))];
 let fromStub;
 let watch;
+let tenant;
+const perTenant = connectObject(() => env.Store.getByName(tenant));
+let replacedCount = 0;
+perTenant.status.addEventListener("replaced", () => replacedCount++);
 
 const count = (client, key) =>
   transact(client, async (tx) => {
@@ -46,6 +51,33 @@ const ACTIONS = {
     await using client = connectObject(newStub());
     client.put(`forgotten/closed/${n}`, "");
     client.put(`forgotten/expiring/${n}`, "", { ttlSeconds: 600 });
+  },
+  async lockTenant([name]) {
+    tenant = name;
+    await using watch = perTenant.watch("name");
+    await watch.opened();
+    await lock(perTenant, "lock", () => perTenant.put("name", name));
+    return [(await perTenant.get("name")).text(), replacedCount];
+  },
+  async switchTenant() {
+    const outcomes = [];
+    for (tenant of ["ann", "bob"]) {
+      outcomes.push(perTenant.put("secret", tenant).then(() => "stored", messageOf));
+    }
+    const settled = await Promise.all(outcomes);
+    return [...settled, (await connectObject(env.Store.getByName("ann")).get("secret")).text()];
+  },
+  /** Vitest runs all tests in one request, and its `reset()` calls this function of the runtime. */
+  async useAroundReset([method]) {
+    const seen = [];
+    for (const client of [shared, connectObject(newStub())]) {
+      await client.put("before", "kept");
+      await client.watch("before").opened();
+      await unsafe[method]();
+      seen.push((await client.get("before"))?.text() ?? null);
+      await Promise.all([1, 2].map(() => lock(client, "lock", () => client.put("after", ""))));
+    }
+    return seen;
   },
   forgotten: async () => [
     Number((await kvs[0].get(["visits"])).value?.value),

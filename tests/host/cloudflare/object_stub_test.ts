@@ -74,9 +74,19 @@ Deno.test("stubLink() retries a refused socket, but not a store that cannot be o
 
 Deno.test("connectObject() rejects credentials, and anything but a stub", () => {
   assertThrows(() => connectObject({ id: {} }, { token: "t" }), TypeError, "Unknown option token");
-  for (const stub of [undefined, {}, { id: "name" }, () => undefined]) {
+  for (const stub of [undefined, {}, { id: "name" }]) {
     assertThrows(() => connectObject(stub), TypeError, "pass a Durable Object stub");
   }
+});
+
+Deno.test("connectObject() first calls its function when the client is used", async () => {
+  const failure = new RangeError("there is no request during a build");
+  await using early = connectObject(() => {
+    throw failure;
+  });
+  await assertRejects(() => early.get("k"), RangeError, failure.message);
+  await using invalid = connectObject(() => undefined);
+  await assertRejects(() => invalid.get("k"), TypeError, "pass a Durable Object stub");
 });
 
 Deno.test("restoreObject() announces a known length, and reports the cause of a failure", async () => {

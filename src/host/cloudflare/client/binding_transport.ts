@@ -94,7 +94,7 @@ export class BindingTransport implements ClientTransport {
     if (bytes.length > REQUEST_BYTES_MAX) throw tooLarge(bytes.length);
     const body = await this.#send(method as unknown as Rpc, bytes, options);
     const response: A & { header?: ResponseHeader } = decode(method.response, body);
-    this.status.servedBy(response.header?.clusterId ?? 0n);
+    this.status.servedBy(response.header?.clusterId ?? 0n, this.#link.objectId);
     return toResult(response);
   }
 
@@ -141,6 +141,7 @@ export class BindingTransport implements ClientTransport {
       leaderSearch: null,
       client: this.#prng.id(),
       login: null,
+      storeId: this.#link.objectId,
     });
   }
 
@@ -246,9 +247,8 @@ export class BindingTransport implements ClientTransport {
   #failBatch(batch: readonly Call[], error: KvorumError, mayHaveRun: boolean): void {
     for (const call of batch) {
       if (error.retryable) this.#retryOrFail(call, error);
-      else {call.end({
-          error: mayHaveRun || call.failures > 0 ? noResponseError(call, error) : error,
-        });}
+      else if (mayHaveRun || call.failures > 0) call.end({ error: noResponseError(call, error) });
+      else call.end({ error });
     }
   }
 

@@ -16,6 +16,8 @@ export type CallResult = Uint8Array | BindingError;
 
 /** How a client reaches a store's object: through a stub, or from inside the object. */
 export interface ObjectLink {
+  /** Names the object, if the client may reach several. */
+  readonly objectId?: string;
   /** The time (ms) that a channel has to respond to a ping. `Infinity` sends no pings. */
   readonly silenceTimeoutMs: number;
   /**
@@ -32,6 +34,7 @@ type WorkerSocket = WebSocket & { accept(): void };
 /** The link of a Worker that holds the binding. */
 export function stubLink(stub: RenewableStub): ObjectLink {
   return {
+    objectId: stub.objectId,
     silenceTimeoutMs: RESPONSE_TIMEOUT_MS,
     call: (client, calls) => stub.use((it) => readResults(it.kvorumCall(client, calls))),
     async dial() {

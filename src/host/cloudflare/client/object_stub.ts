@@ -1,11 +1,16 @@
 import { messageOf } from "../../../base/error_message.ts";
 import { KvorumError } from "../../../client/errors.ts";
+import { warnOnce } from "../../../platform/warnings.ts";
+import { isOnWorkers } from "../../../platform/workers.ts";
 import type { BindingMethods } from "../binding_protocol.ts";
 import { ACCOUNT_LIMIT } from "../platform.ts";
 import { workersModule } from "./workers_module.ts";
 
 /** A constructor that throws looks like any other reset, so a client retries only this many in a row. */
 const RESETS_MAX = 4;
+/** The error of a stub after `reset()` or `abortAllDurableObjects()` in Vitest. It has no flags. */
+const TEST_RESET = /^Application called (delete|abort)AllDurableObjects/;
+const PASS_FUNCTION = "pass connectObject a function that returns a stub";
 
 /** A stub of a `KvorumObject`, such as `env.KVORUM.getByName("app")`. */
 export interface ObjectStub {
@@ -27,7 +32,7 @@ interface Namespace {
 export class RenewableStub {
   /** The object's ID as text. */
   readonly objectId: string;
-  readonly #renew: () => Promise<ObjectStub>;
+  readonly #source: ObjectStub | (() => ObjectStub);
   #current: ObjectStub | Promise<ObjectStub> | null;
   /** How many stubs in a row have failed. */
   #failureCount = 0;
@@ -42,10 +47,20 @@ export class RenewableStub {
     }
     this.#current = isFromOtherRequest && stub === source ? null : stub;
     this.objectId = stub.id.toString();
-    this.#renew = async () => {
-      if (typeof source === "function") return source();
-      return findStub(await namespaceHolders(), stub.id) ?? stub;
-    };
+    this.#source = source;
+  }
+
+  /**
+   * Returns the source's stub. Safety: a call for one tenant must never reach the object of another.
+   * @throws {KvorumError} if the source is a function that now returns another object
+   */
+  checkSource(): ObjectStub {
+    if (typeof this.#source !== "function") return this.#source;
+    const stub = this.#source();
+    if (stub?.id?.toString() === this.objectId) return stub;
+    throw misuseError(
+      "the client's function returned two objects in one request; create a client for each object",
+    );
   }
 
   /** Calls the object. @throws {KvorumError} if the platform reports a failure */
@@ -63,17 +78,17 @@ export class RenewableStub {
       throw clientErrorOf(thrown, this.#failureCount <= RESETS_MAX);
     }
   }
+
+  async #renew(): Promise<ObjectStub> {
+    const stub = this.checkSource();
+    return stub === this.#source ? await findStub(stub.id) ?? stub : stub;
+  }
 }
 
-/** The Worker's bindings and its own classes, which `ctx.exports` has. None outside the runtime. */
-async function namespaceHolders(): Promise<unknown[]> {
+/** Makes a new stub, if the ID's namespace is among the Worker's bindings or its own classes. */
+async function findStub(id: object): Promise<ObjectStub | undefined> {
   const { env = {}, exports = {} } = await workersModule();
-  return [...Object.values(env), ...Object.values(exports)];
-}
-
-/** Makes a new stub from the namespace that the ID belongs to, if it is among the candidates. */
-function findStub(candidates: readonly unknown[], id: object): ObjectStub | undefined {
-  for (const candidate of candidates) {
+  for (const candidate of [...Object.values(env), ...Object.values(exports)]) {
     // A service binding appears to have every method, so only its type tells it apart.
     if (!/DurableObjectNamespace\]$/.test(Object.prototype.toString.call(candidate))) continue;
     try {
@@ -84,30 +99,33 @@ function findStub(candidates: readonly unknown[], id: object): ObjectStub | unde
       if (!(error instanceof TypeError)) throw error;
     }
   }
+  if (isOnWorkers()) warnOnce(`Cannot renew a stub to retry calls: ${PASS_FUNCTION}`);
+}
+
+function misuseError(advice: string, cause?: unknown): KvorumError {
+  return new KvorumError("FAILED_PRECONDITION", `Cannot call the Durable Object: ${advice}`, {
+    cause,
+  });
 }
 
 /** Ref: developers.cloudflare.com/durable-objects/best-practices/error-handling */
 function clientErrorOf(cause: unknown, retriesReset: boolean): KvorumError {
+  if (cause instanceof KvorumError) return cause;
   const message = messageOf(cause);
-  const misuse = (advice: string) =>
-    new KvorumError("FAILED_PRECONDITION", `Cannot call the Durable Object: ${advice}`, { cause });
   if (/on behalf of a different request|within global scope/.test(message)) {
-    return misuse(
-      "its stub belongs to another request; pass connectObject a function that returns a stub",
-    );
+    return misuseError(`its stub belongs to another request; ${PASS_FUNCTION}`, cause);
   }
   if (/does not implement the method|does not support RPC/.test(message)) {
-    return misuse("its class must be KvorumObject or extend it");
+    return misuseError("its class must be KvorumObject or extend it", cause);
   }
   if (/too many (api requests|subrequests)/i.test(message) || ACCOUNT_LIMIT.test(message)) {
     return new KvorumError("RESOURCE_EXHAUSTED", message, { cause });
   }
-  const flags: Partial<Record<"retryable" | "overloaded" | "durableObjectReset", boolean>> = Object(
-    cause,
-  );
+  const flags: Readonly<Record<string, unknown>> = Object(cause);
+  const isReset = flags.durableObjectReset === true || TEST_RESET.test(message);
   // Retries would make an overload worse. After a reset, a new stub reaches a new instance.
   const retryable = flags.overloaded !== true &&
-    (flags.retryable === true || retriesReset && flags.durableObjectReset === true);
+    (flags.retryable === true || retriesReset && isReset);
   return new KvorumError("UNAVAILABLE", `the Durable Object failed: ${message}`, {
     retryable,
     cause,

@@ -24,6 +24,7 @@ const REQUESTS_MAX = 4;
 /** The part of a client that belongs to one request of the Worker. */
 interface RequestPart {
   isCurrent(): boolean;
+  readonly stub: RenewableStub;
   readonly transport: BindingTransport;
   /** See `ConnectionStatus.scopes`. */
   readonly scopes: WeakMap<object, object>;
@@ -46,8 +47,8 @@ export class RequestTransport implements ClientTransport {
   constructor(source: ObjectStub | (() => ObjectStub)) {
     this.#source = source;
     this.status.scopes = () => this.#currentPart()?.scopes ?? null;
-    // A function cannot be checked while the Worker's module loads.
-    if (this.#currentPart() === null && typeof source !== "function") new RenewableStub(source);
+    // A function may fail before the first call, as while a module loads or a framework builds.
+    if (typeof source !== "function" && this.#currentPart() === null) new RenewableStub(source);
   }
 
   async call<Q extends object, A extends object, R>(
@@ -60,7 +61,7 @@ export class RequestTransport implements ClientTransport {
     if (part === null) throw noRequestError();
     const calling = part.transport.call(method, request, toResult, options);
     // A read counts too, because a write may follow it.
-    if (!method.waits && "WebSocketPair" in globalThis) keepAliveFor(calling);
+    if (!method.waits) keepAliveFor(calling);
     if (method.path !== KEYS.Txn.path) return await calling;
     part.attempts.add(calling);
     return await calling.finally(() => part.attempts.delete(calling));
@@ -99,18 +100,21 @@ export class RequestTransport implements ClientTransport {
   /** Returns null outside a request. */
   #currentPart(): RequestPart | null {
     const known = this.#parts.find((part) => part.isCurrent());
+    known?.stub.checkSource();
     if (known !== undefined) return known;
     const isCurrent = currentRequest();
     if (isCurrent === null) return null;
     const stub = new RenewableStub(this.#source, { isFromOtherRequest: this.#parts.length > 0 });
     shareKeysFallback(this.status, stub.objectId);
-    const transport = new BindingTransport(
-      stubLink(stub),
-      PLATFORM_CLOCK,
-      PLATFORM_PRNG,
-      this.status,
-    );
-    const part: RequestPart = { isCurrent, transport, scopes: new WeakMap(), attempts: new Set() };
+    const link = stubLink(stub);
+    const transport = new BindingTransport(link, PLATFORM_CLOCK, PLATFORM_PRNG, this.status);
+    const part: RequestPart = {
+      isCurrent,
+      stub,
+      transport,
+      scopes: new WeakMap(),
+      attempts: new Set(),
+    };
     if (this.#parts.unshift(part) > REQUESTS_MAX) this.#parts.pop();
     return part;
   }

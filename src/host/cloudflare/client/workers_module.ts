@@ -1,7 +1,10 @@
 /** The module `cloudflare:workers`, for code that must also load outside the Workers runtime. */
+import { messageOf } from "../../../base/error_message.ts";
+import { warnOnce } from "../../../platform/warnings.ts";
 
-/** Imported by a variable, so that bundlers and Node.js never try to resolve it. */
+/** The variable and the comments in `import()` stop bundlers from resolving or rewriting it. */
 const SPECIFIER = "cloudflare:workers";
+const IS_ON_WORKERS = "WebSocketPair" in globalThis;
 
 /** The exports that a client uses. Older runtimes lack some. */
 interface WorkersModule {
@@ -10,21 +13,27 @@ interface WorkersModule {
   readonly waitUntil?: (promise: Promise<unknown>) => void;
 }
 
-let loaded: WorkersModule | null = null;
+let loaded: WorkersModule | null = IS_ON_WORKERS ? null : {};
 
-/** Loads the module. It has no exports outside the runtime. */
+/** Loads the module. It has no exports outside the runtime, or if a bundler has broken the import. */
 export async function workersModule(): Promise<WorkersModule> {
-  if (loaded !== null) return loaded;
-  // Each request starts an import of its own, since it cannot wait for that of another.
-  const [outcome] = await Promise.allSettled([import(/* @vite-ignore */ SPECIFIER)]);
-  return loaded = outcome.status === "fulfilled" ? outcome.value : {};
+  try {
+    // Each request starts an import of its own, since it cannot wait for that of another.
+    return loaded ??= await import(/* @vite-ignore */ /* webpackIgnore: true */ SPECIFIER);
+  } catch (error) {
+    warnOnce(`Cannot import ${SPECIFIER}, which a bundler must leave alone: ${messageOf(error)}`);
+    return loaded = {};
+  }
 }
 
 /** Keeps the current request alive until `work` has ended, even if its response is sent before. */
 export async function keepAliveFor(work: Promise<unknown>): Promise<void> {
+  if (!IS_ON_WORKERS) return;
   const ended = Promise.allSettled([work]);
-  (loaded ?? await workersModule()).waitUntil?.(ended);
+  const { waitUntil } = loaded ?? await workersModule();
+  if (waitUntil !== undefined) waitUntil(ended);
+  else warnOnce(`Await every write, or it may be lost: ${SPECIFIER} provides no waitUntil`);
 }
 
 // An import that began with the first call could end after that request's response.
-if ("WebSocketPair" in globalThis) workersModule();
+workersModule();
