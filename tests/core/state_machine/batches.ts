@@ -13,6 +13,7 @@ import {
   type RequestIdentity,
   stampBatch,
 } from "../../../src/proto/command.ts";
+import { NextRequest } from "../../../src/proto/jobs.ts";
 import { ExtendedTxnRequest } from "../../../src/proto/keys.ts";
 import * as kv from "../../../src/proto/kv.ts";
 import * as lease from "../../../src/proto/lease.ts";
@@ -33,6 +34,7 @@ export const put = command(CommandKind.Put, kv.PutRequest);
 export const deleteRange = command(CommandKind.DeleteRange, kv.DeleteRangeRequest);
 export const txn = command(CommandKind.Txn, kv.TxnRequest);
 export const extendedTxn = command(CommandKind.ExtendedTxn, ExtendedTxnRequest);
+export const next = command(CommandKind.Next, NextRequest);
 export const compaction = command(CommandKind.Compaction, kv.CompactionRequest);
 export const leaseGrant = command(CommandKind.LeaseGrant, lease.LeaseGrantRequest);
 export const leaseRevoke = command(CommandKind.LeaseRevoke, lease.LeaseRevokeRequest);

@@ -14,6 +14,7 @@ import {
   isWithheldBody,
   type RequestIdentity,
 } from "../../../src/proto/command.ts";
+import { NextRequest } from "../../../src/proto/jobs.ts";
 import { ExtendedTxnRequest, outlineOfTxn } from "../../../src/proto/keys.ts";
 import { DatabaseWriteRequest } from "../../../src/proto/database.ts";
 import { Login } from "../../../src/proto/login.ts";
@@ -41,6 +42,7 @@ import { writeDatabase } from "../model/database_model.ts";
 import { IdentityModel } from "../model/identity_model.ts";
 import { KvModel } from "../model/kv_model.ts";
 import { LeaseModel } from "../model/lease_model.ts";
+import { applyNextTo, permissionsOfNext } from "../model/next_model.ts";
 import type { CallName, RequestOf } from "../model/permissions.ts";
 import { CounterModel, faultOfTtls } from "../model/counter_model.ts";
 import { faultOfTxn } from "../model/txn_validation.ts";
@@ -247,9 +249,9 @@ export class Oracle {
     const { model, users } = this;
     const { revision } = model;
     const outcome = this.#outcomeOf(command, origin);
-    if (model.revision > revision) {
-      this.#counters.dropLeftLeases();
-      const changes = model.changesAt(model.revision);
+    for (let written = revision + 1; written <= model.revision; written++) {
+      this.#counters.dropLeftLeases(written);
+      const changes = model.changesAt(written);
       this.keyOwnership.changed(command.identity?.client ?? null, changes);
       if (origin !== 0n) users.changed(command.login ?? Login.Anonymous, changes);
     }
@@ -319,6 +321,11 @@ export class Oracle {
             const result = faultOfTxn(outline) ?? faultOfTtls(request) ?? model.txn(request);
             return typeof result === "string" ? result : expectedTxn(result);
           }, hasPut(outline)));
+      }
+      case CommandKind.Next: {
+        const request = decode(NextRequest, body);
+        const run = () => unlessAlarmed(() => applyNextTo(model, request));
+        return as("Txn", permissionsOfNext(request), run);
       }
       case CommandKind.DatabaseWrite:
         return unlessAlarmed(() => writeDatabase(model, decode(DatabaseWriteRequest, body)), true);

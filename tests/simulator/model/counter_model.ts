@@ -76,9 +76,9 @@ export class CounterModel implements ModelExtension {
   }
 
   /** Ends the empty leases that their keys have left. Call it after each command that has written. */
-  dropLeftLeases(): void {
+  dropLeftLeases(revision = this.#model.revision): void {
     const model = this.#model;
-    const left = model.changesAt(model.revision)
+    const left = model.changesAt(revision)
       .flatMap(({ prevKv }) => prevKv && this.#hasOwnLease(prevKv) ? [prevKv.lease] : []);
     for (const id of [...left, ...this.#granted.splice(0)]) {
       const isUsed = [...model.stateAt(model.revision).values()].some(({ lease }) => lease === id);
