@@ -8,8 +8,6 @@ const ACCEPTED: Readonly<Record<string, readonly RegExp[]>> = {
   // Only the library calls this constructor; these releases said so in words instead of `@internal`.
   "0.1.0": [/^\.\/browser\/worker LocalReplica\(learner\)/],
   "0.2.0": [/^\.\/browser\/worker LocalReplica\(replica\)/],
-  // Programs of 0.4.0 omit it. Its type still lets those of 0.5.0 read a number; see job_types.ts.
-  "0.5.0": [/^\. Permit\.resetAfterMs is now optional/],
 };
 
 for (const [version, commit] of Object.entries(RELEASES)) {
