@@ -1,4 +1,5 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
+import { inIndexOrder, withPageLinks } from "../../tools/docs/api_index.ts";
 import { apiPages } from "../../tools/docs/api_reference.ts";
 import { readEntryPoints } from "../../tools/docs/exports.ts";
 import { oneLine, signatureAt } from "../../tools/docs/signature.ts";
@@ -37,4 +38,11 @@ Deno.test("no doc comment of an export shows a raw tag", () => {
     null,
     "A tag counts only at the start of a line",
   );
+});
+
+Deno.test("the API index describes and links every entry point, the common ones first", () => {
+  const index = Deno.readTextFileSync(`${ROOT}/docs/reference/api.md`);
+  const paths = [...new Set(inIndexOrder(index, PAGES).map(({ path }) => path))];
+  assertEquals(paths.slice(0, 2), [".", "./serverless"]);
+  assertEquals(withPageLinks(index, PAGES).match(/\]\(api\//g).length, ENTRY_POINTS.length);
 });

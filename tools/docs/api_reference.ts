@@ -15,6 +15,8 @@ import { oneLine, signatureAt } from "./signature.ts";
 export interface ApiPage {
   readonly file: string;
   readonly title: string;
+  /** Its entry point, as `deno.json` names it. */
+  readonly path: string;
   readonly markdown: string;
 }
 
@@ -45,7 +47,7 @@ const TAG_LABELS: Readonly<Record<string, string>> = {
   see: "See",
 };
 
-/** The pages of the reference, in the order of the navigation. */
+/** The pages of the reference. The first of an entry point's pages is its main one. */
 export function apiPages(entryPoints: readonly EntryPoint[]): ApiPage[] {
   const drafts = assignPages(entryPoints);
   const links = new Map<string, string>();
@@ -53,8 +55,9 @@ export function apiPages(entryPoints: readonly EntryPoint[]): ApiPage[] {
     for (const { name } of own) if (!links.has(name)) links.set(name, `${file}#${name}`);
   }
   return drafts.map((draft) => {
-    const { file, title } = draft;
-    return { file, title, markdown: new PageWriter(draft, links).write() };
+    const { file, title, entryPoint: { specifier } } = draft;
+    const path = `.${specifier.slice(PACKAGE.length)}`;
+    return { file, title, path, markdown: new PageWriter(draft, links).write() };
   });
 }
 

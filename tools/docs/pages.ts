@@ -4,6 +4,7 @@
  */
 import { posix } from "node:path";
 import { sourceFiles } from "../source_files.ts";
+import { clientParts, inIndexOrder, withPageLinks } from "./api_index.ts";
 import { type ApiPage, apiPages } from "./api_reference.ts";
 import { readEntryPoints } from "./exports.ts";
 import { MOVED_PAGES } from "./moved_pages.ts";
@@ -35,9 +36,10 @@ const UNSEARCHED = "---\nsearch: false\n---\n\n";
 
 /** Reads the pages of the checkout at `root`. @throws {Error} if a page names an unknown part. */
 export async function readSiteSource(root: string): Promise<SiteSource> {
-  const api = apiPages(await readEntryPoints(root));
+  const apiIndex = await Deno.readTextFile(`${root}/docs/${API_INDEX}`);
+  const api = inIndexOrder(apiIndex, apiPages(await readEntryPoints(root)));
   const parts: Readonly<Record<string, string>> = {
-    "api": api.map(({ title, file }) => `- [${title}](api/${file})`).join("\n"),
+    "client-parts": clientParts(api),
     "commands": server.commandSections(),
     "flags": server.flagTables(),
     "ignored-flags": server.unsupportedFlagTable("ignored"),
@@ -70,6 +72,7 @@ export async function readSiteSource(root: string): Promise<SiteSource> {
     });
     pages.set(sitePathOf(file), (file === "CHANGELOG.md" ? UNSEARCHED : "") + filled);
   }
+  pages.set(API_INDEX, withPageLinks(pages.get(API_INDEX)!, api));
   return { pages, sidebar: sidebarOf(await Deno.readTextFile(`${root}/${INDEX}`), api) };
 }
 

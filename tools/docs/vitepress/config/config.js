@@ -1,5 +1,6 @@
 // `build_manual.ts` copies this folder beside the pages, and writes `site.json` into it.
 import { readFileSync } from "node:fs";
+import { MINI_SEARCH } from "./search.js";
 
 const { base, sidebar } = JSON.parse(readFileSync(new URL("site.json", import.meta.url), "utf8"));
 
@@ -14,12 +15,6 @@ const ICON = "data:image/svg+xml," + encodeURIComponent(
 /** The anchors that GitHub gives headings, so that one link works in a checkout and on the site. */
 function slugify(heading) {
   return heading.toLowerCase().replace(/[^\p{L}\p{N}_ -]/gu, "").replaceAll(" ", "-");
-}
-
-/** Ranks the pages that explain a term above those that use it. VitePress copies it into the page. */
-function boostDocument(url) {
-  if (url.includes("/start/")) return 2.5;
-  return /\/(?:build|hosts|operate)\//.test(url) ? 1.3 : 1;
 }
 
 function extendMarkdown({ renderer: { rules }, utils }) {
@@ -63,7 +58,7 @@ export default {
       provider: "local",
       options: {
         detailedView: true,
-        miniSearch: { searchOptions: { combineWith: "AND", fuzzy: 0.1, boostDocument } },
+        miniSearch: MINI_SEARCH,
       },
     },
   },
