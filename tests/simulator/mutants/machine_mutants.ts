@@ -171,9 +171,9 @@ export const MACHINE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "revoked leases stay in the expiry queue",
-    file: "core/lease/expiry_queue.ts",
-    search: "if (this.#ends.size > 2 * this.#table.size + 1_024) {",
-    replace: "if (this.#ends.size < 0) {",
+    file: "core/lease/lease_order.ts",
+    search: "if (this.#heap.size <= 2 * liveCount + REMOVED_KEPT_MAX) return;",
+    replace: "if (this.#heap.size >= 0) return;",
     caughtBy: [
       "core/lease/expiry_queue_test.ts",
       "ExpiryQueue stays bounded under grant and revoke churn",

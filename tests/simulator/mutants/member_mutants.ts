@@ -124,8 +124,8 @@ export const MEMBER_MUTANTS: readonly Mutant[] = [
   {
     name: "the feature level rises without every member's support",
     file: "backend/member/membership/levels.ts",
-    search: "(known.get(id) ?? 0) < level",
-    replace: "(known.get(id) ?? 0) < 0",
+    search: "it.level < level",
+    replace: "it.level < 0",
     caughtBy: [
       "backend/member/levels_test.ts",
       "Member.reachLevel() fails while any member is down or outdated",

@@ -163,7 +163,7 @@ export const SERVERLESS_MUTANTS: readonly Mutant[] = [
   {
     name: "a lease expires without the allowance for clock skew",
     file: "backend/serverless/log/lease_clock.ts",
-    search: "? this.#skewMs : 0",
+    search: "? this.#delayMs : 0",
     replace: "? 0 : 0",
     caughtBy: [
       "backend/serverless/shared_log_test.ts",
