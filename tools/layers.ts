@@ -89,7 +89,10 @@ export const MODULES: Readonly<Record<string, Module>> = {
     ],
   },
   "src/backend/serverless": { platform: "web", isSimulated: true },
-  "src/backend/serverless/adapters/bucket": { platform: "web", packages: ["aws4fetch"] },
+  "src/backend/serverless/adapters/bucket": {
+    platform: "web",
+    packages: ["aws4fetch", "@noble/hashes"],
+  },
   "src/backend/serverless/adapters/conformance": { platform: "web" },
   "src/backend/serverless/adapters/indexeddb": { platform: "web", packages: ["idb-keyval"] },
   "src/backend/serverless/adapters/postgres": {

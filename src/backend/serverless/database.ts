@@ -102,6 +102,16 @@ export interface SharedDatabase {
    * and not more often after a change.
    */
   readonly hasCostlyReads?: boolean;
+  /**
+   * How long (ms) a write may wait for its place in the log, if instances that race for the tip can
+   * need longer than the default of 5 s.
+   */
+  readonly writeTimeoutMs?: number | undefined;
+  /**
+   * For a database without a clock for its entries: the server's time minus this machine's (ms), as far
+   * as the responses so far show. The instance corrects the times of its leases by it.
+   */
+  readonly clockOffsetMs?: number | undefined;
   /** Set by the store. The adapter calls it for a problem that an operator should fix. */
   onWarning?: (error: Error) => void;
   /** Reads the entries from `index` on, the tip and the mailbox in one transaction. */

@@ -219,7 +219,8 @@ export class SharedLog implements Backend, AsyncDisposable {
       return this.reachLevel(levelOf(kind)).then(() => this.propose(kind, body, options));
     }
     const timeoutMs = options.timeoutMs ??
-      REQUEST_TIMEOUT_BASE_MS + REQUEST_TIMEOUT_MS_PER_MIB * body.length / 1_048_576;
+      (this.#database.writeTimeoutMs ?? REQUEST_TIMEOUT_BASE_MS) +
+        REQUEST_TIMEOUT_MS_PER_MIB * body.length / 1_048_576;
     const command = { kind, body, identity: identity ?? null, login };
     return abortable(this.whenFull.withRoom(() => this.#enqueue(command, timeoutMs)), signal);
   }

@@ -1,4 +1,5 @@
 import { assertEquals, assertRejects, assertThrows } from "@std/assert";
+import { DenoKvDatabase } from "../../../src/backend/serverless/adapters/deno_kv_database.ts";
 import {
   rejectCommit,
   rejectRead,
@@ -49,4 +50,12 @@ Deno.test("rejectCommit() rejects a full or read-only file, and passes on any ot
   }
   const other = new Error("disk I/O error");
   assertEquals(assertThrows(() => rejectCommit(other)), other);
+});
+
+Deno.test("DenoKvDatabase takes a conflict of a commit without checks for a failure", async () => {
+  const commit = { set: () => commit, commit: () => Promise.resolve({ ok: false }) };
+  const database = new DenoKvDatabase({ atomic: () => commit });
+  const bytes = Uint8Array.of(1);
+  await assertRejects(() => database.putObject("1/a", bytes), Error, "conflict");
+  await assertRejects(() => database.post({ id: "a", bytes, isBarrier: true }), Error, "conflict");
 });

@@ -1,18 +1,24 @@
-/** Instances that share a bucket of SeaweedFS, through a proxy that disturbs their requests. */
+/**
+ * Instances that share a bucket of SeaweedFS, through a proxy that disturbs their requests. Throughout a
+ * run, the proxy throttles 3 % of the requests, and one instance's clock is 90 s ahead.
+ */
 import { createServer, request as sendRequest } from "node:http";
 import { buffer } from "node:stream/consumers";
+import { SeededPrng } from "../../../src/base/prng.ts";
 import { S3Bucket } from "../../../src/backend/serverless/adapters/bucket/s3_bucket.ts";
 import { s3SettingsOf } from "../../../src/backend/serverless/adapters/bucket/s3_settings.ts";
 import { BUCKET, KEYS, Seaweedfs } from "../../backend/serverless/bucket/seaweedfs.ts";
 import { createSmallRing } from "../../backend/serverless/bucket/small_ring.ts";
+import { SEED } from "../../support/seed.ts";
 import { sleep } from "../../support/sleep.ts";
 import type { Host } from "../host.ts";
-import { INSTANCE_FAULTS, startInstances } from "./databases.ts";
-import { FULL_MS, type Servers } from "./servers.ts";
+import { INSTANCE_FAULTS } from "./databases.ts";
+import { FULL_MS, Server, Servers, started } from "./servers.ts";
 
 const LOCATION = `s3://${BUCKET}/contract`;
 const TROUBLES = ["lost", "late", "repeated", "unanswered"] as const;
 const TROUBLE_RATE = 0.05;
+const THROTTLE_RATE = 0.03;
 const LATE_MS = 1_000;
 
 /** Forwards requests with their signed headers. */
@@ -20,6 +26,7 @@ class BucketProxy implements AsyncDisposable {
   /** Decides the fate of each request. */
   troubleOf: (method: string) => typeof TROUBLES[number] | "full" | null = () => null;
   readonly #pending = new Set<Promise<unknown>>();
+  readonly #prng = new SeededPrng(SEED);
   readonly #server;
 
   constructor(endpoint: string) {
@@ -45,6 +52,9 @@ class BucketProxy implements AsyncDisposable {
           buffer(reply).then((bytes) => resolve({ reply, bytes }), reject);
         }).on("error", reject).end(body);
       });
+    if (this.#prng.chance(THROTTLE_RATE)) {
+      return response.writeHead(503).end("<Code>SlowDown</Code>");
+    }
     const trouble = this.troubleOf(method);
     if (trouble === "full") return response.writeHead(403).end("<Code>QuotaExceeded</Code>");
     if (trouble === "lost" || trouble === "late") response.destroy();
@@ -78,13 +88,21 @@ export const BUCKET_HOST: Host<Servers & { server: Seaweedfs; proxy: BucketProxy
     for (const [name, value] of Object.entries(server.variables(await proxy.listen()))) {
       Deno.env.set(name, value);
     }
-    const flags = Array(2).fill(["--backend", LOCATION]);
-    const servers = await startInstances(flags, null, options, resources.move());
+    const [first, skewed] = [1, 2].map((n) =>
+      Server.create(`instance ${n}`, ["--backend", LOCATION], null)
+    );
+    first.isPrevious = options.withPreviousRelease;
+    skewed.preload = new URL("skewed_clock.mjs", import.meta.url);
+    const servers = new Servers([first, skewed], null);
+    servers.resources.use(resources.move());
+    await started(servers, async () => {
+      await first.restart();
+      await skewed.restart();
+    });
     return Object.assign(servers, { server, proxy });
   },
   faults: {
     ...INSTANCE_FAULTS,
-    previousRelease: { omitted: "The previous release has no store in a bucket." },
     async lostReplies(host, stage) {
       const { prng } = stage;
       host.proxy.troubleOf = () => prng.chance(TROUBLE_RATE) ? TROUBLES[prng.between(0, 3)] : null;

@@ -21,6 +21,8 @@ export class Server {
   isPrevious = false;
   /** Further flags for its next start. */
   flags: readonly string[] = [];
+  /** A module that runs before the command. */
+  preload: URL | null = null;
   readonly #subcommand: string;
   readonly #disk: Disk | null;
   #problems: string[] = [];
@@ -52,6 +54,7 @@ export class Server {
   /** Starts the process, without waiting for it. */
   async spawn(): Promise<void> {
     const command = await (this.isPrevious ? previousCommand() : kvorumCommand(SERVER_RUNTIME));
+    if (this.preload !== null) command.splice(-1, 0, `--import=${this.preload.pathname}`);
     const program: Program = [...command, this.#subcommand, ...this.flags];
     this.process.start(this.#disk?.enter(program) ?? program);
   }

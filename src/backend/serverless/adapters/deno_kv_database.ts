@@ -112,7 +112,7 @@ export class DenoKvDatabase implements db.SharedDatabase {
   async post({ id, bytes }: db.Mail): Promise<void> {
     const commit = this.#kv.atomic();
     pagesOf(bytes).forEach((page, at) => commit.set([...this.#log, "waiting", id, at], page));
-    await this.#commit(commit);
+    await this.#commitUnchecked(commit);
   }
 
   async trim(index: number): Promise<void> {
@@ -167,7 +167,7 @@ export class DenoKvDatabase implements db.SharedDatabase {
       pages.slice(from, from + COMMIT_PAGES_MAX).forEach((page, at) =>
         commit.set([...this.#snapshot, "object", name, from + at], page)
       );
-      await this.#commit(commit);
+      await this.#commitUnchecked(commit);
     }
   }
 
@@ -204,6 +204,12 @@ export class DenoKvDatabase implements db.SharedDatabase {
     );
   }
 
+  /** Safety: a commit without checks cannot conflict, so a server that says so has not stored it. */
+  async #commitUnchecked(transaction: KvTransaction): Promise<void> {
+    const { ok } = await this.#commit(transaction);
+    if (!ok) throw new Error("Deno KV reported a conflict for a commit without checks");
+  }
+
   async #pageCounts(): Promise<Map<string, number>> {
     const rows = await this.#list({ prefix: [...this.#snapshot, "name"] });
     return new Map(rows.map(({ key, value }) => [String(key.at(-1)), Number(value)]));
@@ -225,7 +231,7 @@ export class DenoKvDatabase implements db.SharedDatabase {
     for (let from = 0; from < keys.length; from += ROWS_MAX / 2) {
       const commit = this.#kv.atomic();
       for (const key of keys.slice(from, from + ROWS_MAX / 2)) commit.delete(key);
-      await this.#commit(commit);
+      await this.#commitUnchecked(commit);
     }
   }
 }

@@ -1,3 +1,4 @@
+import { InvariantError } from "../../../base/assert.ts";
 import type { Clock, Stoppable } from "../../../base/clock.ts";
 import type * as db from "../database.ts";
 import {
@@ -56,6 +57,14 @@ export class GuardedDatabase implements db.SharedDatabase {
     this.#inner = inner;
     this.#clock = clock;
     this.#onEvent = onEvent;
+  }
+
+  get writeTimeoutMs(): number | undefined {
+    return this.#inner.writeTimeoutMs;
+  }
+
+  get clockOffsetMs(): number | undefined {
+    return this.#inner.clockOffsetMs;
   }
 
   /** Whether the last call failed. */
@@ -163,7 +172,7 @@ export class GuardedDatabase implements db.SharedDatabase {
   }
 
   #noteFailure(thrown: unknown, startedMs: number): Error {
-    if (thrown instanceof StoreDataError) return thrown;
+    if (thrown instanceof StoreDataError || thrown instanceof InvariantError) return thrown;
     if (thrown instanceof DatabaseRejectedError) return this.#noteRejection(thrown);
     const error = thrown instanceof DatabaseUnavailableError
       ? thrown

@@ -13,13 +13,17 @@ const SKEW_MS_DEFAULT = 500;
 interface LeaseClockOptions {
   readonly clock: Clock;
   readonly clockSkewMs?: number;
-  readonly database: { readonly hasOneClock?: boolean };
+  readonly database: {
+    readonly hasOneClock?: boolean;
+    readonly clockOffsetMs?: number | undefined;
+  };
 }
 
 /**
  * The lease clock is a time source plus an offset that entries carry, so it runs while no instance does.
  * The source is the database's clock if it has one. Otherwise it is each instance's wall clock, and
- * leases expire late to cover the difference between instances on several machines.
+ * leases expire late to cover the difference between instances on several machines. A bucket's
+ * responses correct a wall clock that is wrong.
  *
  * The machine's clock never goes back, so one entry from a clock that is a year ahead would stop expiry
  * for a year. An instance that finds itself behind the log by more than the skew therefore raises its
@@ -28,6 +32,7 @@ interface LeaseClockOptions {
 export class LeaseClock {
   readonly #state: LogState;
   readonly #clock: Clock;
+  readonly #database: LeaseClockOptions["database"];
   readonly #skewMs: number;
   /** How late leases expire by the instances' wall clocks. */
   readonly #delayMs: number;
@@ -42,18 +47,21 @@ export class LeaseClock {
   constructor(state: LogState, { clock, clockSkewMs, database }: LeaseClockOptions) {
     this.#state = state;
     this.#clock = clock;
+    this.#database = database;
     this.#skewMs = clockSkewMs ?? SKEW_MS_DEFAULT;
     this.#delayMs = clockSkewMs ?? (database.hasOneClock ? 0 : SKEW_MS_DEFAULT);
   }
 
   /**
    * Whether the estimate of the database's clock may be behind, so that a write would see expired keys.
-   * A freeze causes that if it delays a response or stops the monotonic clock.
+   * A freeze causes that if it delays a response or stops the monotonic clock. A step of the wall
+   * clock, in either direction, also outdates its correction.
    */
   get needsCalibration(): boolean {
     if (this.#calibrated === null) return false;
     const { nowMs, wallMs } = this.#calibrated;
     const stoppedMs = (this.#clock.wallMs() - wallMs) - (this.#clock.nowMs() - nowMs);
+    if (this.#databaseAheadMs === null) return Math.abs(stoppedMs) > LAG_MS_MAX;
     return this.#isRough || stoppedMs > LAG_MS_MAX;
   }
 
@@ -67,9 +75,10 @@ export class LeaseClock {
       // A larger offset may compensate for its writer's slow clock. Taking the smallest one that is not
       // behind the log makes all instances with correct clocks agree again.
       const { offsetMs } = this.#state;
-      const isUsable = this.#corrected(Math.floor(this.#clock.wallMs()), offsetMs) <= offsetMs;
+      const isUsable = this.#corrected(this.#wallMs(), offsetMs) <= offsetMs;
       this.#offsetMs ??= offsetMs;
       if (isUsable) this.#offsetMs = Math.min(this.#offsetMs, offsetMs);
+      if (this.#database.clockOffsetMs !== undefined) this.#calibrated = started;
       return;
     }
     // The database read its clock between the request and now, and rounded it down. An earlier estimate
@@ -90,7 +99,7 @@ export class LeaseClock {
     if (this.#databaseAheadMs !== null) {
       return { timeMs: Math.floor(this.#clock.nowMs() + this.#databaseAheadMs), offsetMs };
     }
-    const timeMs = Math.floor(this.#clock.wallMs());
+    const timeMs = this.#wallMs();
     this.#offsetMs = this.#corrected(timeMs, offsetMs);
     return { timeMs, offsetMs: this.#offsetMs };
   }
@@ -104,6 +113,10 @@ export class LeaseClock {
   /** Leases that end up to here are due. Stamps are rounded down, hence the extra millisecond. */
   endMs(nowMs: number = this.nowMs()): number {
     return nowMs - 1 - (this.#databaseAheadMs === null ? this.#delayMs : 0);
+  }
+
+  #wallMs(): number {
+    return Math.floor(this.#clock.wallMs() + (this.#database.clockOffsetMs ?? 0));
   }
 
   #corrected(timeMs: number, offsetMs: number): number {

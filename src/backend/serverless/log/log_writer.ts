@@ -306,7 +306,7 @@ export class LogWriter {
     // while they could see one that the entry does not hold.
     const { commands: expiries, mayWrite } = leases.expiries(mailbox.length === 0 ? own : null);
     const { batches: selected, takenMail } = mayWrite
-      ? selectBatches(own, mailbox, state, nowMs, bytesMax)
+      ? selectBatches(own, mailbox, state, nowMs, bytesMax, database.writeTimeoutMs)
       : { batches: [], takenMail: [] };
     // A request may have been applied since its batch was made, or be in two batches of this entry.
     const screen = new AppendScreen(state.machine.identities);

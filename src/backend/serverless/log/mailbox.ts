@@ -38,13 +38,14 @@ export function selectBatches(
   state: LogState,
   nowMs: number,
   bytesMax: number,
+  ageMsMax: number = MAIL_AGE_MS_MAX,
 ): Selection {
   const selection: Selection = { batches: [], takenMail: [] };
   const candidates = new Map<bigint, { batch: WaitingBatch; mail?: Mail }>();
   if (own !== null) candidates.set(own.id, { batch: own });
   for (const mail of mailbox.slice(0, MAIL_PER_ENTRY_MAX)) {
     const batch = readable(mail);
-    if (batch === null || Math.abs(nowMs - batch.createdMs) > MAIL_AGE_MS_MAX) {
+    if (batch === null || Math.abs(nowMs - batch.createdMs) > ageMsMax) {
       selection.takenMail.push(mail);
       continue;
     }

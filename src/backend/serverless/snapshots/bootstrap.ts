@@ -60,7 +60,8 @@ export async function createStore(
   { clock, prng, newClusterId, featureLevel = 0 }: CreationContext,
 ): Promise<number | null> {
   const { machine, snapshot } = await build(database);
-  const { tip, nowMs = Math.floor(clock.wallMs()) } = await database.read(1);
+  const tail = await database.read(1);
+  const { tip, nowMs = Math.floor(clock.wallMs() + (database.clockOffsetMs ?? 0)) } = tail;
   if (await database.readSnapshot() !== null) return null;
   if (tip?.index !== 0) {
     throw new StoreDataError(

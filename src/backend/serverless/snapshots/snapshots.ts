@@ -21,6 +21,12 @@ const DOWNLOADS_MAX = 16;
 /** Objects that are written at once. Few, so that requests do not queue behind them. */
 const UPLOADS_MAX = 2;
 
+/**
+ * The names of a restore's mark, a header, a manifest and a segment. Safety: a bucket may list a user's
+ * files among the objects, and those must not be deleted.
+ */
+const OWN_OBJECT = /^\d+\/(restoring|(header|manifest)-[0-9a-f]{1,16}|\d+\.\d+-\d+-[0-9a-f]{16})$/;
+
 /** Where a snapshot stands in the log. See `LogState` for the fields. */
 export interface Position {
   readonly clusterId: ClusterId;
@@ -83,7 +89,7 @@ export async function saveSnapshot(
   await database.trim(previous.index);
   const kept = new Set([...used, ...manifest.objects, previous.manifest]);
   const unused = (await database.listObjects())
-    .filter((name) => parseInt(name) <= generation && !kept.has(name));
+    .filter((name) => OWN_OBJECT.test(name) && parseInt(name) <= generation && !kept.has(name));
   await database.deleteObjects(unused);
   return true;
 }

@@ -1,4 +1,6 @@
 /** An object store in virtual time, which counts its requests, and stores that run on it. */
+import { msSince, readClocks } from "../../../../src/base/clock_reading.ts";
+import { nextClockOffsetMs } from "../../../../src/backend/serverless/adapters/bucket/clock_offset.ts";
 import { sleep } from "../../../../src/base/sleep.ts";
 import {
   type Bucket,
@@ -22,28 +24,45 @@ export type Counts = Record<"GET" | "PUT" | "LIST" | "DELETE", number>;
 /** The usual times (ms) of S3's requests. Each request varies by up to 30 %. */
 const LATENCY_MS: Counts = { GET: 20, PUT: 40, LIST: 40, DELETE: 20 };
 
+interface InstanceOptions {
+  readonly slotCount?: number;
+  readonly aheadMs?: number;
+}
+
 export class ModelBucket extends Deployment {
   readonly objects = new Map<string, BucketObject & { writtenMs: number }>();
   counts: Counts = { GET: 0, PUT: 0, LIST: 0, DELETE: 0 };
   latencyMs: Counts = LATENCY_MS;
   /** The share of requests that are lost, late, repeated or unanswered. */
   faultRate = 0;
+  /** The share of requests that fail at once, as with status 503. */
+  throttleRate = 0;
   /** Allows one write per key and second, as R2 does. */
   limitsWrites = false;
   /** May throw, or return another condition. */
   beforePut = (_key: string, condition?: Condition): Condition | undefined => condition;
   readonly events: StoreEvent[] = [];
+  /** The clock of each instance. */
+  readonly clocks: SimClock[] = [];
   #etags = 0;
 
-  /** Opens an instance with its own clock. */
+  /** Opens an instance with its own clock, which is `aheadMs` ahead of the bucket's. */
   openInstance(
-    { slotCount, ...options }: StoreOptions & { slotCount?: number } = {},
+    { slotCount, aheadMs = 0, ...options }: StoreOptions & InstanceOptions = {},
   ): Promise<Store> {
     const { prng } = this.world;
     const clock = new SimClock(this.world, 1);
     clock.release();
-    const database = new BucketDatabase({ bucket: this.#bucketOf(clock), clock, prng }, slotCount);
+    clock.jump(0, aheadMs);
+    this.clocks.push(clock);
+    const database = this.connect(slotCount, clock);
     return openStore({ database, clock, prng, onEvent: (it) => this.events.push(it), ...options });
+  }
+
+  /** An adapter without a store. */
+  connect(slotCount?: number, clock: SimClock = this.clock): BucketDatabase {
+    const { prng } = this.world;
+    return new BucketDatabase({ bucket: this.#bucketOf(clock), clock, prng }, slotCount);
   }
 
   /** Puts keys from each caller of each store for a while. Returns their counts and the longest put. */
@@ -76,29 +95,38 @@ export class ModelBucket extends Deployment {
 
   #bucketOf(clock: SimClock): Bucket {
     const { prng } = this.world;
+    let clockOffsetMs = 0;
     const call =
       <A extends unknown[], R>(kind: keyof Counts, run: (...args: A) => R) =>
       async (...args: A): Promise<R> => {
         this.counts[kind]++;
         const half = () => sleep(clock, this.latencyMs[kind] * prng.between(35, 65) / 100);
         const fault = prng.chance(this.faultRate) ? prng.between(1, 4) : 0;
+        const sentAt = readClocks(clock);
         await half();
+        if (this.throttleRate > 0 && prng.chance(this.throttleRate)) throw new Error("503");
         if (fault === 1) clock.after(prng.between(1, 6_000), () => attempt(() => run(...args)));
         if (fault === 1 || fault === 2) throw new Error("no response");
         if (fault === 3) attempt(() => run(...args));
         const result = run(...args);
+        const dateMs = 1_000 * Math.floor(this.clock.wallMs() / 1_000);
         await half();
         if (fault === 4) throw new Error("the response was lost");
+        const timing = { arrivedMs: clock.wallMs(), elapsedMs: msSince(sentAt, clock) };
+        clockOffsetMs = nextClockOffsetMs(clockOffsetMs, { dateMs, ...timing });
         return result;
       };
     return {
+      get clockOffsetMs() {
+        return clockOffsetMs;
+      },
       get: call("GET", (key: string, known?: BucketObject) => {
         const object = this.objects.get(key) ?? null;
         return known !== undefined && known.etag === object?.etag ? known : object;
       }),
       put: call("PUT", (key: string, bytes: Uint8Array, given?: Condition) => {
         const condition = this.beforePut(key, given);
-        const [old, writtenMs] = [this.objects.get(key), clock.wallMs()];
+        const [old, writtenMs] = [this.objects.get(key), this.clock.wallMs()];
         if (this.limitsWrites && writtenMs - (old?.writtenMs ?? -Infinity) < 1_000) {
           throw new BusyKeyError("429");
         }

@@ -1,5 +1,6 @@
 /** A store in a model bucket: what it costs, and what it does when the bucket misbehaves. */
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { seal } from "../../../../src/backend/serverless/entry.ts";
 import { compare, KvorumError, op } from "../../../../src/client/mod.ts";
 import { ModelBucket } from "./model_bucket.ts";
 
@@ -165,7 +166,7 @@ test("is created once by instances that race and fail, at one write per second",
 test("deletes old snapshots and abandoned mail", async (model) => {
   await using all = await openAll(model, 4, SMALL_RING);
   await model.load(all.stores, 1, 3_000);
-  model.objects.set("mail/left", { bytes: new Uint8Array(1), etag: "e", writtenMs: 0 });
+  model.objects.set("mail/left", { bytes: seal(() => {}), etag: "e", writtenMs: 0 });
   await model.sleep(61_000);
   for (let i = 0; i < 300; i++) {
     await all.stores[0].client.put("k", "");

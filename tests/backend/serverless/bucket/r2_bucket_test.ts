@@ -63,3 +63,17 @@ Deno.test("openStore() does not wait for an R2 bucket that does not exist", asyn
   const error = await assertRejects(() => openStore(options), KvorumError, "does not exist");
   assertEquals(error.code, "FAILED_PRECONDITION");
 });
+
+Deno.test("R2Bucket takes no result for a success that does not prove one", async () => {
+  const returning = (result) => {
+    const call = () => Promise.resolve(result);
+    return new R2Bucket({ get: call, put: call }, "");
+  };
+  await assertRejects(() => returning(null).put("k", Uint8Array.of(1)), Error, "did not confirm");
+  await assertRejects(
+    () => returning({ etag: "" }).put("k", Uint8Array.of(1), "a"),
+    Error,
+    "did not confirm",
+  );
+  await assertRejects(() => returning({ etag: "a" }).get("k"), Error, "without its content");
+});

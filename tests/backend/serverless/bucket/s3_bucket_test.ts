@@ -8,6 +8,7 @@ import { DatabaseRejectedError, StoreDataError } from "../../../../src/host/serv
 
 const credentials = { accessKeyId: "id", secretAccessKey: "secret" };
 const BYTES = Uint8Array.of(1);
+const OBJECT_HEADERS = { "content-type": "application/octet-stream" };
 
 /** Replaces the AWS variables until the result is disposed. */
 function withVariables(variables) {
@@ -51,6 +52,10 @@ Deno.test("s3SettingsOf() addresses a bucket as AWS's tools do", () => {
     urlOf("s3://b", { region: "cn-north-1" }),
     "https://b.s3.cn-north-1.amazonaws.com.cn",
   );
+  assertEquals(
+    urlOf("s3://b", { region: "eusc-de-east-1" }),
+    "https://b.s3.eusc-de-east-1.amazonaws.eu",
+  );
   assertEquals(urlOf("s3://b?addressing_style=path"), "https://s3.us-east-1.amazonaws.com/b");
   assertEquals(urlOf("s3://b", { endpoint }), "http://127.0.0.1:9000/base/b");
   assertEquals(
@@ -92,6 +97,8 @@ Deno.test("bucketDatabase() rejects a mistake, and does not repeat a secret", ()
   const cases = [
     ["s3://id:hidden@b", { credentials }, "bucket URL"],
     ["s3://b/../other", { credentials }, "bucket URL"],
+    ["s3://b?sse=hidden", { credentials }, "bucket URL"],
+    ["s3://b?secret=hidden", { credentials }, "bucket URL"],
     ["s3://b/a b", { credentials }, "bucket URL"],
     ["s3://b", {}, "AWS_ACCESS_KEY_ID"],
     ["s3://b", { credentials: { ...credentials, sessionToken: "hidden\nx" } }, "line break"],
@@ -110,9 +117,10 @@ Deno.test("bucketDatabase() rejects a mistake, and does not repeat a secret", ()
 
 Deno.test("S3Bucket names the cause of a permanent failure, and only of that", async () => {
   let response;
-  await using bucket = served(() => response);
+  const current = () => new Response("", { headers: { etag: "another" } });
+  await using bucket = served(({ method }) => method === "GET" ? current() : response());
   const errorOf = (...args) => {
-    response = failure(...args);
+    response = () => failure(...args);
     return assertRejects(() => bucket.put("k", BYTES, "etag"));
   };
   const permanent = [
@@ -149,7 +157,7 @@ Deno.test("S3Bucket names the cause of a permanent failure, and only of that", a
     assert(await errorOf(...args) instanceof BusyKeyError);
   }
   for (const args of [[412, "PreconditionFailed"], [404, "NoSuchKey"]]) {
-    response = failure(...args);
+    response = () => failure(...args);
     assertEquals(await bucket.put("k", BYTES, "etag"), null);
   }
   assert(await errorOf(404, "NoSuchBucket") instanceof StoreDataError);
@@ -179,21 +187,24 @@ Deno.test("S3Bucket fetches new keys after the server has rejected the current o
     ({ headers }) =>
       headers.get("x-amz-security-token") === "token-1"
         ? failure(400, "ExpiredToken")
-        : new Response("content"),
+        : new Response("content", { headers: { etag: "a" } }),
     { credentials: rotating },
   );
-  await assertRejects(() => bucket.get("k"), DatabaseRejectedError, "expired");
   assertEquals((await bucket.get("k")).bytes.length, "content".length);
 });
 
 Deno.test("S3Bucket reads past a framework's cache of fetch", async () => {
   let version = 0;
-  await using bucket = served(() => new Response(Uint8Array.of(++version)));
+  await using bucket = served(() =>
+    new Response(Uint8Array.of(++version), { headers: OBJECT_HEADERS })
+  );
   const uncached = globalThis.fetch;
   let cached;
   globalThis.fetch = async (url, init) => {
     if (init.cache === "no-store") return uncached(url, init);
-    return new Response(cached ??= await (await uncached(url, init)).bytes());
+    return new Response(cached ??= await (await uncached(url, init)).bytes(), {
+      headers: OBJECT_HEADERS,
+    });
   };
   try {
     await bucket.get("k");
@@ -219,7 +230,7 @@ Deno.test("S3Bucket overwrites nothing if a proxy removes the ETags", async () =
     // Many servers cannot tell an empty header from a missing one.
     if (headers.get("if-match")) return failure(412, "PreconditionFailed");
     hasWritten ||= method === "PUT";
-    return new Response("");
+    return new Response("", { headers: OBJECT_HEADERS });
   });
   const { etag } = await bucket.get("k");
   await assertRejects(() => bucket.put("k", BYTES, etag), DatabaseRejectedError, "ETag");

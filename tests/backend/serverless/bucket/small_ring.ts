@@ -1,5 +1,6 @@
 import type { Bucket } from "../../../../src/backend/serverless/adapters/bucket/bucket.ts";
 import { BucketDatabase } from "../../../../src/backend/serverless/adapters/bucket/bucket_database.ts";
+import { RetryingBucket } from "../../../../src/backend/serverless/adapters/bucket/retrying_bucket.ts";
 import { Ring } from "../../../../src/backend/serverless/adapters/bucket/ring.ts";
 import { PLATFORM_CLOCK as clock } from "../../../../src/platform/clock.ts";
 import { PLATFORM_PRNG as prng } from "../../../../src/platform/prng.ts";
@@ -14,5 +15,8 @@ export function withSmallRing(bucket: Bucket): BucketDatabase {
 
 /** Creates a small ring, which the store that is created there then uses. */
 export function createSmallRing(bucket: Bucket): Promise<Ring> {
-  return Ring.create({ bucket, clock, prng }, SLOT_COUNT);
+  return Ring.create(
+    { bucket: new RetryingBucket({ bucket, clock, prng }), clock, prng },
+    SLOT_COUNT,
+  );
 }

@@ -7,6 +7,8 @@ const QUIET_WRITES = 2.5;
 const WRITE_MS_MIN = 40;
 /** After this many lost races the log is contended, and one entry should hold all waiting batches. */
 const CONTENDED_LOSSES = 3;
+/** The same after losing for this long, which on a distant bucket takes only one race. */
+const CONTENDED_MS = 500;
 
 /**
  * Decides when an instance races for the log. Every attempt is billed, and the last winner is a read
@@ -16,6 +18,8 @@ export class AppendBackoff {
   readonly #clock: Clock;
   /** The races that this instance has lost in a row. */
   #losses = 0;
+  /** When the first of them began. */
+  #losingSinceMs = Infinity;
   #writeMs = WRITE_MS_MIN;
   #wonMs = -Infinity;
   #postedMs = -Infinity;
@@ -39,13 +43,16 @@ export class AppendBackoff {
 
   /** Whether this instance appends so often that others may be waiting for it, or the log is contended. */
   get mayHaveMail(): boolean {
-    return this.#losses >= CONTENDED_LOSSES || this.#clock.nowMs() - this.#wonMs < this.quietMs;
+    const nowMs = this.#clock.nowMs();
+    return this.#losses >= CONTENDED_LOSSES || nowMs - this.#losingSinceMs >= CONTENDED_MS ||
+      nowMs - this.#wonMs < this.quietMs;
   }
 
   /** Records an attempt to append, which began at `startedMs`. */
   onRaced(hasWon: boolean, startedMs: number): void {
     const nowMs = this.#clock.nowMs();
     this.#losses = hasWon ? 0 : this.#losses + 1;
+    this.#losingSinceMs = hasWon ? Infinity : Math.min(this.#losingSinceMs, startedMs);
     this.#writeMs = Math.max(WRITE_MS_MIN, nowMs - startedMs);
     if (hasWon) this.#wonMs = nowMs;
   }

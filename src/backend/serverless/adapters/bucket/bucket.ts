@@ -1,4 +1,6 @@
 /** What a store needs of an object store, whether it speaks S3's API or is a Worker's R2 binding. */
+import type { Clock } from "../../../../base/clock.ts";
+import type { Prng } from "../../../../base/prng.ts";
 import { StoreDataError } from "../../errors.ts";
 
 /** An object's content, and the ETag that names this version of it. */
@@ -20,6 +22,8 @@ export type Condition = string | null;
 
 /** The objects of one store. Every read and listing sees all writes that completed before it. */
 export interface Bucket {
+  /** The server's clock minus this machine's (ms), if responses tell the time. */
+  readonly clockOffsetMs?: number;
   /** Reads an object, or returns null if there is none. `known` is returned if it is still current. */
   get(key: string, known?: BucketObject): Promise<BucketObject | null>;
   /**
@@ -35,6 +39,13 @@ export interface Bucket {
   close(): void;
 }
 
+/** A bucket, and the clock and randomness of the instance that uses it. */
+export interface BucketContext<B extends Bucket = Bucket> {
+  readonly bucket: B;
+  readonly clock: Clock;
+  readonly prng: Prng;
+}
+
 /**
  * A write had no effect, because another write to its key was in progress or recent. S3 responds with
  * 409, and R2, which allows one write per key and second, with 429.
@@ -44,7 +55,7 @@ export class BusyKeyError extends Error {
 }
 
 /** The error for a store whose objects are gone, or are not those that it wrote. */
-export function erased(): StoreDataError {
+export function erasedError(): StoreDataError {
   return new StoreDataError(
     "The store's objects were deleted from the bucket or replaced, perhaps by a lifecycle rule. " +
       "Restore a backup under a new store name, or delete all of them for an empty store",
@@ -55,7 +66,7 @@ export function erased(): StoreDataError {
 const REQUESTS_MAX = 32;
 
 /** Calls `request` for each item, a few at a time, and returns the results in order. */
-export async function forAll<T, R>(
+export async function mapConcurrently<T, R>(
   items: readonly T[],
   request: (item: T) => Promise<R>,
 ): Promise<R[]> {

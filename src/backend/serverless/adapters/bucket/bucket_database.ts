@@ -1,19 +1,24 @@
+import { assert } from "../../../../base/assert.ts";
 import type { Stoppable } from "../../../../base/clock.ts";
 import { REQUEST_BYTES_LIMIT } from "../../../../base/limits.ts";
 import { sleep } from "../../../../base/sleep.ts";
 import * as db from "../../database.ts";
 import { readText, seal, writeText } from "../../entry.ts";
 import { LogFullError } from "../../errors.ts";
-import { erased, forAll } from "./bucket.ts";
+import { type Bucket, type BucketContext, erasedError, mapConcurrently } from "./bucket.ts";
 import { Mailbox } from "./mailbox.ts";
-import { putWhenFree, readRecord } from "./records.ts";
+import { readRecord } from "./records.ts";
+import { RetryingBucket } from "./retrying_bucket.ts";
 import { Ring, type RingContext } from "./ring.ts";
 import { AppendBackoff } from "./append_backoff.ts";
 
 const SNAPSHOT = "snapshot";
 const OBJECTS = "objects/";
-/** A snapshot is due after 410 entries at the most, so one can fail before the ring is full. */
+/** A snapshot is due after this many entries at the most: 1 MiB at the least weight of an entry. */
+const SNAPSHOT_ENTRIES_MAX = 410;
+/** The size of a new ring. */
 export const SLOT_COUNT = 1_024;
+assert(SLOT_COUNT > 2 * SNAPSHOT_ENTRIES_MAX, "One snapshot may fail before the ring is full");
 /** A read takes more slots at once the more entries it has found, up to this many. */
 const SLOTS_AT_ONCE_MAX = 48;
 /** A read returns what it has after this long, or with this many bytes, well before its timeout. */
@@ -27,23 +32,35 @@ export class BucketDatabase implements db.SharedDatabase {
   readonly kind = "bucket";
   readonly entryBytesMax = REQUEST_BYTES_LIMIT + 65_536;
   readonly hasCostlyReads = true;
+  /** Twenty instances that race at a second per PUT need up to 12 s. */
+  readonly writeTimeoutMs = 30_000;
   onWarning: (error: Error) => void = () => {};
+  readonly #server: Pick<Bucket, "clockOffsetMs">;
   readonly #context: RingContext;
   readonly #slotCount: number;
   readonly #mailbox: Mailbox;
   readonly #backoff: AppendBackoff;
   #ring: Ring | null = null;
+  /** Shared with the store's retries, because creation can outlast the timeout of a call. */
+  #creation: Promise<Ring> | null = null;
+  /** Where the last read stopped, if that was before the tip. The next one then starts at full width. */
+  #resumeIndex = 0;
   /** The last entry that a snapshot is known to cover. Only such entries may be replaced. */
   #coveredIndex = 0;
   #isClosed = false;
   #hasWarned = false;
 
   /** @param slotCount The size of the ring, if this instance creates it. */
-  constructor(context: RingContext, slotCount = SLOT_COUNT) {
-    this.#context = context;
+  constructor(context: BucketContext, slotCount = SLOT_COUNT) {
+    this.#server = context.bucket;
+    this.#context = { ...context, bucket: new RetryingBucket(context) };
     this.#slotCount = slotCount;
-    this.#mailbox = new Mailbox(context.bucket, context.clock);
+    this.#mailbox = new Mailbox(this.#context.bucket, context.clock);
     this.#backoff = new AppendBackoff(context.clock);
+  }
+
+  get clockOffsetMs(): number | undefined {
+    return this.#server.clockOffsetMs;
   }
 
   async read(index: number): Promise<db.LogTail> {
@@ -62,29 +79,33 @@ export class BucketDatabase implements db.SharedDatabase {
     let byteLength = 0;
     do {
       const first = from + entries.length;
-      const length = Math.min(SLOTS_AT_ONCE_MAX, Math.max(1, 3 * (entries.length - 1)));
+      const length = from === this.#resumeIndex
+        ? SLOTS_AT_ONCE_MAX
+        : Math.min(SLOTS_AT_ONCE_MAX, Math.max(1, 3 * (entries.length - 1)));
       for (
         const slot of await Promise.all(Array.from({ length }, (_, at) => ring.read(first + at)))
       ) {
         const index = from + entries.length;
         if (slot.index > index) return await this.#readAfterSnapshot(ring, index);
         if (slot.index < index) {
-          if (slot.index !== ring.replacedBy(index)) throw erased();
+          if (slot.index !== ring.indexReplacedBy(index)) throw erasedError();
           const entryId = await ring.idOf(index - 1);
           if (entryId === null) return await this.#readAfterSnapshot(ring, index - 1);
+          this.#resumeIndex = 0;
           return { entries, tip: { index: index - 1, entryId, version: null } };
         }
         entries.push({ index, bytes: slot.bytes });
         byteLength += slot.bytes.length;
       }
     } while (clock.nowMs() < endMs && byteLength < READ_BYTES_MAX);
+    this.#resumeIndex = from + entries.length;
     return { entries, tip: null };
   }
 
   /** Continues a read that needed an entry which the ring no longer holds. */
   async #readAfterSnapshot(ring: Ring, missingIndex: number): Promise<Log> {
     await this.readSnapshot();
-    if (this.#coveredIndex < missingIndex) throw erased();
+    if (this.#coveredIndex < missingIndex) throw erasedError();
     return await this.#readLog(ring, this.#coveredIndex + 1);
   }
 
@@ -108,13 +129,13 @@ export class BucketDatabase implements db.SharedDatabase {
   async #write(ring: Ring, { after, entryId, bytes }: db.Append): Promise<boolean> {
     if (await ring.idOf(after.index) !== after.entryId) return false;
     const index = after.index + 1;
-    const replaced = ring.replacedBy(index);
-    const old = await ring.recall(index, replaced);
+    const replaced = ring.indexReplacedBy(index);
+    const old = await ring.readCached(index, replaced);
     if (old.index !== replaced) return false;
     if (replaced > this.#coveredIndex) await this.readSnapshot();
     if (replaced > this.#coveredIndex) throw new LogFullError(ring.slotCount);
     // The next append then takes one round trip too.
-    this.#inBackground(ring.recall(index + 1, ring.replacedBy(index + 1)));
+    this.#inBackground(ring.readCached(index + 1, ring.indexReplacedBy(index + 1)));
     return await ring.replace(old, index, entryId, bytes);
   }
 
@@ -127,7 +148,7 @@ export class BucketDatabase implements db.SharedDatabase {
 
   /** Old entries stay until the ring replaces them. */
   trim(_index: number): Promise<void> {
-    return this.#mailbox.removeAbandoned();
+    return this.#mailbox.removeAbandoned(this.#context.clock.wallMs() + (this.clockOffsetMs ?? 0));
   }
 
   /** A bucket sends no notifications. */
@@ -138,7 +159,7 @@ export class BucketDatabase implements db.SharedDatabase {
   async readSnapshot(): Promise<db.SnapshotPointer | null> {
     const [{ pointer }] = await Promise.all([this.#readPointer(), this.#openRing()]);
     // The ring is complete before the first snapshot, but the two reads may have run in any order.
-    if (pointer !== null && await this.#openRing() === null) throw erased();
+    if (pointer !== null && await this.#openRing() === null) throw erasedError();
     this.#coveredIndex = Math.max(this.#coveredIndex, pointer?.index ?? 0);
     return pointer;
   }
@@ -152,7 +173,7 @@ export class BucketDatabase implements db.SharedDatabase {
       writer.varint(index);
       writeText(writer, manifest);
     });
-    return await putWhenFree(this.#context, SNAPSHOT, bytes, etag) !== null;
+    return await this.#context.bucket.put(SNAPSHOT, bytes, etag) !== null;
   }
 
   async #readPointer(): Promise<{ pointer: db.SnapshotPointer | null; etag: string | null }> {
@@ -166,12 +187,15 @@ export class BucketDatabase implements db.SharedDatabase {
   }
 
   async putObject(name: string, bytes: Uint8Array): Promise<void> {
-    await putWhenFree(this.#context, OBJECTS + name, bytes);
+    await this.#context.bucket.put(OBJECTS + name, bytes);
   }
 
   getObjects(names: readonly string[]): Promise<(Uint8Array | null)[]> {
     const { bucket } = this.#context;
-    return forAll(names, async (name) => (await bucket.get(OBJECTS + name))?.bytes ?? null);
+    return mapConcurrently(
+      names,
+      async (name) => (await bucket.get(OBJECTS + name))?.bytes ?? null,
+    );
   }
 
   async listObjects(): Promise<string[]> {
@@ -179,7 +203,7 @@ export class BucketDatabase implements db.SharedDatabase {
   }
 
   async deleteObjects(names: readonly string[]): Promise<void> {
-    await forAll(names, (name) => this.#context.bucket.delete(OBJECTS + name));
+    await mapConcurrently(names, (name) => this.#context.bucket.delete(OBJECTS + name));
   }
 
   close(): Promise<void> {
@@ -194,7 +218,10 @@ export class BucketDatabase implements db.SharedDatabase {
   }
 
   async #createRing(): Promise<Ring> {
-    const ring = this.#ring ?? await Ring.create(this.#context, this.#slotCount);
+    if (this.#ring !== null) return this.#ring;
+    this.#creation ??= Ring.create(this.#context, this.#slotCount)
+      .finally(() => this.#creation = null);
+    const ring = await this.#creation;
     return this.#ring ??= ring;
   }
 

@@ -1,8 +1,12 @@
+import { MalformedBytesError } from "../../../../base/byte_reader.ts";
 import type { Clock } from "../../../../base/clock.ts";
 import type { Mail } from "../../database.ts";
-import { type Bucket, forAll } from "./bucket.ts";
+import { unseal } from "../../entry.ts";
+import { type Bucket, type ListedObject, mapConcurrently } from "./bucket.ts";
 
 const MAIL = "mail/";
+/** A batch's ID: 64 bits in base 36. */
+const MAIL_ID = /^[0-9a-z]{1,13}$/;
 /** One entry takes no more. */
 const MAIL_PER_LISTING_MAX = 48;
 /** A listing costs as much as a write, so a busy instance that finds no mail lists this rarely. */
@@ -16,6 +20,9 @@ const ABANDONED_MS = 60_000;
 /**
  * The batches that wait for the instance that is winning the races for the log. That instance lists them
  * in the background, so that neither its writes nor any instance's reads wait for a listing.
+ *
+ * Safety: the folder may hold a user's files. An object counts as mail only if it has the name and the
+ * checksum of mail, and nothing else is deleted.
  */
 export class Mailbox {
   readonly #bucket: Bucket;
@@ -24,6 +31,8 @@ export class Mailbox {
   #mail = new Map<string, Uint8Array>();
   /** The mail that this instance has taken since the last listing began. */
   readonly #taken = new Set<string>();
+  /** The objects that are named like mail, but have other content. */
+  readonly #foreign = new Set<string>();
   #listedMs = -Infinity;
   #foundMs = -Infinity;
 
@@ -46,11 +55,11 @@ export class Mailbox {
     const intervalMs = nowMs - this.#foundMs < SHARED_MS ? SHARED_INTERVAL_MS : LISTING_INTERVAL_MS;
     if (nowMs - this.#listedMs < intervalMs) return;
     this.#listedMs = nowMs;
-    const listed = await this.#bucket.list(MAIL);
+    const listed = await this.#list();
     const oldest = listed.sort((a, b) => a.writtenMs - b.writtenMs).slice(0, MAIL_PER_LISTING_MAX);
-    const found = await forAll(oldest, async ({ name }) => {
-      const bytes = this.#mail.get(name) ?? (await this.#bucket.get(MAIL + name))?.bytes;
-      return bytes === undefined ? [] : [[name, bytes] as const];
+    const found = await mapConcurrently(oldest, async ({ name }) => {
+      const bytes = this.#mail.get(name) ?? await this.#read(name);
+      return bytes === null ? [] : [[name, bytes] as const];
     });
     this.#mail = new Map(found.flat().filter(([id]) => !this.#taken.has(id)));
     this.#taken.clear();
@@ -60,13 +69,33 @@ export class Mailbox {
   /** Deletes mail that an entry has included or discarded. */
   async remove(taken: readonly Mail[]): Promise<void> {
     for (const { id } of taken) if (this.#mail.delete(id)) this.#taken.add(id);
-    await forAll(taken, ({ id }) => this.#bucket.delete(MAIL + id));
+    await mapConcurrently(taken, ({ id }) => this.#bucket.delete(MAIL + id));
   }
 
   /** Deletes the mail of instances that have stopped. Safety: deleting mail never loses a write. */
-  async removeAbandoned(): Promise<void> {
-    const beforeMs = this.#clock.wallMs() - ABANDONED_MS;
-    const old = (await this.#bucket.list(MAIL)).filter(({ writtenMs }) => writtenMs < beforeMs);
-    await forAll(old, ({ name }) => this.#bucket.delete(MAIL + name));
+  async removeAbandoned(serverMs: number): Promise<void> {
+    const old = (await this.#list()).filter(({ writtenMs }) => writtenMs < serverMs - ABANDONED_MS);
+    await mapConcurrently(old, async ({ name }) => {
+      if (await this.#read(name) !== null) await this.#bucket.delete(MAIL + name);
+    });
+  }
+
+  async #list(): Promise<ListedObject[]> {
+    const listed = await this.#bucket.list(MAIL);
+    return listed.filter(({ name }) => MAIL_ID.test(name) && !this.#foreign.has(name));
+  }
+
+  /** Returns null if the object is gone, or is not mail. */
+  async #read(id: string): Promise<Uint8Array | null> {
+    const object = await this.#bucket.get(MAIL + id);
+    if (object === null) return null;
+    try {
+      unseal(object.bytes);
+      return object.bytes;
+    } catch (error) {
+      if (!(error instanceof MalformedBytesError)) throw error;
+      this.#foreign.add(id);
+      return null;
+    }
   }
 }

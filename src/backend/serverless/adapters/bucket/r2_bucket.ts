@@ -5,7 +5,7 @@ import {
   type BucketObject,
   BusyKeyError,
   type Condition,
-  erased,
+  erasedError,
   type ListedObject,
 } from "./bucket.ts";
 
@@ -59,7 +59,10 @@ export class R2Bucket implements Bucket {
     const options = known === undefined ? {} : { onlyIf: { etagDoesNotMatch: known.etag } };
     const object = await this.#outcome(this.#binding.get(this.#prefix + key, options));
     if (object === null) return null;
-    if (object.arrayBuffer === undefined) return known!;
+    if (object.arrayBuffer === undefined) {
+      if (object.etag === known?.etag) return known;
+      throw new Error("R2 returned an object without its content");
+    }
     return { bytes: new Uint8Array(await object.arrayBuffer()), etag: object.etag };
   }
 
@@ -68,7 +71,9 @@ export class R2Bucket implements Bucket {
       ? {}
       : { onlyIf: condition === null ? { etagDoesNotMatch: "*" } : { etagMatches: condition } };
     const object = await this.#outcome(this.#binding.put(this.#prefix + key, bytes, options));
-    return object?.etag ?? null;
+    if (object?.etag) return object.etag;
+    if (object === null && condition !== undefined) return null;
+    throw new Error("R2 did not confirm a write with an ETag");
   }
 
   async list(folder: string): Promise<ListedObject[]> {
@@ -100,7 +105,7 @@ export class R2Bucket implements Bucket {
     } catch (cause) {
       const code = Number(/\((\d+)\)\s*$/.exec(messageOf(cause))?.[1]);
       if (code === TOO_MANY_REQUESTS) throw new BusyKeyError(messageOf(cause), { cause });
-      if (code === NO_SUCH_BUCKET && this.#hasResponded) throw erased();
+      if (code === NO_SUCH_BUCKET && this.#hasResponded) throw erasedError();
       if (!CAUSES.has(code)) throw cause;
       throw new DatabaseRejectedError(`${CAUSES.get(code)} (R2 error ${code})`, { cause });
     }

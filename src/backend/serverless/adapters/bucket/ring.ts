@@ -8,16 +8,18 @@
  * slept therefore cannot commit into the past, and a missing slot proves that the bucket was erased.
  * Each slot names its ring, so that a store that is created again has other ETags.
  */
-import type { Clock } from "../../../../base/clock.ts";
+import { assert } from "../../../../base/assert.ts";
 import { EMPTY_BYTES } from "../../../../base/bytes.ts";
-import type { Prng } from "../../../../base/prng.ts";
 import { readText, seal, writeText } from "../../entry.ts";
 import { DatabaseRejectedError } from "../../errors.ts";
-import { type Bucket, BusyKeyError, erased, forAll } from "./bucket.ts";
-import { putWhenFree, readRecord } from "./records.ts";
+import { type BucketContext, erasedError } from "./bucket.ts";
+import { readRecord } from "./records.ts";
+import type { RetryingBucket } from "./retrying_bucket.ts";
 
 const RING = "ring";
 const LOG = "log/";
+/** Creation writes this many slots at once, so that it takes seconds on a distant bucket too. */
+const CREATED_AT_ONCE_MAX = 128;
 
 /** What a slot holds. One that has never been used has index 0. */
 export interface Slot {
@@ -29,11 +31,7 @@ export interface Slot {
 }
 
 /** What a ring needs. */
-export interface RingContext {
-  readonly bucket: Bucket;
-  readonly clock: Clock;
-  readonly prng: Prng;
-}
+export type RingContext = BucketContext<RetryingBucket>;
 
 /** The slots of one store. */
 export class Ring {
@@ -44,6 +42,7 @@ export class Ring {
   readonly #seen = new Map<number, Slot>();
 
   private constructor(context: RingContext, id: bigint, slotCount: number) {
+    assert(slotCount >= 2, "An entry and its predecessor need a slot each");
     this.#context = context;
     this.#id = id;
     this.slotCount = slotCount;
@@ -63,23 +62,35 @@ export class Ring {
   static async create(context: RingContext, slotCount: number): Promise<Ring> {
     const { bucket, prng } = context;
     // The slots are listed first, because a ring's record is written before them.
-    const present = new Set((await bucket.list(LOG)).map(({ name }) => name));
+    const present = await listSlots(context);
     let found = await Ring.#read(context);
-    if (found === null && present.size > 0) throw erased();
+    if (found === null && present.size > 0) throw erasedError();
     while (found === null) {
       await checkConditions(context);
       const record = new Ring(context, prng.id(), slotCount).#encodeRecord(false);
-      await putWhenFree(context, RING, record, null);
+      await bucket.put(RING, record, null);
       found = await Ring.#read(context);
     }
     const { ring, isComplete, etag } = found;
     if (isComplete) return ring;
-    const missing = Array.from({ length: ring.slotCount }, (_, at) => String(at))
-      .filter((name) => !present.has(name));
-    const unused = ring.#encodeSlot(0, "", EMPTY_BYTES);
-    await forAll(missing, (name) => putWhenFree(context, LOG + name, unused, null));
-    await putWhenFree(context, RING, ring.#encodeRecord(true), etag);
+    await ring.#writeMissingSlots(present);
+    await bucket.put(RING, ring.#encodeRecord(true), etag);
     return ring;
+  }
+
+  /** Instances that do this together share the work: each picks slots at random, and skips the others'. */
+  async #writeMissingSlots(present: ReadonlySet<number>): Promise<void> {
+    const { bucket, prng } = this.#context;
+    const unused = this.#encodeSlot(0, "", EMPTY_BYTES);
+    let missing = Array.from({ length: this.slotCount }, (_, at) => at);
+    while ((missing = missing.filter((at) => !present.has(at))).length > 0) {
+      const picked = Array.from(
+        { length: Math.min(CREATED_AT_ONCE_MAX, missing.length) },
+        () => missing.splice(prng.between(0, missing.length), 1)[0],
+      );
+      const etags = await Promise.all(picked.map((at) => bucket.put(LOG + at, unused, null)));
+      if (etags.includes(null) && missing.length > 0) present = await listSlots(this.#context);
+    }
   }
 
   static async #read(
@@ -93,13 +104,13 @@ export class Ring {
     }));
   }
 
-  /** The entry that the slot of entry `index` holds just before that one is written. */
-  replacedBy(index: number): number {
+  /** The entry that the slot of entry `index` holds just before that one is written, or 0. */
+  indexReplacedBy(index: number): number {
     return Math.max(0, index - this.slotCount);
   }
 
   /** Like `read`, but makes no request if entry `least` or a later one has been seen in the slot. */
-  async recall(index: number, least: number): Promise<Slot> {
+  async readCached(index: number, least: number): Promise<Slot> {
     const seen = this.#seen.get(index % this.slotCount);
     return seen !== undefined && seen.index >= least ? seen : await this.read(index);
   }
@@ -107,7 +118,7 @@ export class Ring {
   /** The ID of an entry, or null if its slot holds another. */
   async idOf(index: number): Promise<string | null> {
     if (index === 0) return "";
-    const slot = await this.recall(index, index);
+    const slot = await this.readCached(index, index);
     return slot.index === index ? slot.entryId : null;
   }
 
@@ -119,31 +130,29 @@ export class Ring {
     const known = seen !== undefined && seen.index < index ? seen : undefined;
     const object = await this.#context.bucket.get(key, known);
     if (known !== undefined && object === known) return known;
-    if (object === null) throw erased();
+    if (object === null) throw erasedError();
     const [id, slot] = readRecord(key, object.bytes, (reader) => {
       const id = reader.uint64();
       return [id, { index: reader.varint(), entryId: readText(reader), bytes: reader.bytes() }];
     });
-    if (id !== this.#id || slot.index < (seen?.index ?? 0)) throw erased();
-    return this.#note(index, { ...slot, etag: object.etag });
+    if (id !== this.#id || slot.index < (seen?.index ?? 0)) throw erasedError();
+    if (slot.index > 0 && (slot.index - index) % this.slotCount !== 0) throw erasedError();
+    return this.#remember(index, { ...slot, etag: object.etag });
   }
 
   /** Writes an entry if its slot still holds `old`, and says whether it did. */
   async replace(old: Slot, index: number, entryId: string, bytes: Uint8Array): Promise<boolean> {
-    const key = LOG + index % this.slotCount;
-    try {
-      const content = this.#encodeSlot(index, entryId, bytes);
-      const etag = await this.#context.bucket.put(key, content, old.etag);
-      if (etag !== null) this.#note(index, { index, entryId, bytes, etag });
-      return etag !== null;
-    } catch (error) {
-      if (error instanceof BusyKeyError) return false;
-      throw error;
-    }
+    assert(old.index === this.indexReplacedBy(index), "An entry must replace the previous lap's");
+    const content = this.#encodeSlot(index, entryId, bytes);
+    const etag = await this.#context.bucket.put(LOG + index % this.slotCount, content, old.etag);
+    if (etag === null) return false;
+    assert(etag !== "", "A stored entry must have an ETag");
+    this.#remember(index, { index, entryId, bytes, etag });
+    return true;
   }
 
   /** Responses can arrive out of order, so a slot never goes back to an older entry. */
-  #note(index: number, slot: Slot): Slot {
+  #remember(index: number, slot: Slot): Slot {
     const at = index % this.slotCount;
     const isNewest = slot.index >= (this.#seen.get(at)?.index ?? 0);
     if (isNewest) this.#seen.set(at, { ...slot, bytes: EMPTY_BYTES });
@@ -168,17 +177,23 @@ export class Ring {
   }
 }
 
+/** The numbers of the slots that exist. Other objects in their folder belong to the user. */
+async function listSlots({ bucket }: RingContext): Promise<Set<number>> {
+  const names = (await bucket.list(LOG)).map(({ name }) => name);
+  return new Set(names.filter((name) => /^(0|[1-9]\d*)$/.test(name)).map(Number));
+}
+
 /** Safety: on a server that ignores conditions, two writes would get one revision. */
 async function checkConditions(context: RingContext): Promise<void> {
   const { bucket, prng } = context;
   const key = `probe-${prng.id().toString(16)}`;
   const put = (content: number, condition: string | null) =>
-    putWhenFree(context, key, Uint8Array.of(content), condition);
+    bucket.putWhenFree(key, Uint8Array.of(content), condition);
   // A request that arrives twice fails its own condition, so the ETags are read back.
   const etagOf = async () => (await bucket.get(key))?.etag;
   await put(1, null);
   const first = await etagOf();
-  if (first) await put(2, first);
+  if (first !== undefined) await put(2, first);
   const second = await etagOf();
   const isKept = first && second !== first && await put(3, first) === null &&
     await put(4, null) === null;

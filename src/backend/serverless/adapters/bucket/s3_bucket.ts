@@ -1,49 +1,56 @@
-import { AwsV4Signer } from "aws4fetch";
+import { md5 } from "@noble/hashes/legacy.js";
+import { latin1 } from "../../../../base/bytes.ts";
 import { decodeUtf8 } from "../../../../base/utf8.ts";
-import { PLATFORM_CLOCK } from "../../../../platform/clock.ts";
-import { closedError, DatabaseRejectedError } from "../../errors.ts";
+import { DatabaseRejectedError } from "../../errors.ts";
 import {
   type Bucket,
   type BucketObject,
   type Condition,
-  erased,
+  erasedError,
   type ListedObject,
 } from "./bucket.ts";
+import { S3Connection, type S3Request, type S3Response } from "./s3_connection.ts";
 import { elementOf, errorOf } from "./s3_errors.ts";
-import { type BucketCredentials, problemOf, type S3Settings } from "./s3_settings.ts";
+import type { S3Settings } from "./s3_settings.ts";
 
-/** The store gives up on every call within this time, so a longer request only holds a connection. */
-const REQUEST_MS_MAX = 30_000;
-/** Keys are replaced this long before they expire. */
-const RENEW_BEFORE_MS = 300_000;
+/** A proxy that compresses other types would change the ETag. */
+const CONTENT_TYPE = "application/octet-stream";
 
-/** A response that the caller can act on: a success, or 304, 404 or 412. */
-interface S3Response extends BucketObject {
-  readonly status: number;
-}
-
-/** The objects below one prefix of a server with S3's API. */
+/**
+ * The objects below one prefix of a server with S3's API.
+ *
+ * Safety: a status proves nothing, because S3 and proxies also send errors with status 200. Each method
+ * returns only what the response gives evidence for, and takes any other response for a failure.
+ */
 export class S3Bucket implements Bucket {
   readonly #settings: S3Settings;
+  readonly #connection: S3Connection;
   readonly #prefix: string;
-  /** The keys that the signer derives from the secret, one for each day. */
-  readonly #signingKeys = new Map<string, ArrayBuffer>();
-  readonly #requests = new Set<AbortController>();
-  #isClosed = false;
-  #credentials: BucketCredentials | null = null;
   #hasResponded = false;
+  /** How the server wants the ETag in `If-Match`, once a write has shown it. */
+  #etagForm: "quoted" | "unquoted" | null = null;
 
   /** @param folder Follows the prefix of the settings. */
   constructor(settings: S3Settings, folder: string) {
     this.#settings = settings;
+    this.#connection = new S3Connection(settings);
     this.#prefix = settings.prefix + folder;
+  }
+
+  get clockOffsetMs(): number {
+    return this.#connection.clockOffsetMs;
   }
 
   async get(key: string, known?: BucketObject): Promise<BucketObject | null> {
     const headers = known === undefined ? {} : { "if-none-match": known.etag };
-    const response = await this.#send("GET", this.#prefix + key, headers);
-    if (response.status === 404) return null;
-    return response.status === 304 ? known! : response;
+    const response = await this.#send({ method: "GET", path: this.#prefix + key, headers });
+    const { status, code, isSuccess, bytes, etag } = response;
+    if (code === "NoSuchKey") return null;
+    if (status === 304 && known !== undefined) return known;
+    // A store can be read, though not written, through a proxy that hides the ETags.
+    const isObject = etag !== "" || response.headers.get("content-type") === CONTENT_TYPE;
+    if (isSuccess && isObject) return { bytes, etag };
+    throw errorOf(response, this.#settings);
   }
 
   async put(key: string, body: Uint8Array, condition?: Condition): Promise<string | null> {
@@ -51,13 +58,36 @@ export class S3Bucket implements Bucket {
     if (condition === "") {
       throw new DatabaseRejectedError("a response had no ETag; check the proxy or the CORS rules");
     }
-    // A proxy that compresses other types would change the ETag.
-    const headers: Record<string, string> = { "content-type": "application/octet-stream" };
+    if (typeof condition !== "string" || this.#etagForm === "quoted") {
+      return await this.#put(key, body, condition);
+    }
+    if (this.#etagForm === null) {
+      const etag = await this.#put(key, body, condition);
+      if (etag !== null) this.#etagForm = "quoted";
+      if (etag !== null || (await this.get(key))?.etag !== condition) return etag;
+      // The server has refused the current ETag. Some versions of Ceph do, unless it has no quotes.
+      this.#etagForm ??= "unquoted";
+    }
+    const isUnquoted = this.#etagForm === "unquoted";
+    return await this.#put(key, body, isUnquoted ? condition.replaceAll('"', "") : condition);
+  }
+
+  async #put(key: string, body: Uint8Array, condition?: Condition): Promise<string | null> {
+    const headers: Record<string, string> = {
+      ...this.#settings.writeHeaders,
+      "content-type": CONTENT_TYPE,
+      // Object Lock requires a checksum, and this is the only kind that every server knows.
+      "content-md5": btoa(latin1(md5(body))),
+    };
     if (condition === null) headers["if-none-match"] = "*";
     else if (condition !== undefined) headers["if-match"] = condition;
-    const { status, etag } = await this.#send("PUT", this.#prefix + key, headers, body);
-    // A failed condition gives 412, or 404 if the object does not exist, or 304 on some servers.
-    return status < 300 ? etag : null;
+    const response = await this.#send({ method: "PUT", path: this.#prefix + key, headers, body });
+    const { status, code, isSuccess, etag } = response;
+    if (isSuccess && etag !== "") return etag;
+    // A failed condition gives 412, or 304 on some servers, or 404 if `If-Match` finds no object.
+    if (condition !== undefined && (status === 412 || status === 304)) return null;
+    if (typeof condition === "string" && code === "NoSuchKey") return null;
+    throw errorOf(response, this.#settings);
   }
 
   async list(folder: string): Promise<ListedObject[]> {
@@ -66,15 +96,19 @@ export class S3Bucket implements Bucket {
     for (let token = "";;) {
       const query = new URLSearchParams({ "list-type": "2", prefix });
       if (token !== "") query.set("continuation-token", token);
-      const xml = decodeUtf8((await this.#send("GET", `?${query}`)).bytes);
+      const response = await this.#send({ method: "GET", path: `?${query}` });
+      if (!response.isSuccess) throw errorOf(response, this.#settings);
+      const xml = decodeUtf8(response.bytes);
+      // Ref: ListObjectsV2 can respond with status 200 and invalid XML.
+      if (!xml.includes("</ListBucketResult>")) {
+        throw new Error("the response is not a whole listing of S3; check the endpoint");
+      }
       // A truncated page can be empty, so its last key cannot continue the listing.
       const isTruncated = elementOf(xml, "IsTruncated") === "true";
       token = elementOf(xml, "NextContinuationToken") ?? "";
-      if (!xml.includes("<ListBucketResult") || isTruncated && token === "") {
+      if (isTruncated && token === "") {
         throw new DatabaseRejectedError("the endpoint does not list objects as S3 does");
       }
-      // Ref: ListObjectsV2 can respond with status 200 and invalid XML.
-      if (!xml.includes("</ListBucketResult>")) throw new Error("The listing is incomplete");
       for (const item of xml.split("<Contents>").slice(1)) {
         const key = elementOf(item, "Key")!;
         const writtenMs = Date.parse(elementOf(item, "LastModified") ?? "");
@@ -86,64 +120,20 @@ export class S3Bucket implements Bucket {
   }
 
   async delete(key: string): Promise<void> {
-    await this.#send("DELETE", this.#prefix + key);
+    const response = await this.#send({ method: "DELETE", path: this.#prefix + key });
+    const isGone = response.isSuccess || response.code === "NoSuchKey";
+    if (!isGone) throw errorOf(response, this.#settings);
   }
 
   close(): void {
-    this.#isClosed = true;
-    for (const request of this.#requests) request.abort();
+    this.#connection.close();
   }
 
-  /** @param path What follows the bucket's URL and a slash. */
-  async #send(method: string, path: string, headers = {}, body?: Uint8Array): Promise<S3Response> {
-    const { url, region } = this.#settings;
-    const { accessKeyId, secretAccessKey, sessionToken = "" } = await this.#currentCredentials();
-    const keys = { accessKeyId, secretAccessKey, sessionToken, cache: this.#signingKeys };
-    const request = { method, url: `${url}/${path}`, headers };
-    const signed = await new AwsV4Signer({ ...keys, ...request, service: "s3", region }).sign();
-    const [response, bytes] = await this.#fetch(signed.url, {
-      method,
-      headers: signed.headers,
-      body: body === undefined ? null : new Uint8Array(body),
-      // Safety: browsers and some frameworks cache responses, and a redirect would leak the token.
-      cache: "no-store",
-      redirect: "manual",
-    });
-    const { ok, status } = response;
-    const text = ok ? "" : decodeUtf8(bytes);
-    const code = elementOf(text, "Code");
-    if (code === "NoSuchBucket" && this.#hasResponded) throw erased();
-    const isExpected = ok || status === 304 || status === 412 || code === "NoSuchKey";
-    if (!isExpected) {
-      const error = errorOf(method, response, text);
-      // Keys can be revoked before their expiration.
-      if (error instanceof DatabaseRejectedError) this.#credentials = null;
-      throw error;
-    }
-    this.#hasResponded = true;
-    return { status, bytes, etag: response.headers.get("etag")?.replace(/^W\//, "") ?? "" };
-  }
-
-  async #fetch(url: URL, init: RequestInit): Promise<[Response, Uint8Array]> {
-    if (this.#isClosed) throw closedError("bucket");
-    const request = new AbortController();
-    const timer = PLATFORM_CLOCK.after(REQUEST_MS_MAX, () => request.abort());
-    this.#requests.add(request);
-    try {
-      const response = await fetch(url, { ...init, signal: request.signal });
-      return [response, new Uint8Array(await response.arrayBuffer())];
-    } finally {
-      timer.stop();
-      this.#requests.delete(request);
-    }
-  }
-
-  async #currentCredentials(): Promise<BucketCredentials> {
-    const renewAtMs = Number(this.#credentials?.expiration ?? 0) - RENEW_BEFORE_MS;
-    if (PLATFORM_CLOCK.wallMs() < renewAtMs) return this.#credentials!;
-    const credentials = await this.#settings.credentials();
-    const problem = problemOf(credentials);
-    if (problem !== null) throw new DatabaseRejectedError(problem);
-    return this.#credentials = credentials;
+  async #send(request: S3Request): Promise<S3Response> {
+    const response = await this.#connection.send(request);
+    const { status, code, isSuccess } = response;
+    if (code === "NoSuchBucket" && this.#hasResponded) throw erasedError();
+    this.#hasResponded ||= isSuccess || status === 412 || code === "NoSuchKey";
+    return response;
   }
 }

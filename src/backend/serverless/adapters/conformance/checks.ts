@@ -10,6 +10,7 @@ import {
   type SharedDatabase,
   type StoredEntry,
 } from "../../database.ts";
+import { seal } from "../../entry.ts";
 import { LogFullError, StoreDataError } from "../../errors.ts";
 
 const WAIT_MS_MAX = 20_000;
@@ -127,7 +128,7 @@ export const CHECKS: Record<string, Check> = {
   ) {
     let tip = await fill(a, 1);
     assertEquals(await append(b, EMPTY_TIP), null);
-    const mail = { id: "waiting", bytes: bytesOf(3) };
+    const mail = { id: "waiting", bytes: seal((writer) => writer.bytes(bytesOf(3))) };
     await b.post(mail);
     let takenMail: readonly Mail[] = [];
     await until("The mail did not arrive", async () => {

@@ -1,0 +1,133 @@
+import { AwsV4Signer } from "aws4fetch";
+import { latin1 } from "../../../../base/bytes.ts";
+import { msSince, readClocks } from "../../../../base/clock_reading.ts";
+import { decodeUtf8 } from "../../../../base/utf8.ts";
+import { PLATFORM_CLOCK } from "../../../../platform/clock.ts";
+import { closedError, DatabaseRejectedError } from "../../errors.ts";
+import { nextClockOffsetMs } from "./clock_offset.ts";
+import { codeOf, connectionError, type S3Failure } from "./s3_errors.ts";
+import { type BucketCredentials, problemOf, type S3Settings } from "./s3_settings.ts";
+
+/** The store gives up on every call within this time, so a longer request only holds a connection. */
+const REQUEST_MS_MAX = 30_000;
+/** Keys are replaced this long before they expire. */
+const RENEW_BEFORE_MS = 300_000;
+/** The server has refused the signature's time or keys, which the next attempt may have corrected. */
+const OUTDATED =
+  /^(RequestTimeTooSkewed|ExpiredToken|TokenRefreshRequired|InvalidToken|InvalidAccessKeyId)$/;
+/** The start of S3's error document or of a web page. No object of a store starts like this. */
+const ERROR_PAGE = /^\s*(<\?xml[^>]*>\s*)?<(Error|html|!doctype)\b/i;
+
+/** A request to a bucket. */
+export interface S3Request {
+  readonly method: "GET" | "PUT" | "DELETE";
+  /** What follows the bucket's URL and a slash. */
+  readonly path: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: Uint8Array;
+}
+
+/** A whole response, with any status. */
+export interface S3Response extends S3Failure {
+  /** Whether it has a status of 2xx, and is no error page. */
+  readonly isSuccess: boolean;
+  /** Empty if it has none. */
+  readonly etag: string;
+}
+
+/** Signs and sends the requests to one bucket, with current keys and the server's time. */
+export class S3Connection {
+  /** The server's clock minus this machine's. */
+  clockOffsetMs = 0;
+  readonly #settings: S3Settings;
+  /** The keys that the signer derives from the secret, one for each day. */
+  readonly #signingKeys = new Map<string, ArrayBuffer>();
+  readonly #requests = new Set<AbortController>();
+  #isClosed = false;
+  #credentials: BucketCredentials | null = null;
+
+  constructor(settings: S3Settings) {
+    this.#settings = settings;
+  }
+
+  /** Sends a request. If the server refuses outdated keys or a wrong time, it sends it once more. */
+  async send(request: S3Request): Promise<S3Response> {
+    const response = await this.#sendSigned(request, await this.#currentCredentials(false));
+    if (!OUTDATED.test(response.code)) return response;
+    return await this.#sendSigned(request, await this.#currentCredentials(true));
+  }
+
+  /** Cancels the requests in progress, and refuses new ones. */
+  close(): void {
+    this.#isClosed = true;
+    for (const request of this.#requests) request.abort();
+  }
+
+  get #serverMs(): number {
+    return PLATFORM_CLOCK.wallMs() + this.clockOffsetMs;
+  }
+
+  async #sendSigned(request: S3Request, credentials: BucketCredentials): Promise<S3Response> {
+    const { method, path, headers = {}, body } = request;
+    const { accessKeyId, secretAccessKey, sessionToken = "" } = credentials;
+    const signed = await new AwsV4Signer({
+      ...{ accessKeyId, secretAccessKey, sessionToken, cache: this.#signingKeys },
+      ...{ method, url: `${this.#settings.url}/${path}`, headers },
+      service: "s3",
+      region: this.#settings.region,
+      datetime: new Date(this.#serverMs).toISOString().replace(/[:-]|\.\d+/g, ""),
+    }).sign();
+    const sentAt = readClocks(PLATFORM_CLOCK);
+    const [response, bytes] = await this.#fetch(signed.url, {
+      method,
+      headers: signed.headers,
+      body: body === undefined ? null : new Uint8Array(body),
+      // Safety: browsers and some frameworks cache responses, and a redirect would leak the token.
+      cache: "no-store",
+      redirect: "manual",
+    });
+    const { ok, status } = response;
+    const isSuccess = ok && !ERROR_PAGE.test(latin1(bytes.subarray(0, 256)));
+    const code = isSuccess ? "" : codeOf(decodeUtf8(bytes));
+    const etag = response.headers.get("etag")?.replace(/^W\//, "") ?? "";
+    // A proxy's own error page has the proxy's time.
+    if (code !== "" || etag !== "" && (isSuccess || status === 304)) {
+      this.clockOffsetMs = nextClockOffsetMs(this.clockOffsetMs, {
+        dateMs: Date.parse(response.headers.get("date") ?? ""),
+        arrivedMs: PLATFORM_CLOCK.wallMs(),
+        elapsedMs: msSince(sentAt, PLATFORM_CLOCK),
+      });
+    }
+    // Keys can be revoked before their expiration.
+    if (status === 401 || status === 403) this.#credentials = null;
+    return { method, status, code, isSuccess, etag, bytes, headers: response.headers };
+  }
+
+  async #fetch(url: URL, init: RequestInit): Promise<[Response, Uint8Array]> {
+    if (this.#isClosed) throw closedError("bucket");
+    const request = new AbortController();
+    const timer = PLATFORM_CLOCK.after(
+      REQUEST_MS_MAX,
+      () => request.abort(new Error(`no response within ${REQUEST_MS_MAX} ms`)),
+    );
+    this.#requests.add(request);
+    try {
+      const response = await this.#settings.fetch(url, { ...init, signal: request.signal });
+      return [response, new Uint8Array(await response.arrayBuffer())];
+    } catch (error) {
+      throw connectionError(error, url, this.#settings);
+    } finally {
+      timer.stop();
+      this.#requests.delete(request);
+    }
+  }
+
+  async #currentCredentials(isOutdated: boolean): Promise<BucketCredentials> {
+    const renewAtMs = Number(this.#credentials?.expiration ?? 0) - RENEW_BEFORE_MS;
+    if (!isOutdated && this.#serverMs < renewAtMs) return this.#credentials!;
+    const credentials = await this.#settings.credentials(isOutdated);
+    const problem = problemOf(credentials);
+    if (problem !== null) throw new DatabaseRejectedError(problem);
+    return this.#credentials = credentials;
+  }
+}
