@@ -1,6 +1,7 @@
 import { formatId } from "../../base/ids.ts";
+import { JOBS_LEVEL } from "../../base/level.ts";
 import { diagnoseCluster, type MemberReport } from "../../client/admin/diagnosis.ts";
-import { KvorumError, type Problem, status } from "../../client/mod.ts";
+import { KvorumError, type Problem, type Status, status } from "../../client/mod.ts";
 import { CLUSTER, type Member } from "../../proto/cluster.ts";
 import { httpsRequest } from "../../net/tls/https_request.ts";
 import { reportsCondition } from "../../proto/conditions.ts";
@@ -101,6 +102,19 @@ function isSame(url: string, endpoint: string): boolean {
   return url === endpoint || url.endsWith(`://${endpoint}`);
 }
 
+/** Notes if workers would be faster at a level that these members support. It is not a problem. */
+export function suggestJobsLevel(
+  invocation: Invocation,
+  members: readonly (Status | null)[],
+): void {
+  const mayRise = (it: Status | null) => it && it.level < JOBS_LEVEL && it.levelMax >= JOBS_LEVEL;
+  if (!members.every(mayRise)) return;
+  invocation.terminal.printError(
+    `kvorum: Job workers are faster at feature level ${JOBS_LEVEL}. Once every server runs 0.7 or ` +
+      `later, raise it with "kvorum level raise ${JOBS_LEVEL}"; that rules out a rollback to 0.6`,
+  );
+}
+
 async function doctor(invocation: Invocation): Promise<number> {
   const reports = await reportCluster(invocation);
   const problems = diagnoseCluster(reports);
@@ -118,6 +132,7 @@ async function doctor(invocation: Invocation): Promise<number> {
       invocation.print(`  Next step: ${advice}`);
     }
   }
+  suggestJobsLevel(invocation, reports.map(({ status }) => status));
   return problems.length === 0 ? 0 : 1;
 }
 

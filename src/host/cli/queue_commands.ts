@@ -1,5 +1,11 @@
 /** `kvorum queue`: inspects job queues, and manages their jobs and dead letters. */
-import { type JobInfo, type JobState, type JobTiming, Queue } from "../../client/mod.ts";
+import {
+  type JobInfo,
+  type JobState,
+  type JobTiming,
+  Queue,
+  status as statusOf,
+} from "../../client/mod.ts";
 import { CommandError } from "../../base/command_error.ts";
 import { DELAY_MS_MAX, isValidJobId } from "../../client/recipes/jobs/layout/keys.ts";
 import { STORE_FLAGS } from "../flags/backend_flags.ts";
@@ -11,6 +17,7 @@ import {
   textFlag,
 } from "../flags/flags.ts";
 import type { Command, Invocation } from "./command.ts";
+import { suggestJobsLevel } from "./doctor_command.ts";
 import { bytesToJson, type Json } from "./output.ts";
 import { withClient } from "./store_client.ts";
 
@@ -25,10 +32,14 @@ function onQueue(run: (invocation: Invocation, queue: Queue) => Promise<number>)
     withClient(invocation, (client) => run(invocation, new Queue(client, invocation.args[0])));
 }
 
-async function status(invocation: Invocation, queue: Queue): Promise<number> {
-  const counts = await queue.counts(invocation.wait);
-  invocation.printFields(counts);
-  return 0;
+function status(invocation: Invocation): Promise<number> {
+  return withClient(invocation, async (client) => {
+    invocation.printFields(await new Queue(client, invocation.args[0]).counts(invocation.wait));
+    // Why settled: the counts are the result, and a proxy or a role may not allow this request.
+    const [store] = await Promise.allSettled([statusOf(client, invocation.wait)]);
+    if (store.status === "fulfilled") suggestJobsLevel(invocation, [store.value]);
+    return 0;
+  });
 }
 
 async function list(invocation: Invocation, queue: Queue): Promise<number> {
@@ -197,7 +208,7 @@ export const QUEUE_COMMANDS: readonly Command[] = [
     examples: [["Count waiting, delayed, active and dead jobs", "kvorum queue status mails"]],
     flags: STORE_FLAGS,
     args: [1, 1],
-    run: onQueue(status),
+    run: status,
   },
   {
     name: "queue list",

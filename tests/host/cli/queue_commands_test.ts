@@ -2,6 +2,7 @@ import { assertEquals, assertMatch } from "@std/assert";
 import { sqliteDatabase } from "../../../src/backend/serverless/adapters/sqlite/mod.ts";
 import { connect, NonRetryableError, Queue, work } from "../../../src/client/mod.ts";
 import { openStore } from "../../../src/host/serverless/store.ts";
+import { raiseTo6 } from "../../api/services/job_calls.ts";
 import { take } from "../../client/recipes/job_fixture.ts";
 import { LocalMember } from "../../support/local_member.ts";
 import { ServedMember } from "../../support/served_member.ts";
@@ -9,7 +10,7 @@ import { tempDirectory } from "../../support/temp_directory.ts";
 import { CliRunner } from "./fake_terminal.ts";
 
 Deno.test("kvorum queue counts, lists, requeues, deletes and adopts jobs", async () => {
-  await using served = new ServedMember(new LocalMember());
+  await using served = new ServedMember(await raiseTo6(new LocalMember()));
   await using client = connect(served.url);
   const cli = new CliRunner(served.url);
   const json = async (line: string) => JSON.parse(await cli.succeeds(`queue ${line} --json`));
@@ -95,4 +96,18 @@ Deno.test("kvorum queue and snapshot save open the store of --backend, and creat
   assertMatch(await cli.succeeds(save), /from store "default"/);
   await cli.succeeds(`snapshot restore ${directory}/backup ${backend} --backend-name copy`);
   assertMatch(await cli.succeeds(`queue get q b ${backend} --backend-name copy`), /waiting/);
+});
+
+Deno.test("kvorum queue status and doctor suggest level 6 until the store has it", async () => {
+  const member = new LocalMember();
+  await using served = new ServedMember(member);
+  const cli = new CliRunner(served.url);
+  for (const level of [2, 6]) {
+    for (const line of ["queue status q", "doctor"]) {
+      const { code, stderr } = await cli.run(line.split(" "));
+      const isSuggested = stderr.includes('"kvorum level raise 6"');
+      assertEquals([code, isSuggested, member.machine.level], [0, level < 6, level], line);
+    }
+    await raiseTo6(member);
+  }
 });
