@@ -6,6 +6,7 @@
 import { SeededPrng } from "../../src/base/prng.ts";
 import type { HashKv } from "../../src/client/mod.ts";
 import { PLATFORM_CLOCK as clock } from "../../src/platform/clock.ts";
+import { KEYS } from "../../src/proto/keys.ts";
 import { bundleProgram } from "../support/bundle_program.ts";
 import { canMount } from "../support/own_mounts.ts";
 import { sleep } from "../support/sleep.ts";
@@ -32,6 +33,11 @@ export interface ContractOptions {
   readonly faults?: readonly string[];
   /** The workloads to run besides `keys`, if not all. */
   readonly workloads?: readonly string[];
+  /**
+   * Runs every fault at this feature level. By default a store of the previous release is killed once
+   * at level 5, and then raised to 6 under its workloads.
+   */
+  readonly level?: 5 | 6;
   /** Receives a line for each step. */
   readonly log: (line: string) => void;
 }
@@ -40,6 +46,10 @@ export interface ContractOptions {
 export async function runContract(host: Host, options: ContractOptions): Promise<Findings> {
   const load = await scaled(() => import("./load.ts"), importPackedLoad)();
   const faults = faultsOf(host, options);
+  if (options.level === 5 && !faults.includes("previousRelease")) {
+    // A new store starts at level 6, unless the `kvorum` command finds this variable.
+    Deno.env.set("ETCD_FEATURE_LEVEL", "5");
+  }
   await using running = await host.start({
     withPreviousRelease: faults.includes("previousRelease"),
   });
@@ -127,10 +137,12 @@ class ContractRun {
         for (const name of faults) {
           if (name === "previousRelease" && round > 0) continue;
           if (name !== "storageErased" || !endsWithErasure) await this.#survive(name);
-          if (name === "previousRelease") await this.#startCounters();
+          if (name === "previousRelease") await this.#raiseLevel(faults);
         }
       }
       this.#step("final checks");
+      const { level } = await this.#stage.kvorum.status(truth);
+      if (level !== (this.#options.level ?? 6)) findings.report(`the run ended at level ${level}`);
     };
     this.#step("starting the workloads");
     try {
@@ -148,7 +160,25 @@ class ContractRun {
     }
   }
 
-  /** Raises the feature level, which the previous release cannot read. The counters workload waits for it. */
+  /** Takes a store of the previous release through level 5 to the level of this run. */
+  async #raiseLevel(faults: readonly FaultName[]): Promise<void> {
+    const { truth, kvorum } = this.#stage;
+    const { level } = this.#options;
+    await this.#startCounters();
+    if (level === 5) return;
+    if (level === undefined && faults.includes("kill")) await this.#survive("kill");
+    this.#step("raising the feature level to 6");
+    await until(
+      "feature level 6",
+      () =>
+        truth.call(KEYS.RaiseLevel, () => ({ level: 6 }), () => true).catch((error) => {
+          if (!(error instanceof kvorum.KvorumError)) throw error;
+          return false;
+        }),
+    );
+  }
+
+  /** Raises the feature level to at least 5. The counters workload waits for it. */
   async #startCounters(): Promise<void> {
     const { truth, kvorum } = this.#stage;
     this.#step("raising the feature level");
