@@ -42,7 +42,7 @@ export class IdleWorkers {
   #offeredAtMs = new Map<string, number>();
   #timer: Stoppable | null = null;
 
-  /** @param onEnd Called when the last waiter has left. The object is then of no further use. */
+  /** @param onEnd Called once, when it has no waiter and no open offer. The object is then of no further use. */
   constructor(backend: Backend, watches: WatchService, keys: QueueKeys, onEnd: () => void) {
     this.#backend = backend;
     this.#keys = keys;
@@ -107,10 +107,10 @@ export class IdleWorkers {
     for (const id of this.#availableJobs(nowMs, before.size + waiters.length)) {
       const lastMs = before.get(id);
       const isOpen = lastMs !== undefined && atMs - lastMs < OFFER_MS;
+      offered.set(id, isOpen ? lastMs : atMs);
       // The newest waiter probably still has its session. It may also be the one that has passed a job by.
       if (!isOpen) waiters[lastMs === undefined ? waiters.length - 1 : 0].settle();
       if (waiters.length === 0) return;
-      offered.set(id, isOpen ? lastMs : atMs);
       delayMs = Math.min(delayMs, offered.get(id) + OFFER_MS - atMs);
     }
     const dueMs = nextDueMs(store, this.#keys, nowMs);
@@ -139,11 +139,20 @@ export class IdleWorkers {
 
   #settleAll(error: unknown): void {
     while (this.#waiters.length > 0) this.#waiters[this.#waiters.length - 1].settle(error);
+    this.#end();
   }
 
   #remove(waiter: Waiter): void {
     this.#waiters.splice(this.#waiters.lastIndexOf(waiter), 1);
     if (this.#waiters.length > 0) return;
+    if (this.#offeredAtMs.size === 0) return this.#end();
+    // Workers that return one by one, as after a failover, must not all be woken for one job.
+    this.#timer?.stop();
+    this.#timer = this.#backend.clock.after(OFFER_MS, () => this.#end());
+  }
+
+  #end(): void {
+    if (this.#ended.signal.aborted) return;
     this.#timer?.stop();
     this.#ended.abort();
     this.#onEnd();

@@ -53,6 +53,7 @@ function test(name, run) {
       pass,
     });
     for (const stop of stops) stop.abort();
+    await pass(250);
     await until(() => member.machine.watches.watcherCount === 0);
   });
 }
@@ -68,10 +69,12 @@ test("each job wakes the newest waiter only", async ({ queue, take, addWaiters, 
   assertEquals(await pass(10_000), [10, 9]);
 });
 
-test("a job that is already there wakes a waiter at once", async ({ queue, addWaiters, pass }) => {
+test("a job that is already there wakes only the first waiter, at once", async ({ queue, addWaiters, pass }) => {
   await queue.enqueue("job");
   addWaiters(1);
   assertEquals(await pass(0), [1]);
+  addWaiters(5);
+  assertEquals([[...await pass(249)], await pass(1)], [[1], [1, 2]]);
 });
 
 test("an unused wake-up passes to the oldest waiter", async ({ queue, take, addWaiters, pass }) => {

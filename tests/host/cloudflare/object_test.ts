@@ -12,9 +12,11 @@ import {
   connect,
   FetchTransport,
   KvorumError,
+  Queue,
   snapshot,
   Users,
   type Watch,
+  work,
 } from "../../../src/client/mod.ts";
 import { runtimesIgnored as ignore } from "../../runtimes/runtimes.ts";
 import { sleep } from "../../support/sleep.ts";
@@ -238,6 +240,40 @@ Deno.test("KvorumObject hibernates with idle watchers", { ignore }, async (t) =>
     await call(workerd, "Open/quiet", "put", "quiet", "");
     assertEquals(await next(), ["put quiet"]);
   });
+
+  await t.step(
+    "idle job workers keep their connections, and run new and delayed jobs",
+    async () => {
+      let dials = 0;
+      const webSocket = (url: string) => (dials++, new WebSocket(url));
+      await using clients = new AsyncDisposableStack();
+      const open = (options = {}) => clients.use(connect(workerd.urlOf("Open/jobs"), options));
+      const [stop, done, producer] = [new AbortController(), [] as string[], open()];
+      const workers = [1, 2, 3].map(() =>
+        work(
+          open({ webSocket }),
+          "q",
+          { signal: stop.signal },
+          ({ item }) => void done.push(item.text()),
+        )
+      );
+      const queue = new Queue(producer, "q");
+      const untilIdle = () => until(async () => (await producer.leases.list()).length === 0);
+      await queue.enqueue("first");
+      await until(() => done.length === 1);
+      await untilIdle();
+      await hibernate(workerd, "Open/jobs");
+      await queue.enqueue("new");
+      await until(() => done.length === 2);
+      await queue.enqueue("delayed", { delayMs: 5_000 });
+      await untilIdle();
+      await hibernate(workerd, "Open/jobs");
+      await until(() => done.length === 3);
+      stop.abort();
+      await Promise.all(workers);
+      assertEquals([done, dials], [["first", "new", "delayed"], 3]);
+    },
+  );
 
   await t.step("an alarm expires a lease", async () => {
     await using client = connect(workerd.urlOf("Open/lease"));
