@@ -55,7 +55,7 @@ export interface Module {
 
 /** The modules. A file belongs to the longest path that contains it. */
 export const MODULES: Readonly<Record<string, Module>> = {
-  "src/base": { platform: "ecmascript" },
+  "src/base": { platform: "ecmascript", packages: ["@noble/hashes"] },
   "src/version.ts": { platform: "ecmascript" },
   "src/platform": { platform: "web" },
   "src/proto": { platform: "ecmascript" },

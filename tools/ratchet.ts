@@ -9,5 +9,5 @@ export const LONG_FILES: Readonly<Record<string, string>> = {
  */
 export const BYTES_OF_SCRIPTS: Readonly<Record<string, number>> = {
   "src/client/mod.ts": 85_000,
-  "src/host/browser/worker.ts": 65_500,
+  "src/host/browser/worker.ts": 67_500,
 };

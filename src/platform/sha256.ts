@@ -1,4 +1,4 @@
-import { Sha256, type StreamingHash } from "../base/sha256.ts";
+import { sha256, type StreamingHash } from "../base/sha256.ts";
 
 /** What the Workers runtime adds to Web Crypto, whose own digest needs the whole message at once. */
 interface WorkersCrypto {
@@ -10,7 +10,7 @@ interface WorkersCrypto {
 /** Starts a hash. That of the Workers runtime is several times faster than the portable one. */
 export function createSha256(): StreamingHash {
   const { DigestStream } = crypto as WorkersCrypto;
-  if (DigestStream === undefined) return new Sha256();
+  if (DigestStream === undefined) return sha256.create();
   const stream = new DigestStream("SHA-256");
   const writer = stream.getWriter();
   return {

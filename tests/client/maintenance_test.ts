@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { MultiplexServer } from "../../src/api/websocket/multiplex_server.ts";
-import { Sha256 } from "../../src/base/sha256.ts";
+import { sha256 } from "../../src/base/sha256.ts";
 import {
   alarms,
   connect,
@@ -102,7 +102,7 @@ both("snapshot() gives a file with its checksum", async (client) => {
   for (let i = 0; i < 200; i++) await client.put(`k${i}`, "x".repeat(1_000));
   const file = await new Response(snapshot(client)).bytes();
   assert(file.length > 200_000);
-  const hash = new Sha256();
+  const hash = sha256.create();
   hash.update(file.subarray(0, -32));
   assertEquals(hash.digest(), file.subarray(-32));
 });

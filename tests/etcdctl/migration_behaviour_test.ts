@@ -1,7 +1,7 @@
 /** Leases, permissions, tokens and revisions must behave the same after a move to or from etcd. */
 import { assert, assertEquals } from "@std/assert";
 import { concatBytes } from "../../src/base/bytes.ts";
-import { Sha256 } from "../../src/base/sha256.ts";
+import { sha256 } from "../../src/base/sha256.ts";
 import { encodeUtf8 } from "../../src/base/utf8.ts";
 import { connect } from "../../src/client/mod.ts";
 import { exportToEtcd } from "../../src/core/state_machine/etcd_file/export.ts";
@@ -38,7 +38,7 @@ async function rollBack(machine: Machine, etcd: LocalCluster): Promise<void> {
   while (!step.done) step = layout.next();
   const file = concatBytes([...step.value.parts]);
   const path = `${tempDirectory()}/exported`;
-  Deno.writeFileSync(path, concatBytes([file, new Sha256().update(file).digest()]));
+  Deno.writeFileSync(path, concatBytes([file, sha256(file)]));
   await startFrom(path, etcd);
 }
 

@@ -1,6 +1,6 @@
 import { backoffMs } from "../../base/backoff.ts";
 import type { Clock } from "../../base/clock.ts";
-import { Sha256 } from "../../base/sha256.ts";
+import { sha256 } from "../../base/sha256.ts";
 import { encodeUtf8 } from "../../base/utf8.ts";
 import { encodeBase64 } from "../../proto/base64.ts";
 import { rpcError } from "../errors.ts";
@@ -154,7 +154,7 @@ export class LoginThrottle {
 
 /** A digest, because keys may be stored, and an unknown name may be a password in the wrong field. */
 function keyOf(account: string, address: string): string {
-  return encodeBase64(new Sha256().update(encodeUtf8(`${address} ${account}`)).digest());
+  return encodeBase64(sha256(encodeUtf8(`${address} ${account}`)));
 }
 
 /**

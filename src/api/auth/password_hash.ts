@@ -1,6 +1,6 @@
 import { decodeBase64Portably, encodeBase64 } from "../../proto/base64.ts";
 import { type Prng, randomBytes } from "../../base/prng.ts";
-import { Sha256 } from "../../base/sha256.ts";
+import { sha256 } from "../../base/sha256.ts";
 import { encodeUtf8 } from "../../base/utf8.ts";
 import type { LoginThrottle } from "./login_throttle.ts";
 import { PasswordQueue } from "./password_queue.ts";
@@ -94,7 +94,7 @@ export class PasswordHashes {
   matches(attempt: LoginAttempt, hash: string): Promise<boolean> {
     const { name, password, account, address } = attempt;
     const proof = encodeBase64(
-      new Sha256().update(this.#key).update(encodeUtf8(password)).digest(),
+      sha256.create().update(this.#key).update(encodeUtf8(password)).digest(),
     );
     return this.#throttle.attempt(account, address, proof, () => {
       if (this.#proofs.get(hash) === proof) return Promise.resolve(true);

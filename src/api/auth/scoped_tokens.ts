@@ -9,7 +9,8 @@ import { decodeBase64, encodeBase64 } from "../../proto/base64.ts";
 import { decode, encodeToBytes } from "../../proto/codec.ts";
 import { TokenScope } from "../../proto/tokens.ts";
 import { rpcError } from "../errors.ts";
-import { hmac, timingSafeEqual } from "./hmac.ts";
+import { hmac } from "../../base/sha256.ts";
+import { timingSafeEqual } from "./timing_safe_equal.ts";
 import type { Backend } from "../../backend/backend.ts";
 
 const PREFIX = "kvs1.";

@@ -1,5 +1,6 @@
 import { encodeUtf8 } from "../../base/utf8.ts";
-import { hmac, timingSafeEqual } from "./hmac.ts";
+import { hmac } from "../../base/sha256.ts";
+import { timingSafeEqual } from "./timing_safe_equal.ts";
 import type { Backend } from "../../backend/backend.ts";
 import type { Tokens, VerifiedUser } from "./tokens.ts";
 

@@ -1,7 +1,7 @@
 import { equalBytes } from "../../base/bytes.ts";
 import { toHex } from "../../base/hex.ts";
 import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
-import { Sha256 } from "../../base/sha256.ts";
+import { sha256 } from "../../base/sha256.ts";
 import { encodeUtf8 } from "../../base/utf8.ts";
 import {
   type KnownDatabase,
@@ -31,7 +31,7 @@ export function tokenText(id: string, secret: string): string {
 
 /** The stored hash of a token's secret. The secret is random, so it needs no slow hash. */
 export function secretHash(secret: string): Uint8Array {
-  return new Sha256().update(encodeUtf8(secret)).digest();
+  return sha256(encodeUtf8(secret));
 }
 
 /** Checks access tokens against database records. */

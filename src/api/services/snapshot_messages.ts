@@ -1,4 +1,4 @@
-import { Sha256, type StreamingHash } from "../../base/sha256.ts";
+import { sha256, type StreamingHash } from "../../base/sha256.ts";
 import type { BoltFile } from "../../core/state_machine/etcd_file/bolt_writer.ts";
 import type { exportToEtcd } from "../../core/state_machine/etcd_file/export.ts";
 import { SNAPSHOT_MAGIC } from "../../core/state_machine/snapshot_file.ts";
@@ -30,7 +30,7 @@ const BURST_BYTES = 262_144;
 export function snapshotMessages(
   backend: Backend,
   context: CallContext,
-  { createSha256 = () => new Sha256(), exportToEtcd }: Partial<SnapshotOptions>,
+  { createSha256 = () => sha256.create(), exportToEtcd }: Partial<SnapshotOptions>,
 ): AsyncGenerator<SnapshotResponse> {
   // etcd's tools use gRPC and need etcd's format. Kvorum's clients of every release need Kvorum's.
   return context.isGrpcStream && exportToEtcd !== undefined

@@ -1,6 +1,6 @@
 import { equalBytes } from "../../base/bytes.ts";
 import { toHex } from "../../base/hex.ts";
-import { Sha256 } from "../../base/sha256.ts";
+import { sha256 } from "../../base/sha256.ts";
 import { encodeUtf8 } from "../../base/utf8.ts";
 
 /** Long enough to resist guessing on a public port. */
@@ -43,5 +43,5 @@ export class PeerSecret {
 }
 
 function digestOf(text: string): Uint8Array {
-  return new Sha256().update(encodeUtf8(text)).digest();
+  return sha256(encodeUtf8(text));
 }

@@ -4,7 +4,7 @@
  * request to the cluster, so that it is also known offline.
  */
 import { latin1Bytes } from "../../base/bytes.ts";
-import { Sha256 } from "../../base/sha256.ts";
+import { sha256 } from "../../base/sha256.ts";
 import { encodeUtf8 } from "../../base/utf8.ts";
 import { type Endpoint, endpointUrl } from "../../client/transport/endpoints.ts";
 import { type KeyRange, toInterval } from "../../client/key_range.ts";
@@ -118,5 +118,5 @@ export function legacyOwner(options: OwnerOptions): Uint8Array {
 }
 
 function hashOf(text: string): string {
-  return toHex(new Sha256().update(encodeUtf8(text)).digest().subarray(0, 12));
+  return toHex(sha256(encodeUtf8(text)).subarray(0, 12));
 }

@@ -5,7 +5,7 @@
  * The record is the password hash of a hidden user without roles. Earlier releases store it
  * unchanged and match no password against it, so it needs no feature level.
  */
-import { hmac } from "../../api/auth/hmac.ts";
+import { hmac } from "../../base/sha256.ts";
 import { rpcError } from "../../api/errors.ts";
 import { ROOT_PASSWORD_USER } from "../../api/services/auth_service.ts";
 import type { Backend } from "../../backend/backend.ts";

@@ -3,7 +3,7 @@ import { networkOf } from "../../../src/api/auth/login_throttle.ts";
 import { ANONYMOUS_CONTEXT, INTERNAL_CONTEXT } from "../../../src/api/call_context.ts";
 import { createFetchHandler } from "../../../src/api/fetch_handler.ts";
 import { createServices } from "../../../src/api/services/services.ts";
-import { Sha256 } from "../../../src/base/sha256.ts";
+import { sha256 } from "../../../src/base/sha256.ts";
 import { encodeUtf8 } from "../../../src/base/utf8.ts";
 import { LocalMember } from "../../support/local_member.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
@@ -21,7 +21,7 @@ async function setUp(userCount: number) {
     async deriveHash(password) {
       hashing.passwords.push(password);
       await hashing.gate;
-      const digest = new Sha256().update(encodeUtf8(password)).digest();
+      const digest = sha256(encodeUtf8(password));
       return Uint8Array.of(...digest, ...digest);
     },
   });

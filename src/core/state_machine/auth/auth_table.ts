@@ -4,7 +4,7 @@ import { compareBytes, EMPTY_BYTES, equalBytes } from "../../../base/bytes.ts";
 import { decodeUtf8, encodeUtf8 } from "../../../base/utf8.ts";
 import { type Permission, Role, User } from "../../../proto/auth.ts";
 import { AUTH_LEVEL } from "../../../base/level.ts";
-import { Sha256 } from "../../../base/sha256.ts";
+import { sha256 } from "../../../base/sha256.ts";
 import { LeaseTable } from "../../lease/lease_table.ts";
 import type { Leases } from "../../lease/leases.ts";
 import { decode, encodeToBytes } from "../../../proto/codec.ts";
@@ -425,7 +425,7 @@ export class AuthTable {
  */
 function loginOf(name: string, password: Uint8Array): number {
   const bytes = encodeUtf8(name);
-  const digest = new Sha256().update(encodeUtf8(`${bytes.length} `)).update(bytes)
+  const digest = sha256.create().update(encodeUtf8(`${bytes.length} `)).update(bytes)
     .update(password).digest();
   const view = new DataView(digest.buffer);
   const login = (view.getUint32(0) >>> 11) * 2 ** 32 + view.getUint32(4);

@@ -1,6 +1,6 @@
 import { ByteWriter } from "../../../base/byte_writer.ts";
 import type { LeaseId } from "../../../base/ids.ts";
-import { Sha256 } from "../../../base/sha256.ts";
+import { sha256 } from "../../../base/sha256.ts";
 import { isUnsharedKeyLease } from "../../lease/key_leases.ts";
 import type { Leases } from "../../lease/leases.ts";
 import { KeySet } from "../../mvcc/key_set.ts";
@@ -61,7 +61,7 @@ export class ScopedRights extends UserRights {
     this.permissions = permissions;
     // A subject keeps its leases when a later token has other permissions.
     const bearer = scope.subject === "" ? scope : { ...scope, permissions: [] };
-    this.#digest = new Sha256().update(encodeToBytes(TokenScope, bearer)).digest();
+    this.#digest = sha256(encodeToBytes(TokenScope, bearer));
     this.#owner = BigInt(new DataView(this.#digest.buffer).getUint32(0));
   }
 
@@ -75,7 +75,7 @@ export class ScopedRights extends UserRights {
   ownIdentity(attempt: RequestAttempt): RequestAttempt {
     const writer = new ByteWriter();
     writer.uint64(attempt.client);
-    const digest = new Sha256().update(this.#digest).update(writer.view()).digest();
+    const digest = sha256.create().update(this.#digest).update(writer.view()).digest();
     return { ...attempt, client: new DataView(digest.buffer).getBigUint64(0) || 1n };
   }
 
