@@ -24,9 +24,12 @@ const BACKLOG = 2_500;
 const SEARCHED_KEYS_MAX = PAGED_BOUNDS.searchedKeysMax;
 const SERIALIZABLE = { serializable: true };
 
+const pagesOf = new WeakMap();
+
 async function openPaged(deployment: Deployment, appendMs = () => NEAR.requestMs) {
   const policy = { isDefault: true, converts: false };
   const pages = Object.assign(new MemoryPages(), { policy, reset() {}, reserve: () => true });
+  pagesOf.set(deployment, pages);
   Object.assign(deployment.database, { loader: new PagedLoader(pages), isExclusive: true });
   // Some tests need a store whose level can still rise.
   await (await deployment.open({ featureLevel: 4 })).store.close();
@@ -265,3 +268,17 @@ Deno.test("a read-only paged store hides expired keys, or fails if they are too 
 async function leaseOf(client: KvorumClient, ttlSeconds: number) {
   return { lease: (await client.leases.grant(ttlSeconds)).id };
 }
+
+Deno.test("on nearly full storage, a write waits for the expiries that did not fit its entry", () =>
+  new Deployment().run(async (deployment) => {
+    await using store = await openPaged(deployment);
+    const { client } = store;
+    for (let at = 0; at < 60; at++) await client.put(`due/${at}`, "", { ttlSeconds: 10 });
+    await deployment.sleep(20_000);
+    // For a moment, the storage has room for the delete but not for all expiries.
+    let refusalsLeft = 2, roomBytes;
+    pagesOf.get(deployment).reserve = (byteCount) =>
+      byteCount <= (roomBytes ??= byteCount) || refusalsLeft-- <= 0;
+    assertEquals((await client.delete("due/59")).deleted, 0);
+    assert(refusalsLeft <= 0);
+  }));
