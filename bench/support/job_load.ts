@@ -1,99 +1,128 @@
-/** The job load of `bench/recipes.ts`, the same for every queue. It imports nothing. */
+/** The load of `bench/jobs.ts`, the same for every queue. Each queue runs it in a process of its own. */
+import { type Cost, inParallel, type Meter, stopwatch } from "./cost.ts";
 
-/** A queue under test. */
-export interface JobQueue {
-  enqueue(payload: string): Promise<unknown>;
+/** What sets a job apart from a plain one. */
+export interface JobOptions {
+  readonly delayMs?: number;
+  readonly jobId?: string;
+  readonly priority?: number;
+}
+
+/** The queues of one product. */
+export interface JobQueues {
+  enqueue(queue: string, payload: string, options: JobOptions): Promise<unknown>;
   /** Starts a worker on a connection of its own. Resolves with a function that stops it. */
-  startWorker(concurrency: number, run: () => Promise<void>): Promise<() => Promise<void>>;
+  startWorker(
+    queue: string,
+    concurrency: number,
+    run: () => Promise<void>,
+  ): Promise<() => Promise<void>>;
+  /** Deletes the jobs that are left. */
+  clear(queue: string): Promise<unknown>;
 }
 
 /** One measurement. */
 export interface JobScenario {
+  /** `drain`: workers run a backlog. `trickle`: idle workers get one job at a time. */
+  readonly load: "enqueue" | "drain" | "trickle";
+  readonly kind: keyof typeof KINDS;
+  /** How many jobs are measured, and how many more wait behind them. */
+  readonly jobs: number;
   readonly backlog: number;
   readonly workers: number;
   readonly concurrency: number;
 }
 
-/** What one operation cost. */
-export interface Cost {
-  readonly perSecond: number;
-  readonly serverMs: number;
-  /** NaN where requests are not counted. */
-  readonly requests: number;
-  /** Sent and received by the clients. NaN where they are not counted. */
-  readonly bytes: number;
-}
-
-/** Reads the totals of which a {@linkcode Cost} is the difference. */
-export type Meter = () => Omit<Cost, "perSecond">;
+/** The jobs to enqueue for each one that may run. */
+const KINDS = {
+  plain: () => [{}],
+  delayed: () => [{ delayMs: 1 }],
+  jobId: (serial: number) => [{ jobId: `job${serial}` }],
+  withFuture: () => [{}, { delayMs: 86_400_000 }],
+  priorities: (serial: number) => [{ delayMs: 1, priority: 1 + serial % 3 }],
+} satisfies Record<string, (serial: number) => JobOptions[]>;
 
 const PAYLOAD = "x".repeat(256);
 const PRODUCERS = 100;
+/** New workers have become idle after this long. Kvorum's end their sessions after 2 s. */
+const SETTLE_MS = 3_000;
+const TRICKLE_PAUSE_MS = 10;
 
-/** The CPU time of a Linux process, in milliseconds. */
-export function cpuMs(pid: number): number {
-  const fields = Deno.readTextFileSync(`/proc/${pid}/stat`).split(") ")[1].split(" ");
-  return 10 * (Number(fields[11]) + Number(fields[12]));
-}
-
-/** Starts a measurement, and returns the function that ends it. */
-export function stopwatch(meter: Meter): (count: number) => Cost {
-  const [before, startMs] = [meter(), performance.now()];
-  return (count) => {
-    const after = meter();
-    return {
-      perSecond: 1_000 * count / (performance.now() - startMs),
-      serverMs: (after.serverMs - before.serverMs) / count,
-      requests: (after.requests - before.requests) / count,
-      bytes: (after.bytes - before.bytes) / count,
-    };
-  };
-}
-
-/** Runs `count` operations from a number of concurrent callers. */
-export async function inParallel(
-  count: number,
-  callers: number,
-  run: (caller: number) => Promise<unknown>,
-): Promise<void> {
-  let left = count;
-  await Promise.all(Array.from({ length: callers }, async (_, caller) => {
-    while (left-- > 0) await run(caller);
-  }));
-}
-
-/** Measures enqueuing, then each scenario. Backlogs must not shrink from one to the next. */
-export async function measureJobs(
-  queue: JobQueue,
-  meter: Meter,
-  scenarios: readonly JobScenario[],
-  jobs: number,
-): Promise<Cost[]> {
-  let waiting = 0;
-  const enqueue = (count: number) =>
-    inParallel(count, PRODUCERS, () => (waiting++, queue.enqueue(PAYLOAD)));
-  await enqueue(jobs / 2);
-  const enqueued = stopwatch(meter);
-  await enqueue(jobs);
-  const costs = [enqueued(jobs)];
-  for (const { backlog, workers, concurrency } of scenarios) {
-    await enqueue(backlog + jobs - waiting);
-    // Each worker holds its first job until all are connected.
-    const [started, finished] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-    let done = 0;
-    const stops = await Promise.all(
-      Array.from({ length: workers }, () =>
-        queue.startWorker(concurrency, async () => {
-          await started.promise;
-          waiting--;
-          if (++done === jobs) finished.resolve();
-        })),
-    );
-    const worked = stopwatch(meter);
-    started.resolve();
-    await finished.promise;
-    costs.push(worked(jobs));
-    await Promise.all(stops.map((stop) => stop()));
+/** Reads one scenario per line of the standard input, and prints its cost. Both are JSON. */
+export async function serveScenarios(queues: JobQueues, meter: Meter): Promise<void> {
+  let count = 0;
+  // The caller awaits each result, so a chunk is one whole line.
+  for await (const line of Deno.stdin.readable.pipeThrough(new TextDecoderStream())) {
+    const [scenario, name]: [JobScenario, string] = [JSON.parse(line), `jobs${count++}`];
+    const cost = await LOADS[scenario.load](queues, name, scenario, meter);
+    await queues.clear(name);
+    await Deno.stdout.write(new TextEncoder().encode(`${JSON.stringify(cost)}\n`));
   }
-  return costs;
+}
+
+type Load = (queues: JobQueues, name: string, scenario: JobScenario, meter: Meter) => Promise<Cost>;
+
+const enqueue: Load = async (queues, name, { kind, jobs }, meter) => {
+  let serial = 0;
+  const end = stopwatch(meter);
+  await inParallel(jobs, PRODUCERS, async () => {
+    for (const options of KINDS[kind](serial++)) await queues.enqueue(name, PAYLOAD, options);
+  });
+  return end(jobs);
+};
+
+/** The clock starts once every slot of every worker holds a job. */
+const drain: Load = async (queues, name, scenario, meter) => {
+  const { jobs, backlog, workers, concurrency } = scenario;
+  await enqueue(queues, name, { ...scenario, jobs: jobs + backlog }, meter);
+  const [ready, started, finished] = [0, 0, 0].map(() => Promise.withResolvers<void>());
+  let [held, done] = [0, 0];
+  const stop = await startWorkers(queues, name, scenario, async () => {
+    if (++held === workers * concurrency) ready.resolve();
+    await started.promise;
+    if (++done === jobs) finished.resolve();
+  });
+  await ready.promise;
+  const end = stopwatch(meter);
+  started.resolve();
+  await finished.promise;
+  const cost = end(jobs);
+  await stop();
+  return cost;
+};
+
+/** The cost includes that of enqueuing. */
+const trickle: Load = async (queues, name, scenario, meter) => {
+  let ran = Promise.withResolvers<void>();
+  const stop = await startWorkers(queues, name, scenario, () => Promise.resolve(ran.resolve()));
+  await sleep(SETTLE_MS);
+  const end = stopwatch(meter);
+  for (let serial = 0; serial < scenario.jobs; serial++) {
+    ran = Promise.withResolvers();
+    await queues.enqueue(name, PAYLOAD, KINDS[scenario.kind](serial)[0]);
+    await ran.promise;
+    await sleep(TRICKLE_PAUSE_MS);
+  }
+  const cost = end(scenario.jobs);
+  await stop();
+  return cost;
+};
+
+const LOADS = { enqueue, drain, trickle };
+
+async function startWorkers(
+  queues: JobQueues,
+  name: string,
+  { workers, concurrency }: JobScenario,
+  run: () => Promise<void>,
+): Promise<() => Promise<unknown>> {
+  const stops: (() => Promise<void>)[] = [];
+  await inParallel(workers, 10, async () => {
+    stops.push(await queues.startWorker(name, concurrency, run));
+  });
+  return () => Promise.all(stops.map((stop) => stop()));
+}
+
+function sleep(delayMs: number): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, delayMs));
 }
