@@ -145,6 +145,11 @@ export class KvorumClient implements AsyncDisposable {
    * @internal
    */
   readonly shutdown: Shutdown;
+  /**
+   * Whether the calls of `JOBS` may be sent. Safety: a namespace of an earlier release would not add its prefix to them.
+   * @internal
+   */
+  readonly knowsJobs: boolean;
   readonly #isWrapper: boolean;
 
   /**
@@ -162,6 +167,7 @@ export class KvorumClient implements AsyncDisposable {
     const inner = settings instanceof KvorumClient && settings.status === this.status
       ? settings
       : null;
+    this.knowsJobs = !(settings instanceof KvorumClient) || settings.knowsJobs === true;
     this.#isWrapper = inner !== null;
     this.shutdown = inner?.shutdown ?? new Shutdown();
   }

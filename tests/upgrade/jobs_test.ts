@@ -45,6 +45,19 @@ for (const server of ["current", PREVIOUS]) {
       assertEquals((await ours.client.range({ prefix: "__q/" })).kvs, []);
     });
 
+    await t.step("a worker stays inside a namespace of the other release", async () => {
+      await ours.enqueue("outside");
+      const inside = previous.namespaced(connect(current), "a/");
+      for (const client of [inside, current.namespaced(inside, "b/")]) {
+        const run = [];
+        await new current.Queue(client, "q").enqueue("inside");
+        await current.work(client, "q", { untilEmpty: true }, ({ item }) => {
+          run.push(item.text());
+        });
+        assertEquals(run, ["inside"]);
+      }
+    });
+
     await t.step("a schedule continues from one release to the other", async () => {
       const times = [];
       for (const library of [previous, current, previous, current]) {

@@ -15,6 +15,7 @@ import {
   type TxnRequest,
   type TxnResponse,
 } from "../../proto/kv.ts";
+import { JOBS } from "../../proto/jobs.ts";
 import { KEYS, operationsOf, outlineOfTxn, txnOf } from "../../proto/keys.ts";
 import { isOnWorkers } from "../../platform/workers.ts";
 import type { Rpc } from "../../proto/rpc.ts";
@@ -166,6 +167,9 @@ class LeasingTransport implements ClientTransport {
         return this.#write({ requestTxn }, options, method === KV.Txn.number ? KV.Txn : KEYS.Txn)
           .then(({ header, responses }) => ({ ...responses[0].responseTxn, header }));
       }
+      case JOBS.Next.number:
+        // Safety: its keys are unknown before it applies, so their owners cannot be revoked.
+        throw new KvorumError("UNIMPLEMENTED", "a leasing client claims jobs with transactions");
       default:
         return null;
     }

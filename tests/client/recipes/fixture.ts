@@ -2,6 +2,7 @@
 import { assert } from "@std/assert";
 import { MultiplexServer } from "../../../src/api/websocket/multiplex_server.ts";
 import { SeededPrng } from "../../../src/base/prng.ts";
+import { SliceScheduler } from "../../../src/base/slice_scheduler.ts";
 import { connect, type KvorumClient, Session } from "../../../src/client/mod.ts";
 import { PLATFORM_CLOCK } from "../../../src/platform/clock.ts";
 import { LocalMember } from "../../support/local_member.ts";
@@ -33,11 +34,25 @@ export interface TimedFixture extends Fixture {
   readonly connect: (options?: { readonly wallOffsetMs?: number }) => KvorumClient;
 }
 
-/** Runs a test with an in-process client. */
-export async function withClient(run: (fixture: TimedFixture) => Promise<void>): Promise<void> {
+/**
+ * Runs a test with an in-process client.
+ * @param level Raises the member's feature level, and puts its timers on the test's clock.
+ */
+export async function withClient(
+  run: (fixture: TimedFixture) => Promise<void>,
+  level?: number,
+): Promise<void> {
   const clock = new TurningClock();
   const prng = new SeededPrng(1);
-  const member = new LocalMember({ ...PLATFORM_CLOCK, wallMs: () => clock.wallMs() });
+  const timers = level === undefined ? {} : {
+    nowMs: () => clock.nowMs(),
+    after: clock.after.bind(clock),
+    every: clock.every.bind(clock),
+  };
+  const member = new LocalMember({ ...PLATFORM_CLOCK, wallMs: () => clock.wallMs(), ...timers });
+  // Sliced work must continue while the test's clock stands still.
+  Object.assign(member, { slices: new SliceScheduler(PLATFORM_CLOCK) });
+  if (level !== undefined) await member.reachLevel(level);
   using server = new MultiplexServer({ backend: member });
   await using client = connect(() => server.connect(), { clock, prng });
   await using opened = new Sessions(client);

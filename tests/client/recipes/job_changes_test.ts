@@ -11,7 +11,7 @@ import {
 import { nextDueMs } from "../../../src/client/recipes/jobs/worker/due.ts";
 import { countBelow, until, watched, withClient } from "./fixture.ts";
 import { intercept, puts } from "./intercept.ts";
-import { crash, deadLetters, take, texts } from "./job_fixture.ts";
+import { crash, deadLetters, take, texts, withEachClaimer } from "./job_fixture.ts";
 
 const QUIET = { untilEmpty: true, onError() {} };
 const fail = () => Promise.reject(new Error("fails"));
@@ -87,7 +87,7 @@ const leftovers = async (client) =>
 for (const [kind, [state, create]] of Object.entries(WAITING)) {
   const test = (name, run) =>
     Deno.test(`${name}: ${kind}`, () =>
-      withClient(async (fixture) => {
+      withEachClaimer(async (fixture) => {
         const queue = new Queue(fixture.client, "q");
         await create({ ...fixture, queue });
         const listed = await first(queue, state);
@@ -125,7 +125,7 @@ for (const [kind, [state, create]] of Object.entries(WAITING)) {
 }
 
 Deno.test("a running job cannot be removed, rescheduled or purged", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     const queue = new Queue(client, "q");
     await queue.enqueue("job", { jobId: "a" });
     const { job, end } = await hold(queue);
@@ -145,7 +145,7 @@ const RUNNING = {
 };
 for (const [kind, [value, options]] of Object.entries(RUNNING)) {
   Deno.test(`cancel() ends the retries of a running job, however its attempt ends: ${kind}`, () =>
-    withClient(async (fixture) => {
+    withEachClaimer(async (fixture) => {
       const queue = new Queue(fixture.client, "q");
       const failed = await queue.enqueueJob(value, options);
       const { end } = await hold(queue);
@@ -160,9 +160,9 @@ for (const [kind, [value, options]] of Object.entries(RUNNING)) {
 }
 
 Deno.test("a large item that is cancelled while its worker copies it never runs", () =>
-  withClient(async ({ client, connect }) => {
+  withEachClaimer(async ({ client, connect }) => {
     const queue = new Queue(client, "q");
-    const job = await queue.enqueueJob("x".repeat(100_000));
+    const job = await queue.enqueueJob("x".repeat(300_000));
     const worker = connect();
     intercept(worker, async (_method, request, send) => {
       if (puts(request, "__q/.data/")) await queue.cancel(job);
@@ -179,7 +179,7 @@ Deno.test("cancel(), reschedule() and purge() lose to a claim that comes before 
   ];
   for (const change of changes) {
     for (const [size, options] of [[1, {}], [100_000, {}], [1, { jobId: "a" }]]) {
-      await withClient(async ({ client, connect }) => {
+      await withEachClaimer(async ({ client, connect }) => {
         const queue = new Queue(client, "q");
         await queue.enqueue("x".repeat(size), options);
         const { transport } = client;
@@ -246,7 +246,7 @@ Deno.test("finding and changing a job reads no more with a backlog", () =>
   }));
 
 Deno.test("replace keeps only the newest waiting job, in the order of the calls", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     const queue = new Queue(client, "q");
     const added = await Promise.all(
       [9_000, 0, 5_000, 0].map((delayMs, i) =>
@@ -293,7 +293,7 @@ Deno.test("concurrent calls with one jobId give the results of calls in sequence
 
 for (const error of [undefined, new Error("fails")]) {
   Deno.test(`replace queues one successor, which waits for a job that ${error ? "fails" : "succeeds"}`, () =>
-    withClient(async ({ client, pass }) => {
+    withEachClaimer(async ({ client, pass }) => {
       const queue = new Queue(client, "q");
       await queue.enqueue("running", { jobId: "a" });
       const { end } = await hold(queue);
@@ -309,7 +309,7 @@ for (const error of [undefined, new Error("fails")]) {
 }
 
 Deno.test("a replaced job does not run again after a crash", () =>
-  withClient(async (fixture) => {
+  withEachClaimer(async (fixture) => {
     const queue = new Queue(fixture.client, "q");
     await queue.enqueue("crashes", { jobId: "a" });
     await crash(fixture, () => queue.enqueue("new", { jobId: "a", replace: true }));
@@ -317,7 +317,7 @@ Deno.test("a replaced job does not run again after a crash", () =>
   }));
 
 Deno.test("cancelling a successor returns the jobId to the running job", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     const queue = new Queue(client, "q");
     await queue.enqueue("running", { jobId: "a" });
     const { end } = await hold(queue);
@@ -328,7 +328,7 @@ Deno.test("cancelling a successor returns the jobId to the running job", () =>
   }));
 
 Deno.test("purging a successor returns the jobId too, also beside a requeued job with that ID", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     const queue = new Queue(client, "q");
     await queue.enqueue("dead", { jobId: "a" });
     await work(queue, { ...QUIET, attempts: 1 }, fail);
@@ -342,7 +342,7 @@ Deno.test("purging a successor returns the jobId too, also beside a requeued job
   }));
 
 Deno.test("untilEmpty runs the successor of its own job, but waits for no other delay", () =>
-  withClient(async ({ client, pass }) => {
+  withEachClaimer(async ({ client, pass }) => {
     const queue = new Queue(client, "q");
     await queue.enqueue("running", { jobId: "a" });
     await queue.enqueue("later", { delayMs: 9_000_000 });
@@ -363,7 +363,7 @@ Deno.test("untilEmpty runs the successor of its own job, but waits for no other 
   }));
 
 Deno.test("a dead letter keeps its stack, causes and time, and get() finds it by its jobId", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     const queue = new Queue(client, "q");
     const cause = new RangeError("inner", { cause: "x".repeat(9_000) });
     for (
@@ -388,7 +388,7 @@ Deno.test("a dead letter keeps its stack, causes and time, and get() finds it by
   }));
 
 Deno.test("get() does not take the dead letter of a longer jobId", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     const queue = new Queue(client, "q");
     // More than a lookup tries.
     for (const jobId of ["a", ...Array(9).fill("a/b")]) {
@@ -427,7 +427,7 @@ Deno.test("a queue names the fix for a mistaken call", () =>
   }));
 
 Deno.test("work() takes a queue with its codec, and untilEmpty returns when nothing is due", () =>
-  withClient(async ({ client, member }) => {
+  withEachClaimer(async ({ client, member }) => {
     const queue = new Queue(client, "q", jsonCodec());
     assertEquals(await nextDueMs(client, "q"), Infinity);
     await queue.enqueue({ n: 0 });
@@ -449,7 +449,7 @@ Deno.test("work() takes a queue with its codec, and untilEmpty returns when noth
   }));
 
 Deno.test("a worker that becomes idle only revokes its lease, and still runs the job that it saw", () =>
-  withClient(async ({ client, connect, pass }) => {
+  withEachClaimer(async ({ client, connect, pass }) => {
     await new Queue(client, "q").enqueue("delayed", { delayMs: 30_000 });
     const worker = connect();
     const requests = countRequests(worker);
@@ -482,7 +482,7 @@ for (const [when, waitMs] of [["has a session", 1_000], ["has ended its session"
 }
 
 Deno.test("an idle worker holds no lease and makes no call, and wakes for every kind of job", () =>
-  withClient(async (fixture) => {
+  withEachClaimer(async (fixture) => {
     const { client, connect, pass } = fixture;
     const queue = new Queue(client, "q");
     await queue.enqueue("abandoned");

@@ -4,7 +4,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { lead, Lock, PriorityQueue, Queue, work } from "../../../src/client/mod.ts";
 import { aborted } from "../../../src/client/recipes/wait.ts";
 import { countBelow, until, watched, withClient } from "./fixture.ts";
-import { crash, deadLetters, take, texts } from "./job_fixture.ts";
+import { crash, deadLetters, take, texts, withEachClaimer } from "./job_fixture.ts";
 
 for (
   const [attempts, queues, concurrency] of [[1, ["q"], 8], [3, ["q"], 8], [10, ["q"], 8], [1, [
@@ -14,7 +14,7 @@ for (
   ], 1]]
 ) {
   Deno.test(`only the job that crashes its process becomes a dead letter: ${attempts} attempts, ${queues.length} queues`, () =>
-    withClient(async ({ client, connect, pass }) => {
+    withEachClaimer(async ({ client, connect, pass }) => {
       await new Queue(client, "q").enqueue("bad");
       for (let i = 0; i < 7; i++) {
         await new Queue(client, queues[i % queues.length]).enqueue(`${i}`);
@@ -46,7 +46,7 @@ for (
 }
 
 Deno.test("a crash that another job may have caused leaves a job all its attempts", () =>
-  withClient(async (fixture) => {
+  withEachClaimer(async (fixture) => {
     const { client, pass } = fixture;
     await new Queue(client, "q").enqueue("job");
     const options = { attempts: 3, concurrency: 2, backoff: { minMs: 100 }, onError() {} };
@@ -64,7 +64,7 @@ Deno.test("a crash that another job may have caused leaves a job all its attempt
   }));
 
 Deno.test("a stop lets running jobs finish within gracePeriodMs, and returns the others uncounted", () =>
-  withClient(async ({ client, pass }) => {
+  withEachClaimer(async ({ client, pass }) => {
     const queue = new Queue(client, "q");
     for (const text of ["quick", "slow", "unclaimed"]) await queue.enqueue(text);
     const stop = new AbortController();
@@ -125,7 +125,7 @@ Deno.test("lead() treats a wrapped abort as a stop", () =>
   }));
 
 Deno.test("a worker whose request is rejected keeps its claims until its jobs have returned", () =>
-  withClient(async ({ client, pass }) => {
+  withEachClaimer(async ({ client, pass }) => {
     const queue = new Queue(client, "q");
     await queue.enqueue("running");
     const finish = Promise.withResolvers();
@@ -142,7 +142,7 @@ Deno.test("a worker whose request is rejected keeps its claims until its jobs ha
 
 for (const ordinaryPriority of [5, 9]) {
   Deno.test(`an urgent retry overtakes 200 earlier retries and a backlog of priority ${ordinaryPriority}`, () =>
-    withClient(async ({ client, pass }) => {
+    withEachClaimer(async ({ client, pass }) => {
       const queue = new PriorityQueue(client, "q");
       const fail = async (count) => {
         const stop = new AbortController();
@@ -168,7 +168,7 @@ for (const ordinaryPriority of [5, 9]) {
 }
 
 Deno.test("a worker reports jobs stored with put, and adopt() hands them to it", () =>
-  withClient(async ({ client, sessions, pass }) => {
+  withEachClaimer(async ({ client, sessions, pass }) => {
     const queue = new Queue(client, "q");
     const [session] = await sessions(1);
     await Lock.acquire(session, "q");
@@ -202,14 +202,14 @@ Deno.test("a worker reports jobs stored with put, and adopt() hands them to it",
   }));
 
 Deno.test("adopt() orders keys by their latest write", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     for (const name of ["a", "b", "c", "a"]) await client.put(`q/${name}`, name);
     assertEquals(await new Queue(client, "q").adopt(), 3);
     assertEquals(texts(await take(client, 3)), ["b", "c", "a"]);
   }));
 
 Deno.test("a worker logs a key that is no job, and by default keeps it from onError", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     await client.put("q/settings", "");
     const [logged, errors] = [[], []];
     const { error } = console;

@@ -1,6 +1,19 @@
 // deno-lint-ignore-file explicit-module-boundary-types -- test helpers
 /** Helpers for the tests of job queues. All use the queue `q`. */
+import { JOBS_LEVEL } from "../../../src/base/level.ts";
 import { Queue, work } from "../../../src/client/mod.ts";
+import { withClient } from "./fixture.ts";
+
+/** Runs a test on a store whose workers claim with `Next`. Those of `withClient` compare revisions. */
+export const withNext = (run) => withClient(run, JOBS_LEVEL);
+
+/** Runs a test once for each way of claiming. */
+export async function withEachClaimer(run) {
+  await withClient(run);
+  await withNext(run).catch((cause) => {
+    throw new Error("The test fails only if workers claim with Next", { cause });
+  });
+}
 
 /** Runs a number of jobs of the queue `q`. */
 export async function take(client, count, options = {}, run = (_job) => {}) {

@@ -6,8 +6,7 @@ import { CommandKind } from "../../../src/proto/command.ts";
 import { AlarmType } from "../../../src/proto/maintenance.ts";
 import { InProcessMember } from "../../../src/host/embedded/mod.ts";
 import { memoryLogStore } from "../../../src/storage/memory/memory_log_store.ts";
-import { withClient } from "./fixture.ts";
-import { deadLetters, take, texts } from "./job_fixture.ts";
+import { deadLetters, take, texts, withEachClaimer } from "./job_fixture.ts";
 
 const assertFull = (client) => assertRejects(() => client.put("k", ""), KvorumError, "space");
 
@@ -41,7 +40,7 @@ Deno.test("workers drain a backlog that has filled a member, and run each job on
 });
 
 Deno.test("a full store runs every kind of job, and records failures", () =>
-  withClient(async ({ client, member, pass }) => {
+  withEachClaimer(async ({ client, member, pass }) => {
     const queue = new Queue(client, "q");
     await queue.enqueue("bad");
     await queue.enqueue("large".padEnd(1_000_000));
@@ -65,7 +64,7 @@ Deno.test("a full store runs every kind of job, and records failures", () =>
   }));
 
 Deno.test("a worker runs no job while the store has no headroom, and then resumes", () =>
-  withClient(async ({ client, member, pass }) => {
+  withEachClaimer(async ({ client, member, pass }) => {
     await new Queue(client, "q").enqueue("job");
     for (const key of ["a", "b", "c"]) await client.put(key, "".padEnd(1_000_000));
     member.state.quotaBytes = 1;
@@ -80,7 +79,7 @@ Deno.test("a worker runs no job while the store has no headroom, and then resume
   }));
 
 Deno.test("a claim in flight does not undo a disarm", () =>
-  withClient(async ({ client, member }) => {
+  withEachClaimer(async ({ client, member }) => {
     await new Queue(client, "q").enqueue("job");
     member.state.quotaBytes = 1;
     await assertFull(client);

@@ -5,7 +5,7 @@ import { JobHead } from "../../../src/client/recipes/jobs/worker/head.ts";
 import { JobKeys } from "../../../src/client/recipes/jobs/layout/keys.ts";
 import { countBelow, turn, until, withClient } from "./fixture.ts";
 import { intercept, puts } from "./intercept.ts";
-import { take, texts } from "./job_fixture.ts";
+import { take, texts, withEachClaimer } from "./job_fixture.ts";
 
 const keys = new JobKeys("q");
 const drain = (client, run = () => {}) => work(client, "q", { untilEmpty: true }, run);
@@ -56,7 +56,7 @@ Deno.test("a view holds until an item arrives ahead of its last one, or a retry 
   }));
 
 Deno.test("a worker copies a large value in the parts that its server accepts", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     const value = Array.from({ length: 10_000 }, (_, at) => at).join();
     await new Queue(client, "q").enqueue(value);
     intercept(client, (_method, { success = [] }, send) => {
@@ -69,8 +69,8 @@ Deno.test("a worker copies a large value in the parts that its server accepts", 
   }));
 
 Deno.test("a worker that loses its claim while it copies a value leaves the item in the queue", () =>
-  withClient(async ({ client, connect }) => {
-    await new Queue(client, "q").enqueue("x".repeat(20_000));
+  withEachClaimer(async ({ client, connect }) => {
+    await new Queue(client, "q").enqueue("x".repeat(300_000));
     const worker = connect();
     const seen = Promise.withResolvers();
     const restore = intercept(worker, async (_method, request, send) => {
@@ -86,7 +86,7 @@ Deno.test("a worker that loses its claim while it copies a value leaves the item
   }));
 
 Deno.test("a successor is postponed for longer each time, up to two seconds", () =>
-  withClient(async ({ client, connect, suspend }) => {
+  withEachClaimer(async ({ client, connect, suspend }) => {
     const queue = new Queue(client, "q");
     await queue.enqueue("old", { jobId: "a" });
     const [started, finish] = [Promise.withResolvers(), Promise.withResolvers()];
@@ -105,7 +105,7 @@ Deno.test("a successor is postponed for longer each time, up to two seconds", ()
   }));
 
 Deno.test("a worker keeps its lease for two idle seconds, and for as long as a job runs", () =>
-  withClient(async ({ client, pass }) => {
+  withEachClaimer(async ({ client, pass }) => {
     await new Queue(client, "q").enqueue("job");
     const stop = new AbortController();
     const [started, finish] = [Promise.withResolvers(), Promise.withResolvers()];

@@ -2,7 +2,7 @@
 import { assertEquals } from "@std/assert";
 import { PriorityQueue, Queue, work } from "../../../src/client/mod.ts";
 import { countBelow, withClient } from "./fixture.ts";
-import { deadLetters, take, texts } from "./job_fixture.ts";
+import { deadLetters, take, texts, withEachClaimer } from "./job_fixture.ts";
 
 const ONCE = { untilEmpty: true, attempts: 1, onError() {} };
 const bury = (queue) => work(queue, ONCE, () => Promise.reject(new Error("fails")));
@@ -17,7 +17,7 @@ const ENDINGS = {
 };
 for (const [ending, end] of Object.entries(ENDINGS)) {
   Deno.test(`a jobId names no older dead letter after its newest job ${ending}`, () =>
-    withClient(async ({ client }) => {
+    withEachClaimer(async ({ client }) => {
       const queue = new Queue(client, "q");
       await queue.enqueue("old", { jobId: "a" });
       await bury(queue);
@@ -28,7 +28,7 @@ for (const [ending, end] of Object.entries(ENDINGS)) {
 }
 
 Deno.test("a jobId names its newest dead letter, whatever the priorities", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     const queue = new PriorityQueue(client, "q");
     for (const priority of [5, 9, 1]) {
       await queue.enqueue(`${priority}`, priority, { jobId: "a" });
@@ -38,7 +38,7 @@ Deno.test("a jobId names its newest dead letter, whatever the priorities", () =>
   }));
 
 Deno.test("a worker ends two jobs of one jobId at once, and the ID names the newer", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     const queue = new Queue(client, "q");
     await queue.enqueue("old", { jobId: "a" });
     await bury(queue);
@@ -56,7 +56,7 @@ Deno.test("a worker ends two jobs of one jobId at once, and the ID names the new
   }));
 
 Deno.test("enqueue() keeps a jobId that is set beside the fields of a job", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     const queue = new Queue(client, "q");
     await queue.enqueue("first", { jobId: "a" });
     const delayMs = 9_000;
@@ -70,7 +70,7 @@ Deno.test("enqueue() keeps a jobId that is set beside the fields of a job", () =
   }));
 
 Deno.test("enqueueJob() returns the id under which get() and the handler see the job", () =>
-  withClient(async ({ client, connect }) => {
+  withEachClaimer(async ({ client, connect }) => {
     const [queue, urgent] = [new Queue(client, "q"), new PriorityQueue(client, "q")];
     // An item from a clock that is ahead makes the next append choose other keys.
     const ahead = await new Queue(connect({ wallOffsetMs: 60_000 }), "q").enqueueJob("0");

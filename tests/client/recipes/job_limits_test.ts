@@ -4,7 +4,7 @@ import { NonRetryableError, PriorityQueue, Queue, work } from "../../../src/clie
 import { describe, detailsOf } from "../../../src/client/recipes/jobs/worker/errors.ts";
 import { checkWorkOptions } from "../../../src/client/recipes/jobs/work.ts";
 import { countBelow, until, withClient } from "./fixture.ts";
-import { crash, deadLetters, take, texts } from "./job_fixture.ts";
+import { crash, deadLetters, take, texts, withEachClaimer } from "./job_fixture.ts";
 
 const NONE = { waiting: 0, delayed: 0, active: 0, dead: 0 };
 const drain = (client, options, run) =>
@@ -59,7 +59,7 @@ Deno.test("work() has its documented defaults, and accepts the least value of ea
 });
 
 Deno.test("a retry waits from half to all of a delay that doubles up to maxMs", () =>
-  withClient(async ({ client, suspend }) => {
+  withEachClaimer(async ({ client, suspend }) => {
     const queue = new Queue(client, "q");
     await queue.enqueue("job", { jobId: "a" });
     for (const [at, fullMs] of [1_000, 2_000, 4_000, 5_000, 5_000, 5_000].entries()) {
@@ -73,7 +73,7 @@ Deno.test("a retry waits from half to all of a delay that doubles up to maxMs", 
   }));
 
 Deno.test("a shared crash does not lengthen the delay of a retry", () =>
-  withClient(async (fixture) => {
+  withEachClaimer(async (fixture) => {
     const { client } = fixture;
     const queue = new Queue(client, "q");
     await queue.enqueue("job", { jobId: "a" });
@@ -84,7 +84,7 @@ Deno.test("a shared crash does not lengthen the delay of a retry", () =>
   }));
 
 Deno.test("a backoff without a bound still stores its retry", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     const queue = new Queue(client, "q");
     await queue.enqueue("job");
     await drain(client, { backoff: { minMs: Infinity } }, fail);
@@ -109,7 +109,7 @@ Deno.test("enqueue() accepts the longest jobId and delay and the last priority, 
   }));
 
 Deno.test("a delayed job is due at its exact millisecond, for every reader", () =>
-  withClient(async ({ client, suspend }) => {
+  withEachClaimer(async ({ client, suspend }) => {
     const queue = new Queue(client, "q");
     await queue.enqueue("job", { jobId: "a", delayMs: 99.5 });
     suspend(99);
@@ -144,7 +144,7 @@ Deno.test("a job that is due when it is enqueued is an item that dequeue() sees"
   }));
 
 Deno.test("list(), counts() and purge() cover every page of every state", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     const queue = new Queue(client, "q");
     const values = Array.from({ length: 101 }, (_, at) => `${at}`);
     const fill = (options = (_) => ({})) =>
@@ -179,7 +179,7 @@ Deno.test("a crashed worker's job is waiting, and can be cancelled, rescheduled 
     [(queue) => queue.reschedule("a", { delayMs: 500 }), true, { ...NONE, delayed: 1 }],
   ];
   for (const [change, result, counts] of changes) {
-    await withClient(async (fixture) => {
+    await withEachClaimer(async (fixture) => {
       const queue = new Queue(fixture.client, "q");
       await queue.enqueue("job", { jobId: "a" });
       await crash(fixture);
@@ -212,7 +212,7 @@ Deno.test("a job leaves no key behind, however often it was rescheduled and howe
     },
   ];
   for (const end of endings) {
-    await withClient(async ({ client, suspend }) => {
+    await withEachClaimer(async ({ client, suspend }) => {
       const queue = new Queue(client, "q");
       await queue.enqueue("job", { jobId: "a", delayMs: 500 });
       // A rescheduled job has one more key: the hint to its due time.
@@ -229,7 +229,7 @@ Deno.test("a job leaves no key behind, however often it was rescheduled and howe
 });
 
 Deno.test("get() finds the newest dead letter of a jobId, and an unfinished job before that", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     const queue = new Queue(client, "q");
     for (let i = 0; i < 10; i++) {
       await queue.enqueue(`${i}`, { jobId: "a" });
@@ -277,7 +277,7 @@ Deno.test("reschedule() leaves a waiting item to dequeue() unless it delays it",
   }));
 
 Deno.test("a handler that passes its job as the options does not pass on its jobId", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     const queue = new Queue(client, "q");
     await queue.enqueue("first", { jobId: "a" });
     const run = [];
@@ -299,7 +299,7 @@ Deno.test("an enqueueOp() that is committed twice overwrites no item", () =>
   }));
 
 Deno.test("jobs with a jobId keep their order within a priority and a millisecond", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     const queue = new PriorityQueue(client, "q");
     const values = [..."abcdefgh"];
     for (const jobId of values) await queue.enqueue(jobId, 3, { jobId });
@@ -307,7 +307,7 @@ Deno.test("jobs with a jobId keep their order within a priority and a millisecon
   }));
 
 Deno.test("an adopted job keeps its name through a retry, a dead letter and a requeue", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     const queue = new Queue(client, "q");
     await client.put("q/report", "job");
     assertEquals(await queue.adopt(), 1);
@@ -343,7 +343,7 @@ Deno.test("adopt() leaves leased keys, other queues and a key that is rewritten 
   }));
 
 Deno.test("a job that times out has its signal aborted, and one that is in time does not", () =>
-  withClient(async ({ client, pass }) => {
+  withEachClaimer(async ({ client, pass }) => {
     const queue = new Queue(client, "q");
     for (const text of ["quick", "hangs"]) await queue.enqueue(text);
     const signals = [];
@@ -359,7 +359,7 @@ Deno.test("a job that times out has its signal aborted, and one that is in time 
   }));
 
 Deno.test("a requeued dead letter keeps its priority", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     const queue = new PriorityQueue(client, "q");
     await queue.enqueue("dead", 5);
     await drain(client, {}, () => Promise.reject(new NonRetryableError("invalid")));

@@ -12,7 +12,7 @@ import {
   work,
 } from "../../../src/client/mod.ts";
 import { countBelow, testOnBoth, until, withClient } from "./fixture.ts";
-import { deadLetters, take, texts } from "./job_fixture.ts";
+import { deadLetters, take, texts, withEachClaimer } from "./job_fixture.ts";
 
 const numbers = (length) => Array.from({ length }, (_, i) => `${i}`);
 
@@ -39,7 +39,7 @@ testOnBoth(
 
 for (const [length, perMs] of [[200, 200], [1_300, 90]]) {
   Deno.test(`a backlog of ${length} items written by release 0.2 runs in arrival order`, () =>
-    withClient(async ({ client }) => {
+    withEachClaimer(async ({ client }) => {
       const items = numbers(length);
       const keyOf = (i) =>
         `q/${1732272000123 + Math.floor(i / perMs)}${
@@ -143,7 +143,7 @@ Deno.test("an invalid option is rejected, and nothing is written", () =>
   }));
 
 Deno.test("an idle worker runs delayed jobs when they are due, and not before", () =>
-  withClient(async ({ client, pass }) => {
+  withEachClaimer(async ({ client, pass }) => {
     const queue = new Queue(client, "q");
     const runs = [];
     const done = take(
@@ -166,7 +166,7 @@ Deno.test("an idle worker runs delayed jobs when they are due, and not before", 
   }));
 
 Deno.test("a jobId admits one job until that is done or dead", () =>
-  withClient(async ({ client, connect, pass }) => {
+  withEachClaimer(async ({ client, connect, pass }) => {
     const queue = new PriorityQueue(client, "q");
     const again = (value) => queue.enqueue(value, 3, { jobId: "order/7" });
     const producers = [client, client, connect(), connect()];
@@ -233,7 +233,7 @@ testOnBoth("enqueueOp() enqueues if and only if its transaction commits", async 
 });
 
 Deno.test("a schema validates a job on both sides, and an invalid job is not retried", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     const codec = z.object({ to: z.string(), at: z.coerce.date() });
     const queue = new Queue(client, "q", codec);
     await assertRejects(() => queue.enqueue({ to: 7, at: 0 }), TypeError, "schema");
@@ -247,7 +247,7 @@ Deno.test("a schema validates a job on both sides, and an invalid job is not ret
   }));
 
 Deno.test("counts() and list() show each job in exactly one state", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     const queue = new PriorityQueue(client, "q");
     await client.put("q/2024", "not a job");
     for (const text of ["dead", "retry", "running"]) await queue.enqueue(text, 0);
@@ -273,7 +273,7 @@ Deno.test("counts() and list() show each job in exactly one state", () =>
   }));
 
 Deno.test("a requeued dead letter takes its jobId back, unless a newer job has it", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     const queue = new Queue(client, "q");
     for (const jobId of ["free", "reused"]) await queue.enqueue("old", { jobId });
     const stop = new AbortController();

@@ -3,7 +3,7 @@ import { assert, assertEquals } from "@std/assert";
 import { NonRetryableError, Queue, work } from "../../../src/client/mod.ts";
 import { JobKeys } from "../../../src/client/recipes/jobs/layout/keys.ts";
 import { countBelow, until, withClient } from "./fixture.ts";
-import { deadLetters, take, texts } from "./job_fixture.ts";
+import { deadLetters, take, texts, withEachClaimer } from "./job_fixture.ts";
 
 /** A request as JSON, with its keys as text. */
 function textOf(request) {
@@ -30,6 +30,7 @@ function interceptOnce(client, pattern, intercept) {
 }
 
 const CLAIM = /"requestPut":\{"key":"__q\/hands\//;
+const NEXT = /"finished":/;
 
 /** Makes a dead letter of the only job, and returns its ID. */
 async function bury(client) {
@@ -41,7 +42,7 @@ async function bury(client) {
 }
 
 Deno.test("an idle worker wakes for the soonest of the delayed jobs", () =>
-  withClient(async ({ client, pass }) => {
+  withEachClaimer(async ({ client, pass }) => {
     const queue = new Queue(client, "q");
     const runs = [];
     const done = take(client, 3, {}, () => void runs.push(client.clock.wallMs()));
@@ -75,7 +76,7 @@ Deno.test("an idle worker finds a job whose event was compacted", () =>
   }));
 
 Deno.test("a requeued job leaves the jobId of a newer job in place", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     const queue = new Queue(client, "q");
     await queue.enqueue("old", { jobId: "order" });
     const id = await bury(client);
@@ -100,7 +101,7 @@ Deno.test("one of two producers takes a jobId that a finished job left behind", 
   }));
 
 Deno.test("a dead letter that is requeued meanwhile is not requeued or deleted", () =>
-  withClient(async ({ client, connect }) => {
+  withEachClaimer(async ({ client, connect }) => {
     const queue = new Queue(client, "q");
     await queue.enqueue("a");
     const id = await bury(client);
@@ -115,7 +116,7 @@ Deno.test("a dead letter that is requeued meanwhile is not requeued or deleted",
   }));
 
 Deno.test("a worker whose claim has passed to another records no outcome", () =>
-  withClient(async ({ client, connect }) => {
+  withEachClaimer(async ({ client, connect }) => {
     const queue = new Queue(client, "q");
     await queue.enqueue("a");
     const finish = Promise.withResolvers();
@@ -163,16 +164,18 @@ Deno.test("a large item is claimed once, although it stays in the queue until it
   }));
 
 Deno.test("a worker that was paused past its session does not start the job that it claimed", () =>
-  withClient(async ({ client, connect, sleep, pass }) => {
+  withEachClaimer(async ({ client, connect, member, sleep, pass }) => {
     await new Queue(client, "q").enqueue("a");
     const worker = connect();
-    const lateClaim = interceptOnce(worker, CLAIM, async (send) => {
+    const claim = member.machine.level < 6 ? CLAIM : NEXT;
+    const lateClaim = interceptOnce(worker, claim, async (send) => {
       const response = await send();
       sleep(600_000);
       return response;
     });
     const done = take(worker, 1);
-    const { revision } = await lateClaim;
+    const response = await lateClaim;
+    const { revision } = response.header ?? response;
     const [{ lease }] = (await client.range({ prefix: "__q/hands/" }, { revision })).kvs;
     await client.leases.revoke(lease);
     await pass(5_000);
@@ -181,7 +184,7 @@ Deno.test("a worker that was paused past its session does not start the job that
   }));
 
 Deno.test("a replacement waits for the job that a worker claims before it is written", () =>
-  withClient(async ({ client, connect, pass }) => {
+  withEachClaimer(async ({ client, connect, pass }) => {
     await new Queue(client, "q").enqueue("old", { jobId: "order" });
     const producer = connect();
     const finish = Promise.withResolvers();

@@ -9,11 +9,11 @@ import { workerClient } from "../../../src/client/recipes/jobs/worker/worker_cli
 import { op } from "../../../src/client/txn.ts";
 import { countBelow, turn, until, watched, withClient } from "./fixture.ts";
 import { intercept, puts } from "./intercept.ts";
-import { crash, take, texts } from "./job_fixture.ts";
+import { crash, take, texts, withEachClaimer } from "./job_fixture.ts";
 
 const keys = new JobKeys("q");
 const ID = `${"1".repeat(23)}.5`;
-const LARGE = "x".repeat(20_000);
+const LARGE = "x".repeat(300_000);
 
 async function turns() {
   for (let i = 0; i < 5; i++) await turn();
@@ -104,7 +104,7 @@ Deno.test("a worker resends only a write that a full store has certainly rejecte
   }));
 
 Deno.test("a queue is due at its soonest delayed job, and at once after a crash", () =>
-  withClient(async (fixture) => {
+  withEachClaimer(async (fixture) => {
     const { client } = fixture;
     const queue = new Queue(client, "q");
     await client.put("q/1-settings", "");
@@ -134,7 +134,7 @@ Deno.test("an idle worker notices within a minute that a job became due during a
   }));
 
 Deno.test("a large item that is being copied is active only, and leaves the queue not due", () =>
-  withClient(async ({ client, connect }) => {
+  withEachClaimer(async ({ client, connect }) => {
     const queue = new Queue(client, "q");
     await queue.enqueue(LARGE);
     const worker = connect();
@@ -151,7 +151,7 @@ Deno.test("a large item that is being copied is active only, and leaves the queu
   }));
 
 Deno.test("a large item that is dequeued during its copy does not run, nor take its successor", () =>
-  withClient(async ({ client, connect }) => {
+  withEachClaimer(async ({ client, connect }) => {
     const queue = new PriorityQueue(client, "q");
     await queue.enqueue(LARGE, 1);
     const worker = connect();
@@ -167,7 +167,7 @@ Deno.test("a large item that is dequeued during its copy does not run, nor take 
   }));
 
 Deno.test("within a priority, delayed jobs go first, and jobs with a jobId wait their turn", () =>
-  withClient(async ({ client, suspend }) => {
+  withEachClaimer(async ({ client, suspend }) => {
     const queue = new Queue(client, "q");
     await queue.enqueue("first");
     await queue.enqueue("second", { jobId: "a" });
@@ -178,7 +178,7 @@ Deno.test("within a priority, delayed jobs go first, and jobs with a jobId wait 
   }));
 
 Deno.test("a job keeps its attempts however often a stopping worker returns it", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     const queue = new Queue(client, "q");
     await queue.enqueue("job");
     const attempts = [];
@@ -241,7 +241,7 @@ Deno.test("get() and cancel() read again if their revision is compacted meanwhil
   }));
 
 Deno.test("a worker reports each stranded key once, and at most once a minute", () =>
-  withClient(async ({ client, pass }) => {
+  withEachClaimer(async ({ client, pass }) => {
     await client.put("q/first", "");
     const stop = new AbortController();
     const reported = [];

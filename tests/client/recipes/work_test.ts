@@ -2,7 +2,7 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import { type Job, KvorumError, PriorityQueue, Queue, work } from "../../../src/client/mod.ts";
 import { aborted } from "../../../src/client/recipes/wait.ts";
 import { countBelow, testOnBoth, turn, until, withClient } from "./fixture.ts";
-import { crash, deadLetters, take, texts } from "./job_fixture.ts";
+import { crash, deadLetters, take, texts, withEachClaimer } from "./job_fixture.ts";
 
 testOnBoth(
   "work() hands each item to one worker, and leaves nothing behind",
@@ -25,7 +25,7 @@ testOnBoth(
 );
 
 Deno.test("work() hands the job of a lost worker to another", () =>
-  withClient(async ({ client, pass }) => {
+  withEachClaimer(async ({ client, pass }) => {
     const queue = new Queue(client, "q");
     await queue.enqueue("a");
     await queue.enqueue("b");
@@ -56,7 +56,7 @@ Deno.test("work() hands the job of a lost worker to another", () =>
   }));
 
 Deno.test("work() continues after its lease was revoked while it was idle", () =>
-  withClient(async ({ client, pass }) => {
+  withEachClaimer(async ({ client, pass }) => {
     const stop = new AbortController();
     const seen: string[] = [];
     const worker = work(client, "q", { signal: stop.signal }, ({ item }) => {
@@ -73,7 +73,7 @@ Deno.test("work() continues after its lease was revoked while it was idle", () =
   }));
 
 Deno.test("work() ends with what onError throws, and the job is retried by another worker", () =>
-  withClient(async ({ client, pass }) => {
+  withEachClaimer(async ({ client, pass }) => {
     await new Queue(client, "q").enqueue("a");
     const fails = () => Promise.reject(new RangeError("mine"));
     const onError = (error: unknown) => Promise.reject(error);
@@ -84,7 +84,7 @@ Deno.test("work() ends with what onError throws, and the job is retried by anoth
   }));
 
 Deno.test("work() loses no job when a priority queue reuses the key of one in flight", () =>
-  withClient(async (fixture) => {
+  withEachClaimer(async (fixture) => {
     const queue = new PriorityQueue(fixture.client, "q");
     await queue.enqueue("A", 5);
     await crash(fixture, async () => {
@@ -95,7 +95,7 @@ Deno.test("work() loses no job when a priority queue reuses the key of one in fl
   }));
 
 Deno.test("work() runs jobs by priority, including one enqueued by the previous job", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     const queue = new PriorityQueue(client, "q");
     for (const priority of [9, 3, 7]) await queue.enqueue(`${priority}`, priority);
     const jobs = await take(client, 4, {}, async ({ item }) => {
@@ -119,7 +119,7 @@ Deno.test("work() reads the head of a backlog once for several jobs", () =>
   }));
 
 Deno.test("work() notices what changes in a backlog between two reads of its head", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     const queue = new PriorityQueue(client, "q");
     for (let i = 0; i < 30; i++) await queue.enqueue(`${i}`, 5);
     const jobs = await take(client, 9, {}, async ({ item }) => {
@@ -130,7 +130,7 @@ Deno.test("work() notices what changes in a backlog between two reads of its hea
   }));
 
 Deno.test("work() retries with backoff, then keeps a dead letter that can be requeued", () =>
-  withClient(async ({ client, pass }) => {
+  withEachClaimer(async ({ client, pass }) => {
     const queue = new Queue(client, "q");
     for (const text of ["bad", "1", "2"]) await queue.enqueue(text);
     const failures = [];
@@ -163,7 +163,7 @@ Deno.test("work() retries with backoff, then keeps a dead letter that can be req
   }));
 
 Deno.test("work() makes a dead letter of a job that crashes its workers", () =>
-  withClient(async (fixture) => {
+  withEachClaimer(async (fixture) => {
     const { client } = fixture;
     const queue = new Queue(client, "q");
     for (const text of ["fatal", "next"]) await queue.enqueue(text);
@@ -176,7 +176,7 @@ Deno.test("work() makes a dead letter of a job that crashes its workers", () =>
   }));
 
 Deno.test("work() fails a job that hangs beyond timeoutMs, or throws what cannot be printed", () =>
-  withClient(async ({ client, pass }) => {
+  withEachClaimer(async ({ client, pass }) => {
     for (const text of ["hangs", "odd", "next"]) await new Queue(client, "q").enqueue(text);
     let hung;
     const done = take(client, 1, { attempts: 1, timeoutMs: 500, onError() {} }, (job) => {
@@ -190,7 +190,7 @@ Deno.test("work() fails a job that hangs beyond timeoutMs, or throws what cannot
   }));
 
 Deno.test("work() does not count an attempt that its own shutdown interrupts", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     await new Queue(client, "q").enqueue("a");
     const stop = new AbortController();
     await work(client, "q", { signal: stop.signal }, ({ signal }) => {
@@ -201,7 +201,7 @@ Deno.test("work() does not count an attempt that its own shutdown interrupts", (
   }));
 
 Deno.test("work() runs, retries and requeues the largest item that the server accepts", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     const queue = new Queue(client, "q");
     let value = Uint8Array.from({ length: 1_572_864 }, (_, i) => i % 251);
     while (
@@ -221,6 +221,7 @@ Deno.test("work() runs, retries and requeues the largest item that the server ac
       seen.push(isSame(item.value));
       throw new Error("fails");
     });
+    await work(client, "q", { untilEmpty: true }, ({ item }) => assertEquals(item.text(), "next"));
     const [letter] = await deadLetters(client);
     await queue.deadLetters.requeue(letter.id);
     const [{ item }] = await take(client, 1);
@@ -234,7 +235,7 @@ Deno.test("work() runs, retries and requeues the largest item that the server ac
   }));
 
 Deno.test("work() runs as many jobs at a time as its concurrency, and no more", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     for (let i = 0; i < 100; i++) await new Queue(client, "q").enqueue(`${i}`);
     const gate = Promise.withResolvers();
     let started = 0;
@@ -247,7 +248,7 @@ Deno.test("work() runs as many jobs at a time as its concurrency, and no more", 
   }));
 
 Deno.test("work() takes over a job that a worker of release 0.2 left behind, and no other", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     const { id: lease } = await client.leases.grant(60);
     await client.put("__q/taken/17322720001230000000001", "abandoned");
     await client.put("__q/taken/00005/0000000000000000", "running");
@@ -261,7 +262,7 @@ Deno.test("work() takes over a job that a worker of release 0.2 left behind, and
 
 for (const mode of ["a backlog", "an idle queue"]) {
   Deno.test(`work() sends at most 5 requests per job from 50 workers on ${mode}`, () =>
-    withClient(async ({ client, connect, pass }) => {
+    withEachClaimer(async ({ client, connect, pass }) => {
       const [queue, stop, done] = [new Queue(client, "q"), new AbortController(), []];
       if (mode === "a backlog") { for (let i = 0; i < 300; i++) await queue.enqueue(`${i}`); }
       let requests = 0;
@@ -289,7 +290,7 @@ for (const mode of ["a backlog", "an idle queue"]) {
 }
 
 Deno.test("work() names an invalid option", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     const invalid = { concurrency: 0, attempts: "3", backoff: 5, timeoutMs: -1, onError: 1 };
     for (const [name, value] of Object.entries(invalid)) {
       await assertRejects(() => work(client, "q", { [name]: value }, () => {}), TypeError, name);
@@ -297,7 +298,7 @@ Deno.test("work() names an invalid option", () =>
   }));
 
 Deno.test("work() takes over a job whose worker crashed while copying it out of the queue", () =>
-  withClient(async ({ client }) => {
+  withEachClaimer(async ({ client }) => {
     const source = "q/17322720001230000000001";
     const { revision } = await client.put(source, "whole");
     const id = `${source.slice(2)}.${revision}`;

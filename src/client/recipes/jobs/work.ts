@@ -243,7 +243,8 @@ async function workOn(
   });
   interrupt.signal.addEventListener("abort", () => graceTimer?.stop());
   const slots = new JobSlots(client, concurrency, policy.attempts);
-  const context = { keys, handler, slots, interrupt: interrupt.signal, untilEmpty };
+  const fallback = { untilMs: client.knowsJobs ? -Infinity : Infinity };
+  const context = { keys, handler, slots, fallback, interrupt: interrupt.signal, untilEmpty };
   const onStranded = options.reportStranded === true ? policy.onError : logFailure;
   const reporting = options.reportStranded === false
     ? null

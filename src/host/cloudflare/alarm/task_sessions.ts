@@ -9,6 +9,7 @@ import { KvorumClient } from "../../../client/client.ts";
 import { KvorumError } from "../../../client/errors.ts";
 import { ConnectionStatus } from "../../../client/transport/connection_status.ts";
 import type { ClientTransport } from "../../../client/transport/transport.ts";
+import { JOBS } from "../../../proto/jobs.ts";
 import { KV } from "../../../proto/kv.ts";
 import { LEASE, type LeaseGrantRequest } from "../../../proto/lease.ts";
 import type { ObjectStorage } from "../platform.ts";
@@ -81,7 +82,8 @@ export class TaskSessions implements AlarmTask {
       status,
       reachesOwner: true,
       call: async (method, request, toResult, options) => {
-        while (method.name === KV.Txn.name && budget.isSpent) await budget.nextInvocation();
+        const mayClaim = method.name === KV.Txn.name || method.name === JOBS.Next.name;
+        while (mayClaim && budget.isSpent) await budget.nextInvocation();
         status.ended.throwIfAborted();
         if (method.name === LEASE.LeaseGrant.name) {
           const { id: proposed, ttl } = request as LeaseGrantRequest;

@@ -28,6 +28,8 @@ export interface Round {
   readonly hasWaited: boolean;
   /** Whether to search for abandoned jobs. Undefined if the worker has no watch that could tell. */
   readonly mustScan: boolean | undefined;
+  /** Whether the worker will call `mayHaveSuccessor` after the round. */
+  readonly findsSuccessors: boolean;
   /** Whether it only records outcomes. */
   readonly isEnding: boolean;
 }
@@ -47,17 +49,24 @@ export interface Outlook {
   readonly blockedRounds: number;
   /** The end of the backoff after such a round. */
   readonly blockedUntilMs: number;
+  /** Whether a new watch would be exclusive. */
+  readonly canWait: boolean;
 }
 
 /** Tells a worker with a free slot when its queue is worth another request. */
 export interface IdleWatch {
+  /**
+   * Whether each job wakes only one worker, also when it falls due. The worker then needs neither a
+   * hold-off nor a timer.
+   */
+  readonly isExclusive: boolean;
   /** When the oldest reason for a request arose, by the monotonic clock. Infinity if there is none. */
   readonly sinceMs: number;
   /** When the first job that was scheduled since the last read is due. Infinity if there is none. */
   readonly dueMs: number;
   /** Whether a job may have been abandoned, postponed or requeued. */
   readonly mustScan: boolean;
-  /** Whether events were lost. The worker must read the queue and open a new watch. */
+  /** Whether it has ended or lost events. The worker must read the queue and open a new watch. */
   readonly isBroken: boolean;
   /** The error that has ended the watch for good. */
   readonly failure: { readonly error: unknown } | null;

@@ -140,6 +140,7 @@ export class CompareClaimer implements Claimer {
       rescanAtMs: isSuspectWaiting ? atMs + SCAN_INTERVAL_MS : null,
       blockedRounds: this.#blockedRounds,
       blockedUntilMs: this.#blockedUntilMs,
+      canWait: false,
     };
   }
 
@@ -154,6 +155,18 @@ export class CompareClaimer implements Claimer {
 
   sawItem(item: KeyValue): void {
     this.#head.sawItem(item);
+  }
+
+  /** Takes note of a round that another claimer has sent in this session. */
+  noteRound(recorded: readonly Outcome[], won: readonly Claim[]): void {
+    for (const { claim } of recorded) this.#held.delete(claim.id);
+    this.#noteClaims(won);
+    this.#head.forget();
+  }
+
+  #noteClaims(won: readonly Claim[]): void {
+    for (const { id } of won) this.#held.add(id);
+    this.#promotionCredit = Math.min(PROMOTIONS_MAX, this.#promotionCredit + won.length);
   }
 
   async #send({ outcomes, free, hasWaited, mustScan, isEnding }: Round): Promise<Claim[]> {
@@ -187,8 +200,7 @@ export class CompareClaimer implements Claimer {
       choice === null ? [] : claimOf(chains[i][choice.index], choice, revision) ?? []
     );
     assert(won.length <= free, "A round claims no more jobs than the worker has room for");
-    for (const { id } of won) this.#held.add(id);
-    this.#promotionCredit = Math.min(PROMOTIONS_MAX, this.#promotionCredit + won.length);
+    this.#noteClaims(won);
     if (chosen.length > 0) this.#adapt(chosen, revision - (head.view as View).revision);
     const pages = results.slice(claims.length + settled.length) as RangeResult[];
     if (read !== null) await read.apply(revision, pages, this.#held);

@@ -42,6 +42,8 @@ export async function untilDue(
 ): Promise<void> {
   const { clock } = client;
   if (known !== null) await untilChanged(clock, known, holdOffMs, signal);
+  // The server has chosen this worker for a job.
+  if (known?.watch.isExclusive && known.watch.sinceMs < Infinity) return;
   while (!signal.aborted) {
     const { dueMs, revision } = await readNextDue(client, keys, { signal, deadlineMs: Infinity });
     if (dueMs <= clock.wallMs()) return;
@@ -59,7 +61,9 @@ async function untilChanged(
 ): Promise<void> {
   while (!signal.aborted && !watch.isBroken && watch.failure === null) {
     const dueInMs = Math.min(dueMs, watch.dueMs) - clock.wallMs();
-    const delayMs = Math.min(dueInMs, watch.sinceMs - clock.nowMs()) + holdOffMs;
+    const delayMs = watch.isExclusive
+      ? Infinity
+      : Math.min(dueInMs, watch.sinceMs - clock.nowMs()) + holdOffMs;
     if (delayMs <= 0) break;
     const woken = linkSignals(signal);
     watch.wake = () => woken.abort();

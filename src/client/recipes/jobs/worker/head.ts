@@ -115,6 +115,12 @@ export class JobHead {
     return this.candidates().some(({ id }) => priorityOf(id) !== NO_PRIORITY);
   }
 
+  /** Drops the view, and makes the next read search for abandoned jobs. */
+  forget(): void {
+    this.view = null;
+    this.#scannedMs = -Infinity;
+  }
+
   /** Makes the next reads leave out the values, because a request was too large for the server. */
   omitValues(): void {
     this.#keysOnlyReads = HEAD_SIZE;

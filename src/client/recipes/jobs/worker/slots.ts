@@ -36,6 +36,11 @@ export class JobSlots {
     return first?.recovery === "isolate" ? 0 : this.count - this.running.size;
   }
 
+  /** Whether no job ever runs beside one of this worker's. */
+  get isSolitary(): boolean {
+    return this.count === 1 && this.#group.size === 1;
+  }
+
   /** The candidates that may be claimed now, in order. */
   select(candidates: readonly Candidate[]): readonly Candidate[] {
     if (!candidates.some(({ state }) => state === "abandoned")) return candidates;
@@ -53,8 +58,7 @@ export class JobSlots {
   plan(candidate: Candidate): ClaimPlan {
     const recovery = this.#recoveryOf(candidate);
     this.isClaimingSuspect ||= isSuspect(recovery);
-    const isSolitary = this.count === 1 && this.#group.size === 1;
-    return { recovery, isIsolated: isSolitary || recovery === "isolate" };
+    return { recovery, isIsolated: this.isSolitary || recovery === "isolate" };
   }
 
   /** Waits for the running handlers, and leaves the client's group. */

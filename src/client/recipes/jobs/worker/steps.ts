@@ -80,6 +80,7 @@ export function nextStep(situation: Situation): Step {
   if (watch === null ? !outlook.isScanned : watch.isBroken) return claimAfter(0, active);
   if (state === "racing") return { action: "holdOff", state: "idle" };
   if (state === "busy" || watch === null) return { action: "watch", state: "idle" };
+  if (watch.isExclusive) return idleStep(Infinity, situation);
   const delayMs = Math.min(dueInMs, watch.sinceMs - nowMs) + situation.holdOffMs;
   if (delayMs <= 0) return claimAfter(0, watch.mustScan ? "busy" : "racing");
   return idleStep(delayMs, situation);

@@ -17,6 +17,7 @@ const JOB_RETURNED = "returned";
  * worker claims stops being one, so a worker that waits a little sends no request for it.
  */
 export class JobWatch implements IdleWatch {
+  readonly isExclusive = false;
   isBroken = false;
   failure: { readonly error: unknown } | null = null;
   wake: () => void = () => {};

@@ -6,9 +6,9 @@ import { type Session, SessionLostError } from "../../session.ts";
 import { isLastAttempt, type JobKeys } from "../layout/keys.ts";
 import type { Claimer, IdleState, IdleWatch, Outlook } from "./claimer.ts";
 import type { Claim, Outcome } from "./claims.ts";
-import { CompareClaimer } from "./compare_claimer.ts";
 import { SLEEP_MS_MAX } from "./due.ts";
 import type { JobHandler } from "./handler.ts";
+import { NextClaimer, type NextFallback } from "./next_claimer.ts";
 import type { JobSlots } from "./slots.ts";
 import { HOLD_OFF, nextStep, type Situation, type WorkerState } from "./steps.ts";
 import { withItem } from "./value.ts";
@@ -21,6 +21,7 @@ export interface WorkerContext {
   readonly keys: JobKeys;
   readonly handler: JobHandler;
   readonly slots: JobSlots;
+  readonly fallback: NextFallback;
   /** Aborts the running handlers when the grace period of a shutdown has passed. */
   readonly interrupt: AbortSignal;
   /** Whether a worker ends as soon as nothing is due. */
@@ -60,7 +61,7 @@ export class JobWorker {
     this.#context = context;
     this.#keys = context.keys;
     this.#slots = context.slots;
-    this.#claimer = new CompareClaimer(session, context.keys, context.slots);
+    this.#claimer = new NextClaimer(session, context.keys, context.slots, context.fallback);
   }
 
   /**
@@ -159,6 +160,7 @@ export class JobWorker {
       free: isEnding ? 0 : this.#slots.free,
       hasWaited: this.#hasWaited,
       mustScan: this.#watch?.mustScan,
+      findsSuccessors: ended.length > 0,
       isEnding,
     };
     try {
@@ -178,7 +180,11 @@ export class JobWorker {
     this.#lastRoundAtMs = this.#session.client.clock.nowMs();
     this.#predecessors = ended.filter((id) => claimer.mayHaveSuccessor(id));
     const outlook = claimer.outlook();
-    if (outlook !== null) this.#watch?.read(outlook.revision, outlook.isScanned);
+    if (this.#watch === null) return;
+    if (outlook !== null) this.#watch.read(outlook.revision, outlook.isScanned);
+    // An exclusive watch must not take a wake-up that the worker cannot use, and replaces any other.
+    const isFull = isEnding || this.#slots.free === 0;
+    if (this.#watch.isExclusive ? isFull : outlook?.canWait) await this.#closeWatch();
   }
 
   /** The ended jobs whose successors the worker would wait for. Only a `jobId` can be replaced. */

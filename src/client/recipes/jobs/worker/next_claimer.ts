@@ -1,0 +1,218 @@
+/**
+ * Claims jobs with `Next` and waits for them with `Wait`, from feature level 6. The server chooses the
+ * jobs, so workers do not race. A `CompareClaimer` takes over for jobs that `Next` cannot claim, and
+ * wherever the store lacks the call.
+ */
+import { backoffMs } from "../../../../base/backoff.ts";
+import { EMPTY_BYTES } from "../../../../base/bytes.ts";
+import { decodeUtf8 } from "../../../../base/utf8.ts";
+import {
+  type FinishedJob,
+  JOBS,
+  NEXT_JOBS_MAX,
+  type NextRequest,
+  type NextResponse,
+  NextStop,
+  type TakenJob,
+} from "../../../../proto/jobs.ts";
+import { toBytes } from "../../../data.ts";
+import { failedWith, KvorumError, OutcomeUnknownError } from "../../../errors.ts";
+import { KeyValue } from "../../../key_value.ts";
+import { op, type Operation } from "../../../txn.ts";
+import { isTooLarge } from "../../server_errors.ts";
+import { type Session, untilLost, withSessionLease } from "../../session.ts";
+import type { JobKeys, JobRecord, StoredJob } from "../layout/keys.ts";
+import { HEAD_SIZE } from "../layout/queue_items.ts";
+import type { Claimer, IdleWatch, Outlook, Round } from "./claimer.ts";
+import {
+  BATCH_MAX,
+  beforeRepeatedJobId,
+  type Claim,
+  hasSuccessor,
+  type Outcome,
+  outcomeOps,
+} from "./claims.ts";
+import { CompareClaimer } from "./compare_claimer.ts";
+import type { JobSlots } from "./slots.ts";
+import { HOLD_OFF } from "./steps.ts";
+import { JobWait } from "./wait.ts";
+
+/** After the store has rejected `Next`, a worker tries it again this much later. */
+const FALLBACK_MS = 60_000;
+/** Rounds by comparison after `Next` was blocked. They double for as long as it then takes no job. */
+const COMPARE_ROUNDS_MIN = 2;
+const COMPARE_ROUNDS_MAX = 64;
+/** Wake-ups in a row that may yield no job before a worker delays its next `Wait`. */
+const VAIN_WAITS_MAX = 2;
+
+/** Until when the sessions of one worker do not try `Next`, by the monotonic clock. */
+export interface NextFallback {
+  untilMs: number;
+}
+
+/** Lets the server choose the jobs. */
+export class NextClaimer implements Claimer {
+  readonly #session: Session;
+  readonly #keys: JobKeys;
+  readonly #slots: JobSlots;
+  readonly #fallback: NextFallback;
+  readonly #queue: Uint8Array;
+  readonly #compare: CompareClaimer;
+  /** Null unless the last round was a `Next` that was not blocked. */
+  #outlook: Outlook | null = null;
+  /** The first scheduled jobs, if that round has read them. */
+  #scheduled: readonly StoredJob[] = [];
+  /** The worker's wall clock less the server's. */
+  #skewMs = 0;
+  #compareRoundsLeft = 0;
+  #compareRounds = COMPARE_ROUNDS_MIN;
+  #canWait = true;
+  #waitsSinceClaim = 0;
+
+  constructor(session: Session, keys: JobKeys, slots: JobSlots, fallback: NextFallback) {
+    this.#session = session;
+    this.#keys = keys;
+    this.#slots = slots;
+    this.#fallback = fallback;
+    this.#queue = toBytes(keys.name);
+    this.#compare = new CompareClaimer(session, keys, slots);
+  }
+
+  async send(round: Round): Promise<Claim[]> {
+    this.#outlook = null;
+    const isAvailable = this.#session.client.clock.nowMs() >= this.#fallback.untilMs;
+    if (isAvailable && this.#compareRoundsLeft === 0) {
+      try {
+        return await this.#next(round);
+      } catch (error) {
+        this.#fallBack(error);
+        // Safety: an earlier attempt may have claimed jobs. Only the end of the session frees those.
+        if (error instanceof OutcomeUnknownError && round.free > 0) {
+          throw new KvorumError("UNAVAILABLE", "a claim may have been applied", { cause: error });
+        }
+      }
+    } else if (this.#compareRoundsLeft > 0) this.#compareRoundsLeft--;
+    return await this.#compare.send(round);
+  }
+
+  prepare(): Promise<void> {
+    return this.#compare.prepare();
+  }
+
+  outlook(): Outlook | null {
+    return this.#outlook ?? this.#compare.outlook();
+  }
+
+  mayHaveSuccessor(id: string): boolean {
+    if (this.#outlook === null) return this.#compare.mayHaveSuccessor(id);
+    return hasSuccessor(this.#scheduled, id);
+  }
+
+  watch(outlook: Outlook): IdleWatch {
+    if (!outlook.canWait) return this.#compare.watch(outlook);
+    const { client } = this.#session;
+    const excess = this.#waitsSinceClaim++ - VAIN_WAITS_MAX;
+    const delayMs = excess < 0 ? 0 : backoffMs(HOLD_OFF, excess, client.prng);
+    const request = { namespace: EMPTY_BYTES, queue: this.#queue, skewMs: this.#skewMs };
+    return new JobWait(client, request, delayMs, () => this.#canWait = false);
+  }
+
+  sawItem(item: KeyValue): void {
+    this.#compare.sawItem(item);
+  }
+
+  async #next({ outcomes, free, findsSuccessors }: Round): Promise<Claim[]> {
+    const keys = this.#keys;
+    const { client } = this.#session;
+    const ending = batchOf(outcomes);
+    const read = findsSuccessors ? op.range(keys.scheduled, { limit: HEAD_SIZE }) : null;
+    const others = ending.filter(({ type }) => type !== "done").map((it) => outcomeOps(keys, it));
+    const request = this.#request(ending, read === null ? others : [...others, read], free);
+    const response = await withSessionLease(
+      client.call(JOBS.Next, () => request, (response) => response, untilLost(this.#session)),
+    );
+    const { header, txn, taken, stop } = response;
+    const won = taken.map((job) => claimOf(keys, job, header!.revision));
+    this.#compare.noteRound(outcomes.splice(0, ending.length), won);
+    const scheduled = read?.toResult(txn!.responses[others.length]).kvs ?? [];
+    this.#scheduled = keys.jobsIn(keys.retry, scheduled);
+    if (won.length > 0) this.#waitsSinceClaim = 0;
+    if (won.length > 0 || stop === NextStop.EMPTY) this.#compareRounds = COMPARE_ROUNDS_MIN;
+    if (stop === NextStop.BLOCKED) this.#compareForAWhile();
+    else this.#noteOutlook(response);
+    return won;
+  }
+
+  #request(
+    ending: readonly Outcome[],
+    operations: readonly Operation<unknown>[],
+    free: number,
+  ): NextRequest {
+    const { client, lease } = this.#session;
+    const request: NextRequest = {
+      namespace: EMPTY_BYTES,
+      queue: this.#queue,
+      finished: ending.filter(({ type }) => type === "done").map(finishedOf),
+      limit: Math.min(free, NEXT_JOBS_MAX),
+      lease,
+      nowMs: Math.floor(client.clock.wallMs()),
+      isIsolated: this.#slots.isSolitary,
+    };
+    if (operations.length === 0) return request;
+    const success = operations.map(({ wire }) => wire);
+    return { ...request, txn: { compare: [], success, failure: [] } };
+  }
+
+  #noteOutlook({ header, stop, dueMs, wallMs }: NextResponse): void {
+    // Why not from the time of the request: its retries may have outlasted an outage.
+    this.#skewMs = Math.floor(this.#session.client.clock.wallMs()) - wallMs;
+    this.#outlook = {
+      revision: header!.revision,
+      // An abandoned job would have blocked it.
+      isScanned: true,
+      hasJobs: stop !== NextStop.EMPTY,
+      dueMs: dueMs || Infinity,
+      rescanAtMs: null,
+      blockedRounds: 0,
+      blockedUntilMs: -Infinity,
+      canWait: this.#canWait,
+    };
+  }
+
+  #compareForAWhile(): void {
+    this.#compareRoundsLeft = this.#compareRounds;
+    this.#compareRounds = Math.min(2 * this.#compareRounds, COMPARE_ROUNDS_MAX);
+  }
+
+  /** @throws the error, unless a claim by comparison may succeed where `Next` has failed */
+  #fallBack(error: unknown): void {
+    if (!(error instanceof KvorumError)) throw error;
+    // A role may allow the keys that a worker uses, but not all that `Next` may use.
+    const isMissing = error.code === "UNIMPLEMENTED" || error.code === "PERMISSION_DENIED" ||
+      failedWith(error, "level too low");
+    if (isMissing) this.#fallback.untilMs = this.#session.client.clock.nowMs() + FALLBACK_MS;
+    else if (isTooLarge(error)) this.#compareForAWhile();
+    else throw error;
+  }
+}
+
+/** The first outcomes that one request can record. Only successes need no transaction. */
+function batchOf(outcomes: readonly Outcome[]): readonly Outcome[] {
+  const first = outcomes.slice(0, NEXT_JOBS_MAX);
+  if (first.every(({ type }) => type === "done")) return first;
+  return beforeRepeatedJobId(first.slice(0, BATCH_MAX));
+}
+
+function finishedOf({ claim: { id, token, record, hasOnePart } }: Outcome): FinishedJob {
+  const jobId = record.jobId === undefined ? EMPTY_BYTES : toBytes(record.jobId);
+  return { id, token, jobId, hasOnePart };
+}
+
+function claimOf(keys: JobKeys, job: TakenJob, token: number): Claim {
+  const { id, kv, isItem, hasOnePart, trace } = job;
+  let record: JobRecord = JSON.parse(decodeUtf8(job.record));
+  if (trace.length > 0) record = { ...record, trace: JSON.parse(decodeUtf8(trace)) };
+  let item = kv === undefined ? null : new KeyValue(kv);
+  if (item !== null && !isItem) item = keys.itemOf(id, record, [item]);
+  return { id, token, record, recovery: null, item, hasOnePart };
+}

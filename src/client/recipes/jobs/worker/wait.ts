@@ -1,0 +1,46 @@
+import { JOBS, type WaitRequest } from "../../../../proto/jobs.ts";
+import type { KvorumClient } from "../../../client.ts";
+import { KvorumError } from "../../../errors.ts";
+import { pause } from "../../../pause.ts";
+import type { IdleWatch } from "./claimer.ts";
+
+/**
+ * One call of `Wait`. It returns at once if the queue has a job, so it misses nothing and has nothing
+ * to track. If the worker does not use its wake-up, the server wakes another.
+ */
+export class JobWait implements IdleWatch {
+  readonly isExclusive = true;
+  readonly dueMs = Infinity;
+  readonly mustScan = false;
+  sinceMs = Infinity;
+  isBroken = false;
+  failure: { readonly error: unknown } | null = null;
+  wake: () => void = () => {};
+  readonly #closed = new AbortController();
+  readonly #ended: Promise<void>;
+
+  /** @param onRejected Called if the server does not let the worker wait. */
+  constructor(client: KvorumClient, request: WaitRequest, delayMs: number, onRejected: () => void) {
+    const { signal } = this.#closed;
+    this.#ended = (async () => {
+      try {
+        await pause(client.clock, delayMs, signal);
+        await client.call(JOBS.Wait, () => request, () => {}, { signal, deadlineMs: Infinity });
+        this.sinceMs = client.clock.nowMs();
+      } catch (error) {
+        if (signal.aborted) return;
+        if (error instanceof KvorumError) onRejected();
+        else this.failure = { error };
+      }
+      this.isBroken = true;
+      this.wake();
+    })();
+  }
+
+  read(): void {}
+
+  close(): Promise<void> {
+    this.#closed.abort();
+    return this.#ended;
+  }
+}
