@@ -1,0 +1,368 @@
+// deno-lint-ignore-file explicit-module-boundary-types -- test helpers
+/**
+ * Runs real workers and producers in simulated time, and compares them with `model.ts`.
+ *
+ * A round starts a few actions at nearly the same moment, so that they race with the claims that they
+ * cause. It then lets the queue come to rest, replays what has happened in the model, and compares.
+ * The actions of one round concern different jobs, so only their order with the claims is unknown.
+ */
+import { assert, assertEquals } from "@std/assert";
+import { MultiplexServer } from "../../../../src/api/websocket/multiplex_server.ts";
+import {
+  connect,
+  KvorumError,
+  NonRetryableError,
+  PriorityQueue,
+  Queue,
+  work,
+} from "../../../../src/client/mod.ts";
+import { JOBS } from "../../../../src/proto/jobs.ts";
+import { LEASE } from "../../../../src/proto/lease.ts";
+import { SimulatedLink } from "../../../../src/testing/simulated_link.ts";
+import { SimClock } from "../../../../src/testing/simulator/sim_clock.ts";
+import { World } from "../../../../src/testing/simulator/world.ts";
+import { LocalMember } from "../../../support/local_member.ts";
+import { intercept } from "../intercept.ts";
+import { ATTEMPTS, goesBefore, QueueModel } from "./model.ts";
+
+/** Longer than a lease's expiry, a backoff, a successor's delay and a hold-off together. */
+const ROUND_MS = 10_000;
+const EXPIRY_MS = 2_000;
+const BACKOFF_MS = 2_000;
+const WORKERS_MAX = 5;
+const JOBS_MAX = 40;
+/** Sizes that a claim by comparison, and `Next`, cannot move. */
+const LARGE_BYTES = [20_000, 270_000];
+
+/** The store's level at the start and halfway, and the share of workers that lack the Jobs service. */
+export const MODES = {
+  "by comparison": { levels: [5, 5], oldShare: 0 },
+  "with Next and Wait": { levels: [6, 6], oldShare: 0 },
+  "in both ways at once": { levels: [6, 6], oldShare: 0.5 },
+  "while the level rises": { levels: [5, 6], oldShare: 0 },
+};
+
+/** Runs one seed, and adds how often each thing has happened to `counts`. */
+export async function simulateJobs(seed, mode, rounds, counts) {
+  const world = new World(seed);
+  // A worker's chains of promises are longer than a member's.
+  world.eventRounds = 60;
+  const simulation = new Simulation(world, mode, counts);
+  let result = null;
+  simulation.run(rounds).then(() => result = {}, (error) => result = { error });
+  await world.runUntil(Infinity, () => result !== null);
+  if (result !== null && !("error" in result)) return;
+  const trace = simulation.trace.slice(-30).join("\n");
+  throw new Error(`Seed ${seed} failed after:\n${trace}`, { cause: result?.error });
+}
+
+class Simulation {
+  trace = [];
+  #model = new QueueModel();
+  #workers = [];
+  #serial = 0;
+  #round = 0;
+  /** The running handlers, and the `id` of each job, by name. */
+  #handlers = new Map();
+  #ids = new Map();
+  /** Of this round: the jobs and IDs in use, the calls that have returned, and the claims. */
+  #touched = new Set();
+  #calls = [];
+  #claims = [];
+  #world;
+  #prng;
+  #clock;
+  #member;
+  #server;
+  #mode;
+  #counts;
+  #producer;
+
+  constructor(world, mode, counts) {
+    [this.#world, this.#prng, this.#mode, this.#counts] = [world, world.prng, mode, counts];
+    this.#clock = new SimClock(world, 1);
+    this.#clock.release();
+    this.#member = new LocalMember(this.#clock, world.prngFor("member"));
+    this.#server = new MultiplexServer({ backend: this.#member });
+    this.#producer = this.#connect("producer").client;
+  }
+
+  async run(rounds) {
+    const { levels } = this.#mode;
+    for (const level of levels) {
+      await this.#member.reachLevel(level);
+      for (let i = 0; i < rounds / 2; i++) await this.#play(() => this.#randomActions());
+      assertEquals(this.#member.machine.level, level);
+    }
+    if (this.#workers.length === 0) await this.#play(() => [this.#startWorker()]);
+    while (this.#model.where(({ state }) => state !== "dead").length > 0) {
+      const running = this.#model.where(({ state }) => state === "running");
+      await this.#play(() => running.map((job) => this.#finish(job, "succeed")));
+    }
+    for (const worker of [...this.#workers]) await this.#stop(worker);
+    await new Queue(this.#producer, "q").purge({ state: "dead" });
+    // As in etcd's queue, one key per priority stays.
+    const { kvs } = await this.#producer.range({ all: true });
+    assertEquals(kvs.map(({ name }) => name).filter((name) => !/^__q\/\d{5}$/.test(name)), []);
+  }
+
+  async #play(act) {
+    const model = this.#model;
+    this.trace.push(`round ${++this.#round}`);
+    const startMs = this.#clock.wallMs();
+    const readyBefore = model.ready(startMs).map((job) => ({ ...job }));
+    // A job that was replaced or cancelled and then crashed is removed by any claim, unseen.
+    const doomed = model.where(({ state, isLast }) => state === "waiting" && isLast);
+    this.#touched = new Set(doomed.flatMap(({ name, jobId }) => [name, jobId ?? name]));
+    const actions = act();
+    const claimants = this.#workers.filter((worker) => model.hasRoom(worker));
+    await Promise.all([...actions, this.#sleep(ROUND_MS)]);
+    // A claim has come before a call that concerns its job, unless that call has made the job ready.
+    const claims = this.#claims.splice(0);
+    const isLate = ({ name }) => model.jobs.get(name)?.state !== "waiting";
+    const late = claims.filter(isLate);
+    const started = claims.filter((claim) => !late.includes(claim)).map(({ replay }) => replay());
+    for (const replay of this.#calls.splice(0)) replay();
+    started.push(...late.map(({ replay }) => replay()));
+    await this.#compareStates();
+    const ready = model.ready(this.#clock.wallMs());
+    this.#checkProgress(ready);
+    // Workers that race may start jobs out of order.
+    if (claimants.length > 1) return;
+    for (const waiting of readyBefore.filter(({ name }) => ready.some((it) => it.name === name))) {
+      const passing = started.find((job) => goesBefore(waiting, job));
+      assert(passing === undefined, `${passing?.name} has passed ${waiting.name}`);
+    }
+  }
+
+  async #compareStates() {
+    const [queue, model] = [new Queue(this.#producer, "q"), this.#model];
+    // Workers keep postponing these, so a list may miss or repeat them.
+    const isPostponed = (name) => model.jobs.get(name)?.after?.state === "running";
+    const stored = new Map();
+    for (const state of ["waiting", "delayed", "active", "dead"]) {
+      for await (const { item, attempts } of queue.list(state)) {
+        const name = nameOf(item);
+        assert(!stored.has(name), `${name} is stored twice`);
+        if (!isPostponed(name)) stored.set(name, { state, attempts });
+      }
+    }
+    const expected = new Map();
+    for (const job of model.where(({ name }) => !isPostponed(name))) {
+      const { name, attempts, isLast, dueMs } = job;
+      let state = job.state === "running" ? "active" : job.state;
+      if (state === "waiting" && dueMs > this.#clock.wallMs()) state = "delayed";
+      if (state === "waiting" && isLast && !stored.has(name)) model.remove(job);
+      else expected.set(name, { state, attempts });
+    }
+    assertEquals(stored, expected);
+  }
+
+  /** No worker rests while it could start a job. One that runs jobs may be draining for a suspect. */
+  #checkProgress(ready) {
+    const model = this.#model;
+    const hasSuspect = ready.some((job) => model.mustRunAlone(job));
+    const idle = this.#workers.find((worker) =>
+      hasSuspect ? model.runningOn(worker).length === 0 : model.hasRoom(worker)
+    );
+    assert(!idle || ready.length === 0, `${idle?.name} is idle, and ${ready[0]?.name} waits`);
+  }
+
+  #randomActions() {
+    const [prng, model] = [this.#prng, this.#model];
+    const pick = (list) => list[prng.between(0, list.length)];
+    const actions = [];
+    // A worker ends while the queue is at rest, so that the model knows its jobs.
+    if (this.#workers.length > 0 && prng.chance(0.25)) {
+      const worker = pick(this.#workers);
+      actions.push(prng.chance(0.7) ? this.#crash(worker) : this.#stop(worker));
+    }
+    if (this.#workers.length < WORKERS_MAX && prng.chance(0.3)) actions.push(this.#startWorker());
+    if (this.#workers.length > 0 && prng.chance(0.2)) actions.push(this.#cut(pick(this.#workers)));
+    for (const job of model.where(({ state }) => state === "running")) {
+      const how = pick(["succeed", "succeed", "succeed", "fail", "fail", "fail", "fatal"]);
+      if (prng.chance(0.4) && this.#touch(job)) actions.push(this.#finish(job, how));
+    }
+    const burst = model.jobs.size > JOBS_MAX ? 0 : pick([0, 1, 1, 2, 2, 3, prng.between(0, 25)]);
+    for (let i = 0; i < burst; i++) actions.push(this.#enqueue(pick));
+    const job = pick([...model.jobs.values()]);
+    if (job && !job.isLarge && prng.chance(0.5) && this.#touch(job)) {
+      actions.push(job.state === "dead" ? this.#revive(job) : this.#cancel(job));
+    }
+    return actions;
+  }
+
+  /** Reserves a job and its `jobId` for one action of this round. */
+  #touch({ name, jobId = name }) {
+    if (this.#touched.has(name) || this.#touched.has(jobId)) return false;
+    this.#touched.add(name).add(jobId);
+    return true;
+  }
+
+  async #enqueue(pick) {
+    const prng = this.#prng;
+    const name = `job${++this.#serial}`;
+    const jobId = prng.chance(0.4) ? pick(["a", "b", "c", "d"]) : undefined;
+    if (!this.#touch({ name, jobId })) return;
+    const replace = jobId !== undefined && prng.chance(0.6);
+    const priority = pick([0, 1, 2, Infinity, Infinity]);
+    // Due early in a round, so that the queue is at rest by its end.
+    const delayMs = prng.chance(0.3) ? 1_000 + ROUND_MS * prng.between(0, 3) : 0;
+    const isLarge = jobId === undefined && prng.chance(0.04);
+    const value = name.padEnd(isLarge ? pick(LARGE_BYTES) : 0);
+    await this.#jitter(`enqueue ${name} ${JSON.stringify({ priority, jobId, replace, delayMs })}`);
+    const dueMs = delayMs && this.#clock.wallMs() + delayMs;
+    const options = { jobId, replace, delayMs };
+    const { id, isAdded } = priority === Infinity
+      ? await new Queue(this.#producer, "q").enqueueJob(value, options)
+      : await new PriorityQueue(this.#producer, "q").enqueueJob(value, priority, options);
+    this.#ids.set(name, id);
+    this.#count(!isAdded ? "duplicates" : replace ? "replacements" : "jobs");
+    const job = { name, priority, dueMs, jobId, replace, round: delayMs ? null : this.#round };
+    this.#calls.push(() => {
+      assertEquals(isAdded, this.#model.enqueue(job), `whether ${name} is added`);
+      if (isAdded) this.#model.jobs.get(name).isLarge = isLarge;
+      if (this.#model.jobs.get(name)?.after) this.#count("successors");
+    });
+  }
+
+  async #cancel(job) {
+    await this.#jitter(`cancel ${job.name}`);
+    const isRemoved = await new Queue(this.#producer, "q").cancel({ id: this.#ids.get(job.name) });
+    this.#count(isRemoved ? "cancelled jobs" : "cancelled attempts");
+    this.#calls.push(() => assertEquals(isRemoved, this.#model.cancel(job), `cancel ${job.name}`));
+  }
+
+  async #revive(job) {
+    const { deadLetters } = new Queue(this.#producer, "q");
+    const method = this.#prng.chance(0.5) ? "requeue" : "delete";
+    await this.#jitter(`${method} ${job.name}`);
+    assert(await deadLetters[method](this.#ids.get(job.name)));
+    this.#count(`${method}d dead letters`);
+    this.#calls.push(() =>
+      method === "delete" ? this.#model.remove(job) : this.#model.requeue(job)
+    );
+  }
+
+  async #finish(job, how) {
+    const { resolve, reject } = this.#handlers.get(job.name);
+    this.#model.end(job, how, this.#clock.wallMs() + BACKOFF_MS / 2);
+    await this.#jitter(`${how} ${job.name}`);
+    if (how === "succeed") resolve();
+    else reject(how === "fatal" ? new NonRetryableError(how) : new Error(how));
+  }
+
+  #startWorker() {
+    const name = `worker${++this.#serial}`;
+    const concurrency = [1, 1, 2, 4][this.#prng.between(0, 4)];
+    const isOld = this.#prng.chance(this.#mode.oldShare);
+    const worker = { name, concurrency, stop: new AbortController(), ...this.#connect(name) };
+    this.trace.push(`start ${name} ${JSON.stringify({ concurrency, isOld })}`);
+    intercept(worker.client, async (method, _request, send) => {
+      const isOfJobs = method === JOBS.Next || method === JOBS.Wait;
+      if (isOld && isOfJobs) throw new KvorumError("UNIMPLEMENTED", "unknown method");
+      const response = await send();
+      if (method === LEASE.LeaseGrant) worker.lease = response.id;
+      if (method === JOBS.Wait) this.#count("wake-ups");
+      if (method === JOBS.Next) this.#count("claims by Next", response.taken.length);
+      return response;
+    });
+    const options = {
+      concurrency,
+      attempts: ATTEMPTS,
+      backoff: { minMs: BACKOFF_MS, maxMs: BACKOFF_MS },
+      ttlSeconds: 60,
+      reportStranded: false,
+      signal: worker.stop.signal,
+      onError: ({ code }, { item }) => {
+        if (code !== "ABORTED") return;
+        this.#count("jobs that died of crashes");
+        this.#noteClaim(`${name} gives up`, item, (job) => this.#model.giveUp(job));
+      },
+    };
+    worker.done = work(worker.client, "q", options, ({ item, attempt, signal }) => {
+      const atMs = this.#clock.wallMs();
+      this.#count("attempts");
+      this.#noteClaim(`${name} runs`, item, (job) => this.#model.start(job, worker, attempt, atMs));
+      return new Promise((resolve, reject) => {
+        this.#handlers.set(nameOf(item), { resolve, reject });
+        signal.addEventListener("abort", () => reject(signal.reason));
+      });
+    }).catch((error) => void this.#calls.push(() => assert(false, `${name}: ${error.stack}`)));
+    this.#workers.push(worker);
+  }
+
+  /** Queues a claim for the model. Its replay returns the job as it was before. */
+  #noteClaim(what, item, apply) {
+    const name = nameOf(item);
+    this.trace.push(`  ${what} ${name}`);
+    const replay = () => {
+      const job = this.#model.jobs.get(name);
+      assert(job !== undefined, `${what} ${name}, which does not exist`);
+      const before = { ...job };
+      apply(job);
+      return before;
+    };
+    this.#claims.push({ name, replay });
+  }
+
+  #end(worker, how) {
+    this.trace.push(`${how} ${worker.name}`);
+    this.#workers.splice(this.#workers.indexOf(worker), 1);
+    for (const job of this.#model.runningOn(worker)) {
+      this.#touch(job);
+      this.#model.end(job, how);
+      this.#count(`attempts ended by a ${how}`);
+    }
+  }
+
+  async #stop(worker) {
+    this.#end(worker, "stop");
+    worker.stop.abort();
+    await worker.done;
+    await worker.client.close();
+  }
+
+  async #crash(worker) {
+    this.#end(worker, "crash");
+    worker.clock.kill();
+    worker.link.trouble = "refuse";
+    // The server may not learn of the crash, and then still counts the worker as waiting.
+    if (this.#prng.chance(0.5)) worker.channel?.close(1006, "");
+    await this.#sleep(EXPIRY_MS);
+    const leases = await this.#producer.leases.list();
+    if (leases.includes(worker.lease)) await this.#producer.leases.revoke(worker.lease);
+  }
+
+  async #cut(worker) {
+    await this.#jitter(`cut ${worker.name}`);
+    worker.link.cut();
+  }
+
+  /** A client in a process of its own. */
+  #connect(name) {
+    const clock = new SimClock(this.#world, 1);
+    clock.release();
+    const prng = this.#world.prngFor(name);
+    let latest = null;
+    const link = new SimulatedLink(clock, prng, () => latest = this.#server.connect());
+    const client = connect(() => link.dial(), { clock, prng });
+    return { clock, link, client, channel: { close: (...args) => latest?.close(...args) } };
+  }
+
+  /** A request takes 2 ms, so this moves an action among the steps of the others. */
+  async #jitter(action) {
+    await this.#sleep(this.#prng.next() * 12);
+    this.trace.push(action);
+  }
+
+  #sleep(delayMs) {
+    return new Promise((resolve) => this.#clock.after(delayMs, resolve));
+  }
+
+  #count(name, by = 1) {
+    this.#counts[name] = (this.#counts[name] ?? 0) + by;
+  }
+}
+
+const nameOf = (item) => new TextDecoder().decode(item.value.subarray(0, 16)).trim();
