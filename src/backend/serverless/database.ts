@@ -46,9 +46,9 @@ export interface LogTail {
   readonly nowMs?: number;
 }
 
-/** A conditional append. */
+/** A request to append an entry. */
 export interface Append {
-  /** The tip that the log must still have. */
+  /** The last entry that the writer has applied. For `append`, it must still be the tip. */
   readonly after: LogTip;
   /** The new entry's unique name. */
   readonly entryId: string;
@@ -121,6 +121,18 @@ export interface SharedDatabase {
    * Checking only that the slot is empty would be unsafe: trimming empties old slots.
    */
   append(append: Append): Promise<Appended | null>;
+  /**
+   * Writes an entry at the tip, wherever that is, so that instances need not race for it. Optional, for
+   * a database with a clock. A store calls it from feature level 6.
+   *
+   * In one transaction, it checks that the log holds `after`, stores `bytes` followed by the previous
+   * tip's id in ASCII, gives the new tip the id `entryId@timeMs`, and deletes the taken mail. It must
+   * hold no lock while it waits for the caller.
+   *
+   * @returns A tail that starts behind `after`, and whose tip and time are those of the new entry. It may
+   * lack entries. Null if nothing was written: the log lacks `after`, or the adapter declines.
+   */
+  appendOrdered?(append: Append): Promise<LogTail | null>;
   /** Adds a batch to the mailbox, or replaces the one with the same id. */
   post(mail: Mail): Promise<void>;
   /**

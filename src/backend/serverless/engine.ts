@@ -54,8 +54,17 @@ export interface Engine extends OwnDisk {
   canGrow(): boolean;
   /** Frees the space of compacted history, and waits a few seconds at most for `isEnough`. */
   freeSpace(isEnough: () => boolean): Promise<void>;
-  /** Publishes the state. Resolves with its size, or null if another instance has saved it first. */
-  save(database: SharedDatabase, position: Position, prng: Prng): Promise<number | null>;
+  /**
+   * Publishes the state. Resolves with its size, or null if another instance has saved it first.
+   *
+   * @param checkHistory Rejects if a failover has undone the state. Call it after a durable write.
+   */
+  save(
+    database: SharedDatabase,
+    position: Position,
+    prng: Prng,
+    checkHistory: () => Promise<void>,
+  ): Promise<number | null>;
   /** Replaces the state with another instance's snapshot. Returns false if no other may exist. */
   restore(snapshot: Snapshot): boolean;
 }

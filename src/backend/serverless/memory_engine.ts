@@ -59,9 +59,14 @@ export class MemoryEngine implements engine.Engine {
     return null;
   }
 
-  async save(database: SharedDatabase, position: Position, prng: Prng): Promise<number | null> {
+  async save(
+    database: SharedDatabase,
+    position: Position,
+    prng: Prng,
+    checkHistory: () => Promise<void>,
+  ): Promise<number | null> {
     const snapshot = { ...position, ...this.machine.snapshot() };
-    if (!await saveSnapshot(database, snapshot, prng)) return null;
+    if (!await saveSnapshot(database, snapshot, prng, checkHistory)) return null;
     return snapshot.segments.reduce((sum, part) => sum + part.byteLength, 0);
   }
 

@@ -152,7 +152,10 @@ export class SharedLog implements Backend, AsyncDisposable {
       onTail: (tail, started) => this.#onTail(tail, started),
       onRestored: () => this.#onRestored(),
     });
-    const snapshots = this.#snapshots = new SnapshotSchedule(context);
+    const snapshots = this.#snapshots = new SnapshotSchedule({
+      ...context,
+      checkHistory: (index) => this.#writer.checkHistory(index),
+    });
     const space = this.whenFull = new StoreSpace({ ...context, log: this });
     const writer = this.#writer = new LogWriter({
       ...context,

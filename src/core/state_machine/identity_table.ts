@@ -46,6 +46,8 @@ const IDENTITY_BOUNDS: IdentityBounds = {
  * its retries out of the log, using `recall` and `forgottenThroughMs`, which are local to a process.
  */
 export class IdentityTable {
+  /** Called with each client that the table evicts. */
+  onEvicted: (client: bigint) => void = () => {};
   readonly #bounds: IdentityBounds;
   readonly #clients = new Map<bigint, ClientResults>();
   readonly #clockMs: () => number;
@@ -162,6 +164,7 @@ export class IdentityTable {
       this.#responseBytes -= client.responseBytes;
       this.#evictedThroughMs = Math.max(this.#evictedThroughMs, client.activeMs);
       this.#evicted.add(id, client);
+      this.onEvicted(id);
     }
   }
 

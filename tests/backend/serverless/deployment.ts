@@ -12,6 +12,7 @@ import { SimClock } from "../../../src/testing/simulator/sim_clock.ts";
 import { World } from "../../../src/testing/simulator/world.ts";
 import { MemoryDatabase } from "./memory_database.ts";
 import { behind, type Fate, type Network } from "./network.ts";
+import { OrderingDatabase } from "./ordering_database.ts";
 
 /** A round trip of 8 ms. */
 export const NEAR: Fate = { requestMs: 4, responseMs: 4 };
@@ -116,7 +117,7 @@ export class Deployment {
   }
 
   /** Runs virtual time until `scenario` ends. */
-  async run<T>(scenario: (deployment: Deployment) => Promise<T>): Promise<T> {
+  async run<T>(scenario: (deployment: this) => Promise<T>): Promise<T> {
     let isOver = false;
     const result = scenario(this);
     result.then(() => isOver = true, () => isOver = true);
@@ -124,4 +125,9 @@ export class Deployment {
     if (!isOver) throw new Error(`The scenario is stuck at ${this.world.nowMs} ms`);
     return await result;
   }
+}
+
+/** A deployment whose database orders appends. */
+export class OrderedDeployment extends Deployment {
+  override readonly database: OrderingDatabase = new OrderingDatabase(() => this.clock.wallMs());
 }

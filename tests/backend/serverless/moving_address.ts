@@ -28,6 +28,11 @@ export class MovingAddress implements AsyncDisposable {
     for (const socket of this.#sockets) socket.unpipe();
   }
 
+  /** Makes the existing connections take no more responses, like a frozen client. */
+  stopReading(): void {
+    for (const socket of this.#sockets) if (socket.remotePort === this.target) socket.unpipe();
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     for (const socket of this.#sockets) socket.destroy();
     await new Promise((resolve) => this.#server.close(resolve));

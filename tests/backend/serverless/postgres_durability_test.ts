@@ -8,16 +8,17 @@ import { openOnPostgres as open } from "./postgres_store.ts";
 const LONG = { deadlineMs: 60_000 };
 const SHORT = { deadlineMs: 3_000 };
 
-Deno.test("postgresDatabase() with an unreplicated commit", { ignore }, async (t) => {
+async function check(t: Deno.TestContext, featureLevel: number): Promise<void> {
   await using primary = await PostgresServer.create("fsync=off");
   await using standby = await primary.createSynchronousStandby();
   const url = `postgres://kvorum@127.0.0.1:${primary.port},127.0.0.1:${standby.port}/postgres`;
-  await using writer = await open(url);
+  await using writer = await open(url, {}, { featureLevel });
   await using reader = await open(url);
   /** Starts a put whose commit waits for the standby. */
   const startPut = async () => {
     await standby.start("fsync=off");
-    await writer.client.put("k", "replicated", LONG);
+    // An instance orders its appends only if it has seen another writer.
+    for (const { client } of [reader, writer]) await client.put("k", "replicated", LONG);
     await standby.crash();
     const failure = assertRejects(
       () => writer.client.put("k", "unreplicated", SHORT),
@@ -65,4 +66,12 @@ Deno.test("postgresDatabase() with an unreplicated commit", { ignore }, async (t
     await writer.client.put("k", "after the failover", LONG);
     assertEquals((await reader.client.get("k", LONG))?.text(), "after the failover");
   });
-});
+}
+
+for (const [kind, level] of [["conditional", 5], ["ordered", 6]] as const) {
+  Deno.test(
+    `postgresDatabase() with an unreplicated commit of ${kind} appends`,
+    { ignore },
+    (t) => check(t, level),
+  );
+}

@@ -8,6 +8,8 @@ import { openOnPostgres } from "./postgres_store.ts";
 import { checkDatabase } from "./database_suite.ts";
 import { postgresIgnored as ignore, PostgresServer } from "./postgres_server.ts";
 
+const ORDERED = { ordersAppends: true };
+
 function open(url: string, name: string, options: object = {}) {
   return openStore({ database: postgresDatabase(url, { name }), onEvent: () => {}, ...options });
 }
@@ -17,14 +19,14 @@ Deno.test("postgresDatabase()", { ignore }, async (t) => {
   const pooled = await server.startPooler();
 
   await t.step("keeps the contract", (t) => {
-    return checkDatabase(t, (name) => postgresDatabase(server.url, { name }));
+    return checkDatabase(t, (name) => postgresDatabase(server.url, { name }), true, ORDERED);
   });
 
   await t.step(
     "keeps the contract behind a transaction pooler, with serializable transactions",
     async (t) => {
       await server.sql("ALTER ROLE kvorum SET default_transaction_isolation = serializable");
-      await checkDatabase(t, (name) => postgresDatabase(pooled, { name }), false);
+      await checkDatabase(t, (name) => postgresDatabase(pooled, { name }), false, ORDERED);
       await server.sql("ALTER ROLE kvorum RESET default_transaction_isolation");
     },
   );

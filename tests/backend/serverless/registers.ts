@@ -64,7 +64,10 @@ export class Registers {
 }
 
 /** The result of a call, or undefined if it fails as it may or takes too long. */
-export async function attempt<T>({ clock }: Environment, call: Promise<T>): Promise<T | undefined> {
+export async function attempt<T>(
+  { clock }: Pick<Environment, "clock">,
+  call: Promise<T>,
+): Promise<T | undefined> {
   const late = Promise.withResolvers<undefined>();
   const timer = clock.after(WAIT_MS_MAX, () => late.resolve(undefined));
   try {

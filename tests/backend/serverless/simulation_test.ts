@@ -10,7 +10,7 @@ import { breakWires } from "../../chaos/faults.ts";
 import { PROBED, probeFullStore, probeJobs } from "../../chaos/job_probes.ts";
 import type { Environment, Findings } from "../../chaos/environment.ts";
 import { scaled } from "../../support/soak.ts";
-import { Deployment, type Instance, NEAR } from "./deployment.ts";
+import { Deployment, type Instance, NEAR, OrderedDeployment } from "./deployment.ts";
 import type { Fate } from "./network.ts";
 import { attempt, Registers } from "./registers.ts";
 
@@ -175,18 +175,21 @@ async function simulate(
   return findings;
 }
 
-for (const hasClock of [false, true]) {
-  const clocks = hasClock ? "a database clock" : "skewed instance clocks";
-  Deno.test(`a shared log with ${clocks} keeps every guarantee under faults`, async () => {
+const DEPLOYMENTS = [
+  ["skewed instance clocks", false, Deployment],
+  ["a database clock", true, Deployment],
+  ["ordered appends", true, OrderedDeployment],
+] as const;
+
+for (const [feature, hasClock, Kind] of DEPLOYMENTS) {
+  Deno.test(`a shared log with ${feature} keeps every guarantee under faults`, async () => {
     for (
       let seed = SEED;
       seed < SEED + Number(Deno.env.get("KVORUM_SEEDS") ?? scaled(1, 10));
       seed++
     ) {
       const isProbed = seed === SEED;
-      const findings = await new Deployment(seed, hasClock).run((it) =>
-        simulate(it, hasClock, isProbed)
-      );
+      const findings = await new Kind(seed, hasClock).run((it) => simulate(it, hasClock, isProbed));
       assertEquals(findings.violations, [], `KVORUM_SEED=${seed}`);
       for (const what of [...EXPECTED, ...isProbed ? PROBED : []]) {
         assert(findings.counts.has(what), `KVORUM_SEED=${seed} had no ${what}: ${findings}`);

@@ -5,6 +5,7 @@ import { JOB_MUTANTS } from "./job_mutants.ts";
 import { MACHINE_MUTANTS } from "./machine_mutants.ts";
 import { MEMBER_MUTANTS } from "./member_mutants.ts";
 import { NET_MUTANTS } from "./net_mutants.ts";
+import { ORDERED_APPEND_MUTANTS } from "./ordered_append_mutants.ts";
 import { RAFT_MUTANTS } from "./raft_mutants.ts";
 import { READ_REPLICA_MUTANTS } from "./read_replica_mutants.ts";
 import { SERVERLESS_MUTANTS } from "./serverless_mutants.ts";
@@ -23,5 +24,6 @@ export const MUTANTS: readonly Mutant[] = [
   ...JOB_MUTANTS,
   ...NET_MUTANTS,
   ...SERVERLESS_MUTANTS,
+  ...ORDERED_APPEND_MUTANTS,
   ...CLOUDFLARE_MUTANTS,
 ];

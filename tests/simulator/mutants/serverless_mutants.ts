@@ -464,8 +464,8 @@ export const SERVERLESS_MUTANTS: readonly Mutant[] = [
   {
     name: "an append to PostgreSQL ignores the ID of the tip",
     file: "backend/serverless/adapters/postgres/statements.ts",
-    search: "AND tip_id = $3",
-    replace: "AND $3 = $3::text",
+    search: "AND tip_id = $3\n",
+    replace: "AND $3 = $3::text\n",
     caughtBy: ["backend/serverless/postgres_test.ts", "postgresDatabase()"],
   },
   {

@@ -34,6 +34,8 @@ export class GuardedDatabase implements db.SharedDatabase {
   readonly isExclusive: boolean;
   readonly openTimeoutMs: number | undefined;
   readonly hasCostlyReads: boolean;
+  /** Whether the adapter has `appendOrdered`. */
+  readonly ordersAppends: boolean;
   /** Why the instance has stopped, or null while it runs. */
   stopped: Error | null = null;
   readonly #inner: db.SharedDatabase;
@@ -53,6 +55,7 @@ export class GuardedDatabase implements db.SharedDatabase {
     this.isExclusive = inner.isExclusive ?? false;
     this.openTimeoutMs = inner.openTimeoutMs;
     this.hasCostlyReads = inner.hasCostlyReads ?? false;
+    this.ordersAppends = inner.appendOrdered !== undefined;
     inner.onWarning = (error) => onEvent({ type: "databaseWarning", error });
     this.#inner = inner;
     this.#clock = clock;
@@ -84,6 +87,10 @@ export class GuardedDatabase implements db.SharedDatabase {
 
   append(append: db.Append): Promise<db.Appended | null> {
     return this.#call(CALL_MS_MAX, () => this.#inner.append(append));
+  }
+
+  appendOrdered(append: db.Append): Promise<db.LogTail | null> {
+    return this.#call(CALL_MS_MAX, () => this.#inner.appendOrdered!(append));
   }
 
   post(mail: db.Mail): Promise<void> {

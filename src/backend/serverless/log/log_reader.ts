@@ -109,25 +109,31 @@ export class LogReader {
     this.#start();
   }
 
+  /** Applies the result of a call that began at `started`. Returns whether the state has reached its tip. */
+  applyTail(tail: LogTail, started: Instant): boolean {
+    const { state, freshness, onTail } = this.#context;
+    const { entries, tip } = tail;
+    for (const entry of entries) state.apply(entry);
+    if (tip === null || state.index < tip.index) return false;
+    state.noteTip(tip);
+    freshness.confirm(started);
+    this.mail = tail.mail;
+    if (tip.index === state.index) onTail(tail, started);
+    return true;
+  }
+
   async #readToTip(): Promise<void> {
-    const { database, state, freshness, onTail } = this.#context;
+    const { database, state, freshness } = this.#context;
     for (;;) {
       const knownIndex = state.index;
       const started = freshness.now();
       const tail = await database.read(knownIndex + 1);
       const { entries, tip } = tail;
       if (tip !== null && tip.index < knownIndex) throw historyChanged(knownIndex);
-      for (const entry of entries) state.apply(entry);
+      if (this.applyTail(tail, started)) return;
       // Entries that the state could not apply, or a tip without them, follow a trimmed part of the log.
       const readIndex = tip?.index ?? entries.at(-1)?.index ?? Infinity;
       if (state.index < readIndex) await this.#skipGap();
-      else if (tip !== null) {
-        state.noteTip(tip);
-        freshness.confirm(started);
-        this.mail = tail.mail;
-        if (tip.index === state.index) onTail(tail, started);
-        return;
-      }
     }
   }
 

@@ -6,9 +6,10 @@ import type { CommandResult } from "../../../core/state_machine/result.ts";
 import { stampBatchAs } from "../../../proto/command.ts";
 import type { LogTip, StoredEntry } from "../database.ts";
 import type { Engine } from "../engine.ts";
-import { decodeEntry, type Entry } from "../entry.ts";
+import { type Batch, decodeEntry, type Entry } from "../entry.ts";
 import { StoreDataError } from "../errors.ts";
 import type { Position, Snapshot } from "../snapshots/snapshots.ts";
+import { ConflictWindow } from "./conflict_window.ts";
 
 /** A small entry costs as much to replay and to keep as this many bytes. */
 const ENTRY_WEIGHT_MIN = 2_560;
@@ -18,8 +19,8 @@ const RECENT_BATCHES_MAX = 8_192;
 /** What an applied entry did. */
 export interface AppliedEntry {
   readonly entry: Entry;
-  /** The results of each batch, in the entry's order. */
-  readonly results: readonly (readonly CommandResult[])[];
+  /** The results of each batch, in the entry's order. Null for a batch that was skipped. */
+  readonly results: readonly (readonly CommandResult[] | null)[];
   /** {@linkcode LogState.weight} before the entry. */
   readonly weightBefore: number;
 }
@@ -43,6 +44,8 @@ export class LogState {
   /** Invariant: maps the id of every batch after `#recentFrom` to its entry's index, oldest first. */
   readonly #recent = new Map<bigint, number>();
   #recentFrom = 0;
+  /** Null before the log's first ordered entry, so that other databases do not pay for it. */
+  #window: ConflictWindow | null = null;
 
   /** @param engine Holds the state at `position`. */
   constructor(
@@ -54,6 +57,7 @@ export class LogState {
     this.clusterId = position.clusterId;
     this.#engine = engine;
     this.#onApplied = onApplied;
+    this.machine.identities.onEvicted = (client) => this.#window?.add(client, this.index + 1);
     this.#moveTo(position);
   }
 
@@ -88,30 +92,49 @@ export class LogState {
   /** Applies an entry if it is the next one. */
   apply({ index, bytes, timeMs }: StoredEntry): void {
     if (index !== this.index + 1) return;
-    const entry = decodeStored(index, bytes);
+    const entry = decodeStored(index, bytes, timeMs);
     if (entry.previousId !== this.#entryId) throw historyChanged(this.index);
-    const readingMs = (timeMs ?? entry.timeMs) + entry.offsetMs;
-    const stampMs = Math.min(Math.max(0, readingMs), LEASE_CLOCK_MS_MAX);
-    const results = entry.batches.map(({ id, commands }, at) => {
-      this.#remember(id, index);
-      // Safety: origin zero would bypass authentication, and an origin per instance would grow the
-      // machine's table of proposers without bound. All instances therefore share one.
-      const origin = { origin: this.clusterId, incarnation: index, number: at + 1 };
-      return this.#engine.apply(stampBatchAs(origin, commands, stampMs), index);
-    });
+    if (entry.baseIndex !== undefined) {
+      this.#window ??= new ConflictWindow(this.machine, { horizon: this.index, ids: [] });
+    }
+    const results = this.#applyBatches(entry, timeMs ?? entry.timeMs);
     const weightBefore = this.weight;
     this.weight += Math.max(bytes.length, ENTRY_WEIGHT_MIN);
     this.index = index;
-    this.offsetMs = entry.offsetMs;
     this.#entryId = entry.id;
     this.#onApplied?.({ entry, results, weightBefore });
+  }
+
+  #applyBatches(entry: Entry, timeMs: number): AppliedEntry["results"] {
+    const { baseIndex = this.index, batches, offsetMs } = entry;
+    // The writer of an entry that directly follows its base has made all checks itself.
+    const checks = baseIndex < this.index ? this.#window : null;
+    if (checks?.isVoid(entry, baseIndex, timeMs)) return batches.map(() => null);
+    // Safety: a writer that misses a correction of the lease clock would undo it.
+    if (offsetMs !== this.offsetMs) this.#window?.raiseHorizon(this.index + 1);
+    this.offsetMs = offsetMs;
+    const stampMs = Math.min(Math.max(0, timeMs + offsetMs), LEASE_CLOCK_MS_MAX);
+    return batches.map((batch, at) =>
+      checks?.conflicts(batch, entry, baseIndex) ? null : this.#applyBatch(batch, at + 1, stampMs)
+    );
+  }
+
+  #applyBatch({ id, commands }: Batch, number: number, stampMs: number): readonly CommandResult[] {
+    const index = this.index + 1;
+    this.#remember(id, index);
+    this.#window?.add(id, index);
+    // Safety: origin zero would bypass authentication, and an origin per instance would grow the
+    // machine's table of proposers without bound. All instances therefore share one.
+    const origin = { origin: this.clusterId, incarnation: index, number };
+    return this.#engine.apply(stampBatchAs(origin, commands, stampMs), index);
   }
 
   /** Where the state stands in the log. */
   get position(): Position {
     const { clusterId, index, entryId, offsetMs, weight } = this;
     const { evictedThroughMs } = this.machine.identities;
-    return { clusterId, index, entryId, offsetMs, weight, evictedThroughMs };
+    const recent = this.#window && { recentIds: this.#window.recentIds };
+    return { clusterId, index, entryId, offsetMs, weight, evictedThroughMs, ...recent };
   }
 
   /** Replaces the state with a snapshot. */
@@ -122,13 +145,14 @@ export class LogState {
   }
 
   #moveTo(position: Position): void {
-    const { evictedThroughMs } = position;
+    const { evictedThroughMs, recentIds } = position;
     if (evictedThroughMs !== undefined) this.machine.identities.setEvictedThrough(evictedThroughMs);
     this.index = this.#recentFrom = position.index;
     this.offsetMs = position.offsetMs;
     this.weight = position.weight;
     this.#entryId = position.entryId;
     this.#recent.clear();
+    this.#window = recentIds === undefined ? null : new ConflictWindow(this.machine, recentIds);
   }
 
   #remember(id: bigint, index: number): void {
@@ -150,9 +174,9 @@ export function historyChanged(index: number): StoreDataError {
   );
 }
 
-function decodeStored(index: number, bytes: Uint8Array): Entry {
+function decodeStored(index: number, bytes: Uint8Array, timeMs: number | undefined): Entry {
   try {
-    return decodeEntry(bytes);
+    return decodeEntry(bytes, timeMs);
   } catch (cause) {
     throw new StoreDataError(`Cannot apply log entry ${index}: ${messageOf(cause)}`, { cause });
   }

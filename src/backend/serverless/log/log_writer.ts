@@ -2,13 +2,14 @@ import { assert } from "../../../base/assert.ts";
 import { backoffMs } from "../../../base/backoff.ts";
 import type { CommandResult } from "../../../core/state_machine/result.ts";
 import { AppendScreen, RetryScreen } from "../../retry_screen.ts";
-import type { Appended, LogTip, Mail } from "../database.ts";
+import type { Append, LogTip, Mail } from "../database.ts";
 import {
   durableIndexIn,
   encodeCommands,
   encodeEntry,
   encodeMail,
   entryIdOf,
+  MAINTENANCE_BATCH_ID,
   type WaitingBatch,
 } from "../entry.ts";
 import {
@@ -28,6 +29,8 @@ import { WriteQueue } from "./write_queue.ts";
 
 /** The part of an entry that is reserved for its header, lease expiries and a compaction. */
 export const ENTRY_RESERVED_BYTES = 16_384;
+/** The feature level from which a database may order appends. */
+const ORDERED_LEVEL = 6;
 /** An instance that appends back to back reads the mailbox this often. */
 const MAIL_CHECK_MS = 200;
 /** After another instance has written, it reads the mailbox with every append for this long. */
@@ -66,8 +69,11 @@ interface AppliedBatch {
 /**
  * Appends this instance's batches, other instances' mail and lease expiries, one entry at a time.
  *
+ * A _conditional_ append fails if the tip has moved. An _ordered_ append lands behind the entries that
+ * this instance has missed, and every instance then skips its batches that conflict with them.
+ *
  * Safety: no response proves that an append failed, not even a conflict, because a resent commit
- * conflicts with its own first attempt. A batch is settled only when an applied entry holds its id. It
+ * conflicts with its own first attempt. A batch is settled only when an entry has applied it. It
  * is sent again only after a tip up to which no entry did.
  *
  * Safety: a readable entry may not be durable. PostgreSQL shows a commit whose wait for a standby was
@@ -91,6 +97,8 @@ export class LogWriter {
   #applied: AppliedBatch | null = null;
   /** The entries through this index are known to be durable. */
   #durableIndex = 0;
+  /** The id of the last applied entry that this instance wrote. */
+  #ownEntryId = "";
   #failures = 0;
   #failedMs = -Infinity;
   #settledCount = 0;
@@ -125,6 +133,11 @@ export class LogWriter {
     return entryId.startsWith(this.#name);
   }
 
+  /** Reads the log unless the entry at `index` is known to be durable. The read fails if it is lost. */
+  async checkHistory(index: number): Promise<void> {
+    if (index > this.#durableIndex) await this.#context.reader.catchUp();
+  }
+
   /** Starts appending if there is anything to append. */
   wake(): void {
     if (!this.#isRunning && this.#hasWork()) this.#run();
@@ -142,15 +155,16 @@ export class LogWriter {
   onApplied({ entry, results }: AppliedEntry): void {
     // The entries that an instance replays when it starts say nothing about who writes now.
     const isReplay = this.#context.freshness.ageMs === Infinity;
-    if (!this.isOwn(entry.id) && !isReplay) this.#contendedMs = this.#context.clock.nowMs();
+    if (this.isOwn(entry.id)) this.#ownEntryId = entry.id;
+    else if (!isReplay) this.#contendedMs = this.#context.clock.nowMs();
     const { batch } = this.queue;
-    const at = entry.batches.findIndex(({ id }) => id === batch?.id);
+    const batchResults = results[entry.batches.findIndex(({ id }) => id === batch?.id)] ?? null;
     const { index } = this.#context.state;
-    if (batch !== null && at >= 0) {
-      assert(this.#unconfirmed === null, "The log holds a batch twice");
-      this.#applied = { batch, index, results: results[at] };
+    if (batch !== null && batchResults !== null) {
+      assert(this.#unconfirmed === null, "The log has applied a batch twice");
+      this.#applied = { batch, index, results: batchResults };
     }
-    this.#noteDurable(durableIndexIn(entry.id, index));
+    this.#noteDurable(durableIndexIn(entry, index));
   }
 
   /** The applied batch whose callers wait for proof that it is durable, if any. */
@@ -160,6 +174,19 @@ export class LogWriter {
 
   get #isContended(): boolean {
     return this.#context.clock.nowMs() - this.#contendedMs < CONTENTION_MS;
+  }
+
+  get #isShared(): boolean {
+    return this.#context.clock.nowMs() - this.#contendedMs < SHARED_MS;
+  }
+
+  /** Whether the next append is ordered. A store's only writer uses the conditional one, which costs less. */
+  get #isOrdered(): boolean {
+    const { database, state } = this.#context;
+    if (!database.ordersAppends || state.machine.level < ORDERED_LEVEL) return false;
+    const isAlone = !this.#isShared && this.isOwn(state.entryId);
+    // Safety: the first entry names its store as its predecessor, which the database does not know.
+    return state.index > 0 && !isAlone;
   }
 
   /** Records that the entries through `index` are durable, and acknowledges a batch among them. */
@@ -219,7 +246,8 @@ export class LogWriter {
       if (this.#mustReadFirst()) await reader.catchUp();
       const { tip } = state;
       if (tip !== null) this.#nextBatch(engine);
-      if (this.#unconfirmed !== null && this.#isContended) await this.#confirmByMail();
+      const mayLoseRace = this.#isContended && !this.#isOrdered;
+      if (this.#unconfirmed !== null && mayLoseRace) await this.#confirmByMail();
       else if (tip !== null && this.#hasWork()) await this.#appendOrPost(tip);
       this.failure = null;
     } catch (error) {
@@ -233,10 +261,9 @@ export class LogWriter {
   }
 
   #mustReadFirst(): boolean {
-    const { state, leaseClock, freshness, clock } = this.#context;
-    const isShared = clock.nowMs() - this.#contendedMs < SHARED_MS;
+    const { state, leaseClock, freshness } = this.#context;
     // After a freeze, the log may be trimmed past this instance, and a conflict could not be resolved.
-    const isStale = freshness.ageMs > (isShared ? SHARED_STALE_MS : STALE_MS);
+    const isStale = freshness.ageMs > (this.#isShared ? SHARED_STALE_MS : STALE_MS);
     // A lease that looks due has usually been renewed through another instance.
     const isOnlyExpiry = this.queue.size === 0;
     return state.tip === null || isStale || isOnlyExpiry || leaseClock.needsCalibration;
@@ -292,9 +319,61 @@ export class LogWriter {
     return this.queue.nextBatch(describe, engine);
   }
 
-  /** Returns false if the tip has moved. */
+  /** Returns false if the database wrote nothing. */
   async #append(after: LogTip): Promise<boolean> {
-    const { database, state, leases, leaseClock, freshness, clock, reader, space } = this.#context;
+    const { state, reader, clock } = this.#context;
+    const isOrdered = this.#isOrdered;
+    const append = this.#nextEntry(after, isOrdered);
+    const inDoubtBefore = this.#inDoubt;
+    this.#inDoubt = this.queue.batch;
+    let tip: LogTip | null;
+    try {
+      tip = await (isOrdered ? this.#sendOrdered(append) : this.#sendConditional(append));
+    } catch (error) {
+      if (error instanceof RequestRejectedError) this.#inDoubt = inDoubtBefore;
+      throw error;
+    }
+    if (tip === null) return false;
+    if (state.index < tip.index) await reader.catchUp();
+    // Safety: a commit proves only its own history durable. A read may have applied another one.
+    if (tip.entryId === this.#ownEntryId) this.#noteDurable(tip.index);
+    const taken = new Set(append.takenMail.map(({ id }) => id));
+    reader.mail = reader.mail.filter(({ id }) => !taken.has(id));
+    this.#appendedMs = clock.nowMs();
+    return true;
+  }
+
+  /** Appends and applies an entry, and returns the new tip. Returns null if the tip has moved. */
+  async #sendConditional(append: Append): Promise<LogTip | null> {
+    const { database, state, freshness } = this.#context;
+    const started = freshness.now();
+    const appending = database.append(append);
+    if (!database.isExclusive) this.#checkMail();
+    const appended = await appending;
+    if (appended === null) return null;
+    const { tip, ...time } = appended;
+    assert(
+      tip.index === append.after.index + 1,
+      "The database reported an append at another index",
+    );
+    state.apply({ index: tip.index, bytes: append.bytes, ...time });
+    state.noteTip(tip);
+    freshness.confirm(started);
+    return tip;
+  }
+
+  /** Appends wherever the tip is, and applies the entries that come back. Null if it is declined. */
+  async #sendOrdered(append: Append): Promise<LogTip | null> {
+    const { database, reader, freshness } = this.#context;
+    const started = freshness.now();
+    const tail = await database.appendOrdered(append);
+    if (tail === null) return null;
+    reader.applyTail(tail, started);
+    return tail.tip;
+  }
+
+  #nextEntry(after: LogTip, isOrdered: boolean): Append {
+    const { database, state, leases, leaseClock, reader, space } = this.#context;
     const nowMs = leaseClock.nowMs();
     assert(after.index === state.index, "An append must follow the last applied entry");
     // An entry without the applied batch confirms it.
@@ -319,34 +398,13 @@ export class LogWriter {
     const bytes = encodeEntry({
       id: entryId,
       previousId: state.entryId,
+      ...(isOrdered && { baseIndex: after.index }),
       ...leaseClock.stamp(),
       batches: maintenance.length === 0
         ? batches
-        : [{ id: 0n, commands: encodeCommands(maintenance) }, ...batches],
+        : [{ id: MAINTENANCE_BATCH_ID, commands: encodeCommands(maintenance) }, ...batches],
     });
-    const started = freshness.now();
-    const appending = database.append({ after, entryId, bytes, takenMail });
-    if (!database.isExclusive) this.#checkMail();
-    const inDoubtBefore = this.#inDoubt;
-    this.#inDoubt = this.queue.batch;
-    let appended: Appended | null;
-    try {
-      appended = await appending;
-    } catch (error) {
-      if (error instanceof RequestRejectedError) this.#inDoubt = inDoubtBefore;
-      throw error;
-    }
-    if (appended === null) return false;
-    const { tip, ...time } = appended;
-    assert(tip.index === after.index + 1, "The database reported an append at another index");
-    state.apply({ index: tip.index, bytes, ...time });
-    state.noteTip(tip);
-    freshness.confirm(started);
-    this.#noteDurable(tip.index);
-    const taken = new Set(takenMail.map(({ id }) => id));
-    reader.mail = reader.mail.filter(({ id }) => !taken.has(id));
-    this.#appendedMs = clock.nowMs();
-    return true;
+    return { after, entryId, bytes, takenMail };
   }
 
   /** A busy winner never has to read, so it reads alongside its appends to find the losers' mail. */

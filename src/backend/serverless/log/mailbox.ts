@@ -4,7 +4,7 @@
  *
  * Safety: mail can reappear after it was taken, because a commit may be resent. An instance includes a
  * batch only if it has applied every entry since the batch was made and none held it; its append is
- * conditional on exactly that log. Deleting mail is always safe, since the owner keeps trying too.
+ * conditional on exactly that log, or the `ConflictWindow` checks the rest. Deleting mail is always safe, since the owner keeps trying too.
  */
 import { MalformedBytesError } from "../../../base/byte_reader.ts";
 import { UnknownLevelError } from "../../../base/level.ts";

@@ -13,6 +13,8 @@ interface ScheduleContext extends LogContext {
   /** The weight of the log between two snapshots. */
   readonly snapshotBytes: number;
   readonly earlySnapshotMs?: number;
+  /** Rejects if the database has lost the applied entry at `index`. */
+  checkHistory(index: number): Promise<void>;
 }
 
 /**
@@ -93,7 +95,7 @@ export class SnapshotSchedule {
   }
 
   async #save(): Promise<void> {
-    const { database, engine, state, prng, onEvent } = this.#context;
+    const { database, engine, state, prng, onEvent, checkHistory } = this.#context;
     while (this.#isDue) {
       this.#isDue = false;
       const { index, weight } = state;
@@ -101,7 +103,9 @@ export class SnapshotSchedule {
       this.#timer?.stop();
       this.#timer = null;
       try {
-        const byteLength = await engine.save(database, state.position, prng);
+        // Safety: no instance could open a snapshot of entries that a failover has undone.
+        const check = () => checkHistory(index);
+        const byteLength = await engine.save(database, state.position, prng, check);
         this.#failure = null;
         if (byteLength !== null) onEvent({ type: "snapshotSaved", index, byteLength });
       } catch (error) {

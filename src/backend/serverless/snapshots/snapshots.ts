@@ -7,6 +7,7 @@
  * does not list. Deleting those is safe however late it happens.
  */
 import type { ByteReader } from "../../../base/byte_reader.ts";
+import type { ByteWriter } from "../../../base/byte_writer.ts";
 import { messageOf } from "../../../base/error_message.ts";
 import type { ClusterId } from "../../../base/ids.ts";
 import type { Prng } from "../../../base/prng.ts";
@@ -36,6 +37,15 @@ export interface Position {
   readonly weight: number;
   /** See `IdentityTable.evictedThroughMs`. Releases up to 0.4.0 neither write nor read it. */
   readonly evictedThroughMs?: number;
+  /** Present once the log has had an ordered entry. */
+  readonly recentIds?: RecentIds;
+}
+
+/** The content of a `ConflictWindow`. */
+export interface RecentIds {
+  readonly horizon: number;
+  /** Each id with the index of its entry, oldest first. */
+  readonly ids: readonly (readonly [bigint, number])[];
 }
 
 /** The whole state at one index of the log. */
@@ -72,19 +82,21 @@ export async function createSnapshot(
  * Publishes a snapshot, then trims the log and deletes unused objects. The previous snapshot and the
  * entries after it stay, for instances that are starting or slightly behind.
  *
+ * @param beforePublish Runs after the uploads. If it rejects, the snapshot is not published.
  * @returns false if another instance published a snapshot first.
  */
 export async function saveSnapshot(
   database: SharedDatabase,
   snapshot: Snapshot,
   prng: Prng,
+  beforePublish: () => Promise<void>,
 ): Promise<boolean> {
   const previous = await database.readSnapshot();
   if (previous === null || previous.index >= snapshot.index) return false;
   const manifest = await readManifest(database, previous);
   if (manifest?.clusterId !== snapshot.clusterId) return false;
   const generation = previous.generation + 1;
-  const used = await publish(database, snapshot, generation, manifest.objects, prng);
+  const used = await publish(database, snapshot, generation, manifest.objects, prng, beforePublish);
   if (used === null) return false;
   await database.trim(previous.index);
   const kept = new Set([...used, ...manifest.objects, previous.manifest]);
@@ -128,6 +140,7 @@ async function publish(
   generation: number,
   reusable: readonly string[],
   prng: Prng,
+  beforePublish?: () => Promise<void>,
 ): Promise<string[] | null> {
   const nonce = prng.id().toString(16);
   const stored = new Map(reusable.map((name) => [idOf(name), name]));
@@ -140,6 +153,7 @@ async function publish(
       group.map(({ id, bytes }) => database.putObject(`${generation}/${id}`, bytes)),
     );
   }
+  await beforePublish?.();
   const pointer = { generation, index: position.index, manifest: `${generation}/${manifest.id}` };
   // A resent commit reports a conflict with its own first attempt.
   const isPublished = await database.publishSnapshot(pointer) ||
@@ -180,6 +194,7 @@ async function readManifest(
       weight: reader.varint(),
       objects: Array.from({ length: reader.varint() }, () => readText(reader)),
       ...(reader.remaining > 0 && { evictedThroughMs: readClockReading(reader) }),
+      ...(reader.remaining > 0 && { recentIds: readRecentIds(reader) }),
     };
   } catch (cause) {
     throw new StoreDataError(`Cannot read the snapshot manifest: ${messageOf(cause)}`, { cause });
@@ -195,9 +210,27 @@ function encodeManifest(manifest: Manifest): Uint8Array {
     writer.varint(manifest.weight);
     writer.varint(manifest.objects.length);
     for (const name of manifest.objects) writeText(writer, name);
-    const { evictedThroughMs } = manifest;
-    if (evictedThroughMs !== undefined) writer.varint(Math.max(0, evictedThroughMs + 1));
+    const { evictedThroughMs, recentIds } = manifest;
+    if (evictedThroughMs === undefined) return;
+    writer.varint(Math.max(0, evictedThroughMs + 1));
+    if (recentIds !== undefined) writeRecentIds(writer, recentIds);
   });
+}
+
+function writeRecentIds(writer: ByteWriter, { horizon, ids }: RecentIds): void {
+  writer.varint(horizon);
+  writer.varint(ids.length);
+  for (const [id, index] of ids) {
+    writer.uint64(id);
+    writer.varint(index);
+  }
+}
+
+function readRecentIds(reader: ByteReader): RecentIds {
+  return {
+    horizon: reader.varint(),
+    ids: Array.from({ length: reader.varint() }, () => [reader.uint64(), reader.varint()]),
+  };
 }
 
 /** Reads a lease clock reading plus one, where zero means never. */

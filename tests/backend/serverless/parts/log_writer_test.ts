@@ -37,9 +37,11 @@ function setUp(...outcomes: (Error | null)[]) {
     kind: "Test",
     entryBytesMax: 100_000,
     post: () => Promise.resolve(),
-    append({ after }) {
+    append({ after, entryId }) {
       calls.push("append");
-      const outcome = outcomes.length > 0 ? outcomes.shift() : { tip: { index: after.index + 1 } };
+      const outcome = outcomes.length > 0
+        ? outcomes.shift()
+        : { tip: { index: after.index + 1, entryId } };
       return outcome instanceof Error ? Promise.reject(outcome) : Promise.resolve(outcome);
     },
   };

@@ -13,6 +13,7 @@ import {
   NOTIFICATION_CHECKS,
   TRIM_CHECKS,
 } from "./checks.ts";
+import { ORDERED_CHECKS } from "./ordered_checks.ts";
 
 export type { Stoppable } from "../../../../base/clock.ts";
 export type {
@@ -37,6 +38,12 @@ export interface SuiteOptions {
    * @default {true}
    */
   readonly notifies?: boolean;
+  /**
+   * Whether the adapter has `appendOrdered`.
+   *
+   * @default {false}
+   */
+  readonly ordersAppends?: boolean;
   /** The number of entries that the log holds, if it replaces old ones instead of trimming them. */
   readonly entriesMax?: number;
   /** Deletes the data of a store behind its adapter's back. Without it, erasure is not tested. */
@@ -68,10 +75,11 @@ export function sharedDatabaseSuite(
   register: (title: string, run: () => Promise<void>) => unknown,
   options: SuiteOptions = {},
 ): void {
-  const { notifies = true, entriesMax, erase } = options;
+  const { notifies = true, ordersAppends = false, entriesMax, erase } = options;
   const checks = {
     ...CHECKS,
     ...(entriesMax === undefined ? TRIM_CHECKS : limitedLogChecks(entriesMax)),
+    ...(ordersAppends && ORDERED_CHECKS),
     ...(erase && erasureChecks(erase)),
     ...(notifies && NOTIFICATION_CHECKS),
   };

@@ -71,12 +71,13 @@ const PRELUDE = "SELECT set_config('lock_timeout', '1s', true), " +
 /** Parsers by type OID. The program may have replaced the driver's, globally or for its pool. */
 const PARSERS: Readonly<Record<number, (text: string) => unknown>> = {
   16: (text) => text === "t",
-  17: (text) => fromHex(text.slice(2)),
+  17: parseBytea,
 };
 const TYPES = { getTypeParser: (oid: number) => PARSERS[oid] ?? String };
 
 /** Deno's `Buffer` decodes hexadecimal in JavaScript, which would take a fifth of a cold start. */
-function fromHex(text: string): Uint8Array {
+export function parseBytea(field: string): Uint8Array {
+  const text = field.slice(2);
   const { fromHex: native } = Uint8Array as { fromHex?: (text: string) => Uint8Array };
   // Copied, because a `Buffer`'s `slice` shares memory where the store expects a copy.
   return native?.(text) ?? new Uint8Array(Buffer.from(text, "hex"));
@@ -89,14 +90,19 @@ export interface Pipeline {
   /** The connection's prepared statements, if it is used again. */
   readonly prepared?: PreparedStatements;
   /**
-   * Runs in a transaction of its own once the statement has committed, also if the instance has frozen
-   * or died by then. Its failure does not fail the statement.
+   * These run in a transaction of their own once the statement has committed, also if the instance has
+   * frozen or died by then. Their failure does not fail the statement.
    */
-  readonly afterCommit?: {
-    readonly text: string;
-    readonly values: readonly string[];
-    onError(error: Error): void;
-  } | undefined;
+  readonly afterCommit?: readonly FollowUp[] | undefined;
+}
+
+/** A statement that runs after a commit. */
+export interface FollowUp {
+  readonly text: string;
+  readonly values: readonly string[];
+  /** Receives the fields of each row, as text. */
+  onRow?(fields: readonly string[]): void;
+  onError(error: Error): void;
 }
 
 /** Sends the prelude and a statement in one round trip and one implicit transaction. */
@@ -109,6 +115,8 @@ class BoundedQuery extends pg.Query {
   #leadingCount = 0;
   /** Whether an explicit COMMIT has completed. */
   #hasCommitted = false;
+  /** The statements after that COMMIT that have yet to complete. */
+  #followUps: FollowUp[] = [];
   #isIdle = false;
   #wasWaitCancelled = false;
 
@@ -152,7 +160,11 @@ class BoundedQuery extends pg.Query {
       // BEGIN adopts the implicit transaction. Sent any earlier, a failure would leave a transaction open.
       this.#send(wire, "BEGIN");
       this.#send(wire, "COMMIT");
-      this.#send(wire, afterCommit.text, afterCommit.values);
+      const { onRow, onError } = afterCommit[0];
+      // The prelude's settings have ended with the commit, and rows depend on them.
+      const prelude = onRow === undefined ? [] : [{ text: PRELUDE, values: [], onError }];
+      this.#followUps = [...prelude, ...afterCommit];
+      for (const { text, values } of this.#followUps) this.#send(wire, text, values);
     }
     wire.sync();
   }
@@ -169,15 +181,17 @@ class BoundedQuery extends pg.Query {
     wire.execute({});
   }
 
-  handleDataRow(message: { readonly fields: readonly unknown[] }): void {
+  handleDataRow(message: { readonly fields: readonly string[] }): void {
     const { setup, prepared } = this.pipeline;
     const isOfSetup = setup !== undefined && this.#leadingCount === 1;
     if (isOfSetup && prepared !== undefined) prepared.isDirect = message.fields[0] === "t";
     if (this.#leadingCount === 0) super.handleDataRow(message);
+    else if (this.#hasCommitted) this.#followUps[0].onRow?.(message.fields);
   }
 
   handleCommandComplete(message: { readonly text: string }, wire: Wire): void {
     if (this.#leadingCount-- === 0) super.handleCommandComplete(message, wire);
+    if (this.#hasCommitted) this.#followUps.shift();
     this.#hasCommitted ||= message.text === "COMMIT";
   }
 
@@ -185,7 +199,7 @@ class BoundedQuery extends pg.Query {
   handleError(error: Error, wire: Wire): void {
     this.pipeline.prepared?.onError(error);
     if (!this.#hasCommitted) return super.handleError(error, wire);
-    this.pipeline.afterCommit?.onError(error);
+    this.#followUps[0]?.onError(error);
     this.#finish(wire);
   }
 

@@ -1,4 +1,6 @@
+import { Buffer } from "node:buffer";
 import process from "node:process";
+import { concatBytes } from "../../../../base/bytes.ts";
 import type { Stoppable } from "../../../../base/clock.ts";
 import { messageOf } from "../../../../base/error_message.ts";
 import { REQUEST_BYTES_LIMIT } from "../../../../base/limits.ts";
@@ -8,7 +10,7 @@ import { classifyError, KIND, SqlState, sqlStateOf, standbyError } from "./class
 import { ConnectionPool, type QueryOptions } from "./connection_pool.ts";
 import { type ConnectionSettings, parseConnectionString } from "./connection_string.ts";
 import { borrowFrom, dialWith } from "./dial.ts";
-import type { Row } from "./driver.ts";
+import { type FollowUp, parseBytea, type Row } from "./driver.ts";
 import { Listener } from "./listener.ts";
 import {
   type CheckedOptions,
@@ -139,18 +141,51 @@ class PostgresDatabase implements db.SharedDatabase {
     const values = [name, after.index, after.entryId, entryId, bytes, ids];
     const [row] = await this.#query(this.#statements.append, values, {
       ...STATEMENT,
-      afterCommit: {
-        text: this.#statements.announce,
-        values: [name, entryId],
-        onError: (error) => this.#warnOnce("A change notification failed; watchers poll", error),
-      },
+      afterCommit: [this.#announcement(entryId)],
     });
     if (row === undefined) return null;
     return { tip: tipOf(after.index + 1, entryId), timeMs: Number(row.time_ms) };
   }
 
+  async appendOrdered({ after, entryId, bytes, takenMail }: db.Append): Promise<db.LogTail | null> {
+    const ids = takenMail.map(({ id }) => id);
+    const { name } = this.#options;
+    const [afterId, afterTimeMs = null] = after.entryId.split("@");
+    const values = [name, after.index, after.entryId, entryId, bytes, ids];
+    const entries: db.StoredEntry[] = [];
+    const mail: db.Mail[] = [];
+    // Safety: the server blocks while a frozen instance takes no rows, so they must follow the commit.
+    const readMissed: FollowUp = {
+      text: this.#statements.readMissed,
+      values: [name, `${after.index}`, storedIdOf(entryId), `${bytes.length}`],
+      onRow([kind, key, timeMs, field]) {
+        const stored = kind === "own" ? concatBytes([bytes, parseBytea(field)]) : parseBytea(field);
+        if (kind === "mail") mail.push({ id: key, bytes: stored });
+        else entries.push({ index: Number(key), bytes: stored, timeMs: Number(timeMs) });
+      },
+      onError: (error) => this.#warnOnce("A read after an append failed, and is repeated", error),
+    };
+    const [row] = await this.#query(
+      this.#statements.appendOrdered,
+      [...values, storedIdOf(afterId), afterTimeMs],
+      { ...STATEMENT, afterCommit: [readMissed, this.#announcement(entryId)] },
+    ).catch((error) => {
+      // Above `read committed`, each wait for the tip fails. The store then posts its batch instead.
+      if (sqlStateOf(error) === SqlState.SerializationFailure) return [];
+      throw error;
+    });
+    if (row === undefined) return null;
+    const tip = tipOf(row.tip_index, row.tip_id);
+    const throughTip = entries.filter(({ index }) => index <= tip.index);
+    return { entries: throughTip, tip, mail, nowMs: Number(row.time_ms) };
+  }
+
   async post({ id, bytes, isBarrier }: db.Mail): Promise<void> {
-    await this.#call(isBarrier ? "postBarrier" : "post", id, bytes);
+    const rows = await this.#call(isBarrier ? "postBarrier" : "post", id, bytes);
+    // Safety: a transaction that writes nothing does not wait for the disk or a standby.
+    if (isBarrier && rows.length === 0) {
+      throw new DatabaseRejectedError("a trigger or rule discards the rows of kvorum_mail");
+    }
   }
 
   async trim(index: number): Promise<void> {
@@ -201,6 +236,14 @@ class PostgresDatabase implements db.SharedDatabase {
   async close(): Promise<void> {
     this.#closed.abort(new Error("the database is closed"));
     await Promise.all([this.#listener?.close(), this.#pool.close()]);
+  }
+
+  #announcement(entryId: string): FollowUp {
+    return {
+      text: this.#statements.announce,
+      values: [this.#options.name, entryId],
+      onError: (error) => this.#warnOnce("A change notification failed; watchers poll", error),
+    };
   }
 
   #finderFor(settings: ConnectionSettings): PrimaryFinder {
@@ -341,6 +384,11 @@ function keepsChanging(): DatabaseUnavailableError {
 
 function tipOf(index: unknown, entryId: unknown): db.LogTip {
   return { index: Number(index), entryId: String(entryId), version: null };
+}
+
+/** An id as its entry holds it, after one byte of length, as the text of a `bytea`. */
+function storedIdOf(id: string): string {
+  return `\\x${Buffer.from(String.fromCharCode(id.length) + id, "latin1").toString("hex")}`;
 }
 
 function bytesOf({ bytes }: Row): Uint8Array {

@@ -1,7 +1,7 @@
 /**
  * The SQL of the PostgreSQL adapter. `$1` is always the store's name.
  *
- * Each operation is one statement, so it takes one round trip and holds no lock while an instance is
+ * Each operation locks rows in one statement, so it takes one round trip and holds no lock while an instance is
  * frozen. None depends on session state, which makes them safe behind a transaction pooler.
  *
  * While a synchronous standby is away, a commit waits without limit and outlives its connection. So each
@@ -11,6 +11,9 @@ import { exposedTables, type Tables } from "./tables.ts";
 
 /** Entries in one read. */
 export const ENTRIES_PER_READ_MAX = 1_000;
+
+/** An ordered append is declined if its writer would miss more entries. This bounds the response. */
+const MISSED_ENTRIES_MAX = 500;
 
 /** Barriers of one store that commit side by side, and so can wait for an absent standby. */
 const BARRIER_LOCKS = 8;
@@ -30,11 +33,18 @@ const DURABLE = `CASE current_setting('synchronous_commit') WHEN 'off'
 /** A true condition that makes the commit asynchronous, for writes whose loss is harmless. */
 const NOT_DURABLE = "(SELECT set_config('synchronous_commit', 'off', true)) IS NOT NULL";
 
+/** A condition on a row of the log. Every entry holds its id, with its length, from its second byte on. */
+function startsWithId(parameter: string): string {
+  return `substring(bytes FROM 2 FOR length(${parameter}::bytea)) = ${parameter}`;
+}
+
 /** The name of a statement. */
 export type StatementName =
   | "addStore"
   | "read"
   | "append"
+  | "appendOrdered"
+  | "readMissed"
   | "announce"
   | "confirm"
   | "post"
@@ -83,13 +93,49 @@ export function statementsFor(tables: Tables, channel: string): Record<Statement
       )
       SELECT time_ms, ${DURABLE} FROM moved`,
 
+    // The parameters of `append`, and $7, $8: the bytes that name entry $2, and its time if that is part
+    // of its id. Only the locked row is current after a wait; other rows are as the statement began.
+    // Writers queue for the advisory lock in order, whereas all would race for the row after each commit.
+    appendOrdered: `
+      WITH previous AS (
+        SELECT tip_id AS id FROM ${stores}
+        WHERE store = $1 AND tip_index BETWEEN $2 AND $2 + ${MISSED_ENTRIES_MAX}
+          AND (tip_index = $2 AND tip_id = $3 OR EXISTS (
+            SELECT FROM ${log} WHERE store = $1 AND index = $2 AND ${startsWithId("$7")}
+              AND time_ms = coalesce($8, time_ms)))
+          AND (SELECT pg_advisory_xact_lock(hashtext('${stores}'), hashtext($1))) IS NOT NULL
+        FOR NO KEY UPDATE
+      ), moved AS (
+        UPDATE ${stores} SET tip_index = tip_index + 1, tip_id = $4::text || '@' || ${NOW_MS}
+        FROM previous WHERE store = $1
+        RETURNING tip_index, tip_id, split_part(tip_id, '@', 2)::bigint AS time_ms, id AS previous_id
+      ), added AS (
+        INSERT INTO ${log}
+        SELECT $1, tip_index, time_ms, $5::bytea || convert_to(previous_id, 'UTF8') FROM moved
+      ), taken AS (
+        DELETE FROM ${mail} WHERE store = $1 AND id = ANY($6) AND EXISTS (SELECT FROM moved)
+      )
+      SELECT tip_index, tip_id, time_ms, ${DURABLE} FROM moved`,
+
+    // $2: the writer's last entry. $3, $4: the bytes that name its new entry, and that entry's length.
+    // Of its own entry, the writer needs only what the database has added.
+    readMissed: `
+      (
+        SELECT CASE WHEN ${startsWithId("$3")} THEN 'own' ELSE 'entry' END, index::text, time_ms,
+          CASE WHEN ${startsWithId("$3")} THEN substring(bytes FROM $4::int + 1) ELSE bytes END
+        FROM ${log} WHERE store = $1 AND index > $2 ORDER BY ${log}.index LIMIT ${
+      MISSED_ENTRIES_MAX + 1
+    }
+      )
+      UNION ALL (SELECT 'mail', id, 0, bytes FROM ${mail} WHERE store = $1 LIMIT 64)`,
+
     // $2: the entry's id. If the tip has moved past that entry, its writer announces the newer one.
     // A transaction that notifies holds one lock for the whole server until its commit ends, so this
     // runs after the append's commit, and does not wait for the disk or a standby.
     announce: `
       SELECT pg_notify('${channel}', concat_ws(' ', store, tip_index, tip_id)),
         set_config('lock_timeout', '1s', true)
-      FROM ${stores} WHERE store = $1 AND tip_id = $2 AND ${NOT_DURABLE}`,
+      FROM ${stores} WHERE store = $1 AND split_part(tip_id, '@', 1) = $2 AND ${NOT_DURABLE}`,
 
     // A commit that changes nothing. When it succeeds, the standby has all earlier ones too.
     confirm: `UPDATE ${stores} SET tip_id = tip_id WHERE store = $1 RETURNING ${DURABLE}`,
@@ -130,7 +176,7 @@ export function statementsFor(tables: Tables, channel: string): Record<Statement
     deleteObjects: `DELETE FROM ${objects} WHERE store = $1 AND name = ANY($2) AND ${NOT_DURABLE}`,
   };
   // Through a pooler, the text is sent with every call.
-  for (const name of ["read", "append", "announce"] as const) {
+  for (const name of ["read", "append", "appendOrdered", "readMissed", "announce"] as const) {
     statements[name] = statements[name].replace(/\s+/g, " ");
   }
   return statements;

@@ -1,0 +1,155 @@
+/** Ordered appends on a real PostgreSQL server. */
+import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import pg from "pg";
+import { postgresDatabase } from "../../../src/backend/serverless/adapters/postgres/mod.ts";
+import { connect } from "../../../src/client/mod.ts";
+import { KvorumError, type Store } from "../../../src/host/serverless/mod.ts";
+import { until } from "../../support/until.ts";
+import { checkOut, hasHistory, RELEASES } from "../../upgrade/releases.ts";
+import { MovingAddress } from "./moving_address.ts";
+import { postgresIgnored as ignore, PostgresServer } from "./postgres_server.ts";
+import { openOnPostgres as open } from "./postgres_store.ts";
+import { serveBackend } from "./serve_backend.ts";
+
+const TABLES = "kvorum_stores, kvorum_log, kvorum_mail, kvorum_objects";
+const PUTS = 25;
+
+/** Puts one key through all clients at once, and checks that each put has applied once. */
+async function contend(clients: readonly Store["client"][]): Promise<void> {
+  const key = crypto.randomUUID();
+  await Promise.all(clients.map(async (client) => {
+    for (let i = 0; i < PUTS; i++) await client.put(key, "v", { deadlineMs: 60_000 });
+  }));
+  for (const client of clients) {
+    assertEquals((await client.get(key))?.version, PUTS * clients.length);
+  }
+}
+
+Deno.test("postgresDatabase() orders appends", { ignore }, async (t) => {
+  await using server = await PostgresServer.create("fsync=off");
+  const orderedCount = async (name: string, table = "kvorum_log") =>
+    Number(
+      await server.sql(
+        `SELECT count(*) FROM ${table} WHERE store = '${name}' AND get_byte(bytes, 0) = 2`,
+      ),
+    );
+
+  await t.step("through a pooler, an application's pool and row security", async () => {
+    const options = { name: "mixed", schema: "App-1" };
+    await using owner = await open(server.url, options);
+    await server.sql(`CREATE ROLE worker LOGIN; GRANT USAGE ON SCHEMA "App-1" TO worker;
+      SET search_path = "App-1"; GRANT SELECT, INSERT, UPDATE, DELETE ON ${TABLES} TO worker;
+      ALTER ROLE worker SET bytea_output = escape`);
+    await using stores = new AsyncDisposableStack();
+    const pool = new pg.Pool({ connectionString: server.url, binary: true });
+    stores.defer(() => pool.end());
+    const all = [owner];
+    for (const each of [server.socketUrl("worker"), await server.startPooler(), pool]) {
+      all.push(stores.use(await open(each, options)));
+    }
+    await contend(all.map(({ client }) => client));
+    assert(await orderedCount("mixed", '"App-1".kvorum_log') > 3 * PUTS);
+    assertEquals(all.flatMap(({ events }) => events), []);
+  });
+
+  await t.step("under serializable transactions", async () => {
+    const url = `${server.url}?options=-c%20default_transaction_isolation%3Dserializable`;
+    await using stores = new AsyncDisposableStack();
+    const all = [];
+    while (all.length < 6) all.push(stores.use(await open(url, { name: "serializable" })));
+    await contend(all.map(({ client }) => client));
+    assert(await orderedCount("serializable") > 0);
+  });
+
+  await t.step("and rejects a barrier that a trigger discards", async () => {
+    await server.sql(
+      `CREATE FUNCTION discard() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';
+      CREATE TRIGGER discard BEFORE INSERT ON kvorum_mail FOR EACH ROW EXECUTE FUNCTION discard()`,
+    );
+    const database = postgresDatabase(server.url);
+    const barrier = { id: "barrier", bytes: Uint8Array.of(0), isBarrier: true };
+    await assertRejects(() => database.post(barrier), Error, "discards");
+    await database.close();
+    await server.sql("DROP TRIGGER discard ON kvorum_mail");
+  });
+
+  await t.step({
+    name: "only after the level is raised, which stops an instance of 0.6.0",
+    ignore: !hasHistory,
+    async fn() {
+      const { program } = await checkOut(RELEASES["0.6.0"]);
+      const flags = ["--backend", server.url, "--backend-name", "upgraded"];
+      await using instance = await serveBackend(flags, program);
+      await using old = connect(instance.clientUrl);
+      await using a = await open(server.url, { name: "upgraded" });
+      await using b = await open(server.url, { name: "upgraded" });
+      await old.put("k", "of 0.6.0");
+      await contend([old, a.client, b.client]);
+      assertEquals(await orderedCount("upgraded"), 0);
+
+      await using raised = await open(server.url, { name: "upgraded" }, { featureLevel: 6 });
+      await contend([raised.client, a.client, b.client]);
+      assert(await orderedCount("upgraded") > 0);
+      await assertRejects(() => old.put("k", "too late", { deadlineMs: 2_000 }));
+      await instance.line("requires feature level 6");
+      await instance.exited();
+      assertEquals((await b.client.get("k"))?.text(), "of 0.6.0");
+    },
+  });
+});
+
+Deno.test(
+  "an ordered append writes nothing for an instance of a lost history",
+  { ignore },
+  async () => {
+    await using server = await PostgresServer.create("fsync=off");
+    await using survivor = await open(server.url, { name: "lost" });
+    await survivor.client.put("k", "kept");
+    await server.sql("CREATE TABLE standby AS SELECT * FROM kvorum_stores WHERE store = 'lost'");
+    {
+      await using writer = await open(server.url, { name: "lost" });
+      await writer.client.put("k", "lost");
+    }
+    await using stale = await open(server.url, { name: "lost" });
+    await server.sql(`DELETE FROM kvorum_stores WHERE store = 'lost';
+      INSERT INTO kvorum_stores TABLE standby;
+      DELETE FROM kvorum_log WHERE store = 'lost' AND index > (SELECT tip_index FROM standby)`);
+    for (const value of ["new", "newer"]) await survivor.client.put("k", value);
+    const entryCount = () => server.sql("SELECT count(*) FROM kvorum_log");
+    const countBefore = await entryCount();
+    await assertRejects(() => stale.client.put("k", "stale"), KvorumError, "failed over");
+    assertEquals(await entryCount(), countBefore);
+  },
+);
+
+Deno.test(
+  "an ordered append holds no lock while a frozen instance takes no rows",
+  { ignore },
+  async () => {
+    await using server = await PostgresServer.create("fsync=off");
+    await using address = await MovingAddress.open(server.port);
+    await using running = await open(server.url, { name: "frozen" });
+    await running.client.put("k", "first");
+    const frozen = postgresDatabase(address.url, { name: "frozen", idleTimeoutMs: 600_000 });
+    const other = postgresDatabase(server.url, { name: "frozen" });
+    await using databases = new AsyncDisposableStack();
+    for (const database of [frozen, other]) databases.defer(() => database.close());
+    const after = (await frozen.read(1)).tip!;
+    const entry = (entryId: string, size: number) => ({
+      after,
+      entryId,
+      bytes: new Uint8Array(size),
+      takenMail: [],
+    });
+    // More than the buffers of both sockets hold.
+    for (let i = 0; i < 16; i++) await other.appendOrdered!(entry(`large${i}`, 1_000_000));
+    address.stopReading();
+    const stuck = frozen.appendOrdered!(entry("stuck", 1)).catch(() => null);
+    const blocked = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'ClientWrite'";
+    await until(async () => await server.sql(blocked) === "1");
+    const locking = "SELECT tip_id FROM kvorum_stores WHERE store = 'frozen' FOR UPDATE NOWAIT";
+    assertStringIncludes(await server.sql(locking), "stuck@");
+    await frozen.close();
+    await stuck;
+  },
+);
