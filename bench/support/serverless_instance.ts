@@ -30,14 +30,16 @@ const calls = { read: 0, append: 0, post: 0 };
 let entryBytes = 0;
 
 async function open(): Promise<Store> {
-  const database = job.url.startsWith("postgres:")
+  const database: SharedDatabase = job.url.startsWith("postgres:")
     ? postgresDatabase(job.url, { name: job.name })
     : new DenoKvDatabase(await Deno.openKv(job.url), job.name);
-  for (const method of ["read", "append", "post"] as const) {
-    const call = database[method].bind(database) as (argument: unknown) => never;
+  for (const method of ["read", "append", "appendOrdered", "post"] as const) {
+    const call = database[method]?.bind(database) as ((argument: unknown) => never) | undefined;
+    if (call === undefined) continue;
+    const kind = method === "appendOrdered" ? "append" : method;
     (database as Record<keyof SharedDatabase, unknown>)[method] = (argument: unknown) => {
-      calls[method]++;
-      if (method === "append") entryBytes = (argument as Append).bytes.length;
+      calls[kind]++;
+      if (kind === "append") entryBytes = (argument as Append).bytes.length;
       return call(argument);
     };
   }

@@ -1,0 +1,57 @@
+/** Instances of this checkout and of the previous release on PostgreSQL, all in this process. */
+import * as postgres from "../../src/backend/serverless/adapters/postgres/mod.ts";
+import * as serverless from "../../src/host/serverless/mod.ts";
+import { checkOut, PREVIOUS, RELEASES } from "../../tests/upgrade/releases.ts";
+
+/** What a benchmark uses of a release. */
+export type Release =
+  & Pick<typeof serverless, "openStore">
+  & Pick<typeof postgres, "postgresDatabase">;
+
+/** The code of this checkout. */
+export const CURRENT: Release = { ...serverless, ...postgres };
+
+let storeCount = 0;
+
+/** Loads the previous release from the repository's history. */
+export async function previousRelease(): Promise<Release> {
+  const { root } = await checkOut(RELEASES[PREVIOUS]);
+  const { exports } = JSON.parse(Deno.readTextFileSync(`${root}/deno.json`));
+  const load = (name: string) => import(`file://${root}/${exports[name]}`);
+  return { ...await load("./serverless"), ...await load("./serverless/postgres") };
+}
+
+/** Instances of one new store, and the number of round trips that they have made for its log. */
+export async function openInstances(
+  { openStore, postgresDatabase }: Release,
+  url: string,
+  count: number,
+  resources: AsyncDisposableStack,
+): Promise<{ clients: serverless.Store["client"][]; calls: { count: number } }> {
+  const name = `store${storeCount++}`;
+  const [clients, calls] = [[] as serverless.Store["client"][], { count: 0 }];
+  while (clients.length < count) {
+    const database = postgresDatabase(url, { name });
+    for (const method of ["read", "append", "appendOrdered", "post"] as const) {
+      const call = database[method]?.bind(database) as ((argument: unknown) => never) | undefined;
+      if (call) database[method] = (argument: unknown) => (calls.count++, call(argument));
+    }
+    clients.push(resources.use(await openStore({ database })).client);
+  }
+  return { clients, calls };
+}
+
+/** The results of measurements that take turns, after one round of warm-up. */
+export async function alternate<T>(
+  sides: readonly (() => Promise<T>)[],
+  rounds: number,
+): Promise<T[][]> {
+  const results = sides.map((): T[] => []);
+  for (let round = 0; round <= rounds; round++) {
+    for (const turn of sides.keys()) {
+      const at = (round + turn) % sides.length;
+      results[at].push(await sides[at]());
+    }
+  }
+  return results.map((side) => side.slice(1));
+}
