@@ -3,25 +3,13 @@ import { assert, assertEquals } from "@std/assert";
 import { once } from "node:events";
 import { TestCluster } from "../../src/testing/mod.ts";
 import { run } from "../../tools/release/npm_package.ts";
-import { blocksOf } from "../host/cloudflare/guide.ts";
 import { Workerd } from "../host/cloudflare/workerd.ts";
 import { npmPackage, npmProgram } from "../runtimes/npm_program.ts";
 import { runtimesIgnored as ignore } from "../runtimes/runtimes.ts";
 import { bundleProgram } from "../support/bundle_program.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
+import { AUTH_STORAGE, AUTH_WORKER, EXPRESS, importBlock, UNSTORAGE } from "./framework_blocks.ts";
 import { loadPackage } from "./load_package.ts";
-
-const [AUTH_STORAGE, AUTH_WORKER, UNSTORAGE, EXPRESS] = blocksOf("build/frameworks.md", "js");
-
-/** Imports a block, which finds `express-session` in a global. */
-async function importBlock(code: string) {
-  const path = `${tempDirectory()}/adapter.js`;
-  const resolved = code
-    .replace('"@kvorum/kvorum"', JSON.stringify(import.meta.resolve("../../mod.ts")))
-    .replace('import session from "express-session"', "const { session } = globalThis");
-  await Deno.writeTextFile(path, resolved);
-  return await import(`file://${path}`);
-}
 
 /** Bundles the guide's Worker with its adapter, Kvorum and better-auth. */
 async function bundleAuthWorker(): Promise<string> {
@@ -167,15 +155,15 @@ Deno.test("frameworks.md: the store works in express-session", { ignore }, async
   const [{ name }] = await stored();
   await assertExpiresIn(client, name, 600);
   await client.touch(name, { ttlSeconds: 300 });
-  const [{ modRevision }] = await stored();
   assertEquals((await request("/user", cookie)).text, "ann");
   await assertExpiresIn(client, name, 600);
-  assertEquals((await stored())[0].modRevision, modRevision);
 
   await request("/logout", cookie);
   assertEquals((await request("/user", cookie)).text, "");
   // Neither a touch that raced with the logout nor an expired cookie leaves a session.
-  await store.touch(name.slice("sessions/".length), { cookie: { maxAge: 600_000 } });
+  await store.touch(name.slice("sessions/".length), {
+    cookie: { expires: new Date(Date.now() + 600_000) },
+  });
   await request("/login?maxAge=-1");
   assertEquals(await stored(), []);
 

@@ -1,0 +1,19 @@
+/** The code blocks of the frameworks guide. */
+import { blocksOf } from "../host/cloudflare/guide.ts";
+import { tempDirectory } from "../support/temp_directory.ts";
+import type { loadPackage } from "./load_package.ts";
+
+export const [AUTH_STORAGE, AUTH_WORKER, UNSTORAGE, EXPRESS] = blocksOf(
+  "build/frameworks.md",
+  "js",
+);
+
+/** Imports a block, which finds `express-session` in a global. */
+export async function importBlock(code: string): ReturnType<typeof loadPackage> {
+  const path = `${tempDirectory()}/adapter.js`;
+  const resolved = code
+    .replace('"@kvorum/kvorum"', JSON.stringify(import.meta.resolve("../../mod.ts")))
+    .replace('import session from "express-session"', "const { session } = globalThis");
+  await Deno.writeTextFile(path, resolved);
+  return await import(`file://${path}`);
+}
