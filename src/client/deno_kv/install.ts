@@ -16,7 +16,8 @@ export interface InstallDenoKvOptions {
 
 /**
  * Provides `Deno.openKv`, `Deno.Kv` and `Deno.KvU64`, so that libraries for Deno KV use the client's
- * store. It creates the global `Deno` if there is none, and on Deno it replaces the runtime's `openKv`.
+ * store. On Deno it replaces the runtime's `openKv`. Elsewhere it creates the global `Deno`, which also
+ * has the process's `args` and `env`.
  *
  * Call it in a module of its own, and import that module before any library that opens a database
  * while it loads.
@@ -43,7 +44,7 @@ export function installDenoKv(
   if (typeof databaseOf !== "function") {
     throw new TypeError("The option databaseOf must be a function that returns a database's name");
   }
-  if (!Reflect.has(globalThis, "Deno")) define(globalThis, { Deno: {} });
+  if (!Reflect.has(globalThis, "Deno")) define(globalThis, { Deno: processMembers() });
   define(Reflect.get(globalThis, "Deno"), {
     openKv: (path?: string | null) => openPath(client, path ?? undefined, databaseOf),
     AtomicOperation,
@@ -51,6 +52,25 @@ export function installDenoKv(
     KvListIterator,
     KvU64,
   });
+}
+
+/**
+ * The members that packages such as chalk read from any global `Deno`. `version` and `build` stay
+ * absent, because other packages take them as proof that they run on Deno.
+ */
+function processMembers(): object {
+  const { argv = [], env = {} }: { argv?: string[]; env?: Record<string, unknown> } =
+    Reflect.get(globalThis, "process") ?? {};
+  return {
+    args: argv.slice(2),
+    env: {
+      get: (name: string) => Object.hasOwn(env, name) ? env[name] : undefined,
+      has: (name: string) => Object.hasOwn(env, name),
+      set: (name: string, value: string) => void Reflect.set(env, name, value),
+      delete: (name: string) => void Reflect.deleteProperty(env, name),
+      toObject: () => ({ ...env }),
+    },
+  };
 }
 
 async function openPath(
