@@ -132,10 +132,22 @@ export function atLeast(min: number, value: number, argument: string): number {
 }
 
 /**
- * The error for an invalid argument. It shows a number, but only the type of other values, which
- * may be secret.
+ * Rounds a TTL up to whole seconds. It may be a numeric string, such as an environment variable.
+ * Safety: null, false and "" would convert to 0, and the keys would be deleted at once.
+ * @throws {TypeError} if it is not a finite number
+ */
+export function roundedTtl(ttlSeconds: number): number {
+  const isBlank = typeof ttlSeconds === "boolean" || `${ttlSeconds ?? ""}`.trim() === "";
+  const seconds = Math.ceil(ttlSeconds);
+  if (!isBlank && Number.isSafeInteger(seconds)) return seconds;
+  throw invalidArgument("ttlSeconds", ttlSeconds, "a finite number");
+}
+
+/**
+ * The error for an invalid argument. It shows a number or null, but only the type of other values,
+ * which may be secret.
  */
 export function invalidArgument(argument: string, value: unknown, expected: string): TypeError {
-  const shown = typeof value === "number" ? value : typeof value;
+  const shown = typeof value === "number" || value === null ? value : typeof value;
   return new TypeError(`Invalid ${argument}: expected ${expected}, got ${shown}`);
 }

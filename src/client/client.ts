@@ -19,6 +19,7 @@ import {
   GET_OPTIONS,
   type GetOptions,
   getRequest,
+  hasTtl,
   type IncrementOptions,
   isInKeyOrder,
   PUT_OPTIONS,
@@ -196,7 +197,7 @@ export class KvorumClient implements AsyncDisposable {
       checkNames(options, PUT_OPTIONS);
       return putRequest(key, value, options);
     };
-    if (options?.ttlSeconds === undefined) {
+    if (!hasTtl(options)) {
       return this.call(KV.Put, toRequest, toPutResult, options, PUT_OPTIONS);
     }
     return (async () =>

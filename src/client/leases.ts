@@ -1,5 +1,5 @@
 import type { Prng } from "../base/prng.ts";
-import type { Id } from "./arguments.ts";
+import { type Id, roundedTtl } from "./arguments.ts";
 import { withHexIds } from "./hex_ids.ts";
 import { LEASE } from "../proto/lease.ts";
 import type { Rpc } from "../proto/rpc.ts";
@@ -77,7 +77,7 @@ export class Leases<O> {
     const id = this.#client.prng.id(63);
     return this.#client.call(
       LEASE.LeaseGrant,
-      () => ({ ttl: Math.ceil(ttlSeconds), id }),
+      () => ({ ttl: roundedTtl(ttlSeconds), id }),
       ({ id, ttl }) => withHexIds({ id, ttlSeconds: ttl }),
       options,
     );

@@ -8,7 +8,7 @@ import {
   SortTarget,
 } from "../proto/kv.ts";
 import type { IncrementRequest, TouchRequest } from "../proto/keys.ts";
-import { type Id, invalidArgument } from "./arguments.ts";
+import { type Id, invalidArgument, roundedTtl } from "./arguments.ts";
 import { type Data, toBytes } from "./data.ts";
 import { type KeyRange, toInterval } from "./key_range.ts";
 
@@ -29,7 +29,7 @@ export interface PutOptions {
    */
   readonly keepLease?: boolean;
   /**
-   * Deletes the key after this many seconds, unless it is overwritten.
+   * Deletes the key after this many seconds, unless it is overwritten. Null means no expiry.
    * @default {never}
    */
   readonly ttlSeconds?: number;
@@ -166,16 +166,20 @@ export function putRequest(key: Data, value: Data, options: PutOptions = {}): Pu
     prevKv: !!options.previous,
     ignoreLease: !!options.keepLease,
   });
-  if (options.ttlSeconds === undefined) return request;
+  if (!hasTtl(options)) return request;
   if (options.lease !== undefined || options.keepLease === true) {
     throw new TypeError("Cannot combine ttlSeconds with lease or keepLease");
   }
-  const ttlSeconds = Math.ceil(options.ttlSeconds);
-  if (!Number.isSafeInteger(ttlSeconds)) {
-    throw invalidArgument("ttlSeconds", options.ttlSeconds, "a finite number");
-  }
+  const ttlSeconds = roundedTtl(options.ttlSeconds);
   const timed: TimedPutRequest = { ...request, lease: LEASE_TO_GRANT, ttlSeconds };
   return timed;
+}
+
+/** Whether options set an expiry. Null sets none: `getWithTtl` returns it for a permanent key. */
+export function hasTtl<O extends { readonly ttlSeconds?: number | undefined }>(
+  options: O | undefined,
+): options is O & { readonly ttlSeconds: number } {
+  return (options?.ttlSeconds ?? null) !== null;
 }
 
 /** Whether a put has `ttlSeconds`. */
@@ -187,9 +191,9 @@ export function isTimedPut(request: PutRequest): request is TimedPutRequest {
 export function incrementRequest(key: Data, options: IncrementOptions = {}): IncrementRequest {
   // Why: `increment(key, 5)`, as in Redis clients, would otherwise add 1.
   if (typeof options !== "object") throw invalidArgument("options", options, "an object with by");
-  const { by = 1, ttlSeconds } = options;
+  const { by = 1 } = options;
   if (!Number.isSafeInteger(by)) throw invalidArgument("by", by, "an integer");
-  return { key: toBytes(key), by, ttl: ttlSeconds === undefined ? 0 : wholeSeconds(ttlSeconds) };
+  return { key: toBytes(key), by, ttl: hasTtl(options) ? wholeSeconds(options.ttlSeconds) : 0 };
 }
 
 /** Builds a touch request. */

@@ -1,5 +1,6 @@
 import { messageOf } from "../base/error_message.ts";
 import { SeededPrng } from "../base/prng.ts";
+import { atLeast } from "../client/arguments.ts";
 import type { Simulated, SimulatedFault, SimulateOptions } from "./simulated.ts";
 import { type Failure, SimulatedRun } from "./simulated_run.ts";
 
@@ -99,7 +100,8 @@ export async function simulate<S = undefined>(
   // Use a subset of faults. With all at once, programs make too little progress to expose bugs.
   const prng = new SeededPrng(seed).fork("faults");
   const drawn = ALL.filter(() => prng.chance(0.4));
-  const { faults = drawn, durationMs = DURATION_MS } = options;
+  const { faults = drawn } = options;
+  const durationMs = atLeast(0, Number(options.durationMs ?? DURATION_MS), "durationMs");
   const run = (faults: readonly SimulatedFault[], durationMs: number) =>
     new SimulatedRun(seed, program, options, faults).run(durationMs);
   let failure = await run(faults, durationMs);

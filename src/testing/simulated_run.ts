@@ -1,4 +1,5 @@
 import type { Prng } from "../base/prng.ts";
+import { atLeast } from "../client/arguments.ts";
 import { KvorumError } from "../client/errors.ts";
 import { BASIC_FAULTS, Faults } from "./simulator/faults.ts";
 import { SimCluster } from "./simulator/sim_cluster.ts";
@@ -98,7 +99,7 @@ export class SimulatedRun<S> {
 
   /** Runs to completion. Returns the failure, or null. */
   async run(durationMs: number): Promise<Failure | null> {
-    const { instances = 2 } = this.#options;
+    const instances = atLeast(0, Number(this.#options.instances ?? 2), "instances");
     for (let i = 0; i < instances; i++) this.#start(i);
     const isOver = () => this.#failure !== null || this.#running.size === 0;
     await this.#world.runUntil(durationMs, isOver);

@@ -91,6 +91,19 @@ Deno.test("simulate() loses no scheduled run or job when workers crash", async (
   });
 });
 
+Deno.test("simulate() never passes because a numeric option made it run nothing", async () => {
+  for (const [instances, expected] of [[null, 2], ["3", 3]]) {
+    let count = 0;
+    await simulate(1, () => void count++, { instances, durationMs: "100", faults: [] });
+    assertEquals(count, expected);
+  }
+  for (const name of ["instances", "durationMs"]) {
+    await assertRejects(() => simulate(1, () => {}, { [name]: NaN }), TypeError, name);
+  }
+  const failing = () => simulate(1, () => Promise.reject(new Error()), { durationMs: null });
+  assertEquals(typeof (await assertRejects(failing, SimulationError)).durationMs, "number");
+});
+
 Deno.test("simulate() reports a program that never ends, and one that throws", async () => {
   const endless = () =>
     simulate(1, () => new Promise<void>(() => {}), { durationMs: 1_000, faults: [] });

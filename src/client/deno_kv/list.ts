@@ -47,8 +47,9 @@ export class KvListIterator<T> implements AsyncIterableIterator<KvEntry<T>> {
 
   /** @internal */
   constructor(database: Database, selector: KvListSelector, options: KvListOptions) {
-    for (const name of ["limit", "batchSize"] as const) {
-      const value = options[name];
+    // Deno accepts null as a batchSize, but not as a limit.
+    const counts = { limit: options.limit, batchSize: options.batchSize ?? undefined };
+    for (const [name, value] of Object.entries(counts)) {
       if (value === undefined || Number.isInteger(value) && value > 0) continue;
       throw new Error(`The option ${name} must be a positive integer, not ${value}`);
     }
@@ -83,7 +84,8 @@ export class KvListIterator<T> implements AsyncIterableIterator<KvEntry<T>> {
     options: KvListOptions,
   ): AsyncGenerator<KvEntry<T>, undefined> {
     const { limit, cursor, reverse = false } = options;
-    const { batchSize = Math.min(limit ?? BATCH_ENTRIES, DEFAULT_BATCH_ENTRIES_MAX) } = options;
+    const batchSize = options.batchSize ??
+      Math.min(limit ?? BATCH_ENTRIES, DEFAULT_BATCH_ENTRIES_MAX);
     const bounds = boundsOf(selector);
     let last = cursor ? keyOfCursor(cursor, bounds) : null;
     // A paged store limits the bytes of one read, which Deno does not.

@@ -60,11 +60,12 @@ export function optionsAndRun<O extends object, F>(given: MaybeOptions<O, F>): [
 export async function runWhileHeld<T>(
   client: KvorumClient,
   name: string,
-  { ttlSeconds = TTL_SECONDS, ...options }: HoldOptions,
+  { ttlSeconds: givenSeconds, ...options }: HoldOptions,
   acquire: (session: Session, entry: QueueEntry, signal: AbortSignal) => Promise<void>,
   run: (held: Held) => T | Promise<T>,
 ): Promise<T> {
   checkString(name);
+  const ttlSeconds = givenSeconds ?? TTL_SECONDS;
   const [session, { token, key }] = await withWaitLimits(client, options, null, async (signal) => {
     for (;;) {
       const proposed = client.prng.id(63);
@@ -126,7 +127,7 @@ export async function runWhileHeld<T>(
  */
 export async function runInSessions(
   client: KvorumClient,
-  { ttlSeconds = TTL_SECONDS, signal, deadlineMs }: HoldOptions,
+  { ttlSeconds, signal, deadlineMs }: HoldOptions,
   run: (session: Session, signal: AbortSignal) => Promise<void>,
 ): Promise<void> {
   if (deadlineMs !== undefined) {
@@ -138,7 +139,10 @@ export async function runInSessions(
       let session: Session | null = null;
       const ended = linkSignals(over);
       try {
-        session = await Session.open(client, { ttlSeconds, signal: over });
+        session = await Session.open(client, {
+          ttlSeconds: ttlSeconds ?? TTL_SECONDS,
+          signal: over,
+        });
         const interrupted = session.retain();
         interrupted.throwIfAborted();
         interrupted.addEventListener("abort", () => ended.abort(interrupted.reason));

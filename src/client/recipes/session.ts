@@ -138,7 +138,8 @@ export class Session implements AsyncDisposable {
     checkNames(options, ["ttlSeconds"]);
     const { ttlSeconds: requestedSeconds, ...wait } = options;
     const requestedAt = readClocks(client.clock);
-    const { id, ttlSeconds } = await client.leases.grant(requestedSeconds ?? 60, wait);
+    // A session renews its lease, so it works with any TTL that converts to a number.
+    const { id, ttlSeconds } = await client.leases.grant(Math.ceil(requestedSeconds ?? 60), wait);
     return new Session(client, id, ttlSeconds, requestedAt);
   }
 

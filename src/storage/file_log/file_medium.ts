@@ -34,14 +34,11 @@ export class FileMedium implements Medium {
   #notes: readonly string[] = [];
   readonly #objects = new ObjectSizes();
 
-  constructor(
-    fs: FileSystem,
-    segmentBytes: number = SEGMENT_FILE_BYTES,
-    watermark?: WatermarkFile,
-  ) {
+  constructor(fs: FileSystem, segmentBytes?: number, watermark?: WatermarkFile) {
     this.watermark = watermark;
     this.#fs = fs;
-    this.#log = new SegmentedLog(fs, segmentBytes);
+    // With null each frame would get a file of its own, and with NaN no file would ever be full.
+    this.#log = new SegmentedLog(fs, Number(segmentBytes) || SEGMENT_FILE_BYTES);
   }
 
   get description(): string {

@@ -43,10 +43,14 @@ Deno.test("Kv.list() reads batches of Deno's sizes, with the caller's consistenc
       reads.push([limit, isEventual]);
       return send();
     });
-    for (const options of [{}, { limit: 7, consistency: "eventual" }, { limit: 5_000 }]) {
+    for (
+      const options of [{}, { limit: 7, consistency: "eventual" }, { limit: 5_000 }, {
+        batchSize: null,
+      }]
+    ) {
       await kv.list({ prefix: [] }, options).next();
     }
-    assertEquals(reads, [[100, false], [7, true], [500, false]]);
+    assertEquals(reads, [[100, false], [7, true], [500, false], [100, false]]);
   }));
 
 Deno.test("Kv.list() continues from a cursor that has URL-safe characters", () =>
