@@ -40,6 +40,7 @@ const WORKERS: Rows = {
 const IDLE: Rows = {
   "50 idle workers": { load: "trickle", workers: 50, jobs: jobs / 10 },
   "500 idle workers": { load: "trickle", workers: 500, jobs: jobs / 10 },
+  "500, per second, no job": { load: "rest", workers: 500 },
 };
 const CLUSTER: Rows = { "1 x 1": { workers: 1, jobs: jobs / 2 }, "50 x 1": { workers: 50 } };
 const BACKLOG: Rows = Object.fromEntries(
@@ -100,6 +101,10 @@ async function printTable(
     await kvorum.measure(scenario);
     await bullmq?.measure(scenario);
   }
+  if (rows === IDLE) {
+    const scenario = { load: "trickle", jobs: jobs / 2 } as const;
+    await Promise.all([kvorum.measure(scenario), bullmq?.measure(scenario)]);
+  }
   say(`${title}, medians of ${rounds} rounds. CPU is the servers' + the clients'.`);
   for (const [name, scenario] of Object.entries(rows)) {
     const [ours, theirs]: Cost[][] = [[], []];
@@ -107,12 +112,12 @@ async function printTable(
       ours.push(await kvorum.measure(scenario));
       if (bullmq !== null) theirs.push(await bullmq.measure(scenario));
     }
-    say(`  ${name.padEnd(22)}Kvorum ${formatCost(medianCost(ours))}`);
+    say(`  ${name.padEnd(25)}Kvorum ${formatCost(medianCost(ours))}`);
     if (bullmq === null) continue;
-    const ratio = scenario.load === "trickle"
+    const ratio = rows === IDLE
       ? `ms CPU ${compared(ours.map(cpuMsOf), theirs.map(cpuMsOf), 2)}`
       : `jobs/s ${compared(ours.map(rateOf), theirs.map(rateOf))}`;
-    say(`  ${"".padEnd(22)}BullMQ ${formatCost(medianCost(theirs))}   ${ratio}`);
+    say(`  ${"".padEnd(25)}BullMQ ${formatCost(medianCost(theirs))}   ${ratio}`);
   }
 }
 

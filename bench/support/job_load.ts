@@ -23,8 +23,8 @@ export interface JobQueues {
 
 /** One measurement. */
 export interface JobScenario {
-  /** `drain`: workers run a backlog. `trickle`: idle workers get one job at a time. */
-  readonly load: "enqueue" | "drain" | "trickle";
+  /** `drain`: workers run a backlog. `trickle`: idle workers get one job at a time. `rest`: none. */
+  readonly load: "enqueue" | "drain" | "trickle" | "rest";
   readonly kind: keyof typeof KINDS;
   /** How many jobs are measured, and how many more wait behind them. */
   readonly jobs: number;
@@ -91,11 +91,12 @@ const drain: Load = async (queues, name, scenario, meter) => {
   return cost;
 };
 
-/** The cost includes that of enqueuing. */
+/** The cost includes that of enqueuing, and the pings of the idle connections. */
 const trickle: Load = async (queues, name, scenario, meter) => {
   let ran = Promise.withResolvers<void>();
   const stop = await startWorkers(queues, name, scenario, () => Promise.resolve(ran.resolve()));
-  await sleep(SETTLE_MS);
+  await queues.enqueue(name, PAYLOAD, {});
+  await Promise.all([ran.promise, sleep(SETTLE_MS)]);
   const end = stopwatch(meter);
   for (let serial = 0; serial < scenario.jobs; serial++) {
     ran = Promise.withResolvers();
@@ -108,7 +109,18 @@ const trickle: Load = async (queues, name, scenario, meter) => {
   return cost;
 };
 
-const LOADS = { enqueue, drain, trickle };
+/** The cost of one second without a job. */
+const rest: Load = async (queues, name, scenario, meter) => {
+  const stop = await startWorkers(queues, name, scenario, () => Promise.resolve());
+  await sleep(SETTLE_MS);
+  const end = stopwatch(meter);
+  await sleep(SETTLE_MS);
+  const cost = end(SETTLE_MS / 1_000);
+  await stop();
+  return cost;
+};
+
+const LOADS = { enqueue, drain, trickle, rest };
 
 async function startWorkers(
   queues: JobQueues,
