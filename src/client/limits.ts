@@ -11,6 +11,9 @@ export const CHECK_MS = 50;
 /** The same while idle, so that an open page lets the processor sleep. */
 export const IDLE_CHECK_MS = 250;
 
+/** A call that awaits an event is rejected beside this many others, so that it never blocks those. */
+export const EVENT_CALLS_MAX = 1_024;
+
 /** The silence after which the client pings while it awaits a response. */
 export const PING_MS = 1_000;
 /** The same while it awaits none. */

@@ -15,13 +15,13 @@ import type { Endpoints } from "./endpoints.ts";
 import { errorFromStatus, isAuthDisabled, isLoginExpired, KvorumError } from "../errors.ts";
 import type { LeaderSearch } from "./leader_search.ts";
 import { LOGIN, type Login, loginOf, LoginRenewedError } from "./login.ts";
-import { PendingCall } from "./pending_call.ts";
+import { awaitsEvent, PendingCall } from "./pending_call.ts";
 import { isDenial, noResponseError, RetryPolicy } from "./retry_policy.ts";
 import { ServerStream } from "./server_stream.ts";
 import type { CallOptions, ClientStream, ClientTransport } from "./transport.ts";
 import { WriteAge } from "./write_age.ts";
 import { WriteWindow } from "./write_window.ts";
-import { CHECK_MS, IDLE_CHECK_MS, LOGIN_TIMEOUT_MS } from "../limits.ts";
+import { CHECK_MS, EVENT_CALLS_MAX, IDLE_CHECK_MS, LOGIN_TIMEOUT_MS } from "../limits.ts";
 
 /** Options of a {@linkcode MultiplexTransport}. */
 export interface MultiplexTransportOptions extends ConnectionOptions {
@@ -102,6 +102,9 @@ export class MultiplexTransport implements ClientTransport {
       const denial = this.#checkUsable();
       if (denial !== null) return reject(denial);
       if (signal?.aborted) return reject(signal.reason);
+      if (awaitsEvent(method) && this.#calls.size >= EVENT_CALLS_MAX) {
+        return reject(new KvorumError("RESOURCE_EXHAUSTED", "too many calls are waiting"));
+      }
       const call = new PendingCall(
         ++this.#lastId,
         method as unknown as Rpc,
@@ -275,7 +278,8 @@ export class MultiplexTransport implements ClientTransport {
   /** Without pings, a connected client that awaits no response has nothing to check. */
   #stopTimerIfIdle(): void {
     if (this.#options.silenceTimeoutMs < Infinity || this.#leaderSearch !== null) return;
-    if (this.#ready === null || this.#calls.size > 0) return;
+    if (this.#ready === null) return;
+    if (this.#hasCall((call) => !call.isIdle || call.deadlineAtMs < Infinity)) return;
     this.#timer?.stop();
     this.#isIdle = true;
   }
@@ -348,8 +352,10 @@ export class MultiplexTransport implements ClientTransport {
     if (error.retryable) this.#endpoints.rejected(error.message);
     this.#disconnectIfNeeded(error);
     const next = this.#policy.afterFailure(call, error);
-    if (typeof next === "number") call.retryAtMs = next;
-    else {
+    if (typeof next === "number") {
+      call.retryAtMs = next;
+      if (this.#isIdle) this.#checkAfter(CHECK_MS);
+    } else {
       this.#settle(call);
       call.fail(next);
     }
@@ -421,7 +427,7 @@ export class MultiplexTransport implements ClientTransport {
   /** Expires and retries calls, and checks the connection. @param atMs When this check was due. */
   #check(atMs: number): void {
     // Scheduled first, so that a `close` from a callback below stops the timer.
-    this.#checkAfter(this.#calls.size === 0 ? IDLE_CHECK_MS : CHECK_MS);
+    this.#checkAfter(this.#hasCall(({ isIdle }) => !isIdle) ? CHECK_MS : IDLE_CHECK_MS);
     const nowMs = this.#clock.nowMs();
     for (const call of this.#calls.values()) {
       if (call.isOver) continue;
@@ -448,9 +454,14 @@ export class MultiplexTransport implements ClientTransport {
   }
 
   #awaited(): Awaited {
-    if (this.#inFlight > 0) return "work";
+    if (this.#hasCall(({ byteLength, isIdle }) => byteLength > 0 && !isIdle)) return "work";
     for (const { isBackup } of this.#streams.values()) if (isBackup) return "work";
-    return this.#streams.size > 0 ? "events" : "nothing";
+    return this.#streams.size + this.#inFlight > 0 ? "events" : "nothing";
+  }
+
+  #hasCall(predicate: (call: PendingCall) => boolean): boolean {
+    for (const call of this.#calls.values()) if (predicate(call)) return true;
+    return false;
   }
 
   #cancelOnAbort(signal: AbortSignal, call: PendingCall): void {

@@ -7,6 +7,11 @@ import type { RelayedCall } from "./transport.ts";
 import { DEADLINE_MAX_MS } from "../limits.ts";
 import type { WriteAge } from "./write_age.ts";
 
+/** Whether a call is like a watch: it may wait for days, and holds nothing in the server. */
+export function awaitsEvent({ waits, retry }: Pick<Rpc, "waits" | "retry">): boolean {
+  return waits === true && retry === "always";
+}
+
 /** A call that awaits its response. One object serves all its attempts. */
 export class PendingCall {
   readonly id: number;
@@ -53,6 +58,11 @@ export class PendingCall {
     this.fail = fail;
     this.relayed = relayed;
     this.sequence = relayed?.client ? relayed.sequence : 0;
+  }
+
+  /** Whether it has been sent, and only awaits an event. */
+  get isIdle(): boolean {
+    return this.byteLength > 0 && awaitsEvent(this.method);
   }
 
   /** Whether its sequence number belongs to this client's write window. */

@@ -1,9 +1,18 @@
 /** When workers use `Next` and `Wait`, what that costs, and when they claim by comparison instead. */
 import { assert, assertEquals } from "@std/assert";
+import { MultiplexServer } from "../../../src/api/websocket/multiplex_server.ts";
 import { KvorumError, outcomeUnknown } from "../../../src/client/errors.ts";
-import { leasing, namespaced, PriorityQueue, Queue, work } from "../../../src/client/mod.ts";
+import {
+  connect,
+  leasing,
+  namespaced,
+  PriorityQueue,
+  Queue,
+  work,
+} from "../../../src/client/mod.ts";
 import { JOBS } from "../../../src/proto/jobs.ts";
-import { countBelow, turn, until, withClient } from "./fixture.ts";
+import { TurningClock } from "../../support/manual_clock.ts";
+import { countBelow, turn, until, watched, withClient } from "./fixture.ts";
 import { intercept } from "./intercept.ts";
 import { crash, take, texts, withNext } from "./job_fixture.ts";
 
@@ -245,4 +254,33 @@ Deno.test("a worker uses Next through a namespace, but not through a cache", () 
       await new Queue(wrapper, "q").enqueue("inside");
       assertEquals([texts(await take(wrapper, 1)), counts.byNext], [["inside"], 1]);
     }
+  }));
+
+Deno.test("more calls of Wait than a connection carries do not block the client's other calls", () =>
+  withNext(async ({ client }) => {
+    const stop = new AbortController();
+    const request = () => ({ namespace: new Uint8Array(), queue: Uint8Array.of(113), skewMs: 0 });
+    const options = { signal: stop.signal, deadlineMs: Infinity };
+    const waits = numbers(4_200).map(() =>
+      client.call(JOBS.Wait, request, () => {}, options).catch(({ code }) => code)
+    );
+    const put = watched(client.put("key", ""));
+    await until(() => put.isSettled);
+    stop.abort();
+    assertEquals((await Promise.all(waits)).at(-1), "RESOURCE_EXHAUSTED");
+  }));
+
+Deno.test("a client without pings holds no timer for an idle worker", () =>
+  withNext(async ({ client, member }) => {
+    using server = new MultiplexServer({ backend: member });
+    const clock = new TurningClock();
+    await using quiet = connect(() => server.connect(), { clock, silenceTimeoutMs: Infinity });
+    const done = take(quiet, 1, QUIET);
+    for (let i = 0; i < 50; i++) {
+      clock.advance(100);
+      await turn();
+    }
+    assertEquals(clock.timers, 0);
+    await new Queue(client, "q").enqueue("job");
+    assertEquals(texts(await done), ["job"]);
   }));

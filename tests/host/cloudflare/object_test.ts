@@ -263,6 +263,10 @@ Deno.test("KvorumObject hibernates with idle watchers", { ignore }, async (t) =>
       await until(() => done.length === 1);
       await untilIdle();
       await hibernate(workerd, "Open/jobs");
+      const before = await workerd.run("counts", "Open/jobs");
+      // Their pings do not wake the object.
+      await sleep(1_500);
+      assertEquals(await workerd.run("counts", "Open/jobs"), before);
       await queue.enqueue("new");
       await until(() => done.length === 2);
       await queue.enqueue("delayed", { delayMs: 5_000 });
