@@ -4,9 +4,6 @@ import { CACHE, exclusively } from "../../runtimes/npm_program.ts";
 import type { Program } from "../../support/local_cluster.ts";
 import { checkOut, PREVIOUS, RELEASES } from "../../upgrade/releases.ts";
 
-/** Where the previous release has the modules that have moved since. */
-const MOVED = { "src/proto/all_calls.ts": "src/host/read_replica/all_calls.ts" };
-
 /** The previous release's source. It stays in the cache, so that Deno compiles it only once. */
 async function previousRoot(): Promise<string> {
   const root = `${CACHE}/release-${RELEASES[PREVIOUS]}`;
@@ -32,8 +29,7 @@ export async function bundleWithPrevious(entry: URL): Promise<string> {
   await Deno.mkdir(folder, { recursive: true });
   const path = await Deno.makeTempFile({ dir: folder, suffix: ".ts" });
   try {
-    const source = await Deno.readTextFile(entry);
-    await Deno.writeTextFile(path, source.replace(/src\/[\w/]+\.ts/g, (it) => MOVED[it] ?? it));
+    await Deno.copyFile(entry, path);
     const external = "--external=cloudflare:workers";
     const args = ["bundle", "--quiet", "--platform=browser", external, path];
     return await run(Deno.execPath(), args, { cwd: root });
