@@ -9,8 +9,10 @@ export interface LinkedSignal {
 /** One listener per source, however many calls share it: Node warns from the eleventh on. */
 const dependents = /* @__PURE__ */ new WeakMap<AbortSignal, Set<AbortController>>();
 
-function onAbort(this: AbortSignal): void {
-  for (const controller of dependents.get(this) ?? []) controller.abort(this.reason);
+/** Why not `this`: a Worker leaves it unset before the compatibility date 2025-08-01. */
+function onAbort({ target }: Event): void {
+  const source = target as AbortSignal;
+  for (const controller of dependents.get(source) ?? []) controller.abort(source.reason);
 }
 
 /**

@@ -72,7 +72,8 @@ async function openSocket(stub: StoreStub): Promise<WorkerSocket | KvorumError> 
 
 /** Under a framework's development server, the socket is Miniflare's, which has only event listeners. */
 function addHandlerProperties(socket: EventTarget): void {
-  if (Reflect.has(socket, "onmessage")) return;
+  // An older Workers runtime calls these properties although it does not define them.
+  if ("WebSocketPair" in globalThis || Reflect.has(socket, "onmessage")) return;
   for (const type of ["message", "error", "close"]) {
     socket.addEventListener(type, (event) => Reflect.get(socket, `on${type}`)?.(event));
   }
