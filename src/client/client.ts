@@ -2,6 +2,7 @@ import type { Clock } from "../base/clock.ts";
 import { PageSizes } from "../base/page_sizes.ts";
 import type { Prng } from "../base/prng.ts";
 import { atLeast, checkNames, checkRequest, checkWait, waitOf, warnOfNames } from "./arguments.ts";
+import { boundWait } from "./host_transaction.ts";
 import { ConnectionStatus } from "./transport/connection_status.ts";
 import { type Data, toBytes } from "./data.ts";
 import { isTooMuchData, KvorumError } from "./errors.ts";
@@ -380,7 +381,7 @@ export class KvorumClient implements AsyncDisposable {
       warnOfNames(options, names);
       checkRequest(method.request, request);
       checkWait(options);
-      const { signal, deadlineMs = this.deadlineMs } = options;
+      const { signal, deadlineMs = this.deadlineMs } = boundWait(this, options);
       const call = () => this.transport.call(method, request, toResult, { signal, deadlineMs });
       return traced(method, this.status, call);
     } catch (error) {

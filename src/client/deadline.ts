@@ -1,5 +1,6 @@
 import type { Clock } from "../base/clock.ts";
 import { checkWait } from "./arguments.ts";
+import { boundWait, type MayBeInTransaction } from "./host_transaction.ts";
 
 /** The limits of a call's wait. */
 export interface Wait {
@@ -18,13 +19,13 @@ export interface SharedDeadline extends Wait {
  * @throws {TypeError} if an option is invalid
  */
 export function sharedDeadline(
-  client: { readonly clock: Clock; readonly deadlineMs: number },
+  client: MayBeInTransaction & { readonly clock: Clock; readonly deadlineMs: number },
   options: Wait = {},
 ): SharedDeadline {
   checkWait(options);
   const deadlineAtMs = client.clock.nowMs() + (options.deadlineMs ?? client.deadlineMs);
   return {
-    signal: options.signal,
+    signal: boundWait(client, options).signal,
     get deadlineMs() {
       return Math.max(0, deadlineAtMs - client.clock.nowMs());
     },

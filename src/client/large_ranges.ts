@@ -1,6 +1,7 @@
 /** Reads and deletes of ranges that may exceed a server's limit for one request. */
 import { concatBytes, equalBytes } from "../base/bytes.ts";
 import { checkNames } from "./arguments.ts";
+import { boundWait } from "./host_transaction.ts";
 import type { KvorumClient, WaitOptions } from "./client.ts";
 import { failedWith, isTooMuchData } from "./errors.ts";
 import { type KeyRange, toInterval } from "./key_range.ts";
@@ -39,7 +40,8 @@ export async function deleteAll(
 ): Promise<number> {
   checkNames(options, []);
   let count = 0;
-  for await (const { deleted } of deleteInParts(client, range, options)) count += deleted;
+  const wait = boundWait(client, options);
+  for await (const { deleted } of deleteInParts(client, range, wait)) count += deleted;
   return count;
 }
 

@@ -121,11 +121,13 @@ export class Session implements AsyncDisposable {
     // ends after a restore, since a backup may hold the lease without the keys that were attached
     // to it later.
     const replaced = nextReplacement(client.status);
-    this.#closed = linkSignals(client.status.ended, replaced);
+    const undone = client.status.transaction?.()?.undone;
+    this.#closed = linkSignals(client.status.ended, replaced, undone);
     client.shutdown.releases.add(this.#release);
     const onClosed = () => {
       const cause = client.status.failure;
       if (cause !== null) this.#end(cause.message, { cause });
+      else if (undone?.aborted) this.#end("the transaction that opened it was rolled back");
       else this.#end(replaced.aborted ? "the cluster was restored or replaced" : CLIENT_CLOSED);
     };
     this.#closed.signal.addEventListener("abort", onClosed);

@@ -1,4 +1,5 @@
 import { checkWait } from "../arguments.ts";
+import { boundWait } from "../host_transaction.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import { CompactedError, KvorumError } from "../errors.ts";
 import type { KeyRange } from "../key_range.ts";
@@ -73,7 +74,7 @@ export async function withWaitLimits<T>(
   wait: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
   checkWait(options);
-  const { signal, deadlineMs } = options;
+  const { signal, deadlineMs } = boundWait(client, options);
   const linked = linkSignals(lost, signal);
   const timer = deadlineMs === undefined ? null : client.clock.after(
     deadlineMs,

@@ -8,6 +8,7 @@ import { checkWait } from "../arguments.ts";
 import { scopeOf } from "../call_scope.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import { KvorumError, outcomeUnknown, OutcomeUnknownError } from "../errors.ts";
+import { boundWait } from "../host_transaction.ts";
 import { linkSignals } from "../signals.ts";
 
 /** Calls per write. This leaves some of the server's 128 operations for nested ones. */
@@ -82,7 +83,7 @@ export function writeInOrder<T, R = boolean>(
 ): Promise<R> {
   return new Promise((resolve, reject) => {
     checkWait(options);
-    const { signal, deadlineMs = client.deadlineMs } = options;
+    const { signal, deadlineMs = client.deadlineMs } = boundWait(client, options);
     signal?.throwIfAborted();
     const byPrefix = lanes.get(scopeOf(client)) ?? new Map<string, Lane>();
     const lane: Lane = byPrefix.get(below) ??

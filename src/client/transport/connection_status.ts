@@ -1,5 +1,6 @@
 import type { Clock } from "../../base/clock.ts";
 import { reportsCondition } from "../../proto/conditions.ts";
+import type { HostTransaction } from "../host_transaction.ts";
 import { KvorumError } from "../errors.ts";
 import { DIAGNOSIS_INTERVAL_MS } from "../limits.ts";
 
@@ -75,6 +76,12 @@ export class ConnectionStatus extends EventTarget {
    * @internal
    */
   scopes: () => WeakMap<object, object> | null = () => null;
+
+  /**
+   * Set by a host that has transactions. Returns the one that the running code is in.
+   * @internal
+   */
+  transaction?: () => HostTransaction | null;
 
   /** @internal */
   constructor(clock: Clock) {

@@ -7,7 +7,6 @@ import type { TypedWorkOptions, WorkOptions } from "../../client/recipes/jobs/wo
 import type { Run, ScheduleOptions } from "../../client/recipes/schedule.ts";
 import * as ChannelCode from "../../proto/multiplex/channel_code.ts";
 import type { Salvage } from "../serverless/salvage.ts";
-import { wrapAlarmOverride } from "./alarm/alarm_override.ts";
 import { QueueTask } from "./alarm/queue_task.ts";
 import { ScheduleTask } from "./alarm/schedule_task.ts";
 import {
@@ -19,6 +18,7 @@ import {
 import { ObjectHost } from "./object_host.ts";
 import type { ObjectOptions } from "./options.ts";
 import type { ObjectSocket, ObjectState } from "./platform.ts";
+import { wrapAlarmOverride } from "./platform_overrides.ts";
 import { closeSocket } from "./store/hibernating_sockets.ts";
 import { ObjectStore } from "./store/object_store.ts";
 
@@ -52,13 +52,9 @@ export class KvorumObject extends DurableObject {
   /** The platform calls this with the object's `DurableObjectState` and the Worker's bindings. */
   constructor(state: object, env: unknown, options: ObjectOptions = {}) {
     super(state as never, env as never);
-    this.#host = new ObjectHost({
-      state: state as ObjectState,
-      env,
-      options,
-      dashboard: new.target[WITH_DASHBOARD],
-      onAlarm: () => this.onAlarm(),
-    });
+    const dashboard = new.target[WITH_DASHBOARD];
+    const context = { state: state as ObjectState, env, options, dashboard };
+    this.#host = new ObjectHost(context, () => this.onAlarm());
     const { alarm } = KvorumObject.prototype;
     if (this.alarm !== alarm) wrapAlarmOverride(this, this.#host.tasks, alarm.bind(this));
   }
@@ -197,7 +193,7 @@ export class KvorumObject extends DurableObject {
    */
   async kvorumTicket(): Promise<string | BindingError> {
     const store = await this.#host.open();
-    return store instanceof ObjectStore ? store.issueTicket() : store;
+    return store instanceof ObjectStore ? store.binding.issueTicket() : store;
   }
 
   /**
@@ -208,12 +204,7 @@ export class KvorumObject extends DurableObject {
     backup: ReadableStream<Uint8Array>,
     byteLength: number,
   ): Promise<null | BindingError> {
-    try {
-      await this.#host.restore(backup, byteLength);
-      return null;
-    } catch (error) {
-      return bindingErrorOf(error);
-    }
+    return await this.#host.restore(backup, byteLength).then(() => null, bindingErrorOf);
   }
 
   /**

@@ -3,19 +3,21 @@ import { KvorumClient } from "../../client/client.ts";
 import { connect } from "../../client/connect.ts";
 import { errorFromStatus, KvorumError } from "../../client/errors.ts";
 import type { ClientTransport } from "../../client/transport/transport.ts";
+import { isReadOnlyTxn } from "../../core/mvcc/txn.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { PLATFORM_PRNG } from "../../platform/prng.ts";
-import { decode, encodeToBytes } from "../../proto/codec.ts";
-import { reportsCondition } from "../../proto/conditions.ts";
-import { KV } from "../../proto/kv.ts";
+import { DATABASES } from "../../proto/database.ts";
+import { KEYS } from "../../proto/keys.ts";
+import { KV, type TxnRequest } from "../../proto/kv.ts";
 import { MAINTENANCE } from "../../proto/maintenance.ts";
 import type { Rpc } from "../../proto/rpc.ts";
-import { type BindingError, bindingErrorOf } from "./binding_protocol.ts";
+import type { BindingError } from "./binding_protocol.ts";
 import { BindingTransport } from "./client/binding_transport.ts";
 import { readResults } from "./client/object_link.ts";
 import type { CriticalSections } from "./store/critical_sections.ts";
 import { GuestStore } from "./store/guest_store.ts";
 import { ObjectStore } from "./store/object_store.ts";
+import type { ObjectContext } from "./store/store_instance.ts";
 
 /** Creates a client with full access to the store that `open` returns. */
 export function directClient(open: () => Promise<ObjectStore | BindingError>): KvorumClient {
@@ -39,48 +41,56 @@ export function directClient(open: () => Promise<ObjectStore | BindingError>): K
  * Wraps a client for a subclass. A call inside a critical section goes to that section's guest, and
  * `close` has no effect, so that one user's `await using` cannot cancel the calls of the others.
  */
-export function subclassClient(direct: KvorumClient, sections: CriticalSections): KvorumClient {
+export function subclassClient(
+  direct: KvorumClient,
+  sections: CriticalSections,
+  context: ObjectContext,
+  hasStore: () => boolean,
+): KvorumClient {
   const { transport: inner, status } = direct;
   const transport: ClientTransport = {
     status,
     reachesOwner: true,
     async call(method, request, toResult, options) {
-      while (sections.isOpen) {
+      // A constructor also runs before a restore and in a deleted object, so its reads create no store.
+      if (sections.isConstructing && readsKeys(method, request) && !hasStore()) {
+        return toResult(
+          await sections.transact(async (txn) => {
+            const guest = new GuestStore({ ...context, env: {}, options: {}, name: "empty" });
+            const response = await guest.call(method, request).finally(() => guest.close());
+            txn.rollback();
+            return response;
+          }),
+        );
+      }
+      while (sections.ended !== null) {
         options.signal?.throwIfAborted();
+        if (needsOutsideEvents(method)) throw refusalOf(method);
         const guest = sections.guest();
-        if (guest instanceof GuestStore) return toResult(await callGuest(guest, method, request));
+        if (guest instanceof GuestStore) return toResult(await guest.call(method, request));
         await guest;
       }
       return await inner.call(method, request, toResult, options);
     },
     open(method, request) {
-      if (!sections.isOpen) return inner.open(method, request);
+      if (sections.ended === null) return inner.open(method, request);
       return { next: () => Promise.reject(refusalOf(method)), send() {}, cancel() {} };
     },
     close: () => Promise.resolve(),
   };
   status.scopes = () => sections.scopes;
+  status.transaction = () => sections.transaction;
   return new KvorumClient(transport, direct);
 }
 
-/** No response can be lost, so the call needs neither retries nor an identity. */
-async function callGuest<Q extends object, A extends object>(
-  guest: GuestStore,
-  method: Rpc<Q, A>,
-  request: Q,
-): Promise<A> {
-  const needsCheckpoint = [KV.Compact.name, MAINTENANCE.Defragment.name].includes(method.name);
-  if (method.waits || needsCheckpoint) throw refusalOf(method);
-  const serving = guest.call([method.number, 0, encodeToBytes(method.request, request)]);
-  const response = await readResults(serving.catch(bindingErrorOf));
-  const result = Array.isArray(response) ? response[0] : response;
-  if (result instanceof Uint8Array) return decode(method.response, result);
-  // A guest cannot write pages, and takes that for full storage.
-  const context = reportsCondition(result.message, "storage full")
-    ? "Cannot write inside storage.transaction or blockConcurrencyWhile, where changed pages must " +
-      "also fit into memory: "
-    : "";
-  throw errorFromStatus(result.code, context + result.message);
+/** Compaction waits for a checkpoint, which only the open store saves. */
+function needsOutsideEvents({ waits, name }: Pick<Rpc, "waits" | "name">): boolean {
+  return waits || [KV.Compact.name, MAINTENANCE.Defragment.name].includes(name);
+}
+
+function readsKeys({ path }: Pick<Rpc, "path">, request: object): boolean {
+  if (path === KV.Txn.path) return isReadOnlyTxn(request as TxnRequest);
+  return [KV.Range.path, KEYS.Get.path, DATABASES.Read.path].includes(path);
 }
 
 function refusalOf({ name }: Pick<Rpc, "name">): KvorumError {

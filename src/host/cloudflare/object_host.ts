@@ -11,44 +11,43 @@ import { UnattendedQueues } from "./alarm/unattended_queues.ts";
 import { type BindingError, bindingErrorOf } from "./binding_protocol.ts";
 import { directClient, subclassClient } from "./local_client.ts";
 import type { ObjectSocket } from "./platform.ts";
+import { overrideState } from "./platform_overrides.ts";
 import { CriticalSections } from "./store/critical_sections.ts";
 import { GuestStore } from "./store/guest_store.ts";
 import { closeAllSockets, type SocketChannel } from "./store/hibernating_sockets.ts";
 import { hasStore, isOutgrown, objectDatabase } from "./store/object_database.ts";
 import { ObjectNote } from "./store/object_notes.ts";
 import { restoreIntoStorage } from "./store/object_restore.ts";
-import { type ObjectContext, ObjectStore } from "./store/object_store.ts";
+import { ObjectStore } from "./store/object_store.ts";
 import { StandIn } from "./store/stand_in.ts";
-
-/** What a host is made from. */
-interface HostContext extends ObjectContext {
-  onAlarm(): void | Promise<void>;
-}
+import type { ObjectContext } from "./store/store_instance.ts";
 
 /** The life of an object's store: it opens on demand, and may be restored or deleted. */
 export class ObjectHost {
   readonly tasks: ObjectTasks;
-  readonly #context: HostContext;
+  /** The client for the subclass. */
+  readonly client: KvorumClient;
+  readonly #context: ObjectContext;
   readonly #sections: CriticalSections;
   /** Set by `deleteForGood`. It counts only while there is no store, so a restore overrides it. */
   readonly #tombstone: ObjectNote<true>;
-  #client: KvorumClient | null = null;
   #opening: Promise<ObjectStore> | null = null;
   /** Aborts when the storage of the open store is deleted. */
   #deleted = new AbortController();
-  /** Stops the attempt to open the store that is in progress, which is then repeated. */
-  #interrupt: AbortController | null = null;
   /** Serves outside clients until the store is created. */
   #standIn: StandIn | null = null;
 
   /** Replaces the methods of `state` through which a subclass could break the store. */
-  constructor(context: HostContext) {
-    const { state, onAlarm } = this.#context = context;
+  constructor(context: ObjectContext, onAlarm: () => void | Promise<void>) {
+    const { state } = this.#context = context;
     const { storage } = state;
     this.#tombstone = new ObjectNote(storage, "deleted");
     this.tasks = new ObjectTasks({
       storage,
-      client: directClient(() => this.#openExisting().catch(bindingErrorOf)),
+      client: directClient(async () =>
+        this.#exists ? await this.open() : bindingErrorOf(deletedError())
+      ),
+      isInSection: () => this.#sections.ended !== null,
       onAlarm,
       onError: (error) => this.#warn(error),
     });
@@ -61,32 +60,17 @@ export class ObjectHost {
     );
     this.#sections = new CriticalSections(state, {
       opening: () => this.#opening && this.ifOpen(),
-      onBegun: () => this.#interruptCreation(),
       openGuest: () => this.#openGuest(),
-      onTransaction: (transaction) => this.tasks.redirectAlarmOf(transaction),
-      onEnded: (hasAppended) => this.#afterSection(hasAppended).catch((it) => this.#warn(it)),
+      onEnded: (hasWritten) => this.#afterSection(hasWritten).catch((it) => this.#warn(it)),
     });
-    const deleteAll = storage.deleteAll.bind(storage);
-    storage.deleteAll = async (options) => {
-      // The platform refuses it in a transaction.
-      const stopping = this.#sections.isInTransaction ? null : this.#stopForDeletion();
-      await Promise.all([deleteAll(options), stopping]);
-    };
-  }
-
-  /** The client for the subclass. */
-  get client(): KvorumClient {
-    if (this.#client?.status.ended.aborted === false) return this.#client;
-    return this.#client = subclassClient(directClient(() => this.open()), this.#sections);
+    const direct = directClient(() => this.open());
+    this.client = subclassClient(direct, this.#sections, context, () => this.#exists);
+    overrideState(state, this.#sections, this.tasks, () => this.#stopForDeletion());
   }
 
   /** Opens or creates the store for a caller with full access. */
   async open(): Promise<ObjectStore | BindingError> {
-    try {
-      return await this.#open();
-    } catch (error) {
-      return bindingErrorOf(error);
-    }
+    return await this.#open().catch(bindingErrorOf);
   }
 
   /** Opens the store, unless it does not exist. @throws if it cannot be opened */
@@ -104,7 +88,7 @@ export class ObjectHost {
   /** Serves an outside request. */
   async fetch(request: Request): Promise<Response> {
     try {
-      if (this.#sections.isOpen) {
+      if (this.#sections.ended !== null) {
         return textResponse(503, "Cannot fetch inside a transaction or blockConcurrencyWhile.");
       }
       if (!this.#exists) {
@@ -112,7 +96,8 @@ export class ObjectHost {
         if (this.#context.options.allowUnauthenticated !== true) {
           this.#standIn ??= new StandIn(
             this.#context,
-            async (login, context) => await (await this.#open()).auth.authenticate(login, context),
+            async (login, context) =>
+              await (await this.#open()).services.auth.authenticate(login, context),
           );
           return await this.#standIn.fetch(request);
         }
@@ -133,7 +118,9 @@ export class ObjectHost {
   /** Creates the store from a backup, and sets the alarm for the jobs and leases in it. */
   async restore(backup: ReadableStream<Uint8Array>, byteLength: number): Promise<void> {
     const { state: { storage }, options } = this.#context;
-    await restoreIntoStorage({ storage, options, opened: () => this.ifOpen() }, backup, byteLength);
+    // Safety: a store whose tables were dropped may still be open, and would write to the new pages.
+    if (this.#opening !== null && !hasStore(storage)) await this.#stopForDeletion();
+    await restoreIntoStorage(storage, options, backup, byteLength);
     // The restore has succeeded in any case, and `#start` logs a failure.
     await this.open();
   }
@@ -153,7 +140,7 @@ export class ObjectHost {
 
   /** Deletes all storage, and keeps any later request from creating the store again. */
   async deleteForGood(): Promise<void> {
-    if (this.#sections.isInTransaction) {
+    if (this.#sections.transaction !== null) {
       throw new TypeError("Cannot delete the store inside storage.transaction");
     }
     const deleting = this.#context.state.storage.deleteAll();
@@ -166,17 +153,11 @@ export class ObjectHost {
     return this.#opening !== null || hasStore(this.#context.state.storage);
   }
 
-  #open(): Promise<ObjectStore> {
+  async #open(): Promise<ObjectStore> {
     // The platform may have given up on the alarm since the last event.
     this.tasks.alarm.update();
-    if (this.#opening === null) this.#requireNotDeleted();
-    return this.#opening ??= this.#start();
-  }
-
-  async #openExisting(): Promise<ObjectStore> {
-    const store = await this.openIfExists();
-    if (store === null) throw deletedError();
-    return store;
+    this.#requireNotDeleted();
+    return await (this.#opening ??= this.#start());
   }
 
   #requireNotDeleted(): void {
@@ -188,7 +169,8 @@ export class ObjectHost {
     const { signal: deleted } = this.#deleted;
     const newClusterId = this.#standIn?.clusterId;
     this.#standIn = null;
-    const opening = this.#openStore(deleted, newClusterId)
+    const context = { ...this.#context, sections: this.#sections, deleted, newClusterId };
+    const opening = ObjectStore.open(context)
       .then((store) => deleted.aborted ? store : this.tasks.attach(store));
     // After a failure, the next event opens the store again.
     const forget = () => {
@@ -201,57 +183,29 @@ export class ObjectHost {
     return opening;
   }
 
-  async #openStore(deleted: AbortSignal, newClusterId?: bigint): Promise<ObjectStore> {
-    for (;;) {
-      const interrupt = this.#interrupt = new AbortController();
-      try {
-        return await ObjectStore.open({
-          ...this.#context,
-          sections: this.#sections,
-          deleted: AbortSignal.any([deleted, interrupt.signal]),
-          newClusterId,
-        });
-      } catch (error) {
-        if (!interrupt.signal.aborted || deleted.aborted) throw error;
-      } finally {
-        if (this.#interrupt === interrupt) this.#interrupt = null;
-      }
-    }
-  }
-
-  /**
-   * A section cannot wait for a store that is half created, so its guest creates the store anew.
-   * Safety: the interrupted attempt runs no further statement, and the next one waits for the section.
-   */
-  #interruptCreation(): void {
-    if (this.#interrupt !== null && !hasStore(this.#context.state.storage)) this.#interrupt.abort();
-  }
-
   #openGuest(): GuestStore {
-    const { state: { storage }, options } = this.#context;
     this.#requireNotDeleted();
-    return new GuestStore(storage, options);
+    return new GuestStore({
+      ...this.#context,
+      newClusterId: this.#standIn?.clusterId,
+      isStoreOpen: this.#opening !== null,
+      onOpened: (log, isNew) => this.tasks.followGuest(log, isNew),
+    });
   }
 
-  async #afterSection(hasAppended: boolean): Promise<void> {
-    const reloading = this.tasks.reload();
-    if (hasAppended) await this.#adoptEntries();
-    await reloading;
-  }
-
-  /** Applies what a guest has committed, which tells watchers and sets the alarm for its jobs. */
-  async #adoptEntries(): Promise<void> {
-    const { storage } = this.#context.state;
-    if (isOutgrown(storage)) await (await this.ifOpen())?.close();
-    // A rollback may have undone the creation of the store.
-    if (!this.#exists) return;
-    const store = await this.open();
+  /** Applies what a guest has committed, which tells watchers. */
+  async #afterSection(hasWritten: boolean): Promise<void> {
+    await this.tasks.reload();
+    if (isOutgrown(this.#context.state.storage)) await (await this.ifOpen())?.close();
+    else if (!hasWritten) return;
+    // A rollback may have undone the creation of the store, and `#start` logs a failure.
+    const store = this.#exists && await this.open();
     if (store instanceof ObjectStore) await store.catchUp();
   }
 
   /** Safety: from now on, the open store runs no statement, which could reach its successor's tables. */
   #stopForDeletion(): Promise<void> {
-    assert(!this.#sections.isInTransaction, "No rollback can bring a deleted store back");
+    assert(this.#sections.transaction === null, "No rollback can bring a deleted store back");
     this.#opening = this.#standIn = null;
     this.#deleted.abort();
     this.#deleted = new AbortController();

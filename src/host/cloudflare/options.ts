@@ -2,12 +2,8 @@ import type { StoreEvent } from "../../backend/serverless/events.ts";
 import { checkCacheBytes, PAGED_QUOTA_BYTES } from "../../backend/serverless/paged/page_storage.ts";
 import { rejectUnknownOptions } from "../../platform/unknown_options.ts";
 
-const MIB = 1_048_576;
 /** An object stores 10 GB, which must also hold the log, unused pages and SQLite's own overhead. */
-const QUOTA_BYTES_MAX = 8 * 1_024 * MIB;
-/** The default and the highest quota of release 0.4, whose stores are held in memory. */
-const MEMORY_BYTES = 16 * MIB;
-const MEMORY_BYTES_MAX = 32 * MIB;
+const QUOTA_BYTES_MAX = 8 * 2 ** 30;
 
 /** Options of a {@linkcode KvorumObject}. */
 export interface ObjectOptions {
@@ -96,9 +92,4 @@ export function storeOptionsOf(
     );
   }
   return { ...options, rootPassword, quotaBytes };
-}
-
-/** The size up to which a store that is held in memory stays there, and so readable by release 0.4. */
-export function memoryBytesMaxOf({ quotaBytes }: ObjectOptions): number {
-  return quotaBytes === undefined ? MEMORY_BYTES : MEMORY_BYTES_MAX;
 }

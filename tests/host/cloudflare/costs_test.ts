@@ -15,8 +15,9 @@ Deno.test("A Durable Object serves a recipe's steps together", { ignore }, async
     "each use takes its requests and commits, and sets no alarm of its own",
     async () => {
       const expected = {
+        "put in a transaction": [1, 1],
         "put with ttlSeconds": [1, 1],
-        "put with ttlSeconds, same key": [1, 2],
+        "put with ttlSeconds, same key": [1, 1],
         "set if absent, with ttlSeconds": [1, 1],
         "increment, with ttlSeconds": [1, 1],
         "touch": [1, 1],

@@ -58,6 +58,12 @@ export class Store extends KvorumObject {
   logLength() {
     return this.exec('SELECT count(*) AS count FROM "kvorum:default:log"').one().count;
   }
+  putInTransaction(key) {
+    this.meter.requests++;
+    return this.ctx.storage.transaction(async () =>
+      void await this.localClient().put(key, "value")
+    );
+  }
   loseResponse() {
     this.losesResponse = true;
   }
@@ -74,6 +80,7 @@ export class OldStore extends Store {
 const USES = {
   "get": (client) => client.get("key"),
   "put": (client, n) => client.put(`key/${n}`, "value"),
+  "put in a transaction": (_client, n, _ttlSeconds, stub) => stub.putInTransaction(`key/${n}`),
   "put with ttlSeconds": (client, n, ttlSeconds) => client.put(`key/${n}`, "value", { ttlSeconds }),
   "put with ttlSeconds, same key": (client) => client.put("key", "value", { ttlSeconds: 600 }),
   "set if absent, with ttlSeconds": (client, n, ttlSeconds) =>
@@ -97,7 +104,7 @@ const ACTIONS = {
   uses: () => Object.keys(USES),
   meter: (stub) => meters.get(`${stub.id}`),
   use: async (stub, { use, n, ttlSeconds }) =>
-    void await USES[use](connectObject(stub), n, ttlSeconds),
+    void await USES[use](connectObject(stub), n, ttlSeconds, stub),
   loseResponse: (stub) => stub.loseResponse(),
   /** Commits 200 puts and a checkpoint, and returns the length of the log after it. */
   async checkpoint(stub, leavesCursorOpen) {

@@ -13,7 +13,10 @@ function followed({ client, member }) {
   const task = new QueueTask("q", {}, () => {});
   const announced = [];
   const before = member.machine.watches.watcherCount;
-  const watcherCount = task.follow(client, member.machine, () => announced.push(task.dueMs));
+  const watcherCount = task.follow(
+    { clock: client.clock, machine: member.machine },
+    () => announced.push(task.dueMs),
+  );
   assertEquals(watcherCount, member.machine.watches.watcherCount - before);
   return { task, announced };
 }

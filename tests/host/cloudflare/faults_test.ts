@@ -4,6 +4,7 @@ import { derivePbkdf2 } from "../../../src/api/auth/password_hash.ts";
 import { connect } from "../../../src/client/mod.ts";
 import { connectObject } from "../../../src/host/cloudflare/client.ts";
 import { deriveInSlices } from "../../../src/host/cloudflare/store/derive_hash.ts";
+import { PLATFORM_CLOCK } from "../../../src/platform/clock.ts";
 import { runtimesIgnored as ignore } from "../../runtimes/runtimes.ts";
 import { bundleProgram } from "../../support/bundle_program.ts";
 import { sleep } from "../../support/sleep.ts";
@@ -15,7 +16,7 @@ Deno.test("deriveInSlices() gives the hashes of Web Crypto", async () => {
   for (const [password, iterations] of [["a", 1], ["pässword", 2], ["x".repeat(200), 1_001]]) {
     const parameters = { salt, iterations };
     assertEquals(
-      await deriveInSlices(password, parameters),
+      await deriveInSlices(password, parameters, PLATFORM_CLOCK),
       await derivePbkdf2(password, parameters),
     );
   }

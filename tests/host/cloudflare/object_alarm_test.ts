@@ -6,7 +6,7 @@ import { ManualClock } from "../../support/manual_clock.ts";
 import { turn } from "../../support/until.ts";
 
 const alarmOn = (storage, clock, onError = () => {}, retries = { read: () => null, write() {} }) =>
-  new ObjectAlarm({ storage, retries, clock, onError });
+  new ObjectAlarm({ storage, retries, clock, onError, isInSection: () => false });
 const ready = () => Promise.resolve();
 
 /** An alarm on a platform that records its time, relative to the start. */
@@ -110,6 +110,16 @@ Deno.test("ObjectAlarm ends an invocation after 5 minutes, and the next one adop
   slow.resolve(true);
   await second;
   assertEquals([ran, platform.atMs], [["slow", "early", "late"], null]);
+});
+
+Deno.test("ObjectAlarm keeps an alarm for a running task that is no longer due", async () => {
+  const { clock, platform, add, ring } = await setUp();
+  add(1_000, (task) => (task.dueMs = Infinity, new Promise(() => {})));
+  const ringing = ring();
+  await turn();
+  clock.advance(300_000);
+  await ringing;
+  assertEquals(platform.atMs, 301_000);
 });
 
 Deno.test("ObjectAlarm continues a backlog while another task hangs", async () => {

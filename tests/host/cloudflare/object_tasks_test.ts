@@ -2,7 +2,11 @@
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { Budget } from "../../../src/host/cloudflare/alarm/budget.ts";
 import { ObjectNote } from "../../../src/host/cloudflare/store/object_notes.ts";
-import { ObjectPasswords } from "../../../src/host/cloudflare/store/object_passwords.ts";
+import {
+  deriveNoHash,
+  failureStoreOf,
+  rootPasswordOf,
+} from "../../../src/host/cloudflare/store/object_passwords.ts";
 import { ObjectTasks } from "../../../src/host/cloudflare/alarm/object_tasks.ts";
 import { SubclassAlarm } from "../../../src/host/cloudflare/alarm/subclass_alarm.ts";
 import { PLATFORM_CLOCK } from "../../../src/platform/clock.ts";
@@ -35,7 +39,13 @@ function storeOf({ nextDueMs = null, watcherCount = 0, feedCount = 0, hasSockets
 function setUp(declared = null, storage = storageOf()) {
   const client = { clock: PLATFORM_CLOCK, status: {} };
   const onError = (error) => assert(false, error);
-  const tasks = new ObjectTasks({ storage, client, onAlarm() {}, onError });
+  const tasks = new ObjectTasks({
+    storage,
+    client,
+    isInSection: () => false,
+    onAlarm() {},
+    onError,
+  });
   const refresh = () => Promise.resolve();
   const task = {
     name: "task",
@@ -124,7 +134,7 @@ Deno.test("ObjectTasks restores a subclass's alarm when the store opens", async 
   const atMs = Date.now() + HOUR_MS;
   new ObjectNote(storage, "alarm").write(atMs);
   await tasks.attach(storeOf());
-  assertEquals([alarms, await storage.getAlarm()], [[atMs], atMs]);
+  assertEquals([alarms, await tasks.subclassAlarm.getAlarm()], [[atMs], atMs]);
 });
 
 const subclassAlarm = (storage, onAlarm) =>
@@ -177,18 +187,16 @@ Deno.test("ObjectNote.read() takes only a missing table for no value", () => {
   assertThrows(() => new ObjectNote(failingWith("I/O error"), "alarm").read(), Error, "I/O");
 });
 
-Deno.test("ObjectPasswords reports a failure to save failed logins, without failing the login", () => {
+Deno.test("failureStoreOf() reports a failure to save failed logins, without failing the login", () => {
   const errors = [];
-  const passwords = new ObjectPasswords(failingWith("full"), {}, (it) => errors.push(it.message));
-  passwords.serviceOptions.failureStore.save([]);
+  failureStoreOf(failingWith("full"), (it) => errors.push(it.message)).save([]);
   assertEquals(errors, ["full"]);
 });
 
-Deno.test("ObjectPasswords with tokensOnly sets up root once, with a hash that never repeats", async () => {
-  const passwords = new ObjectPasswords({}, { tokensOnly: true, rootPassword: "secret" }, () => {});
-  const { deriveHash } = passwords.serviceOptions;
-  assertEquals(passwords.rootPassword(true), undefined);
-  const hash = async () => String(await deriveHash(passwords.rootPassword(false)));
+Deno.test("rootPasswordOf() with tokensOnly sets up root once, with a hash that never repeats", async () => {
+  const options = { tokensOnly: true, rootPassword: "secret" };
+  assertEquals(rootPasswordOf(options, true), undefined);
+  const hash = async () => String(await deriveNoHash(rootPasswordOf(options, false)));
   assert(await hash() !== await hash());
-  await assertRejects(() => deriveHash("secret"), Error, "tokensOnly");
+  await assertRejects(() => deriveNoHash("secret"), Error, "tokensOnly");
 });

@@ -60,12 +60,18 @@ Deno.test("whileRestoring() keeps other opens and restores out until it ends, ev
 });
 
 Deno.test("restoreIntoStorage() refuses at once only a backup that no full store can have written", async () => {
-  const opened = () => Promise.reject(new Error("admitted"));
-  const target = { storage: {}, options: { quotaBytes: 160 * MIB }, opened };
+  const storage = {
+    sql: {
+      exec() {
+        throw new Error("SQL is not enabled");
+      },
+    },
+  };
   // The quota, its headroom and uncommitted writes, as many tombstones, and the tables.
   const bytesMax = (2 * (160 + 10 + 64) + 64) * MIB;
-  const restore = (byteLength) => restoreIntoStorage(target, new Uint8Array(), byteLength);
-  await assertRejects(() => restore(bytesMax), Error, "admitted");
+  const restore = (byteLength) =>
+    restoreIntoStorage(storage, { quotaBytes: 160 * MIB }, new Uint8Array(), byteLength);
+  await assertRejects(() => restore(bytesMax), Error, "no SQLite storage");
   await assertRejects(() => restore(bytesMax + 1), KvorumError, "quotaBytes");
 });
 

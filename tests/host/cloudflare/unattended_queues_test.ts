@@ -17,7 +17,7 @@ function setUp({ client, member, suspend }) {
     hasHandler: (queue) => queue === "handled",
     onWarning: ({ message }) => warned.push(/"(.*)"/.exec(message)[1]),
   });
-  task.follow(client, member.machine, () => {});
+  task.follow({ clock: client.clock, machine: member.machine }, () => {});
   const check = async (afterMs: number) => {
     suspend(afterMs);
     await task.refresh();

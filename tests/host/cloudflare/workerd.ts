@@ -22,6 +22,8 @@ export class Workerd implements AsyncDisposable {
   log = "";
   /** Further flags of the process, from its next start on. */
   flags: readonly string[] = [];
+  /** The version of the runtime, from its next start on. */
+  version = "1.20261211.1";
   #child: Deno.ChildProcess | null = null;
   #logged: Promise<unknown> = Promise.resolve();
 
@@ -58,7 +60,7 @@ export class Workerd implements AsyncDisposable {
   /** Kills the process if it runs, and starts it again. */
   async restart(): Promise<void> {
     await this.kill();
-    const path = await npmProgram("@cloudflare/workerd-linux-64", "1.20261211.1", "bin/workerd");
+    const path = await npmProgram("@cloudflare/workerd-linux-64", this.version, "bin/workerd");
     const child = this.#child = new Deno.Command(path, {
       args: ["serve", "--experimental", ...this.flags, `${this.directory}/config.capnp`],
       stdin: "null",

@@ -1,7 +1,7 @@
 import type { Engine } from "../engine.ts";
 
 /** The revisions that a store keeps by default. */
-export const RETAINED_REVISIONS = 10_000;
+const RETAINED_REVISIONS = 10_000;
 /** By default, history also takes no more than this fraction of the quota. */
 const HISTORY_FRACTION = 1 / 8;
 

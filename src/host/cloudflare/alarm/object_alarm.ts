@@ -42,6 +42,8 @@ interface AlarmContext {
   /** Keeps the retry delays through hibernation. */
   readonly retries: Pick<ObjectNote<RetryTimes>, "read" | "write">;
   readonly clock: Clock;
+  /** Whether a critical section is open. No task may start inside one. */
+  isInSection(): boolean;
   onError(error: unknown): void;
 }
 
@@ -66,6 +68,11 @@ export class ObjectAlarm {
     return this.#wakeInvocation !== null;
   }
 
+  /** Whether the platform's alarm or a task is due. */
+  get isDue(): boolean {
+    return Math.min(this.#armedMs ?? Infinity, this.#nextAlarmMs()) <= this.#context.clock.wallMs();
+  }
+
   add(task: AlarmTask): void {
     assert(!this.#budgets.has(task), "A task is added once");
     this.#budgets.set(task, new Budget(() => this.update()));
@@ -81,9 +88,11 @@ export class ObjectAlarm {
   /**
    * Call it when a task may be due earlier than before. Safety: it sets the alarm in the same turn, so
    * the platform holds back the response to the write that made the task due until that is durable.
+   *
+   * @param guestDueMs When a write of a guest is due, which the tasks do not know of before its commit.
    */
-  update(): void {
-    this.#arm().catch((error) => {
+  update(guestDueMs = Infinity): void {
+    this.#arm(guestDueMs).catch((error) => {
       if (!this.#isFailing) this.#context.onError(error);
       this.#isFailing = true;
     });
@@ -136,9 +145,9 @@ export class ObjectAlarm {
     else if (mayGiveUp) await storage.deleteAlarm();
   }
 
-  async #arm(): Promise<void> {
-    if (this.#wakeInvocation !== null) return this.#wakeInvocation();
-    const dueMs = this.#nextAlarmMs();
+  async #arm(guestDueMs = Infinity): Promise<void> {
+    if (this.isRinging) return this.#context.isInSection() ? undefined : this.#wakeInvocation?.();
+    const dueMs = Math.min(this.#nextAlarmMs(), guestDueMs);
     if (this.#armedMs === null || dueMs === Infinity) return;
     const nowMs = this.#context.clock.wallMs();
     const atMs = Math.min(Math.max(dueMs, nowMs), nowMs + DELAY_MS_MAX);

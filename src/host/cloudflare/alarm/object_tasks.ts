@@ -1,8 +1,9 @@
+import type { SharedLog } from "../../../backend/serverless/shared_log.ts";
 import { assert } from "../../../base/assert.ts";
+import { sleep } from "../../../base/sleep.ts";
 import type { KvorumClient } from "../../../client/client.ts";
-import type { Machine } from "../../../core/state_machine/machine.ts";
 import { PLATFORM_CLOCK } from "../../../platform/clock.ts";
-import type { AlarmStorage, ObjectStorage } from "../platform.ts";
+import type { ObjectStorage } from "../platform.ts";
 import { ObjectNote } from "../store/object_notes.ts";
 import type { ObjectStore } from "../store/object_store.ts";
 import type { Budget } from "./budget.ts";
@@ -14,6 +15,8 @@ import { TaskSessions } from "./task_sessions.ts";
 const PURGE_DELAY_MS = 3_600_000;
 /** After this many of the platform's six retries, the object sets new alarms instead. */
 const PLATFORM_RETRIES_MAX = 3;
+/** How often a test checks whether an invocation of the alarm has ended. */
+const TEST_POLL_MS = 10;
 
 /** A queue or a schedule that a subclass has declared. */
 export interface DeclaredTask {
@@ -27,7 +30,7 @@ export interface DeclaredTask {
   /** Reads `dueMs` from the store. */
   refresh(client: KvorumClient): Promise<void>;
   /** Starts to keep `dueMs` up to date with a store's writes. @returns the number of its watchers */
-  follow(client: KvorumClient, machine: Machine, onChange: () => void): number;
+  follow?(log: SharedLog, onChange: () => void): number;
   /** Like `AlarmTask.run`. */
   run(client: KvorumClient, budget: Budget): Promise<boolean>;
 }
@@ -37,6 +40,7 @@ interface TasksContext {
   readonly storage: ObjectStorage;
   /** A client that never creates the store. */
   readonly client: KvorumClient;
+  isInSection(): boolean;
   onAlarm(): void | Promise<void>;
   onError(error: unknown): void;
 }
@@ -56,29 +60,28 @@ export class ObjectTasks {
   /** Resolves when the declared tasks know their times in the open store. */
   #refreshed: Promise<unknown> = Promise.resolve();
 
-  /** Redirects the alarm methods of `storage`, so that a subclass cannot replace the store's alarm. */
-  constructor({ storage, client, onAlarm, onError }: TasksContext) {
+  /** Call it before the alarm methods of `storage` are replaced. */
+  constructor({ storage, client, isInSection, onAlarm, onError }: TasksContext) {
     this.#client = client;
     this.alarm = new ObjectAlarm({
-      storage: alarmMethodsOf(storage),
+      storage: {
+        getAlarm: storage.getAlarm.bind(storage),
+        setAlarm: storage.setAlarm.bind(storage),
+        deleteAlarm: storage.deleteAlarm.bind(storage),
+      },
       retries: new ObjectNote(storage, "retries"),
       clock: PLATFORM_CLOCK,
+      isInSection,
       onError,
     });
     this.subclassAlarm = new SubclassAlarm(storage, this.alarm, onAlarm);
     this.#sessions = new TaskSessions(client, storage, onError);
-    this.redirectAlarmOf(storage);
     this.alarm.add(this.subclassAlarm);
     this.alarm.add(this.#sessions);
     this.#addForStore("lease expiry", (store) => this.#expiryDueMs(store), async (store) => {
       await store.runDue();
       return true;
     });
-  }
-
-  /** Makes the alarm methods of storage or of a transaction refer to the subclass's alarm. */
-  redirectAlarmOf(storage: AlarmStorage): void {
-    Object.assign(storage, alarmMethodsOf(this.subclassAlarm));
   }
 
   /** Whether a task of this name is declared. */
@@ -111,7 +114,7 @@ export class ObjectTasks {
     store.log.onChange = update;
     this.#ownWatcherCount = 0;
     for (const task of this.#declared) {
-      this.#ownWatcherCount += task.follow(this.#client, store.log.machine, update);
+      this.#ownWatcherCount += task.follow?.(store.log, update) ?? 0;
     }
     try {
       this.#sessions.load(store.log);
@@ -126,6 +129,33 @@ export class ObjectTasks {
       task.refresh(this.#client).catch(() => task.dueMs = PLATFORM_CLOCK.wallMs())
     )).then(update);
     return store;
+  }
+
+  /**
+   * Safety: sets the alarm in the same commit as each write of a guest, because the object may be reset
+   * before the open store has read that write. After a rollback, a queue merely runs once too often.
+   *
+   * @param isNew Whether the guest has created the store, which starts the schedules.
+   */
+  async followGuest(log: SharedLog, isNew: boolean): Promise<void> {
+    const tasks = this.#declared.filter(({ runsHandlers }) => runsHandlers);
+    const update = log.onChange = () => {
+      // A client that waits for an expiry opens the store when it reconnects.
+      const delayMs = tasks.some(({ awaitsExpiry }) => awaitsExpiry) ? 0 : PURGE_DELAY_MS;
+      const tasksMs = tasks.map(({ dueMs }) => isNew ? 0 : dueMs);
+      this.alarm.update(Math.min((log.nextDueMs ?? Infinity) + delayMs, ...tasksMs));
+    };
+    for (const task of tasks) task.follow?.(log, update);
+    await this.alarm.load();
+    update();
+  }
+
+  /** The subclass's alarm for a test that rings it next, or else the present if other work is due. */
+  async alarmForTest(): Promise<number | null> {
+    while (this.alarm.isRinging) await sleep(PLATFORM_CLOCK, TEST_POLL_MS);
+    await this.reload();
+    const atMs = await this.subclassAlarm.getAlarm();
+    return atMs ?? (this.alarm.isDue ? PLATFORM_CLOCK.wallMs() : null);
   }
 
   /** Reads the alarms from storage again, which a rollback may have changed. */
@@ -186,12 +216,4 @@ export class ObjectTasks {
       this.#declared.some(({ awaitsExpiry }) => awaitsExpiry);
     return isAwaited || this.alarm.isRinging ? nextDueMs : nextDueMs + PURGE_DELAY_MS;
   }
-}
-
-function alarmMethodsOf(storage: AlarmStorage): AlarmStorage {
-  return {
-    getAlarm: storage.getAlarm.bind(storage),
-    setAlarm: storage.setAlarm.bind(storage),
-    deleteAlarm: storage.deleteAlarm.bind(storage),
-  };
 }

@@ -1,14 +1,16 @@
+import type { SharedLog } from "../../../backend/serverless/shared_log.ts";
 import type { KvorumClient } from "../../../client/client.ts";
+import { toInterval } from "../../../client/key_range.ts";
 import { KeyValue } from "../../../client/key_value.ts";
 import type { ClaimedJob } from "../../../client/recipes/jobs/worker/handler.ts";
 import { JobKeys } from "../../../client/recipes/jobs/layout/keys.ts";
 import { nextDueMs } from "../../../client/recipes/jobs/worker/due.ts";
 import { isItemId } from "../../../client/recipes/jobs/layout/queue_items.ts";
 import { checkWorkOptions, work, type WorkOptions } from "../../../client/recipes/jobs/work.ts";
-import type { Machine } from "../../../core/state_machine/machine.ts";
+import { create } from "../../../proto/codec.ts";
 import { type Event, EventType } from "../../../proto/kv.ts";
+import { WatchCreateRequest } from "../../../proto/watch.ts";
 import { type Budget, HANDLER_MS_MAX } from "./budget.ts";
-import { followEvents } from "./follow_events.ts";
 import type { DeclaredTask } from "./object_tasks.ts";
 
 /** The name of the task that runs a queue. */
@@ -43,13 +45,20 @@ export class QueueTask implements DeclaredTask {
     this.#handler = handler;
   }
 
-  follow({ clock }: KvorumClient, machine: Machine, onChange: () => void): number {
+  /** Watches the machine directly, so that the alarm is set before the writer gets its response. */
+  follow({ clock, machine }: SharedLog, onChange: () => void): number {
     const { items, retry, hands } = this.#keys;
-    return followEvents(machine, clock, {
-      ranges: [items.range, { prefix: retry }, { prefix: hands }],
-      onEvent: (event) => this.#note(event, clock.wallMs()),
-      onChange,
-    });
+    const stream = machine.watches.openStream(() => clock.defer(takeEvents));
+    const takeEvents = () => {
+      for (let response = stream.take(); response !== null; response = stream.take()) {
+        for (const event of response.events) this.#note(event, clock.wallMs());
+      }
+      if (stream.ready) clock.after(0, takeEvents);
+      onChange();
+    };
+    const ranges = [items.range, { prefix: retry }, { prefix: hands }];
+    for (const range of ranges) stream.create(create(WatchCreateRequest, toInterval(range)));
+    return ranges.length;
   }
 
   async refresh(client: KvorumClient): Promise<void> {

@@ -34,10 +34,6 @@ export class ScheduleTask implements DeclaredTask {
   }
 
   /** Only a run changes the time, and a run by another process only postpones it. */
-  follow(): number {
-    return 0;
-  }
-
   async refresh(client: KvorumClient): Promise<void> {
     const { dueMs, nowMs } = await new Timetable(client, this.#key, this.#options).read({});
     this.dueMs = dueMs ?? nowMs;

@@ -81,6 +81,12 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
     if (this.#note.read() !== null) this.#store(null);
   }
 
+  /** Makes the alarm due if it is set, for a test that calls `alarm` next. */
+  async makeDue(): Promise<void> {
+    if (await this.getAlarm() !== null) this.#store(PLATFORM_CLOCK.wallMs());
+    this.#alarm.skipRetryDelay(this);
+  }
+
   async run(budget: Budget): Promise<boolean> {
     if (this.needsOwnInvocation && !this.isOwed) budget.isSpent = true;
     else {

@@ -1,7 +1,7 @@
+import type { SharedLog } from "../../../backend/serverless/shared_log.ts";
 import { decodeUtf8 } from "../../../base/utf8.ts";
 import type { KvorumClient } from "../../../client/client.ts";
 import { JobKeys } from "../../../client/recipes/jobs/layout/keys.ts";
-import type { Machine } from "../../../core/state_machine/machine.ts";
 import type { ObjectNote } from "../store/object_notes.ts";
 import type { DeclaredTask } from "./object_tasks.ts";
 
@@ -46,7 +46,7 @@ export class UnattendedQueues implements DeclaredTask {
   }
 
   /** A watcher of all keys would build an event for every put, so this reads the commit's keys. */
-  follow({ clock }: KvorumClient, { store }: Machine, onChange: () => void): number {
+  follow({ clock, machine: { store } }: SharedLog, onChange: () => void): number {
     const onCommit = (revision: number, changes: number) => {
       const keys: string[] = [];
       const reader = store.log.readFrom(revision);
@@ -81,10 +81,10 @@ export class UnattendedQueues implements DeclaredTask {
       ]);
       Object.assign(check, { key: null, atMs: client.clock.wallMs() + CHECK_INTERVAL_MS });
       if (job.count === 0 || claims.count > 0 || this.#context.hasHandler(check.queue)) continue;
-      const message = `jobs have waited in the queue ${JSON.stringify(check.queue)} for ` +
-        `${
-          WAIT_MS_MAX / 60_000
-        } minutes, and no worker takes them; declare a handler with workOnAlarm`;
+      const [queue, minutes] = [JSON.stringify(check.queue), WAIT_MS_MAX / 60_000];
+      const message =
+        `jobs have waited in the queue ${queue} for ${minutes} minutes, and no worker ` +
+        "takes them; declare a handler with workOnAlarm";
       this.#context.onWarning(new Error(message));
     }
     this.#save();

@@ -7,65 +7,48 @@
  * the section has ended. It then reads the log, which holds the guest's entries unless they were undone.
  */
 import { assert } from "../../../base/assert.ts";
-import type { ObjectState, ObjectTransaction } from "../platform.ts";
+import type { HostTransaction } from "../../../client/host_transaction.ts";
+import { KvorumError } from "../../../client/errors.ts";
+import type { ObjectState, ObjectStorage, ObjectTransaction } from "../platform.ts";
 import type { GuestStore } from "./guest_store.ts";
 
 /** What the sections need of their object. */
 interface SectionHost {
   /** Null unless the store is open or opening. Resolves when it is no longer opening. */
   opening(): Promise<unknown> | null;
-  /** Called when the outermost section begins. */
-  onBegun(): void;
   openGuest(): GuestStore;
-  /** Called with the argument of each transaction, before the subclass sees it. */
-  onTransaction(transaction: ObjectTransaction): void;
   /** Called when the outermost section has ended. It must not reject. */
-  onEnded(hasAppended: boolean): Promise<void>;
+  onEnded(hasWritten: boolean): Promise<void>;
 }
+
+/** A transaction's function. It must call `onRollback` before it rolls back by itself. */
+type TransactionWork<T> = (txn: ObjectTransaction, onRollback: () => void) => T | Promise<T>;
 
 /** Tracks the critical sections of an object. */
 export class CriticalSections {
+  /** Whether the constructor or one of its sections is running. */
+  isConstructing = true;
+  /** The innermost transaction that has not ended. */
+  transaction: HostTransaction | null = null;
+  /** See `ConnectionStatus.scopes`. Null outside a section. */
+  scopes: WeakMap<object, object> | null = null;
   readonly #host: SectionHost;
+  readonly #platformBlock: ObjectState["blockConcurrencyWhile"];
+  readonly #platformTransaction: ObjectStorage["transaction"];
   /** The number of open sections, each nested in the one before. */
   #depth = 0;
-  #transactionCount = 0;
   #ended: PromiseWithResolvers<void> | null = null;
   /** Set between the end of a section's function and its commit or rollback. */
   #ending: PromiseWithResolvers<void> | null = null;
   #guest: GuestStore | null = null;
-  #hasAppended = false;
-  /** See `ConnectionStatus.scopes`. Null outside a section. */
-  scopes: WeakMap<object, object> | null = null;
+  #hasWritten = false;
 
-  /** Replaces the methods of `state` that begin a section. */
   constructor(state: ObjectState, host: SectionHost) {
     this.#host = host;
-    const { storage } = state;
-    const transaction = storage.transaction.bind(storage);
-    const block = state.blockConcurrencyWhile.bind(state);
-    storage.transaction = async (work, options) => {
-      // The section would interrupt the open.
-      const opening = this.isOpen ? null : host.opening();
-      if (opening !== null) await opening;
-      return await this.#track((enter) =>
-        transaction((txn) => enter(() => this.#runTransaction(txn, work)), options)
-      );
-    };
-    // A store that opens inside the section, as in a constructor, waits for nothing outside it.
-    state.blockConcurrencyWhile = (work) =>
-      this.#track((enter) =>
-        block(() => host.opening() === null && !this.isOpen ? work() : enter(work))
-      );
-  }
-
-  /** Whether the running code is inside a section. */
-  get isOpen(): boolean {
-    return this.#depth > 0;
-  }
-
-  /** Whether the running code is inside a transaction. */
-  get isInTransaction(): boolean {
-    return this.#transactionCount > 0;
+    this.#platformBlock = state.blockConcurrencyWhile.bind(state);
+    this.#platformTransaction = state.storage.transaction.bind(state.storage);
+    // This section follows those of the subclass's constructor, and precedes the first event.
+    queueMicrotask(() => this.#platformBlock(() => void (this.isConstructing = false)));
   }
 
   /** Resolves when the outermost section has ended. Null outside a section. */
@@ -75,15 +58,35 @@ export class CriticalSections {
 
   /** Returns the guest for a call inside a section, or a promise after which the caller must try again. */
   guest(): GuestStore | Promise<void> {
-    assert(this.isOpen, "A guest serves only calls inside a section");
+    assert(this.#depth > 0, "A guest serves only calls inside a section");
     return this.#ending?.promise ?? (this.#guest ??= this.#host.openGuest());
   }
 
   /** Safety: call it whenever storage may lose what the guest has read or written. */
   dropGuest(): void {
-    this.#hasAppended ||= this.#guest?.hasAppended ?? false;
+    this.#hasWritten ||= this.#guest?.hasWritten ?? false;
     this.#guest?.close();
     this.#guest = null;
+  }
+
+  /** Implements `blockConcurrencyWhile`. */
+  block<T>(work: () => T | Promise<T>): Promise<T> {
+    // A store that opens inside the section, as in a constructor, waits for nothing outside it.
+    const needsGuest = () => this.#depth > 0 || this.#host.opening() !== null;
+    return this.#track((enter) => this.#platformBlock(() => needsGuest() ? enter(work) : work()));
+  }
+
+  /** Implements `storage.transaction`. */
+  async transact<T>(work: TransactionWork<T>, options?: object): Promise<T> {
+    // The section would interrupt the open.
+    const opening = this.#depth > 0 ? null : this.#host.opening();
+    if (opening !== null) await opening;
+    return await this.#track((enter) =>
+      this.#platformTransaction(
+        (txn) => this.#runTransaction((onRollback) => enter(() => work(txn, onRollback))),
+        options,
+      )
+    );
   }
 
   /** @param begin Asks the platform for a section, whose function calls `enter`. */
@@ -97,13 +100,14 @@ export class CriticalSections {
         if (this.#depth++ === 0) {
           this.#ended = Promise.withResolvers();
           this.scopes = new WeakMap();
-          this.#host.onBegun();
         }
         try {
           return await work();
         } finally {
+          // Safety: this lets unawaited operations finish inside the section. A guest needs only
+          // microtasks, and a nested section begins after the last of them.
+          await this.#platformBlock(() => {});
           this.#ending ??= Promise.withResolvers();
-          await this.#guest?.idle();
           this.dropGuest();
         }
       });
@@ -113,22 +117,26 @@ export class CriticalSections {
     }
   }
 
-  async #runTransaction<T>(
-    transaction: ObjectTransaction,
-    work: (transaction: ObjectTransaction) => T | Promise<T>,
-  ): Promise<T> {
-    const rollback = transaction.rollback.bind(transaction);
-    transaction.rollback = () => {
-      this.dropGuest();
-      rollback();
+  /** Safety: an operation that is still running when its transaction ends sends no further request. */
+  async #runTransaction<T>(run: (onRollback: () => void) => Promise<T>): Promise<T> {
+    const outer = this.transaction;
+    const [ended, undone] = [new AbortController(), new AbortController()];
+    this.transaction = {
+      ended: ended.signal,
+      undone: outer === null ? undone.signal : AbortSignal.any([undone.signal, outer.undone]),
     };
-    this.#host.onTransaction(transaction);
-    this.#transactionCount++;
-    try {
-      return await work(transaction);
-    } finally {
-      this.#transactionCount--;
-    }
+    const end = (isUndone: boolean) => {
+      if (ended.signal.aborted) return;
+      this.transaction = outer;
+      this.dropGuest();
+      const message = "storage.transaction ended before this operation, which began in it";
+      ended.abort(new KvorumError("ABORTED", message));
+      if (isUndone) undone.abort();
+    };
+    const [outcome] = await Promise.allSettled([run(() => end(true))]);
+    end(outcome.status === "rejected");
+    if (outcome.status === "rejected") throw outcome.reason;
+    return outcome.value;
   }
 
   async #leave(): Promise<void> {
@@ -136,11 +144,10 @@ export class CriticalSections {
     this.#ending?.resolve();
     this.#ending = null;
     if (--this.#depth > 0) return;
-    const hasAppended = this.#hasAppended;
-    this.#hasAppended = false;
+    const hasWritten = this.#hasWritten;
+    this.#hasWritten = false;
     this.#ended?.resolve();
-    this.#ended = null;
-    this.scopes = null;
-    await this.#host.onEnded(hasAppended);
+    this.#ended = this.scopes = null;
+    await this.#host.onEnded(hasWritten);
   }
 }

@@ -1,9 +1,9 @@
 import { hmac } from "@noble/hashes/hmac.js";
 import { sha512 } from "@noble/hashes/sha2.js";
 import { derivePbkdf2, type HashParameters } from "../../../api/auth/password_hash.ts";
+import type { Clock } from "../../../base/clock.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { encodeUtf8 } from "../../../base/utf8.ts";
-import { PLATFORM_CLOCK } from "../../../platform/clock.ts";
 
 /** A few milliseconds of work. It is a count, because the hosted clock stands still while code runs. */
 const SLICE_ITERATIONS = 500;
@@ -20,14 +20,15 @@ const FIRST_BLOCK = Uint8Array.of(0, 0, 0, 1);
 export async function deriveHash(
   password: string,
   parameters: HashParameters,
+  clock: Clock,
 ): Promise<Uint8Array> {
   // The runtime's own PBKDF2 blocks too, so queued logins must not run back to back.
-  await sleep(PLATFORM_CLOCK, PAUSE_MS);
+  await sleep(clock, PAUSE_MS);
   try {
     return await derivePbkdf2(password, parameters);
   } catch (error) {
     if (!(error instanceof Error && /iteration counts above/.test(error.message))) throw error;
-    return await deriveInSlices(password, parameters);
+    return await deriveInSlices(password, parameters, clock);
   }
 }
 
@@ -35,13 +36,14 @@ export async function deriveHash(
 export async function deriveInSlices(
   password: string,
   { salt, iterations }: HashParameters,
+  clock: Clock,
 ): Promise<Uint8Array> {
   const keyed = hmac.create(sha512, encodeUtf8(password));
   const scratch = keyed.clone();
   const block = scratch.update(salt).update(FIRST_BLOCK).digest();
   const hash = block.slice();
   for (let done = 1; done < iterations; done++) {
-    if (done % SLICE_ITERATIONS === 0) await sleep(PLATFORM_CLOCK, PAUSE_MS);
+    if (done % SLICE_ITERATIONS === 0) await sleep(clock, PAUSE_MS);
     keyed._cloneInto(scratch).update(block).digestInto(block);
     for (let at = 0; at < hash.length; at++) hash[at] ^= block[at];
   }

@@ -1,6 +1,6 @@
 /** Checks logins against the option `rootPassword`, for an object that has no store. */
 import { sha512 } from "@noble/hashes/sha2.js";
-import { LoginThrottle, networkOf } from "../../../api/auth/login_throttle.ts";
+import { type FailureStore, LoginThrottle, networkOf } from "../../../api/auth/login_throttle.ts";
 import { type DeriveHash, PasswordHashes } from "../../../api/auth/password_hash.ts";
 import { rpcError } from "../../../api/errors.ts";
 import { type AuthService, SMALL_LOGIN_BYTES_MAX } from "../../../api/services/auth_service.ts";
@@ -10,8 +10,7 @@ import { ROOT } from "../../../core/state_machine/auth/auth_table.ts";
 import { PLATFORM_CLOCK } from "../../../platform/clock.ts";
 import { PLATFORM_PRNG } from "../../../platform/prng.ts";
 import type { ObjectOptions } from "../options.ts";
-import type { ObjectStorage } from "../platform.ts";
-import { failureStoreOf, tokensOnlyError } from "./object_passwords.ts";
+import { tokensOnlyError } from "./object_passwords.ts";
 
 /** Safety: a check takes as long as a hash in the hosted runtime, which limits the rate of guesses. */
 const CHECK_MS = 1_000;
@@ -21,20 +20,13 @@ const ESCAPE_BYTES = 6;
 /** Serves a login. */
 export type Authenticate = AuthService["authenticate"];
 
-/** What logins are checked with. */
-interface LoginContext {
-  readonly storage: ObjectStorage;
-  /** With their defaults. */
-  readonly options: ObjectOptions;
-  readonly createAndLogIn: Authenticate;
-  onError(error: unknown): void;
-}
-
 /** Returns a method that throttles logins as a store does, and passes on only root's. */
 export function firstLogin(
-  { storage, options: { rootPassword, tokensOnly }, createAndLogIn, onError }: LoginContext,
+  { rootPassword, tokensOnly }: ObjectOptions,
+  failures: FailureStore,
+  createAndLogIn: Authenticate,
 ): Authenticate {
-  const throttle = new LoginThrottle(PLATFORM_CLOCK, failureStoreOf(storage, onError));
+  const throttle = new LoginThrottle(PLATFORM_CLOCK, failures);
   // No hash is stored, so it need not be expensive.
   const digest: DeriveHash = (password, { salt }) =>
     Promise.resolve(sha512.create().update(salt).update(encodeUtf8(password)).digest());

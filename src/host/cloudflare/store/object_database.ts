@@ -8,14 +8,14 @@ import type { Clock } from "../../../base/clock.ts";
 import { messageOf } from "../../../base/error_message.ts";
 import { PAGED_LEVEL } from "../../../base/level.ts";
 import { KvorumError } from "../../../client/errors.ts";
-import { memoryBytesMaxOf, type ObjectOptions } from "../options.ts";
+import type { ObjectOptions } from "../options.ts";
 import type { ObjectStorage } from "../platform.ts";
 import { storageDriver } from "./storage_driver.ts";
 
-/** The names of the store's tables begin with this. */
-const PREFIX = "kvorum:default:";
 /** Shorter than a client's default deadline, so that the client learns the cause. */
 const OPEN_MS_MAX = 5_000;
+/** The default and the highest quota of release 0.4. Up to these, a store that it can read stays so. */
+const MEMORY_BYTES = { default: 16 * 1_048_576, max: 32 * 1_048_576 };
 
 /** The stores that have stopped so that the next open converts them. Eviction only delays that. */
 const outgrown = new WeakSet<ObjectStorage>();
@@ -43,13 +43,14 @@ export function pagingPolicyOf(storage: ObjectStorage, options: ObjectOptions): 
   if (restoring.has(storage)) {
     throw new KvorumError("UNAVAILABLE", "The store is being restored", { retryable: true });
   }
-  const { cacheBytes, featureLevel } = options;
+  const { cacheBytes, featureLevel, quotaBytes } = options;
+  const byteLength = quotaBytes === undefined ? MEMORY_BYTES.default : MEMORY_BYTES.max;
   const isAsked = featureLevel !== undefined && featureLevel >= PAGED_LEVEL;
   return {
     cacheBytes,
     isDefault: isAsked || featureLevel === undefined,
     converts: outgrown.has(storage) || isAsked,
-    memoryLimit: { byteLength: memoryBytesMaxOf(options), onReached: () => outgrown.add(storage) },
+    memoryLimit: { byteLength, onReached: () => outgrown.add(storage) },
   };
 }
 
@@ -69,23 +70,23 @@ export function isOutgrown(storage: ObjectStorage): boolean {
 }
 
 /** Whether a store has been created. It writes nothing. If storage fails, an open reports the cause. */
-export function hasStore({ sql }: ObjectStorage): boolean {
+export function hasStore({ sql }: ObjectStorage, name = "default"): boolean {
+  const prefix = `kvorum:${name}:`;
   try {
-    const [head] = sql.exec(`SELECT json FROM "${PREFIX}head"`).toArray();
+    const [head] = sql.exec(`SELECT json FROM "${prefix}head"`).toArray();
     return !String(head?.json).includes('"snapshot":null');
   } catch (error) {
+    if (!/no such table/.test(messageOf(error))) return true;
     // A store that has lost only this table is corrupt.
-    return !/no such table/.test(messageOf(error)) || tablesOf(sql).some(isStoreTable);
+    const tables = sql.exec("SELECT name FROM sqlite_master WHERE type = 'table'").toArray();
+    return tables.some((table) => String(table.name).startsWith(prefix));
   }
 }
 
-function tablesOf(sql: ObjectStorage["sql"]): string[] {
-  const rows = sql.exec("SELECT name FROM sqlite_master WHERE type = 'table'").toArray();
-  return rows.map(({ name }) => String(name));
-}
-
-function isStoreTable(name: string): boolean {
-  return name.startsWith(PREFIX);
+/** Returns a test for whether the store is still missing, which reads nothing once it has been created. */
+export function whileMissing(storage: ObjectStorage, name?: string): () => boolean {
+  let isMissing = true;
+  return () => isMissing &&= !hasStore(storage, name);
 }
 
 /** Runs `restore` with the object's database, which nothing else can open meanwhile. */

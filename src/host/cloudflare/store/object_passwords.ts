@@ -1,41 +1,24 @@
-import type { PasswordOptions } from "../../../api/services/auth_service.ts";
 import type { FailureStore, SavedFailures } from "../../../api/auth/login_throttle.ts";
 import { GrpcCode, RpcError } from "../../../base/rpc_error.ts";
-import { deriveHash } from "./derive_hash.ts";
 import { ObjectNote } from "./object_notes.ts";
 import type { ObjectOptions } from "../options.ts";
 import type { ObjectStorage } from "../platform.ts";
 
 const HASH_BYTES = 64;
 
-/** How a Durable Object hashes passwords and remembers failed logins. */
-export class ObjectPasswords {
-  /** For the store's services. */
-  readonly serviceOptions: Partial<PasswordOptions>;
-  readonly #options: ObjectOptions;
-  /** With `tokensOnly`, the password that stands for none. No client ever learns it. */
-  readonly #placeholder = crypto.randomUUID();
+/** Safety: with `tokensOnly`, the password that stands for none. No client ever learns it. */
+let placeholder: string | undefined;
 
-  constructor(storage: ObjectStorage, options: ObjectOptions, onError: (error: unknown) => void) {
-    this.#options = options;
-    this.serviceOptions = options.tokensOnly === true
-      ? { deriveHash: (password) => this.#withoutHash(password) }
-      : { deriveHash, failureStore: failureStoreOf(storage, onError) };
-  }
+/** The password with which to set up root, if any. */
+export function rootPasswordOf(options: ObjectOptions, isAuthEnabled: boolean): string | undefined {
+  if (options.tokensOnly !== true) return options.rootPassword;
+  return isAuthEnabled ? undefined : placeholder ??= crypto.randomUUID();
+}
 
-  /** The password with which to set up root, if any. */
-  rootPassword(isAuthEnabled: boolean): string | undefined {
-    if (this.#options.tokensOnly !== true) return this.#options.rootPassword;
-    return isAuthEnabled ? undefined : this.#placeholder;
-  }
-
-  /** Gives root random bytes, which match no password and which a later `rootPassword` replaces. */
-  #withoutHash(password: string): Promise<Uint8Array> {
-    if (password === this.#placeholder) {
-      return Promise.resolve(crypto.getRandomValues(new Uint8Array(HASH_BYTES)));
-    }
-    return Promise.reject(tokensOnlyError());
-  }
+/** The hash with `tokensOnly`: random bytes, which match no password and which `rootPassword` replaces. */
+export function deriveNoHash(password: string): Promise<Uint8Array> {
+  if (password !== placeholder) return Promise.reject(tokensOnlyError());
+  return Promise.resolve(crypto.getRandomValues(new Uint8Array(HASH_BYTES)));
 }
 
 /** Keeps the counts of failed logins in an object's storage. */

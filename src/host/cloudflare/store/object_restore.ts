@@ -14,14 +14,6 @@ import type { ObjectStorage } from "../platform.ts";
 /** Users and the results that are kept for retries are in a backup, but not part of the quota. */
 const TABLES_BYTES_MAX = 64 * 1_048_576;
 
-/** The object that a backup is restored into. */
-interface RestoreTarget {
-  readonly storage: ObjectStorage;
-  readonly options: ObjectOptions;
-  /** Waits for an open in progress, and resolves with the store if it is open. */
-  opened(): Promise<{ close(): Promise<void> } | null>;
-}
-
 /**
  * Streams a backup into empty storage.
  *
@@ -29,18 +21,15 @@ interface RestoreTarget {
  * @throws {KvorumError} with code `RESOURCE_EXHAUSTED` if no store with this quota can have written it
  */
 export async function restoreIntoStorage(
-  { storage, options, opened }: RestoreTarget,
+  storage: ObjectStorage,
+  options: ObjectOptions,
   backup: BackupSource,
   byteLength: number,
 ): Promise<void> {
   const { quotaBytes } = storeOptionsOf(options, undefined);
   checkSize(byteLength, quotaBytes);
-  await whileRestoring(storage, options, async (database) => {
-    const previous = await opened();
-    // Safety: a store whose storage was deleted may still be open, and would write to the new pages.
-    if (previous !== null && await database.readSnapshot() === null) await previous.close();
-    await restoreStore(withinQuota(chunksOf(backup), quotaBytes), { database });
-  });
+  const chunks = withinQuota(chunksOf(backup), quotaBytes);
+  await whileRestoring(storage, options, (database) => restoreStore(chunks, { database }));
 }
 
 /** Passes chunks on until their total size is more than a store with this quota can have written. */

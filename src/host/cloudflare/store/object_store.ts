@@ -1,16 +1,11 @@
 import { NO_LEASES } from "../../../backend/backend.ts";
-import { BodyIntake } from "../../../api/gateway/body_intake.ts";
-import { createServices, type Services } from "../../../api/services/services.ts";
+import type { Services } from "../../../api/services/services.ts";
 import { type FetchHandler, ServingStack } from "../../../api/serving_stack.ts";
 import type { MultiplexLimits } from "../../../api/websocket/limits.ts";
-import { forCaller } from "../../serverless/caller_error.ts";
-import type { StoreEvent } from "../../../backend/serverless/events.ts";
 import { KvorumError } from "../../../client/errors.ts";
 import { OutsideAccess } from "../../serverless/outside_access.ts";
-import { applyRootPassword } from "../../serverless/root_user.ts";
-import { SharedLog } from "../../../backend/serverless/shared_log.ts";
+import type { SharedLog } from "../../../backend/serverless/shared_log.ts";
 import type { Stoppable } from "../../../base/clock.ts";
-import { REQUEST_BYTES_LIMIT } from "../../../base/limits.ts";
 import { setRemote } from "../../../base/remote.ts";
 import type { Channel } from "../../../net/channel/channel.ts";
 import { PLATFORM_CLOCK } from "../../../platform/clock.ts";
@@ -20,15 +15,16 @@ import { BindingServer } from "./binding_server.ts";
 import { HibernatingClock } from "./hibernating_clock.ts";
 import { HibernatingSockets, respondToPings, type SocketChannel } from "./hibernating_sockets.ts";
 import type { CriticalSections } from "./critical_sections.ts";
-import { logSettingsOf, objectDatabase } from "./object_database.ts";
+import { objectDatabase, whileMissing } from "./object_database.ts";
 import { fencedDriver } from "./storage_driver.ts";
-import { ObjectPasswords } from "./object_passwords.ts";
-import { type ObjectOptions, storeOptionsOf } from "../options.ts";
-import type { ObjectSocket, ObjectState } from "../platform.ts";
-import { createSha256 } from "../../../platform/sha256.ts";
+import {
+  INTAKE_BYTES_MAX,
+  type ObjectContext,
+  openInstance,
+  type StoreInstance,
+} from "./store_instance.ts";
+import type { ObjectSocket } from "../platform.ts";
 
-/** The requests that are still arriving may take this much of the isolate's 128 MB. */
-export const INTAKE_BYTES_MAX = 16 * 1_048_576;
 /** The limits of each WebSocket. */
 export const SOCKET_LIMITS: Partial<MultiplexLimits> = {
   callBytesMax: 4 * 1_048_576,
@@ -41,15 +37,6 @@ const PROGRESS_DELAY_MS = 250;
 /** Below a second, so that the timer is not lazy and fires before the object hibernates. */
 const EARLY_SNAPSHOT_MS = 500;
 
-/** What an object is constructed with. */
-export interface ObjectContext {
-  readonly state: ObjectState;
-  readonly env: unknown;
-  /** As the subclass gave them, without defaults. */
-  readonly options: ObjectOptions;
-  readonly dashboard: (rest: FetchHandler) => FetchHandler;
-}
-
 /** What a store is opened with. */
 interface StoreContext extends ObjectContext {
   readonly sections: CriticalSections;
@@ -60,15 +47,15 @@ interface StoreContext extends ObjectContext {
 
 /** The open store of a Durable Object: its log, services and connections, until it hibernates. */
 export class ObjectStore {
-  readonly #log: SharedLog;
-  readonly #services: Services;
+  readonly log: SharedLog;
+  readonly services: Services;
+  readonly binding: BindingServer;
   readonly #clock: HibernatingClock;
-  readonly #binding: BindingServer;
   readonly #bindingSockets: HibernatingSockets;
   readonly #outsideSockets: HibernatingSockets;
   readonly #serveOutside: FetchHandler;
   readonly #deleted: AbortSignal;
-  readonly #closeDeleted = () => this.#log.close();
+  readonly #closeDeleted = () => this.log.close();
   /** The revision that watchers were last told of. */
   #reportedRevision: number;
   #progressTimer: Stoppable | null = null;
@@ -79,62 +66,43 @@ export class ObjectStore {
 
   /** @throws if the options are invalid, or the storage is unusable or corrupt */
   static async open(context: StoreContext): Promise<ObjectStore> {
-    const { state: { storage }, sections, deleted, newClusterId } = context;
-    const options = storeOptionsOf(context.options, context.env);
+    const { state: { storage }, options, sections, deleted, newClusterId } = context;
     const clock = new HibernatingClock(PLATFORM_CLOCK);
-    const driver = fencedDriver(storage, sections, deleted);
-    const database = objectDatabase(storage, context.options, driver);
-    const given = logSettingsOf(options, database, clock);
-    // The work that a deletion interrupts has not failed.
-    const onEvent = (event: StoreEvent) => deleted.aborted || given.onEvent(event);
-    const settings = { ...given, onEvent, newClusterId };
-    const reportError = (error: unknown) => onEvent({ type: "internalError", error });
-    const passwords = new ObjectPasswords(storage, options, reportError);
+    const driver = fencedDriver(storage, sections, deleted, whileMissing(storage));
     const hold = clock.hold();
-    let log: SharedLog | null = null;
     try {
-      log = await SharedLog.open({
-        ...settings,
+      const instance = await openInstance(context, {
+        database: objectDatabase(storage, options, driver),
+        clock,
+        newClusterId,
         earlySnapshotMs: EARLY_SNAPSHOT_MS,
         signal: deleted,
+        // The work that a deletion interrupts has not failed.
+        isReported: () => !deleted.aborted,
       });
-      const services = createServices(log, {
-        // The log enforces the limit, with an error that names it.
-        requestBytesMax: REQUEST_BYTES_LIMIT,
-        createSha256,
-        intake: new BodyIntake(clock, INTAKE_BYTES_MAX),
-        ...passwords.serviceOptions,
-        onInternalError: (error) => reportError(error.cause ?? error),
-      });
-      const rootPassword = passwords.rootPassword(log.machine.auth.isEnabled);
-      await applyRootPassword(log, services, rootPassword, settings.onEvent);
+      if (deleted.aborted) await instance.log.close();
       deleted.throwIfAborted();
-      return new ObjectStore(context, log, services, clock, options);
+      return new ObjectStore(context, instance, clock);
     } catch (error) {
-      await log?.close();
-      if (deleted.aborted) {
-        throw new KvorumError("UNAVAILABLE", "The store was deleted", { retryable: true });
-      }
-      throw forCaller("open the store", error);
+      if (!deleted.aborted) throw error;
+      throw new KvorumError("UNAVAILABLE", "The store was deleted", { retryable: true });
     } finally {
       hold.stop();
     }
   }
 
   private constructor(
-    { state, dashboard, deleted }: StoreContext,
-    log: SharedLog,
-    services: Services,
+    { state, options, dashboard, deleted }: StoreContext,
+    { log, services }: StoreInstance,
     clock: HibernatingClock,
-    options: ObjectOptions,
   ) {
-    this.#log = log;
-    this.#services = services;
+    this.log = log;
+    this.services = services;
     this.#deleted = deleted;
     deleted.addEventListener("abort", this.#closeDeleted);
     this.#clock = clock;
     this.#reportedRevision = log.machine.store.revision;
-    this.#binding = new BindingServer(log, services);
+    this.binding = new BindingServer(log, services);
     const inside = new ServingStack(services, [], SOCKET_LIMITS);
     this.dial = () => inside.sockets.connect();
     const outside = new OutsideAccess(log, services, options, {
@@ -156,14 +124,6 @@ export class ObjectStore {
     });
   }
 
-  get log(): SharedLog {
-    return this.#log;
-  }
-
-  get auth(): Services["auth"] {
-    return this.#services.auth;
-  }
-
   /** Whether the store has closed because the object's storage was deleted. */
   get wasDeleted(): boolean {
     return this.#deleted.aborted;
@@ -179,7 +139,7 @@ export class ObjectStore {
     this.#onEvent();
     const ticket = request.headers.get(TICKET_HEADER);
     if (ticket !== null) {
-      if (this.#binding.redeem(ticket)) return this.#bindingSockets.accept(request, "");
+      if (this.binding.redeem(ticket)) return this.#bindingSockets.accept(request, "");
       return invalidTicketResponse();
     }
     setRemote(request, { address: addressOf(request), certificateName: "" });
@@ -196,12 +156,7 @@ export class ObjectStore {
   /** Serves calls of a Worker that holds the binding. */
   call(client: bigint, calls: readonly BindingCall[]): Promise<BindingResult[]> {
     this.#onEvent();
-    return this.#binding.serve(client, calls);
-  }
-
-  /** Returns a ticket for one WebSocket with full access. */
-  issueTicket(): string {
-    return this.#binding.issueTicket();
+    return this.binding.serve(client, calls);
   }
 
   /** The channel of a socket that has an event, or undefined if its connection has ended. */
@@ -213,20 +168,20 @@ export class ObjectStore {
   /** Applies the entries that a `GuestStore` has committed. */
   async catchUp(): Promise<void> {
     this.#onEvent();
-    await this.#log.linearize(NO_LEASES);
+    await this.log.linearize(NO_LEASES);
     // This sets aside the reserve for full storage, which a guest cannot write.
-    this.#log.hasSpaceFor(1);
+    this.log.hasSpaceFor(1);
   }
 
   /** Expires the leases that are due. */
   runDue(): Promise<void> {
     this.#onEvent();
-    return this.#log.runDue();
+    return this.log.runDue();
   }
 
   /** Closes the store and its connections. */
   async close(): Promise<void> {
-    await this.#log.close();
+    await this.log.close();
     await this.closed;
   }
 
@@ -242,9 +197,9 @@ export class ObjectStore {
    */
   #reportProgress(): void {
     this.#progressTimer = null;
-    const { revision } = this.#log.machine.store;
-    const isBusy = this.#log.counts().proposalsPending > 0;
-    if (revision !== this.#reportedRevision) this.#services.watch.notifyProgress();
+    const { revision } = this.log.machine.store;
+    const isBusy = this.log.counts().proposalsPending > 0;
+    if (revision !== this.#reportedRevision) this.services.watch.notifyProgress();
     this.#reportedRevision = revision;
     if (isBusy) this.#onEvent();
   }

@@ -31,13 +31,9 @@ import { type Authenticate, firstLogin } from "./first_login.ts";
 import { HibernatingClock } from "./hibernating_clock.ts";
 import { HibernatingSockets, respondToPings, type SocketChannel } from "./hibernating_sockets.ts";
 import { logSettingsOf, objectDatabase } from "./object_database.ts";
-import {
-  addressOf,
-  INTAKE_BYTES_MAX,
-  invalidTicketResponse,
-  type ObjectContext,
-  SOCKET_LIMITS,
-} from "./object_store.ts";
+import { failureStoreOf } from "./object_passwords.ts";
+import { addressOf, invalidTicketResponse, SOCKET_LIMITS } from "./object_store.ts";
+import { INTAKE_BYTES_MAX, type ObjectContext } from "./store_instance.ts";
 
 /** Takes the place of a store that does not exist. Safety: it authenticates no caller. */
 export class StandIn {
@@ -58,7 +54,11 @@ export class StandIn {
     const database = objectDatabase(state.storage, context.options);
     const { prng, onEvent } = logSettingsOf(options, database, this.#clock);
     const onError = (error: unknown) => onEvent({ type: "internalError", error });
-    const authenticate = firstLogin({ storage: state.storage, options, onError, createAndLogIn });
+    const authenticate = firstLogin(
+      options,
+      failureStoreOf(state.storage, onError),
+      createAndLogIn,
+    );
     this.clusterId = prng.id();
     const services = refusingServices(this.clusterId, this.#clock, authenticate, onError);
     const hasAuthentication = options.rootPassword !== undefined || options.tokensOnly === true;

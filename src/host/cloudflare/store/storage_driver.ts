@@ -19,27 +19,24 @@ export function storageDriver(storage: ObjectStorage): SoleSqlDriver {
       throw new DatabaseRejectedError(`Cloudflare reports: ${messageOf(cause)}`, { cause });
     }
   };
+  const runNow: SoleSqlDriver["runNow"] = (mode, work) => {
+    try {
+      return mode === "read" ? work(query) : storage.transactionSync(() => work(query));
+    } catch (error) {
+      throw classify(error);
+    }
+  };
   return {
     kind: "Durable Object",
     isExclusive: true,
     billsRows: true,
     async transaction(mode, work) {
-      try {
-        const result = mode === "read" ? work(query) : storage.transactionSync(() => work(query));
-        // Requests that arrive during this wait share the next append.
-        await storage.sync();
-        return result;
-      } catch (error) {
-        throw classify(error);
-      }
+      const result = runNow(mode, work);
+      // Requests that arrive during this wait share the next append.
+      await storage.sync();
+      return result;
     },
-    runNow(mode, work) {
-      try {
-        return mode === "read" ? work(query) : storage.transactionSync(() => work(query));
-      } catch (error) {
-        throw classify(error);
-      }
-    },
+    runNow,
     watch: () => ({ stop() {} }),
     close() {},
   };
@@ -53,6 +50,7 @@ export function fencedDriver(
   storage: ObjectStorage,
   sections: { readonly ended: Promise<void> | null },
   deleted: AbortSignal,
+  isCreating: () => boolean,
 ): SoleSqlDriver {
   const driver = storageDriver(storage);
   const requireNotDeleted = () => {
@@ -63,7 +61,8 @@ export function fencedDriver(
     async transaction(mode, work) {
       while (sections.ended !== null) await sections.ended;
       requireNotDeleted();
-      return await driver.transaction(mode, work);
+      // Safety: without a sync, creation takes one turn, so no section begins in the middle of it.
+      return isCreating() ? driver.runNow(mode, work) : await driver.transaction(mode, work);
     },
     runNow(mode, work) {
       requireNotDeleted();
@@ -79,11 +78,13 @@ export function fencedDriver(
  */
 export function guestDriver(
   storage: ObjectStorage,
-  { isClosed, writesPages }: { isClosed(): boolean; readonly writesPages: boolean },
+  guest: { readonly isClosed: boolean; hasWritten: boolean },
+  mayWritePages: () => boolean,
 ): SoleSqlDriver {
   const driver = storageDriver(storage);
   const run: SoleSqlDriver["runNow"] = (mode, work) => {
-    if (isClosed()) throw new DatabaseRejectedError("the transaction has ended");
+    if (guest.isClosed) throw new DatabaseRejectedError("the transaction has ended");
+    guest.hasWritten ||= mode === "write";
     try {
       return driver.runNow(mode, work);
     } catch (cause) {
@@ -95,7 +96,7 @@ export function guestDriver(
     ...driver,
     transaction: (mode, work) => new Promise((resolve) => resolve(run(mode, work))),
     runNow(mode, work) {
-      if (mode === "write" && !writesPages) throw pagesRefusedError();
+      if (mode === "write" && !mayWritePages()) throw pagesRefusedError();
       return run(mode, work);
     },
   };

@@ -1,4 +1,5 @@
 import { invalidArgument, waitOf } from "../../../arguments.ts";
+import { boundWait } from "../../../host_transaction.ts";
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
 import { compare, op, type Operation } from "../../../txn.ts";
 import type { KeyValue } from "../../../key_value.ts";
@@ -83,6 +84,7 @@ export class DeadLetters {
    * @returns false if there is no such dead letter
    */
   async requeue(id: string, options: WaitOptions = {}): Promise<boolean> {
+    options = boundWait(this.#client, options);
     const kv = await this.#client.get(this.#keyOf(id), waitOf(options));
     if (kv === null) return false;
     const { jobId, name, trace } = kv.json<JobRecord>();
@@ -100,6 +102,7 @@ export class DeadLetters {
    * @returns false if there is no such dead letter
    */
   async delete(id: string, options: WaitOptions = {}): Promise<boolean> {
+    options = boundWait(this.#client, options);
     const kv = await this.#client.get(this.#keyOf(id), waitOf(options));
     if (kv === null) return false;
     return await this.#remove(

@@ -1,5 +1,6 @@
 /** Empties a queue, one page of jobs per transaction. */
 import { invalidArgument, waitOf, warnOfNames } from "../../../arguments.ts";
+import { boundWait } from "../../../host_transaction.ts";
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
 import type { Data } from "../../../data.ts";
 import type { KeyValue } from "../../../key_value.ts";
@@ -35,7 +36,7 @@ export async function purgeJobs(
   if (state !== undefined && !STATES.includes(state)) {
     throw invalidArgument("state", state, "waiting, delayed or dead");
   }
-  const purge = new Purge(client, keys, waitOf(options));
+  const purge = new Purge(client, keys, boundWait(client, waitOf(options)));
   const dueEnd = keys.firstDueAfter(client.clock.wallMs());
   const { dead, ready, scheduled } = keys;
   const includes = (each: JobState) => state === undefined || state === each;

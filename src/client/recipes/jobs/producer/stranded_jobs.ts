@@ -6,6 +6,7 @@
 import { assert } from "../../../../base/assert.ts";
 import { prefixEnd } from "../../../../base/bytes.ts";
 import { waitOf, warnOfNames } from "../../../arguments.ts";
+import { boundWait } from "../../../host_transaction.ts";
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
 import { type Data, toBytes } from "../../../data.ts";
 import type { KeyValue } from "../../../key_value.ts";
@@ -97,7 +98,7 @@ export async function adoptStranded(
 ): Promise<number> {
   warnOfNames(options, ["filter"]);
   const { filter = () => true } = options;
-  const wait = waitOf(options);
+  const wait = boundWait(client, waitOf(options));
   let adopted = 0;
   for (const prefix of [keys.legacy.prefix, keys.items.prefix]) {
     const found: KeyValue[] = [];

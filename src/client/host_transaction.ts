@@ -1,0 +1,25 @@
+/** A storage transaction of a Durable Object, whose rollback undoes the calls that were made in it. */
+export interface HostTransaction {
+  /** Aborts when it commits or rolls back. */
+  readonly ended: AbortSignal;
+  /** Aborts when it rolls back, or a transaction around it does. */
+  readonly undone: AbortSignal;
+}
+
+/** The part of a client that knows its host's transactions. */
+export interface MayBeInTransaction {
+  readonly status: { transaction?(): HostTransaction | null };
+}
+
+/**
+ * Returns the options for all requests of an operation that begins now.
+ * Safety: inside a host's transaction they abort at its end, so that no write outlives a rollback.
+ */
+export function boundWait<O extends { readonly signal?: AbortSignal | undefined }>(
+  { status }: MayBeInTransaction,
+  options: O,
+): O {
+  const ended = status.transaction?.()?.ended;
+  if (ended === undefined) return options;
+  return { ...options, signal: options.signal ? AbortSignal.any([options.signal, ended]) : ended };
+}
