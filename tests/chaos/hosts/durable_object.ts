@@ -1,9 +1,10 @@
-/** A Durable Object in workerd, with a paged store. */
+/** A Durable Object in workerd, with a paged store. Half of its clients use transactions. */
 import { Workerd } from "../../host/cloudflare/workerd.ts";
 import { bundleProgram } from "../../support/bundle_program.ts";
 import { sleep } from "../../support/sleep.ts";
 import type { Host, Route, RunningHost } from "../host.ts";
 import { lostReplies, ProxyLink, silence } from "./links.ts";
+import { TransactionTransport } from "./object_transactions.ts";
 import { bundleWithPrevious } from "./previous_release.ts";
 import { FREEZE_MS, FULL_MS, started } from "./servers.ts";
 
@@ -13,6 +14,8 @@ const ROLLBACKS = 10;
 class RunningObject implements RunningHost {
   readonly workerd: Workerd;
   readonly links: readonly ProxyLink[];
+  readonly transactions = { started: 0, pending: 0 };
+  #routeCount = 0;
 
   constructor(workerd: Workerd) {
     this.workerd = workerd;
@@ -32,7 +35,9 @@ class RunningObject implements RunningHost {
   }
 
   route(): Route {
-    return { endpoints: [this.links[0].url] };
+    if (this.#routeCount++ % 2 === 0) return { endpoints: [this.links[0].url] };
+    const transport = new TransactionTransport(this.workerd.url, this.links[0], this.transactions);
+    return { endpoints: [], transport };
   }
 
   directRoute(): Route {
@@ -95,7 +100,9 @@ export const DURABLE_OBJECT: Host<RunningObject> = {
       const problems = object.takeProblems().filter((text) => !/full|space/i.test(text));
       for (const problem of problems) findings.report(problem);
     },
-    async undoneWrite(object, { truth, kvorum, findings }) {
+    async undoneWrite(object, { truth, kvorum, findings, until }) {
+      const count = object.transactions.started + ROLLBACKS;
+      await until("calls inside transactions", () => object.transactions.started >= count);
       const report = ({ name }) => findings.report(`a client saw ${name}, which was rolled back`);
       const watch = truth.watch({ prefix: "undone/" });
       await watch.opened();
