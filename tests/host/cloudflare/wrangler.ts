@@ -4,7 +4,7 @@ import { tempDirectory } from "../../support/temp_directory.ts";
 import { until } from "../../support/until.ts";
 
 /** Wrangler must contact no service of Cloudflare's. */
-const OFFLINE = {
+export const OFFLINE: Readonly<Record<string, string>> = {
   WRANGLER_SEND_METRICS: "false",
   WRANGLER_SEND_ERROR_REPORTS: "false",
   WRANGLER_HIDE_BANNER: "true",
