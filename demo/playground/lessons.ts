@@ -9,21 +9,46 @@ interface Lesson {
   readonly task: string;
   /** The explanation of what happens. */
   readonly why: string;
+  /** Whether an application uses the cluster during this step. */
+  readonly showsApplication?: boolean;
   /** Does the task for the user. */
   readonly act?: (playground: Playground, now: Moment, write: OnWrite) => void | Promise<void>;
   /** Whether the expected change has happened since the lesson began. */
   readonly isDone: (began: Moment, now: Moment) => boolean;
 }
 
-/** Raft in six steps. Ref: Ongaro's thesis, chapter 3. */
+/** What an application gets, and then how Raft provides it. Ref: Ongaro's thesis, chapter 3. */
 export const LESSONS: readonly Lesson[] = [
+  {
+    title: "A lock and a job survive a crash",
+    task: "Your application holds a lock and runs a job. Select the filled circle and press Kill.",
+    why: "The leader died, and the application only waited. It kept its lock and lost no job.",
+    showsApplication: true,
+    act: (playground, now) => {
+      const leader = leaderOf(now);
+      if (leader !== null) playground.kill(leader.name);
+    },
+    isDone: (_began, now) =>
+      now.replicas.some(({ state, term }) =>
+        state === "stopped" && term < (leaderOf(now)?.term ?? 0)
+      ),
+  },
   {
     title: "Leader election",
     task: "",
-    why:
-      "Each circle is a member with its own storage, running in your browser. A member that wins " +
-      "three of the five votes becomes the leader. Each term has its own colour.",
+    why: "Each circle is a member with its own storage, running in your browser. When heartbeats " +
+      "stop, a member with every committed entry wins three of the five votes, and leads a new " +
+      "term. Each term has its own colour.",
     isDone: (_began, now) => leaderOf(now) !== null,
+  },
+  {
+    title: "Restart the old leader",
+    task: "Start the member that you killed.",
+    why: "It recovers from disk and follows the new leader, which sends it the entries it missed.",
+    act: (playground, now) => {
+      for (const { name, state } of now.replicas) if (state === "stopped") playground.start(name);
+    },
+    isDone: (_began, now) => isConverged(now),
   },
   {
     title: "Replicate a write",
@@ -31,30 +56,10 @@ export const LESSONS: readonly Lesson[] = [
     why: "The leader sends the entry to all followers. Once three of five have it on disk, it is " +
       "committed and the client gets its response.",
     act: async (_playground, now, write) => {
-      const name = firstRunning(now);
+      const name = (leaderOf(now) ?? running(now)[0])?.name;
       if (name !== undefined) await write(name, "greeting", "hello");
     },
     isDone: (began, now) => running(now).every(({ revision }) => revision > newestRevision(began)),
-  },
-  {
-    title: "Kill the leader",
-    task: "Select the filled circle and press Kill.",
-    why: "Heartbeats stop, so a follower times out and starts an election in a new term. Only a " +
-      "member with every committed entry can win.",
-    act: (playground, now) => {
-      const leader = leaderOf(now);
-      if (leader !== null) playground.kill(leader.name);
-    },
-    isDone: (began, now) => (leaderOf(now)?.term ?? 0) > newestTerm(began),
-  },
-  {
-    title: "Restart it",
-    task: "Start the member that you killed.",
-    why: "It recovers from disk and follows the new leader, which sends it the entries it missed.",
-    act: (playground, now) => {
-      for (const { name, state } of now.replicas) if (state === "stopped") playground.start(name);
-    },
-    isDone: (_began, now) => isConverged(now),
   },
   {
     title: "Partition the network",
@@ -83,10 +88,6 @@ export const LESSONS: readonly Lesson[] = [
 
 function running({ replicas }: Moment): Moment["replicas"] {
   return replicas.filter(({ state }) => state === "running");
-}
-
-function firstRunning(now: Moment): string | undefined {
-  return running(now)[0]?.name;
 }
 
 function newestTerm({ replicas }: Moment): number {

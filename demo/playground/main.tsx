@@ -36,7 +36,7 @@ function PlaygroundPage(): VNode {
   };
   const writeAt = (name: string, key: string, value: string) => {
     setCode(putting(key, value));
-    return write(playground.client(name), name, key, value, setProgress);
+    return write(playground, name, key, value, setProgress);
   };
   const selected = chosen ?? leaderOf(latest)?.name ?? latest.replicas[0].name;
   const replica = latest.replicas.find(({ name }) => name === selected)!;

@@ -1,4 +1,5 @@
-import { type KvorumClient, KvorumError, OutcomeUnknownError } from "@kvorum/kvorum/client";
+import { KvorumError, OutcomeUnknownError } from "@kvorum/kvorum/client";
+import type { Playground } from "./playground.ts";
 
 /** Twice the longest election, and short enough to wait for when there is no quorum. */
 const DEADLINE_MS = 8_000;
@@ -14,13 +15,14 @@ export type OnWrite = (member: string, key: string, value: string) => Promise<vo
 
 /** Writes a key through one member and reports the progress. An empty value deletes the key. */
 export async function write(
-  client: KvorumClient,
+  playground: Playground,
   member: string,
   key: string,
   value: string,
   report: (news: WriteProgress) => void,
 ): Promise<void> {
   report({ state: "waiting", text: `Writing ${key} through ${member}…` });
+  const [client, delayMs] = [playground.client(member), playground.delayMs];
   const beganMs = performance.now();
   const options = { deadlineMs: DEADLINE_MS };
   try {
@@ -28,10 +30,16 @@ export async function write(
       ? await client.delete(key, options)
       : await client.put(key, value, options);
     const tookMs = Math.round(performance.now() - beganMs);
-    report({ state: "confirmed", text: `Committed at revision ${revision} in ${tookMs} ms` });
+    report({ state: "confirmed", text: committed(revision, tookMs, delayMs) });
   } catch (error) {
     report({ state: "failed", text: explain(error, member) });
   }
+}
+
+/** The playground slows its network so that messages can be seen, which takes most of a write's time. */
+function committed(revision: number, tookMs: number, delayMs: number): string {
+  const time = delayMs === 0 ? `in ${tookMs} ms` : `in slow motion: each hop takes ${delayMs} ms`;
+  return `Committed at revision ${revision} ${time}`;
 }
 
 function explain(error: unknown, member: string): string {

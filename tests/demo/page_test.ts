@@ -29,8 +29,20 @@ Deno.test("The playground page teaches Raft and is accessible", { ignore }, asyn
       .map((part) => part.className)`);
   const code = () => page.locator(".code-panel pre").last().innerText();
 
+  await t.step("opens with a lock and a job that survive the leader", async () => {
+    const application = page.locator(".application");
+    await application.getByText("running, attempt 1").waitFor({ timeout: 60_000 });
+    const [token] = /token \d+/.exec(await application.innerText())!;
+    await press("Do it for me");
+    await application.getByText("done in attempt 1").waitFor({ timeout: 60_000 });
+    assertStringIncludes(await application.innerText(), `still held, with fencing ${token}`);
+    await member(/stopped/).waitFor();
+    assertEquals(await cutOff(), []);
+    await picture(page, "playground_opening");
+  });
+
   await t.step("leads through all lessons, on one laptop screen", async () => {
-    await leader.waitFor();
+    await press("Next");
     await press("Next");
     for (let last = await heading(); last !== "Tour complete"; last = await heading()) {
       await press("Do it for me");
@@ -124,9 +136,8 @@ Deno.test("The playground page teaches Raft and is accessible", { ignore }, asyn
 
   await t.step("resets to an empty cluster", async () => {
     await press("Reset");
-    await page.getByRole("heading", { name: "Leader election" }).waitFor();
+    await page.getByText(/held, with fencing token 2$/).waitFor({ timeout: 60_000 });
     await page.getByRole("button", { name: "Write" }).click();
-    await page.getByText("Committed at revision 2 ").waitFor();
     await page.getByRole("button", { name: "greeting at e: hello" }).waitFor();
   });
 
@@ -136,6 +147,7 @@ Deno.test("The playground page teaches Raft and is accessible", { ignore }, asyn
     assertEquals(await axeViolations(page), []);
     await page.setViewportSize({ width: 360, height: 740 });
     assert(!await isTooWide(page));
+    assert(await page.locator("body > header p").isVisible());
     for (const name of ["Write", "Kill", "Heal all links", "Start clients"]) {
       const button = page.getByRole("button", { name, exact: true });
       await button.evaluate((element) => element.scrollIntoView());

@@ -2,6 +2,7 @@ import { assertEquals } from "@std/assert";
 import * as snippets from "../../demo/playground/snippets.ts";
 import * as kvorum from "../../mod.ts";
 import { TestCluster } from "../../src/testing/mod.ts";
+import { tempDirectory } from "../support/temp_directory.ts";
 import { until } from "../support/until.ts";
 
 Deno.test("The playground's client code runs against a cluster", async () => {
@@ -40,4 +41,15 @@ Deno.test("The playground's client code runs against a cluster", async () => {
   await until(async () => (await kvorum.status(client)).leader === heir.id);
   await client.close();
   await watched;
+});
+
+Deno.test("The program in the playground's guide runs", async () => {
+  const guide = Deno.readTextFileSync(new URL("../../demo/playground/guide.html", import.meta.url));
+  const directory = tempDirectory();
+  const program = /<pre[^>]*>(import[^]*?)<\/pre>/.exec(guide)[1]
+    .replace(/"(@kvorum[^"]+)"/g, (_, name) => JSON.stringify(import.meta.resolve(name)))
+    .replace('"app.db"', JSON.stringify(`${directory}/app.db`))
+    .replace("console.log", "printed.push");
+  Deno.writeTextFileSync(`${directory}/main.js`, `export const printed = [];\n${program}`);
+  assertEquals((await import(`file://${directory}/main.js`)).printed, ["ann"]);
 });

@@ -101,6 +101,10 @@ Deno.test("the manual's site", { ignore: lacks("chromium") }, async (t) => {
       await page.goto(url + path);
       assert(!await isTooWide(page), path);
     }
+    await page.goto(`${url}start/hosts.html`);
+    const table = page.locator(".vp-doc table").first();
+    assert(await table.evaluate((it) => it.scrollWidth <= it.clientWidth), "The hosts are cut off");
+    await picture(page, "hosts_phone");
     await page.setViewportSize(LAPTOP);
   });
 

@@ -27,7 +27,9 @@ export function KeysPanel({ playground, moment, onWrite }: KeysPanelProps): VNod
     }
   }, [moment]);
   const columns = replicas.map((replica) => ({ replica, keys: past.at(replica.revision) }));
-  const names = [...new Set(columns.flatMap(({ keys }) => [...keys?.values.keys() ?? []]))].sort();
+  // The records that a queue keeps for itself are too long for the table.
+  const names = [...new Set(columns.flatMap(({ keys }) => [...keys?.values.keys() ?? []]))]
+    .filter((name) => !name.startsWith("__")).sort();
 
   return (
     <section class="keys" aria-labelledby="keys-title">

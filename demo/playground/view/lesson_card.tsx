@@ -4,6 +4,7 @@ import { useState } from "preact/hooks";
 import { LESSONS } from "../lessons.ts";
 import type { Playground } from "../playground.ts";
 import type { OnWrite } from "../writes.ts";
+import { ApplicationState } from "./application_state.tsx";
 
 export interface LessonCardProps {
   readonly playground: Playground;
@@ -35,6 +36,7 @@ export function LessonCard({ playground, moment, onWrite }: LessonCardProps): VN
       </ol>
       <h2 id="lesson-title">{lesson.title}</h2>
       {lesson.task !== "" && <p class={isDone ? "task done" : "task"}>{lesson.task}</p>}
+      {lesson.showsApplication && <ApplicationState {...{ playground, moment, isDone }} />}
       <p class="why" aria-live="polite">{isDone || lesson.task === "" ? lesson.why : ""}</p>
       <div class="actions">
         {!isDone && lesson.act !== undefined && (
