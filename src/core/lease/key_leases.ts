@@ -59,13 +59,7 @@ export function resetKeyLease(
 ): void {
   if (leases.get(id)?.ttlSeconds === ttlSeconds) return void leases.renew(id);
   leases.detach(id, key);
-  dropIfEmpty(leases, id);
+  leases.removeEmpty(id);
   leases.grant(id, ttlSeconds);
   leases.attach(id, key);
-}
-
-/** Removes a lease if it exists and has no key. */
-export function dropIfEmpty(leases: Leases, id: LeaseId): void {
-  // A paged table removes the lease only once its keys have been iterated.
-  if (leases.get(id)?.keyCount === 0) Array.from(leases.revoke(id)!);
 }

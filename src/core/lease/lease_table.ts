@@ -206,6 +206,11 @@ export class LeaseTable implements Leases {
     return this.remove(id) ? keys : null;
   }
 
+  /** Removes a lease if it exists and has no key. */
+  removeEmpty(id: LeaseId): void {
+    if (this.get(id)?.keyCount === 0) this.remove(id);
+  }
+
   /** Like `revoke`, for a caller that finds the keys itself. Returns whether the lease existed. */
   remove(id: LeaseId): boolean {
     const lease = this.#leases.get(id);

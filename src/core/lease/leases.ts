@@ -86,6 +86,8 @@ export interface Leases {
    * which then stays due for expiry.
    */
   revoke(id: LeaseId): Iterable<Uint8Array> | null;
+  /** Removes a lease if it exists and has no key. */
+  removeEmpty(id: LeaseId): void;
   /** Attaches `key` to a lease. The lease must exist, and the key must not be attached to any. */
   attach(id: LeaseId, key: Uint8Array): void;
   /** Detaches `key` from lease `id`, if it is attached to it. */

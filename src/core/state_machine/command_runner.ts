@@ -11,7 +11,7 @@ import {
   type RequestIdentity,
 } from "../../proto/command.ts";
 import { Login } from "../../proto/login.ts";
-import { dropIfEmpty, isLeaseOfKey } from "../lease/key_leases.ts";
+import { isLeaseOfKey } from "../lease/key_leases.ts";
 import { applyCommand, decodeResponse, encodeResponse } from "./apply_command.ts";
 import type { UserRights } from "./auth/user_rights.ts";
 import { IDENTITY_RESPONSE_BYTES_MAX, type IdentityTable } from "./identity_table.ts";
@@ -85,7 +85,7 @@ export class CommandRunner {
 
   #run(kind: CommandKind, body: Uint8Array, user: UserRights | null): CommandResult {
     const outcome = applyCommand(this.#state, kind, body, user);
-    while (this.#leftLeases.length > 0) dropIfEmpty(this.#state.leases, this.#leftLeases.pop()!);
+    while (this.#leftLeases.length > 0) this.#state.leases.removeEmpty(this.#leftLeases.pop()!);
     const { revision } = this.#state.store;
     if (typeof outcome === "string") return { reason: outcome, response: null, revision };
     if (outcome instanceof PartialResponse) {

@@ -297,15 +297,18 @@ export class PagedLeases implements Leases {
     return lease === null ? null : this.#revoke(lease);
   }
 
+  removeEmpty(id: LeaseId): void {
+    const lease = this.get(id);
+    if (lease?.keyCount !== 0) return;
+    this.#beginRevocation(lease);
+    this.#endRevocation(id);
+  }
+
   *#revoke(lease: Lease): Iterable<Uint8Array> {
-    const { id, ttlSeconds, endsMs, keyCount } = lease;
-    if (ttlSeconds !== ENDING) {
-      this.counts.revoked++;
-      if (endsMs <= this.#clockMs) this.counts.expired++;
-    }
+    const { id, ttlSeconds, keyCount } = lease;
+    this.#beginRevocation(lease);
     const mayFit = ttlSeconds !== ENDING && keyCount * KEY_OVERHEAD_BYTES <= ATOMIC_BYTES_MAX;
     let bytesLeft = mayFit ? ATOMIC_BYTES_MAX : SLICE_BYTES;
-    this.#removeDeadline(lease);
     for (const key of this.keysInOrder(id)) {
       if (bytesLeft <= 0) {
         const ending = this.#write(id, ENDING, ENDING);
@@ -315,6 +318,18 @@ export class PagedLeases implements Leases {
       yield key;
     }
     assert(keyCount === 0 || lease.keyCount === 0, "A revoked lease's keys must be deleted");
+    this.#endRevocation(id);
+  }
+
+  #beginRevocation(lease: Lease): void {
+    if (lease.ttlSeconds !== ENDING) {
+      this.counts.revoked++;
+      if (lease.endsMs <= this.#clockMs) this.counts.expired++;
+    }
+    this.#removeDeadline(lease);
+  }
+
+  #endRevocation(id: LeaseId): void {
     this.#tree.remove(leaseKey(id));
     this.#observer?.revoked();
   }
