@@ -249,4 +249,44 @@ export const JOB_MUTANTS: readonly Mutant[] = [
       "get() finds a delayed job that an earlier release wrote behind many others",
     ],
   },
+  {
+    "name": "with Next: a lost response leaves its jobs claimed",
+    "file": "client/recipes/jobs/worker/next_claimer.ts",
+    "search": "error instanceof OutcomeUnknownError && round.free > 0",
+    "replace": "false",
+    "caughtBy": [
+      "client/recipes/job_next_test.ts",
+      "a worker frees the jobs of a Next whose retry has reached an older server",
+    ],
+  },
+  {
+    "name": "with Next: a full worker takes a wake-up",
+    "file": "client/recipes/jobs/worker/worker.ts",
+    "search": "isEnding || this.#slots.free === 0;",
+    "replace": "isEnding;",
+    "caughtBy": [
+      "client/recipes/job_next_test.ts",
+      "a worker without a free slot does not take the wake-up of one that has room",
+    ],
+  },
+  {
+    "name": "with Next: a job falls due by the server's clock",
+    "file": "client/recipes/jobs/worker/next_claimer.ts",
+    "search": "skewMs: this.#skewMs",
+    "replace": "skewMs: 0",
+    "caughtBy": [
+      "client/recipes/job_next_test.ts",
+      "a job falls due by its worker's clock, also after the worker has reconnected",
+    ],
+  },
+  {
+    "name": "with Next: an idle worker's client keeps its timer",
+    "file": "client/transport/pending_call.ts",
+    "search": "this.byteLength > 0 && awaitsEvent(this.method)",
+    "replace": "false",
+    "caughtBy": [
+      "client/recipes/job_next_test.ts",
+      "a client without pings holds no timer for an idle worker",
+    ],
+  },
 ];
