@@ -13,8 +13,15 @@ import type { KeyFile, KeyFileEntry } from "./key_file.ts";
 const BATCH_BYTES_MAX = 524_288;
 /** Attempts to write a batch whose keys other clients keep changing. */
 const BATCH_ATTEMPTS_MAX = 10;
+/** Attempts to read the TTL of a key whose lease other clients keep replacing. */
+const TTL_ATTEMPTS_MAX = 100;
+/** The shortest TTL of a leased key in a file. */
+const TTL_SECONDS_MIN = 1;
 
-/** Yields the keys of ascending ranges at one revision. Keys whose lease has expired are left out. */
+/**
+ * Yields every key of ascending ranges at one revision. Leases have no history, so a TTL is the time
+ * that is left when its key is yielded.
+ */
 export async function* exportKeys(
   client: KvorumClient,
   ranges: readonly KeyRange[],
@@ -22,20 +29,47 @@ export async function* exportKeys(
 ): AsyncGenerator<KeyFileEntry> {
   if (ranges.length === 0) return;
   const { revision } = await client.range(ranges[0], { ...options, countOnly: true });
-  const ttls = new Map<bigint, number>([[0n, 0]]);
+  const ttls = new Map<bigint, number | null>();
   for (const range of ranges) {
     for await (
       const { key, value, lease } of streamRange(client, range, { ...options, revision })
     ) {
-      let ttlSeconds = ttls.get(lease);
-      if (ttlSeconds === undefined) {
-        // A TTL of 0 would mean "no lease" in the file.
-        ttlSeconds = (await client.leases.state(lease, options)).remainingSeconds || 1;
-        ttls.set(lease, ttlSeconds);
-      }
-      if (ttlSeconds >= 0) yield { key, value, ttlSeconds };
+      if (!ttls.has(lease)) ttls.set(lease, await ttlOfLease(client, lease, options));
+      // Safety: the end of a lease is not the end of its key. Each expiring put replaces the lease.
+      yield { key, value, ttlSeconds: ttls.get(lease) ?? await ttlOfKey(client, key, options) };
     }
   }
+}
+
+/** A lease's TTL as a file states it, where 0 means "no lease". Null if the lease has ended. */
+async function ttlOfLease(
+  client: KvorumClient,
+  lease: bigint,
+  wait: WaitOptions,
+): Promise<number | null> {
+  if (lease === 0n) return 0;
+  const { remainingSeconds } = await client.leases.state(lease, wait);
+  return remainingSeconds < 0 ? null : Math.max(TTL_SECONDS_MIN, remainingSeconds);
+}
+
+/** The TTL that a key has now, as a file states it. A key that has gone gets the shortest. */
+async function ttlOfKey(client: KvorumClient, key: Uint8Array, wait: WaitOptions): Promise<number> {
+  try {
+    const found = await client.getWithTtl(key, wait);
+    if (found === null) return TTL_SECONDS_MIN;
+    return found.remainingSeconds === null ? 0 : Math.max(TTL_SECONDS_MIN, found.remainingSeconds);
+  } catch (error) {
+    if (!(error instanceof KvorumError && error.code === "UNIMPLEMENTED")) throw error;
+  }
+  // etcd and servers before 0.6.0 need two requests, between which the lease may end again.
+  for (let attempt = 0, endedLease = null; attempt < TTL_ATTEMPTS_MAX; attempt++) {
+    const kv = await client.get(key, wait);
+    if (kv === null || kv.lease === endedLease) return TTL_SECONDS_MIN;
+    const ttlSeconds = await ttlOfLease(client, kv.lease, wait);
+    if (ttlSeconds !== null) return ttlSeconds;
+    endedLease = kv.lease;
+  }
+  throw new KvorumError("ABORTED", "other clients keep replacing the lease of an exported key");
 }
 
 /** The entries of a file, with `prefix` in place of the file's own. */

@@ -77,9 +77,11 @@ async function list(invocation: Invocation): Promise<number> {
   );
   invocation.printTable(
     ["LEASE", "TTL", "REMAINING", "KEYS"],
-    ids.map((id, i) => {
+    ids.flatMap((id, i) => {
       const { ttlSeconds, remainingSeconds, keys } = states[i];
-      return [formatId(id), `${ttlSeconds}s`, `${remainingSeconds}s`, String(keys.length)];
+      // The lease has ended since it was listed.
+      if (remainingSeconds < 0) return [];
+      return [[formatId(id), `${ttlSeconds}s`, `${remainingSeconds}s`, String(keys.length)]];
     }),
   );
   return 0;
