@@ -150,7 +150,9 @@ async function prepareVerification({ env, truth, findings }: Setting): Promise<W
       const isCutShort = results.some(({ name, verdict, checked }) =>
         verdict === "inconclusive" && checked >= GUARANTEES[name].checksMin
       );
-      if (isCutShort) findings.report("a watch has not caught up a minute after the last fault");
+      if (isCutShort) {
+        findings.report("a watch lags or a key has not expired, a minute after the last fault");
+      }
     },
   };
 }

@@ -2,9 +2,12 @@
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { connect } from "../../src/client/mod.ts";
 import { postgresIgnored, PostgresServer } from "../backend/serverless/postgres_server.ts";
+import { Authority, writeFiles } from "../support/certificate_authority.ts";
+import { EtcdProcess } from "../support/etcd_process.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { runKvorum } from "../support/kvorum_command.ts";
-import { LocalCluster } from "../support/local_cluster.ts";
+import { ETCD, LocalCluster } from "../support/local_cluster.ts";
+import { lacks } from "../support/programs.ts";
 import { kvorumCommand, SERVER_RUNTIME } from "../support/server_runtime.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { until } from "../support/until.ts";
@@ -35,6 +38,7 @@ Deno.test("kvorum verify passes a cluster while it is restarted and compacted", 
     leader.start();
   });
   assertEquals(stdout.match(/ ok +\d+/g)?.length, 7, stdout);
+  for (const url of urls) assertMatch(stdout, new RegExp(`^${url} +\\d\\d+$`, "m"));
   assertEquals(await countKeys(), 0);
 
   await t.step("and deletes its keys on Ctrl-C", async () => {
@@ -47,6 +51,37 @@ Deno.test("kvorum verify passes a cluster while it is restarted and compacted", 
     assertMatch(new TextDecoder().decode(stdout), /Inconclusive/);
     assertEquals([code, await countKeys()], [2, 0]);
   });
+});
+
+Deno.test("kvorum verify passes etcd, also with TLS", { ignore: lacks("etcd") }, async () => {
+  const authority = await Authority.create("etcd");
+  const { certFile, keyFile, trustedCaFile } = await writeFiles(
+    tempDirectory(),
+    await authority.issue(),
+    authority,
+  );
+  const [plainUrl, secureUrl] = freePorts(2).map((port, i) =>
+    `${i === 0 ? "http" : "https"}://127.0.0.1:${port}`
+  );
+  await using cluster = new LocalCluster(3, [], ETCD);
+  await using _secure = await EtcdProcess.start([
+    `--listen-client-urls=${plainUrl},${secureUrl}`,
+    `--cert-file=${certFile}`,
+    `--key-file=${keyFile}`,
+    `--trusted-ca-file=${trustedCaFile}`,
+    "--client-cert-auth",
+  ]);
+  await cluster.start();
+  const runs = await Promise.all([
+    verify(["--endpoints", cluster.members.map(({ clientUrl }) => clientUrl).join()]),
+    verify([
+      `--endpoints=${secureUrl}`,
+      `--cacert=${trustedCaFile}`,
+      `--cert=${certFile}`,
+      `--key=${keyFile}`,
+    ]),
+  ]);
+  for (const { stdout } of runs) assertEquals(stdout.match(/ ok +\d+/g)?.length, 7, stdout);
 });
 
 Deno.test("kvorum verify is inconclusive if no server responds", async () => {

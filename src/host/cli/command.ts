@@ -1,6 +1,7 @@
 import {
   connect,
   type Credentials,
+  FetchTransport,
   type KvorumClient,
   type WaitOptions,
 } from "../../client/mod.ts";
@@ -15,7 +16,7 @@ import {
 import type { CommandHelp } from "../flags/help_page.ts";
 import type { CommandLine } from "./command_line.ts";
 import { CREDENTIAL_FLAGS } from "./credentials.ts";
-import { endpointOf, tlsOf, webSocketsOf } from "./endpoint.ts";
+import { endpointOf, fetchOf, httpUrlOf, tlsOf, webSocketsOf } from "./endpoint.ts";
 import { type Cell, formatTable, type Json, type Style, styled } from "./output.ts";
 import type { Terminal } from "./terminal.ts";
 
@@ -112,6 +113,16 @@ export class Invocation implements AsyncDisposable {
     const list = endpoints.map((text) => endpointOf(text, tls !== null));
     const options = { deadlineMs: this.#deadlineMs, ...webSocketsOf(tls) };
     const client = connect(list, { ...options, ...this.#credentials });
+    this.#clients.push(client);
+    return client;
+  }
+
+  /** Like `client`, over the JSON gateway, which etcd serves too. */
+  httpClient(endpoints: readonly string[] = this.endpoints): KvorumClient {
+    const tls = tlsOf(this.flags);
+    const list = endpoints.map((text) => httpUrlOf(endpointOf(text, tls !== null)));
+    const transport = new FetchTransport(list, { ...fetchOf(tls), ...this.#credentials });
+    const client = connect(list, { deadlineMs: this.#deadlineMs, transport });
     this.#clients.push(client);
     return client;
   }

@@ -1,5 +1,7 @@
+import type { IncomingMessage } from "node:http";
 import process from "node:process";
-import type { ConnectOptions } from "../../client/mod.ts";
+import { Readable } from "node:stream";
+import type { ConnectOptions, FetchTransportOptions } from "../../client/mod.ts";
 import { endpointUrl } from "../../client/transport/endpoints.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { CommandError } from "../../base/command_error.ts";
@@ -50,6 +52,37 @@ export function webSocketsOf(tls: TlsClientOptions | null): Pick<ConnectOptions,
       return new DialledWebSocket(channel) as unknown as WebSocket;
     },
   };
+}
+
+/** The option of a `FetchTransport` that applies TLS settings, which `fetch` does not take. */
+export function fetchOf(tls: TlsClientOptions | null): Pick<FetchTransportOptions, "fetch"> {
+  if (tls === null) return {};
+  const { ca, cert, key } = tls;
+  return {
+    async fetch(request) {
+      if (!request.url.startsWith("https:")) return await fetch(request);
+      const [https, body] = await Promise.all([import("node:https"), request.text()]);
+      const { url, method, signal } = request;
+      const options = {
+        ca,
+        cert,
+        key,
+        method,
+        signal,
+        headers: Object.fromEntries(request.headers),
+      };
+      const incoming = await new Promise<IncomingMessage>((resolve, reject) =>
+        https.request(url, options, resolve).on("error", reject).end(body)
+      );
+      const stream = Readable.toWeb(incoming) as unknown as ReadableStream<Uint8Array>;
+      return new Response(stream, { status: incoming.statusCode! });
+    },
+  };
+}
+
+/** The HTTP URL of an endpoint, which may lack a scheme or have a WebSocket's. */
+export function httpUrlOf(endpoint: string): string {
+  return endpoint.includes("://") ? endpoint.replace(/^ws/, "http") : `http://${endpoint}`;
 }
 
 /** Validates an endpoint, and adds `https://` if TLS is configured. @throws {CommandError} */

@@ -1,7 +1,7 @@
 /** `kvorum verify`: checks the guarantees of a running deployment with the workloads of `../verify/`. */
 import { CommandError } from "../../base/command_error.ts";
 import { formatId } from "../../base/ids.ts";
-import { type KvorumClient, KvorumError } from "../../client/mod.ts";
+import { type KvorumClient, KvorumError, status } from "../../client/mod.ts";
 import { parseBackend, STORE_FLAGS } from "../flags/backend_flags.ts";
 import { durationFlag, numberFlag, textFlag } from "../flags/flags.ts";
 import { verdictOf } from "../verify/guarantees.ts";
@@ -15,6 +15,8 @@ const REQUESTS_MAX = 200_000;
 /** After the run, the store has this long to come back for the last write, and then the clean-up. */
 const RECOVERY_MS = 30_000;
 const PROGRESS_INTERVAL_MS = 1_000;
+/** If no WebSocket opens within this time, the command checks whether the server is etcd. */
+const WEB_SOCKET_PROBE_MS = 1_000;
 
 /** A client, and for `--backend` the end of its instance. */
 export interface Participant {
@@ -35,8 +37,19 @@ async function verify(invocation: Invocation): Promise<number> {
   const count = flags.number("clients");
   const backend = parseBackend(flags, []);
   if (backend === null) {
-    const participants = Array.from({ length: count }, () => ({ client: invocation.client() }));
-    return await verifyWith(invocation, participants);
+    const connect = await isEtcd(invocation)
+      ? (endpoints?: readonly string[]) => invocation.httpClient(endpoints)
+      : (endpoints?: readonly string[]) => invocation.client(endpoints);
+    const pinned = new Map<string, KvorumClient>();
+    const endpoints = new Map(invocation.endpoints.map((it) => [endpointName(it), it]));
+    if (endpoints.size > 1) { for (const [name, it] of endpoints) pinned.set(name, connect([it])); }
+    // At least one client fails over, and so keeps the record complete.
+    const length = Math.max(1, count - pinned.size);
+    return await verifyWith(
+      invocation,
+      Array.from({ length }, () => ({ client: connect() })),
+      pinned,
+    );
   }
   await using resources = new AsyncDisposableStack();
   // The database drivers would slow down every other command.
@@ -49,10 +62,32 @@ async function verify(invocation: Invocation): Promise<number> {
   return instances === null ? EXIT_CODES.inconclusive : await verifyWith(invocation, instances);
 }
 
+/** Whether the endpoints lack Kvorum's WebSocket protocol, and serve etcd's JSON gateway. */
+async function isEtcd(invocation: Invocation): Promise<boolean> {
+  const wait = { ...invocation.wait, deadlineMs: WEB_SOCKET_PROBE_MS };
+  await using overWebSocket = invocation.client();
+  await Promise.allSettled([status(overWebSocket, wait)]);
+  if (overWebSocket.status.state === "connected") return false;
+  await using overHttp = invocation.httpClient();
+  try {
+    return (await status(overHttp, invocation.wait)).level === 0;
+  } catch (error) {
+    if (!(error instanceof KvorumError)) throw error;
+    // etcd may reject the user, or show its status only to root. `prepare` reports other errors.
+    return ["INVALID_ARGUMENT", "PERMISSION_DENIED"].includes(error.code);
+  }
+}
+
+/** An endpoint without the credentials and the query that its URL may have. */
+function endpointName(endpoint: string): string {
+  return endpoint.replace(/[?#].*/s, "").replace(/(?<=^|\/\/)[^/]*@/, "");
+}
+
 /** Runs the workloads, cleans up and prints the report. @returns the exit code */
 export async function verifyWith(
   invocation: Invocation,
   participants: readonly Participant[],
+  pinned: ReadonlyMap<string, KvorumClient> = new Map(),
 ): Promise<number> {
   const { flags, terminal } = invocation;
   const clients = participants.map(({ client }) => client);
@@ -62,6 +97,7 @@ export async function verifyWith(
   const activity = new Activity(invocation);
   const verification = new Verification({
     clients,
+    pinned,
     prefix,
     requestsPerSecond: flags.number("rate"),
     prng,
@@ -95,7 +131,10 @@ export async function verifyWith(
       isClean = await cleanUp(invocation, clients, prefix);
     },
   );
-  printReport(invocation, { results, activity, prefix, isClean });
+  const endpoints = [...pinned.keys()].map((endpoint) => (
+    { endpoint, responses: verification.responseCount(endpoint) }
+  ));
+  printReport(invocation, { results, endpoints, activity, prefix, isClean });
   return EXIT_CODES[verdictOf(results)];
 }
 
@@ -146,8 +185,8 @@ export const VERIFY_COMMAND: Command = {
   description:
     "Runs concurrent clients that write, read, watch and lock a few keys under a new prefix, and " +
     "checks every result. It injects no faults, never compacts, and deletes its keys at the end. " +
-    "At feature level 5 it also checks counters; it never raises the level. " +
-    "Servers may restart meanwhile. Exits with 1 if a guarantee was violated, and with 2 if too " +
+    "From feature level 5 it also checks counters; it never raises the level. " +
+    "It also works against etcd. Servers may restart meanwhile. Exits with 1 if a guarantee was violated, and with 2 if too " +
     "few operations completed to tell.",
   examples: [
     ["Check a deployment", "kvorum verify --endpoints https://app.example.workers.dev"],
@@ -156,10 +195,15 @@ export const VERIFY_COMMAND: Command = {
   ],
   flags: [
     durationFlag("duration", "How long the clients run.", "30s", { least: 1_000 }),
-    numberFlag("clients", "Number of clients. With --backend, each has its own instance.", 4, {
-      least: 2,
-      most: 32,
-    }),
+    numberFlag(
+      "clients",
+      "Number of clients, raised to one more than the endpoints. With --backend, each has its own instance.",
+      4,
+      {
+        least: 2,
+        most: 32,
+      },
+    ),
     numberFlag("rate", "Most requests per second, of all clients together.", 100, {
       least: 1,
       most: 5_000,

@@ -61,6 +61,8 @@ export class Activity {
 /** What a run found. */
 export interface Report {
   readonly results: readonly GuaranteeResult[];
+  /** If there are several endpoints, the responses that the client of each has got. */
+  readonly endpoints: readonly { readonly endpoint: string; readonly responses: number }[];
   readonly activity: Activity;
   readonly prefix: string;
   /** Whether the run's keys were deleted. */
@@ -69,12 +71,19 @@ export interface Report {
 
 /** Prints one line for each guarantee, and then the counterexamples. */
 export function printReport(invocation: Invocation, report: Report): void {
-  const { results, activity, prefix, isClean } = report;
+  const { results, endpoints, activity, prefix, isClean } = report;
   const { completed, failed, lastError } = activity;
   const verdict = verdictOf(results);
   if (invocation.isJson) {
     const operations = { completed, failed, lastError };
-    return invocation.printJson({ verdict, guarantees: results, operations, prefix, isClean });
+    return invocation.printJson({
+      verdict,
+      guarantees: results,
+      endpoints,
+      operations,
+      prefix,
+      isClean,
+    });
   }
   invocation.printTable(
     ["GUARANTEE", "RESULT", "CHECKED"],
@@ -84,6 +93,11 @@ export function printReport(invocation: Invocation, report: Report): void {
       `${checked}`,
     ]),
   );
+  if (endpoints.length > 0) {
+    invocation.print("");
+    const rows = endpoints.map(({ endpoint, responses }) => [endpoint, `${responses}`]);
+    invocation.printTable(["ENDPOINT", "RESPONSES"], rows);
+  }
   for (const { counterexample } of results) {
     if (counterexample === null) continue;
     invocation.print(`\n${counterexample.summary}:`);

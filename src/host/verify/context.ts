@@ -1,5 +1,6 @@
-import { type Clock, KvorumError, type Prng } from "../../client/mod.ts";
+import { type Clock, type KvorumClient, KvorumError, type Prng } from "../../client/mod.ts";
 import type { Tally } from "./guarantees.ts";
+import type { OperationLog } from "./operations.ts";
 
 /** The kinds of completed work that a verification reports. */
 export type Progress =
@@ -11,11 +12,21 @@ export type Progress =
   | "elections won"
   | "expired keys";
 
+/** One client of a verification. */
+export interface Participant {
+  /** Its name in counterexamples. */
+  readonly name: string;
+  readonly client: KvorumClient;
+  /** Whether it uses a single endpoint of several, which may be down at the end. */
+  readonly isPinned: boolean;
+}
+
 /** What the workloads of one verification share. */
 export interface Context {
   readonly clock: Clock;
   readonly prng: Prng;
   readonly tally: Tally;
+  readonly log: OperationLog;
   /** Called for each completed operation. */
   readonly onProgress: (what: Progress) => void;
   /** Called for each call that failed, as calls do during an outage. */

@@ -1,9 +1,10 @@
 /** The counters workload: every increment counts once, and a touched key outlives its new TTL. */
 import { COUNTERS_LEVEL } from "../../base/level.ts";
-import { type KvorumClient, status } from "../../client/mod.ts";
+import { status } from "../../client/mod.ts";
 import { pause } from "../../client/pause.ts";
-import { type Context, tolerate } from "./context.ts";
+import { type Context, type Participant, tolerate } from "./context.ts";
 import { TOLERANCE_MS, TTL_MS } from "./expiry.ts";
+import { written } from "./operations.ts";
 
 /** An increment and a touch. */
 export const REQUESTS_PER_COUNT = 2;
@@ -19,6 +20,7 @@ const LEVEL_POLL_MS = 2_000;
 export class Counters {
   readonly #context: Context;
   #sentCount = 0;
+  #putCount = 0;
   readonly #acknowledged = new Set<number>();
   #highest = 0;
   /** When the last acknowledged request that restarted the TTL of `TOUCHED` was sent. */
@@ -29,11 +31,12 @@ export class Counters {
   }
 
   /** Makes one increment and one touch every `intervalMs`, until the signal aborts. */
-  async run(client: KvorumClient, intervalMs: number, signal: AbortSignal): Promise<void> {
+  async run(participant: Participant, intervalMs: number, signal: AbortSignal): Promise<void> {
+    const { client } = participant;
     for (let level = 0; !signal.aborted;) {
       try {
         if (level < COUNTERS_LEVEL) ({ level } = await status(client, { signal }));
-        else await this.#increment(client).then(() => this.#touch(client));
+        else await this.#increment(participant).then(() => this.#touch(participant));
       } catch (error) {
         tolerate(this.#context, error, signal);
       }
@@ -41,12 +44,16 @@ export class Counters {
     }
   }
 
-  async #increment(client: KvorumClient): Promise<void> {
-    const { tally, onProgress } = this.#context;
+  async #increment({ name, client }: Participant): Promise<void> {
+    const { log, tally, onProgress } = this.#context;
     const highestBefore = this.#highest;
     this.#sentCount++;
-    const { value, revision } = await client.increment(COUNTER);
-    const result = `an increment of ${COUNTER} returned ${value} at revision ${revision}`;
+    const request = { kind: "increment", keys: [COUNTER] } as const;
+    const { count: value, revision } = await log.record(name, request, async () => {
+      const result = await client.increment(COUNTER);
+      return { ...written(result), count: result.value };
+    });
+    const result = `${name}: an increment of ${COUNTER} returned ${value} at revision ${revision}`;
     if (value > this.#sentCount) {
       const sent = `${this.#sentCount} increments were sent`;
       tally.violate("once", "An increment counted twice", sent, result);
@@ -56,12 +63,11 @@ export class Counters {
     }
     this.#acknowledged.add(value);
     this.#highest = Math.max(this.#highest, value);
-    tally.count("once");
     onProgress("increments");
   }
 
-  async #touch(client: KvorumClient): Promise<void> {
-    const { clock, tally } = this.#context;
+  async #touch({ name, client }: Participant): Promise<void> {
+    const { clock, log, tally } = this.#context;
     const [restartedMs, sentMs] = [this.#restartedMs, clock.nowMs()];
     const options = { ttlSeconds: TTL_MS / 1_000 };
     if (!await client.touch(TOUCHED, options)) {
@@ -73,7 +79,12 @@ export class Counters {
         ];
         tally.violate("expiry", "A touched key expired before its TTL had passed", ...evidence);
       }
-      await client.put(TOUCHED, "", options);
+      const request = { kind: "put", keys: [TOUCHED], value: `${++this.#putCount}` } as const;
+      await log.record(
+        name,
+        request,
+        () => client.put(TOUCHED, request.value, options).then(written),
+      );
     }
     this.#restartedMs = Math.max(this.#restartedMs, sentMs);
   }

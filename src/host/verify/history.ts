@@ -10,6 +10,7 @@ export interface Version {
   readonly createRevision: number;
   /** The number of writes since the key was created. */
   readonly version: number;
+  readonly isLeased: boolean;
 }
 
 /** One watch event. */
@@ -29,7 +30,7 @@ export interface Batch {
 /** Copies a key out of a response, whose buffer must not be kept. */
 export function versionOf(kv: KeyValue): Version {
   const { name: key, modRevision, createRevision, version } = kv;
-  return { key, value: kv.text(), modRevision, createRevision, version };
+  return { key, value: kv.text(), modRevision, createRevision, version, isLeased: kv.lease !== 0n };
 }
 
 /** Describes a key's state. Equal states have equal descriptions. */
@@ -101,6 +102,11 @@ export class History {
   /** The events of a revision, if it changed a watched key. */
   batchAt(revision: number): Batch | undefined {
     return this.#batchesByRevision.get(revision);
+  }
+
+  /** Every key that it has seen. */
+  keys(): Iterable<string> {
+    return this.#versionsByKey.keys();
   }
 
   /** A key at a revision, or null if it did not exist then. */

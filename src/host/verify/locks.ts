@@ -1,7 +1,7 @@
 /** The lock workload: clients take turns at a lock and at an election, and make fenced writes. */
-import { compare, type Held, type KvorumClient, lead, lock, op } from "../../client/mod.ts";
+import { compare, type Held, lead, lock, op } from "../../client/mod.ts";
 import { pause } from "../../client/pause.ts";
-import { type Context, tolerate } from "./context.ts";
+import { type Context, type Participant, tolerate } from "./context.ts";
 import type { Tally } from "./guarantees.ts";
 import { describeKey, type History, type Version } from "./history.ts";
 
@@ -27,31 +27,37 @@ export class Locks {
     this.#holdMs = holdMs;
   }
 
-  /** Contends until the signal aborts. */
-  async run(client: KvorumClient, signal: AbortSignal): Promise<void> {
+  /** Contends until the signal aborts, as each of the participants in turn. */
+  async run(participants: readonly Participant[], signal: AbortSignal): Promise<void> {
     const options = { ttlSeconds: TTL_SECONDS, signal };
-    const repeat = async (contend: () => Promise<void>) => {
-      while (!signal.aborted) {
-        await contend().catch((error) => tolerate(this.#context, error, signal));
+    const repeat = async (name: Name, contend: typeof lock<void>) => {
+      for (let turn = 0; !signal.aborted; turn++) {
+        const participant = participants[turn % participants.length];
+        await contend(
+          participant.client,
+          name,
+          options,
+          (held) => this.#hold(name, participant, held),
+        )
+          .catch((error) => tolerate(this.#context, error, signal));
         await pause(this.#context.clock, this.#holdMs / 2, signal);
       }
     };
-    await Promise.all([
-      repeat(() => lock(client, "lock", options, (held) => this.#hold("lock", client, held))),
-      repeat(() =>
-        lead(client, "election", options, (held) => this.#hold("election", client, held))
-      ),
-    ]);
+    await Promise.all([repeat("lock", lock), repeat("election", lead)]);
   }
 
-  async #hold(name: Name, client: KvorumClient, held: Held): Promise<void> {
+  async #hold(name: Name, participant: Participant, held: Held): Promise<void> {
     const { key, token, signal } = held;
     this.#holders[name].add(held);
     try {
-      const { succeeded } = await client.txn()
-        .when(compare.createRevision(key, "==", token))
-        .do(op.put(FENCED + name, `${token}`))
-        .commit({ signal });
+      const request = { kind: "put", keys: [FENCED + name], value: `${token}` } as const;
+      const { succeeded } = await this.#context.log.record(participant.name, request, async () => {
+        const { revision, succeeded } = await participant.client.txn()
+          .when(compare.createRevision(key, "==", token))
+          .do(op.put(FENCED + name, request.value))
+          .commit({ signal });
+        return { revision, succeeded, hasWritten: succeeded, found: [] };
+      });
       // Why: after a stall of this process, the timers of lost holders fire before a new one does.
       // The stall may also come during the pause, so a holder that begins then is left to its own check.
       const overlapping = [...this.#holders[name]];
@@ -76,6 +82,11 @@ export class Locks {
       tally.violate("locks", `A client lost the ${name} within its TTL`, describe(held));
     }
   }
+}
+
+/** Whether a key is a contender's entry, which the client's recipe writes. */
+export function isQueueKey(key: string): boolean {
+  return NAMES.some((name) => key.startsWith(`${name}/`));
 }
 
 /** Checks that each fenced write came from the oldest contender of its revision. */

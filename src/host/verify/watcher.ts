@@ -1,9 +1,9 @@
 /** The watch workload, whose record is also the model for all other checks. */
-import { CompactedError, HistoryChangedError, type KvorumClient } from "../../client/mod.ts";
+import { CompactedError, HistoryChangedError } from "../../client/mod.ts";
 import { pause } from "../../client/pause.ts";
-import { type Context, tolerate } from "./context.ts";
+import { type Context, type Participant, tolerate } from "./context.ts";
 import type { Tally } from "./guarantees.ts";
-import { type Batch, describeChanges, describeKey, History } from "./history.ts";
+import { type Batch, describeChanges, describeKey, History, type Version } from "./history.ts";
 
 const RETRY_MS = 200;
 
@@ -23,13 +23,18 @@ export class Watcher {
   /** A new history begins whenever compaction has overtaken the watch. */
   readonly histories: History[] = [];
   readonly name: string;
-  readonly #client: KvorumClient;
+  readonly participant: Participant;
   readonly #context: Context;
   readonly #options: WatcherOptions;
 
-  constructor(name: string, client: KvorumClient, context: Context, options: WatcherOptions = {}) {
+  constructor(
+    name: string,
+    participant: Participant,
+    context: Context,
+    options: WatcherOptions = {},
+  ) {
     this.name = name;
-    this.#client = client;
+    this.participant = participant;
     this.#context = context;
     this.#options = options;
   }
@@ -41,7 +46,9 @@ export class Watcher {
 
   /** Begins a history with a read of all keys. @throws {KvorumError} */
   async load(signal?: AbortSignal): Promise<void> {
-    this.histories.push(new History(await this.#client.range({ all: true }, { signal })));
+    this.histories.push(
+      new History(await this.participant.client.range({ all: true }, { signal })),
+    );
   }
 
   /** Watches until the signal aborts. */
@@ -71,7 +78,7 @@ export class Watcher {
     const { onBatch, absenceMs } = this.#options;
     const options = { startRevision: history.lastRevision + 1, previous: true, signal };
     const mayCloseMs = clock.nowMs() + (absenceMs ?? Infinity);
-    for await (const delivered of this.#client.watch({ all: true }, options)) {
+    for await (const delivered of this.participant.client.watch({ all: true }, options)) {
       const batch = history.append(delivered, clock.nowMs());
       onBatch?.(batch);
       if (batch.receivedMs >= mayCloseMs && prng.chance(1 / 50)) return;
@@ -88,6 +95,40 @@ export function checkWatchers(watchers: readonly Watcher[], tally: Tally): void 
   for (const other of others) {
     checkAgreement(first, other, tally);
     checkAgreement(other, first, tally);
+  }
+}
+
+/** A read of all keys. */
+export interface FinalRead {
+  readonly reader: string;
+  readonly revision: number;
+  readonly keys: ReadonlyMap<string, Version>;
+}
+
+/**
+ * Checks that a watcher's events add up to a read. Only this finds a key's last event missing.
+ * @param finalRevision A write that followed the read, before which every due key has expired.
+ */
+export function checkFinalRead(
+  read: FinalRead,
+  finalRevision: number,
+  { name, histories }: Watcher,
+  tally: Tally,
+): void {
+  const { reader, revision, keys } = read;
+  const history = histories.find((it) => it.hasStateAt(revision) && it.hasStateAt(finalRevision));
+  if (history === undefined) return;
+  for (const key of new Set([...keys.keys(), ...history.keys()])) {
+    const [found, recorded] = [keys.get(key) ?? null, history.keyAt(key, revision)];
+    if (describeKey(key, found) === describeKey(key, recorded)) continue;
+    // While a database rejects writes, a read leaves out expired keys whose deletion is yet to come.
+    if (found === null && recorded?.isLeased && history.keyAt(key, Infinity) === null) continue;
+    tally.violate(
+      "watches",
+      "The events of a watch do not add up to the final state",
+      `${name} had seen, at revision ${revision}: ${describeKey(key, recorded)}`,
+      `${reader} read at that revision: ${describeKey(key, found)}`,
+    );
   }
 }
 

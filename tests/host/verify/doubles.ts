@@ -1,6 +1,6 @@
 // deno-lint-ignore-file explicit-module-boundary-types -- test helpers
 /** Clients and databases that each break one guarantee, now and then. */
-import { connect, KvorumError } from "../../../src/client/mod.ts";
+import { connect, KvorumError, OutcomeUnknownError } from "../../../src/client/mod.ts";
 import { KEYS } from "../../../src/proto/keys.ts";
 import { KV } from "../../../src/proto/kv.ts";
 import { WATCH } from "../../../src/proto/watch.ts";
@@ -141,15 +141,93 @@ export function withFalseRejections(client) {
   });
 }
 
-/** Stores an outdated token in each fenced write. */
+/** Delays every second fenced write until the next, and then applies it without its condition. */
 export function withOutdatedTokens(client) {
+  let delayed = null;
   return intercepted(client, {
-    call(method, request, send) {
-      const put = method === KV.Txn && request.success[0]?.requestPut;
-      if (!put || !text(put.key).includes("/fenced/")) return send(request);
-      const requestPut = { ...put, value: new TextEncoder().encode("1") };
-      return send({ ...request, success: [{ requestPut }] });
+    async call(method, request, send) {
+      if (!writeOf(method, request, "fenced/lock")) return await send(request);
+      if (delayed !== null) await send({ ...delayed, compare: [] });
+      delayed = delayed === null ? request : null;
+      if (delayed !== null) throw new OutcomeUnknownError("UNAVAILABLE", "no response");
+      return await send(request);
     },
+  });
+}
+
+/** The put or increment of a request, if its key is of this kind. */
+function writeOf(method, request, kind) {
+  const operations = method === KV.Put ? [{ requestPut: request }] : request.success ?? [];
+  return operations.map((it) => it.requestPut ?? it.requestExpiringPut ?? it.requestIncrement)
+    .find((write) => write !== undefined && text(write.key).includes(`/${kind}`));
+}
+
+/** Ways to mishandle a write. `write` is the part of `request` that names the key. */
+export const WRITE_FAULTS = {
+  lost(request, write, send) {
+    write.key = ELSEWHERE;
+    return send(request);
+  },
+  async repeated(request, _write, send) {
+    await send(request);
+    return await send(request);
+  },
+  async denied(request, _write, send) {
+    await send(request);
+    throw new KvorumError("UNAVAILABLE", "no leader");
+  },
+  permanent(request, write, send) {
+    if (!("ttl" in write)) return send({ ...request, lease: 0n });
+    return send({ ...request, success: [{ requestPut: { ...write, lease: 0n } }] });
+  },
+};
+
+/** Applies one of `WRITE_FAULTS` to the unconditional and the fenced writes of one kind of key. */
+export function withFaultyWrites(client, kind, fault) {
+  return intercepted(client, {
+    call(method, original, send) {
+      const request = structuredClone(original);
+      const write = writeOf(method, request, kind);
+      const isHit = write !== undefined && !request.compare?.some(isRegister);
+      return isHit ? fault(request, write, send) : send(original);
+    },
+  });
+}
+
+/** Drops the events that `isDropped` selects among those of one kind of key. */
+export function withoutEvents(client, kind, isDropped) {
+  return withEvents(
+    client,
+    (event) => !text(event.kv.key).includes(`/${kind}`) || !isDropped(event),
+  );
+}
+
+/** Returns an outdated version of one kind of key from each read of all keys. */
+export function withStaleKeys(client, kind) {
+  const outdate = (kv) => text(kv.key).includes(`/${kind}`) ? { ...kv, version: 0 } : kv;
+  return intercepted(client, {
+    async call(method, request, send) {
+      const response = await send(request);
+      const isAll = method === KV.Range && /^[^/]+\/[^/]+\/\0?$/.test(text(request.key));
+      return isAll ? { ...response, kvs: response.kvs.map(outdate) } : response;
+    },
+  });
+}
+
+/** Stretches the TTL of the first expiring key to an hour. */
+export function withLateExpiry(client) {
+  return withFaultyWrites(client, "expiring/1", (request, write, send) => {
+    if (text(write.key).endsWith("/1")) write.ttl = 3_600;
+    return send(request);
+  });
+}
+
+/** Fails every call once `isDown()` holds, and then delivers no event. */
+export function withOutage(client, isDown) {
+  return intercepted(client, {
+    call: (_method, request, send) =>
+      isDown() ? Promise.reject(new KvorumError("UNAVAILABLE", "refused")) : send(request),
+    receive: (_method, message) => isDown() ? { ...message, events: [] } : message,
   });
 }
 
@@ -212,6 +290,31 @@ export function withLostIncrements(client) {
     ({ success: [{ requestIncrement }], ...rest }, send) =>
       send({ ...rest, success: [{ requestIncrement: { ...requestIncrement, by: 0 } }] }),
   );
+}
+
+/** Returns a wrapper under which the first two increments overlap, and return the same count. */
+export function withTwinIncrements() {
+  const [secondSent, firstApplied, secondApplied] = [1, 2, 3].map(() => Promise.withResolvers());
+  let count = 0;
+  return (client) =>
+    intercepted(client, {
+      async call(method, request, send) {
+        const write = writeOf(method, request, "counter");
+        const number = write ? ++count : 0;
+        if (number === 0) return await send(request);
+        if (number === 1) {
+          await secondSent.promise;
+          const response = await send(request).finally(firstApplied.resolve);
+          await secondApplied.promise;
+          return response;
+        }
+        if (number > 2) return await secondApplied.promise.then(() => send(request));
+        secondSent.resolve();
+        await firstApplied.promise;
+        const success = [{ requestIncrement: { ...write, by: 0 } }];
+        return await send({ ...request, success }).finally(secondApplied.resolve);
+      },
+    });
 }
 
 /** Acknowledges every touch of an existing key, without restarting its TTL. */

@@ -5,10 +5,12 @@ import {
   assertRejects,
   assertStringIncludes,
 } from "@std/assert";
+import { LEVEL } from "../../../src/base/level.ts";
 import { Invocation, SHARED_FLAGS } from "../../../src/host/cli/command.ts";
 import { splitCommandLine } from "../../../src/host/cli/command_line.ts";
 import { ctl } from "../../../src/host/cli/ctl.ts";
 import { VERIFY_COMMAND, verifyWith } from "../../../src/host/cli/verify_command.ts";
+import { EventType } from "../../../src/proto/key_value.ts";
 import { Deployment } from "../../backend/serverless/deployment.ts";
 import { FakeTerminal } from "../cli/fake_terminal.ts";
 import * as doubles from "./doubles.ts";
@@ -21,14 +23,18 @@ async function verify(deployment, flags, wrap = (client) => client, terminal = n
     const { client, closed } = stores.use((await deployment.open()).store);
     participants.push({ client: wrap(client, participants.length), closed });
   }
-  const line = splitCommandLine([...VERIFY_COMMAND.flags, ...SHARED_FLAGS], flags, () => undefined);
-  const code = await verifyWith(new Invocation(line, terminal, {}), participants);
+  const code = await verifyWith(invocationOf(flags, terminal), participants);
   return { code, text: terminal.text };
 }
 
+function invocationOf(flags, terminal) {
+  const line = splitCommandLine([...VERIFY_COMMAND.flags, ...SHARED_FLAGS], flags, () => undefined);
+  return new Invocation(line, terminal, {});
+}
+
 /** The violated guarantees of a run that must fail. */
-async function violationsOf(deployment, wrap) {
-  const { code, text } = await verify(deployment, ["--duration=3s", "--json"], wrap);
+async function violationsOf(deployment, wrap, duration = "--duration=3s") {
+  const { code, text } = await verify(deployment, [duration, "--json"], wrap);
   const { verdict, guarantees } = JSON.parse(text);
   assertEquals([code, verdict], [1, "violated"], text);
   return guarantees.filter(({ verdict }) => verdict === "violated");
@@ -89,6 +95,101 @@ for (
   });
 }
 
+const isDelete = ({ type }) => type === EventType.DELETE;
+/** Each guarantee that applies to a kind of key, with a fault that breaks it. */
+function faultsOf(kind) {
+  const writes = (fault) => (client) =>
+    doubles.withFaultyWrites(client, kind, doubles.WRITE_FAULTS[fault]);
+  const events = (isDropped) => (client) => doubles.withoutEvents(client, kind, isDropped);
+  const isExpiring = kind === "expiring/";
+  const isQueue = kind === "lock/" || kind === "election/";
+  return [
+    !isQueue && ["a lost write", writes("lost"), "durability"],
+    !isQueue && ["a repeated write", writes("repeated"), "once"],
+    !isQueue && ["a rejected write that is applied", writes("denied"), "once"],
+    ["dropped puts", events((event) => !isDelete(event)), "watches"],
+    (isExpiring || isQueue) && ["dropped deletes", events(isDelete), "watches"],
+    isExpiring && ["a lost TTL", writes("permanent"), "expiry"],
+    !isExpiring && !isQueue && kind !== "touched" &&
+    ["an outdated final read", (client) => doubles.withStaleKeys(client, kind), "watches"],
+  ].filter(Boolean);
+}
+
+for (
+  const [kind, featureLevel] of [
+    ["register/", LEVEL],
+    ["expiring/", 3],
+    ["expiring/", LEVEL],
+    ["fenced/", LEVEL],
+    ["election/", LEVEL],
+    ["counter", 5],
+    ["touched", LEVEL],
+  ]
+) {
+  for (const [fault, wrap, guarantee] of faultsOf(kind)) {
+    test(`catches ${fault} of ${kind} at level ${featureLevel}`, async (it) => {
+      await it.open({ featureLevel });
+      const names = (await violationsOf(it, wrap, "--duration=2s")).map(({ name }) => name);
+      assert(names.includes(guarantee), names.join());
+    });
+  }
+}
+
+test("catches two concurrent increments that return one count", async (it) => {
+  await it.open({ featureLevel: 5 });
+  const [violation, ...others] = await violationsOf(it, doubles.withTwinIncrements());
+  assertEquals([violation.counterexample.summary, others], ["An increment was lost", []]);
+});
+
+test("does not pass a store that keeps an expired key", async (it) => {
+  await it.open({ featureLevel: 5 });
+  const { code, text } = await verify(it, ["--duration=3s"], doubles.withLateExpiry);
+  assertEquals(code, 2, text);
+  assertStringIncludes(text, "expiring/1 has not expired 30 s after the run");
+});
+
+for (const featureLevel of [5, LEVEL]) {
+  test(`passes a sound store at level ${featureLevel}`, async (it) => {
+    await it.open({ featureLevel });
+    const { code, text } = await verify(it, ["--duration=4s"]);
+    assertEquals(code, 0, text);
+  });
+}
+
+/** Runs the command with a client for each of three endpoints, of which the last is wrapped. */
+async function verifyEndpoints(it, wrap) {
+  await using stores = new AsyncDisposableStack();
+  const open = async () => stores.use((await it.open()).store).client;
+  const pinned = new Map([["one", await open()], ["two", await open()]]);
+  pinned.set("three", wrap(await open()));
+  const terminal = new FakeTerminal();
+  const invocation = invocationOf(["--duration=4s"], terminal);
+  return {
+    code: await verifyWith(invocation, [{ client: await open() }], pinned),
+    text: terminal.text,
+  };
+}
+
+test("names the endpoint whose reads are stale, or whose watch skips events", async (it) => {
+  const stale = await verifyEndpoints(it, doubles.withStaleReads);
+  assertEquals(stale.code, 1);
+  assertMatch(stale.text, /three, [\d.]+ to [\d.]+ s: read/);
+  const blind = await verifyEndpoints(it, doubles.withHiddenKeys);
+  assertEquals(blind.code, 1);
+  assertStringIncludes(blind.text, "watcher 4 (three)");
+});
+
+test("passes although an endpoint stays down, unless that has hardly responded", async (it) => {
+  for (const [upMs, expected] of [[3_000, 0], [200, 2]]) {
+    const { code, text } = await verifyEndpoints(it, (client) => {
+      const downMs = it.clock.nowMs() + upMs;
+      return doubles.withOutage(client, () => it.clock.nowMs() > downMs);
+    });
+    assertEquals(code, expected, text);
+    assertMatch(text, /ENDPOINT +RESPONSES\none +\d+\ntwo +\d+\nthree +\d+/);
+  }
+});
+
 test("leaves the feature level as it is", async (it) => {
   await it.open({ featureLevel: 3 });
   assertEquals((await verify(it, ["--duration=6s"])).code, 0);
@@ -126,7 +227,8 @@ test("ends soon after its duration at a high rate", async (it) => {
   const startMs = it.clock.nowMs();
   const { code, text } = await verify(it, ["--duration=6s", "--rate=600"]);
   assertEquals(code, 0, text);
-  assert(it.clock.nowMs() - startMs < 8_500, `${it.clock.nowMs() - startMs} ms of virtual time`);
+  // The last key takes 2 s to expire.
+  assert(it.clock.nowMs() - startMs < 10_000, `${it.clock.nowMs() - startMs} ms of virtual time`);
 });
 
 test("reports a full store before it starts", async (it) => {

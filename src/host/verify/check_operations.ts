@@ -1,10 +1,12 @@
 /**
- * The checker of the register workload. Every response names its revision, so the order of all
+ * The checker of the recorded operations. Every response names its revision, so the order of all
  * operations is known and linearizability needs no search.
  */
 import type { Tally } from "./guarantees.ts";
-import { type Batch, describeChanges, describeKey, type History } from "./history.ts";
-import { describeOperation, type Operation, REGISTERS, type Response } from "./registers.ts";
+import { type Batch, type Change, describeChanges, describeKey, type History } from "./history.ts";
+import { isQueueKey } from "./locks.ts";
+import { describeOperation, type Operation, type Response } from "./operations.ts";
+import { REGISTERS } from "./registers.ts";
 
 /** Checks that revisions agree with real time, and that each write has its own. Needs no history. */
 export function checkOrder(operations: readonly Operation[], tally: Tally): void {
@@ -47,7 +49,7 @@ export function checkResponses(
   }
 }
 
-/** Checks that one request accounts for each change of a register, and for no other. */
+/** Checks that one request accounts for each change, and for no other. */
 export function checkChanges(
   operations: readonly Operation[],
   histories: readonly History[],
@@ -57,7 +59,7 @@ export function checkChanges(
   const applied = new Map<Operation, Batch>();
   for (const history of histories) {
     for (const batch of history.batches) {
-      if (!batch.changes.some(({ key }) => REGISTERS.includes(key))) continue;
+      if (!batch.changes.some(needsRequest)) continue;
       tally.count("once");
       const cause = causes.take(batch);
       if (cause === undefined) {
@@ -77,29 +79,38 @@ export function checkChanges(
   }
 }
 
-/** Finds the request behind a batch: a put by its value, and a delete by its revision or key. */
+/** Whether a recorded request must have made a change, and not an expiry or a lock's recipe. */
+function needsRequest({ key, value }: Change): boolean {
+  return value === null ? REGISTERS.includes(key) : !isQueueKey(key);
+}
+
+/** Finds the request behind a batch: a put by its value, and any other by its revision or key. */
 class Causes {
   readonly #putsByValue = new Map<string, Operation>();
-  readonly #deletesByRevision = new Map<number, Operation>();
-  readonly #unknownDeletes: Operation[] = [];
+  /** Deletes and increments: those that were acknowledged, and those of unknown outcome. */
+  readonly #othersByRevision = new Map<number, Operation>();
+  readonly #unknownOthers: Operation[] = [];
 
   constructor(operations: readonly Operation[]) {
     for (const operation of operations) {
       const { request, response, isOutcomeUnknown } = operation;
-      if ("value" in request) this.#putsByValue.set(request.value, operation);
-      if (request.kind !== "delete") continue;
-      if (response?.hasWritten) this.#deletesByRevision.set(response.revision, operation);
-      if (isOutcomeUnknown) this.#unknownDeletes.push(operation);
+      if ("value" in request) {
+        for (const key of request.keys) this.#putsByValue.set(`${key}=${request.value}`, operation);
+      } else if (response?.hasWritten) this.#othersByRevision.set(response.revision, operation);
+      else if (isOutcomeUnknown && request.kind !== "read") this.#unknownOthers.push(operation);
     }
   }
 
-  /** A delete of unknown outcome is returned only once. */
+  /** A delete or increment of unknown outcome is returned only once. */
   take({ revision, changes: [{ key, value }] }: Batch): Operation | undefined {
-    if (value !== null) return this.#putsByValue.get(value);
-    const acknowledged = this.#deletesByRevision.get(revision);
-    if (acknowledged !== undefined) return acknowledged;
-    const index = this.#unknownDeletes.findIndex(({ request }) => request.keys[0] === key);
-    return index < 0 ? undefined : this.#unknownDeletes.splice(index, 1)[0];
+    const kind = value === null ? "delete" : "increment";
+    const fits = ({ request }: Operation) => request.kind === kind && request.keys[0] === key;
+    const put = value === null ? undefined : this.#putsByValue.get(`${key}=${value}`);
+    if (put !== undefined) return put;
+    const acknowledged = this.#othersByRevision.get(revision);
+    if (acknowledged !== undefined && fits(acknowledged)) return acknowledged;
+    const index = this.#unknownOthers.findIndex(fits);
+    return index < 0 ? undefined : this.#unknownOthers.splice(index, 1)[0];
   }
 }
 
@@ -108,13 +119,16 @@ function revisionFound({ revision, hasWritten }: Response): number {
   return hasWritten ? revision - 1 : revision;
 }
 
+/** Whether a change is one that an operation requested. */
+function isEffectOf({ request, response }: Operation, { key, value }: Change): boolean {
+  if (!request.keys.includes(key)) return false;
+  if (request.kind === "increment") return response === null || value === `${response.count}`;
+  return value === ("value" in request ? request.value : null);
+}
+
 function checkWritten(operation: Operation, batch: Batch | undefined, tally: Tally): void {
-  const { request } = operation;
-  const written = "value" in request ? request.value : null;
   tally.count("durability");
-  if (batch?.changes.some(({ key, value }) => request.keys.includes(key) && value === written)) {
-    return;
-  }
+  if (batch?.changes.some((change) => isEffectOf(operation, change))) return;
   tally.violate(
     "durability",
     "An acknowledged write is not in the history",
@@ -166,9 +180,8 @@ function checkFound(
 /** Checks that a request changed all of its keys at once, and only if its condition held. */
 function checkAtomic(cause: Operation, batch: Batch, history: History, tally: Tally): void {
   const { request } = cause;
-  const written = "value" in request ? request.value : null;
   const isWhole = batch.changes.length === request.keys.length &&
-    batch.changes.every(({ key, value }) => request.keys.includes(key) && value === written);
+    batch.changes.every((change) => isEffectOf(cause, change));
   if (!isWhole) {
     const evidence = [describeOperation(cause), describeBatch(batch)];
     tally.violate("transactions", "A revision does not hold exactly one write", ...evidence);
