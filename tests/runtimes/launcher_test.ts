@@ -39,6 +39,22 @@ Deno.test("on Bun the command does not download Deno", { ignore }, async () => {
   assertEquals(requested, []);
 });
 
+Deno.test("the command starts Deno without its check for updates", { ignore }, async () => {
+  const directory = tempDirectory();
+  const deno = '#!/bin/sh\necho "deno 9.0.0 with DENO_NO_UPDATE_CHECK=$DENO_NO_UPDATE_CHECK"\n';
+  await Deno.writeTextFile(`${directory}/deno`, deno, { mode: 0o755 });
+  await Deno.copyFile(LAUNCHER, `${directory}/kvorum.mjs`);
+  // Node.js replaces itself with Deno, and Bun starts it as a child.
+  for (const launcher of [node, bun]) {
+    const { stdout } = await new Deno.Command(await launcher(), {
+      args: [`${directory}/kvorum.mjs`, "version"],
+      clearEnv: true,
+      env: { PATH: directory, HOME: directory },
+    }).output();
+    assertStringIncludes(new TextDecoder().decode(stdout), "DENO_NO_UPDATE_CHECK=1");
+  }
+});
+
 for (const launcher of [node, bun]) {
   const title = `launched by ${launcher.name}, a server on Bun reaches its disk while threads hang`;
   Deno.test(title, { ignore }, async () => {

@@ -174,6 +174,8 @@ function runAsChild(path, args, descriptors) {
   });
 }
 
+// Deno would otherwise ask its own servers for a newer release.
+process.env.DENO_NO_UPDATE_CHECK ||= "1";
 vouchForArguments();
 const { name, path } = chooseRuntime();
 const isOwnRuntime = name === LAUNCHER;
