@@ -13,6 +13,7 @@ import type { Machine } from "../core/state_machine/machine.ts";
 import type { MembershipChange } from "../core/state_machine/membership_change.ts";
 import type { CommandResult, Reason } from "../core/state_machine/result.ts";
 import type { Command, CommandKind, RequestAttempt } from "../proto/command.ts";
+import type { HealthProblem } from "../proto/maintenance.ts";
 import type { MemberCounts, MemberStatus } from "./status.ts";
 
 /** The identity and timing that the protocols need from any backend. */
@@ -144,6 +145,8 @@ export interface RaisesAlarm {
 export interface MakesSpace {
   /** Resolves once there is space for the write, or rejects with the client's error. */
   makeSpaceFor(costBytes: number): Promise<void>;
+  /** Reports a store that is full or nearly so, since no alarm does. */
+  problems(): HealthProblem[];
 }
 
 /** Leases whose keys reads must not show, although `machine` still holds them. */

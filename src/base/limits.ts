@@ -134,3 +134,6 @@ export const FEED_INTERVALS_TOTAL_MAX = 200_000;
 export const WATCH_QUEUE_RESPONSES_MAX = 128;
 /** The longest delay that timers support, 24 days. A longer one would fire at once. */
 export const TIMER_MS_MAX = 2 ** 31 - 1;
+
+/** The used share of a quota or a memory limit from which `kvorum doctor` warns. */
+export const QUOTA_WARNING_SHARE = 0.8;

@@ -54,8 +54,16 @@ export class MaintenanceService {
   // deno-lint-ignore require-await -- errors must be rejections, as in every service method
   async status(_request: Empty, context: CallContext): Promise<StatusResponse> {
     requireServing(this.#backend, context, { allowLearner: true });
-    const { machine } = this.#backend;
+    const { machine, whenFull } = this.#backend;
     const status = this.#backend.status();
+    const errors = [
+      ...(status.leader === NO_MEMBER ? [rpcError("no leader").message] : []),
+      ...machine.alarms.get(AlarmType.NONE).map(alarmText),
+    ];
+    // Clients show `errors` only if there are no problems, and an error is the more urgent.
+    const spaceProblems = "makeSpaceFor" in whenFull && errors.length === 0
+      ? whenFull.problems()
+      : [];
     return {
       header: responseHeader(this.#backend, machine.store.revision),
       version: ETCD_SERVER_VERSION,
@@ -65,10 +73,7 @@ export class MaintenanceService {
       raftIndex: status.commitIndex,
       raftTerm: status.term,
       raftAppliedIndex: status.appliedIndex,
-      errors: [
-        ...(status.leader === NO_MEMBER ? [rpcError("no leader").message] : []),
-        ...machine.alarms.get(AlarmType.NONE).map(alarmText),
-      ],
+      errors,
       // Never zero in etcd; JSON would omit a zero, and tools expect the field.
       dbSizeInUse: Math.max(machine.bytesInUse, 1),
       isLearner: this.#backend.isLearner,
@@ -77,7 +82,7 @@ export class MaintenanceService {
       release: VERSION,
       level: machine.level,
       levelMax: LEVEL,
-      problems: this.#options.problems?.() ?? [],
+      problems: [...this.#options.problems?.() ?? [], ...spaceProblems],
     };
   }
 

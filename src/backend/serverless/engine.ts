@@ -12,7 +12,7 @@ import type { Machine } from "../../core/state_machine/machine.ts";
 import type { PagedMachine } from "../../core/state_machine/paged/paged_machine.ts";
 import type { CommandResult } from "../../core/state_machine/result.ts";
 import type { Command } from "../../proto/command.ts";
-import type { DataLimits, OwnDisk } from "../backend.ts";
+import type { DataLimits } from "../backend.ts";
 import type { SharedDatabase } from "./database.ts";
 import type { Batch } from "./entry.ts";
 import type { StoreEvent } from "./events.ts";
@@ -21,7 +21,7 @@ import type { StoreBuilder } from "./snapshots/bootstrap.ts";
 import type { Position, Snapshot } from "./snapshots/snapshots.ts";
 
 /** A state machine, and how it is saved and kept within its limits. */
-export interface Engine extends OwnDisk {
+export interface Engine {
   readonly machine: Machine;
   readonly freezer: Freezer;
   readonly dataLimits: DataLimits;
@@ -54,6 +54,11 @@ export interface Engine extends OwnDisk {
   canGrow(): boolean;
   /** Frees the space of compacted history, and waits a few seconds at most for `isEnough`. */
   freeSpace(isEnough: () => boolean): Promise<void>;
+  /**
+   * Removes compacted history from the database.
+   * @param saveAtNewEntry Appends an entry that changes nothing, and then calls `save`.
+   */
+  defragment(saveAtNewEntry: () => Promise<void>): Promise<void>;
   /**
    * Publishes the state. Resolves with its size, or null if another instance has saved it first.
    *

@@ -86,7 +86,12 @@ export class MemoryEngine implements engine.Engine {
   // Compaction frees its memory within its entry, so there is no background work.
   afterEntry(): void {}
   async freeSpace(): Promise<void> {}
-  async defragment(): Promise<void> {}
+
+  /** The database keeps two snapshots and the log between them, so both must be replaced. */
+  async defragment(saveAtNewEntry: () => Promise<void>): Promise<void> {
+    await saveAtNewEntry();
+    await saveAtNewEntry();
+  }
 }
 
 /** The loader of every database that supplies none. */

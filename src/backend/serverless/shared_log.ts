@@ -3,6 +3,7 @@ import { type ClusterId, type LeaseId, type MemberId, NO_MEMBER } from "../../ba
 import { COUNTERS_LEVEL, unpagedLevel } from "../../base/level.ts";
 import { REQUEST_TIMEOUT_BASE_MS, REQUEST_TIMEOUT_MS_PER_MIB } from "../../base/limits.ts";
 import type { Prng } from "../../base/prng.ts";
+import { messageOf } from "../../base/error_message.ts";
 import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
 import { SliceScheduler } from "../../base/slice_scheduler.ts";
 import type { Footprint } from "../../core/state_machine/footprint.ts";
@@ -245,13 +246,23 @@ export class SharedLog implements Backend, AsyncDisposable {
   }
 
   async #defragment(): Promise<void> {
-    const { database, onEvent } = this.#options;
-    await this.#engine.defragment();
+    await this.#engine.defragment(async () => {
+      // Renewing no lease adds an entry, and changes nothing.
+      await this.renewLease(0n, { login: Login.Internal });
+      const failure = await this.#snapshots.saveNow();
+      if (failure !== null) throw failure.error;
+    });
+    const { database } = this.#options;
     if (database.shrink === undefined) return;
-    // Shrinking needs room for a copy. On a full disk it fails, and the store reuses the space instead.
-    await database.shrink().catch((error) => onEvent({ type: "databaseWarning", error }));
-    // This sets spare space aside again, for the store's new size.
-    this.#engine.canGrow();
+    try {
+      await database.shrink();
+    } catch (error) {
+      const message = `kvorum: cannot shrink the database: ${messageOf(error)}`;
+      throw new RpcError(GrpcCode.FAILED_PRECONDITION, message);
+    } finally {
+      // This sets spare space aside again, for the store's new size.
+      this.#engine.canGrow();
+    }
   }
 
   #refusalOf(kind: CommandKind, body: Uint8Array): RpcError | null {

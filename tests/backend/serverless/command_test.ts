@@ -16,6 +16,7 @@ import {
   StoreDataError,
   Users,
 } from "../../../src/host/serverless/mod.ts";
+import { CliRunner } from "../../host/cli/fake_terminal.ts";
 import { CA, issue } from "../../net/x509/openssl.ts";
 import { freePorts } from "../../support/free_ports.ts";
 import { LocalCluster, type Program } from "../../support/local_cluster.ts";
@@ -222,17 +223,34 @@ async function leaveFreeSpace(client: KvorumClient): Promise<void> {
   await client.compact((await client.put("kept", "1")).revision);
 }
 
-Deno.test("defragment() shrinks the SQLite file of a server with few permissions", async () => {
-  const path = `${tempDirectory()}/app.db`;
-  await using server = await serveBackend(
-    [`--backend=sqlite:${path}`, "--backend-paged"],
-    CONFINED,
-  );
+for (const flags of [[], ["--backend-paged"]]) {
+  const kind = flags.length > 0 ? "paged" : "unpaged";
+  Deno.test(`defragment() shrinks the ${kind} SQLite file of a server with few permissions`, async () => {
+    const path = `${tempDirectory()}/app.db`;
+    {
+      await using server = await serveBackend([`--backend=sqlite:${path}`, ...flags], CONFINED);
+      await using client = connect(server.clientUrl, { deadlineMs: 60_000 });
+      await leaveFreeSpace(client);
+      await defragment(client);
+      assert(Deno.statSync(path).size < 250_000);
+    }
+    await using store = await openStore({
+      database: sqliteDatabase(path, { paged: kind === "paged" }),
+    });
+    assertEquals((await store.client.get("kept"))?.text(), "1");
+  });
+}
+
+Deno.test("kvorum doctor reports an instance that is at its quota", async () => {
+  const flags = [`--backend=sqlite:${tempDirectory()}/app.db`, "--quota-backend-bytes=2000000"];
+  await using server = await serveBackend(flags);
   await using client = connect(server.clientUrl, { deadlineMs: 60_000 });
-  await leaveFreeSpace(client);
-  await defragment(client);
-  assert(Deno.statSync(path).size < 250_000);
-  assertEquals((await client.get("kept"))?.text(), "1");
+  await assertRejects(async () => {
+    for (let i = 0; i < 3; i++) await client.put(`large/${i}`, new Uint8Array(700_000));
+  });
+  const { code, text } = await new CliRunner(server.clientUrl).run(["doctor"]);
+  assertEquals(code, 1);
+  assertStringIncludes(text, "CRITICAL [quota-full] The store is full");
 });
 
 Deno.test("a server with few permissions shrinks an older file once a full rewrite has prepared it", async () => {
@@ -241,18 +259,24 @@ Deno.test("a server with few permissions shrinks an older file once a full rewri
     using older = new DatabaseSync(path);
     older.exec("PRAGMA user_version = 0");
   }
-  const sizeAfterDefragment = async () => {
+  const runDefrag = async () => {
     const flags = [`--backend=sqlite:${path}`, "--backend-paged"];
     await using server = await serveBackend(flags, CONFINED);
     await using client = connect(server.clientUrl, { deadlineMs: 60_000 });
     await leaveFreeSpace(client);
-    await defragment(client);
-    return Deno.statSync(path).size;
+    const { code, stderr } = await new CliRunner(server.clientUrl).run([
+      "defrag",
+      "--command-timeout=1m",
+    ]);
+    return { code, stderr, size: Deno.statSync(path).size };
   };
-  assert(await sizeAfterDefragment() > 6_000_000);
+  const before = await runDefrag();
+  assertEquals([before.code, before.size > 6_000_000], [1, true]);
+  assertStringIncludes(before.stderr, "cannot shrink the database: Deno lets SQLite shrink");
   {
     await using store = await openStore({ database: sqliteDatabase(path, { paged: true }) });
     await defragment(store.client);
   }
-  assert(await sizeAfterDefragment() < 250_000);
+  const after = await runDefrag();
+  assertEquals([after.code, after.size < 250_000], [0, true]);
 });

@@ -1,6 +1,6 @@
 /** What a store does with a write that does not fit. */
-import { assertEquals, assertRejects } from "@std/assert";
-import { op } from "../../../src/host/serverless/mod.ts";
+import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { op, status } from "../../../src/host/serverless/mod.ts";
 import { Deployment } from "./deployment.ts";
 
 const VALUE = new Uint8Array(100_000);
@@ -22,6 +22,39 @@ Deno.test("a store past its quota still deletes", () =>
     await using small = (await deployment.open({ quotaBytes: 1_000 })).store;
     await assertRejects(() => small.client.put("other", ""), Error, "the quota is 1000");
     assertEquals((await small.client.txn().do(op.delete("key")).commit()).results[0].deleted, 1);
+  }));
+
+async function problemsOf(client) {
+  return (await status(client)).problems.map(({ kind, message }) => `${kind}: ${message}`).join();
+}
+
+Deno.test("status() reports a store that nears its quota, and one that rejects puts", () =>
+  new Deployment().run(async (deployment) => {
+    await using store = (await deployment.open({ quotaBytes: 1_000_000 })).store;
+    const { client } = store;
+    await assertRejects(() => client.put("too large for any store", new Uint8Array(1_000_000)));
+    assertEquals(await problemsOf(client), "");
+    let beforeRefusal = "";
+    await assertRejects(async () => {
+      for (let i = 0; i < 10; i++) {
+        beforeRefusal = await problemsOf(client);
+        await client.put(`key/${i}`, VALUE);
+      }
+    });
+    assertMatch(beforeRefusal, /^quota-high: The store is [89]\d% full/);
+    assertMatch(await problemsOf(client), /^quota-full: .* quota is 1000000/);
+    await client.compact((await client.delete({ prefix: "key/" })).revision);
+    assertEquals(await problemsOf(client), "");
+  }));
+
+Deno.test("StoreSpace.problems() reports an instance at its memory limit", () =>
+  new Deployment().run(async (deployment) => {
+    const memory = { leaseBytes: 1_000_000, residentBytes: 1_000_000, storeBytes: 190_000 };
+    const instance = await deployment.start({ memory });
+    await instance.put("first", VALUE);
+    await assertRejects(() => instance.put("second", VALUE), Error, "memory limit");
+    const [{ kind, message }] = instance.log.whenFull.problems();
+    assertMatch(`${kind}: ${message}`, /^quota-full: The instance's memory is full/);
   }));
 
 Deno.test("an instance at its memory limit names that limit", () =>

@@ -1,13 +1,18 @@
+import { QUOTA_WARNING_SHARE } from "../../../base/limits.ts";
 import { GrpcCode, RpcError } from "../../../base/rpc_error.ts";
 import { compactCommand } from "../../../core/state_machine/own_commands.ts";
 import type { Command } from "../../../proto/command.ts";
 import { Login } from "../../../proto/login.ts";
+import type { HealthProblem } from "../../../proto/maintenance.ts";
 import type { Backend, MakesSpace } from "../../backend.ts";
 import { MemberError } from "../../errors.ts";
 import { type MemoryBudget, MemoryGuard } from "../../member/maintenance/memory_guard.ts";
 import type { Engine } from "../engine.ts";
 import { NoRoomError } from "../errors.ts";
 import { compactionDue, type Retention } from "./retention.ts";
+
+/** A write that did not fit makes the store count as full for this long, or until it would fit. */
+const REFUSAL_MS = 300_000;
 
 /** What the space needs of its instance. */
 interface SpaceContext extends Retention {
@@ -22,6 +27,8 @@ export class StoreSpace implements MakesSpace {
   readonly #retention: Retention;
   readonly #context: SpaceContext;
   readonly #memory: MemoryGuard;
+  /** The last write that did not fit. */
+  #refused = { costBytes: 0, atMs: -Infinity };
 
   constructor(context: SpaceContext) {
     const { engine, quotaBytes, retainedRevisions } = context;
@@ -47,7 +54,49 @@ export class StoreSpace implements MakesSpace {
       (costBytes < 0 || this.#context.engine.canGrow());
   }
 
+  problems(): HealthProblem[] {
+    const { log: { clock, machine: { bytesTotal }, memberId }, quotaBytes } = this.#context;
+    const { costBytes, atMs } = this.#refused;
+    const isRefusing = clock.nowMs() - atMs < REFUSAL_MS && !this.hasSpaceFor(costBytes);
+    const quota = {
+      share: (bytesTotal + (isRefusing ? costBytes : 0)) / quotaBytes,
+      text: `it holds ${bytesTotal} bytes, and its quota is ${quotaBytes}`,
+      advice: "raise --quota-backend-bytes or the option quotaBytes",
+    };
+    const memory = this.#memory.fullest(isRefusing ? costBytes : 0);
+    const storage = { share: 1, text: "its storage has no room", advice: "enlarge the storage" };
+    let use = memory.share > quota.share ? memory : quota;
+    if (isRefusing && use.share < 1) use = storage;
+    if (use.share < QUOTA_WARNING_SHARE) return [];
+    const subject = use === memory ? "The instance's memory" : "The store";
+    const isFull = use.share >= 1;
+    const state = isFull
+      ? "is full, so puts are rejected"
+      : `is ${Math.floor(100 * use.share)}% full`;
+    return [{
+      kind: isFull ? "quota-full" : "quota-high",
+      severity: isFull ? "critical" : "warning",
+      memberId,
+      message: `${subject} ${state}: ${use.text}`,
+      advice: `Delete unused keys and run "kvorum compact REVISION", or ${use.advice}.`,
+    }];
+  }
+
   async makeSpaceFor(costBytes: number): Promise<void> {
+    try {
+      await this.#makeSpaceFor(costBytes);
+    } catch (error) {
+      // A write that exceeds the whole quota says nothing about the store.
+      const { log, quotaBytes } = this.#context;
+      const isRefusal = error instanceof RpcError && error.code === GrpcCode.RESOURCE_EXHAUSTED;
+      if (isRefusal && costBytes > 0 && costBytes < quotaBytes) {
+        this.#refused = { costBytes, atMs: log.clock.nowMs() };
+      }
+      throw error;
+    }
+  }
+
+  async #makeSpaceFor(costBytes: number): Promise<void> {
     const { log, engine, quotaBytes } = this.#context;
     const fitsQuota = () => log.machine.bytesTotal + costBytes < quotaBytes;
     await log.linearize();

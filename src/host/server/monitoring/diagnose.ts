@@ -1,10 +1,9 @@
 /** The health model: which observations are problems, and what the operator should do next. */
 import type { MemoryUse } from "../../../backend/member/maintenance/memory_guard.ts";
 import { formatId, type MemberId, NO_MEMBER } from "../../../base/ids.ts";
+import { QUOTA_WARNING_SHARE } from "../../../base/limits.ts";
 import { AlarmType, type HealthProblem } from "../../../proto/maintenance.ts";
 
-/** The share of the quota from which it is reported. */
-const QUOTA_WARNING_SHARE = 0.8;
 /** Ref: etcd server/storage/wal/wal.go warns from the same duration. */
 export const SLOW_FSYNC_MS = 1_000;
 /** A write that is still pending after this long counts as hung. */

@@ -155,16 +155,23 @@ export class FileDriver implements SoleSqlDriver {
     if (isWorthwhile && !this.#vacuum()) await this.#vacuumInSteps();
   }
 
-  /** Returns false if Deno forbids it, as it does unless the program has all permissions. */
+  /**
+   * Returns false if Deno forbids it, as it does unless the program has all permissions, or if there
+   * is no room for a copy of a file that can shrink in steps.
+   */
   #vacuum(): boolean {
     const connection = this.#connect();
+    let hasSteps = false;
     try {
       connection.exec(`PRAGMA busy_timeout = ${LOCK_WAIT_MS_MAX}`);
-      if (!vacuumsInSteps(this.#query)) connection.exec(ALLOW_VACUUM_IN_STEPS);
+      hasSteps = vacuumsInSteps(this.#query);
+      if (!hasSteps) connection.exec(ALLOW_VACUUM_IN_STEPS);
       connection.exec("VACUUM");
       return true;
     } catch (error) {
-      if (VACUUM_FORBIDDEN.test(messageOf(error))) return false;
+      const message = messageOf(error);
+      const mayLackRoom = REJECTED.test(message) || IO_ERROR.test(message);
+      if (VACUUM_FORBIDDEN.test(message) || hasSteps && mayLackRoom) return false;
       throw this.#failureOf(error);
     } finally {
       connection.exec("PRAGMA busy_timeout = 0");
