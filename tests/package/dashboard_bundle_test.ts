@@ -1,5 +1,7 @@
-/** Which bundles of the installed package contain the dashboard. */
-import { assertEquals } from "@std/assert";
+/** What a bundler finds in the installed package: the dashboard, and source maps. */
+import { assert, assertEquals } from "@std/assert";
+import { existsSync, globSync } from "node:fs";
+import { dirname } from "node:path";
 import { run } from "../../tools/release/npm_package.ts";
 import { npmProgram } from "../runtimes/npm_program.ts";
 import { runtimesIgnored } from "../runtimes/runtimes.ts";
@@ -29,4 +31,17 @@ Deno.test("only a page's bundle and the slim object omit the dashboard", {
     durableObject: await hasDashboard("cloudflare", "--platform=browser"),
     slimObject: await hasDashboard("cloudflare/slim", "--conditions=workerd,worker,browser"),
   }, { page: false, worker: true, server: true, durableObject: true, slimObject: false });
+});
+
+Deno.test("no script of the package names a source map that is missing", {
+  ignore: runtimesIgnored,
+}, async () => {
+  const { project } = await installedTarball();
+  const scripts = globSync(`${project}/node_modules/@kvorum/kvorum/dist/**/*.{js,mjs}`);
+  assert(scripts.some((path) => path.endsWith("/comlink.mjs")));
+  const broken = scripts.filter((path) => {
+    const map = /^\/\/# sourceMappingURL=(.*\.map)$/m.exec(Deno.readTextFileSync(path))?.[1];
+    return map !== undefined && !existsSync(`${dirname(path)}/${map}`);
+  });
+  assertEquals(broken, []);
 });

@@ -2,7 +2,7 @@
  * Builds dist/package, the contents of the package that package.json describes. npm runs this for
  * `npm pack` and for an install from git.
  */
-import { readdirSync, rmSync } from "node:fs";
+import { readdirSync, rmSync, statSync } from "node:fs";
 import { posix } from "node:path";
 import { assert } from "../../src/base/assert.ts";
 import { installBundler } from "../bundler.ts";
@@ -17,6 +17,8 @@ const NOT_LOADED =
 /** Builds for `require` and script tags, where the library imports the ES module, and other hashes. */
 const NOT_IMPORTED =
   /^(aws4fetch|croner)\/dist\/.*\.(cjs|umd)\b|^bcryptjs\/umd$|^@noble\/hashes\/(argon2|_?blake|sha3)/;
+/** The last line of a script that has a source map. */
+const SOURCE_MAP_COMMENT = /^\/\/# sourceMappingURL=.*\.map$/m;
 /** The declaration in `src/api/site/embedded_site.ts`, as a bundler writes it. */
 const DEFINES_PAGES = /\bvar EMBEDDED_SITE ?=/;
 /** Bundlers also read `sideEffects` in a checkout, where any module may have them. */
@@ -67,6 +69,12 @@ async function bundleDependencies(): Promise<void> {
   for (const path of readdirSync(modules, { recursive: true, encoding: "utf8" })) {
     if (!NOT_LOADED.test(path) && !NOT_IMPORTED.test(path)) continue;
     rmSync(`${modules}/${path}`, { recursive: true, force: true });
+  }
+  // Vite's development server reports each source map that a script names and the package lacks.
+  for (const path of readdirSync(modules, { recursive: true, encoding: "utf8" })) {
+    if (!/\.[cm]?js$/.test(path) || !statSync(`${modules}/${path}`).isFile()) continue;
+    const text = await Deno.readTextFile(`${modules}/${path}`);
+    await Deno.writeTextFile(`${modules}/${path}`, text.replace(SOURCE_MAP_COMMENT, ""));
   }
 }
 
