@@ -1,12 +1,16 @@
 /** The platform module: the real `Clock` and `Prng`, and the runtime's WebSocket upgrade. */
-import type { Clock } from "../base/clock.ts";
+import type { Clock, Stoppable } from "../base/clock.ts";
 import { TIMER_MS_MAX } from "../base/limits.ts";
+
+/** A timer this short only yields to other tasks. */
+const YIELD_MS_MAX = 1;
 
 /** The runtime's clock. Delays are capped at the longest that its timers support. */
 export const PLATFORM_CLOCK: Clock = {
   nowMs: () => performance.now(),
   wallMs: () => Date.now(),
   after(delayMs, fn) {
+    if (delayMs <= YIELD_MS_MAX && isHidden()) return inNextTask(fn);
     const timer = setTimeout(fn, Math.min(delayMs, TIMER_MS_MAX));
     return { stop: () => clearTimeout(timer) };
   },
@@ -16,3 +20,22 @@ export const PLATFORM_CLOCK: Clock = {
   },
   defer: (fn) => queueMicrotask(fn),
 };
+
+function isHidden(): boolean {
+  return globalThis.document?.visibilityState === "hidden";
+}
+
+/** A hidden page's timers wait for a second or a minute, but its messages do not. */
+function inNextTask(fn: () => void): Stoppable {
+  const { port1, port2 } = new MessageChannel();
+  const stop = () => {
+    port1.onmessage = null;
+    port1.close();
+  };
+  port1.onmessage = () => {
+    stop();
+    fn();
+  };
+  port2.postMessage(null);
+  return { stop };
+}

@@ -63,11 +63,21 @@ export async function diagnoseConnection(
     const { status } = await fetch(urlOrError, { method: "HEAD", mode: "no-cors", signal });
     if (status === 503) return "is unavailable; it may be starting or at its connection limit";
     return status === 0 || status === 426
-      ? "responds to HTTP but not to WebSockets; check that the proxy forwards upgrades"
+      ? `responds to HTTP but not to WebSockets; ${webSocketAdvice(urlOrError)}`
       : `responded with status ${status}; check that it is a Kvorum client port`;
   } catch (error) {
     return describeError(error, fallback);
   } finally {
     timer.stop();
   }
+}
+
+/** A policy that allows a server's HTTP origin does not allow its WebSockets. */
+function webSocketAdvice(url: string): string {
+  if (!("SecurityPolicyViolationEvent" in globalThis)) {
+    return "check that the proxy forwards upgrades";
+  }
+  const source = new URL(url).origin.replace(/^http/, "ws");
+  return `add ${source} to connect-src if the page has a Content-Security-Policy, and otherwise ` +
+    "check that the proxy forwards upgrades";
 }

@@ -4,6 +4,7 @@ import type { Channel } from "../../net/channel/channel.ts";
 import { WebSocketChannel, webSocketUrl } from "../../net/channel/web_socket_channel.ts";
 import { MULTIPLEX_PATH } from "../../proto/multiplex/numbers.ts";
 import { type ConnectionStatus, describeFailure } from "./connection_status.ts";
+import { keepsAbandonedHandshakes, probedDial } from "./probed_dial.ts";
 import { FAILOVER_INTERVAL_MS, REDIAL } from "../limits.ts";
 
 /** A server's URL, or a function that dials a server in this process or in a worker. */
@@ -162,16 +163,15 @@ function serverAt(
   }
   const httpUrl = url.replace(/^ws/, "http");
   const address = new URL(httpUrl).origin;
-  return {
-    address,
-    dial() {
-      const socket = webSocket?.(url) ?? new WebSocket(url);
-      // The platform's WebSocket barely explains a failure to open, so the URL is probed. A custom
-      // one reports its own error, and a probe would lack its TLS settings.
-      socket.addEventListener("error", (event) => {
-        if (status.state !== "connected") status.diagnose(address, webSocket ? event : httpUrl);
-      }, { once: true });
-      return new WebSocketChannel(socket);
-    },
+  const dial = () => {
+    const socket = webSocket?.(url) ?? new WebSocket(url);
+    // The platform's WebSocket barely explains a failure to open, so the URL is probed. A custom
+    // one reports its own error, and a probe would lack its TLS settings.
+    socket.addEventListener("error", (event) => {
+      if (status.state !== "connected") status.diagnose(address, webSocket ? event : httpUrl);
+    }, { once: true });
+    return new WebSocketChannel(socket);
   };
+  const isProbed = webSocket === undefined && keepsAbandonedHandshakes();
+  return { address, dial: isProbed ? probedDial(httpUrl, dial) : dial };
 }

@@ -36,6 +36,11 @@ const SLOW_BYTES_PER_MS = 100;
 /** The HTTP status for an invalid or expired token. */
 const UNAUTHORIZED = 401;
 
+/** Each stream takes one of the six connections that a browser opens to a server over HTTP/1.1. */
+const CONNECTIONS_ADVICE =
+  "check the network, and that all tabs together have at most five watches " +
+  "and live views, the browser's limit over HTTP/1.1";
+
 /** Options of a {@linkcode FetchTransport}. */
 export interface FetchTransportOptions extends Credentials {
   /**
@@ -110,6 +115,8 @@ export class FetchTransport implements ClientTransport {
   /** The servers that have failed to respond since the last response from any. */
   readonly #silent = new Set<string>();
 
+  /** Whether this is a browser in which streams may have taken all connections to a server. */
+  #mayLackConnections = false;
   /** Whether a server has shown that it reads request identities. */
   #deduplicates = false;
 
@@ -189,6 +196,8 @@ export class FetchTransport implements ClientTransport {
     relayed?: Relayed,
   ): ClientStream<A> {
     const body = toJson(method.request, request);
+    this.#mayLackConnections = "XMLHttpRequest" in globalThis;
+    if (this.#mayLackConnections) this.status.advice = CONNECTIONS_ADVICE;
     const isWatch = method.path === WATCH.Watch.path;
     const path = isWatch ? `${method.path}?${WATCH_HEARTBEAT_PARAMETER}` : method.path;
     const limits = {
@@ -317,7 +326,9 @@ export class FetchTransport implements ClientTransport {
       const isLate = linked.signal.aborted;
       if (!isLate || timeoutMs === this.#attemptMs) {
         // A simulated clock would not wait for the dynamic import in `diagnose`.
-        if (isLate || this.#clock !== PLATFORM_CLOCK) {
+        if (isLate && this.#mayLackConnections) {
+          this.status.recordProblem(base, `is not responding; ${CONNECTIONS_ADVICE}`);
+        } else if (isLate || this.#clock !== PLATFORM_CLOCK) {
           this.status.recordProblem(base, describeFailure(isLate ? "no answer" : String(error)));
         } else await this.status.diagnose(base, error);
         this.status.disconnected(this.#silent.add(base).size === this.#bases.length);
