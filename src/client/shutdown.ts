@@ -8,8 +8,11 @@ const RELEASE_MS_MAX = 1_000;
 export class Shutdown {
   /** Each ends one session, after its running function if it has one. None rejects for a failed request. */
   readonly releases: Set<() => Promise<void>> = new Set();
-  /** Set by a host that can end a session's lease when the process is gone, until `stop` is called. */
-  tieLease?: (lease: bigint, ttlMs: number) => Stoppable;
+  /**
+   * Set by a host that can end a session's lease when the process is gone, until `stop` is called. It
+   * calls `onLost` if that may happen although the process runs again.
+   */
+  tieLease?: (lease: bigint, ttlMs: number, onLost: (reason: string) => void) => Stoppable;
   readonly #closing = new AbortController();
 
   /** Aborts when the client begins to close. */

@@ -50,13 +50,17 @@ export class ChromiumPage implements AsyncDisposable {
     this.page = page;
   }
 
-  /** Starts Chromium on `profile` with additional `flags`, and opens `url`. */
+  /**
+   * Starts Chromium on `profile` with additional `flags`, and opens `url`.
+   * @param hidesTabs Whether a tab behind another is hidden, which Playwright otherwise prevents.
+   */
   static async open(
     profile: string,
     url: string,
     flags: readonly string[] = [],
+    { hidesTabs = false } = {},
   ): Promise<ChromiumPage> {
-    const started = await startBrowser(profile, flags);
+    const started = await startBrowser(profile, flags, hidesTabs);
     const page = await started.browser.contexts()[0].newPage();
     await page.goto(url);
     return new ChromiumPage(started, page);
@@ -121,7 +125,11 @@ export class ChromiumPage implements AsyncDisposable {
 }
 
 /** Starts Chromium. Retries, because on a busy machine it can exit before the first connection. */
-async function startBrowser(profile: string, flags: readonly string[]): Promise<Started> {
+async function startBrowser(
+  profile: string,
+  flags: readonly string[],
+  noDefaults: boolean,
+): Promise<Started> {
   for (let start = 1;; start++) {
     const process = new Deno.Command(programPath("chromium"), {
       args: [...ARGUMENTS, ...flags, `--user-data-dir=${profile}`, "about:blank"],
@@ -134,7 +142,7 @@ async function startBrowser(profile: string, flags: readonly string[]): Promise<
     // Keep draining the pipe, or Chromium blocks on it.
     const allExited = rest.pipeTo(new WritableStream()).catch((error) => reportError(error));
     try {
-      const browser = await playwright.connectOverCDP(await debuggingUrl(head));
+      const browser = await playwright.connectOverCDP(await debuggingUrl(head), { noDefaults });
       return { process, allExited, browser };
     } catch (error) {
       if (start === STARTS_MAX) throw error;

@@ -68,6 +68,18 @@ export class WebKit implements AsyncDisposable {
     return await this.open(url);
   }
 
+  /** Loads `url` in a new window. Each call of the result makes that the current one. */
+  async openWindow(url: string): Promise<Pick<WebKit, "evaluate">> {
+    await this.openTab(url);
+    const handle = await command<string>("GET", `${this.#session}/window`);
+    return {
+      evaluate: async (expression) => {
+        await command("POST", `${this.#session}/window`, { handle });
+        return await this.evaluate(expression);
+      },
+    };
+  }
+
   /** The JSON value of an expression, or of the promise that it returns. */
   async evaluate<T>(expression: string): Promise<T> {
     const script = `const done = arguments[0];

@@ -69,6 +69,21 @@ Deno.test("kvorum/platform allows the Deno global only in server modules", () =>
   }
 });
 
+Deno.test("kvorum/page keeps locks, channels and suspension in one file", () => {
+  const uses = [
+    "navigator.locks.query();",
+    "frame.contentWindow?.navigator.locks.query();",
+    'new BroadcastChannel("name");',
+    'addEventListener("pageshow", f);',
+    'document.addEventListener("freeze", f);',
+  ];
+  for (const source of uses) {
+    assertEquals(broken("src/host/browser/a.ts", source), ["kvorum/page"], source);
+    assertEquals(broken("src/platform/page.ts", source), [], source);
+  }
+  assertEquals(broken("src/host/browser/a.ts", 'signal.addEventListener("abort", f);'), []);
+});
+
 Deno.test("kvorum/no-silent-catch reports a swallowed rejection", () => {
   const silent = [
     "p.catch(() => {});",

@@ -1,4 +1,4 @@
-/** Tabs of earlier releases and of this checkout on one IndexedDB store. */
+/** Tabs of earlier releases and of this checkout on one IndexedDB store, and on one replica. */
 import { assertEquals } from "@std/assert";
 import { deno } from "../../tools/release/npm_package.ts";
 import {
@@ -8,17 +8,26 @@ import {
   snapshotTimes,
   stallBeforeWrite,
 } from "../backend/serverless/indexeddb/site.ts";
+import { bundleProgram } from "../support/bundle_program.ts";
 import { ChromiumPage } from "../support/chromium.ts";
 import { Firefox } from "../support/firefox.ts";
+import { LocalCluster } from "../support/local_cluster.ts";
 import { lacks } from "../support/programs.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
+import { until } from "../support/until.ts";
+import { WebKit } from "../support/webkit.ts";
 import { checkOut, hasHistory, RELEASES, ROOT } from "./releases.ts";
 
 const ROUNDS = 10;
 
 async function pageScriptOf(version: string): Promise<string> {
   const { root } = await checkOut(RELEASES[version]);
-  await Deno.copyFile(`${ROOT}/tests/backend/serverless/indexeddb/page.ts`, `${root}/page.ts`);
+  return await bundleIn(root, "tests/backend/serverless/indexeddb/page.ts");
+}
+
+/** Bundles a program of this checkout with the release at `root`. */
+async function bundleIn(root: string, path: string): Promise<string> {
+  await Deno.copyFile(`${ROOT}/${path}`, `${root}/page.ts`);
   return await deno(root, "bundle", "-q", "--config=deno.json", "--platform=browser", "page.ts");
 }
 
@@ -119,3 +128,106 @@ Deno.test(
     });
   },
 );
+
+/** Each starts a browser in `resources`, and returns a function that opens a tab. */
+const ENGINES = {
+  Chromium: {
+    needs: ["chromium"],
+    async start(resources) {
+      const { page } = resources.use(await ChromiumPage.open(tempDirectory(), "about:blank"));
+      return async (url) => {
+        const tab = await page.context().newPage();
+        await tab.goto(url);
+        return tab;
+      };
+    },
+  },
+  Firefox: {
+    needs: ["firefox"],
+    async start(resources) {
+      const firefox = resources.use(await Firefox.start());
+      return (url) => firefox.open(url);
+    },
+  },
+  WebKit: {
+    needs: ["webkit", "xvfb"],
+    async start(resources) {
+      const webKit = resources.use(await WebKit.start());
+      return (url) => webKit.openWindow(url);
+    },
+  },
+} as const;
+
+/** Serves the page and the worker of a release in `/old/`, and those of this checkout in `/current/`. */
+async function serveBothReleases(version: string): Promise<Deno.HttpServer<Deno.NetAddr>> {
+  const { root } = await checkOut(RELEASES[version]);
+  const programs = {
+    "page.js": "tests/host/browser/life_page.ts",
+    "worker.js": "tests/chaos/hosts/replica_worker.ts",
+  };
+  const scripts = new Map<string, string>();
+  for (const [name, path] of Object.entries(programs)) {
+    scripts.set(`/old/${name}`, await bundleIn(root, path));
+    scripts.set(`/current/${name}`, await bundleProgram(new URL(`../../${path}`, import.meta.url)));
+  }
+  return Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, ({ url }) => {
+    const script = scripts.get(new URL(url).pathname);
+    const headers = { "content-type": script === undefined ? "text/html" : "text/javascript" };
+    return new Response(script ?? '<script type="module" src="page.js"></script>', { headers });
+  });
+}
+
+async function shareStore(tabs): Promise<void> {
+  const open = `globalThis.client =
+    (await kvorum.openStore({ database: kvorum.indexedDbDatabase() })).connect({ deadlineMs: 60000 });`;
+  for (const tab of tabs) await inPage(tab, open);
+  const count = `globalThis.counting = (async () => {
+    for (let i = 0; i < ${ROUNDS}; i++) {
+      await kvorum.lock(client, "lock", { ttlSeconds: 3600 }, async () => {
+        await client.put("count", String(Number((await client.get("count"))?.text() ?? 0) + 1));
+      });
+    }
+  })();`;
+  for (const tab of tabs) await inPage(tab, count);
+  for (const tab of tabs) await inPage(tab, "await counting;");
+  for (const tab of tabs) {
+    assertEquals(await inPage(tab, 'return (await client.get("count")).text();'), `${2 * ROUNDS}`);
+  }
+}
+
+/** The first tab runs the worker, and the second signs out. */
+async function shareReplica([holder, other], endpoint: string, key: string): Promise<void> {
+  const open = `globalThis.replica =
+      await kvorum.openBrowserReplica({ worker: "worker.js", endpoints: ["${endpoint}"] });
+    globalThis.view = await kvorum.Live.follow(replica.client, "${key}", (keys) => keys.size);
+    return replica.isHolder;`;
+  assertEquals([await inPage(holder, open), await inPage(other, open)], [true, false]);
+  await inPage(other, `await replica.client.put("${key}", "");`);
+  for (const tab of [holder, other]) await until(() => inPage(tab, "return view.value === 1;"));
+  await inPage(other, "await replica.signOut();");
+  await until(() =>
+    inPage(holder, 'return replica.status.state === "closed" && view.value === 0;')
+  );
+  const isErased =
+    'return !(await indexedDB.databases()).some(({ name }) => name.includes("-copy-"));';
+  await until(() => inPage(other, isErased));
+}
+
+Deno.test("tabs of 0.6.0 share a store and a replica", { ignore: !hasHistory }, async (t) => {
+  await using cluster = new LocalCluster(1, ["--storage", "memory", "--cors", "*"]);
+  await cluster.start();
+  await using site = await serveBothReleases("0.6.0");
+  const [{ clientUrl }] = cluster.members;
+  for (const [name, { needs, start }] of Object.entries(ENGINES)) {
+    const fn = async () => {
+      await using resources = new AsyncDisposableStack();
+      const open = await start(resources);
+      const url = `http://127.0.0.1:${site.addr.port}`;
+      const [old, current] = [await open(`${url}/old/`), await open(`${url}/current/`)];
+      await shareStore([old, current]);
+      await shareReplica([old, current], clientUrl, `${name}/first`);
+      await shareReplica([current, old], clientUrl, `${name}/second`);
+    };
+    await t.step({ name: `in ${name}`, ignore: lacks(...needs), fn });
+  }
+});

@@ -148,6 +148,34 @@ const noDenoGlobal: Deno.lint.Rule = {
   },
 };
 
+/** The file that owns what a page can lose. */
+const PAGE_MODULE = "/src/platform/page.ts";
+
+/** Only one file uses Web Locks, opens broadcast channels and listens for a page's suspension. */
+const page: Deno.lint.Rule = {
+  create(context) {
+    if (!inSource(context) || context.filename.replaceAll("\\", "/").endsWith(PAGE_MODULE)) {
+      return {};
+    }
+    const report = (hint: string) => (node: Deno.lint.Node) =>
+      context.report({ node, message: `only ${PAGE_MODULE.slice(1)} may use this API`, hint });
+    return {
+      'MemberExpression[property.name="locks"]'(node: Deno.lint.MemberExpression) {
+        const isWebLocks = /\bnavigator$/.test(context.sourceCode.getText(node.object));
+        if (isWebLocks) report("use holdLock() or heldLocks()")(node);
+      },
+      'NewExpression[callee.name="BroadcastChannel"]': report("use openChannel()"),
+      CallExpression({ callee, arguments: [type] }) {
+        const isListening = /addEventListener$/.test(context.sourceCode.getText(callee));
+        if (!isListening || type?.type !== "Literal") return;
+        if (/^(pagehide|pageshow|freeze|resume)$/.test(`${type.value}`)) {
+          report("use onResume()")(type);
+        }
+      },
+    };
+  },
+};
+
 /**
  * The expression that an inline handler returns at once: null for none, undefined if it does more.
  */
@@ -266,6 +294,7 @@ const plugin: Deno.lint.Plugin = {
     pure,
     platform: noDenoGlobal,
     simulated,
+    page,
     "no-silent-catch": noSilentCatch,
     conventions,
     "default-tag": defaultTag,

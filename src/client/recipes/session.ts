@@ -1,5 +1,6 @@
 import type { Stoppable } from "../../base/clock.ts";
 import { type ClockReading, msSince, readClocks } from "../../base/clock_reading.ts";
+import { onResume } from "../../platform/page.ts";
 import { LEASE } from "../../proto/lease.ts";
 import { checkNames } from "../arguments.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
@@ -106,6 +107,11 @@ export class Session implements AsyncDisposable {
   #requestedAt: ClockReading = [0, 0];
   #expiry: Stoppable | null = null;
   #tie: Stoppable | undefined;
+  /** Safety: the timer of the expiry does not count the time in the back/forward cache. */
+  readonly #resumptions = onResume(() => {
+    if (this.isLive) this.#renewed(this.#ttlMs / 1_000, this.#requestedAt);
+    else this.#end("its lease expired while the page was suspended");
+  });
 
   private constructor(
     client: KvorumClient,
@@ -116,7 +122,7 @@ export class Session implements AsyncDisposable {
     this.client = client;
     this.lease = lease;
     this.#renewed(ttlSeconds, requestedAt);
-    this.#tie = client.shutdown.tieLease?.(lease, this.#ttlMs);
+    this.#tie = client.shutdown.tieLease?.(lease, this.#ttlMs, (reason) => this.#end(reason));
     // The session ends with its client, so that no timer keeps the process alive. Safety: it also
     // ends after a restore, since a backup may hold the lease without the keys that were attached
     // to it later.
@@ -247,6 +253,7 @@ export class Session implements AsyncDisposable {
     this.#closed.release();
     this.client.shutdown.releases.delete(this.#release);
     this.#expiry?.stop();
+    this.#resumptions.stop();
     this.#tie?.stop();
     this.#lost.abort(new SessionLostError(reason, options));
     this.#interrupted?.abort(this.lost.reason);

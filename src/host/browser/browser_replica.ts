@@ -9,6 +9,7 @@ import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import * as ChannelCode from "../../proto/multiplex/channel_code.ts";
 import { forgetLearners } from "./forget.ts";
 import { toJoinError } from "./join_error.ts";
+import { databaseOf } from "./names.ts";
 import {
   type BrowserReplicaOptions,
   checkEnvironment,
@@ -16,7 +17,8 @@ import {
   withDefaults,
 } from "./options.ts";
 import { RESTART, TabElection } from "./tab_election.ts";
-import { eraseAfterSignOut, joinSession, signOutBrowserReplica } from "./sign_out.ts";
+import { joinSession } from "./session.ts";
+import { eraseAfterSignOut, signOutBrowserReplica } from "./sign_out.ts";
 import {
   type BrowserReplicaStatus,
   emptyStatus,
@@ -53,6 +55,12 @@ export class BrowserReplica implements AsyncDisposable {
   #isOpen = false;
   #isSignedOut = false;
   #election: TabElection | null = null;
+  /** The database of the last election's user. */
+  #database: string | null = null;
+  /** Whether the page was suspended since that election. */
+  #wasSuspended = false;
+  /** Whether the site's data was cleared, and this page's Web Locks exclude no newer page. */
+  #hasOutdatedLocks = false;
   /** The client's current connection, and the worker at its other end. */
   #link: Channel | null = null;
   #holder = "";
@@ -107,37 +115,43 @@ export class BrowserReplica implements AsyncDisposable {
     return this.close();
   }
 
-  /** Joins the tab election of each user that the credentials stand for, one after the other. */
   async #run(): Promise<void> {
-    const { signal } = this.#closing;
     const { name, onError } = this.#options;
-    const left = Promise.withResolvers<void>();
-    let database: string | null = null;
-    try {
-      const hasLocks = await joinSession(name, left.promise, () => this.#onSignOut());
-      for (let attempt = 0; !signal.aborted; attempt++) {
-        const startMs = PLATFORM_CLOCK.nowMs();
-        try {
-          database = await this.#runElection(hasLocks);
-        } catch (error) {
-          if (!signal.aborted) this.#onFailure(error as Error);
-        }
-        if (PLATFORM_CLOCK.nowMs() - startMs > RESTART.maxMs) attempt = 0;
-        if (attempt > 0) await pause(PLATFORM_CLOCK, backoffMs(RESTART, attempt - 1), signal);
-      }
-    } catch (error) {
-      this.#opened.reject(error);
-    }
-    left.resolve();
+    await joinSession(name, {
+      left: this.#closing.signal,
+      onSignOut: () => this.#onSignOut(),
+      work: (signal, hasLocks) => this.#runElections(signal, hasLocks),
+    }).catch(this.#opened.reject);
     if (!this.#isSignedOut) this.#status = emptyStatus("closed", "the replica is closed");
-    else await eraseAfterSignOut(name, database).catch(onError);
+    else await eraseAfterSignOut(name, this.#database).catch(onError);
   }
 
-  /** Uses one user's worker until the user changes or the replica closes. Returns the user's database. */
-  async #runElection(hasLocks: boolean): Promise<string | null> {
-    const { signal } = this.#closing;
+  /** Joins the tab election of each user that the credentials stand for, one after the other. */
+  async #runElections(signal: AbortSignal, hasLocks: boolean): Promise<void> {
+    for (let attempt = 0; !signal.aborted; attempt++) {
+      const startMs = PLATFORM_CLOCK.nowMs();
+      try {
+        await this.#runElection(signal, hasLocks && !this.#hasOutdatedLocks);
+      } catch (error) {
+        if (!signal.aborted) this.#onFailure(error as Error);
+      }
+      if (PLATFORM_CLOCK.nowMs() - startMs > RESTART.maxMs) attempt = 0;
+      if (attempt > 0) await pause(PLATFORM_CLOCK, backoffMs(RESTART, attempt - 1), signal);
+    }
+    if (this.#closing.signal.aborted) return;
+    this.#wasSuspended = true;
+    this.#setStatus(emptyStatus("catching up", "the page was suspended"), "");
+  }
+
+  /** Uses one user's worker until the user changes or the signal aborts. */
+  async #runElection(signal: AbortSignal, hasLocks: boolean): Promise<void> {
     const user = await identify(this.#options, signal);
-    if (signal.aborted) return null;
+    if (signal.aborted) return;
+    const database = databaseOf(this.#options.name, user.owner);
+    // Safety: another user may have signed in meanwhile.
+    if (this.#wasSuspended && database !== this.#database) this.client.status.userChanged();
+    this.#wasSuspended = false;
+    this.#database = database;
     const over = Promise.withResolvers<void>();
     const onAbort = () => over.resolve();
     signal.addEventListener("abort", onAbort);
@@ -166,12 +180,17 @@ export class BrowserReplica implements AsyncDisposable {
         this.#onFailure(error);
       },
       onOwnerChange,
+      onLocksOutdated: () => {
+        this.#hasOutdatedLocks = true;
+        over.resolve();
+      },
     });
     await over.promise;
     signal.removeEventListener("abort", onAbort);
     this.#election = null;
-    await election.close(!this.#isSignedOut);
-    return election.database;
+    // A page that is being suspended has no time to store the copy.
+    const isSuspended = signal.aborted && !this.#closing.signal.aborted;
+    await election.close(!this.#isSignedOut && !isSuspended);
   }
 
   #onFailure(error: Error): void {

@@ -1,5 +1,6 @@
 import { del, get, getMany, promisifyRequest } from "idb-keyval";
 import type { Segment, SnapshotManifest } from "../../core/raft/snapshot.ts";
+import { holdLock } from "../../platform/page.ts";
 import { StorageCorruptedError } from "../../storage/errors.ts";
 import type { StrictStore } from "../../storage/indexeddb/strict_store.ts";
 import type { CachedSnapshot, SnapshotCache } from "../../storage/snapshot_cache.ts";
@@ -64,7 +65,7 @@ export class CopyDatabase implements SnapshotCache {
   async #open(): Promise<StrictStore> {
     // `eraseDatabase` waits for this lock.
     await new Promise((resolve, reject) => {
-      navigator.locks.request(this.#name, { mode: "shared" }, () => {
+      holdLock(this.#name, { mode: "shared" }, () => {
         resolve(null);
         return this.#closed.promise;
       }).catch(reject);

@@ -1,4 +1,5 @@
 import { promisifyRequest } from "idb-keyval";
+import { holdLock } from "../../platform/page.ts";
 import { StrictStore } from "../../storage/indexeddb/strict_store.ts";
 import { explainWebError } from "../../storage/web/web_error.ts";
 
@@ -28,7 +29,7 @@ export type Erasure = "deleted" | "emptied" | "blocked";
 export async function eraseDatabase(name: string): Promise<Erasure> {
   const signal = AbortSignal.timeout(LOCK_WAIT_MS);
   try {
-    return await navigator.locks.request(name, { signal }, () => emptyAndDelete(name));
+    return await holdLock(name, { signal }, () => emptyAndDelete(name));
   } catch (error) {
     if (!signal.aborted) throw error;
     // A deletion would wait for a frozen tab, and so would every later attempt to open the database.
@@ -87,10 +88,4 @@ export function completesSoon(requests: Promise<void>): Promise<boolean> {
     requests.then(() => resolve(true), (error) => onError(error))
       .finally(() => clearTimeout(timer));
   });
-}
-
-/** Whether the browser denies this site all storage, which includes Web Locks. */
-export function isStorageBlocked(error: unknown): boolean {
-  const { name, cause } = Object(error);
-  return name === "SecurityError" || Object(cause).name === "SecurityError";
 }

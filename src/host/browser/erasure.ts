@@ -4,6 +4,7 @@
  *
  * Why a database: sites commonly clear localStorage at sign-out and the Cache API at an update.
  */
+import { heldLocks } from "../../platform/page.ts";
 import { StorageLockedError } from "../../storage/errors.ts";
 import {
   completesSoon,
@@ -65,6 +66,5 @@ async function erase(name: string, copy: string): Promise<boolean> {
 
 /** Tabs of 0.2.0 and earlier ignore a sign-out, and store their copy again after a deletion. */
 async function isOpenInLegacyTab(name: string): Promise<boolean> {
-  const { held = [] } = await navigator.locks.query();
-  return held.some((lock) => lock.name === nameOf(name));
+  return (await heldLocks()).some((lock) => lock.name === nameOf(name));
 }

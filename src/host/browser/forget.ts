@@ -1,5 +1,6 @@
+import { heldLocks, holdLock, isStorageBlocked } from "../../platform/page.ts";
 import { StorageError, StorageLockedError } from "../../storage/errors.ts";
-import { databaseNames, deleteDatabase, isStorageBlocked, LOCK_WAIT_MS } from "./databases.ts";
+import { databaseNames, deleteDatabase, LOCK_WAIT_MS } from "./databases.ts";
 import { DEFAULT_NAME, electionOf, nameOf, ownersDatabaseOf } from "./names.ts";
 import { checkEnvironment } from "./options.ts";
 import { eraseCopies } from "./erasure.ts";
@@ -37,12 +38,11 @@ export async function forgetBrowserReplica(name: string = DEFAULT_NAME): Promise
 
 /** Waits briefly for all workers of a replica to stop. Returns whether they did. */
 export async function workersStopped(name: string): Promise<boolean> {
-  const { held = [] } = await navigator.locks.query();
-  const locks = held.map((lock) => lock.name ?? "")
+  const locks = (await heldLocks()).map((lock) => lock.name ?? "")
     .filter((lock) => lock === nameOf(name) || lock.startsWith(electionOf(name, "")));
   const signal = AbortSignal.timeout(LOCK_WAIT_MS);
   try {
-    await Promise.all(locks.map((lock) => navigator.locks.request(lock, { signal }, () => {})));
+    await Promise.all(locks.map((lock) => holdLock(lock, { signal }, () => {})));
     return true;
   } catch (error) {
     if (!signal.aborted) throw error;

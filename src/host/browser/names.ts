@@ -10,9 +10,14 @@ export function nameOf(name: string): string {
   return `kvorum-browser-${name}`;
 }
 
-/** The lock that every open tab shares. Signing out steals it. */
+/** The lock and the channel that all open tabs share. Signing out steals the lock. */
 export function sessionOf(name: string): string {
   return `${nameOf(name)} session`;
+}
+
+/** The cache that records one sign-out. */
+export function signOutRecordOf(name: string, id: string): string {
+  return `${nameOf(name)} signed out ${id}`;
 }
 
 /** The lock and the channel of the tabs that share one worker. */

@@ -4,6 +4,7 @@ import { PortChannel } from "../../net/channel/port_channel.ts";
 import { type ErrorCode, KvorumError } from "../../client/errors.ts";
 import type { KeyRange } from "../../client/key_range.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
+import { openChannel, type TabChannel } from "../../platform/page.ts";
 import { CopyDatabase } from "./copy_database.ts";
 import { LocalReplica } from "./local_replica.ts";
 import type { Notice } from "./notice.ts";
@@ -40,7 +41,9 @@ export class ReplicaWorker {
   readonly #opened = Promise.withResolvers<void>();
   #holder = "";
   #replica: SharedReplica | null = null;
-  #notices: BroadcastChannel | null = null;
+  #notices: TabChannel | null = null;
+  /** Sends a notice, while the replica is open. */
+  #post: ((notice: Notice) => void) | null = null;
   #statusTimer: Stoppable | null = null;
 
   /** The replica for programs in this worker. */
@@ -49,12 +52,14 @@ export class ReplicaWorker {
   /**
    * Opens the replica and serves the tabs from then on. Returns why the cluster rejects it, or null.
    * @param predecessor See `TabUser`. It is no option, because a worker of 0.3.0 rejects unknown ones.
+   * @param onNotice Replaces the channel for a page that may have none.
    */
   async open(
     { name, channel, holder, ...options }: WorkerOptions,
     token: (() => Promise<string>) | null,
     onError: (error: Error) => void,
     predecessor = "",
+    onNotice: ((notice: Notice) => void) | null = null,
   ): Promise<Refusal | null> {
     this.#holder = holder;
     try {
@@ -70,10 +75,11 @@ export class ReplicaWorker {
       if (!(error instanceof KvorumError)) throw error;
       return { code: error.code, message: error.message };
     }
-    const notices = this.#notices = new BroadcastChannel(channel);
+    const notices = this.#notices = openChannel(channel);
+    this.#post = onNotice ?? ((notice) => notices.postMessage(notice));
     notices.onmessage = ({ data }: MessageEvent<Notice>) => {
       if (data.type === "ask") this.#broadcastStatus();
-      else if (data.type === "connect") this.attach(new BroadcastChannel(data.link));
+      else if (data.type === "connect") this.attach(openChannel(data.link));
     };
     this.#statusTimer = PLATFORM_CLOCK.every(STATUS_INTERVAL_MS, () => this.#broadcastStatus());
     this.#opened.resolve();
@@ -85,19 +91,19 @@ export class ReplicaWorker {
   async close(): Promise<void> {
     this.#statusTimer?.stop();
     this.#notices?.close();
-    this.#notices = null;
+    this.#post = null;
     await this.#replica?.close();
   }
 
   /** Serves the client at the other end of a port. */
-  attach(port: MessagePort | BroadcastChannel): void {
+  attach(port: TabChannel): void {
     this.#replica?.attach(new PortChannel(port, true));
   }
 
   #broadcastStatus(): void {
     if (this.#replica === null) return;
     const { status } = this.#replica;
-    this.#notices?.postMessage({ type: "status", holder: this.#holder, status } satisfies Notice);
+    this.#post?.({ type: "status", holder: this.#holder, status });
   }
 }
 

@@ -1,13 +1,11 @@
-/**
- * Every open tab holds the session lock in shared mode, and signing out steals it. Unlike a message, that
- * also reaches a tab that is still opening, and keeps new tabs waiting until the copies are deleted.
- */
-import { completesSoon, databaseNames, eraseDatabase, isStorageBlocked } from "./databases.ts";
+import { holdLock, isStorageBlocked } from "../../platform/page.ts";
+import { completesSoon, databaseNames, eraseDatabase } from "./databases.ts";
 import { deleteStoredData, workersStopped } from "./forget.ts";
 import { DEFAULT_NAME, sessionOf } from "./names.ts";
 import { checkEnvironment } from "./options.ts";
 import { deleteUnusedOwners } from "./recent_owners.ts";
 import { resumeErasure } from "./erasure.ts";
+import { announceSignOut } from "./session.ts";
 
 const SHARED = { mode: "shared" } as const;
 
@@ -34,49 +32,19 @@ const SHARED = { mode: "shared" } as const;
 export async function signOutBrowserReplica(name: string = DEFAULT_NAME): Promise<void> {
   checkEnvironment("sign out of a browser replica");
   try {
-    await navigator.locks.request(sessionOf(name), { steal: true }, async () => {
+    const isInterrupted = await holdLock(sessionOf(name), { steal: true }, async (lost) => {
+      await announceSignOut(name);
       // A frozen tab does not stop in time. It deletes its copy again when it resumes.
       await workersStopped(name);
-      await deleteStoredData(name);
+      if (!lost.aborted) await deleteStoredData(name);
+      return lost.aborted;
     });
-  } catch (error) {
     // Another sign-out has taken over: wait for it, then check that nothing is left.
-    if (Object(error).name === "AbortError") {
-      return await navigator.locks.request(sessionOf(name), SHARED, () => deleteStoredData(name));
-    }
+    if (isInterrupted) await holdLock(sessionOf(name), SHARED, () => deleteStoredData(name));
+  } catch (error) {
     if (!isStorageBlocked(error)) throw error;
-    const channel = new BroadcastChannel(sessionOf(name));
-    channel.postMessage("sign out");
-    channel.close();
+    await announceSignOut(name);
   }
-}
-
-/**
- * Calls `onSignOut` if any tab signs out before `left` resolves.
- * @returns false if the browser blocks Web Locks for this site
- */
-export function joinSession(
-  name: string,
-  left: Promise<void>,
-  onSignOut: () => void,
-): Promise<boolean> {
-  return new Promise((resolve, reject) => {
-    navigator.locks.request(sessionOf(name), SHARED, () => {
-      resolve(true);
-      return left;
-    }).catch(async (error) => {
-      if (Object(error).name === "AbortError") {
-        onSignOut();
-        return resolve(true);
-      }
-      if (!isStorageBlocked(error)) return reject(error);
-      const channel = new BroadcastChannel(sessionOf(name));
-      channel.onmessage = onSignOut;
-      resolve(false);
-      await left;
-      channel.close();
-    });
-  });
 }
 
 /**
@@ -85,11 +53,11 @@ export function joinSession(
  */
 export async function eraseAfterSignOut(name: string, database: string | null): Promise<void> {
   try {
-    await navigator.locks.request(sessionOf(name), SHARED, async () => {
+    await holdLock(sessionOf(name), SHARED, async () => {
       if (database && (await databaseNames()).includes(database)) await eraseDatabase(database);
       await Promise.all([resumeErasure(name), completesSoon(deleteUnusedOwners(name))]);
     });
   } catch (error) {
-    if (!isStorageBlocked(error) && Object(error).name !== "AbortError") throw error;
+    if (!isStorageBlocked(error)) throw error;
   }
 }

@@ -3,7 +3,8 @@ import { backoffMs } from "../../base/backoff.ts";
 import { KvorumError } from "../../client/errors.ts";
 import { pause } from "../../client/pause.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
-import { databaseOf, electionOf, nameOf } from "./names.ts";
+import { hasCurrentLocks, holdLock, openChannel, type TabChannel } from "../../platform/page.ts";
+import { electionOf, nameOf } from "./names.ts";
 import type { Notice } from "./notice.ts";
 import type { TabOptions } from "./options.ts";
 import type { ReplicaWorker } from "./replica_worker.ts";
@@ -27,6 +28,8 @@ export interface TabElectionListener {
   onFailure(error: Error): void;
   /** The token function has returned a token with another owner. */
   onOwnerChange(change: OwnerChange): void;
+  /** This tab's Web Locks do not exclude newer tabs, so the election has two winners. */
+  onLocksOutdated(): void;
 }
 
 /**
@@ -34,15 +37,13 @@ export interface TabElectionListener {
  * to that worker over broadcast channels and wait for the lock.
  */
 export class TabElection {
-  /** The database of the user's copy. */
-  readonly database: string;
   readonly #options: TabOptions;
   readonly #user: TabUser;
   readonly #listener: TabElectionListener;
   readonly #hasLocks: boolean;
   /** The name of the lock and of the channel. */
   readonly #name: string;
-  readonly #notices: BroadcastChannel;
+  readonly #notices: TabChannel;
   readonly #watchdog: WorkerWatchdog;
   readonly #closed: Promise<void>;
   /** Aborts this tab's hold on the lock, or its wait for it. */
@@ -55,13 +56,15 @@ export class TabElection {
   #rejectedHolder: string | null = null;
   /** Identifies this tab's worker in its status notices. */
   #ownHolder = "";
+  /** The last worker that reported while this tab's own was running. */
+  #rivalHolder = "";
   /** Aborts at the first status of this tab's worker. */
   #reported = new AbortController();
   #failures = 0;
   /** This tab's worker, while the tab holds the lock. */
   #remote: Remote<ReplicaWorker> | null = null;
 
-  /** @param hasLocks False if the browser blocks this site's storage. The tab then runs its own worker. */
+  /** @param hasLocks False if this tab shares no Web Locks with the others. The tab then runs its own worker. */
   constructor(
     options: TabOptions,
     user: TabUser,
@@ -69,14 +72,13 @@ export class TabElection {
     listener: TabElectionListener,
   ) {
     const { name, maxAgeMs } = options;
-    this.database = databaseOf(name, user.owner);
     this.#options = options;
     this.#user = user;
     this.#listener = listener;
     this.#hasLocks = hasLocks;
     const isShared = user.mayShare && hasLocks;
     this.#name = electionOf(name, isShared ? `${user.owner} ${maxAgeMs}` : crypto.randomUUID());
-    this.#notices = new BroadcastChannel(this.#name);
+    this.#notices = openChannel(this.#name);
     this.#notices.onmessage = ({ data }: MessageEvent<Notice>) => this.#onNotice(data);
     this.#watchdog = new WorkerWatchdog(() => this.#post({ type: "ask" }), () => this.#takeOver());
     this.#post({ type: "ask" });
@@ -89,14 +91,14 @@ export class TabElection {
   }
 
   /** Returns this tab's end of a new connection to the worker. */
-  connect(): MessagePort | BroadcastChannel {
+  connect(): TabChannel {
     if (this.#remote !== null) {
       const { port1, port2 } = new MessageChannel();
       this.#remote.attach(transfer(port2, [port2])).catch(this.#options.onError);
       return port1;
     }
     const name = `${this.#name}-${crypto.randomUUID()}`;
-    const port = new BroadcastChannel(name);
+    const port = openChannel(name);
     this.#post({ type: "connect", link: name });
     return port;
   }
@@ -132,6 +134,7 @@ export class TabElection {
       return this.#takeOver();
     }
     this.#rejectedHolder ??= "";
+    if (this.#isHolder && holder !== this.#ownHolder) return this.#onRival(holder);
     // The first status of this tab's worker can overtake the result of its `open`.
     if (holder === this.#ownHolder) {
       this.#isHolder = true;
@@ -140,22 +143,31 @@ export class TabElection {
     this.#listener.onStatus(status, holder);
   }
 
+  /** Another worker runs too: briefly after a takeover, or for good after the site's data was cleared. */
+  #onRival(holder: string): void {
+    if (holder === this.#rivalHolder) return;
+    this.#rivalHolder = holder;
+    hasCurrentLocks()
+      .then((isCurrent) => isCurrent || this.#listener.onLocksOutdated(), this.#options.onError);
+  }
+
   /** Waits for the lock and runs the worker, repeatedly, until the election is closed. */
   async #hold(): Promise<void> {
     while (!this.#isClosing) {
-      const { signal } = this.#turn = new AbortController();
-      const options = this.#takesOver ? { steal: true } : { signal };
+      const turn = this.#turn = new AbortController();
+      const { signal } = turn;
+      const options = { signal, steal: this.#takesOver };
       this.#takesOver = false;
-      let running: Promise<void> | null = null;
-      const run = () => running = this.#run(signal);
+      const runWithLock = (lost: AbortSignal) => {
+        lost.addEventListener("abort", () => turn.abort());
+        return lost.aborted ? undefined : this.#run(signal);
+      };
       try {
-        await (this.#hasLocks ? navigator.locks.request(this.#name, options, run) : run());
+        await (this.#hasLocks ? holdLock(this.#name, options, runWithLock) : this.#run(signal));
       } catch (error) {
-        // Another tab has stolen the lock, or this tab is about to.
-        const isTurnOver = error instanceof DOMException && error.name === "AbortError";
-        this.#turn.abort();
-        await Promise.allSettled([running]);
-        if (this.#isClosing || isTurnOver) continue;
+        // The election is closing, the lock is lost, or this tab is about to steal it.
+        if (signal.aborted) continue;
+        turn.abort();
         this.#turn = new AbortController();
         this.#listener.onFailure(error as Error);
         await pause(PLATFORM_CLOCK, backoffMs(RESTART, this.#failures++), this.#turn.signal);
@@ -209,6 +221,7 @@ export class TabElection {
         nextToken === undefined ? null : proxy(() => this.#token()),
         proxy((error: Error) => onError(error)),
         predecessor,
+        this.#hasLocks ? null : proxy((notice: Notice) => this.#onNotice(notice)),
       );
       const refusal = await Promise.race([opening, broken, over]);
       if (refusal && refusal.code === undefined) throw outdatedWorkerError(url);

@@ -3,6 +3,7 @@ import { KvorumError } from "../../client/errors.ts";
 import { openTransport } from "../../client/transport/open_transport.ts";
 import { pause } from "../../client/pause.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
+import { isStorageBlocked } from "../../platform/page.ts";
 import { FEED } from "../../proto/feed.ts";
 import {
   bearerOf,
@@ -16,7 +17,6 @@ import type { TabOptions } from "./options.ts";
 import { type RecentOwner, recentOwners, rememberOwner } from "./recent_owners.ts";
 import { resumeErasure } from "./erasure.ts";
 import { isNetworkSilent } from "./silent_network.ts";
-import { isStorageBlocked } from "./databases.ts";
 
 /** How long to wait for the token function, and then for the cluster, before starting the worker. */
 const RESPONSE_WAIT_MS = 5_000;

@@ -133,7 +133,7 @@ function serveStore(
     const client = new KvorumClient(scoped, settings);
     // A transport from the options leads to another store.
     if (given.transport !== undefined) return client;
-    if (tabs) client.shutdown.tieLease = (lease, ttlMs) => tabs.tie(lease, ttlMs);
+    if (tabs) client.shutdown.tieLease = (...lease) => tabs.tie(...lease);
     clients.add(transport);
     return client;
   };

@@ -1,6 +1,6 @@
 import { promisifyRequest, type UseStore } from "idb-keyval";
 import { StorageError } from "../errors.ts";
-import { canCommitEarly } from "../web/early_commit.ts";
+import { canCommitEarly, commitEarly } from "../web/early_commit.ts";
 import { explainWebError } from "../web/web_error.ts";
 
 const OBJECT_STORE = "kvorum";
@@ -63,7 +63,7 @@ export class StrictStore {
       const done = callback(transaction.objectStore(OBJECT_STORE));
       // An explicit commit completes without this thread, so a tab that is frozen now blocks no
       // other. idb-keyval has already made all its requests.
-      if (mode === "readonly" || this.#canCommitEarly) transaction.commit();
+      if (mode === "readonly" || this.#canCommitEarly) commitEarly(transaction);
       return await done;
     } catch (error) {
       throw explainWebError(error, this.#description);

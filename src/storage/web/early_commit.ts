@@ -14,6 +14,19 @@
 const PROBE_KEY = ["probe"];
 
 /**
+ * Commits a transaction that has made all its requests, except in a worker of WebKit.
+ *
+ * Why: if a page ends its worker after `commit()`, WebKit neither finishes nor undoes the transaction,
+ * even a read. That blocks the database in every tab until the page's process exits.
+ *
+ * Ref: WebKit bug 324094.
+ */
+export function commitEarly(transaction: IDBTransaction): void {
+  const isWebKit = /AppleWebKit\/(?!.*Chrome\/)/.test(navigator.userAgent);
+  if (!isWebKit || typeof document !== "undefined") transaction.commit();
+}
+
+/**
  * Tests whether the browser undoes a committed transaction in which any request failed. The test
  * changes nothing in the object store `table`, whatever the browser does.
  */
@@ -23,7 +36,7 @@ export async function canCommitEarly(database: IDBDatabase, table: string): Prom
   store.add(true, PROBE_KEY);
   store.add(true, PROBE_KEY);
   store.delete(PROBE_KEY);
-  transaction.commit();
+  commitEarly(transaction);
   // Another failure, such as full storage, proves nothing. The next request reports it.
   return await completionOf(transaction).then(() => false, isConflict);
 }

@@ -2,6 +2,7 @@
  * What the browser storage adapters share: an exclusive `WebLock`, and the translation of browser
  * errors in `web_error.ts`.
  */
+import { holdLock } from "../../platform/page.ts";
 import { StorageLockedError, StorageTakenError } from "../errors.ts";
 
 /**
@@ -17,7 +18,7 @@ const LOCK_TIMEOUT_MS = 3_000;
 export class WebLock {
   readonly #name: string;
   #release: (() => void) | null = null;
-  #isStolen = false;
+  #lost: AbortSignal | null = null;
 
   constructor(name: string) {
     this.#name = name;
@@ -28,13 +29,11 @@ export class WebLock {
     const signal = AbortSignal.timeout(LOCK_TIMEOUT_MS);
     try {
       await new Promise<void>((resolve, reject) => {
-        navigator.locks.request(this.#name, { signal }, () => {
+        holdLock(this.#name, { signal }, (lost) => {
+          this.#lost = lost;
           resolve();
           return new Promise<void>((release) => this.#release = release);
-        }).catch((error) => {
-          this.#isStolen = true;
-          reject(error);
-        });
+        }).catch(reject);
       });
     } catch (error) {
       if (!signal.aborted) throw error;
@@ -44,9 +43,9 @@ export class WebLock {
     }
   }
 
-  /** Null, or a rejection once another tab or worker has stolen the lock. */
+  /** Null, or a rejection once another tab or worker may have taken the lock. */
   check(what: string): Promise<void> | null {
-    return this.#isStolen ? Promise.reject(new StorageTakenError(what)) : null;
+    return this.#lost?.aborted ? Promise.reject(new StorageTakenError(what)) : null;
   }
 
   /** Releases the lock if it is held. */

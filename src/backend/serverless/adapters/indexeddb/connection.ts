@@ -1,9 +1,15 @@
 import { promisifyRequest } from "idb-keyval";
 import type { Stoppable } from "../../../../base/clock.ts";
 import { PLATFORM_CLOCK } from "../../../../platform/clock.ts";
+import { isStorageBlocked } from "../../../../platform/page.ts";
 import { PLATFORM_PRNG } from "../../../../platform/prng.ts";
 import { messageOf } from "../../../../base/error_message.ts";
-import { canCommitEarly, completionOf, isConflict } from "../../../../storage/web/early_commit.ts";
+import {
+  canCommitEarly,
+  commitEarly,
+  completionOf,
+  isConflict,
+} from "../../../../storage/web/early_commit.ts";
 import { closedError, DatabaseRejectedError, StoreDataError } from "../../errors.ts";
 import { EXISTED_MS, ID } from "./head_keys.ts";
 
@@ -73,7 +79,7 @@ export class Connection {
 
   /** Called when a write has made its last request. */
   commit({ head }: Tables): void {
-    if (this.#canCommitEarly) head.transaction.commit();
+    if (this.#canCommitEarly) commitEarly(head.transaction);
   }
 
   /** Closes the connection after its running transactions. It does not wait for a blocked opening. */
@@ -184,7 +190,7 @@ export class Connection {
         head.put(PLATFORM_CLOCK.wallMs(), EXISTED_MS);
         // Safety: every browser undoes the transaction if its last request fails. The time is optional.
         head.put(PLATFORM_PRNG.id().toString(16), ID);
-        head.transaction.commit();
+        commitEarly(head.transaction);
       };
       return await promisifyRequest(request);
     } catch (cause) {
@@ -192,18 +198,18 @@ export class Connection {
       if (isNamed(cause, "VersionError")) {
         throw new StoreDataError("The IndexedDB database requires a newer release", { cause });
       }
-      if (!isNamed(cause, "SecurityError")) throw cause;
+      if (!isStorageBlocked(cause)) throw cause;
       const problem = `the browser denies this page access to IndexedDB: ${messageOf(cause)}`;
       throw new DatabaseRejectedError(problem, { cause });
     }
   }
 }
 
-/** A read has nothing to undo, so every browser can commit it early. */
+/** A read has nothing to undo, so it needs no test before it is committed early. */
 function read<T>(database: IDBDatabase, requests: Requests<T>): Promise<T> {
   return run(database.transaction(TABLES), (tables) => {
     const result = requests(tables);
-    tables.head.transaction.commit();
+    commitEarly(tables.head.transaction);
     return result;
   });
 }

@@ -1,6 +1,7 @@
 import { promisifyRequest } from "idb-keyval";
 import type { Stoppable } from "../../../../base/clock.ts";
 import { REQUEST_BYTES_LIMIT } from "../../../../base/limits.ts";
+import { openChannel } from "../../../../platform/page.ts";
 import * as db from "../../database.ts";
 import type { TabsTail, TracksTabs } from "../../tabs.ts";
 import { appendEntry, publishPointer, readHead } from "./conditional_writes.ts";
@@ -38,7 +39,8 @@ export interface IndexedDbOptions {
  */
 export function indexedDbDatabase(options: IndexedDbOptions = {}): db.SharedDatabase {
   const name = db.storeNameOf(options);
-  if (typeof indexedDB === "undefined") {
+  // Reading the global can throw if the site's storage is blocked.
+  if (!("indexedDB" in globalThis)) {
     throw new TypeError("Cannot use IndexedDB: this runtime has none; open the store in a browser");
   }
   return new IndexedDbDatabase(`kvorum-store:${name}`);
@@ -82,7 +84,7 @@ class IndexedDbDatabase implements TracksTabs {
     const tip = await appendEntry(this.#connection, append);
     if (tip === null) return null;
     // A channel that stayed open would evict an idle page from the back/forward cache.
-    const channel = new BroadcastChannel(this.#name);
+    const channel = openChannel(this.#name);
     channel.postMessage(tip);
     channel.close();
     return { tip };
@@ -97,7 +99,7 @@ class IndexedDbDatabase implements TracksTabs {
   }
 
   subscribe(onTip: (tip: db.LogTip) => void, onEnd: (error: unknown) => void): Stoppable {
-    const channel = new BroadcastChannel(this.#name);
+    const channel = openChannel(this.#name);
     const following = this.tabs.follow();
     let isStopped = false;
     const stop = () => {
@@ -105,7 +107,7 @@ class IndexedDbDatabase implements TracksTabs {
       channel.close();
       following.stop();
     };
-    channel.onmessage = ({ data }) => onTip(data);
+    channel.onmessage = ({ data }: MessageEvent<db.LogTip>) => onTip(data);
     readHead(this.#connection).then(({ tip }) => {
       if (!isStopped) onTip(tip);
     }, (error) => {

@@ -1,7 +1,7 @@
 /**
  * Ties the lease of each session to a Web Lock, which the browser releases when the tab closes, reloads
- * or crashes, but not when it freezes. A tab without a session or a watcher holds and requests no lock,
- * so it can enter the back/forward cache.
+ * or crashes, but not when it freezes. A page that enters the back/forward cache loses its locks, and its
+ * sessions end. Only WebKit caches such a page, so a tab without a session or a watcher requests no lock.
  *
  * Safety: a live tab stores a lease's key only while it holds the lock. A key that is read before and
  * after the lock is seen free therefore belongs to a tab that is gone. Other leases, such as those of
@@ -12,11 +12,23 @@ import type { Stoppable } from "../../../../base/clock.ts";
 import { messageOf } from "../../../../base/error_message.ts";
 import type { LeaseId } from "../../../../base/ids.ts";
 import { PLATFORM_CLOCK } from "../../../../platform/clock.ts";
+import {
+  hasCurrentLocks,
+  heldLocks,
+  holdLock,
+  type LockLoss,
+  onResume,
+} from "../../../../platform/page.ts";
 import { StoreDataError } from "../../errors.ts";
 import type { Tabs } from "../../tabs.ts";
 import type { Connection, Requests } from "./connection.ts";
 import { allLeaseKeys, EXISTED_MS, leaseKey } from "./head_keys.ts";
-import { hasCurrentLocks } from "./lock_scope.ts";
+
+/** Why a session has ended, for each way to lose its lock. */
+const LOSSES: Readonly<Record<LockLoss, string>> = {
+  stolen: "its Web Lock was stolen",
+  suspended: "the user left the page",
+};
 
 /** The leases that are tied to the tabs of one database. */
 export class TabLeases implements Tabs {
@@ -39,10 +51,12 @@ export class TabLeases implements Tabs {
     this.#onWarning = onWarning;
   }
 
-  tie(lease: LeaseId, ttlMs: number): Stoppable {
+  tie(lease: LeaseId, ttlMs: number, onLost: (reason: string) => void): Stoppable {
     const ended = new AbortController();
     this.#own.add(lease);
-    this.#hold(lease, ttlMs, ended.signal).catch(this.#warn).finally(() => this.#own.delete(lease));
+    this.#hold(lease, ttlMs, ended.signal, onLost).catch(this.#warn).finally(() =>
+      this.#own.delete(lease)
+    );
     return { stop: () => ended.abort() };
   }
 
@@ -69,15 +83,17 @@ export class TabLeases implements Tabs {
     return [second, remaining.filter((lease) => unlocked.has(lease))];
   }
 
-  /** Calls `onChange` whenever another tab's lock is released, until stopped. */
+  /** Calls `onChange` whenever another tab's lock is released or this page resumes, until stopped. */
   follow(): Stoppable {
     let isStopped = false;
+    const resumptions = onResume(() => this.onChange());
     this.#followerCount++;
     this.#updateWaits();
     return {
       stop: () => {
         if (!isStopped) this.#followerCount--;
         isStopped = true;
+        resumptions.stop();
         this.#updateWaits();
       },
     };
@@ -88,16 +104,23 @@ export class TabLeases implements Tabs {
     this.#isSilent = true;
   }
 
-  async #hold(lease: LeaseId, ttlMs: number, ended: AbortSignal): Promise<void> {
+  async #hold(
+    lease: LeaseId,
+    ttlMs: number,
+    ended: AbortSignal,
+    onLost: (reason: string) => void,
+  ): Promise<void> {
     if (!await this.#checkUsable()) return;
-    await navigator.locks.request(this.#lockOf(lease), async () => {
-      if (ended.aborted) return;
+    await holdLock(this.#lockOf(lease), {}, async (lost) => {
+      if (ended.aborted || lost.aborted) return;
+      lost.addEventListener("abort", () => onLost(LOSSES[lost.reason as LockLoss]));
       await this.#connection.writeUnsynced(({ head }) => void head.put(lease, leaseKey(lease)))
         .catch(this.#warn);
       try {
         await new Promise((resolve) => {
-          // The deletion starts within the event, before the store can close the connection.
-          const untie = () => resolve(this.#deleteKeys([lease]));
+          // The deletion starts within the event, before the store can close the connection. Without
+          // the lock, the key stays, so that the next read revokes the lease.
+          const untie = () => resolve(lost.aborted || this.#deleteKeys([lease]));
           if (ended.aborted) untie();
           else ended.addEventListener("abort", untie);
         });
@@ -119,9 +142,9 @@ export class TabLeases implements Tabs {
   /** Selects the leases whose lock no tab holds, and remembers the others. */
   async #unlocked(leases: readonly LeaseId[]): Promise<Set<LeaseId>> {
     const isKnown = leases.length > 0 && await this.#checkUsable();
-    const locks = isKnown ? await navigator.locks.query().catch(this.#warn) : undefined;
+    const locks = isKnown ? await heldLocks().catch(this.#warn) : undefined;
     // Waiting tabs take the lock in shared mode.
-    const owners = locks?.held?.filter(({ mode }) => mode === "exclusive");
+    const owners = locks?.filter(({ mode }) => mode === "exclusive");
     const held = new Set(owners?.map(({ name }) => name));
     const isHeld = (lease: LeaseId) => held.has(this.#lockOf(lease));
     this.#others = leases.filter(isHeld);
@@ -141,11 +164,7 @@ export class TabLeases implements Tabs {
       const wait = new AbortController();
       const { signal } = wait;
       this.#waits.set(lease, wait);
-      navigator.locks.request(
-        this.#lockOf(lease),
-        { mode: "shared", signal },
-        () => this.onChange(),
-      )
+      holdLock(this.#lockOf(lease), { mode: "shared", signal }, () => this.onChange())
         .catch((error) => signal.aborted || this.#warn(error));
     }
   }
@@ -156,7 +175,8 @@ export class TabLeases implements Tabs {
       const existedMs = await this.#connection.read(({ head }) =>
         promisifyRequest(head.get(EXISTED_MS))
       );
-      this.#isUsable ??= hasCurrentLocks(existedMs ?? Infinity).catch((error) => {
+      // Clearing the site's data would have deleted the database.
+      this.#isUsable ??= hasCurrentLocks(existedMs).catch((error) => {
         this.#warn(error);
         return false;
       });
