@@ -13,7 +13,7 @@ import { sleep } from "../support/sleep.ts";
 import { scaled } from "../support/soak.ts";
 import { hasHistory } from "../upgrade/releases.ts";
 import { Findings } from "./environment.ts";
-import { type Fault, type FaultName, FAULTS, type Host, type Route } from "./host.ts";
+import { ERASURES, type Fault, type FaultName, FAULTS, type Host, type Route } from "./host.ts";
 import type { RunningHost, Stage } from "./host.ts";
 
 type Load = typeof import("./load.ts");
@@ -77,7 +77,7 @@ function faultsOf(host: Host, { faults, log }: ContractOptions): FaultName[] {
     ...!canMount && { storageFull: "mount namespaces" },
   };
   return (Object.keys(FAULTS) as FaultName[]).filter((name) => {
-    if ("omitted" in host.faults[name] || faults?.includes(name) === false) return false;
+    if (typeof host.faults[name] !== "function" || faults?.includes(name) === false) return false;
     if (lacking[name] === undefined) return true;
     if (Deno.env.has("CI")) throw new Error(`The fault ${name} needs ${lacking[name]}`);
     log(`skipping ${name}, which needs ${lacking[name]}`);
@@ -128,7 +128,7 @@ class ContractRun {
 
   async perform(faults: readonly FaultName[]): Promise<void> {
     const { env, truth, findings } = this.#stage;
-    const endsWithErasure = faults.includes("storageErased") && !this.#host.survivesErasure;
+    const lastFaults = faults.filter((it) => ERASURES.includes(it) && !this.#host.survivesErasure);
     const scenario = async () => {
       this.#startMs = clock.nowMs();
       await this.#stage.untilWrites();
@@ -136,7 +136,7 @@ class ContractRun {
       for (let round = 0; round < this.#options.rounds; round++) {
         for (const name of faults) {
           if (name === "previousRelease" && round > 0) continue;
-          if (name !== "storageErased" || !endsWithErasure) await this.#survive(name);
+          if (!lastFaults.includes(name)) await this.#survive(name);
           if (name === "previousRelease") await this.#raiseLevel(faults);
         }
       }
@@ -154,7 +154,9 @@ class ContractRun {
         scenario: () => scenario().catch((error) => findings.report(error.stack)),
       });
       await this.#checkServersAgree();
-      if (endsWithErasure && findings.violations.length === 0) await this.#checkErasure();
+      for (const name of lastFaults) {
+        if (findings.violations.length === 0) await this.#checkErasure(name);
+      }
     } finally {
       clearTimeout(this.#stepTimer);
     }
@@ -272,14 +274,14 @@ class ContractRun {
   }
 
   /** Erases the only copy under running instances. They must not acknowledge a write that is lost. */
-  async #checkErasure(): Promise<void> {
+  async #checkErasure(name: FaultName): Promise<void> {
     const { env, kvorum, findings } = this.#stage;
-    this.#step("storageErased");
+    this.#step(name);
     const clients = Array.from({ length: 4 }, () => env.connect());
     await Promise.all(
       clients.map((client) => client.put("before", "", { deadlineMs: WAIT_MS_MAX })),
     );
-    await (this.#host.faults.storageErased as Fault)(this.#running, this.#stage);
+    await (this.#host.faults[name] as Fault)(this.#running, this.#stage);
     const acknowledged: string[] = [];
     await Promise.all(clients.map(async (client, i) => {
       try {

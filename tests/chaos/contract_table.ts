@@ -1,5 +1,5 @@
 /** The part of `docs/reference/contract.md` that follows from the suite's definitions. */
-import { type FaultName, FAULTS, type Host } from "./host.ts";
+import { COMMON_FAULTS, ERASURES, type FaultName, type Host, PAGE_FAULTS } from "./host.ts";
 import type { Workload } from "./workload_list.ts";
 
 /** Returns the Markdown: the guarantees of each workload, the table by host, and its notes. */
@@ -14,16 +14,18 @@ export function contractTables(hosts: readonly Host[], workloads: readonly Workl
       .map(([name, reason]) => `\`${name}\` ${noteOf(reason)}`);
     return omitted.length === 0 ? "all" : `all but ${omitted.join(", ")}`;
   };
-  const hostRows = hosts.map((host) => [
-    host.title,
-    guaranteesOf(host),
-    ...(Object.keys(FAULTS) as FaultName[]).map((name) => {
-      const fault = host.faults[name];
+  const cellsOf = (host: Host, faults: object) =>
+    (Object.keys(faults) as FaultName[]).map((name) => {
+      const fault = host.faults[name]!;
       if ("omitted" in fault) return noteOf(fault.omitted);
-      if (name !== "storageErased") return "yes";
+      if (!ERASURES.includes(name)) return "yes";
       return host.survivesErasure ? "survives" : "data lost";
-    }),
-  ]);
+    });
+  const hostRows = hosts.map((
+    host,
+  ) => [host.title, guaranteesOf(host), ...cellsOf(host, COMMON_FAULTS)]);
+  const pageRows = hosts.filter(({ faults }) => "backAndForward" in faults)
+    .map((host) => [host.title, ...cellsOf(host, PAGE_FAULTS)]);
   const workloadRows = workloads.flatMap(({ name, guarantees }) =>
     guarantees.map((guarantee) => [guarantee, `\`${name}\``])
   );
@@ -32,7 +34,8 @@ export function contractTables(hosts: readonly Host[], workloads: readonly Workl
     table(["Guarantee", "Workload"], workloadRows),
     "## By host",
     "A number refers to the reason below why the suite leaves that combination out.",
-    table(["Host", "Guarantees", ...Object.values(FAULTS)], hostRows),
+    table(["Host", "Guarantees", ...Object.values(COMMON_FAULTS)], hostRows),
+    table(["Host", ...Object.values(PAGE_FAULTS)], pageRows),
     notes.map((note, i) => `${i + 1}. ${note}`).join("\n"),
   ].join("\n\n");
 }

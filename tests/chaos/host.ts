@@ -5,8 +5,16 @@ import type { Link } from "../../src/testing/simulated_link.ts";
 import type { ProgramName } from "../support/programs.ts";
 import type { Environment, Findings } from "./environment.ts";
 
-/** The faults, in the order of a run, with their headings in the manual. */
-export const FAULTS = {
+/** The faults that only a browser has, with their headings in the manual. */
+export const PAGE_FAULTS = {
+  backAndForward: "Back and Forward",
+  workerReload: "Worker reload",
+  hiddenTab: "Hidden tab",
+  siteDataCleared: "Site data cleared",
+} as const;
+
+/** The faults that every host must define or omit. */
+export const COMMON_FAULTS = {
   previousRelease: "Previous release",
   kill: "Kill",
   freeze: "Freeze",
@@ -17,8 +25,14 @@ export const FAULTS = {
   storageErased: "Storage erased",
 } as const;
 
+/** All faults, in the order of a run. */
+export const FAULTS = { ...COMMON_FAULTS, ...PAGE_FAULTS } as const;
+
 /** The name of a fault. */
 export type FaultName = keyof typeof FAULTS;
+
+/** The faults that erase a copy of the data. */
+export const ERASURES: readonly FaultName[] = ["storageErased", "siteDataCleared"];
 
 /** How a client reaches a store. */
 export interface Route {
@@ -79,9 +93,11 @@ export interface Host<R extends RunningHost = any> {
   /** The outside programs that it runs. */
   readonly needs?: readonly ProgramName[];
   start(options: StartOptions): Promise<R>;
-  readonly faults: Readonly<Record<FaultName, Fault<R> | Omission>>;
+  readonly faults:
+    & Readonly<Record<keyof typeof COMMON_FAULTS, Fault<R> | Omission>>
+    & Readonly<Partial<Record<keyof typeof PAGE_FAULTS, Fault<R> | Omission>>>;
   /**
-   * Whether `storageErased` erases one of several copies, so that nothing may be lost. Otherwise it
+   * Whether an erasure takes one of several copies, so that nothing may be lost. Otherwise it
    * follows the final checks, and only writes that are acknowledged afterwards must survive.
    */
   readonly survivesErasure?: boolean;

@@ -15,10 +15,20 @@ import { Tab, TabTransport } from "./tab.ts";
 
 const PAGE = new URL("tab_page.ts", import.meta.url);
 const WORKER = new URL("replica_worker.ts", import.meta.url);
+const WRITER = new URL("writing_worker.ts", import.meta.url);
+/** The page behind a link. It presses Back when the site responds. */
+const AWAY_PAGE = `<!doctype html><script>
+  onpageshow = () => fetch("/return", { method: "POST" }).then(() => history.back());
+</script>`;
+/** Each reload ends a worker at a random point of its work. */
+const WORKER_RELOADS = 4;
+const HIDDEN_MS = 3_000;
 
 /** A running browser. */
 interface Browser extends AsyncDisposable {
   openTab(url: string): Promise<unknown>;
+  /** Hides every tab behind a new one, until the result is disposed. */
+  cover?(): Promise<AsyncDisposable>;
   /** Kills the whole browser, and starts it again without tabs. */
   crash?(): Promise<void>;
   setQuota?(url: string, bytes: number): Promise<void>;
@@ -35,12 +45,36 @@ const CHROMIUM: Engine = {
   needs: ["chromium"],
   async start() {
     const profile = await Deno.makeTempDir();
-    let chromium = await ChromiumPage.open(profile, "about:blank");
+    const open = () => ChromiumPage.open(profile, "about:blank", [], { hidesTabs: true });
+    let chromium = await open();
+    const newPage = () => chromium.page.context().newPage();
+    /** For each tab, sets whether it stays visible behind another. */
+    const switches: ((enabled: boolean) => Promise<unknown>)[] = [];
     return {
-      openTab: async (url) => (await chromium.page.context().newPage()).goto(url),
+      async openTab(url) {
+        const page = await newPage();
+        const session = await page.context().newCDPSession(page);
+        const keepVisible = (enabled) =>
+          session.send("Emulation.setFocusEmulationEnabled", { enabled });
+        switches.push(keepVisible);
+        await keepVisible(true);
+        await page.goto(url);
+      },
+      async cover() {
+        await Promise.all(switches.map((keepVisible) => keepVisible(false)));
+        const page = await newPage();
+        await page.bringToFront();
+        return {
+          async [Symbol.asyncDispose]() {
+            await page.close();
+            await Promise.all(switches.map((keepVisible) => keepVisible(true)));
+          },
+        };
+      },
       async crash() {
         await chromium.kill();
-        chromium = await ChromiumPage.open(profile, "about:blank");
+        switches.length = 0;
+        chromium = await open();
       },
       setQuota: (url, bytes) => chromium.setQuota(url, bytes),
       [Symbol.asyncDispose]: () => chromium.kill(),
@@ -53,7 +87,13 @@ const FIREFOX: Engine = {
   needs: ["firefox"],
   async start() {
     const firefox = await Firefox.start();
-    return Object.assign(firefox, { openTab: (url: string) => firefox.open(url) });
+    return Object.assign(firefox, {
+      openTab: (url: string) => firefox.open(url),
+      async cover() {
+        const tab = await firefox.open("about:blank");
+        return { [Symbol.asyncDispose]: () => tab.close() };
+      },
+    });
   },
 };
 
@@ -66,6 +106,8 @@ class Tabs implements RunningHost {
   readonly scripts = new Map<string, string>();
   readonly cluster: Cluster | null;
   browser!: Browser;
+  /** Runs while a tab shows the page behind a link. */
+  whileAway: () => Promise<void> = () => Promise.resolve();
   readonly #resources = new AsyncDisposableStack();
   readonly #site: Deno.HttpServer<Deno.NetAddr>;
   #routeCount = 0;
@@ -84,6 +126,7 @@ class Tabs implements RunningHost {
       host.scripts.set("/0.js", await (isFirstPrevious ? bundleWithPrevious : bundleProgram)(PAGE));
       host.scripts.set("/1.js", await bundleProgram(PAGE));
       if (cluster !== null) host.scripts.set("/worker.js", await bundleProgram(WORKER));
+      else host.scripts.set("/writer.js", await bundleProgram(WRITER));
       host.browser = host.#resources.use(await engine.start());
       await host.openTabs();
     });
@@ -110,6 +153,16 @@ class Tabs implements RunningHost {
   async reload(tab: Tab): Promise<void> {
     tab.tell({ command: "reload" });
     tab.detach();
+    await until(() => tab.isReady);
+  }
+
+  /** Takes a tab to another page, runs `meanwhile`, and presses Back. */
+  async leave(tab: Tab, pressesForward: boolean, meanwhile: () => Promise<void>): Promise<void> {
+    const done = Promise.withResolvers<void>();
+    this.whileAway = () => meanwhile().then(done.resolve, done.reject);
+    tab.tell({ command: "leave", pressesForward });
+    tab.detach();
+    await done.promise;
     await until(() => tab.isReady);
   }
 
@@ -147,11 +200,17 @@ class Tabs implements RunningHost {
       return new Response("", { headers: { "clear-site-data": '"storage"' } });
     }
     if (pathname === "/sleep") await sleep(Number(searchParams.get("ms")));
+    if (pathname === "/return") await this.whileAway();
+    if (pathname === "/away") {
+      return new Response(AWAY_PAGE, { headers: { "content-type": "text/html" } });
+    }
     const script = this.scripts.get(pathname);
     const type = script === undefined ? "text/html" : "text/javascript";
     const page = `<!doctype html><script type="module" src="/${number}.js"></script>`;
+    // `no-store` would keep the page out of the back/forward cache.
+    const caching = script === undefined ? "no-cache" : "no-store";
     return new Response(script ?? page, {
-      headers: { "content-type": type, "cache-control": "no-store" },
+      headers: { "content-type": type, "cache-control": caching },
     });
   }
 }
@@ -162,6 +221,45 @@ const fillQuota: Fault<Tabs> = async (host, { findings }) => {
   await host.browser.setQuota!(host.url, 2 ** 33);
   const problems = host.takeProblems().filter((text) => !/quota|full|space/i.test(text));
   for (const problem of problems) findings.report(problem);
+};
+
+/** A tab leaves while it holds a lock, which the other tab then takes. */
+function backAndForward(engine: Engine): Fault<Tabs> {
+  return async (host, { kvorum, findings }) => {
+    const [first, second] = host.tabs;
+    // Either tab may run the replica's worker.
+    const trips = [[first, second, false], [first, second, true], [second, first, false]] as const;
+    for (const [tab, other, pressesForward] of trips) {
+      const transport = new TabTransport(other);
+      await using client = kvorum.connect([], { transport, deadlineMs: 60_000 });
+      await tab.run({ command: "hold", name: "left", ttlSeconds: 3 });
+      await host.leave(tab, pressesForward, () => kvorum.lock(client, "left", () => {}));
+    }
+    // The other engines do not cache a page that holds a Web Lock.
+    if (engine === WEBKIT && host.tabs.every(({ restorations }) => restorations === 0)) {
+      findings.report("no page has returned from the back/forward cache");
+    }
+  };
+}
+
+const reloadWorkers: Fault<Tabs> = async (host, { prng }) => {
+  for (let i = 0; i < WORKER_RELOADS; i++) {
+    // A replica's worker moves to the other tab at each reload.
+    const tab = host.tabs[i % host.tabs.length];
+    if (host.cluster === null) await tab.run({ command: "startWriter" });
+    await sleep(prng.between(0, 300));
+    await host.reload(tab);
+  }
+  await host.tabs[0].run({ command: "useDatabases" });
+};
+
+const hideTabs: Fault<Tabs> = async ({ browser, tabs }, { until, untilWrites }) => {
+  await using _ = await browser.cover!();
+  for (const tab of tabs) {
+    await until("a hidden tab", async () => await tab.run({ command: "visibility" }) === "hidden");
+  }
+  await sleep(HIDDEN_MS);
+  await untilWrites();
 };
 
 /** The faults of both kinds of browser host. */
@@ -185,11 +283,21 @@ function tabFaults(engine: Engine) {
       : { omitted: "Only Chromium lets a test change the quota of a running page." },
     undoneWrite: { omitted: "Only a Durable Object lets other code roll back the store's writes." },
     async storageErased({ tabs: [tab] }) {
-      const { promise, resolve } = Promise.withResolvers();
-      // Once a reload has ended a worker during a commit, no script can erase its database in WebKit
+      // Once a reload has ended a worker during a commit, no script can delete its database in WebKit
       // (bug 324094). Clearing the site's data, as a user would, still does.
-      const { end } = tab.ask({ command: "erase", clearsSite: engine === WEBKIT }, resolve);
-      await promise.finally(end);
+      await tab.run({ command: "erase", clearsSite: engine === WEBKIT });
+    },
+    backAndForward: backAndForward(engine),
+    workerReload: reloadWorkers,
+    hiddenTab: engine === WEBKIT
+      ? { omitted: "On a virtual display, WebKitGTK keeps every page visible." }
+      : hideTabs,
+    async siteDataCleared(host, { untilWrites }) {
+      await host.tabs[0].run({ command: "erase", clearsSite: true });
+      if (host.cluster === null) return;
+      // In Chromium, the two pages then have separate Web Locks.
+      await host.reload(host.tabs[1]);
+      await untilWrites();
     },
   } satisfies Partial<Host<Tabs>["faults"]>;
 }
@@ -208,9 +316,7 @@ function indexedDbHost(engine: Engine): Host<Tabs> {
     start: ({ withPreviousRelease }) => Tabs.start(engine, null, withPreviousRelease),
     faults: {
       ...tabFaults(engine),
-      previousRelease: engine === FIREFOX
-        ? { omitted: "In Firefox, a tab of 0.5.0 does not exclude other writers." }
-        : upgradeTab,
+      previousRelease: upgradeTab,
       lostReplies: noNetwork,
       silence: noNetwork,
     },

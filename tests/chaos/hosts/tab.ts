@@ -32,6 +32,8 @@ class PageGoneError extends Error {}
 /** One tab, in which one page follows another. */
 export class Tab {
   readonly problems: string[] = [];
+  /** How often a page has returned from the back/forward cache. */
+  restorations = 0;
   readonly #exchanges = new Map<number, Exchange>();
   #socket: WebSocket | null = null;
   #lastId = 0;
@@ -44,7 +46,8 @@ export class Tab {
   /** Takes the socket of a new page. */
   accept(socket: WebSocket): void {
     socket.onmessage = ({ data }) => {
-      const { isReady, problem, id, body, error } = JSON.parse(data);
+      const { isReady, isRestored, problem, id, body, error } = JSON.parse(data);
+      if (isRestored) this.restorations++;
       if (problem !== undefined) this.problems.push(problem);
       else if (isReady) this.#attach(socket);
       else this.#exchanges.get(id)?.onReply(error ? { error: errorOf(error) } : { body });
@@ -76,6 +79,15 @@ export class Tab {
     /** Returns whether a page may have received the command. */
     const end = () => (this.#exchanges.delete(id), exchange.wasSent);
     return { id, end };
+  }
+
+  /** Sends a command, and returns its result. */
+  async run(message: object): Promise<string | null> {
+    const { promise, resolve } = Promise.withResolvers<Reply>();
+    const { end } = this.ask({ ...message, expectsResult: true }, resolve);
+    const reply = await promise.finally(end);
+    if (reply.error !== undefined) throw reply.error;
+    return reply.body;
   }
 
   #attach(socket: WebSocket): void {

@@ -4,7 +4,7 @@
  * it makes the calls that arrive over a WebSocket, and sends back their results.
  */
 import { openBrowserReplica } from "@kvorum/kvorum/browser";
-import { openStore } from "@kvorum/kvorum/serverless";
+import { lock, openStore } from "@kvorum/kvorum/serverless";
 import { indexedDbDatabase } from "@kvorum/kvorum/serverless/indexeddb";
 import { promisifyRequest } from "idb-keyval";
 import { ALL_CALLS } from "../../../src/proto/all_calls.ts";
@@ -12,9 +12,12 @@ import { decodeBase64, encodeBase64 } from "../../../src/proto/base64.ts";
 import { decode, encodeToBytes } from "../../../src/proto/codec.ts";
 
 const parameters = new URLSearchParams(location.search);
-const socket = new WebSocket(`ws://${location.host}/socket${location.search}`);
-const send = (message) => socket.send(JSON.stringify(message));
+let socket;
+const send = (message) =>
+  socket.readyState === WebSocket.OPEN && socket.send(JSON.stringify(message));
 let isLeaving = false;
+/** The signal of the lock that `hold` has taken. */
+let held;
 
 function report(error) {
   // A page can take over the worker while it reloads. WebKit then fails the load of that script.
@@ -65,6 +68,32 @@ async function relay({ id, number, body, deadlineMs, isStream }) {
   }
 }
 
+function connectToSuite() {
+  socket = new WebSocket(`ws://${location.host}/socket${location.search}`);
+  socket.onmessage = async ({ data }) => {
+    const message = JSON.parse(data);
+    const { id, command, expectsResult } = message;
+    if (!expectsResult) return COMMANDS[command](message);
+    try {
+      send({ id, body: await COMMANDS[command](message) ?? null });
+    } catch (error) {
+      send({ id, error: { name: error.name, message: error.message } });
+    }
+  };
+  return new Promise((resolve) => socket.onopen = resolve);
+}
+
+/** The suite has given up on the calls of a page that returns from the back/forward cache. */
+async function onReturn() {
+  const stillHolds = held?.aborted === false;
+  held = undefined;
+  isLeaving = false;
+  for (const cancel of cancels.values()) cancel();
+  await connectToSuite();
+  if (stillHolds) report(new Error("a holder runs again after another tab has had its lock"));
+  send({ isReady: true, isRestored: true });
+}
+
 function deleteDatabase(name) {
   return promisifyRequest(indexedDB.deleteDatabase(name));
 }
@@ -83,19 +112,49 @@ const COMMANDS = {
     request.open("POST", `/sleep?ms=${durationMs}`, false);
     request.send();
   },
-  async erase({ id, clearsSite }) {
+  /** Follows a link, or presses Forward. An open WebSocket would keep the page out of the cache. */
+  leave({ pressesForward }) {
+    isLeaving = true;
+    socket.onclose = () => pressesForward ? history.forward() : location.assign("/away");
+    socket.close();
+  },
+  /** Takes a lock, and never releases it. */
+  hold: ({ name, ttlSeconds }) =>
+    new Promise((resolve, reject) => {
+      const run = ({ signal }) => {
+        held = signal;
+        resolve();
+        return new Promise((lost) => signal.onabort = lost);
+      };
+      lock(client, name, { ttlSeconds }, run).catch(reject);
+    }),
+  visibility: () => document.visibilityState,
+  /** Starts a worker that writes to the store until this page ends. */
+  startWriter: () =>
+    new Promise((resolve, reject) => {
+      const worker = new Worker("/writer.js", { type: "module" });
+      worker.onmessage = () => resolve();
+      worker.onerror = reject;
+    }),
+  /** Resolves when every database has completed a write transaction. */
+  async useDatabases() {
+    for (const { name } of await indexedDB.databases()) {
+      const database = await promisifyRequest(indexedDB.open(name));
+      const tables = [...database.objectStoreNames];
+      if (tables.length > 0) await promisifyRequest(database.transaction(tables, "readwrite"));
+      database.close();
+    }
+  },
+  async erase({ clearsSite }) {
     if (clearsSite) await fetch("/clear", { method: "POST" });
     else for (const { name } of await indexedDB.databases()) await deleteDatabase(name);
-    send({ id, body: null });
   },
 };
 
-await new Promise((resolve) => socket.onopen = resolve);
+await connectToSuite();
 addEventListener("error", ({ error, message }) => report(error ?? message));
 addEventListener("unhandledrejection", ({ reason }) => report(reason));
-const { transport } = await openClient();
-socket.onmessage = ({ data }) => {
-  const message = JSON.parse(data);
-  COMMANDS[message.command](message);
-};
+addEventListener("pageshow", ({ persisted }) => persisted && onReturn());
+const client = await openClient();
+const { transport } = client;
 send({ isReady: true });
