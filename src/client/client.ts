@@ -5,7 +5,7 @@ import { atLeast, checkNames, checkRequest, checkWait, waitOf, warnOfNames } fro
 import { boundWait } from "./host_transaction.ts";
 import { ConnectionStatus } from "./transport/connection_status.ts";
 import { type Data, toBytes } from "./data.ts";
-import { isTooMuchData, KvorumError } from "./errors.ts";
+import { closedError, isTooMuchData } from "./errors.ts";
 import { callKeys, extendedTxn } from "./extended_txn.ts";
 import type { KeyRange } from "./key_range.ts";
 import { KeyValue } from "./key_value.ts";
@@ -398,7 +398,7 @@ export class KvorumClient implements AsyncDisposable {
    * processes take over when its `ttlSeconds` have passed. The function may itself call `close`.
    */
   async close(): Promise<void> {
-    const reason = new KvorumError("CANCELLED", "the client is closed");
+    const reason = closedError();
     const released = this.#isWrapper ? null : this.shutdown.begin(this.clock, reason);
     if (released !== null && this.status.state !== "lost") await released;
     await this.transport.close();

@@ -240,3 +240,8 @@ export function offlineError(reason: string): KvorumError {
 export function isOffline({ message }: KvorumError): boolean {
   return message.startsWith(OFFLINE);
 }
+
+/** The error of a call that its client's `close` has ended. */
+export function closedError(): KvorumError {
+  return new KvorumError("CANCELLED", "the client is closed");
+}

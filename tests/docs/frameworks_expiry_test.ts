@@ -4,17 +4,17 @@ import { once } from "node:events";
 import { promisify } from "node:util";
 import { sqliteDatabase } from "../../src/backend/serverless/adapters/sqlite/mod.ts";
 import { openStore } from "../../src/host/serverless/mod.ts";
-import { turn } from "../client/recipes/fixture.ts";
+import { PLATFORM_CLOCK } from "../../src/platform/clock.ts";
 import { runtimesIgnored as ignore } from "../runtimes/runtimes.ts";
-import { TurningClock } from "../support/manual_clock.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { AUTH_STORAGE, EXPRESS, importBlock, UNSTORAGE } from "./framework_blocks.ts";
 import { loadPackage } from "./load_package.ts";
 
 /** Runs `test` with a client, and a function that advances the store's clock and `Date`. */
 async function inVirtualTime(test) {
-  const clock = new TurningClock();
-  clock.suspend(Date.now());
+  let nowMs = Date.now();
+  // The timers stay real, because the store also uses them to yield.
+  const clock = { ...PLATFORM_CLOCK, nowMs: () => nowMs, wallMs: () => nowMs };
   await using store = await openStore({ database: sqliteDatabase(`${tempDirectory()}/db`), clock });
   const RealDate = Date;
   globalThis.Date = new Proxy(RealDate, {
@@ -22,10 +22,7 @@ async function inVirtualTime(test) {
     get: (_, name) => name === "now" ? () => clock.wallMs() : RealDate[name],
   });
   try {
-    await test(store.client, async (durationMs: number) => {
-      clock.advance(durationMs);
-      await turn();
-    });
+    await test(store.client, (durationMs: number) => nowMs += durationMs);
   } finally {
     globalThis.Date = RealDate;
   }
@@ -81,7 +78,7 @@ Deno.test(
       await using _ = { [Symbol.asyncDispose]: () => once(server.close(), "close") };
       const call = (method, ...args) => promisify(store[method]).call(store, id, ...args);
       for (const step of story.split(" ")) {
-        if (/^\d/.test(step)) await pass(Number(step));
+        if (/^\d/.test(step)) pass(Number(step));
         else if (step === "read") record = await call("get");
         else if (step === "touchAndDestroy") {
           await Promise.all([call("touch", await call("get")), call("destroy")]);
@@ -155,18 +152,18 @@ Deno.test("frameworks.md: better-auth behaves as with its own database", { ignor
     const seen = { users: [], listed: [], resets: [], limited: [] };
     await request("sign-up/email", account);
     for (const waitMs of [4_000, 4_000, 4_000, 6_100]) {
-      await pass(waitMs);
+      pass(waitMs);
       seen.users.push((await request("get-session")).result?.user.name ?? null);
       seen.listed.push((await request("list-sessions")).result.length ?? null);
     }
     for (const waitMs of [2_000, 3_100]) {
       await request("request-password-reset", { email: account.email });
-      await pass(waitMs);
+      pass(waitMs);
       const reset = () => request("reset-password", { token, newPassword: "battery staple" });
       seen.resets.push((await reset()).status, (await reset()).status);
     }
     for (const waitMs of [0, 0, 0, 1_900, 200, 0, 0]) {
-      await pass(waitMs);
+      pass(waitMs);
       seen.limited.push((await request("ok")).status);
     }
     return seen;
@@ -200,19 +197,19 @@ Deno.test("frameworks.md: unstorage's items are those of its own driver, until t
       await storage.setItem("b:persisted", 1, { ttl: 3 });
       for (const ttl of [undefined, null, 0]) await storage.setItem(`c:${ttl}`, [ttl], { ttl });
     }
-    await pass(2_500);
+    pass(2_500);
     for (const storage of [own, ours]) {
       await storage.setItem("a:copied", 2, { ttl: (await storage.getMeta("a:copied")).ttl });
       await storage.setItem("b:renewed", 2, { ttl: 3 });
       await storage.setItem("b:persisted", 2);
     }
     assertEquals(await contentsOf(ours), await contentsOf(own));
-    await pass(2_500);
+    pass(2_500);
     // The memory driver ignores `ttl`.
     for (const key of await own.getKeys("a")) await own.removeItem(key);
     assertEquals(await contentsOf(ours), await contentsOf(own));
     assertEquals([await ours.hasItem("a:short"), await ours.getItem("a:short")], [false, null]);
-    await pass(1_000);
+    pass(1_000);
     await own.removeItem("b:renewed");
     assertEquals(await contentsOf(ours), await contentsOf(own));
   });

@@ -1,7 +1,7 @@
 import type { Clock } from "../../base/clock.ts";
 import { reportsCondition } from "../../proto/conditions.ts";
 import type { HostTransaction } from "../host_transaction.ts";
-import { KvorumError } from "../errors.ts";
+import { closedError, type KvorumError } from "../errors.ts";
 import { DIAGNOSIS_INTERVAL_MS } from "../limits.ts";
 
 /** Bounds the stores whose cluster a client remembers. It forgets the oldest first. */
@@ -198,7 +198,7 @@ export class ConnectionStatus extends EventTarget {
    * @internal
    */
   closed(): void {
-    this.#closing.abort(this.failure ?? new KvorumError("CANCELLED", "the client is closed"));
+    this.#closing.abort(this.failure ?? closedError());
     this.#setState("closed", this.#state === "closed" ? "" : "closed");
   }
 

@@ -2,7 +2,7 @@ import { assert } from "../../../base/assert.ts";
 import type { Clock, Stoppable } from "../../../base/clock.ts";
 import { REQUEST_BYTES_MAX } from "../../../base/limits.ts";
 import type { Prng } from "../../../base/prng.ts";
-import { errorFromStatus, KvorumError } from "../../../client/errors.ts";
+import { closedError, errorFromStatus, KvorumError } from "../../../client/errors.ts";
 import { RESPONSE_TIMEOUT_MS } from "../../../client/limits.ts";
 import { ConnectionStatus } from "../../../client/transport/connection_status.ts";
 import { Endpoints } from "../../../client/transport/endpoints.ts";
@@ -215,15 +215,12 @@ export class BindingTransport implements ClientTransport {
 
   /** Sends a batch. It never rejects: a failure goes to the calls. */
   async #exchange(batch: readonly Call[]): Promise<void> {
-    const calls = batch.map((
-      call,
-    ): BindingCall => [call.method.number, call.sequence, call.request, call.age.nextAttemptMs()]);
+    const calls: BindingCall[] = [];
     for (const call of batch) {
-      const isIdentified = call.method.retry === "identified";
-      assert(
-        isIdentified === (call.sequence !== 0),
-        "Exactly the deduplicated writes have a number",
-      );
+      const { method, sequence, request, age } = call;
+      const isIdentified = method.retry === "identified";
+      assert(isIdentified === (sequence !== 0), "Exactly the deduplicated writes have a number");
+      calls.push([method.number, sequence, request, age.nextAttemptMs()]);
       call.wasSent = true;
     }
     try {
@@ -261,10 +258,6 @@ export class BindingTransport implements ClientTransport {
       this.#exchange([call]);
     });
   }
-}
-
-function closedError(): KvorumError {
-  return new KvorumError("CANCELLED", "the client is closed");
 }
 
 function tooLarge(byteLength: number): KvorumError {

@@ -102,7 +102,8 @@ async function findStub(id: object): Promise<ObjectStub | undefined> {
   if (isOnWorkers()) warnOnce(`Cannot renew a stub to retry calls: ${PASS_FUNCTION}`);
 }
 
-function misuseError(advice: string, cause?: unknown): KvorumError {
+/** The error for a call that cannot work as the program makes it. */
+export function misuseError(advice: string, cause?: unknown): KvorumError {
   return new KvorumError("FAILED_PRECONDITION", `Cannot call the Durable Object: ${advice}`, {
     cause,
   });

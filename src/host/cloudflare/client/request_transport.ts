@@ -1,6 +1,5 @@
 import { messageOf } from "../../../base/error_message.ts";
 import { sleep } from "../../../base/sleep.ts";
-import { KvorumError } from "../../../client/errors.ts";
 import { shareKeysFallback } from "../../../client/extended_txn.ts";
 import { ConnectionStatus } from "../../../client/transport/connection_status.ts";
 import type {
@@ -15,11 +14,13 @@ import type { Rpc } from "../../../proto/rpc.ts";
 import { currentRequestScope } from "../../serverless/request_scope.ts";
 import { BindingTransport } from "./binding_transport.ts";
 import { stubLink } from "./object_link.ts";
-import { type ObjectStub, RenewableStub } from "./object_stub.ts";
+import { misuseError, type ObjectStub, RenewableStub } from "./object_stub.ts";
 import { keepAliveFor } from "./workers_module.ts";
 
 /** Finding a request costs one exception for each that came after it. An older one gets a new transport. */
 const REQUESTS_MAX = 4;
+const NO_REQUEST = "there is no request while the Worker's module loads; call it in a handler";
+const OTHER_REQUEST = "this is a watch or stream that another request opened; open one per request";
 
 /** The part of a client that belongs to one request of the Worker. */
 interface RequestPart {
@@ -58,7 +59,7 @@ export class RequestTransport implements ClientTransport {
     options: CallOptions,
   ): Promise<R> {
     const part = this.#currentPart();
-    if (part === null) throw noRequestError();
+    if (part === null) throw misuseError(NO_REQUEST);
     const calling = part.transport.call(method, request, toResult, options);
     // A read counts too, because a write may follow it.
     if (!method.waits) keepAliveFor(calling);
@@ -70,13 +71,13 @@ export class RequestTransport implements ClientTransport {
   open<Q extends object, A extends object>(method: Rpc<Q, A>, request: Q): ClientStream<A, Q> {
     const part = this.#currentPart();
     if (part === null) {
-      return { next: () => Promise.reject(noRequestError()), send() {}, cancel() {} };
+      return { next: () => Promise.reject(misuseError(NO_REQUEST)), send() {}, cancel() {} };
     }
     const stream = part.transport.open(method, request);
     return {
-      next: () => part.isCurrent() ? stream.next() : Promise.reject(otherRequestError()),
+      next: () => part.isCurrent() ? stream.next() : Promise.reject(misuseError(OTHER_REQUEST)),
       send(further) {
-        if (!part.isCurrent()) throw otherRequestError();
+        if (!part.isCurrent()) throw misuseError(OTHER_REQUEST);
         stream.send(further);
       },
       cancel() {
@@ -129,16 +130,4 @@ function currentRequest(): (() => boolean) | null {
     if (/within global scope/.test(messageOf(error))) return null;
     throw error;
   }
-}
-
-function noRequestError(): KvorumError {
-  const message =
-    "Cannot call the Durable Object while the Worker's module loads: call it in a handler";
-  return new KvorumError("FAILED_PRECONDITION", message);
-}
-
-function otherRequestError(): KvorumError {
-  const message =
-    "Cannot use a watch or stream that another request opened: open one in each request";
-  return new KvorumError("FAILED_PRECONDITION", message);
 }
