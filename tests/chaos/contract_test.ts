@@ -12,7 +12,7 @@ const ROUNDS = Number(Deno.env.get("KVORUM_CONTRACT_ROUNDS") ?? 1);
 
 /** Each host has a process of its own, so that one's work does not delay another's clients. */
 async function assertKeepsContract(name: string): Promise<void> {
-  const flags = [`--host=${name}`, `--seed=${SEED}`, `--rounds=${ROUNDS}`];
+  const flags = [...`--host=${name}`.split(" "), `--seed=${SEED}`, `--rounds=${ROUNDS}`];
   const { success, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
     args: ["run", "--quiet", "-A", PROGRAM, ...flags],
   }).output();
@@ -23,7 +23,9 @@ Deno.test({
   name: "every host keeps the contract",
   timeout: ROUNDS * 40 * 60_000,
   async fn(t) {
-    const waiting = HOSTS.values();
+    const postgres = HOSTS.find(({ name }) => name === "postgres")!;
+    // Below level 6, PostgreSQL has another kind of append.
+    const waiting = [...HOSTS, { ...postgres, name: "postgres --level=5" }].values();
     await Promise.all(Array.from({ length: HOSTS_AT_ONCE }, async () => {
       for (const { name, needs = [] } of waiting) {
         await t.step({

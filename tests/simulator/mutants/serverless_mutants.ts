@@ -32,7 +32,7 @@ export const SERVERLESS_MUTANTS: readonly Mutant[] = [
   {
     name: "a dead instance's mail is applied at any age",
     file: "backend/serverless/log/mailbox.ts",
-    search: "> MAIL_AGE_MS_MAX",
+    search: "> ageMsMax",
     replace: "> Infinity",
     caughtBy: [
       "backend/serverless/shared_log_test.ts",
