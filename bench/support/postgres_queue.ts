@@ -3,7 +3,7 @@
  * `enqueue COUNT` or `work CONCURRENCY`. A worker prints `r` once it holds a job, waits for a byte on its
  * input, and then prints a dot for each job.
  */
-import { inParallel } from "./job_load.ts";
+import { inParallel } from "./cost.ts";
 
 /** A queue under test. */
 interface Queue {
