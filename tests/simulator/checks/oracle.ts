@@ -324,6 +324,7 @@ export class Oracle {
       }
       case CommandKind.Next: {
         const request = decode(NextRequest, body);
+        this.#verdict.count("Next commands");
         const run = () => unlessAlarmed(() => applyNextTo(model, request));
         return as("Txn", permissionsOfNext(request), run);
       }

@@ -1,6 +1,7 @@
 import { JobKeys } from "../../../../src/client/recipes/jobs/layout/keys.ts";
 import { Queue } from "../../../../src/client/recipes/jobs/queue.ts";
 import { work } from "../../../../src/client/recipes/jobs/work.ts";
+import { KEYS as KEYS_SERVICE } from "../../../../src/proto/keys.ts";
 import { text } from "../../model/kv_model.ts";
 import type { CheckedCluster } from "../../cluster/checked_cluster.ts";
 import {
@@ -43,6 +44,12 @@ export class JobScenario implements Scenario {
     const own = Array.from({ length: prng.between(1, TASKS_MAX) }, () => `${++this.#count}`);
     const queue = new Queue(client, NAME);
     for (const item of own) await queue.enqueue(item, WAIT);
+    // From then on, workers send `Next`. A member of an older release or a role may prevent it.
+    if (prng.chance(0.5)) {
+      await Promise.allSettled([
+        client.call(KEYS_SERVICE.RaiseLevel, () => ({ level: 6 }), () => {}, WAIT),
+      ]);
+    }
     const done = new AbortController();
     const options = {
       ttlSeconds: TTL_SECONDS,
