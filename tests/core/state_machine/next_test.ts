@@ -111,6 +111,16 @@ Deno.test("Next agrees with its model in memory and in pages, and stays within i
   }
 });
 
+Deno.test("the body of Next keeps its stored encoding", () => {
+  const finished = [{ id: "i", token: 1, jobId: bytes("j"), hasOnePart: true }];
+  const fields = { namespace: bytes("n"), txn: putsOf({}), finished, limit: 2, isIsolated: true };
+  const { kind, body } = next(fields);
+  assertEquals([kind, body.toHex()], [
+    18,
+    "0a016e1201711a00220a0a016910011a016a20012802300538e8074001",
+  ]);
+});
+
 Deno.test("Next is rejected below level 6, and leaves no trace", () => {
   const machine = new Machine();
   const before = machine.hash();
@@ -123,7 +133,7 @@ Deno.test("Next is rejected below level 6, and leaves no trace", () => {
 function pagedQueue() {
   const paging = { medium: new MemoryPages(), pageBytes: 512, cacheBytes: 1e6 };
   const machine = prepared(PagedMachine.create(paging));
-  for (let i = 0; i < 40; i++) {
+  for (let i = 0; i < 100; i++) {
     const id = `${timedItem(i)}.01`;
     const record = {
       [`__q/.retry/0.${digits(0, 14)}/${id}`]: '{"attempts":0,"inOrder":true}',
@@ -147,6 +157,7 @@ Deno.test("a paged store admits no Next that needs an unreadable page of keys or
   const entry = [
     next({ finished: finished.slice(3, 5), limit: 10 }),
     putText(`q/00001/${digits(1, 16)}`, "urgent"),
+    make.deleteRange({ key: bytes(`q/${timedItem(20)}`), rangeEnd: bytes(`q/${timedItem(60)}`) }),
     next({ limit: 15 }),
   ];
   const fails = (work) => {

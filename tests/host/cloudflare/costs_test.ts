@@ -38,6 +38,19 @@ Deno.test("A Durable Object serves a recipe's steps together", { ignore }, async
     },
   );
 
+  await t.step("a job that runs from the alarm takes five commits and one alarm", async () => {
+    const use = "job, enqueued and run from the alarm";
+    const runJob = async (n: number) => {
+      await run("use", "Store/job", { use, n });
+      await until(async () => (await run("meter", "Store/job")).runs > n);
+      await until(async () => await run("leaseCount", "Store/job") === 0);
+      return await run("meter", "Store/job");
+    };
+    const [before, after] = [await runJob(0), await runJob(1)];
+    // The enqueue, the lease, the claim, the outcome and the revocation.
+    assertEquals([after.commits - before.commits, after.alarms - before.alarms], [5, 1]);
+  });
+
   await t.step(
     "trimming the log bills no row per entry, and works beside an open cursor",
     async () => {

@@ -21,7 +21,7 @@ import type { StoreView } from "../../mvcc/store_view.ts";
 import { mayNext, mayOperate } from "../auth/access.ts";
 import type { AuthTable } from "../auth/auth_table.ts";
 import type { KnownDatabases } from "../databases/known_databases.ts";
-import { operationOf } from "../footprint.ts";
+import { covers, operationOf } from "../footprint.ts";
 import { brokenRuleOf, rangesToFinish } from "../jobs/apply_next.ts";
 import { abandonedCount, nextDueMs, WINDOW_JOBS_MIN, windowOf } from "../jobs/queue_head.ts";
 import { itemIdOf, QueueKeys } from "../jobs/queue_keys.ts";
@@ -60,8 +60,9 @@ export class EntryCost {
   #readBytes = 0;
   #keyCount = 0;
   #indexLeafCount = 0;
-  /** The keys that the commands so far may put or delete, and the jobs that they may take. */
-  readonly #writtenKeys: Uint8Array[] = [];
+  /** What the commands so far may put, delete and take. It decides which jobs a `Next` can reach. */
+  readonly #putKeys: Uint8Array[] = [];
+  readonly #deletes: (KeyRange & { count: number })[] = [];
   #takenCount = 0;
   /** The jobs whose keys have been read. */
   readonly #readJobs = new Set<string>();
@@ -135,7 +136,7 @@ export class EntryCost {
     if (requestPut !== undefined) {
       const { key, value, prevKv, ignoreValue } = requestPut;
       this.grows = true;
-      this.#writtenKeys.push(key);
+      this.#putKeys.push(key);
       this.#requireReadable(key);
       const keptBytes = ignoreValue ? table.aliveBytesOf(key) : 0;
       this.#addRecord(2 * key.length + value.length + keptBytes, 1);
@@ -168,10 +169,13 @@ export class EntryCost {
   /** Earlier commands decide which jobs a `Next` takes, so this reads all that it could reach. */
   #addTaking(keys: QueueKeys, { limit, nowMs }: NextRequest): void {
     const { store } = this.#state;
-    const written = this.#writtenKeys.flatMap((key) =>
-      keys.idOf(latin1(key), store.revision) ?? []
-    );
-    const count = Math.max(WINDOW_JOBS_MIN, limit + 1) + this.#takenCount + written.length;
+    const written = this.#putKeys.flatMap((key) => keys.idOf(latin1(key), store.revision) ?? []);
+    let count = Math.max(WINDOW_JOBS_MIN, limit + 1) + this.#takenCount;
+    for (const own of [keys.items, keys.between(".retry")]) {
+      for (const it of this.#deletes) {
+        if (covers(own, it.key) || covers(it, own.key)) count += it.count;
+      }
+    }
     const jobs = [keys.ready, keys.dueBy(nowMs), keys.items]
       .flatMap((range) => windowOf(store, keys, range, count).jobs);
     abandonedCount(store, keys);
@@ -235,12 +239,14 @@ export class EntryCost {
   #addDelete({ key, rangeEnd }: KeyRange): void {
     const interval = keyInterval(key, rangeEnd);
     if (interval === null) return;
+    const deleted = { key, rangeEnd, count: 0 };
+    this.#deletes.push(deleted);
     const cursor = new PagedCursor(this.#state.parts.table.keys, interval.start, interval.end);
     for (let entry, lastLeaf; (entry = cursor.next(true)) !== null; lastLeaf = entry.leaf) {
       this.#addRecord(cursor.key.length, entry.leaf === lastLeaf ? 0 : 1);
       this.#readBytes += entry.leaf.weight(entry.at, SIZE);
       this.#requireReadable(cursor.key);
-      this.#writtenKeys.push(cursor.key.slice());
+      deleted.count++;
     }
   }
 
