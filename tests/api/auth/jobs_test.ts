@@ -81,3 +81,12 @@ Deno.test("a scoped token takes and awaits jobs only in its scope", async () => 
   await wait(own);
   assertEquals((await next(own, { lease: annLease })).values, ["job"]);
 });
+
+Deno.test("the audit log names the queue of a Next and the keys of its transaction, but no value", async () => {
+  await using site = await setUp();
+  const txn = { compare: [], success: [op.put("key", "secret").wire], failure: [] };
+  await next(namespaced(site.as("app"), "t/"), { limit: 0, txn });
+  const { request } = site.member.audited.findLast(({ call }) => call === "Jobs/Next");
+  const success = [{ requestPut: { key: "t/key" } }];
+  assertEquals(request, { namespace: "t/", queue: "q", txn: { success } });
+});

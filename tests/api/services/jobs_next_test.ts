@@ -152,6 +152,17 @@ test("Next frees a jobId and its hints, unless a newer job has it", async ({ cli
   assertEquals((await client.get(`__q/.ids/${jobId}`)).text(), id);
 });
 
+test("Next does not claim the job that it has just finished", async ({ client, take, lease }) => {
+  const { revision } = await client.put(`q/${ITEM}`, "still being copied");
+  const id = `${ITEM}.${revision}`;
+  const claim = await client.txn()
+    .do(op.put(`__q/.active/${id}`, '{"attempts":1}'), op.put(`__q/hands/${id}`, "", { lease }))
+    .commit();
+  assertEquals((await take()).stop, EMPTY);
+  const { taken, stop } = await take({ finished: [{ id, token: claim.revision }] });
+  assertEquals([taken, stop], [[], BLOCKED]);
+});
+
 test("Next takes a job that its own transaction has released", async ({ take }) => {
   const { values, txn, header } = await take({ txn: txnOf(op.put(`q/${ITEM}`, "released")) });
   assertEquals([values, header.revision], [["released"], txn.header.revision + 1]);
