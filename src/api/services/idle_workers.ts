@@ -15,6 +15,8 @@ import { watchEvents, type WatchService } from "./watch_service.ts";
 
 /** A job that is still there this long after a wake-up wakes another worker. */
 const OFFER_MS = 250;
+/** An offer is remembered for this long, so that the next one is known to be a repetition. */
+const OFFER_MEMORY_MS = 1_000;
 /** The wall clock may jump, so it is read at least this often while a job is scheduled. */
 const TIMER_MS_MAX = 60_000;
 
@@ -38,14 +40,24 @@ export class IdleWorkers {
   readonly #ended = new AbortController();
   /** Oldest first. */
   readonly #waiters: Waiter[] = [];
-  /** When each job that was available at the last check was offered. */
-  #offeredAtMs = new Map<string, number>();
+  readonly #offeredAtMs: Map<string, number>;
   #timer: Stoppable | null = null;
 
-  /** @param onEnd Called once, when it has no waiter and no open offer. The object is then of no further use. */
-  constructor(backend: Backend, watches: WatchService, keys: QueueKeys, onEnd: () => void) {
+  /**
+   * @param offeredAtMs The recent offers of all queues, oldest first. They outlive the last waiter, so
+   * that workers which return one by one, as after a failover, are not all woken for one job.
+   * @param onEnd Called when the last waiter has left. The object is then of no further use.
+   */
+  constructor(
+    backend: Backend,
+    watches: WatchService,
+    keys: QueueKeys,
+    offeredAtMs: Map<string, number>,
+    onEnd: () => void,
+  ) {
     this.#backend = backend;
     this.#keys = keys;
+    this.#offeredAtMs = offeredAtMs;
     this.#onEnd = onEnd;
     this.#follow(watches).catch((error) => this.#settleAll(error));
   }
@@ -101,22 +113,28 @@ export class IdleWorkers {
     const waiters = this.#waiters;
     const atMs = clock.nowMs();
     const nowMs = Math.floor(clock.wallMs() + waiters[waiters.length - 1].skewMs);
-    const before = this.#offeredAtMs;
-    const offered = this.#offeredAtMs = new Map();
-    let delayMs = TIMER_MS_MAX;
-    for (const id of this.#availableJobs(nowMs, before.size + waiters.length)) {
-      const lastMs = before.get(id);
-      const isOpen = lastMs !== undefined && atMs - lastMs < OFFER_MS;
-      offered.set(id, isOpen ? lastMs : atMs);
-      // The newest waiter probably still has its session. It may also be the one that has passed a job by.
-      if (!isOpen) waiters[lastMs === undefined ? waiters.length - 1 : 0].settle();
-      if (waiters.length === 0) return;
-      delayMs = Math.min(delayMs, offered.get(id) + OFFER_MS - atMs);
+    const offered = this.#offeredAtMs;
+    for (const [name, offeredMs] of offered) {
+      if (atMs - offeredMs < OFFER_MEMORY_MS) break;
+      offered.delete(name);
+    }
+    let delayMs = Infinity;
+    for (const job of this.#availableJobs(nowMs, offered.size + waiters.length)) {
+      const name = this.#keys.prefix + job;
+      let offeredMs = offered.get(name) ?? -Infinity;
+      if (atMs - offeredMs >= OFFER_MS) {
+        // The newest waiter probably still has its session. It may also have passed this job by.
+        const waiter = waiters[offered.delete(name) ? 0 : waiters.length - 1];
+        offered.set(name, offeredMs = atMs);
+        waiter.settle();
+        if (waiters.length === 0) return;
+      }
+      delayMs = Math.min(delayMs, offeredMs + OFFER_MS - atMs);
     }
     const dueMs = nextDueMs(store, this.#keys, nowMs);
-    if (dueMs > 0) delayMs = Math.min(delayMs, dueMs - nowMs);
+    if (dueMs > 0) delayMs = Math.min(delayMs, dueMs - nowMs, TIMER_MS_MAX);
     this.#timer?.stop();
-    if (dueMs === 0 && offered.size === 0) return;
+    if (delayMs === Infinity) return;
     if (delayMs >= (clock.lazyFromMs ?? Infinity)) {
       const message = "kvorum: a store that hibernates cannot wait for a due time; watch the queue";
       throw new RpcError(GrpcCode.UNIMPLEMENTED, message);
@@ -139,20 +157,11 @@ export class IdleWorkers {
 
   #settleAll(error: unknown): void {
     while (this.#waiters.length > 0) this.#waiters[this.#waiters.length - 1].settle(error);
-    this.#end();
   }
 
   #remove(waiter: Waiter): void {
     this.#waiters.splice(this.#waiters.lastIndexOf(waiter), 1);
     if (this.#waiters.length > 0) return;
-    if (this.#offeredAtMs.size === 0) return this.#end();
-    // Workers that return one by one, as after a failover, must not all be woken for one job.
-    this.#timer?.stop();
-    this.#timer = this.#backend.clock.after(OFFER_MS, () => this.#end());
-  }
-
-  #end(): void {
-    if (this.#ended.signal.aborted) return;
     this.#timer?.stop();
     this.#ended.abort();
     this.#onEnd();

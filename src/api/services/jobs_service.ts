@@ -34,6 +34,7 @@ export class JobsService {
   readonly #watches: WatchService;
   /** By the prefixes of their queue. */
   readonly #idle = new Map<string, IdleWorkers>();
+  readonly #offeredAtMs = new Map<string, number>();
   #waiterCount = 0;
 
   constructor(backend: Backend, kv: KvService, watches: WatchService) {
@@ -83,7 +84,13 @@ export class JobsService {
     const keys = new QueueKeys(request);
     const name = keys.itemPrefix + keys.prefix;
     const idle = this.#idle.get(name) ??
-      new IdleWorkers(this.#backend, this.#watches, keys, () => this.#idle.delete(name));
+      new IdleWorkers(
+        this.#backend,
+        this.#watches,
+        keys,
+        this.#offeredAtMs,
+        () => this.#idle.delete(name),
+      );
     this.#idle.set(name, idle);
     this.#waiterCount++;
     await idle.wait(request.skewMs, context.signal).finally(() => this.#waiterCount--);

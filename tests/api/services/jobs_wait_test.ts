@@ -53,7 +53,6 @@ function test(name, run) {
       pass,
     });
     for (const stop of stops) stop.abort();
-    await pass(250);
     await until(() => member.machine.watches.watcherCount === 0);
   });
 }

@@ -141,6 +141,8 @@ function pagedQueue() {
     };
     applyOne(machine, make.txn(putsOf(i % 4 === 0 ? record : { [`q/${timedItem(i)}`]: "item" })));
   }
+  // Pages of their own, which only the claim of an item with this priority reads.
+  for (let i = 0; i < 100; i++) applyOne(machine, putText(`__q/.trace/00001/${digits(i, 16)}`, ""));
   const { response, revision: token } = applyOne(machine, next({ limit: 12 }));
   const finished = response.taken.map(({ id }) => ({
     id,
@@ -156,7 +158,7 @@ Deno.test("a paged store admits no Next that needs an unreadable page of keys or
   const { paging, finished, header } = pagedQueue();
   const entry = [
     next({ finished: finished.slice(3, 5), limit: 10 }),
-    putText(`q/00001/${digits(1, 16)}`, "urgent"),
+    putText(`q/00001/${digits(50, 16)}`, "urgent"),
     make.deleteRange({ key: bytes(`q/${timedItem(20)}`), rangeEnd: bytes(`q/${timedItem(60)}`) }),
     next({ limit: 15 }),
   ];
