@@ -14,6 +14,7 @@ import { ConnectionStatus, describeFailure } from "./connection_status.ts";
 import { isBusy, isLoginExpired, KvorumError, outcomeUnknown } from "../errors.ts";
 import { errorFromJson, type JsonError, JsonLineStream } from "./json_line_stream.ts";
 import { type Credentials, LOGIN, loginOf } from "./login.ts";
+import { awaitsEvent } from "./pending_call.ts";
 import type { Relayed } from "../../proto/multiplex/frame.ts";
 import { KV } from "../../proto/kv.ts";
 import type { Rpc } from "../../proto/rpc.ts";
@@ -151,6 +152,10 @@ export class FetchTransport implements ClientTransport {
   ): Promise<R> {
     options.signal?.throwIfAborted();
     this.#closing.signal.throwIfAborted();
+    // Why: without heartbeats, a long wait cannot be told from a server that does not respond.
+    if (awaitsEvent(method)) {
+      throw new KvorumError("UNIMPLEMENTED", `${method.name} requires a WebSocket`);
+    }
     const { relayed } = options;
     rejectRelayedUser(relayed);
     const deadlineAtMs = this.#clock.nowMs() + options.deadlineMs;

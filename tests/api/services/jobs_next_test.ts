@@ -40,7 +40,9 @@ for (const [name, connectTo] of Object.entries(everyTransport)) {
     await using connected = await connectTo(await raiseTo6(new LocalMember()));
     const client = namespaced(namespaced(connected.client, "app/"), "é/");
     const { id: lease } = await client.leases.grant(60);
-    const woken = wait(client);
+    const woken = name.endsWith("over fetch")
+      ? assertRejects(() => wait(client), KvorumError, "requires a WebSocket")
+      : wait(client);
     await new Queue(client, "q").enqueue("job");
     await woken;
     const { taken, txn } = await next(client, {
