@@ -22,6 +22,8 @@ export class QueueModel {
       job.after = holder.after;
       this.remove(holder);
     }
+    // A successor loses its place each time it is postponed.
+    if (job.after !== undefined) job.round = null;
     this.jobs.set(name, job);
     if (jobId !== undefined) this.#holders.set(jobId, job);
     return true;
@@ -115,6 +117,8 @@ export class QueueModel {
 
 /** Whether a job must start before another. `round` is set while a job waits in order of arrival. */
 export function goesBefore(job, other) {
+  // Workers sort due jobs only once they see one with a priority.
+  if (job.dueMs > 0 && other.priority === Infinity) return false;
   if (job.priority !== other.priority) return job.priority < other.priority;
   return job.round !== null && other.round !== null && job.round < other.round;
 }

@@ -69,6 +69,7 @@ class Simulation {
   #touched = new Set();
   #calls = [];
   #claims = [];
+  #hasLostClaim = false;
   #world;
   #prng;
   #clock;
@@ -111,9 +112,10 @@ class Simulation {
     this.trace.push(`round ${++this.#round}`);
     const startMs = this.#clock.wallMs();
     const readyBefore = model.ready(startMs).map((job) => ({ ...job }));
-    // A job that was replaced or cancelled and then crashed is removed by any claim, unseen.
-    const doomed = model.where(({ state, isLast }) => state === "waiting" && isLast);
+    // A job that crashed in its last attempt ends some time after its claim, without a handler.
+    const doomed = model.ready(startMs).filter((job) => job.isLast || model.isExhausted(job));
     this.#touched = new Set(doomed.flatMap(({ name, jobId }) => [name, jobId ?? name]));
+    this.#hasLostClaim = false;
     const actions = act();
     const claimants = this.#workers.filter((worker) => model.hasRoom(worker));
     await Promise.all([...actions, this.#sleep(ROUND_MS)]);
@@ -127,8 +129,8 @@ class Simulation {
     await this.#compareStates();
     const ready = model.ready(this.#clock.wallMs());
     this.#checkProgress(ready);
-    // Workers that race may start jobs out of order.
-    if (claimants.length > 1) return;
+    // Workers that race may start jobs out of order, and so may one whose first choice is gone.
+    if (claimants.length > 1 || this.#hasLostClaim) return;
     for (const waiting of readyBefore.filter(({ name }) => ready.some((it) => it.name === name))) {
       const passing = started.find((job) => goesBefore(waiting, job));
       assert(passing === undefined, `${passing?.name} has passed ${waiting.name}`);
@@ -263,6 +265,9 @@ class Simulation {
       if (isOld && isOfJobs) throw new KvorumError("UNIMPLEMENTED", "unknown method");
       const response = await send();
       if (method === LEASE.LeaseGrant) worker.lease = response.id;
+      // The first operation of a worker's transaction has one nested transaction per claim.
+      const choices = response?.results?.[0]?.results ?? [];
+      this.#hasLostClaim ||= choices.some((choice) => choice === null || choice?.index > 0);
       if (method === JOBS.Wait) this.#count("wake-ups");
       if (method === JOBS.Next) this.#count("claims by Next", response.taken.length);
       return response;
