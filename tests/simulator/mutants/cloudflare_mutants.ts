@@ -37,6 +37,16 @@ export const CLOUDFLARE_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: "a running task has no alarm",
+    file: "host/cloudflare/alarm/object_alarm.ts",
+    search: "if (this.#running.size > 0) return 0;",
+    replace: "",
+    caughtBy: [
+      "host/cloudflare/object_alarm_test.ts",
+      "ObjectAlarm keeps an alarm for a running task that is no longer due",
+    ],
+  },
+  {
     name: "a lazy timer fires early",
     file: "host/cloudflare/store/hibernating_clock.ts",
     search: "if (timer.dueMs > nowMs) continue;",
