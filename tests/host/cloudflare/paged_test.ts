@@ -1,5 +1,6 @@
 /** Paged stores in workerd: conversion from release 0.4.0, full storage, interrupted restores, 1 GB. */
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { LEVEL } from "../../../src/base/level.ts";
 import {
   connect,
   defragment,
@@ -110,8 +111,8 @@ Deno.test("an object of 0.4.0 converts to pages only when it must", {
     await workerd.deploy(withOptions(current, { featureLevel: 3 }));
     await fill(workerd, "pinned", 0, 1);
     await workerd.deploy(old);
-    for (const name of ["grows", "asked", "new"]) {
-      assertMatch((await get(workerd, name, 0)).message, /requires feature level 4/);
+    for (const [name, level] of [["grows", 4], ["asked", 4], ["new", LEVEL]]) {
+      assertMatch((await get(workerd, name, 0)).message, RegExp(`requires feature level ${level}`));
     }
     assertEquals(await get(workerd, "pinned", 0), "0");
   });
