@@ -4,6 +4,7 @@
  */
 import { rejectUnknownOptions } from "../platform/unknown_options.ts";
 import type { Field, MessageSchema } from "../proto/schema.ts";
+import { warnOnce } from "../platform/warnings.ts";
 import { warnOfOptions } from "./option_warnings.ts";
 import { isBytes } from "./realms.ts";
 
@@ -131,16 +132,22 @@ export function atLeast(min: number, value: number, argument: string): number {
   throw invalidArgument(argument, value, `a number of at least ${min}`);
 }
 
+/** Whether a TTL is absent. Safety: null, false and "" would convert to 0, and so to the shortest TTL. */
+export function isBlankTtl(ttlSeconds: unknown): boolean {
+  return ttlSeconds === false || `${ttlSeconds ?? ""}`.trim() === "";
+}
+
 /**
  * Rounds a TTL up to whole seconds. It may be a numeric string, such as an environment variable.
- * Safety: null, false and "" would convert to 0, and the keys would be deleted at once.
- * @throws {TypeError} if it is not a finite number
+ * @throws {TypeError} if it does not convert to a finite number
  */
 export function roundedTtl(ttlSeconds: number): number {
-  const isBlank = typeof ttlSeconds === "boolean" || `${ttlSeconds ?? ""}`.trim() === "";
   const seconds = Math.ceil(ttlSeconds);
-  if (!isBlank && Number.isSafeInteger(seconds)) return seconds;
-  throw invalidArgument("ttlSeconds", ttlSeconds, "a finite number");
+  if (!Number.isSafeInteger(seconds)) {
+    throw invalidArgument("ttlSeconds", ttlSeconds, "a finite number");
+  }
+  if (isBlankTtl(ttlSeconds)) warnOnce("A lease without a TTL expires within seconds");
+  return seconds;
 }
 
 /**

@@ -8,7 +8,7 @@ import {
   SortTarget,
 } from "../proto/kv.ts";
 import type { IncrementRequest, TouchRequest } from "../proto/keys.ts";
-import { type Id, invalidArgument, roundedTtl } from "./arguments.ts";
+import { type Id, invalidArgument, isBlankTtl, roundedTtl } from "./arguments.ts";
 import { type Data, toBytes } from "./data.ts";
 import { type KeyRange, toInterval } from "./key_range.ts";
 
@@ -179,7 +179,7 @@ export function putRequest(key: Data, value: Data, options: PutOptions = {}): Pu
 export function hasTtl<O extends { readonly ttlSeconds?: number | undefined }>(
   options: O | undefined,
 ): options is O & { readonly ttlSeconds: number } {
-  return (options?.ttlSeconds ?? null) !== null;
+  return !isBlankTtl(options?.ttlSeconds);
 }
 
 /** Whether a put has `ttlSeconds`. */

@@ -19,9 +19,11 @@ for (const level of [2, 5]) {
       await member.reachLevel(level);
       const increment = (client, options) => client.increment("k", options);
       for (const [name, write] of Object.entries({ ...WRITES, increment })) {
-        await client.delete("k");
-        await write(client, { ttlSeconds: null });
-        assertEquals((await client.getWithTtl("k")).remainingSeconds, null, name);
+        for (const ttlSeconds of [null, false, "", " "]) {
+          await client.delete("k");
+          await write(client, { ttlSeconds });
+          assertEquals((await client.getWithTtl("k")).remainingSeconds, null, name);
+        }
       }
       const { id } = await client.leases.grant(60);
       await client.put("k", "1", { ttlSeconds: null, lease: id });
@@ -29,19 +31,19 @@ for (const level of [2, 5]) {
     }));
 }
 
-Deno.test("a put or a lease takes a numeric string as its TTL, but nothing that means none", () =>
+Deno.test("a put or a lease takes a numeric string as its TTL, and rejects other text", () =>
   withClient(async ({ client }) => {
     const grant = async (client, { ttlSeconds }) =>
       await client.put("k", "1", { lease: (await client.leases.grant(ttlSeconds)).id });
     for (const [name, write] of Object.entries({ ...WRITES, grant })) {
       await write(client, { ttlSeconds: "59.5" });
-      for (const ttlSeconds of [NaN, "", " ", "1m", false, true, []]) {
+      for (const ttlSeconds of [NaN, "1m", {}]) {
         const writing = async () => await write(client, { ttlSeconds });
         await assertRejects(writing, TypeError, "Invalid ttlSeconds");
       }
       assertEquals((await client.getWithTtl("k")).remainingSeconds, 60, name);
     }
-    await assertRejects(() => client.leases.grant(null), TypeError, "got null");
+    assertEquals((await client.leases.grant(null)).ttlSeconds, 2, "as in earlier releases");
     await assertRejects(() => client.touch("k", { ttlSeconds: null }), TypeError, "got null");
   }));
 
