@@ -14,6 +14,8 @@ import { storageDriver } from "./storage_driver.ts";
 
 /** Shorter than a client's default deadline, so that the client learns the cause. */
 const OPEN_MS_MAX = 5_000;
+/** Safety: an object moves between machines, so its SQLite storage does not have one clock. */
+const CLOCK_SKEW_MS = 500;
 /** The default and the highest quota of release 0.4. Up to these, a store that it can read stays so. */
 const MEMORY_BYTES = { default: 16 * 1_048_576, max: 32 * 1_048_576 };
 
@@ -61,7 +63,7 @@ export function logSettingsOf(
   clock: Clock,
 ): SharedLogOptions {
   const settings = settingsOf({ ...options, database, clock, openTimeoutMs: OPEN_MS_MAX });
-  return { ...settings, hasAlarm: true };
+  return { ...settings, hasAlarm: true, clockSkewMs: CLOCK_SKEW_MS };
 }
 
 /** Whether the next open converts the store to pages. */
