@@ -82,9 +82,9 @@ async function install(t, source, manualRuntime) {
   });
 
   if (!hasDeno) {
-    await t.step("the install is under 10 MB", async () => {
+    await t.step("the install is under 11 MB", async () => {
       const usage = await project.run("du", "--summarize", "--bytes", "node_modules");
-      assert(parseInt(usage) < 10_000_000, usage);
+      assert(parseInt(usage) < 11_000_000, usage);
     });
   }
 

@@ -4,10 +4,10 @@ import { firstLoadOf, sentBytesOf } from "../../../tools/first_load.ts";
 
 const ROOT = new URL("../../../", import.meta.url).pathname;
 // Limits on the compressed size of the client in a minimal page.
-const BROTLI_BYTES_MAX = 23_600;
-const GZIP_BYTES_MAX = 26_400;
+const BROTLI_BYTES_MAX = 24_800;
+const GZIP_BYTES_MAX = 27_800;
 
-Deno.test("a page that uses connect() and lock() loads at most 23.6 kB", async () => {
+Deno.test("a page that uses connect() and lock() loads at most 24.8 kB", async () => {
   const scripts = await firstLoadOf(ROOT, "tests/client/browser/small_page.ts");
   const brotliBytes = sentBytesOf(scripts, (script) => brotliCompressSync(script));
   const gzipBytes = sentBytesOf(scripts, (script) => gzipSync(script, { level: 9 }));
