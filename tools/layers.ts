@@ -127,6 +127,10 @@ export const MODULES: Readonly<Record<string, Module>> = {
   "src/host/embedded": { platform: "web", isSimulated: true },
   "src/host/flags": { platform: "server", packages: ["yaml"] },
   "src/host/read_replica": { platform: "web", isSimulated: true },
+  "src/host/server/data/aws_profile.ts": {
+    platform: "server",
+    packages: ["@aws-sdk/credential-provider-node", "@smithy/core"],
+  },
   "src/host/server/ports": { platform: "server", packages: ["@std/http", "jose"] },
   "src/host/serverless": { platform: "web", isSimulated: true },
   "src/host/verify": { platform: "web", isSimulated: true, importsOnly: ["src/client"] },

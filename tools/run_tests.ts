@@ -27,7 +27,11 @@ import {
 } from "./test_plan.ts";
 
 /** Modules that load before every test file. */
-const PRELOADS = ["tests/support/seed.ts", "tests/support/time_limit.ts"];
+const PRELOADS = [
+  "tests/support/seed.ts",
+  "tests/support/time_limit.ts",
+  "tests/support/no_aws.ts",
+];
 
 /** How long to read on after `deno test` exits. A server that a test leaked may hold the pipe. */
 const DRAIN_MS = 5_000;

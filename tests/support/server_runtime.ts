@@ -7,6 +7,7 @@ import { DENO_HEAP_FLAG } from "../../src/host/installation.ts";
 import type { RuntimeName } from "../../src/host/runtime/runtime.ts";
 import { bun, node } from "../runtimes/runtimes.ts";
 import { builtOnce, ROOT } from "./built_once.ts";
+import "./no_aws.ts";
 
 /** The runtime that `KVORUM_TEST_RUNTIME` names. */
 export const SERVER_RUNTIME = (Deno.env.get("KVORUM_TEST_RUNTIME") || "deno") as RuntimeName;

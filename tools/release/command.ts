@@ -4,6 +4,11 @@ import { deno, esbuild, type Identity, writeJson } from "./npm_package.ts";
 
 /** The entry points: the command, and the member processes that it spawns. */
 const PROGRAMS = ["src/server/confined.ts", "src/server/main.ts"];
+/**
+ * Bundled apart, in one piece. AWS's packages import each other dynamically, and as separate chunks
+ * their CommonJS modules would lose their named exports.
+ */
+const AWS_PROFILE = "src/host/server/data/aws_profile.ts";
 
 /**
  * Builds the npm package `kvorum` in `directory`: the bundled command and the site. The layout
@@ -45,8 +50,15 @@ export async function buildCommand(root: string, directory: string): Promise<Inn
 /** Writes the command's scripts, which run on Deno, Node.js and Bun, to `directory`/src/server. */
 export async function bundleCommand(root: string, directory: string): Promise<void> {
   const server = `${directory}/src/server`;
-  const flags = ["--quiet", "--no-lock", "--platform=deno", "--code-splitting"];
-  await deno(root, "bundle", ...flags, `--outdir=${server}`, ...PROGRAMS);
+  const bundle = (...args: string[]) =>
+    deno(root, "bundle", "--quiet", "--no-lock", "--platform=deno", ...args);
+  await bundle(
+    "--code-splitting",
+    "--external=*/aws_profile.ts",
+    `--outdir=${server}`,
+    ...PROGRAMS,
+  );
+  await bundle("--minify", `--output=${server}/aws_profile.js`, AWS_PROFILE);
   await stripLocalPaths(root, server);
 }
 
@@ -57,7 +69,13 @@ async function stripLocalPaths(root: string, directory: string): Promise<void> {
   const scripts = [...Deno.readDirSync(directory)].map(({ name }) => name);
   for (const script of scripts) {
     const text = await Deno.readTextFile(`${directory}/${script}`);
-    await Deno.writeTextFile(`${directory}/${script}`, text.replaceAll(inCache, '"'));
+    await Deno.writeTextFile(
+      `${directory}/${script}`,
+      text.replaceAll(inCache, '"').replace(
+        /import\("[^"]*\/aws_profile\.ts"\)/,
+        'import("./aws_profile.js")',
+      ),
+    );
   }
   await esbuild(
     directory,

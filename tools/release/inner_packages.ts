@@ -20,13 +20,19 @@ interface ModuleGraph {
   >;
 }
 
-/** The packages that these modules import, directly or not, sorted by name. */
+/**
+ * The packages that these modules import, directly or not, sorted by name.
+ * @param omitted Matches the npm packages whose imports the build removes.
+ */
 export async function packagesIn(
   root: string,
   modules: readonly string[],
+  omitted?: RegExp,
 ): Promise<InnerPackage[]> {
   const graph = await graphOf(root, modules);
-  const ids = new Set(graph.modules.flatMap(({ npmPackage }) => npmPackage ?? []));
+  const ids = new Set(
+    graph.modules.flatMap(({ npmPackage }) => npmPackage ?? []).filter((id) => !omitted?.test(id)),
+  );
   for (const id of ids) for (const each of graph.npmPackages[id].dependencies) ids.add(each);
   const fromNpm = [...ids].map((id) => installedPackage(graph.npmPackages[id].localPath));
   const fromJsr = [...new Set(Object.values(graph.packages ?? {}))].map((id) =>

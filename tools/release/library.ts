@@ -14,6 +14,13 @@ export const NOT_ON_NPM: Readonly<Record<string, string>> = {
   "./picture": "it is drawn with Preact, which only the dashboard needs",
   "./storage/deno-kv": "Deno KV is a part of Deno",
 };
+/** AWS's credential providers belong to the command. The library's `serve()` needs exported keys. */
+const AWS_PROFILE_MODULE = "src/host/server/data/aws_profile";
+const NO_AWS_PROFILE = `export function loadAwsProfile() {
+  throw new Error("set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or run the kvorum command, which also finds profiles and roles");
+}
+`;
+const AWS_PACKAGE = /^@(aws-sdk|smithy)\//;
 /** An import of `@std`, except in the example of a doc comment. */
 const STD_IMPORT = /^(?! *\* ).*\b(?:from |import\()"(@(?:std\/|jsr\/std__)[^"]+)"/gm;
 /** The client checks for WebSocket itself, and pages should not pay for {@linkcode RUNTIME_CHECK}. */
@@ -64,6 +71,7 @@ export async function buildLibrary(root: string, directory: string): Promise<Inn
   }
   await run("tar", ["xzf", tarball, "--strip-components=1", "-C", modules]);
   await Deno.copyFile(`${modules}/${SITE_MODULE}.js`, `${modules}/no_site.js`);
+  await Deno.writeTextFile(`${modules}/${AWS_PROFILE_MODULE}.js`, NO_AWS_PROFILE);
   await embedSite(root, `${modules}/${SITE_MODULE}.js`);
   await importSiteByCondition(`${modules}/src/api/site/bundled_files.js`);
 
@@ -104,7 +112,7 @@ export async function buildLibrary(root: string, directory: string): Promise<Inn
   }
   await Deno.remove(modules, { recursive: true });
 
-  const used = await packagesIn(root, names.map((name) => config.exports[name]));
+  const used = await packagesIn(root, names.map((name) => config.exports[name]), AWS_PACKAGE);
   const needed = used.filter(({ name }) => Object.hasOwn(config.imports, name));
   await writeLicenses(directory, used.filter(({ name }) => /^(@jsr\/std__|deno-std$)/.test(name)));
   await writeJson(`${directory}/package.json`, {

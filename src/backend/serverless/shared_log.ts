@@ -113,6 +113,7 @@ export class SharedLog implements Backend, AsyncDisposable {
   readonly #closed = Promise.withResolvers<Error | undefined>();
   readonly #waits = new Waits();
   #closing: Promise<void> | null = null;
+  #isShutDown = false;
 
   private constructor(options: SharedLogOptions, database: GuardedDatabase, store: LoadedStore) {
     const { clock, prng } = options;
@@ -448,7 +449,9 @@ export class SharedLog implements Backend, AsyncDisposable {
   }
 
   async #shutDown(failure: Error | undefined): Promise<void> {
-    if (this.#database.stopped !== null) return void await this.closed;
+    // An aborted opening stops the database without shutting down.
+    if (this.#isShutDown) return void await this.closed;
+    this.#isShutDown = true;
     const stopped = new MemberError("stopped", failure?.message ?? "The store is closed");
     this.#database.stop(stopped);
     this.#ticker.stop();

@@ -4,13 +4,47 @@
  */
 import { stat } from "node:fs/promises";
 import type { SharedDatabase } from "../../backend/serverless/database.ts";
+import { DatabaseRejectedError } from "../../backend/serverless/errors.ts";
+import type { StoreEvent } from "../../backend/serverless/events.ts";
 import type { StoreOptions } from "../../backend/serverless/options.ts";
 import { CommandError, reasonOf } from "../../base/command_error.ts";
+import { type KvorumClient, KvorumError } from "../../client/mod.ts";
 import type { BackendSettings } from "../flags/backend_flags.ts";
 import { asCommandError, openBackendDatabase } from "../server/data/backend_database.ts";
 import { openExistingStore } from "../serverless/existing_store.ts";
 import { openStore, type Store } from "../serverless/store.ts";
 import type { Invocation } from "./command.ts";
+
+/**
+ * Calls `run` with a client of the store that `open` returns. If it fails after the database has, its
+ * error gains the database's, which a client is not told.
+ */
+export async function withStore<T>(
+  invocation: Invocation,
+  backend: BackendSettings,
+  open: typeof openExisting,
+  run: (client: KvorumClient) => Promise<T>,
+): Promise<T> {
+  await using resources = new AsyncDisposableStack();
+  let cause = "";
+  const store = await open(invocation, backend, resources, (event) => {
+    const error = "error" in event ? event.error : null;
+    const isRejection = error instanceof Error && error.cause instanceof DatabaseRejectedError;
+    if (event.type === "databaseUnavailable" || isRejection) cause = reasonOf(error);
+  });
+  const leastMs = invocation.flags.isGiven("command-timeout") ? 0 : store.client.deadlineMs;
+  const deadlineMs = Math.max(leastMs, invocation.wait.deadlineMs!);
+  try {
+    return await run(resources.use(store.connect({ deadlineMs })));
+  } catch (error) {
+    if (!(error instanceof KvorumError || error instanceof CommandError)) throw error;
+    if (!error.message.includes(cause)) {
+      throw new CommandError(`${error.message}. The database's last failure: ${cause}`);
+    }
+    if (!error.message.includes("before the deadline")) throw error;
+    throw new CommandError(`${error.message}. Raise --command-timeout`);
+  }
+}
 
 /** Safety: a mistyped name or path must not create a store, whose empty backup would look valid. */
 export async function openExistingDatabase<T>(
@@ -31,9 +65,10 @@ export async function openExisting(
   invocation: Invocation,
   backend: BackendSettings,
   resources: AsyncDisposableStack,
+  onEvent: (event: StoreEvent) => void = () => {},
 ): Promise<Store> {
   const open = (database: SharedDatabase) =>
-    openExistingStore(optionsOf(database, backend, invocation));
+    openExistingStore({ ...optionsOf(database, backend, invocation), onEvent });
   const store = await openExistingDatabase(backend, resources, open);
   if (store !== null) return resources.use(store);
   throw new CommandError(
@@ -46,15 +81,17 @@ export async function openOrCreate(
   invocation: Invocation,
   backend: BackendSettings,
   resources: AsyncDisposableStack,
+  onEvent: (event: StoreEvent) => void = () => {},
 ): Promise<Store> {
-  const options = optionsOf(await openBackendDatabase(backend, resources), backend, invocation);
+  const database = await openBackendDatabase(backend, resources);
+  const options = { ...optionsOf(database, backend, invocation), onEvent };
   const existing = await openExistingStore(options).catch(explain);
   if (existing !== null) return resources.use(existing);
   await (await openStore(options).catch(explain)).close();
   invocation.terminal.printError(
     `kvorum: Created the empty store "${backend.name}" in the database`,
   );
-  return await openExisting(invocation, backend, resources);
+  return await openExisting(invocation, backend, resources, onEvent);
 }
 
 /** Opens `count` instances that share nothing but the database. @throws {CommandError} */

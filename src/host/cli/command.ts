@@ -36,6 +36,8 @@ export interface Command extends CommandHelp {
 }
 
 const DEFAULT_ENDPOINTS = "http://127.0.0.1:2379";
+/** The default of `--command-timeout` for a bucket, where many jobs may queue for slow writes. */
+const BUCKET_DEADLINE_MS = 60_000;
 
 /** The flags of every command. */
 export const PLAIN_FLAGS: readonly FlagSpec[] = [
@@ -60,7 +62,8 @@ export const SHARED_FLAGS: readonly FlagSpec[] = [
   ...PLAIN_FLAGS,
   durationFlag(
     "command-timeout",
-    "Timeout for each request, including retries. Does not limit watches or waiting for a lock.",
+    "Timeout for each request, including retries. Does not limit watches or waiting for a lock. " +
+      "With a bucket as --backend, the default is 60s.",
     "5s",
     { least: 1 },
   ),
@@ -91,7 +94,10 @@ export class Invocation implements AsyncDisposable {
     this.rest = rest;
     this.terminal = terminal;
     this.isJson = wantsJson(flags);
-    this.#deadlineMs = flags.durationMs("command-timeout");
+    const isBucket = flags.isGiven("backend") && flags.get("backend").startsWith("s3://");
+    this.#deadlineMs = isBucket && !flags.isGiven("command-timeout")
+      ? BUCKET_DEADLINE_MS
+      : flags.durationMs("command-timeout");
   }
 
   /** The endpoints that were given. */

@@ -14,10 +14,9 @@ export async function withClient<T>(
 ): Promise<T> {
   const backend = parseBackend(invocation.flags, []);
   if (backend === null) return await run(invocation.client(endpoints), endpoints.join());
-  await using resources = new AsyncDisposableStack();
-  const { openExisting } = await import("./backend_stores.ts");
-  const { client } = await openExisting(invocation, backend, resources);
-  return await run(client, `store "${backend.name}"`);
+  const { openExisting, withStore } = await import("./backend_stores.ts");
+  const source = `store "${backend.name}"`;
+  return await withStore(invocation, backend, openExisting, (client) => run(client, source));
 }
 
 /** Like `withClient`, but creates a missing store. */
@@ -27,7 +26,6 @@ export async function withClientOfAnyStore<T>(
 ): Promise<T> {
   const backend = parseBackend(invocation.flags, []);
   if (backend === null) return await run(invocation.client());
-  await using resources = new AsyncDisposableStack();
-  const { openOrCreate } = await import("./backend_stores.ts");
-  return await run((await openOrCreate(invocation, backend, resources)).client);
+  const { openOrCreate, withStore } = await import("./backend_stores.ts");
+  return await withStore(invocation, backend, openOrCreate, run);
 }

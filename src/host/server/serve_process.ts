@@ -1,4 +1,6 @@
 /** The command line of a member's process, and the Deno permissions that its flags need. */
+import { readFile } from "node:fs/promises";
+import { homedir } from "node:os";
 import { resolve } from "node:path";
 import process from "node:process";
 import { BACKUPS, BACKUPS_MAX } from "../flags/audit_flags.ts";
@@ -118,7 +120,8 @@ async function confinementOf(
   const needsAddress = isSecure || hosts.some((host) => WILDCARDS.includes(host));
   return [
     "--no-prompt",
-    `--allow-env=${variables}`,
+    backend.variables.includes("*") ? "--allow-env" : `--allow-env=${variables}`,
+    ...(backend.runsProgram ? ["--allow-run"] : []),
     allow("read", [dataDir, secureDir, ...audits, dashboard, ...inputs, ...sockets, ...notifying]),
     allow("write", [dataDir, secureDir, ...audits, ...outputs, ...sockets, ...notifying]),
     // Notifying systemd takes an abstract socket, whose name cannot be written in a permission.
@@ -138,14 +141,51 @@ async function confinementOf(
 }
 
 /** What the driver of `--backend` uses. */
+interface BackendNeeds {
+  readonly isRemote: boolean;
+  readonly read: readonly string[];
+  readonly write: readonly string[];
+  readonly variables: readonly string[];
+  readonly runsProgram?: boolean;
+}
+
+/** Without exported keys, AWS's providers need their files, and a shell if a profile names a program. */
+async function bucketNeeds(environment: Variables): Promise<BackendNeeds> {
+  const read = Object.keys(environment).filter((name) => /^AWS_(\w+_FILE|CA_BUNDLE)$/.test(name))
+    .map((name) => environment[name]?.trim() ?? "");
+  if (environment.AWS_ACCESS_KEY_ID?.trim() && environment.AWS_SECRET_ACCESS_KEY?.trim()) {
+    return { isRemote: true, read, write: [], variables: ["AWS_*"] };
+  }
+  const home = `${environment.HOME || environment.USERPROFILE || homedir()}/.aws`;
+  const paths = [
+    environment.AWS_CONFIG_FILE || `${home}/config`,
+    environment.AWS_SHARED_CREDENTIALS_FILE || `${home}/credentials`,
+  ];
+  const profiles = (await Promise.all(paths.map(readProfiles))).join("\n");
+  const tokens = [...profiles.matchAll(/^\s*web_identity_token_file\s*=\s*(.*\S)/gm)];
+  return {
+    isRemote: true,
+    read: [...read, home, ...tokens.map(([, path]) => path)],
+    write: [`${home}/sso/cache`, `${home}/login/cache`],
+    variables: ["*"],
+    runsProgram: /^\s*credential_process\s*=/m.test(profiles),
+  };
+}
+
+/** Like AWS's providers, takes a file that is missing or unreadable for an empty one. */
+function readProfiles(path: string): Promise<string> {
+  return readFile(path, "utf8").catch((error) => {
+    if (!/^E(NOENT|ACCES|PERM|ISDIR|NOTDIR)$/.test(error.code)) throw error;
+    return "";
+  });
+}
+
 async function backendNeeds(
   given: ReadonlyMap<string, string>,
   environment: Variables,
-): Promise<{ isRemote: boolean; read: string[]; write: string[]; variables: string[] }> {
+): Promise<BackendNeeds> {
   const target = backendTarget(given.get("backend") ?? "");
-  if (target?.kind === "bucket") {
-    return { isRemote: true, read: [], write: [], variables: ["AWS_*"] };
-  }
+  if (target?.kind === "bucket") return await bucketNeeds(environment);
   if (target?.kind !== "postgres") {
     const isRemote = target?.kind === "remote";
     const write = target?.kind === "file" ? [target.location] : [];

@@ -12,7 +12,7 @@ import { openStore, type Store } from "./store.ts";
 export async function openExistingStore(options: StoreOptions): Promise<Store | null> {
   const settings = settingsOf(options);
   // Failures reach the caller as errors.
-  const onEvent = () => {};
+  const { onEvent = () => {} } = options;
   const guarded = new GuardedDatabase(settings.database, settings.clock, onEvent);
   const pointer = await retryWhileUnavailable(guarded, settings, () => guarded.readSnapshot());
   if (pointer === null) return null;

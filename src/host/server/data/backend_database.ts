@@ -35,8 +35,8 @@ export async function openBackendDatabase(
       );
     }
     if (kind === "bucket") {
-      const { bucketDatabase } = await import("../../../backend/serverless/adapters/bucket/mod.ts");
-      return resources.adopt(bucketDatabase(location, { name }), (it) => it.close());
+      const { openBucket } = await import("./backend_bucket.ts");
+      return resources.adopt(await openBucket(location, name), (it) => it.close());
     }
     if (DENO_KV_PROBLEM !== null) {
       throw new Error(

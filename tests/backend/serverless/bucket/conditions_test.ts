@@ -37,6 +37,14 @@ test("replays a long log in a few round trips if it is distant", async (model) =
   assert(roundTrips < 25, `${roundTrips}`);
 });
 
+test("stops opening when its signal aborts during the replay", async (model) => {
+  await commit(model, 100);
+  model.latencyMs = latencyOf(600);
+  const opening = new AbortController();
+  model.clock.after(1_500, () => opening.abort(new Error("cancelled")));
+  await assertRejects(() => model.openInstance({ signal: opening.signal }), Error, "cancelled");
+});
+
 test("backs off while a slot stays busy, and reports the cause", async (model) => {
   await using store = await model.openInstance(SMALL_RING);
   model.beforePut = () => {

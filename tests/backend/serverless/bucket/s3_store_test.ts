@@ -113,6 +113,17 @@ Deno.test("S3Bucket keeps the quotes after a lost race, since a server may ignor
   assertEquals(await server.bucket().put("k", Uint8Array.of(3), etag), null);
 });
 
+Deno.test("S3Bucket keeps the quotes after a server has refused a valid write", async () => {
+  await using server = new FakeS3();
+  const bucket = server.bucket();
+  const etag = await bucket.put("k", BYTES);
+  server.intercept = ({ method }) =>
+    method === "PUT" ? s3Error(412, "PreconditionFailed") : undefined;
+  assertEquals(await bucket.put("k", Uint8Array.of(2), etag), null);
+  server.intercept = () => {};
+  assert(await bucket.put("k", Uint8Array.of(2), etag) !== null);
+});
+
 Deno.test("S3Bucket signs with the server's time if that is an hour away", async () => {
   await using server = new FakeS3();
   server.aheadMs = 3_600_000;

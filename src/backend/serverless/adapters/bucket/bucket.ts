@@ -1,6 +1,7 @@
 /** What a store needs of an object store, whether it speaks S3's API or is a Worker's R2 binding. */
 import type { Clock } from "../../../../base/clock.ts";
 import type { Prng } from "../../../../base/prng.ts";
+import { checkStoreName } from "../../database.ts";
 import { StoreDataError } from "../../errors.ts";
 
 /** An object's content, and the ETag that names this version of it. */
@@ -52,6 +53,13 @@ export interface BucketContext<B extends Bucket = Bucket> {
  */
 export class BusyKeyError extends Error {
   override name = "BusyKeyError";
+}
+
+/** The folder of a store's objects. @throws {TypeError} if the name is invalid */
+export function folderOf(name: string): string {
+  // A URL would drop these two from a key.
+  if (name !== "." && name !== "..") return `${checkStoreName(name)}/`;
+  throw new TypeError(`A store in a bucket cannot be named ${name}`);
 }
 
 /** The error for a store whose objects are gone, or are not those that it wrote. */

@@ -7,6 +7,7 @@
 import { PLATFORM_CLOCK } from "../../../../platform/clock.ts";
 import { PLATFORM_PRNG } from "../../../../platform/prng.ts";
 import { type SharedDatabase, storeNameOf } from "../../database.ts";
+import { folderOf } from "./bucket.ts";
 import { BucketDatabase } from "./bucket_database.ts";
 import { type R2Binding, R2Bucket } from "./r2_bucket.ts";
 import { S3Bucket } from "./s3_bucket.ts";
@@ -49,15 +50,11 @@ export function bucketDatabase(
   if (!isUrl && typeof bucket?.put !== "function") {
     throw new TypeError("Cannot use the bucket: pass an s3:// URL or an R2 binding");
   }
-  const name = storeNameOf(options, isUrl ? ["region", "endpoint", "credentials"] : []);
-  // A URL would drop these two from a key.
-  if (name === "." || name === "..") {
-    throw new TypeError(`A store in a bucket cannot be named ${name}`);
-  }
+  const folder = folderOf(storeNameOf(options, isUrl ? ["region", "endpoint", "credentials"] : []));
   return new BucketDatabase({
     bucket: isUrl
-      ? new S3Bucket(s3SettingsOf(bucket, options), `${name}/`)
-      : new R2Bucket(bucket, `${name}/`),
+      ? new S3Bucket(s3SettingsOf(bucket, options), folder)
+      : new R2Bucket(bucket, folder),
     clock: PLATFORM_CLOCK,
     prng: PLATFORM_PRNG,
   });

@@ -16,6 +16,8 @@ import type { S3Settings } from "./s3_settings.ts";
 /** A proxy that compresses other types would change the ETag. */
 const CONTENT_TYPE = "application/octet-stream";
 
+type EtagForm = "quoted" | "unquoted";
+
 /**
  * The objects below one prefix of a server with S3's API.
  *
@@ -28,7 +30,7 @@ export class S3Bucket implements Bucket {
   readonly #prefix: string;
   #hasResponded = false;
   /** How the server wants the ETag in `If-Match`, once a write has shown it. */
-  #etagForm: "quoted" | "unquoted" | null = null;
+  #etagForm: EtagForm | null = null;
 
   /** @param folder Follows the prefix of the settings. */
   constructor(settings: S3Settings, folder: string) {
@@ -58,18 +60,18 @@ export class S3Bucket implements Bucket {
     if (condition === "") {
       throw new DatabaseRejectedError("a response had no ETag; check the proxy or the CORS rules");
     }
-    if (typeof condition !== "string" || this.#etagForm === "quoted") {
-      return await this.#put(key, body, condition);
-    }
-    if (this.#etagForm === null) {
-      const etag = await this.#put(key, body, condition);
-      if (etag !== null) this.#etagForm = "quoted";
-      if (etag !== null || (await this.get(key))?.etag !== condition) return etag;
-      // The server has refused the current ETag. Some versions of Ceph do, unless it has no quotes.
-      this.#etagForm ??= "unquoted";
-    }
-    const isUnquoted = this.#etagForm === "unquoted";
-    return await this.#put(key, body, isUnquoted ? condition.replaceAll('"', "") : condition);
+    if (typeof condition !== "string") return await this.#put(key, body, condition);
+    const putAs = async (form: EtagForm) => {
+      const wanted = form === "quoted" ? condition : condition.replaceAll('"', "");
+      const etag = await this.#put(key, body, wanted);
+      if (etag !== null) this.#etagForm = form;
+      return etag;
+    };
+    if (this.#etagForm !== null) return await putAs(this.#etagForm);
+    const etag = await putAs("quoted");
+    if (etag !== null || (await this.get(key))?.etag !== condition) return etag;
+    // The server has refused the current ETag. Some versions of Ceph do, unless it has no quotes.
+    return await putAs("unquoted");
   }
 
   async #put(key: string, body: Uint8Array, condition?: Condition): Promise<string | null> {
