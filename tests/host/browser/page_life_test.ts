@@ -20,14 +20,15 @@ const PAGE = `<!doctype html><script type="module" src="/page.js"></script>`;
 async function startSite() {
   await using resources = new AsyncDisposableStack();
   const cluster = resources.use(new LocalCluster(1, ["--storage", "memory", "--cors", "*"]));
-  const [page, worker] = await Promise.all([
+  const [page, worker, busy] = await Promise.all([
     bundleProgram(new URL("life_page.ts", import.meta.url)),
     bundleProgram(new URL("../../chaos/hosts/replica_worker.ts", import.meta.url)),
+    bundleProgram(new URL("busy_worker.ts", import.meta.url)),
     cluster.start(),
   ]);
   const server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, ({ url }) => {
     const { pathname, searchParams } = new URL(url);
-    const script = { "/page.js": page, "/worker.js": worker }[pathname];
+    const script = { "/page.js": page, "/worker.js": worker, "/busy.js": busy }[pathname];
     const headers = new Headers([...searchParams]);
     headers.set("content-type", script === undefined ? "text/html" : "text/javascript");
     headers.set("access-control-allow-origin", "*");
@@ -129,6 +130,20 @@ Deno.test("a page's life in WebKit", { ignore: lacks("webkit", "xvfb") }, async 
     await leave(() => inPage(tab, "await kvorum.signOutBrowserReplica();"));
     await untilEquals(tab, "replica.status.state + view.value", "closed");
     await untilEquals(tab, COPY_COUNT, 0);
+  });
+
+  await t.step("a worker that is ended during its work blocks no database", async () => {
+    const script = `const database = kvorum.indexedDbDatabase({ name: "busy" });
+      const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
+      for (let i = 0; i < 20; i++) {
+        const worker = new Worker("/busy.js", { type: "module" });
+        await new Promise((resolve) => worker.onmessage = resolve);
+        await sleep(i);
+        worker.terminate();
+        await database.putObject("last", Uint8Array.of(i));
+      }
+      return (await database.getObjects(["last"]))[0][0];`;
+    assertEquals(await inPage(tab, script), 19);
   });
 
   // WebKitGTK has no setting that blocks storage, but a sandboxed page has none.
