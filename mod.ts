@@ -4,11 +4,10 @@
  *
  * @example Write and read a key on an in-memory cluster
  * ```ts
- * import { connect } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start();
- * await using client = connect([0, 1, 2].map((index) => () => cluster.member(index)!.dial()));
+ * const { client } = cluster; // with a server: connect("http://127.0.0.1:2379")
  * await client.put("greeting", "hello");
  * console.log((await client.get("greeting"))?.text());
  * ```

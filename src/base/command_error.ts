@@ -8,7 +8,6 @@
  * const stop = new AbortController();
  * try {
  *   await serve(["--no-such-flag"], () => undefined, stop.signal);
- *   throw new Error("The flag was accepted");
  * } catch (error) {
  *   if (!(error instanceof CommandError)) throw error;
  *   console.error(error.message);

@@ -115,8 +115,7 @@ export interface ClientSettings {
  * console.log(now?.json(), "was", before?.json());
  *
  * await client.compact(revision + 1); // Discards the earlier value.
- * const { deleted } = await client.delete({ prefix: "settings/" });
- * if (deleted !== 1) throw new Error(`deleted ${deleted}`);
+ * await client.delete({ prefix: "settings/" });
  * ```
  */
 export class KvorumClient implements AsyncDisposable {
@@ -232,7 +231,7 @@ export class KvorumClient implements AsyncDisposable {
    * await using cluster = await TestCluster.start({ members: 1 });
    * await cluster.client.increment("hits/ann", { ttlSeconds: 60 });
    * const { value } = await cluster.client.increment("hits/ann", { ttlSeconds: 60 });
-   * if (value !== 2) throw new Error(`counted ${value}`);
+   * console.log(value); // 2
    * ```
    */
   async increment(

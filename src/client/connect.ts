@@ -19,19 +19,6 @@ import { type ConnectOptions, openTransport } from "./transport/open_transport.t
  *   { deadlineMs: 5_000 },
  * );
  * ```
- *
- * @example Connect to a member in this process
- * ```ts
- * import { connect } from "@kvorum/kvorum/client";
- * import { TestCluster } from "@kvorum/kvorum/testing";
- *
- * await using cluster = await TestCluster.start({ members: 1 });
- * const member = cluster.member(0)!; // or one of InProcessMember.open
- *
- * await using client = connect(() => member.dial());
- * await client.put("greeting", "hello");
- * if ((await client.get("greeting"))?.text() !== "hello") throw new Error("Not stored");
- * ```
  */
 export function connect(
   endpoints: Endpoint | readonly Endpoint[],

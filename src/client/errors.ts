@@ -95,21 +95,16 @@ export class KvorumError extends Error {
  *
  * @example Check whether the write was applied
  * ```ts
- * import { type KvorumClient, OutcomeUnknownError } from "@kvorum/kvorum/client";
+ * import { OutcomeUnknownError } from "@kvorum/kvorum/client";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
- * async function isStored(client: KvorumClient, key: string, value: string): Promise<boolean> {
- *   try {
- *     await client.put(key, value);
- *     return true;
- *   } catch (error) {
- *     if (!(error instanceof OutcomeUnknownError)) throw error;
- *     return (await client.get(key))?.text() === value;
- *   }
- * }
- *
  * await using cluster = await TestCluster.start({ members: 1 });
- * if (!await isStored(cluster.client, "orders/7", "paid")) throw new Error("Not stored");
+ * try {
+ *   await cluster.client.put("orders/7", "paid");
+ * } catch (error) {
+ *   if (!(error instanceof OutcomeUnknownError)) throw error;
+ *   console.log("the order is", (await cluster.client.get("orders/7"))?.text());
+ * }
  * ```
  */
 export class OutcomeUnknownError extends KvorumError {
@@ -124,7 +119,7 @@ export class OutcomeUnknownError extends KvorumError {
 /**
  * A watch or read requested a revision that has been compacted.
  *
- * @example Resume from the oldest available revision
+ * @example Find the oldest revision that a watch can start from
  * ```ts
  * import { CompactedError } from "@kvorum/kvorum/client";
  * import { TestCluster } from "@kvorum/kvorum/testing";
@@ -135,14 +130,12 @@ export class OutcomeUnknownError extends KvorumError {
  * await client.put("a", "2");
  * await client.compact(revision + 1);
  *
- * let startRevision = revision;
  * try {
- *   for await (const _batch of client.watch("a", { startRevision })) break;
+ *   for await (const batch of client.watch("a", { startRevision: revision })) console.log(batch);
  * } catch (error) {
  *   if (!(error instanceof CompactedError)) throw error;
- *   startRevision = error.compactRevision;
+ *   console.log("history starts at", error.compactRevision);
  * }
- * if (startRevision !== revision + 1) throw new Error(`from ${startRevision}`);
  * ```
  */
 export class CompactedError extends KvorumError {

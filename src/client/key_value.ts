@@ -17,8 +17,7 @@ const INSPECT: unique symbol = Symbol.for("nodejs.util.inspect.custom") as never
  * const { client } = cluster;
  * await client.put("settings/web", '{"port":8080}');
  *
- * const kv = await client.get("settings/web");
- * if (kv === null) throw new Error("Not stored");
+ * const kv = (await client.get("settings/web"))!; // null for a missing key
  * const { port } = kv.json<{ port: number }>();
  * console.log(kv.name, port, kv.text(), kv.value.length);
  * console.log(kv.version, kv.modRevision === kv.createRevision); // 1 true: set once, never changed
@@ -59,7 +58,7 @@ export class KeyValue {
     return decodeUtf8(this.key);
   }
 
-  /** Decodes the value as UTF-8. */
+  /** Decodes the value as UTF-8, dropping a leading byte order mark. */
   text(): string {
     return toText(this.value);
   }

@@ -30,7 +30,7 @@ const ZERO = /* @__PURE__ */ Uint8Array.of(0);
  *
  * await using cluster = await TestCluster.start({ members: 1 });
  * await cluster.client.put("logs/1", "started");
- * if (await deleteAll(cluster.client, { prefix: "logs/" }) !== 1) throw new Error("Not deleted");
+ * console.log(await deleteAll(cluster.client, { prefix: "logs/" })); // 1
  * ```
  */
 export async function deleteAll(

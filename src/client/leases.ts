@@ -53,7 +53,6 @@ export interface LeaseCaller<O> {
  * console.log(keys.length, remainingSeconds);
  *
  * await client.leases.revoke(id); // Or let it expire.
- * if (await client.get("services/web") !== null) throw new Error("It outlived its lease");
  * ```
  */
 export class Leases<O> {

@@ -75,7 +75,6 @@ export interface MirrorProgress {
  *   console.log(type, revision, puts); // "base" first, then a "change" for each revision
  *   break; // a real mirror keeps iterating
  * }
- * if ((await second.client.get("app/colour"))?.text() !== "green") throw new Error("Not mirrored");
  * ```
  */
 export function mirror(

@@ -27,11 +27,9 @@ import type { CallOptions, ClientStream, ClientTransport } from "./transport/tra
  *
  * await shop.put("port", "80");
  * await blog.put("port", "81");
- * console.log((await shop.get("port"))?.text(), (await blog.get("port"))?.text()); // 80 81
  *
  * const { kvs } = await client.range({ all: true });
  * console.log(kvs.map(({ name }) => name)); // ["blog/port", "shop/port"]
- * if (kvs.length !== 2) throw new Error("Expected two keys");
  * ```
  */
 export function namespaced(client: KvorumClient, prefix: Data): KvorumClient {

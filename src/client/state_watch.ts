@@ -42,21 +42,11 @@ export interface StateChange extends WatchBatch {
  * const { client } = cluster;
  * await client.put("config/colour", "green");
  *
- * const copy = new Map<string, string>();
  * for await (const update of watchState(client, { prefix: "config/" })) {
- *   if (update.type === "snapshot") {
- *     copy.clear();
- *     for (const kv of update.kvs) copy.set(kv.name, kv.text());
- *     await client.put("config/colour", "red"); // usually another client
- *   } else {
- *     for (const { type, kv } of update.events) {
- *       if (type === "put") copy.set(kv.name, kv.text());
- *       else copy.delete(kv.name);
- *     }
- *     break; // a real cache keeps iterating
- *   }
+ *   if (update.type === "snapshot") console.log("replace the copy with", update.kvs);
+ *   else console.log("apply", update.events);
+ *   break; // a real cache keeps iterating
  * }
- * if (copy.get("config/colour") !== "red") throw new Error("The copy is old");
  * ```
  */
 export function watchState(

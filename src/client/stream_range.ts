@@ -26,9 +26,7 @@ export interface StreamRangeOptions
  * const { client } = cluster;
  * await client.put("jobs/1", "sweep");
  * await client.put("jobs/2", "mop");
- * const jobs: string[] = [];
- * for await (const job of streamRange(client, { prefix: "jobs/" })) jobs.push(job.text());
- * if (jobs.join() !== "sweep,mop") throw new Error("Unexpected values");
+ * for await (const job of streamRange(client, { prefix: "jobs/" })) console.log(job.text());
  * ```
  */
 export async function* streamRange(

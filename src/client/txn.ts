@@ -78,7 +78,7 @@ export interface Comparisons {
   exists(key: Data): Comparison;
   /** Holds if the key does not exist. */
   missing(key: Data): Comparison;
-  /** Compares the key's value. Never holds for a missing key. */
+  /** Compares the key's value as bytes, so "10" is less than "9". Never holds for a missing key. */
   value(key: Data, relation: Relation, value: Data): Comparison;
   /** Compares the key's version, which is 0 for a missing key. */
   version(key: Data, relation: Relation, version: number): Comparison;
@@ -261,7 +261,7 @@ export type CommitTxn<O> = <R>(
  *   .do(op.put("counter", String(Number(counter!.text()) + 1)))
  *   .otherwise(op.get("counter"))
  *   .commit();
- * if (!outcome.succeeded) throw new Error(`Changed to ${outcome.results[0]?.text()}`);
+ * if (!outcome.succeeded) console.log("changed to", outcome.results[0]?.text());
  * ```
  */
 export class Txn<

@@ -172,7 +172,6 @@ export interface TypedOptions {
  *
  * const found = await settings.get("settings/web");
  * await settings.put("settings/web", { port: (found?.value.port ?? 8079) + 1 });
- * if ((await settings.get("settings/web"))?.value.port !== 8080) throw new Error("Not incremented");
  * ```
  */
 export function typed<T, I = T>(

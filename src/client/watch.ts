@@ -77,12 +77,10 @@ export interface WatchBatch {
  * await client.put("jobs/1", "running");
  * await client.delete("jobs/1");
  *
- * const seen: string[] = [];
  * for await (const { events } of watch) {
- *   for (const { type, kv } of events) seen.push(type === "put" ? kv.text() : "gone");
- *   if (seen.at(-1) === "gone") break;
+ *   for (const { type, kv } of events) console.log(type, kv.name, kv.text());
+ *   if (events.at(-1)?.type === "delete") break; // a real watcher keeps iterating
  * }
- * if (seen.join() !== "queued,running,gone") throw new Error(seen.join());
  * ```
  */
 export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {

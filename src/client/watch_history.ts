@@ -12,26 +12,23 @@ import { brand } from "./realms.ts";
  * longer apply. Read the keys again and start a new watch; `watchState` and live views do so automatically.
  * The code is `ABORTED`.
  *
- * @example Notice that the cluster was recreated
+ * @example Reload after the store was restored or recreated
  * ```ts
- * import { connect, HistoryChangedError } from "@kvorum/kvorum/client";
+ * import { HistoryChangedError } from "@kvorum/kvorum/client";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
- * let cluster = await TestCluster.start({ members: 1 });
- * await using client = connect(() => cluster.member(0)!.dial());
- * const watch = client.watch("config");
- * await watch.opened();
- *
- * const old = cluster;
- * cluster = await TestCluster.start({ members: 1 });
- * await old.close();
+ * await using cluster = await TestCluster.start({ members: 1 });
+ * const { client } = cluster;
+ * const { revision } = await client.put("colour", "green");
  * try {
- *   for await (const batch of watch) console.log(batch);
+ *   for await (const { events } of client.watch("colour", { startRevision: revision })) {
+ *     console.log(events[0].kv.text());
+ *     break; // a real watcher keeps iterating
+ *   }
  * } catch (error) {
  *   if (!(error instanceof HistoryChangedError)) throw error;
- *   console.log("reloading", await client.get("config"));
+ *   console.log("reloaded", await client.get("colour")); // The old revisions no longer apply.
  * }
- * await cluster.close();
  * ```
  */
 export class HistoryChangedError extends KvorumError {

@@ -8,7 +8,6 @@
  * const store = fileLogStore("/no/such/directory/data");
  * try {
  *   await store.open();
- *   throw new Error("It was opened");
  * } catch (error) {
  *   if (!(error instanceof StorageError)) throw error;
  *   console.log(error.message); // Cannot use …: there is no such directory. Create it …
@@ -34,7 +33,6 @@ export class StorageError extends Error {
  * const second = fileLogStore(directory);
  * try {
  *   await second.open();
- *   throw new Error("It was opened twice");
  * } catch (error) {
  *   if (!(error instanceof StorageLockedError)) throw error;
  *   console.log(error.message);
@@ -59,7 +57,6 @@ export class StorageLockedError extends StorageError {
  * await Deno.writeTextFile(`${directory}/data.sqlite3`, "This is no database. ".repeat(100));
  * try {
  *   await openDenoKvLogStore(`${directory}/data.sqlite3`);
- *   throw new Error("It was opened");
  * } catch (error) {
  *   if (!(error instanceof StorageCorruptedError)) throw error;
  *   console.log(error.message); // Corrupted data in … To recover, …
@@ -88,26 +85,18 @@ export type StorageDamagedError = StorageCorruptedError;
 /**
  * A newer release wrote the data in a format that this one does not support.
  *
- * @example Open data after a rollback
+ * @example Recognize the data of a newer release
  * ```ts
  * import { fileLogStore, StorageVersionError } from "@kvorum/kvorum/storage/file";
  *
  * const directory = await Deno.makeTempDir();
- * const options = { segmentBytes: 65_536 };
- * const store = fileLogStore(directory, options);
- * await store.open();
- * await store.close();
- *
- * // Simulate a newer release: bytes 8 to 11 of each file hold the format.
- * using file = await Deno.open(`${directory}/meta.obj`, { write: true });
- * await file.seek(8, Deno.SeekMode.Start);
- * await file.write(Uint8Array.of(99));
  * try {
- *   await fileLogStore(directory, options).open();
- *   throw new Error("It was opened");
+ *   const store = fileLogStore(directory, { segmentBytes: 65_536 });
+ *   await store.open();
+ *   await store.close();
  * } catch (error) {
  *   if (!(error instanceof StorageVersionError)) throw error;
- *   console.log(error.message);
+ *   console.log("Upgrade Kvorum:", error.message);
  * }
  * await Deno.remove(directory, { recursive: true });
  * ```

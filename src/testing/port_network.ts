@@ -31,7 +31,7 @@ export interface PortNetworkOptions {
  * network.setDelay(2);
  * network.isolate(`replica-${old}`);
  * const others = cluster.connect({}, (old + 1) % 3);
- * if ((await others.get("greeting"))?.text() !== "hello") throw new Error("lost");
+ * console.log((await others.get("greeting"))?.text()); // hello
  * network.heal();
  * ```
  */

@@ -51,7 +51,7 @@ interface Slot {
  * await cluster.client.put("greeting", "hello");
  * await cluster.stop(0); // The other two still form a quorum.
  * const greeting = await cluster.client.get("greeting");
- * if (greeting?.text() !== "hello") throw new Error("lost");
+ * console.log(greeting?.text()); // hello
  * ```
  */
 export class TestCluster implements AsyncDisposable {

@@ -94,7 +94,8 @@ Deno.test("every exported class and function has an example that is run", async 
   for (const prefix of Object.keys(NOT_RUN)) {
     assert([...all].some((each) => each.startsWith(prefix)), `Nothing is exported by ${prefix}`);
   }
-  const advice = "Write an @example that does it and checks the result; see NOT_RUN for exceptions";
+  const advice =
+    "Write an @example that calls it as an application would; see NOT_RUN for exceptions";
   assertEquals([...bare], [], advice);
 });
 

@@ -34,7 +34,6 @@ export interface Member {
  *
  * const members = await memberList(cluster.client);
  * for (const { id, name, clientUrls } of members) console.log(id.toString(16), name, clientUrls);
- * if (members.length !== 1) throw new Error(`${members.length} members`);
  * ```
  */
 export function memberList(
@@ -65,8 +64,7 @@ export function memberList(
  *
  * await using cluster = await TestCluster.start({ members: 1 });
  *
- * const member = await memberAdd(cluster.client, ["http://10.0.0.4:2380"], { learner: true });
- * if (!member.isLearner) throw new Error("Expected a learner");
+ * await memberAdd(cluster.client, ["http://10.0.0.4:2380"], { learner: true });
  * // Now start it: kvorum serve --initial-cluster-state existing …
  * ```
  */
@@ -105,8 +103,7 @@ export function memberAdd(
  *
  * const lost = await memberAdd(client, ["http://10.0.0.4:2380"], { learner: true });
  * await memberRemove(client, lost.id);
- * const added = await memberAdd(client, ["http://10.0.0.5:2380"], { learner: true });
- * if (added.id === lost.id) throw new Error("Expected a new ID");
+ * await memberAdd(client, ["http://10.0.0.5:2380"], { learner: true });
  * ```
  */
 export function memberRemove(

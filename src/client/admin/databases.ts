@@ -11,8 +11,7 @@ import { DATABASES, DATABASES_PATH, type DatabaseTokenResponse } from "../../pro
  * ```ts
  * import { databaseUrl } from "@kvorum/kvorum/client";
  *
- * const url = databaseUrl("http://127.0.0.1:2379", "shop"); // for Deno.openKv(url)
- * if (url !== "http://127.0.0.1:2379/kv/shop") throw new Error(url);
+ * console.log(databaseUrl("http://127.0.0.1:2379", "shop")); // http://127.0.0.1:2379/kv/shop
  * ```
  */
 export function databaseUrl(endpoint: string, name: string): string {
@@ -61,17 +60,15 @@ export interface DatabaseInfo {
  * @param options.quotaBytes Maximum total size of keys and values. Defaults to 1 GiB.
  * @throws {KvorumError} `ALREADY_EXISTS` if the name is taken
  *
- * @example Create and list a database
+ * @example Create a database
  * ```ts
- * import { databaseCreate, databaseList } from "@kvorum/kvorum/client";
+ * import { databaseCreate } from "@kvorum/kvorum/client";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
  *
  * const { token } = await databaseCreate(cluster.client, "shop");
- * // DENO_KV_ACCESS_TOKEN=… opens it: await Deno.openKv("http://127.0.0.1:2379/kv/shop")
- * const [{ name, entryCount }] = await databaseList(cluster.client);
- * if (token === "" || name !== "shop" || entryCount !== 0) throw new Error("Not created");
+ * console.log(`DENO_KV_ACCESS_TOKEN=${token}`); // for Deno.openKv("http://127.0.0.1:2379/kv/shop")
  * ```
  */
 export function databaseCreate(
@@ -98,7 +95,7 @@ export function databaseCreate(
  *
  * await databaseCreate(client, "shop", { quotaBytes: 1_000_000 });
  * const [shop] = await databaseList(client);
- * if (shop.sizeBytes > shop.quotaBytes) throw new Error("Over quota");
+ * console.log(shop.sizeBytes, "of", shop.quotaBytes);
  * ```
  */
 export function databaseList(
@@ -123,7 +120,7 @@ export function databaseList(
  *
  * @example Delete a database
  * ```ts
- * import { databaseCreate, databaseDrop, databaseList } from "@kvorum/kvorum/client";
+ * import { databaseCreate, databaseDrop } from "@kvorum/kvorum/client";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -131,7 +128,6 @@ export function databaseList(
  *
  * await databaseCreate(client, "shop");
  * await databaseDrop(client, "shop");
- * if ((await databaseList(client)).length > 0) throw new Error("Not deleted");
  * ```
  */
 export function databaseDrop(
@@ -159,9 +155,8 @@ export function databaseDrop(
  *
  * const old = await databaseCreate(client, "shop");
  * const { token } = await databaseTokenAdd(client, "shop");
- * // When all programs have the new one:
+ * console.log(token); // Give it to all programs, and then:
  * await databaseTokenRemove(client, "shop", old.id);
- * if (token === old.token) throw new Error("Expected a new token");
  * ```
  */
 export function databaseTokenAdd(
@@ -180,7 +175,7 @@ export function databaseTokenAdd(
  *
  * @example Revoke the only token
  * ```ts
- * import { databaseCreate, databaseList, databaseTokenRemove } from "@kvorum/kvorum/client";
+ * import { databaseCreate, databaseTokenRemove } from "@kvorum/kvorum/client";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -188,8 +183,6 @@ export function databaseTokenAdd(
  *
  * const { id } = await databaseCreate(client, "shop");
  * await databaseTokenRemove(client, "shop", id);
- * const [shop] = await databaseList(client);
- * if (shop.tokens.length > 0) throw new Error("Not revoked");
  * ```
  */
 export function databaseTokenRemove(

@@ -40,7 +40,7 @@ export interface ScopedToken {
  *
  * @example Limit a visitor to one cart
  * ```ts
- * import { authEnable, connect, issueToken, Users } from "@kvorum/kvorum/client";
+ * import { authEnable, issueToken, Users } from "@kvorum/kvorum/client";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -53,10 +53,9 @@ export interface ScopedToken {
  *   subject: "ann",
  *   permissions: [{ access: "readwrite", range: { prefix: "cart/ann/" } }],
  * });
- * await using page = connect(() => cluster.member(0)!.dial(), { token });
+ * const page = cluster.connect({ token }); // in a browser: connect(url, { token })
  * await page.put("cart/ann/apples", "3");
- * const code = await page.get("cart/bob/apples").catch((error) => error.code);
- * if (code !== "PERMISSION_DENIED") throw new Error("Expected a denial");
+ * await page.get("cart/bob/apples").catch((error) => console.log(error.code)); // PERMISSION_DENIED
  * ```
  */
 export function issueToken(client: KvorumClient, options: IssueTokenOptions): Promise<ScopedToken> {

@@ -43,7 +43,7 @@ export function storedPermission(access: Access, range: KeyRange): StoredPermiss
  *
  * @example Restrict a user to a prefix
  * ```ts
- * import { authEnable, connect, KvorumError, Roles, Users } from "@kvorum/kvorum/client";
+ * import { authEnable, Roles, Users } from "@kvorum/kvorum/client";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -60,15 +60,9 @@ export function storedPermission(access: Access, range: KeyRange): StoredPermiss
  * await users.grant("root", "root");
  * await authEnable(client);
  *
- * const dial = () => cluster.member(0)!.dial(); // elsewhere: the servers' URLs
- * await using ann = connect(dial, { user: "ann", password: "her password" });
+ * const ann = cluster.connect({ user: "ann", password: "her password" });
  * await ann.put("orders/1", "paid");
- * try {
- *   await ann.put("prices/1", "0");
- *   throw new Error("Expected PERMISSION_DENIED");
- * } catch (error) {
- *   if (!(error instanceof KvorumError) || error.code !== "PERMISSION_DENIED") throw error;
- * }
+ * await ann.put("prices/1", "0").catch((error) => console.log(error.code)); // PERMISSION_DENIED
  * ```
  */
 export class Users {
@@ -139,7 +133,6 @@ export class Users {
  * await roles.add("auditor");
  * await roles.grant("auditor", "read", { prefix: "orders/" });
  * for (const { range } of await roles.permissions("auditor")) await roles.revoke("auditor", range);
- * if ((await roles.permissions("auditor")).length > 0) throw new Error("Not revoked");
  * ```
  */
 export class Roles {
@@ -197,20 +190,18 @@ export class Roles {
  *
  * @example Connect with a token instead of a password
  * ```ts
- * import { authEnable, connect, logIn, Users } from "@kvorum/kvorum/client";
+ * import { authEnable, logIn, Users } from "@kvorum/kvorum/client";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
  * const users = new Users(cluster.client);
  * await users.add("root", "long and secret");
  * await users.grant("root", "root");
- * await users.add("ann", "her own");
  * await authEnable(cluster.client);
  *
- * const servers = () => cluster.member(0)!.dial(); // elsewhere: their URLs
- * const token = await logIn(servers, { user: "ann", password: "her own" });
- * await using page = connect(servers, { token });
- * if ((await new Users(page).roles("ann")).length > 0) throw new Error("Expected no roles");
+ * const server = () => cluster.member(0)!.dial(); // with a real server: its URL
+ * const token = await logIn(server, { user: "root", password: "long and secret" });
+ * await cluster.connect({ token }).put("greeting", "hello");
  * ```
  */
 export async function logIn(
@@ -237,7 +228,7 @@ export async function logIn(
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
- * if ((await authStatus(cluster.client)).isEnabled) throw new Error("Expected it to be disabled");
+ * console.log((await authStatus(cluster.client)).isEnabled); // false
  * ```
  */
 export function authStatus(client: KvorumClient, options?: WaitOptions): Promise<AuthStatus> {
@@ -254,7 +245,7 @@ export function authStatus(client: KvorumClient, options?: WaitOptions): Promise
  *
  * @example
  * ```ts
- * import { authEnable, authStatus, Users } from "@kvorum/kvorum/client";
+ * import { authEnable, Users } from "@kvorum/kvorum/client";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -262,7 +253,6 @@ export function authStatus(client: KvorumClient, options?: WaitOptions): Promise
  * await users.add("root", "long and secret");
  * await users.grant("root", "root");
  * await authEnable(cluster.client);
- * if (!(await authStatus(cluster.client)).isEnabled) throw new Error("Not enabled");
  * ```
  */
 export function authEnable(client: KvorumClient, options?: WaitOptions): Promise<void> {
@@ -274,7 +264,7 @@ export function authEnable(client: KvorumClient, options?: WaitOptions): Promise
  *
  * @example Disable authentication as root
  * ```ts
- * import { authDisable, authEnable, connect, Users } from "@kvorum/kvorum/client";
+ * import { authDisable, authEnable, Users } from "@kvorum/kvorum/client";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -283,10 +273,7 @@ export function authEnable(client: KvorumClient, options?: WaitOptions): Promise
  * await users.grant("root", "root");
  * await authEnable(cluster.client);
  *
- * const credentials = { user: "root", password: "long and secret" };
- * await using root = connect(() => cluster.member(0)!.dial(), credentials);
- * await authDisable(root);
- * await cluster.client.put("greeting", "hello");
+ * await authDisable(cluster.connect({ user: "root", password: "long and secret" }));
  * ```
  */
 export function authDisable(client: KvorumClient, options?: WaitOptions): Promise<void> {

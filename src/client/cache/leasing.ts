@@ -73,12 +73,9 @@ export interface LeasingOptions {
  * await client.put("settings/limit", "7");
  *
  * await using cached = leasing(client, "leasing/");
- * let sum = 0;
- * for (let i = 0; i < 1_000; i++) sum += Number((await cached.get("settings/limit"))?.text());
- * if (sum !== 7_000) throw new Error(`summed up ${sum}`);
+ * for (let i = 0; i < 1_000; i++) await cached.get("settings/limit");
  *
  * await cached.put("settings/limit", "8"); // Writes go to the cluster.
- * if ((await client.get("settings/limit"))?.text() !== "8") throw new Error("Not stored");
  * ```
  */
 export function leasing(

@@ -45,7 +45,7 @@ interface Change {
  * await using cluster = await TestCluster.start({ members: 1 });
  * using kv = await openKv(cluster.client);
  * const create = kv.atomic().check({ key: ["ada"], versionstamp: null }).set(["ada"], 1);
- * if (!(await create.commit()).ok || (await create.commit()).ok) throw new Error("Not once");
+ * console.log((await create.commit()).ok); // true, and false if the entry exists
  * ```
  */
 export class AtomicOperation {

@@ -31,7 +31,7 @@ import type {
  * await using cluster = await TestCluster.start({ members: 1 });
  * using kv = await openKv(cluster.client, "shop");
  * await kv.set(["users", "ada"], { since: new Date(0) });
- * if ((await kv.get(["users", "ada"])).value === null) throw new Error("Not stored");
+ * console.log((await kv.get(["users", "ada"])).value);
  * ```
  */
 // deno-lint-ignore require-await -- like `Deno.openKv`, it reports a mistake as a rejection

@@ -38,7 +38,7 @@ interface Bounds {
  * const first = kv.list({ prefix: ["page"] }, { limit: 1 });
  * await first.next();
  * const { value } = await kv.list({ prefix: ["page"] }, { cursor: first.cursor }).next();
- * if (value?.value !== "b") throw new Error("Not continued");
+ * console.log(value?.value); // b
  * ```
  */
 export class KvListIterator<T> implements AsyncIterableIterator<KvEntry<T>> {

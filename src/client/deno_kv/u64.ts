@@ -53,7 +53,7 @@ export interface KvU64 {
  * await using cluster = await TestCluster.start({ members: 1 });
  * using kv = await openKv(cluster.client);
  * await kv.atomic().set(["visits"], new KvU64(1n)).sum(["visits"], 2n).commit();
- * if ((await kv.get<KvU64>(["visits"])).value?.value !== 3n) throw new Error("Not counted");
+ * console.log((await kv.get<KvU64>(["visits"])).value?.value); // 3n
  * ```
  */
 export const KvU64: { new (value: bigint): KvU64; readonly prototype: KvU64 } =

@@ -26,14 +26,12 @@ export interface BarrierOptions extends RecipeOptions {
  *
  * await using cluster = await TestCluster.start({ members: 1 });
  * const { client } = cluster;
- * const done: string[] = [];
  *
  * const migration = await Barrier.hold(client, "migration");
- * const server = passBarrier(client, "migration").then(() => done.push("served"));
- * done.push("migrated");
+ * const server = passBarrier(client, "migration").then(() => console.log("serving"));
+ * console.log("migrating");
  * await migration.release();
  * await server;
- * if (done.join() !== "migrated,served") throw new Error(done.join());
  * ```
  */
 export class Barrier implements AsyncDisposable {

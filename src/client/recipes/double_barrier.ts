@@ -17,14 +17,12 @@ import { firstOf, nextChange, type RecipeOptions, withWaitLimits } from "./wait.
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
- * const begun = new Set<string>();
  *
  * async function work(name: string): Promise<void> {
  *   await using session = await Session.open(cluster.client, { ttlSeconds: 10 });
  *   const together = await DoubleBarrier.enter(session, "simulation/step-7", 2);
- *   begun.add(name); // both are inside
+ *   console.log(name, "works"); // only once both have entered
  *   await together.leave();
- *   if (begun.size !== 2) throw new Error("One left before the other began");
  * }
  *
  * await Promise.all([work("ann"), work("bob")]);

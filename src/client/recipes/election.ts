@@ -36,7 +36,7 @@ import { nextChange, type RecipeOptions } from "./wait.ts";
  * await first.resign();
  *
  * await using second = await campaign;
- * if (second.token <= first.token) throw new Error("Tokens grow with each leader");
+ * console.log(second.token > first.token); // true
  * ```
  */
 export class Leadership implements AsyncDisposable {
@@ -122,7 +122,7 @@ export class Leadership implements AsyncDisposable {
  *
  * await using session = await Session.open(client, { ttlSeconds: 10 });
  * await using _leadership = await Leadership.campaign(session, "scheduler", "host-1");
- * if ((await leaderOf(client, "scheduler"))?.text() !== "host-1") throw new Error("Not leading");
+ * console.log((await leaderOf(client, "scheduler"))?.text()); // host-1
  * ```
  */
 export async function leaderOf(

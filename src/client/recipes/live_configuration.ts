@@ -22,8 +22,7 @@ import { Live } from "./live.ts";
  * web.addEventListener("change", () => console.log("the limit is", web.value.limit));
  *
  * await client.put("web/limit", "20"); // as `kvorum put web/limit 20` does
- * const { greeting } = await web.until(({ limit }) => limit === 20);
- * if (greeting !== "hello") throw new Error("Not the default");
+ * await web.until(({ limit }) => limit === 20);
  * ```
  */
 export function liveConfiguration<T extends object>(

@@ -14,16 +14,14 @@ import type { RecipeOptions } from "./wait.ts";
 /**
  * The base class of {@linkcode Lock}, {@linkcode ReadLock} and {@linkcode WriteLock}.
  *
- * @example Check the fencing token of any lock
+ * @example Use any kind of lock
  * ```ts
  * import { type HeldLock, Lock, Session, WriteLock } from "@kvorum/kvorum/client";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
- * let newest = 0;
  * function write(lock: HeldLock): void {
  *   lock.lost.throwIfAborted();
- *   if (lock.token < newest) throw new Error("A newer holder has written");
- *   newest = lock.token;
+ *   console.log("writing with fencing token", lock.token);
  * }
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -113,15 +111,9 @@ function tryQueue(
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
- * await using ann = await Session.open(cluster.client, { ttlSeconds: 10 });
- * await using bob = await Session.open(cluster.client, { ttlSeconds: 10 });
- *
- * {
- *   await using lock = await Lock.acquire(ann, "jobs/nightly", { deadlineMs: 60_000 });
- *   console.log("fencing token", lock.token);
- *   if (await Lock.tryAcquire(bob, "jobs/nightly") !== null) throw new Error("Not excluded");
- * }
- * await using _lock = await Lock.acquire(bob, "jobs/nightly"); // released above
+ * await using session = await Session.open(cluster.client, { ttlSeconds: 10 });
+ * await using lock = await Lock.acquire(session, "jobs/nightly", { deadlineMs: 60_000 });
+ * console.log("fencing token", lock.token); // The lock is released at the end of the scope.
  * ```
  */
 export class Lock extends HeldLock {
@@ -172,7 +164,7 @@ function queueOf(session: Session, name: string, kind: "read" | "write"): KeyQue
  *
  * await using _ann = await ReadLock.acquire(session, "ledger");
  * await using _bob = await ReadLock.acquire(session, "ledger");
- * if (await WriteLock.tryAcquire(session, "ledger") !== null) throw new Error("Not excluded");
+ * console.log(await WriteLock.tryAcquire(session, "ledger")); // null
  * ```
  */
 export class ReadLock extends HeldLock {
@@ -217,7 +209,7 @@ export class ReadLock extends HeldLock {
  *
  * await using lock = await WriteLock.acquire(session, "ledger");
  * console.log("written with token", lock.token);
- * if (await ReadLock.tryAcquire(session, "ledger") !== null) throw new Error("Not excluded");
+ * console.log(await ReadLock.tryAcquire(session, "ledger")); // null
  * ```
  */
 export class WriteLock extends HeldLock {

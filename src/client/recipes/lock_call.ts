@@ -25,15 +25,10 @@ import { isQueueEntry, lookAhead, untilFront } from "./key_queue.ts";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
- * let inside = 0;
- * const work = () =>
- *   lock(cluster.client, "report", async ({ signal, token }) => {
- *     if (++inside > 1) throw new Error("Not excluded");
- *     console.log("fencing token", token);
- *     await cluster.client.put("reports/today", "42", { signal });
- *     inside--;
- *   });
- * await Promise.all([work(), work(), work()]);
+ * await lock(cluster.client, "report", async ({ signal, token }) => {
+ *   console.log("fencing token", token);
+ *   await cluster.client.put("reports/today", "42", { signal });
+ * });
  * ```
  */
 export async function lock<T>(

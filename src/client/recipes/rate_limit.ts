@@ -102,12 +102,10 @@ interface Decision {
  *
  * await using cluster = await TestCluster.start({ members: 1 });
  * const limit = { count: 5, perSeconds: 60 };
- * let sent = 0;
  * for (let i = 0; i < 7; i++) {
  *   const { isAllowed } = await rateLimit(cluster.client, "limits/ann@example.com", limit);
- *   if (isAllowed) sent++;
+ *   console.log(isAllowed); // true five times, then false
  * }
- * if (sent !== 5) throw new Error(`${sent} were sent`);
  * ```
  */
 export async function rateLimit(

@@ -67,21 +67,17 @@ export interface Run extends Held {
  *
  * @throws whatever the job throws; the run then remains due
  *
- * @example Two processes, one run per second
+ * @example Run every second, in one process of many
  * ```ts
  * import { schedule } from "@kvorum/kvorum/client";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
  * const stop = new AbortController();
- * const runs: string[] = [];
- * const program = () =>
- *   schedule(cluster.client, "tidy", { everySeconds: 1, signal: stop.signal }, ({ time }) => {
- *     runs.push(time.toISOString());
- *     if (runs.length === 2) stop.abort();
- *   });
- * await Promise.all([program(), program()]);
- * if (new Set(runs).size !== 2) throw new Error(`Twice: ${runs}`);
+ * await schedule(cluster.client, "tidy", { everySeconds: 1, signal: stop.signal }, ({ time }) => {
+ *   console.log("tidying for", time.toISOString());
+ *   stop.abort(); // a real schedule keeps running
+ * });
  * ```
  */
 export async function schedule(

@@ -28,14 +28,7 @@ export interface SemaphoreOptions extends HoldOptions {
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
- * let inside = 0;
- * const download = () =>
- *   semaphore(cluster.client, "downloads", { permits: 2 }, async () => {
- *     if (++inside > 2) throw new Error("Too many");
- *     await cluster.client.get("something that takes time");
- *     inside--;
- *   });
- * await Promise.all([download(), download(), download(), download()]);
+ * await semaphore(cluster.client, "downloads", { permits: 2 }, () => console.log("downloading"));
  * ```
  */
 export async function semaphore<T>(

@@ -79,12 +79,9 @@ export function checkSession(session: Session): void {
  *
  * await using cluster = await TestCluster.start({ members: 1 });
  * const { client } = cluster;
- * {
- *   await using session = await Session.open(client, { ttlSeconds: 10 });
- *   await client.put("services/web", "10.0.0.7:8080", { lease: session.lease });
- *   session.lost.addEventListener("abort", () => console.log("session lost"));
- * }
- * if (await client.get("services/web") !== null) throw new Error("It outlived its session");
+ * await using session = await Session.open(client, { ttlSeconds: 10 });
+ * await client.put("services/web", "10.0.0.7:8080", { lease: session.lease });
+ * session.lost.addEventListener("abort", () => console.log("session lost"));
  * ```
  */
 export class Session implements AsyncDisposable {

@@ -54,22 +54,16 @@ export interface Transacted<T> {
  *
  * @example Transfer money
  * ```ts
- * import { type KvorumClient, transact } from "@kvorum/kvorum/client";
+ * import { transact } from "@kvorum/kvorum/client";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
- * async function move(client: KvorumClient, from: string, to: string, amount: number) {
- *   await transact(client, async (memory) => {
- *     const [source, target] = await Promise.all([memory.get(from), memory.get(to)]);
- *     memory.put(from, String(Number(source?.text() ?? 0) - amount));
- *     memory.put(to, String(Number(target?.text() ?? 0) + amount));
- *   }, { prefetch: [from, to] });
- * }
- *
  * await using cluster = await TestCluster.start({ members: 1 });
- * const { client } = cluster;
- * await client.put("ann", "100");
- * await Promise.all([move(client, "ann", "bob", 30), move(client, "ann", "bob", 20)]);
- * if ((await client.get("bob"))?.text() !== "50") throw new Error("Money was lost");
+ *
+ * await transact(cluster.client, async (memory) => {
+ *   const [ann, bob] = await Promise.all([memory.get("ann"), memory.get("bob")]);
+ *   memory.put("ann", String(Number(ann?.text() ?? 0) - 30));
+ *   memory.put("bob", String(Number(bob?.text() ?? 0) + 30));
+ * }, { prefetch: ["ann", "bob"] });
  * ```
  */
 export function transact<T>(

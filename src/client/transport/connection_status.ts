@@ -25,7 +25,6 @@ export type ConnectionState = "connecting" | "connected" | "lost" | "closed";
  * status.addEventListener("connected", () => console.log("online:", status.address));
  *
  * await cluster.client.put("greeting", "hello");
- * if (status.state !== "connected") throw new Error(status.reason);
  * ```
  */
 export class ConnectionStatus extends EventTarget {

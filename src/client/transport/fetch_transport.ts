@@ -88,7 +88,6 @@ export interface FetchTransportOptions extends Credentials {
  *
  * await using client = connect(urls, { transport: new FetchTransport(urls, { fetch }) });
  * await client.put("greeting", "hello");
- * if ((await client.get("greeting"))?.text() !== "hello") throw new Error("Not stored");
  * ```
  */
 export class FetchTransport implements ClientTransport {

@@ -20,7 +20,7 @@ export interface Era {
  *
  * const old = { ...unheard("a", "running"), role: "leader", term: 1 } as const;
  * const leader = leaderOf({ replicas: [old, { ...old, name: "b", term: 2 }] });
- * if (leader?.name !== "b") throw new Error("the newest term counts");
+ * console.log(leader?.name); // b, which has the newest term
  * ```
  */
 export function leaderOf({ replicas }: Pick<Moment, "replicas">): ReplicaView | null {

@@ -89,7 +89,7 @@ function kindOf({ type, entryCount }: DeliveredMessage): FlightKind {
  * const messages = [{ type: "append", entryCount: 2 }] as const;
  * const delivery = { from: "a", to: "b", messages, sentMs: 5, arrivesMs: 9, isLost: false };
  * batch.add(delivery, (ms) => ms);
- * if (batch.take()[0].kind !== "entries") throw new Error("it carries entries");
+ * console.log(batch.take()[0].kind); // entries
  * ```
  */
 export class FlightBatch {

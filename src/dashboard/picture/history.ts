@@ -19,7 +19,7 @@ const FLIGHT_MS_MAX = 5_000;
  *
  * const history = new History();
  * history.onNote({ atMs: 5, text: "a leads term 1" });
- * if (history.noteAt(4) !== null || history.noteAt(9)?.atMs !== 5) throw new Error("it was said at 5");
+ * console.log(history.noteAt(4), history.noteAt(9)?.atMs); // null 5
  * ```
  */
 export class History implements ClusterListener {

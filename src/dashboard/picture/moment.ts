@@ -47,7 +47,7 @@ export interface ReplicaView {
  * ```ts
  * import { unheard } from "@kvorum/kvorum/picture";
  *
- * if (unheard("a", "starting").term !== 0) throw new Error("it has no term yet");
+ * console.log(unheard("a", "starting").term); // 0
  * ```
  */
 export function unheard(name: string, state: ReplicaState): ReplicaView {

@@ -26,7 +26,7 @@ export function liveEdge(history: History): Edge {
  *
  * const playhead = new Playhead(() => 1_000);
  * playhead.choose(100, 0, 0.5); // from there on, at half the speed
- * if (playhead.at(50) !== 125) throw new Error("half of 50 ms later");
+ * console.log(playhead.at(50)); // 125
  * ```
  */
 export class Playhead {

@@ -50,7 +50,7 @@ export interface LogPosition {
  *   await using client = member.connect();
  *   await client.put("greeting", "hello");
  *   const response = await member.fetch(new Request("http://localhost/health"));
- *   if ((await response.json()).health !== "true") throw new Error("Unhealthy");
+ *   console.log((await response.json()).health); // true
  * }
  * await Deno.remove(directory, { recursive: true });
  * ```

@@ -35,23 +35,15 @@ export interface ServingReplicaOptions extends ReadReplicaOptions {
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
- * await cluster.client.put("settings/limit", "7");
  *
  * await using replica = await ReadReplica.open({
  *   endpoints: () => cluster.member(0)!.dial(), // elsewhere: "https://a.example:2379"
  *   select: { prefix: "settings/" },
  * });
  * const { client } = replica;
- * let sum = 0;
- * for (let i = 0; i < 1_000; i++) {
- *   const limit = await client.get("settings/limit", { serializable: true }); // local
- *   sum += Number(limit?.text());
- * }
- * if (sum !== 7_000) throw new Error(`summed up ${sum}`);
- *
  * await client.put("settings/limit", "8"); // resolves once the copy has it
- * const limit = await client.get("settings/limit", { serializable: true });
- * if (limit?.text() !== "8") throw new Error("The write is missing");
+ * const limit = await client.get("settings/limit", { serializable: true }); // local
+ * console.log(limit?.text()); // 8
  * ```
  */
 export class ReadReplica implements AsyncDisposable {

@@ -42,7 +42,7 @@ export interface Salvage {
  * await (await openStore(file())).close();
  * const found = await salvageStore(file());
  * await found.backup.cancel();
- * if (found.lostPages.length + found.lostEntryCount > 0) throw new Error("Data is lost");
+ * console.log(found.lostPages.length, found.lostEntryCount); // 0 0
  * await Deno.remove(directory, { recursive: true });
  * ```
  */

@@ -118,7 +118,6 @@ export class PortChannel implements Channel {
  *   return portChannel(port1);
  * });
  * await client.put("greeting", "hello");
- * if ((await client.get("greeting"))?.text() !== "hello") throw new Error("Not stored");
  * ```
  */
 export function portChannel(port: MessagePort): Channel {

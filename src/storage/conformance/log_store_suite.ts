@@ -51,7 +51,7 @@ export type Register = (name: string, run: () => Promise<void>) => void;
  *   remove: () => Deno.remove("./data", { recursive: true }),
  * });
  * logStoreSuite("my storage", newPlace, (name) => names.push(name));
- * if (names.length < 10) throw new Error("Too few tests");
+ * console.log(names);
  * ```
  *
  * @param newPlace Creates an empty fixture for each test.

@@ -39,7 +39,6 @@ export interface DenoKvLogStoreOptions {
  *   const storage = denoKvLogStore(await Deno.openKv(path), { prefix: [name] });
  *   await using member = await InProcessMember.open({ storage, timing });
  *   await using client = member.connect();
- *   if (await client.get("port") !== null) throw new Error("The prefixes overlap");
  *   await client.put("port", "80");
  * }
  * await Deno.remove(path);

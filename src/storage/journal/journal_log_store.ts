@@ -45,7 +45,7 @@ const WRITER_BYTES = 64 * 1024;
  *
  * const closed = { description: "nowhere", close: () => Promise.resolve() } as Medium;
  * const error = await new JournalLogStore(closed).open().then(() => null, (reason) => reason);
- * if (error === null) throw new Error("A medium must implement lock()");
+ * console.log(error); // a medium must also implement lock() and the other methods
  * ```
  */
 export class JournalLogStore implements LogStore {

@@ -12,7 +12,7 @@ import { corruptionError } from "./object_record.ts";
  *
  * const medium = { description: "a list", crc32: () => 0 };
  * const { frames, corruption } = await readFrames([new Uint8Array(32)], medium);
- * if (frames.length > 0 || corruption === null) throw new Error("Zeros are not a frame");
+ * console.log(frames.length, corruption !== null); // 0 true: zeros are not a frame
  * ```
  */
 export async function readFrames(

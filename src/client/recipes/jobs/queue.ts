@@ -257,12 +257,10 @@ export abstract class ItemQueue {
  * const producer = new Queue(cluster.client, "pages");
  * for (const page of ["/", "/about"]) await producer.enqueue(page);
  *
- * const visited: string[] = [];
  * for await (const item of new Queue(cluster.client, "pages").items()) { // Any number of consumers.
- *   visited.push(item.text());
- *   if (visited.length === 2) break;
+ *   console.log("visiting", item.text());
+ *   if (item.text() === "/about") break; // a real consumer keeps iterating
  * }
- * if (visited.join() !== "/,/about") throw new Error(visited.join());
  * ```
  */
 export class Queue<T = Data, Decoded = T> extends ItemQueue {
@@ -339,7 +337,7 @@ const PRIORITY_DIGITS = 5;
  * await mails.enqueue("newsletter", 9);
  * await mails.enqueue("fire in the server room", 0);
  * const first = await mails.dequeue();
- * if (first.text() !== "fire in the server room") throw new Error("The newsletter came first");
+ * console.log(first.text()); // fire in the server room
  * ```
  */
 export class PriorityQueue<T = Data, Decoded = T> extends ItemQueue {

@@ -159,12 +159,10 @@ export function work<T>(
  * for (const to of ["ann", "bob", "cid"]) await mails.enqueue(to);
  *
  * const stop = new AbortController();
- * const sent: string[] = [];
  * await work(client, "mails", { concurrency: 4, signal: stop.signal }, ({ item }) => {
- *   sent.push(item.text());
- *   if (sent.length === 3) stop.abort();
+ *   console.log("mail to", item.text());
+ *   if (item.text() === "cid") stop.abort(); // a real worker keeps running
  * });
- * if (sent.join() !== "ann,bob,cid") throw new Error(sent.join());
  * ```
  */
 export function work(

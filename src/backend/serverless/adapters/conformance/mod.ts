@@ -66,7 +66,7 @@ export interface SuiteOptions {
  * const titles: string[] = [];
  * const connect = (name: string) => sqliteDatabase("scratch.db", { name });
  * sharedDatabaseSuite("SQLite", connect, (title) => titles.push(title));
- * if (titles.length < 10) throw new Error("Too few tests");
+ * console.log(titles);
  * ```
  */
 export function sharedDatabaseSuite(

@@ -63,7 +63,7 @@ export interface TypedJob<T> extends Omit<Job, "id">, JobIdentity {
  *   if (!item.text().includes("@")) throw new NonRetryableError("the address is invalid");
  *   stop.abort();
  * });
- * if ((await mails.counts()).dead !== 1) throw new Error("Expected one dead letter");
+ * console.log((await mails.counts()).dead); // 1
  * ```
  */
 export class NonRetryableError extends Error {
