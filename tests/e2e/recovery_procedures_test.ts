@@ -58,6 +58,47 @@ for (const storage of ["file", "deno-kv"]) {
   });
 }
 
+for (const [index, origin] of ["bootstrapped", "joined"].entries()) {
+  Deno.test(`backup.md: recover a secure cluster from a member that ${origin} it`, async () => {
+    await using all = machines(2, "https");
+    const [n1, n2] = all;
+    const listen = "--name $NAME --listen-peer-urls https://$HOST:2380 " +
+      "--listen-client-urls https://$HOST:2379";
+    const join = async (newcomer, member) => {
+      const invitation = await member.run("kvorum invite $NAME.kvorum");
+      const command = `${/kvorum serve --join \S+/.exec(invitation)[0]} ${listen}`;
+      await runOn([newcomer], command);
+      await newcomer.server.line("promoted to voting member");
+      return command;
+    };
+    const bootstrap = `kvorum serve --secure ${listen}`;
+    await runOn([n1], bootstrap);
+    const passwordFile = `${n1.dir}/n1.kvorum/secure/root-password`;
+    await until(() => fs.existsSync(passwordFile));
+    await n1.run("cp n1.kvorum/secure/ca.pem .");
+    for (const { env } of all) {
+      env.KVORUM_CACERT = `${n1.dir}/ca.pem`;
+      env.KVORUM_USER = `root:${Deno.readTextFileSync(passwordFile)}`;
+    }
+    const usualCommands = [bootstrap, await join(n2, n1)];
+    await n1.run("kvorum put a kept");
+    await Promise.all(all.map((machine) => machine.kill()));
+
+    const [survivor, lost] = [all[index], all[1 - index]];
+    await lost.run("rm -r $NAME.kvorum");
+    const recover = procedure("Recover a secure cluster");
+    await runOn([survivor], recover);
+    assertStringIncludes(await survivor.server.line("forced a new"), lost.name);
+    await survivor.run("kvorum put b new");
+    for (const restart of [recover.replace(" --force-new-cluster", ""), usualCommands[index]]) {
+      await survivor.kill();
+      await runOn([survivor], restart);
+    }
+    await join(lost, survivor);
+    assertEquals(await lost.run("kvorum get a z --print-value-only"), "kept\nnew\n");
+  });
+}
+
 Deno.test("backup.md: salvage a log", async () => {
   await using all = machines(1);
   const [n1] = all;
