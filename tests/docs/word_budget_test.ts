@@ -6,7 +6,7 @@ const ROOT = new URL("../../", import.meta.url).pathname;
 /** The parts that a user reads. Reference and Internals are for look-up, and have no budget. */
 const PARTS = ["start", "build", "hosts", "operate"];
 /** Counted as `wc -w` does, so with code and tables. */
-const WORDS_MAX = 26_000;
+const WORDS_MAX = 24_000;
 
 const read = (page: string) => Deno.readTextFileSync(ROOT + page);
 
