@@ -6,7 +6,11 @@ import {
   assertStringIncludes,
   assertThrows,
 } from "@std/assert";
-import { decodeEntry, encodeEntry } from "../../../src/backend/serverless/entry.ts";
+import { latin1Bytes } from "../../../src/base/bytes.ts";
+import { decodeEntry, encodeCommands, encodeEntry } from "../../../src/backend/serverless/entry.ts";
+import { LogState } from "../../../src/backend/serverless/log/log_state.ts";
+import { MemoryEngine } from "../../../src/backend/serverless/memory_engine.ts";
+import { loadSnapshot } from "../../../src/backend/serverless/snapshots/snapshots.ts";
 import { checkDatabase } from "./database_suite.ts";
 import { type Instance, NEAR, OrderedDeployment } from "./deployment.ts";
 import { OrderingDatabase } from "./ordering_database.ts";
@@ -103,6 +107,50 @@ simulated("voids a commit that arrives after its write has timed out", async (it
   await b.put("k", "last");
   await it.sleep(30_000);
   assertEquals(await b.get("k"), "last");
+});
+
+simulated("applies a batch once if its own entry makes the window forget it", async (it) => {
+  await it.start();
+  const snapshot = (await loadSnapshot(it.database))!;
+  const applied: bigint[] = [];
+  const engine = new MemoryEngine(snapshot, { prng: it.world.prng });
+  const state = new LogState(engine, snapshot, ({ entry, results }) => {
+    applied.push(...entry.batches.filter((_, at) => results[at] !== null).map(({ id }) => id));
+  });
+  const append = (baseIndex: number, ids: bigint[]) => {
+    const batches = ids.map((id) => ({ id, commands: encodeCommands([]) }));
+    const [index, offsetMs] = [state.index + 1, state.offsetMs];
+    const entry = { id: `${index}`, previousId: "", baseIndex, timeMs: 0, offsetMs, batches };
+    const bytes = Uint8Array.of(...encodeEntry(entry), ...latin1Bytes(state.entryId));
+    state.apply({ index, bytes, timeMs: 0 });
+  };
+  append(0, [1n]);
+  // Each of these writers has missed batch 1, and has a new batch before it.
+  for (let id = 2n; id < 3_000n; id++) append(0, [id, 1n]);
+  assert(applied.length > 1_000);
+  assertEquals(applied.filter((id) => id === 1n), [1n]);
+});
+
+simulated("resends no write because a lease ends while its entry is being made", async (it) => {
+  const [a, b] = await startSeveral(it, {}, {});
+  const nowMs = a.clock.nowMs.bind(a.clock);
+  // A millisecond passes with each reading, as it does while a large batch is encoded.
+  const slowNowMs = () => {
+    for (const { clock } of [a, b]) clock.jump(1, 1);
+    it.database.behindMs--;
+    return nowMs();
+  };
+  for (let earlyMs = 20; earlyMs < 60; earlyMs++) {
+    await b.putFor("leased", 2);
+    await it.sleep(2_000 - 12 - earlyMs);
+    await a.get("k");
+    await b.put("missed", "v");
+    a.calls.length = 0;
+    a.clock.nowMs = slowNowMs;
+    await a.put("k", "v");
+    a.clock.nowMs = nowMs;
+    assertEquals(a.calls.filter((call) => call === "appendOrdered"), ["appendOrdered"]);
+  }
 });
 
 simulated("acknowledges nothing of a history that its commit has replaced", async (it) => {

@@ -68,6 +68,13 @@ export const ORDERED_APPEND_MUTANTS: readonly Mutant[] = [
     caughtBy: SIMULATION,
   },
   {
+    name: "the window forgets a batch while an ordered entry is checked against it",
+    file: WINDOW,
+    search: "this.#ids.set(id, index);",
+    replace: "this.#ids.set(id, index); this.trim();",
+    caughtBy: [SCENARIOS, "applies a batch once if its own entry makes the window forget it"],
+  },
+  {
     name: "an ordered commit that has timed out overwrites later writes",
     file: WINDOW,
     search: "> TRANSIT_MS_MAX",

@@ -40,6 +40,10 @@ export class ConflictWindow {
   add(id: bigint, index: number): void {
     this.#ids.delete(id);
     this.#ids.set(id, index);
+  }
+
+  /** Bounds the window. Safety: call it only between entries, whose checks rely on one horizon. */
+  trim(): void {
     if (this.#ids.size < IDS_MAX) return;
     for (const [oldId, oldIndex] of this.#ids) {
       if (this.#ids.size <= IDS_MAX / 2) return;

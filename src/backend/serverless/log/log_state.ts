@@ -98,6 +98,7 @@ export class LogState {
       this.#window ??= new ConflictWindow(this.machine, { horizon: this.index, ids: [] });
     }
     const results = this.#applyBatches(entry, timeMs ?? entry.timeMs);
+    this.#window?.trim();
     const weightBefore = this.weight;
     this.weight += Math.max(bytes.length, ENTRY_WEIGHT_MIN);
     this.index = index;

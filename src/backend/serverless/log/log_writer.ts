@@ -374,6 +374,8 @@ export class LogWriter {
 
   #nextEntry(after: LogTip, isOrdered: boolean): Append {
     const { database, state, leases, leaseClock, reader, space } = this.#context;
+    // An ordered entry's writes are skipped if it lacks an expiry that is due at its stamp.
+    const earlyStamp = isOrdered ? leaseClock.stamp() : null;
     const nowMs = leaseClock.nowMs();
     assert(after.index === state.index, "An append must follow the last applied entry");
     // An entry without the applied batch confirms it.
@@ -399,7 +401,7 @@ export class LogWriter {
       id: entryId,
       previousId: state.entryId,
       ...(isOrdered && { baseIndex: after.index }),
-      ...leaseClock.stamp(),
+      ...(earlyStamp ?? leaseClock.stamp()),
       batches: maintenance.length === 0
         ? batches
         : [{ id: MAINTENANCE_BATCH_ID, commands: encodeCommands(maintenance) }, ...batches],
