@@ -1,6 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { existsSync } from "node:fs";
 import { MOVED_PAGES } from "../../tools/docs/moved_pages.ts";
+import { KEYWORDS } from "../../tools/docs/vitepress/config/keywords.js";
 import { pagesOf } from "./examples.ts";
 
 const ROOT = new URL("../../", import.meta.url);
@@ -11,9 +12,9 @@ function withoutCodeBlocks(markdown: string): string {
 
 /** The anchors that GitHub gives a page's headings. */
 function anchorsOf(markdown: string): string[] {
-  return [...withoutCodeBlocks(markdown).matchAll(/^#+ (.*)$/gm)].map(([, heading]) =>
-    heading.toLowerCase().replace(/[^\p{L}\p{N}_ -]/gu, "").replaceAll(" ", "-")
-  );
+  return [...withoutCodeBlocks(markdown).matchAll(/^#+ (.*)$/gm)].map((
+    [, heading],
+  ) => heading.toLowerCase().replace(/[^\p{L}\p{N}_ -]/gu, "").replaceAll(" ", "-"));
 }
 
 /** The targets of a page's links and images within the repository. */
@@ -39,7 +40,8 @@ const LINKS = PAGES.flatMap((page) => {
 Deno.test("every link in the documentation leads to an existing file and heading", () => {
   const broken = LINKS.filter(({ url }) =>
     !existsSync(url) ||
-    url.hash !== "" && !anchorsOf(Deno.readTextFileSync(url)).includes(url.hash.slice(1))
+    url.hash !== "" &&
+      !anchorsOf(Deno.readTextFileSync(url)).includes(url.hash.slice(1))
   );
   assertEquals(broken.map(({ page, target }) => `${page}: ${target}`), []);
 });
@@ -56,4 +58,13 @@ Deno.test("each page that has moved holds one link, to its successor", () => {
   for (const name of MOVED_PAGES) {
     assertEquals(LINKS.filter(({ page }) => page === name).length, 1, name);
   }
+});
+
+Deno.test("each section that has keywords for the search exists", () => {
+  const missing = Object.keys(KEYWORDS).filter((section) => {
+    const [page, anchor] = section.split("#");
+    return !anchorsOf(Deno.readTextFileSync(new URL(`docs/${page}.md`, ROOT)))
+      .includes(anchor);
+  });
+  assertEquals(missing, []);
 });

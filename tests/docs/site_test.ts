@@ -95,6 +95,24 @@ Deno.test("the manual's site", { ignore: lacks("chromium") }, async (t) => {
     }
   });
 
+  await t.step("puts the answer to a question or a pasted error first", async () => {
+    await page.goto(url, { waitUntil: "networkidle" });
+    await page.getByRole("button", { name: "Search" }).click();
+    for (
+      const [query, target] of [
+        ["how do I run a job once", "build/jobs.html#run-a-job-once"],
+        ["database space exceeded", "reference/errors.html#the-store-is-full"],
+        ["compare and swap", "build/keys.html#transactions"],
+        ["replace a dead node without downtime", "operate/backup.html#replace-a-member"],
+        ["connect ECONNREFUSED 127.0.0.1:2379", "reference/errors.html#cannot-connect"],
+      ]
+    ) {
+      await page.locator("#localsearch-input").fill(query);
+      const first = ".VPLocalSearchBox .results li:first-child";
+      await page.locator(`${first} a[href="${BASE}${target}"]`).waitFor();
+    }
+  });
+
   await t.step("fits a phone", async () => {
     await page.setViewportSize(PHONE);
     for (const path of ["", "start/hosts.html", "reference/api/", "reference/flags.html"]) {

@@ -2,7 +2,9 @@
 import { readFileSync } from "node:fs";
 import { MINI_SEARCH } from "./search.js";
 
-const { base, sidebar } = JSON.parse(readFileSync(new URL("site.json", import.meta.url), "utf8"));
+const { base, sidebar } = JSON.parse(
+  readFileSync(new URL("site.json", import.meta.url), "utf8"),
+);
 
 /** Five members, three of which agree. */
 const ICON = "data:image/svg+xml," + encodeURIComponent(
@@ -14,7 +16,10 @@ const ICON = "data:image/svg+xml," + encodeURIComponent(
 
 /** The anchors that GitHub gives headings, so that one link works in a checkout and on the site. */
 function slugify(heading) {
-  return heading.toLowerCase().replace(/[^\p{L}\p{N}_ -]/gu, "").replaceAll(" ", "-");
+  return heading.toLowerCase().replace(/[^\p{L}\p{N}_ -]/gu, "").replaceAll(
+    " ",
+    "-",
+  );
 }
 
 function extendMarkdown({ renderer: { rules }, utils }) {
