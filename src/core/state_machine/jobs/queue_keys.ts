@@ -4,11 +4,12 @@
  *
  * Safety: everything in this folder is part of the log's format. Other behaviour needs another command.
  */
-import { EMPTY_BYTES, latin1, latin1Bytes, prefixEnd } from "../../../base/bytes.ts";
+import { EMPTY_BYTES, latin1, prefixEnd } from "../../../base/bytes.ts";
 import { create } from "../../../proto/codec.ts";
 import type { FinishedJob, NextRequest, QueueName } from "../../../proto/jobs.ts";
 import { PutRequest, type RequestOp, type TxnRequest } from "../../../proto/kv.ts";
 import type { KeyRange } from "../../mvcc/key_interval.ts";
+import { keyBytes } from "./key_arena.ts";
 
 /** A time of etcd's queue or of ours, or a priority and a sequence number. */
 const ITEM = String.raw`(?:\d{19}|\d{23}|\d{5}/\d{16})`;
@@ -35,14 +36,14 @@ export class QueueKeys {
   /** Contains every item, and possibly the keys of a queue with a longer name. */
   get items(): KeyRange {
     return {
-      key: latin1Bytes(`${this.itemPrefix}0`),
-      rangeEnd: latin1Bytes(`${this.itemPrefix}:`),
+      key: keyBytes(`${this.itemPrefix}0`),
+      rangeEnd: keyBytes(`${this.itemPrefix}:`),
     };
   }
 
   /** Both ranges that hold keys of the queue. */
   get ranges(): KeyRange[] {
-    return [this.items, withPrefix(latin1Bytes(this.prefix))];
+    return [this.items, withPrefix(keyBytes(this.prefix))];
   }
 
   /** The records of the jobs that may run now, by priority. */
@@ -51,7 +52,7 @@ export class QueueKeys {
   }
 
   keyOf(folder: Folder, name: string): Uint8Array {
-    return latin1Bytes(`${this.prefix}${folder}/${name}`);
+    return keyBytes(`${this.prefix}${folder}/${name}`);
   }
 
   /** A range of a folder. By default, the names that start with a digit. */
