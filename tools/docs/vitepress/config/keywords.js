@@ -47,6 +47,8 @@ export const KEYWORDS = {
     "unit test mock fake memory code jest ci without server",
   "build/browsers#browsers": "frontend react offline web page",
   "build/frameworks#web-frameworks": "session store cache adapter",
+  "hosts/serverless#back-up-and-restore":
+    "move migrate switch data another backend sqlite postgres",
   "hosts/postgresql#postgresql":
     "existing database instead without cluster backend connection string",
   "hosts/postgresql#providers":
@@ -61,7 +63,8 @@ export const KEYWORDS = {
     "SQLITE_BUSY database locked ERR_UNKNOWN_BUILTIN_MODULE no such built module node single machine multiple processes share",
   "hosts/bucket#bucket":
     "aws r2 minio object storage PreconditionFailed least one pre conditions specified did not hold 412",
-  "hosts/bucket#keep-the-cost-low": "price bill expensive much slow latency backend",
+  "hosts/bucket#keep-the-cost-low":
+    "bucket price bill high expensive much requests idle slow latency",
   "hosts/bucket#keys-and-permissions":
     "iam policy credentials AccessDenied access denied 403 NoSuchBucket SignatureDoesNotMatch",
   "hosts/cloudflare#set-up": "wrangler binding deploy workers",
@@ -94,7 +97,7 @@ export const KEYWORDS = {
     "ECONNREFUSED UNAVAILABLE connection refused established ENOTFOUND fetch failed self signed " +
     "certificate unknown authority x509 blocked CORS policy",
   "reference/errors#a-call-times-out":
-    "context deadline exceeded DEADLINE_EXCEEDED request timed out ETIMEDOUT leader changed",
+    "context deadline exceeded DEADLINE_EXCEEDED request timed out ETIMEDOUT rpc code Unavailable no leader changed",
   "reference/errors#the-store-is-full": "mvcc NOSPACE ENOSPC no space left heap out memory",
   "reference/errors#a-request-is-rejected": "RESOURCE_EXHAUSTED message larger than max",
   "reference/errors#locks-leases-and-jobs": "lease not found",
