@@ -23,6 +23,8 @@ const TIMER_MS_MAX = 60_000;
 interface Waiter {
   /** Its wall clock minus the server's. */
   readonly skewMs: number;
+  /** When its call began, by the monotonic clock. */
+  readonly sinceMs: number;
   /** Ends its call, with an error if there is one. */
   readonly settle: (error?: unknown) => void;
 }
@@ -38,7 +40,7 @@ export class IdleWorkers {
   readonly #keys: QueueKeys;
   readonly #onEnd: () => void;
   readonly #ended = new AbortController();
-  /** Oldest first. */
+  /** Oldest first, except that `#offer` moves one whose clock is ahead to the end. */
   readonly #waiters: Waiter[] = [];
   readonly #offeredAtMs: Map<string, number>;
   #timer: Stoppable | null = null;
@@ -68,6 +70,7 @@ export class IdleWorkers {
       const abort = () => waiter.settle(signal?.reason);
       const waiter: Waiter = {
         skewMs,
+        sinceMs: this.#backend.clock.nowMs(),
         settle: (error) => {
           signal?.removeEventListener("abort", abort);
           this.#remove(waiter);
@@ -112,7 +115,12 @@ export class IdleWorkers {
     const { clock, machine: { store } } = this.#backend;
     const waiters = this.#waiters;
     const atMs = clock.nowMs();
-    const nowMs = Math.floor(clock.wallMs() + waiters[waiters.length - 1].skewMs);
+    // A waiter whose clock is behind must not delay the jobs that are due for another.
+    const ahead = waiters.reduceRight((a, b) =>
+      skewMsOf(b, atMs) > skewMsOf(a, atMs) + OFFER_MS ? b : a
+    );
+    waiters.push(...waiters.splice(waiters.lastIndexOf(ahead), 1));
+    const nowMs = Math.floor(clock.wallMs() + skewMsOf(ahead, atMs));
     const offered = this.#offeredAtMs;
     for (const [name, offeredMs] of offered) {
       if (atMs - offeredMs < OFFER_MEMORY_MS) break;
@@ -166,4 +174,9 @@ export class IdleWorkers {
     this.#ended.abort();
     this.#onEnd();
   }
+}
+
+/** A clock that was far behind may have been corrected, so an old skew delays no job for long. */
+function skewMsOf({ skewMs, sinceMs }: Waiter, atMs: number): number {
+  return atMs - sinceMs < TIMER_MS_MAX ? skewMs : Math.max(skewMs, -TIMER_MS_MAX);
 }

@@ -17,6 +17,7 @@ import { intercept } from "./intercept.ts";
 import { crash, take, texts, withNext } from "./job_fixture.ts";
 
 const numbers = (count) => Array.from({ length: count }, (_, i) => i);
+const HOUR_MS = 3_600_000;
 const QUIET = { ttlSeconds: 600, reportStranded: false };
 
 /** Counts a client's requests, and the jobs that it has got from `Next`. */
@@ -230,6 +231,54 @@ Deno.test("a job falls due by its worker's clock, also after the worker has reco
     await pass(10_200);
     assert(startedAtMs >= 40_000, `It started at ${startedAtMs}`);
     await done;
+  }));
+
+Deno.test("a worker whose clock is behind does not delay the due jobs of the others", () =>
+  withNext(async ({ client, connect, pass, suspend }) => {
+    suspend(HOUR_MS);
+    await using punctual = startWorkers(connect, 1);
+    await pass(100);
+    await using _behind = startWorkers(() => connect({ wallOffsetMs: -HOUR_MS }), 1);
+    await pass(100);
+    await new Queue(client, "q").enqueue("job", { delayMs: 5_000 });
+    await pass(5_200);
+    assertEquals(punctual.started, ["job"]);
+  }));
+
+Deno.test("a job falls due within two minutes after an idle worker's clock has been corrected", () =>
+  withNext(async ({ client, connect, pass, suspend }) => {
+    suspend(HOUR_MS);
+    const corrected = connect({ wallOffsetMs: -HOUR_MS });
+    await using workers = startWorkers(() => corrected, 1);
+    await pass(3_000);
+    corrected.clock.wallMs = () => client.clock.wallMs();
+    await new Queue(client, "q").enqueue("job", { delayMs: 5_000 });
+    await pass(125_000);
+    assertEquals(workers.started, ["job"]);
+  }));
+
+Deno.test("a worker whose clock stays behind is woken at most once a minute", () =>
+  withNext(async ({ client, connect, pass, suspend }) => {
+    suspend(HOUR_MS);
+    await using workers = startWorkers(() => connect({ wallOffsetMs: -HOUR_MS }), 1);
+    await new Queue(client, "q").enqueue("job", { delayMs: 5_000 });
+    await pass(3_000);
+    workers.counts.requests = 0;
+    await pass(180_000);
+    assertEquals(workers.started, []);
+    // A grant, a Next, a Wait and a revocation each time.
+    assert(workers.counts.requests <= 3 * 4, `${workers.counts.requests} requests`);
+  }));
+
+Deno.test("a worker does not back off from wake-ups for jobs that only a comparison can claim", () =>
+  withNext(async ({ client, connect, pass }) => {
+    await using workers = startWorkers(connect, 1);
+    for (const count of numbers(12)) {
+      await new Queue(client, "q").enqueue("large".padEnd(300_000));
+      for (let i = 0; i < 50; i++) await turn();
+      assertEquals(workers.started.length, count + 1);
+      await pass(100);
+    }
   }));
 
 Deno.test("a worker backs off from wake-ups that yield no job", () =>

@@ -92,7 +92,9 @@ export class NextClaimer implements Claimer {
         }
       }
     } else if (this.#compareRoundsLeft > 0) this.#compareRoundsLeft--;
-    return await this.#compare.send(round);
+    const won = await this.#compare.send(round);
+    if (won.length > 0) this.#waitsSinceClaim = 0;
+    return won;
   }
 
   prepare(): Promise<void> {
