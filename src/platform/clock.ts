@@ -1,6 +1,7 @@
 /** The platform module: the real `Clock` and `Prng`, and the runtime's WebSocket upgrade. */
 import type { Clock, Stoppable } from "../base/clock.ts";
 import { TIMER_MS_MAX } from "../base/limits.ts";
+import { isHidden } from "./page_events.ts";
 
 /** A timer this short only yields to other tasks. */
 const YIELD_MS_MAX = 1;
@@ -20,10 +21,6 @@ export const PLATFORM_CLOCK: Clock = {
   },
   defer: (fn) => queueMicrotask(fn),
 };
-
-function isHidden(): boolean {
-  return globalThis.document?.visibilityState === "hidden";
-}
 
 /** A hidden page's timers wait for a second or a minute, but its messages do not. */
 function inNextTask(fn: () => void): Stoppable {

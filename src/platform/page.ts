@@ -5,9 +5,9 @@
  * Invariant: a page that enters the back/forward cache gives up its locks first, and tells their holders.
  * WebKit would otherwise release them, and report that only after the holders have run again.
  */
-import type { Stoppable } from "../base/clock.ts";
 import { abortable } from "./abortable.ts";
 import { PLATFORM_CLOCK } from "./clock.ts";
+import { isCached, listen } from "./page_events.ts";
 
 /** How long a new frame may take to list the locks. */
 const PROBE_MS_MAX = 5_000;
@@ -157,25 +157,4 @@ export function isStorageBlocked(error: unknown): boolean {
   return [error, Object(error).cause].map(Object).some(({ name, message }) =>
     name === "SecurityError" || /user denied permission/.test(message)
   );
-}
-
-/**
- * Calls `listener` when this page returns from the back/forward cache or thaws, before its timers run.
- * Those may not have counted the time in between. Outside a page it does nothing.
- */
-export function onResume(listener: () => void): Stoppable {
-  const showing = listen("pageshow", (event) => isCached(event) && listener());
-  const thawing = listen("resume", () => listener());
-  return { stop: () => [showing, thawing].forEach((it) => it.stop()) };
-}
-
-function isCached(event: Event): boolean {
-  return (event as PageTransitionEvent).persisted;
-}
-
-/** Listens in the capturing phase, which precedes the page's own listeners. */
-function listen(type: string, listener: (event: Event) => void): Stoppable {
-  const view = globalThis.document?.defaultView;
-  view?.addEventListener(type, listener, true);
-  return { stop: () => view?.removeEventListener(type, listener, true) };
 }

@@ -1,6 +1,6 @@
 import type { Stoppable } from "../../base/clock.ts";
 import { type ClockReading, msSince, readClocks } from "../../base/clock_reading.ts";
-import { onResume } from "../../platform/page.ts";
+import { onResume } from "../../platform/page_events.ts";
 import { LEASE } from "../../proto/lease.ts";
 import { checkNames } from "../arguments.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";

@@ -12,13 +12,8 @@ import type { Stoppable } from "../../../../base/clock.ts";
 import { messageOf } from "../../../../base/error_message.ts";
 import type { LeaseId } from "../../../../base/ids.ts";
 import { PLATFORM_CLOCK } from "../../../../platform/clock.ts";
-import {
-  hasCurrentLocks,
-  heldLocks,
-  holdLock,
-  type LockLoss,
-  onResume,
-} from "../../../../platform/page.ts";
+import { hasCurrentLocks, heldLocks, holdLock, type LockLoss } from "../../../../platform/page.ts";
+import { onResume } from "../../../../platform/page_events.ts";
 import { StoreDataError } from "../../errors.ts";
 import type { Tabs } from "../../tabs.ts";
 import type { Connection, Requests } from "./connection.ts";

@@ -1,0 +1,37 @@
+/** The part of `page.ts` that needs no browser, so that the client can use it on any runtime. */
+import type { Stoppable } from "../base/clock.ts";
+
+/** The globals that only a page has. */
+interface PageGlobals {
+  readonly document?: {
+    readonly defaultView: EventTarget | null;
+    readonly visibilityState: string;
+  };
+}
+
+/** Whether this is a page in a hidden tab. */
+export function isHidden(): boolean {
+  return (globalThis as PageGlobals).document?.visibilityState === "hidden";
+}
+
+/**
+ * Calls `listener` when this page returns from the back/forward cache or thaws, before its timers run.
+ * Those may not have counted the time in between. Outside a page it does nothing.
+ */
+export function onResume(listener: () => void): Stoppable {
+  const showing = listen("pageshow", (event) => isCached(event) && listener());
+  const thawing = listen("resume", () => listener());
+  return { stop: () => [showing, thawing].forEach((it) => it.stop()) };
+}
+
+/** Whether a `pagehide` or `pageshow` event concerns the back/forward cache. */
+export function isCached(event: Event): boolean {
+  return "persisted" in event && event.persisted === true;
+}
+
+/** Listens in the capturing phase, which precedes the page's own listeners. */
+export function listen(type: string, listener: (event: Event) => void): Stoppable {
+  const view = (globalThis as PageGlobals).document?.defaultView;
+  view?.addEventListener(type, listener, true);
+  return { stop: () => view?.removeEventListener(type, listener, true) };
+}
