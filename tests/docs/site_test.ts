@@ -102,6 +102,11 @@ Deno.test("the manual's site", { ignore: lacks("chromium") }, async (t) => {
       const [query, target] of [
         ["how do I run a job once", "build/jobs.html#run-a-job-once"],
         ["database space exceeded", "reference/errors.html#the-store-is-full"],
+        [
+          "KvorumError: kvorum: the store holds 2049976 bytes, the write needs 50262 and the quota " +
+          "is 2000000: database space exceeded",
+          "reference/errors.html#the-store-is-full",
+        ],
         ["compare and swap", "build/keys.html#transactions"],
         ["replace a dead node without downtime", "operate/backup.html#replace-a-member"],
         ["connect ECONNREFUSED 127.0.0.1:2379", "reference/errors.html#cannot-connect"],
@@ -123,6 +128,9 @@ Deno.test("the manual's site", { ignore: lacks("chromium") }, async (t) => {
     const table = page.locator(".vp-doc table").first();
     assert(await table.evaluate((it) => it.scrollWidth <= it.clientWidth), "The hosts are cut off");
     await picture(page, "hosts_phone");
+    await page.goto(`${url}reference/errors.html`);
+    assert(await table.evaluate((it) => it.scrollWidth <= it.clientWidth), "The fixes are cut off");
+    await picture(page, "errors_phone");
     await page.setViewportSize(LAPTOP);
   });
 

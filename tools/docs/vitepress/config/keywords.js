@@ -98,9 +98,11 @@ export const KEYWORDS = {
     "certificate unknown authority x509 blocked CORS policy",
   "reference/errors#a-call-times-out":
     "context deadline exceeded DEADLINE_EXCEEDED request timed out ETIMEDOUT rpc code Unavailable no leader changed",
-  "reference/errors#the-store-is-full": "mvcc NOSPACE ENOSPC no space left heap out memory",
+  "reference/errors#the-store-is-full":
+    "store holds bytes write needs quota mvcc NOSPACE ENOSPC no space left heap out memory",
   "reference/errors#a-request-is-rejected": "RESOURCE_EXHAUSTED message larger than max",
-  "reference/errors#locks-leases-and-jobs": "lease not found",
+  "reference/errors#locks-leases-and-jobs":
+    "lease not found job failed attempt worker crashed lost session",
   "reference/errors#a-server-does-not-start": "EADDRINUSE listen bind port",
   "reference/errors#cloudflare-workers": "Cannot perform I/O behalf different request",
   "reference/errors#browsers": "QuotaExceededError DOMException",

@@ -10,6 +10,8 @@ function processTerm(term) {
     "is it its me my of on or s should so t that the their them then there this to use want was " +
     "way we what when where which why will with would you your";
   if (common.split(" ").includes(word)) return null;
+  // A pasted error has addresses and sizes. Only the statuses of HTTP say something.
+  if (/^\d+$/.test(word) && !/^[45]\d\d$/.test(word)) return null;
   const usual = new Map([["postgres", "postgresql"], ["s3", "bucket"], [
     "db",
     "databas",
