@@ -125,10 +125,12 @@ export const NextResponse: MessageSchema<NextResponse> = /* @__PURE__ */ new Mes
 export interface WaitRequest extends QueueName {
   /** The worker's clock minus the server's. Unlike a time, it stays true for a late retry. */
   skewMs: number;
+  /** The worker's clock at the call. It corrects a skew that was measured against another server. */
+  nowMs: number;
 }
 export const WaitRequest: MessageSchema<WaitRequest> = /* @__PURE__ */ new MessageSchema<
   WaitRequest
->(() => ({ namespace: bytes(1), queue: bytes(2), skewMs: int64(3) }));
+>(() => ({ namespace: bytes(1), queue: bytes(2), skewMs: int64(3), nowMs: int64(4) }));
 
 /** The Jobs service. A server before release 0.7 responds with `UNIMPLEMENTED`. */
 export const JOBS = /* @__PURE__ */ service("kvorum.Jobs", "/v3/jobs", () => ({

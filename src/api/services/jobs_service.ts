@@ -93,7 +93,8 @@ export class JobsService {
       );
     this.#idle.set(name, idle);
     this.#waiterCount++;
-    await idle.wait(request.skewMs, context.signal).finally(() => this.#waiterCount--);
+    const skewMs = Math.max(request.skewMs, request.nowMs - this.#backend.clock.wallMs());
+    await idle.wait(skewMs, context.signal).finally(() => this.#waiterCount--);
     return { header: responseHeader(this.#backend, this.#backend.machine.store.revision) };
   }
 

@@ -22,11 +22,11 @@ function test(name, run) {
     /** The numbers of the waiters that have woken, and the errors of those that have failed. */
     const [woken, errors] = [[], []];
     const stops = [];
-    const addWaiters = (count, skewMs = 0) => {
+    const addWaiters = (count, skewMs = 0, nowMs = 0) => {
       for (let i = 0; i < count; i++) {
         const stop = new AbortController();
         const number = stops.push(stop);
-        const request = { namespace: new Uint8Array(), queue: encodeUtf8("q"), skewMs };
+        const request = { namespace: new Uint8Array(), queue: encodeUtf8("q"), skewMs, nowMs };
         services.jobs.wait(request, { ...INTERNAL_CONTEXT, signal: stop.signal })
           .then(() => woken.push(number), (error) => errors.push(error.message));
       }
@@ -102,6 +102,13 @@ test("a delayed job wakes one waiter when it is due by that waiter's clock", asy
   assertEquals([[...await pass(3_999)], await pass(1)], [[], [3]]);
   await take({ nowMs: clock.wallMs() + 1_000 });
   assertEquals([[...await pass(194_999)], await pass(1)], [[3], [3, 2]]);
+});
+
+test("a skew from a server whose clock is ahead delays no due job", async (fixture) => {
+  const { queue, clock, addWaiters, pass } = fixture;
+  await queue.enqueueJob("job", { delayMs: 5_000 });
+  addWaiters(1, -3_600_000, clock.wallMs());
+  assertEquals([[...await pass(4_999)], await pass(1)], [[], [1]]);
 });
 
 test("an abandoned job wakes one waiter", async ({ client, queue, lease, take, addWaiters, pass }) => {

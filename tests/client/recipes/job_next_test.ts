@@ -308,7 +308,12 @@ Deno.test("a worker uses Next through a namespace, but not through a cache", () 
 Deno.test("more calls of Wait than a connection carries do not block the client's other calls", () =>
   withNext(async ({ client }) => {
     const stop = new AbortController();
-    const request = () => ({ namespace: new Uint8Array(), queue: Uint8Array.of(113), skewMs: 0 });
+    const request = () => ({
+      namespace: new Uint8Array(),
+      queue: Uint8Array.of(113),
+      skewMs: 0,
+      nowMs: 0,
+    });
     const options = { signal: stop.signal, deadlineMs: Infinity };
     const waits = numbers(4_200).map(() =>
       client.call(JOBS.Wait, request, () => {}, options).catch(({ code }) => code)

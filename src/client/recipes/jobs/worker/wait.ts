@@ -20,12 +20,18 @@ export class JobWait implements IdleWatch {
   readonly #ended: Promise<void>;
 
   /** @param onRejected Called if the server does not let the worker wait. */
-  constructor(client: KvorumClient, request: WaitRequest, delayMs: number, onRejected: () => void) {
+  constructor(
+    client: KvorumClient,
+    request: Omit<WaitRequest, "nowMs">,
+    delayMs: number,
+    onRejected: () => void,
+  ) {
     const { signal } = this.#closed;
     this.#ended = (async () => {
       try {
         await pause(client.clock, delayMs, signal);
-        await client.call(JOBS.Wait, () => request, () => {}, { signal, deadlineMs: Infinity });
+        const timed = { ...request, nowMs: Math.floor(client.clock.wallMs()) };
+        await client.call(JOBS.Wait, () => timed, () => {}, { signal, deadlineMs: Infinity });
         this.sinceMs = client.clock.nowMs();
       } catch (error) {
         if (signal.aborted) return;
