@@ -3,6 +3,7 @@ import { assert, assertEquals, assertFalse, assertStringIncludes } from "@std/as
 import { spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { connect } from "../../src/client/mod.ts";
+import { ProcessTree } from "../../src/host/cli/process_tree.ts";
 import { listFromPs, listProcesses } from "../../src/host/runtime/process_table.ts";
 import { LocalMember } from "../support/local_member.ts";
 import { lacks } from "../support/programs.ts";
@@ -93,6 +94,47 @@ Deno.test("a cancelled lock is held until all processes of its program have exit
     assertEquals(await job.holder(), null);
     assertFalse(job.output.includes("continued"));
   }));
+});
+
+Deno.test("a signal to a lock's group stops a tool in another session, but no daemon", {
+  ignore: lacks("setsid"),
+}, async () => {
+  await using job = startJob(`
+    (setsid sh tool.sh daemon > /dev/null 2>&1 &)
+    setsid sh tool.sh child &
+    # The command lists the processes every second.
+    sleep 3
+    sh tool.sh last; true
+  `);
+  for (const tool of ["daemon", "child", "last"]) await job.pidOf(tool);
+  Deno.kill(-job.pid, "SIGTERM");
+  await job.untilWaiting();
+  assertEquals([job.read("child.signals"), job.read("daemon.signals")], ["TERM\n", ""]);
+  job.finish();
+  assertEquals(await job.code, 143);
+});
+
+Deno.test("ProcessTree finds a process whose parent starts it and exits during a listing", async () => {
+  for (let round = 0; round < 10; round++) {
+    const id = crypto.randomUUID();
+    const script = "exec 3<&0; sleep 0.05; (read line <&3) &";
+    await using child = new Deno.Command("sh", {
+      args: ["-c", script],
+      env: { MARK: id },
+      stdin: "piped",
+    }).spawn();
+    const root = { pid: child.pid, exitCode: null, signalCode: null };
+    child.status.then(({ code }) => root.exitCode = code);
+    const tree = new ProcessTree(root, `MARK=${id}`, AbortSignal.abort());
+    try {
+      while (root.exitCode === null) {
+        await tree.refresh();
+        assert(tree.pids.length > 0);
+      }
+    } finally {
+      await child.stdin.close();
+    }
+  }
 });
 
 Deno.test("a lost lock, or the death of a script, stops the script's children", async () => {

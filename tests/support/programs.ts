@@ -31,6 +31,7 @@ export const PROGRAMS = {
   python3: ["python3"],
   rsync: ["rsync"],
   script: ["script"],
+  setsid: ["setsid"],
   "systemd-analyze": ["systemd-analyze"],
   "systemd-notify": ["systemd-notify"],
   webkit: ["WebKitWebDriver"],

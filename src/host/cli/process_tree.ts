@@ -12,14 +12,18 @@ import { listProcesses, type ProcessEntry } from "../runtime/process_table.ts";
 export class ProcessTree {
   readonly #root: ChildProcess;
   readonly #mark: string;
+  readonly #ending: AbortSignal;
   #members: readonly ProcessEntry[] = [];
   #ownGroup = 0;
-  #isStopping = false;
 
-  /** @param mark Text that is in the environment of `root` and of no earlier process. */
-  constructor(root: ChildProcess, mark: string) {
+  /**
+   * @param mark Text that is in the environment of `root` and of no earlier process.
+   * @param ending Aborts when the program is cancelled, or `root` has exited.
+   */
+  constructor(root: ChildProcess, mark: string, ending: AbortSignal) {
     this.#root = root;
     this.#mark = mark;
+    this.#ending = ending;
   }
 
   /** The IDs of the processes that the last `refresh` found. */
@@ -30,11 +34,17 @@ export class ProcessTree {
   /**
    * Lists the processes again. An orphan is recognised by its environment, or from an earlier call
    * if that is cleared or unreadable. An orphan in another session is a daemon, and has left the
-   * program, unless `terminate` made it an orphan.
+   * program, unless the program's end made it an orphan.
    *
    * @throws {Error} if this system cannot list its processes
    */
   async refresh(): Promise<void> {
+    await this.#list();
+    // Safety: if a process starts another and exits during a listing, that shows neither of them.
+    if (this.#members.length === 0) await this.#list();
+  }
+
+  async #list(): Promise<void> {
     const all = await listProcesses(this.#mark);
     const own = all.find(({ pid }) => pid === process.pid);
     if (own === undefined) throw new Error("the list of processes is incomplete");
@@ -42,7 +52,7 @@ export class ProcessTree {
     const belongs = ({ pid, identity, isMarked, session }: ProcessEntry) => {
       if (pid === this.#root.pid && this.#isRootRunning) return true;
       if (session === own.session) return isMarked || known.has(identity);
-      return this.#isStopping && known.has(identity);
+      return this.#ending.aborted && known.has(identity);
     };
     const members = new Set(all.filter(belongs));
     const childrenOf = Map.groupBy(all, ({ parent }) => parent);
@@ -61,7 +71,6 @@ export class ProcessTree {
    * @param groupSignal The signal that this process's whole group has received, if any.
    */
   terminate(groupSignal: string | null): void {
-    this.#isStopping = true;
     const wasSignalled = ({ group, ignoresInterrupt }: ProcessEntry) =>
       group === this.#ownGroup &&
       (groupSignal === "SIGTERM" || groupSignal === "SIGINT" && !ignoresInterrupt);

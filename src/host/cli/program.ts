@@ -45,8 +45,9 @@ export async function runProgram(
   child.on("exit", () => ended.abort());
   exited.catch(() => ended.abort());
 
-  const tree = new ProcessTree(child, `${RUN_VARIABLE}=${runId}`);
-  await track(tree, AbortSignal.any([signal, ended.signal]));
+  const ending = AbortSignal.any([signal, ended.signal]);
+  const tree = new ProcessTree(child, `${RUN_VARIABLE}=${runId}`, ending);
+  await track(tree, ending);
   const groupSignal = await endWitness();
   if (child.pid !== undefined && (signal.aborted || groupSignal || child.signalCode)) {
     // A second interrupt exits at once. The lock then expires, so no process may remain.
