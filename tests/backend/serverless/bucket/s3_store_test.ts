@@ -74,9 +74,26 @@ Deno.test("a store works in a bucket whose Object Lock requires a checksum", asy
   await using server = new FakeS3();
   server.intercept = ({ method, headers, body }) => {
     const isChecked = headers.get("content-md5") === md5Of(body, "base64");
-    if (method === "PUT" && !isChecked) return s3Error(400, "InvalidRequest");
+    const xml = "<Error><Code>InvalidRequest</Code><Message>Needs Content-MD5</Message></Error>";
+    if (method === "PUT" && !isChecked) return new Response(xml, { status: 400 });
   };
   assertEquals(await writeTwice(server), 2);
+});
+
+Deno.test("a store sends an ordinary bucket only the headers that 0.6.0's CORS rules allow", async () => {
+  await using server = new FakeS3();
+  const names = new Set();
+  server.intercept = ({ headers }) => headers.forEach((_, name) => names.add(name));
+  await writeTwice(server);
+  const addedByFetch = /^(accept.*|cache-control|content-length|host|pragma|user-agent)$/;
+  assertEquals([...names].filter((name) => !addedByFetch.test(name)).sort(), [
+    "authorization",
+    "content-type",
+    "if-match",
+    "if-none-match",
+    "x-amz-content-sha256",
+    "x-amz-date",
+  ]);
 });
 
 Deno.test("a store sends the encryption headers that a bucket's policy requires", async () => {

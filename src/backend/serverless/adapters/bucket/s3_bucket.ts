@@ -31,6 +31,8 @@ export class S3Bucket implements Bucket {
   #hasResponded = false;
   /** How the server wants the ETag in `If-Match`, once a write has shown it. */
   #etagForm: EtagForm | null = null;
+  /** Whether the server has demanded a checksum. A page's CORS rule may not allow its header. */
+  #needsChecksum = false;
 
   /** @param folder Follows the prefix of the settings. */
   constructor(settings: S3Settings, folder: string) {
@@ -79,13 +81,17 @@ export class S3Bucket implements Bucket {
       ...this.#settings.writeHeaders,
       "content-type": CONTENT_TYPE,
       // Object Lock requires a checksum, and this is the only kind that every server knows.
-      "content-md5": btoa(latin1(md5(body))),
+      ...(this.#needsChecksum && { "content-md5": btoa(latin1(md5(body))) }),
     };
     if (condition === null) headers["if-none-match"] = "*";
     else if (condition !== undefined) headers["if-match"] = condition;
     const response = await this.#send({ method: "PUT", path: this.#prefix + key, headers, body });
     const { status, code, isSuccess, etag } = response;
     if (isSuccess && etag !== "") return etag;
+    if (status === 400 && !headers["content-md5"] && /md5/i.test(decodeUtf8(response.bytes))) {
+      this.#needsChecksum = true;
+      return await this.#put(key, body, condition);
+    }
     // A failed condition gives 412, or 304 on some servers, or 404 if `If-Match` finds no object.
     if (condition !== undefined && (status === 412 || status === 304)) return null;
     if (typeof condition === "string" && code === "NoSuchKey") return null;
