@@ -45,8 +45,10 @@ function simulate(
         const prng = deployment.world.prng.fork("paged");
         using storage = new SimStorage(prng);
         const policy = { isDefault: isPaged, converts: false, cacheBytes: CACHE_BYTES };
-        const host = new SimHost(deployment.world, storage, findings, policy, {});
-        const { store } = await deployment.open({ retainedRevisions: Infinity });
+        // A conversion shows in the feature level only if the store starts below the paged one.
+        const options = isPaged ? {} : { featureLevel: 3 };
+        const host = new SimHost(deployment.world, storage, findings, policy, options);
+        const { store } = await deployment.open({ ...options, retainedRevisions: Infinity });
         const pair = new SimPair(host, store.client);
         const workload = new SimWorkload(pair, prng, (ms) => deployment.sleep(ms));
         await workload.fill();
