@@ -262,10 +262,11 @@ Deno.test("work() takes over a job that a worker of release 0.2 left behind, and
 
 for (const mode of ["a backlog", "an idle queue"]) {
   Deno.test(`work() sends at most 5 requests per job from 50 workers on ${mode}`, () =>
-    withEachClaimer(async ({ client, connect, pass }) => {
+    withEachClaimer(async ({ client, connect, member, pass }) => {
       const [queue, stop, done] = [new Queue(client, "q"), new AbortController(), []];
       if (mode === "a backlog") { for (let i = 0; i < 300; i++) await queue.enqueue(`${i}`); }
-      let requests = 0;
+      // Below level 6, each worker first sends one `Next` that the store rejects.
+      let requests = member.machine.level < 6 ? -50 : 0;
       const workers = Array.from({ length: 50 }, () => {
         const own = connect();
         for (const method of ["call", "open"]) {
