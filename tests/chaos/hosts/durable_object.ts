@@ -14,7 +14,7 @@ const ROLLBACKS = 10;
 class RunningObject implements RunningHost {
   readonly workerd: Workerd;
   readonly links: readonly ProxyLink[];
-  readonly transactions = { started: 0, pending: 0 };
+  readonly transactions = { started: 0, pending: 0, restUntilMs: 0 };
   #routeCount = 0;
 
   constructor(workerd: Workerd) {
@@ -51,7 +51,9 @@ class RunningObject implements RunningHost {
   takeProblems(): string[] {
     const { log } = this.workerd;
     this.workerd.log = "";
-    return [...new Set(log.match(/kvorum: .*/g))];
+    // The workloads leave a job in that queue on purpose, which a run of five minutes reports.
+    return [...new Set(log.match(/kvorum: .*/g))]
+      .filter((line) => !line.includes('jobs have waited in the queue "load/jobs/other"'));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

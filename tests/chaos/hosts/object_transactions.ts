@@ -27,11 +27,19 @@ const ROLLBACKS = [
 const TIMEOUT_MS_MAX = 60_000;
 /** Each transaction replays the log since the last checkpoint, so more would starve the workloads. */
 const PENDING_MAX = 2;
+/**
+ * A transaction blocks its object. After one, calls stay outside for this many times as long as it
+ * took, so that on a busy machine too the object has time to renew leases of three seconds.
+ */
+const REST_FACTOR = 2;
+const REST_MS_MAX = 2_000;
 
 /** The calls in transactions, of all clients of one object. */
 export interface TransactionCounts {
   started: number;
   pending: number;
+  /** No transaction starts before this time. */
+  restUntilMs: number;
 }
 
 /**
@@ -61,13 +69,15 @@ export class TransactionTransport implements ClientTransport {
     const callOutside = () => this.#outside.call(method, request, toResult, options);
     const isRefused = method.waits || /Compact|Defragment/.test(method.name);
     const isConnected = this.#link.trouble === null && this.status.state === "connected";
-    if (isRefused || !isConnected || this.#counts.pending >= PENDING_MAX) {
-      return await callOutside();
-    }
+    const startMs = performance.now();
+    const isBusy = this.#counts.pending >= PENDING_MAX || startMs < this.#counts.restUntilMs;
+    if (isRefused || !isConnected || isBusy) return await callOutside();
     options.signal?.throwIfAborted();
     this.#counts.pending++;
     const [outcome] = await Promise.allSettled([this.#relay(method, request, options)]);
     this.#counts.pending--;
+    const endMs = performance.now();
+    this.#counts.restUntilMs = endMs + Math.min(REST_MS_MAX, REST_FACTOR * (endMs - startMs));
     options.signal?.throwIfAborted();
     if (outcome.status === "rejected") {
       if (method.retry === "always") return await callOutside();
