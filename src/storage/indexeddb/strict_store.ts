@@ -1,6 +1,7 @@
 import { promisifyRequest, type UseStore } from "idb-keyval";
 import { StorageError } from "../errors.ts";
-import { canCommitEarly, commitEarly } from "../web/early_commit.ts";
+import { canCommitEarly, commitEarly, isWebKitWorker } from "../web/early_commit.ts";
+import { TransactionQueue } from "../web/transaction_queue.ts";
 import { explainWebError } from "../web/web_error.ts";
 
 const OBJECT_STORE = "kvorum";
@@ -16,6 +17,7 @@ export class StrictStore {
   readonly isNew: boolean;
   readonly #description: string;
   readonly #database: IDBDatabase;
+  readonly #queue = new TransactionQueue();
   #isGone = false;
   #canCommitEarly = false;
 
@@ -51,15 +53,29 @@ export class StrictStore {
   }
 
   /** The custom store argument for idb-keyval's functions. */
-  readonly use: UseStore = async (mode, callback) => {
+  readonly use: UseStore = (mode, callback) =>
+    this.#queue.run(() => this.#transact(mode, callback));
+
+  /** Closes the database. */
+  close(): void {
+    this.#queue.close(this.#database);
+  }
+
+  async #transact<T>(
+    mode: IDBTransactionMode,
+    callback: (store: IDBObjectStore) => T | PromiseLike<T>,
+  ): Promise<T> {
     if (this.#isGone) {
       throw new StorageError(
         `Cannot use ${this.#description}: it has been deleted, or upgraded by another tab. ` +
           "Replace this member with an empty one",
       );
     }
+    let ended: Promise<unknown> | null = null;
     try {
       const transaction = this.#database.transaction(OBJECT_STORE, mode, { durability: "strict" });
+      // A read has its result before its transaction ends, which is too early for the queue.
+      if (isWebKitWorker()) ended = endOf(transaction);
       const done = callback(transaction.objectStore(OBJECT_STORE));
       // An explicit commit completes without this thread, so a tab that is frozen now blocks no
       // other. idb-keyval has already made all its requests.
@@ -67,11 +83,16 @@ export class StrictStore {
       return await done;
     } catch (error) {
       throw explainWebError(error, this.#description);
+    } finally {
+      if (ended !== null) await ended;
     }
-  };
-
-  /** Closes the database. */
-  close(): void {
-    this.#database.close();
   }
+}
+
+/** Resolves when a transaction has completed or aborted. It leaves `oncomplete` to idb-keyval. */
+function endOf(transaction: IDBTransaction): Promise<unknown> {
+  return new Promise((resolve) => {
+    transaction.addEventListener("complete", resolve);
+    transaction.addEventListener("abort", resolve);
+  });
 }

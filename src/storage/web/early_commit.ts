@@ -22,8 +22,12 @@ const PROBE_KEY = ["probe"];
  * Ref: WebKit bug 324094.
  */
 export function commitEarly(transaction: IDBTransaction): void {
-  const isWebKit = /AppleWebKit\/(?!.*Chrome\/)/.test(navigator.userAgent);
-  if (!isWebKit || typeof document !== "undefined") transaction.commit();
+  if (!isWebKitWorker()) transaction.commit();
+}
+
+/** Whether this code runs in a worker of WebKit. */
+export function isWebKitWorker(): boolean {
+  return typeof document === "undefined" && /AppleWebKit\/(?!.*Chrome\/)/.test(navigator.userAgent);
 }
 
 /**

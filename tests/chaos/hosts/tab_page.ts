@@ -11,6 +11,9 @@ import { ALL_CALLS } from "../../../src/proto/all_calls.ts";
 import { decodeBase64, encodeBase64 } from "../../../src/proto/base64.ts";
 import { decode, encodeToBytes } from "../../../src/proto/codec.ts";
 
+/** Long enough for a heavily loaded machine. */
+const BLOCKED_MS = 60_000;
+
 const parameters = new URLSearchParams(location.search);
 let socket;
 const send = (message) =>
@@ -98,6 +101,14 @@ function deleteDatabase(name) {
   return promisifyRequest(indexedDB.deleteDatabase(name));
 }
 
+/** Rejects with the name of an IndexedDB request that the browser does not finish. */
+function unlessBlocked(what, request) {
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(() => reject(new Error(`${what} is blocked`)), BLOCKED_MS);
+    request.then(resolve, reject).finally(() => clearTimeout(timer));
+  });
+}
+
 const COMMANDS = {
   relay,
   cancel: ({ id }) => cancels.get(id)?.(),
@@ -138,10 +149,14 @@ const COMMANDS = {
     }),
   /** Resolves when every database has completed a write transaction. */
   async useDatabases() {
-    for (const { name } of await indexedDB.databases()) {
-      const database = await promisifyRequest(indexedDB.open(name));
+    for (const { name } of await unlessBlocked("listing the databases", indexedDB.databases())) {
+      const opening = promisifyRequest(indexedDB.open(name));
+      const database = await unlessBlocked(`opening "${name}"`, opening);
       const tables = [...database.objectStoreNames];
-      if (tables.length > 0) await promisifyRequest(database.transaction(tables, "readwrite"));
+      if (tables.length > 0) {
+        const writing = promisifyRequest(database.transaction(tables, "readwrite"));
+        await unlessBlocked(`a transaction on "${name}"`, writing);
+      }
       database.close();
     }
   },

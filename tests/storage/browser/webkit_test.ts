@@ -1,8 +1,9 @@
 import { assertEquals } from "@std/assert";
-import { bundle } from "../../host/browser/site.ts";
+import { bundle, Site } from "../../host/browser/site.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 import { until } from "../../support/until.ts";
 import { lacks } from "../../support/programs.ts";
+import { WebKit } from "../../support/webkit.ts";
 
 const PAGE = `<!doctype html><script type="module">
   const worker = new Worker("/worker.js", { type: "module" });
@@ -48,5 +49,23 @@ Deno.test(
     }).spawn();
     await until(() => results.length > 0);
     assertEquals(results, [{ response: null }]);
+  },
+);
+
+// A reload that ends a worker with two open transactions blocks their database (WebKit bug 324094).
+Deno.test(
+  "a worker has one IndexedDB transaction open at a time in WebKit",
+  { ignore: lacks("webkit", "xvfb") },
+  async () => {
+    const scripts = { "/worker.js": new URL("overlap_worker.ts", import.meta.url) };
+    await using site = await Site.open(scripts, "<!doctype html>");
+    await using webKit = await WebKit.start();
+    const tab = await webKit.open(site.url);
+    const report = await tab.evaluate(`new Promise((resolve, reject) => {
+      const worker = globalThis.worker = new Worker("/worker.js", { type: "module" });
+      worker.onmessage = ({ data }) => resolve(data);
+      worker.onerror = ({ message }) => reject(message);
+    })`);
+    assertEquals(report, { openCountMax: 1, values: ["copy", "log"] });
   },
 );

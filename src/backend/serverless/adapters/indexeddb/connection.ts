@@ -10,6 +10,7 @@ import {
   completionOf,
   isConflict,
 } from "../../../../storage/web/early_commit.ts";
+import { TransactionQueue } from "../../../../storage/web/transaction_queue.ts";
 import { closedError, DatabaseRejectedError, StoreDataError } from "../../errors.ts";
 import { EXISTED_MS, ID } from "./head_keys.ts";
 
@@ -38,6 +39,7 @@ export class Connection {
   /** Called when the browser or another tab has ended the connection. */
   onEnd: () => void = () => {};
   readonly #name: string;
+  readonly #queue = new TransactionQueue();
   #database: IDBDatabase | null = null;
   #opening: Promise<IDBDatabase> | null = null;
   #id: unknown = null;
@@ -101,7 +103,7 @@ export class Connection {
     if (this.#failure !== null) throw this.#failure;
     const database = this.#database ?? await this.#connect();
     try {
-      return await work(database);
+      return await this.#queue.run(() => work(database));
     } catch (error) {
       if (isNamed(error, "QuotaExceededError")) {
         throw new DatabaseRejectedError("the site's storage quota is exceeded", { cause: error });
@@ -113,7 +115,7 @@ export class Connection {
   }
 
   #drop(database: IDBDatabase | null): void {
-    database?.close();
+    if (database !== null) this.#queue.close(database);
     if (this.#database === database) this.#database = null;
   }
 
