@@ -13,7 +13,7 @@ import {
 import { reasonOf } from "../../../base/command_error.ts";
 import { PLATFORM_CLOCK as clock } from "../../../platform/clock.ts";
 import { PLATFORM_PRNG as prng } from "../../../platform/prng.ts";
-import { RUNTIME } from "../../runtime/runtime.ts";
+import { fetchTrusting } from "../../runtime/trusting_fetch.ts";
 
 const ADVICE = {
   expiredKeys:
@@ -59,13 +59,4 @@ async function readAuthorities(): Promise<string[] | null> {
     process.stderr.write(`kvorum: Ignoring AWS_CA_BUNDLE ${path}: ${reasonOf(error)}\n`);
     return null;
   }
-}
-
-/** No option of `fetch` is common to the runtimes, and Node.js has only a setting of the process. */
-function fetchTrusting(ca: string[]): S3Settings["fetch"] {
-  if (RUNTIME === "node") Reflect.get(tls, "setDefaultCACertificates")?.(ca);
-  const options = RUNTIME === "deno"
-    ? { client: Deno.createHttpClient({ caCerts: ca }) }
-    : { tls: { ca } };
-  return (url, init) => fetch(url, { ...init, ...options });
 }
