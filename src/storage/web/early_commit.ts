@@ -9,6 +9,7 @@
  *
  * Ref: Indexed Database API 3.0, "asynchronously execute a request", which requires the abort.
  */
+import { isCached, listen } from "../../platform/page_events.ts";
 
 /** No other record has this key. */
 const PROBE_KEY = ["probe"];
@@ -45,16 +46,27 @@ export async function canCommitEarly(database: IDBDatabase, table: string): Prom
   return await completionOf(transaction).then(() => false, isConflict);
 }
 
-/** Resolves when a transaction has completed, and rejects with the cause if it was undone. */
+/**
+ * Resolves when a transaction has completed, and rejects with the cause if it was or may have been
+ * undone.
+ *
+ * Safety: WebKit can undo the transaction of a page that enters the back/forward cache, and report it
+ * as complete when the page returns. The outcome is then unknown, which is never a conflict.
+ */
 export function completionOf(transaction: IDBTransaction): Promise<void> {
-  return new Promise((resolve, reject) => {
+  let wasSuspended = false;
+  const showing = listen("pageshow", (event) => wasSuspended ||= isCached(event));
+  return new Promise<void>((resolve, reject) => {
     // After `commit()`, WebKit reports the cause only on the request.
     let firstError: DOMException | null = null;
     transaction.onerror = ({ target }) => firstError ??= (target as IDBRequest).error;
-    transaction.oncomplete = () => resolve();
+    transaction.oncomplete = () => {
+      if (firstError === null && !wasSuspended) return resolve();
+      reject(new Error("the browser may have undone the transaction", { cause: firstError }));
+    };
     transaction.onabort = () =>
       reject(transaction.error ?? firstError ?? new Error("the transaction aborted"));
-  });
+  }).finally(() => showing.stop());
 }
 
 /** Whether a transaction was undone because an `add` found its key. */

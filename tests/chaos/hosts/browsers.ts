@@ -229,7 +229,11 @@ function backAndForward(engine: Engine): Fault<Tabs> {
     const [first, second] = host.tabs;
     // Either tab may run the replica's worker.
     const trips = [[first, second, false], [first, second, true], [second, first, false]] as const;
-    for (const [tab, other, pressesForward] of trips) {
+    // Few trips leave during a write, which WebKit can undo.
+    const repeats = engine === WEBKIT && host.cluster === null ? 10 : 1;
+    for (
+      const [tab, other, pressesForward] of Array.from({ length: repeats }, () => trips).flat()
+    ) {
       const transport = new TabTransport(other);
       await using client = kvorum.connect([], { transport, deadlineMs: 60_000 });
       await tab.run({ command: "hold", name: "left", ttlSeconds: 3 });

@@ -108,3 +108,49 @@ Deno.test("indexedDbDatabase() loses no write when Firefox's storage is full", {
   assertMatch(failure, /storage quota is exceeded/);
   assertEquals(stored, acknowledged);
 });
+
+// WebKit does this now and then to a page that enters the back/forward cache during a write.
+for (const { name, ignore, start } of ENGINES) {
+  Deno.test(
+    `a put survives an undone transaction that completes in ${name}`,
+    { ignore },
+    async (t) => {
+      await using site = await serveSite();
+      await using browser = await start();
+      const tab = await browser.open(site.url);
+      for (const sign of ["a failed request", "a return from the cache"]) {
+        await t.step(
+          `after ${sign}`,
+          async () => {
+            const stored = await inPage(
+              tab,
+              `await open("${sign.replaceAll(" ", "-")}");
+          const { add } = IDBObjectStore.prototype;
+          IDBObjectStore.prototype.add = function (...values) {
+            if (this.name !== "log") return add.apply(this, values);
+            IDBObjectStore.prototype.add = add;
+            const { transaction } = this;
+            transaction.commit = () => {};
+            queueMicrotask(() => {
+              transaction.onabort = transaction.oncomplete;
+              transaction.abort();
+              if (${sign === "a failed request"}) return;
+              transaction.onerror = null;
+              dispatchEvent(new PageTransitionEvent("pageshow", { persisted: true }));
+            });
+            return add.apply(this, values);
+          };
+          await client.put("key", "acknowledged");
+          await store.close();
+          await open("${sign.replaceAll(" ", "-")}");
+          const entry = await client.get("key");
+          await store.close();
+          return entry && [entry.text(), Number(entry.version)];`,
+            );
+            assertEquals(stored, ["acknowledged", 1]);
+          },
+        );
+      }
+    },
+  );
+}
