@@ -11,7 +11,7 @@ import {
 } from "../../proto/request_identity.ts";
 import { atLeast } from "../arguments.ts";
 import { ConnectionStatus, describeFailure } from "./connection_status.ts";
-import { isBusy, isLoginExpired, KvorumError, outcomeUnknown } from "../errors.ts";
+import { closedError, isBusy, isLoginExpired, KvorumError } from "../errors.ts";
 import { errorFromJson, type JsonError, JsonLineStream } from "./json_line_stream.ts";
 import { type Credentials, LOGIN, loginOf } from "./login.ts";
 import { awaitsEvent } from "./pending_call.ts";
@@ -21,13 +21,11 @@ import type { Rpc } from "../../proto/rpc.ts";
 import { WATCH, WATCH_HEARTBEAT_MS, WATCH_HEARTBEAT_PARAMETER } from "../../proto/watch.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { PLATFORM_PRNG } from "../../platform/prng.ts";
-import { pause } from "../pause.ts";
-import { linkSignals } from "../signals.ts";
-import { type Attempts, noResponseError, RetryPolicy } from "./retry_policy.ts";
+import { linkSignals, withSignals } from "../signals.ts";
+import { abandon, type Call, RetryLoop } from "./retry_loop.ts";
+import { RetryPolicy } from "./retry_policy.ts";
 import { SharedToken } from "./shared_token.ts";
 import type { CallOptions, ClientStream, ClientTransport } from "./transport.ts";
-import { WriteAge } from "./write_age.ts";
-import { WriteWindow } from "./write_window.ts";
 import { LOGIN_TIMEOUT_MS } from "../limits.ts";
 
 /** The default time that a server has to respond before the client fails over. */
@@ -41,6 +39,16 @@ const UNAUTHORIZED = 401;
 const CONNECTIONS_ADVICE =
   "check the network, and that all tabs together have at most five watches " +
   "and live views, the browser's limit over HTTP/1.1";
+
+/** A unary request, and what its attempts have shown. */
+interface JsonRequest {
+  readonly path: string;
+  readonly body: string;
+  readonly options: CallOptions;
+  lastError: KvorumError;
+  /** Whether it is a write that a failed attempt may have applied. */
+  mayBeApplied: boolean;
+}
 
 /** Options of a {@linkcode FetchTransport}. */
 export interface FetchTransportOptions extends Credentials {
@@ -104,9 +112,7 @@ export class FetchTransport implements ClientTransport {
    * module loads.
    */
   #client = 0n;
-  readonly #writes = new WriteWindow();
-  /** Writes that wait for the write window to advance. */
-  #waiting: (() => void)[] = [];
+  readonly #loop: RetryLoop<JsonRequest, object>;
   readonly #closing = new AbortController();
   readonly #token: SharedToken | null;
   /** Keeps each request alive. Why: Node.js links a signal to a request only weakly. */
@@ -136,6 +142,16 @@ export class FetchTransport implements ClientTransport {
       new SharedToken(this.#clock, this.#policy, login, (request) => this.#logIn(request));
     this.status = new ConnectionStatus(this.#clock);
     this.#prng = options.prng ?? PLATFORM_PRNG;
+    this.#loop = new RetryLoop(this.#clock, this.#policy, {
+      keepsOrder: false,
+      send: (calls) => calls.forEach((call) => this.#attempt(call)),
+      expire(call) {
+        // An attempt has its own timeout, after which the client fails over.
+        if (!call.needsSequence || call.sequence !== 0) return;
+        const message = "too many writes are waiting for a response";
+        abandon(call, new KvorumError("DEADLINE_EXCEEDED", message));
+      },
+    });
   }
 
   /**
@@ -155,39 +171,18 @@ export class FetchTransport implements ClientTransport {
     if (awaitsEvent(method)) {
       throw new KvorumError("UNIMPLEMENTED", `${method.name} requires a WebSocket`);
     }
-    const { relayed } = options;
-    rejectRelayedUser(relayed);
-    const deadlineAtMs = this.#clock.nowMs() + options.deadlineMs;
-    const isOwnWrite = method.retry === "identified" && relayed === undefined;
-    const sequence = isOwnWrite ? await this.#nextSequence(deadlineAtMs, options.signal) : 0;
-    try {
-      const body = toJson(method.request, request);
-      const own = sequence === 0 ? null : { client: this.#client ||= this.#prng.id(), sequence };
-      const identity = relayed ?? own;
-      const headers: Record<string, string> = identity === null
-        ? {}
-        : { [REQUEST_IDENTITY_HEADER]: formatRequestIdentity(identity) };
-      const call = { method, deadlineAtMs, wasSent: false, failures: 0 };
-      const age = new WriteAge(this.#clock, relayed?.ageMs);
-      const send = (signal: AbortSignal) => {
-        const ageMs = identity === null ? 0 : age.nextAttemptMs();
-        const query = ageMs === 0 ? "" : `?${REQUEST_AGE_PARAMETER}=${ageMs}`;
-        return this.#send(method.path + query, body, headers, signal);
-      };
-      // A call that cannot be retried gets the whole deadline; a large one gets time to upload.
-      const attemptMs = method.retry === "never"
-        ? Infinity
-        : this.#attemptMs + 1_000 * Math.floor(body.length / 1_000 / SLOW_BYTES_PER_MS);
-      const result = await this.#retry(call, send, attemptMs, options.signal);
-      const response: A & { header?: ResponseHeader } = fromJson(method.response, result);
-      this.status.servedBy(response.header?.clusterId ?? 0n);
-      return toResult(response);
-    } finally {
-      if (sequence !== 0) {
-        this.#writes.settle(sequence);
-        for (const resume of this.#waiting.splice(0)) resume();
-      }
-    }
+    rejectRelayedUser(options.relayed);
+    const body = toJson(method.request, request);
+    const lastError = new KvorumError("DEADLINE_EXCEEDED", "no response before the deadline");
+    const json = { path: method.path, body, options, lastError, mayBeApplied: false };
+    // Why: the calls that share a signal must share one listener.
+    const result = await withSignals(
+      [options.signal],
+      (signal) => this.#loop.run(method, json, { ...options, signal }),
+    );
+    const response: A & { header?: ResponseHeader } = fromJson(method.response, result);
+    this.status.servedBy(response.header?.clusterId ?? 0n);
+    return toResult(response);
   }
 
   /**
@@ -232,57 +227,61 @@ export class FetchTransport implements ClientTransport {
 
   /** Closes the transport and fails all pending calls. */
   close(): Promise<void> {
-    this.#closing.abort(new KvorumError("CANCELLED", "the client is closed"));
+    this.#loop.close();
+    this.#closing.abort(closedError());
     this.status.closed();
     return Promise.resolve();
   }
 
-  async #nextSequence(deadlineAtMs: number, signal: AbortSignal | undefined): Promise<number> {
-    for (;;) {
-      const sequence = this.#writes.begin();
-      if (sequence !== 0) return sequence;
-      const leftMs = deadlineAtMs - this.#clock.nowMs();
-      if (leftMs <= 0) {
-        throw new KvorumError("DEADLINE_EXCEEDED", "too many writes are waiting for a response");
+  /** Makes one attempt. It never rejects: a failure goes to the call. */
+  async #attempt(call: Call<JsonRequest, object>): Promise<void> {
+    const { request, method } = call;
+    const { signal } = request.options;
+    const leftMs = call.deadlineAtMs - this.#clock.nowMs();
+    if (leftMs <= 0) return abandon(call, request.lastError);
+    const endpoint = this.#current;
+    call.wasSent = true;
+    try {
+      if (request.mayBeApplied && !this.#deduplicates) {
+        if (await this.#probe(Math.min(leftMs, this.#attemptMs), signal)) {
+          return this.#attempt(call);
+        }
+        const { code, message } = request.lastError;
+        throw new KvorumError(code, `${message}; the server cannot deduplicate a retry`);
       }
-      await this.#pause(leftMs, signal, this.#waiting);
+      // A call that cannot be retried gets the whole deadline; a large one gets time to upload.
+      const attemptMs = method.retry === "never"
+        ? Infinity
+        : this.#attemptMs + 1_000 * Math.floor(request.body.length / 1_000 / SLOW_BYTES_PER_MS);
+      const send = (signal: AbortSignal) => this.#sendCall(call, signal);
+      const result = await this.#exchange(send, Math.min(leftMs, attemptMs), signal);
+      call.resolve(resultOf(result, this.#token !== null));
+    } catch (error) {
+      if (!(error instanceof KvorumError)) return call.reject(error);
+      if (request.mayBeApplied && !this.#deduplicates && !error.retryable) {
+        return abandon(call, error);
+      }
+      request.lastError = error;
+      request.mayBeApplied ||= method.retry === "identified" && !isBusy(error) &&
+        !isLoginExpired(error);
+      this.#failOver(endpoint, error);
+      this.#loop.retryOrFail(call, error);
     }
   }
 
-  /** Sends a request until it succeeds or the retry policy gives up. */
-  async #retry(
-    call: Attempts,
-    send: (signal: AbortSignal) => Promise<Response>,
-    attemptMs: number,
-    signal: AbortSignal | undefined,
-  ): Promise<object> {
-    let mayBeApplied = false;
-    for (let last = new KvorumError("DEADLINE_EXCEEDED", "no response before the deadline");;) {
-      const leftMs = call.deadlineAtMs - this.#clock.nowMs();
-      if (leftMs <= 0) throw noResponseError(call, last);
-      const endpoint = this.#current;
-      call.wasSent = true;
-      try {
-        if (mayBeApplied && !this.#deduplicates) {
-          if (await this.#probe(Math.min(leftMs, this.#attemptMs), signal)) continue;
-          throw new KvorumError(
-            last.code,
-            `${last.message}; the server cannot deduplicate a retry`,
-          );
-        }
-        const result = await this.#exchange(send, Math.min(leftMs, attemptMs), signal);
-        return resultOf(result, this.#token !== null);
-      } catch (error) {
-        if (!(error instanceof KvorumError)) throw error;
-        if (mayBeApplied && !this.#deduplicates && !error.retryable) throw outcomeUnknown(error);
-        last = error;
-      }
-      mayBeApplied ||= call.method.retry === "identified" && !isBusy(last) && !isLoginExpired(last);
-      this.#failOver(endpoint, last);
-      const next = this.#policy.afterFailure(call, last);
-      if (typeof next !== "number") throw next;
-      await this.#pause(next - this.#clock.nowMs(), signal);
-    }
+  /** Sends a call's request. A write carries its identity, and its age if it is a retry. */
+  #sendCall(
+    { request, sequence, age }: Call<JsonRequest, object>,
+    signal: AbortSignal,
+  ): Promise<Response> {
+    const { path, body, options } = request;
+    const own = sequence === 0 ? null : { client: this.#client ||= this.#prng.id(), sequence };
+    const identity = options.relayed ?? own;
+    if (identity === null) return this.#send(path, body, {}, signal);
+    const ageMs = age.nextAttemptMs();
+    const query = ageMs === 0 ? "" : `?${REQUEST_AGE_PARAMETER}=${ageMs}`;
+    const headers = { [REQUEST_IDENTITY_HEADER]: formatRequestIdentity(identity) };
+    return this.#send(path + query, body, headers, signal);
   }
 
   /**
@@ -384,15 +383,6 @@ export class FetchTransport implements ClientTransport {
     if (!isResponse || this.#policy.failsOver(error)) {
       this.#current = (endpoint + 1) % this.#bases.length;
     }
-  }
-
-  /** Waits for some time. A function added to `waiting` ends the wait early. */
-  async #pause(durationMs: number, signal?: AbortSignal, waiting?: (() => void)[]): Promise<void> {
-    const linked = linkSignals(this.#closing.signal, signal);
-    waiting?.push(linked.abort);
-    await pause(this.#clock, durationMs, linked.signal).finally(linked.release);
-    this.#closing.signal.throwIfAborted();
-    signal?.throwIfAborted();
   }
 }
 

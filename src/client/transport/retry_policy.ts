@@ -1,5 +1,5 @@
 /**
- * When a client retries a call, fails over to another endpoint and logs in again. Both transports
+ * When a client retries a call, fails over to another endpoint and logs in again. All transports
  * follow these rules.
  */
 import { backoffMs } from "../../base/backoff.ts";

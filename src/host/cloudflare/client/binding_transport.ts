@@ -1,5 +1,5 @@
 import { assert } from "../../../base/assert.ts";
-import type { Clock, Stoppable } from "../../../base/clock.ts";
+import type { Clock } from "../../../base/clock.ts";
 import { REQUEST_BYTES_MAX } from "../../../base/limits.ts";
 import type { Prng } from "../../../base/prng.ts";
 import { closedError, errorFromStatus, KvorumError } from "../../../client/errors.ts";
@@ -7,18 +7,13 @@ import { RESPONSE_TIMEOUT_MS } from "../../../client/limits.ts";
 import { ConnectionStatus } from "../../../client/transport/connection_status.ts";
 import { Endpoints } from "../../../client/transport/endpoints.ts";
 import { MultiplexTransport } from "../../../client/transport/multiplex_transport.ts";
-import {
-  type Attempts,
-  noResponseError,
-  RetryPolicy,
-} from "../../../client/transport/retry_policy.ts";
+import { abandon, type Call, RetryLoop } from "../../../client/transport/retry_loop.ts";
+import { RetryPolicy } from "../../../client/transport/retry_policy.ts";
 import type {
   CallOptions,
   ClientStream,
   ClientTransport,
 } from "../../../client/transport/transport.ts";
-import { WriteAge } from "../../../client/transport/write_age.ts";
-import { WriteWindow } from "../../../client/transport/write_window.ts";
 import { decode, encodeToBytes } from "../../../proto/codec.ts";
 import type { ResponseHeader } from "../../../proto/header.ts";
 import type { Rpc } from "../../../proto/rpc.ts";
@@ -31,17 +26,13 @@ const ADDRESS = "endpoint 1";
 /** A batch grows to this size, far below the 32 MiB of an RPC message. A larger call travels alone. */
 const BATCH_BYTES_MAX = 1_048_576;
 
-/** A call that has not ended. */
-interface Call extends Attempts {
-  readonly method: Rpc;
-  readonly request: Uint8Array;
-  /** Zero for a read, and for a write until it is first sent. */
-  sequence: number;
-  readonly age: WriteAge;
-  retryTimer: Stoppable | null;
-  /** Ends the call. It has no effect on a call that has ended. */
-  end(result: Uint8Array | { readonly error: unknown }): void;
+/** A request and the number of its method. */
+interface EncodedRequest {
+  readonly number: number;
+  readonly bytes: Uint8Array;
 }
+
+type EncodedCall = Call<EncodedRequest, Uint8Array>;
 
 /**
  * Sends the calls of one turn to a store's object in one RPC, and retries them like the other transports.
@@ -53,13 +44,8 @@ export class BindingTransport implements ClientTransport {
   readonly #link: ObjectLink;
   readonly #clock: Clock;
   readonly #prng: Prng;
-  readonly #policy: RetryPolicy;
-  readonly #writes = new WriteWindow();
-  readonly #calls = new Set<Call>();
-  /** The calls for the next batch, in order. */
-  readonly #unsent = new Set<Call>();
+  readonly #loop: RetryLoop<EncodedRequest, Uint8Array>;
   #client = 0n;
-  #isScheduled = false;
   #socket: MultiplexTransport | null = null;
   /** Why the last attempt to open the socket failed, if a retry cannot help. */
   #refusal: KvorumError | null = null;
@@ -75,7 +61,14 @@ export class BindingTransport implements ClientTransport {
     this.#link = link;
     this.#clock = clock;
     this.#prng = prng;
-    this.#policy = new RetryPolicy(clock, 1);
+    this.#loop = new RetryLoop(clock, new RetryPolicy(clock, 1), {
+      keepsOrder: true,
+      send: (calls) => batchesOf(calls).forEach((batch) => this.#exchange(batch)),
+      expire(call) {
+        const message = "the Durable Object did not respond before the deadline";
+        abandon(call, new KvorumError("DEADLINE_EXCEEDED", message));
+      },
+    });
   }
 
   async call<Q extends object, A extends object, R>(
@@ -92,7 +85,11 @@ export class BindingTransport implements ClientTransport {
     const bytes = encodeToBytes(method.request, request);
     // The store would reject it too, but only after it had taken the object's memory.
     if (bytes.length > REQUEST_BYTES_MAX) throw tooLarge(bytes.length);
-    const body = await this.#send(method as unknown as Rpc, bytes, options);
+    const { signal, deadlineMs } = options;
+    const body = await this.#loop.run(method, { number: method.number, bytes }, {
+      signal,
+      deadlineMs,
+    });
     const response: A & { header?: ResponseHeader } = decode(method.response, body);
     this.status.servedBy(response.header?.clusterId ?? 0n, this.#link.objectId);
     return toResult(response);
@@ -111,10 +108,7 @@ export class BindingTransport implements ClientTransport {
   }
 
   async close({ finishesWrites = false } = {}): Promise<void> {
-    for (const call of this.#calls) {
-      if (finishesWrites && call.method.retry !== "always") continue;
-      call.end({ error: noResponseError(call, closedError()) });
-    }
+    this.#loop.close(finishesWrites);
     await this.#socket?.close();
     this.status.closed();
   }
@@ -145,82 +139,14 @@ export class BindingTransport implements ClientTransport {
     });
   }
 
-  #send(
-    method: Rpc,
-    request: Uint8Array,
-    { signal, deadlineMs }: CallOptions,
-  ): Promise<Uint8Array> {
-    return new Promise((resolve, reject) => {
-      const onAbort = () => call.end({ error: signal?.reason });
-      const timer = this.#clock.after(deadlineMs, () => {
-        const message = "the Durable Object did not respond before the deadline";
-        call.end({ error: noResponseError(call, new KvorumError("DEADLINE_EXCEEDED", message)) });
-      });
-      const call: Call = {
-        method,
-        request,
-        deadlineAtMs: this.#clock.nowMs() + deadlineMs,
-        sequence: 0,
-        age: new WriteAge(this.#clock),
-        wasSent: false,
-        failures: 0,
-        retryTimer: null,
-        end: (result) => {
-          if (!this.#calls.delete(call)) return;
-          this.#unsent.delete(call);
-          timer.stop();
-          call.retryTimer?.stop();
-          signal?.removeEventListener("abort", onAbort);
-          this.#writes.settle(call.sequence);
-          // Writes may have been waiting for this one to leave the window.
-          if (this.#unsent.size > 0) this.#schedule();
-          if (result instanceof Uint8Array) resolve(result);
-          else reject(result.error);
-        },
-      };
-      signal?.addEventListener("abort", onAbort);
-      this.#calls.add(call);
-      this.#unsent.add(call);
-      this.#schedule();
-    });
-  }
-
-  #schedule(): void {
-    if (this.#isScheduled) return;
-    this.#isScheduled = true;
-    // In workerd, `queueMicrotask` costs many times as much.
-    Promise.resolve().then(() => {
-      this.#isScheduled = false;
-      for (let batch = this.#nextBatch(); batch.length > 0; batch = this.#nextBatch()) {
-        this.#exchange(batch);
-      }
-    });
-  }
-
-  #nextBatch(): Call[] {
-    const batch: Call[] = [];
-    let byteLength = 0;
-    for (const call of this.#unsent) {
-      byteLength += call.request.length;
-      if (byteLength > BATCH_BYTES_MAX && batch.length > 0) break;
-      if (call.method.retry === "identified" && call.sequence === 0) {
-        call.sequence = this.#writes.begin();
-        if (call.sequence === 0) break;
-      }
-      this.#unsent.delete(call);
-      batch.push(call);
-    }
-    return batch;
-  }
-
   /** Sends a batch. It never rejects: a failure goes to the calls. */
-  async #exchange(batch: readonly Call[]): Promise<void> {
+  async #exchange(batch: readonly EncodedCall[]): Promise<void> {
     const calls: BindingCall[] = [];
     for (const call of batch) {
       const { method, sequence, request, age } = call;
       const isIdentified = method.retry === "identified";
       assert(isIdentified === (sequence !== 0), "Exactly the deduplicated writes have a number");
-      calls.push([method.number, sequence, request, age.nextAttemptMs()]);
+      calls.push([request.number, sequence, request.bytes, age.nextAttemptMs()]);
       call.wasSent = true;
     }
     try {
@@ -231,33 +157,37 @@ export class BindingTransport implements ClientTransport {
       if (this.#socket === null && this.status.state !== "closed") this.status.connected(ADDRESS);
       assert(results.length === batch.length, "The object responds to every call of a batch");
       results.forEach((result, at) => {
-        if (result instanceof Uint8Array) batch[at].end(result);
-        else this.#retryOrFail(batch[at], errorFromStatus(result.code, result.message));
+        if (result instanceof Uint8Array) batch[at].resolve(result);
+        else this.#loop.retryOrFail(batch[at], errorFromStatus(result.code, result.message));
       });
     } catch (error) {
       if (error instanceof KvorumError) this.#failBatch(batch, error, error.code === "UNAVAILABLE");
-      else for (const call of batch) call.end({ error });
+      else for (const call of batch) call.reject(error);
     }
   }
 
   /** @param mayHaveRun Whether the object may have executed this attempt. */
-  #failBatch(batch: readonly Call[], error: KvorumError, mayHaveRun: boolean): void {
+  #failBatch(batch: readonly EncodedCall[], error: KvorumError, mayHaveRun: boolean): void {
     for (const call of batch) {
-      if (error.retryable) this.#retryOrFail(call, error);
-      else if (mayHaveRun || call.failures > 0) call.end({ error: noResponseError(call, error) });
-      else call.end({ error });
+      if (error.retryable) this.#loop.retryOrFail(call, error);
+      else if (mayHaveRun || call.failures > 0) abandon(call, error);
+      else call.reject(error);
     }
   }
+}
 
-  #retryOrFail(call: Call, error: KvorumError): void {
-    if (!this.#calls.has(call)) return;
-    const next = this.#policy.afterFailure(call, error);
-    if (typeof next !== "number") return call.end({ error: next });
-    call.retryTimer = this.#clock.after(next - this.#clock.nowMs(), () => {
-      // A retry must not queue behind writes that wait for it to leave the window.
-      this.#exchange([call]);
-    });
+function batchesOf(calls: readonly EncodedCall[]): EncodedCall[][] {
+  const batches: EncodedCall[][] = [];
+  let byteLength = Infinity;
+  for (const call of calls) {
+    byteLength += call.request.bytes.length;
+    if (byteLength > BATCH_BYTES_MAX) {
+      batches.push([]);
+      byteLength = call.request.bytes.length;
+    }
+    batches[batches.length - 1].push(call);
   }
+  return batches;
 }
 
 function tooLarge(byteLength: number): KvorumError {

@@ -1,0 +1,141 @@
+import type { Clock, Stoppable } from "../../base/clock.ts";
+import type { Rpc } from "../../proto/rpc.ts";
+import { closedError, type KvorumError } from "../errors.ts";
+import { type Attempts, noResponseError, type RetryPolicy } from "./retry_policy.ts";
+import type { CallOptions } from "./transport.ts";
+import { WriteAge } from "./write_age.ts";
+import { WriteWindow } from "./write_window.ts";
+
+/** A call in a {@linkcode RetryLoop}. Only the first `resolve` or `reject` has an effect. */
+export interface Call<Q, A> extends Attempts {
+  readonly request: Q;
+  /** The number of this client's write. Zero until it is first sent, and for other calls. */
+  sequence: number;
+  readonly needsSequence: boolean;
+  readonly age: WriteAge;
+  retryTimer: Stoppable | null;
+  resolve(response: A): void;
+  reject(error: unknown): void;
+}
+
+/** The part of a transport that makes the attempts. */
+export interface Sender<Q, A> {
+  /** Whether other calls queue behind the writes that wait for the write window. */
+  readonly keepsOrder: boolean;
+  /** Attempts each call once. It sets `wasSent`, then ends the call or passes it to `retryOrFail`. */
+  send(calls: Call<Q, A>[]): void;
+  /** Ends a call whose deadline has passed, unless its attempt is about to time out. */
+  expire(call: Call<Q, A>): void;
+}
+
+/** Fails a call that got no response. A write that was sent has an unknown outcome. */
+export function abandon(call: Call<unknown, never>, error: KvorumError): void {
+  call.reject(noResponseError(call, error));
+}
+
+/**
+ * Numbers, retries and ends the calls of a transport that has no connection, and so makes a request
+ * for each attempt.
+ */
+export class RetryLoop<Q, A> {
+  readonly #clock: Clock;
+  readonly #policy: RetryPolicy;
+  readonly #sender: Sender<Q, A>;
+  readonly #writes = new WriteWindow();
+  /** The calls that have not ended. */
+  readonly #calls = new Set<Call<Q, A>>();
+  /** The calls that wait for their first attempt, in order. */
+  readonly #unsent = new Set<Call<Q, A>>();
+  #isScheduled = false;
+
+  constructor(clock: Clock, policy: RetryPolicy, sender: Sender<Q, A>) {
+    this.#clock = clock;
+    this.#policy = policy;
+    this.#sender = sender;
+  }
+
+  /** Sends a request until it succeeds or the retry policy gives up. */
+  run(method: Pick<Rpc, "retry">, request: Q, options: CallOptions): Promise<A> {
+    const { signal, deadlineMs, relayed } = options;
+    return new Promise((resolve, reject) => {
+      const onAbort = () => call.reject(signal?.reason);
+      const timer = this.#clock.after(deadlineMs, () => this.#sender.expire(call));
+      const end = <T>(settle: (outcome: T) => void) => (outcome: T) => {
+        timer.stop();
+        signal?.removeEventListener("abort", onAbort);
+        this.#forget(call);
+        settle(outcome);
+      };
+      const call: Call<Q, A> = {
+        method,
+        request,
+        deadlineAtMs: this.#clock.nowMs() + deadlineMs,
+        sequence: 0,
+        needsSequence: method.retry === "identified" && relayed === undefined,
+        age: new WriteAge(this.#clock, relayed?.ageMs),
+        wasSent: false,
+        failures: 0,
+        retryTimer: null,
+        resolve: end(resolve),
+        reject: end(reject),
+      };
+      signal?.addEventListener("abort", onAbort);
+      this.#calls.add(call);
+      if (call.needsSequence || this.#sender.keepsOrder) {
+        this.#unsent.add(call);
+        this.#schedule();
+      } else this.#sender.send([call]);
+    });
+  }
+
+  /** Handles a failed attempt. */
+  retryOrFail(call: Call<Q, A>, error: KvorumError): void {
+    if (!this.#calls.has(call)) return;
+    const next = this.#policy.afterFailure(call, error);
+    if (typeof next !== "number") return call.reject(next);
+    call.retryTimer = this.#clock.after(next - this.#clock.nowMs(), () => {
+      // A retry must not queue behind writes that wait for it to leave the window.
+      this.#sender.send([call]);
+    });
+  }
+
+  /** Fails the calls that have not ended, or only the reads among them. */
+  close(finishesWrites = false): void {
+    for (const call of this.#calls) {
+      if (!finishesWrites || call.method.retry === "always") abandon(call, closedError());
+    }
+  }
+
+  #forget(call: Call<Q, A>): void {
+    this.#calls.delete(call);
+    this.#unsent.delete(call);
+    call.retryTimer?.stop();
+    this.#writes.settle(call.sequence);
+    // Writes may have been waiting for this one to leave the window.
+    if (this.#unsent.size > 0) this.#schedule();
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    // In workerd, `queueMicrotask` costs many times as much.
+    Promise.resolve().then(() => {
+      this.#isScheduled = false;
+      this.#sender.send(this.#takeUnsent());
+    });
+  }
+
+  /** Takes the waiting calls, as far as the write window allows. */
+  #takeUnsent(): Call<Q, A>[] {
+    const calls: Call<Q, A>[] = [];
+    for (const call of this.#unsent) {
+      if (call.needsSequence) {
+        call.sequence = this.#writes.begin();
+        if (call.sequence === 0) break;
+      }
+      this.#unsent.delete(call);
+      calls.push(call);
+    }
+    return calls;
+  }
+}
