@@ -165,8 +165,13 @@ async function simulate(
   registers.check(written.map(({ value }) => value), findings);
   await deployment.sleep(20_000);
   const all = [steady, ...running as Instance[], await deployment.start(SETTINGS)];
-  await Promise.all(all.map(({ log }) => log.linearize()));
-  if (new Set(all.map(({ log }) => log.machine.hash())).size > 1) findings.report("hashes differ");
+  const differ = (of: (it: Instance) => number) => new Set(all.map(of)).size > 1;
+  // A read first expires a due lease, and that entry leaves the instances that read earlier behind.
+  for (let reads = 0; reads === 0 || differ(({ log }) => log.status().appliedIndex); reads++) {
+    assert(reads < 5, "the instances do not reach one index");
+    await Promise.all(all.map(({ log }) => log.linearize()));
+  }
+  if (differ(({ log }) => log.machine.hash())) findings.report("hashes differ");
   for (const event of [steady, ...started].flatMap(({ events }) => events)) {
     findings.count(event.type);
     if (event.type === "failed") findings.report(`${event.error.stack}`);
