@@ -1,13 +1,21 @@
 /** The lock workload: clients take turns at a lock and at an election, and make fenced writes. */
 import { compare, type Held, lead, lock, op } from "../../client/mod.ts";
 import { pause } from "../../client/pause.ts";
+import { linkSignals } from "../../client/signals.ts";
 import { type Context, type Participant, tolerate } from "./context.ts";
 import type { Tally } from "./guarantees.ts";
 import { describeKey, type History, type Version } from "./history.ts";
 
 /** About how many requests one hold takes: grant, enter, wait, write and revoke. */
 export const REQUESTS_PER_HOLD = 7;
-const TTL_SECONDS = 3;
+/** How many clients contend for the lock, and for the election. */
+export const CONTENDERS = 3;
+/**
+ * A short lease expires during a fault, which the run should see. A slow store cannot renew it, though,
+ * so a contender doubles its TTL after each failed turn.
+ */
+const TTL_SECONDS_MIN = 3;
+const TTL_SECONDS_MAX = 12;
 /** A holder writes its token to this prefix and the name of what it holds. */
 const FENCED = "fenced/";
 const NAMES = ["lock", "election"] as const;
@@ -29,21 +37,43 @@ export class Locks {
 
   /** Contends until the signal aborts, as each of the participants in turn. */
   async run(participants: readonly Participant[], signal: AbortSignal): Promise<void> {
-    const options = { ttlSeconds: TTL_SECONDS, signal };
-    const repeat = async (name: Name, contend: typeof lock<void>) => {
+    const repeat = async (name: Name) => {
+      let ttlSeconds = TTL_SECONDS_MIN;
       for (let turn = 0; !signal.aborted; turn++) {
         const participant = participants[turn % participants.length];
-        await contend(
-          participant.client,
-          name,
-          options,
-          (held) => this.#hold(name, participant, held),
-        )
-          .catch((error) => tolerate(this.#context, error, signal));
+        const hasHeld = await this.#takeTurn(name, participant, ttlSeconds, signal);
+        ttlSeconds = hasHeld ? TTL_SECONDS_MIN : Math.min(TTL_SECONDS_MAX, 2 * ttlSeconds);
         await pause(this.#context.clock, this.#holdMs / 2, signal);
       }
     };
-    await Promise.all([repeat("lock", lock), repeat("election", lead)]);
+    await Promise.all(NAMES.map(repeat));
+  }
+
+  /** Waits and holds once. Returns false if a call fails, or the wait takes too long. */
+  async #takeTurn(
+    name: Name,
+    participant: Participant,
+    ttlSeconds: number,
+    stop: AbortSignal,
+  ): Promise<boolean> {
+    const { signal, abort, release } = linkSignals(stop);
+    // Each contender ahead may hold, and then leave its entry to expire.
+    const timer = this.#context.clock.after(
+      CONTENDERS * (this.#holdMs + 1_000 * ttlSeconds),
+      abort,
+    );
+    let hasHeld = false;
+    const contend = name === "lock" ? lock : lead;
+    await contend(participant.client, name, { ttlSeconds, signal }, async (held: Held) => {
+      timer.stop();
+      // `lead` would otherwise campaign again.
+      await this.#hold(name, participant, held).finally(abort);
+      hasHeld = true;
+    }).catch((error) => tolerate(this.#context, error, signal)).finally(() => {
+      timer.stop();
+      release();
+    });
+    return hasHeld;
   }
 
   async #hold(name: Name, participant: Participant, held: Held): Promise<void> {

@@ -14,14 +14,13 @@ import { Counters, REQUESTS_PER_COUNT } from "./counters.ts";
 import { EXPIRING, Expiry, REQUESTS_PER_EXPIRY } from "./expiry.ts";
 import { type GuaranteeResult, Tally } from "./guarantees.ts";
 import { type Batch, versionOf } from "./history.ts";
-import { checkFencing, Locks, REQUESTS_PER_HOLD } from "./locks.ts";
+import { checkFencing, CONTENDERS, Locks, REQUESTS_PER_HOLD } from "./locks.ts";
 import { OperationLog } from "./operations.ts";
 import { Registers, REQUESTS_PER_TURN } from "./registers.ts";
 import { checkFinalRead, checkWatchers, type FinalRead, Watcher } from "./watcher.ts";
 
 /** How the workloads divide the rate of requests. */
 const SHARES = { registers: 0.6, counters: 0.1, locks: 0.25, expiry: 0.05 };
-const CONTENDERS = 3;
 /** How long the third watcher stays away, from time to time. */
 const ABSENCE_MS = 1_000;
 const POLL_MS = 50;

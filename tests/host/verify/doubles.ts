@@ -341,3 +341,13 @@ export function breakConditionalWrites(deployment) {
     return await append(request);
   };
 }
+
+/** A correct client whose calls are slow, as those of a distant or contended bucket are. */
+export function withLatency(client, latencyMs) {
+  return intercepted(client, {
+    async call(_method, request, send) {
+      await new Promise((resolve) => client.clock.after(latencyMs, resolve));
+      return await send(request);
+    },
+  });
+}

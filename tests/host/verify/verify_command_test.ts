@@ -223,6 +223,12 @@ test("passes a store that is compacted and unavailable for a while", async (it) 
   assertMatch(text, /Every guarantee held\. \d+ operations completed, [1-9]\d* failed/);
 });
 
+test("checks the locks of a store that is too slow to renew a short lease", async (it) => {
+  const slow = (client) => doubles.withLatency(client, 1_600);
+  const { code, text } = await verify(it, ["--duration=90s"], slow);
+  assertEquals(code, 0, text);
+});
+
 test("ends soon after its duration at a high rate", async (it) => {
   const startMs = it.clock.nowMs();
   const { code, text } = await verify(it, ["--duration=6s", "--rate=600"]);
