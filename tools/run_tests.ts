@@ -10,6 +10,7 @@
  * KVORUM_EXPECTED_SKIPS. Types are not checked here: see `deno task ok types`.
  */
 import { statSync } from "node:fs";
+import { constants, getPriority, setPriority } from "node:os";
 import { pathToFileURL } from "node:url";
 import { installBundler } from "./bundler.ts";
 import { checkArguments, isHelp } from "./program.ts";
@@ -22,6 +23,7 @@ import {
   type Job,
   jobsOf,
   runsAlone,
+  runsInBackground,
   testFiles,
   TIERS,
 } from "./test_plan.ts";
@@ -35,6 +37,9 @@ const PRELOADS = [
 
 /** How long to read on after `deno test` exits. A server that a test leaked may hold the pipe. */
 const DRAIN_MS = 5_000;
+
+/** The time limit of a test in the background, which may get only a tenth of a core. */
+const BACKGROUND_ENV = { KVORUM_TEST_SECONDS: Deno.env.get("KVORUM_TEST_SECONDS") ?? "3600" };
 
 /** The number of jobs in the closing list of the slowest. */
 const SLOWEST_SHOWN = 30;
@@ -51,16 +56,20 @@ interface Run extends Tally {
 async function run(
   { name, files, flags, env }: Job,
   onOutput: (text: string) => void,
+  isBackground = false,
 ): Promise<Run> {
   const startMs = performance.now();
   const frozen = Deno.env.has("CI") ? ["--frozen"] : [];
   const preloads = PRELOADS.filter((file) => isFile(".", file)).map((file) => `--preload=${file}`);
   const child = new Deno.Command(Deno.execPath(), {
     args: ["test", "-A", "--unstable-kv", "--no-check", ...preloads, ...frozen, ...files, ...flags],
-    env: { NO_COLOR: "1", ...env },
+    env: { NO_COLOR: "1", ...isBackground && BACKGROUND_ENV, ...env },
     stdin: "null",
     stdout: "piped",
   }).spawn();
+  if (isBackground) {
+    setPriority(child.pid, Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL));
+  }
   // The child would outlive this process.
   const end = () => {
     isStopping = true;
@@ -113,25 +122,27 @@ function writeEntry(entries: string, folder: string, files: readonly string[]): 
 
 /**
  * Runs one more job at a time than there are cores: tests spend much of their time waiting for a
- * server or a page.
+ * server or a page. Long simulations fill the remaining gaps.
  */
 async function runAll(jobs: readonly Job[], entries: string): Promise<Run[]> {
   await installBundler();
   const runs: Run[] = [];
-  const worker = async (waiting: Iterable<Job>): Promise<void> => {
+  const worker = async (waiting: Iterable<Job>, isBackground = false): Promise<void> => {
     for (const job of waiting) {
       if (isStopping) return;
       const files = job.files.length > 1 ? [writeEntry(entries, job.name, job.files)] : job.files;
-      const finished = await run({ ...job, files }, failureReporter(job.name));
+      const finished = await run({ ...job, files }, failureReporter(job.name), isBackground);
       runs.push(finished);
       say(`${finished.output.trimEnd()}\n${timeLine(finished)}\n`);
     }
   };
-  const shared = jobs.filter((job) => !runsAlone(job)).values();
-  await Promise.all(
-    Array.from({ length: navigator.hardwareConcurrency + 1 }, () => worker(shared)),
-  );
+  const pool = (waiting: Iterable<Job>) =>
+    Promise.all(Array.from({ length: navigator.hardwareConcurrency + 1 }, () => worker(waiting)));
+  const simulations = jobs.filter(runsInBackground).values();
+  const background = worker(simulations, true);
+  await pool(jobs.filter((job) => !runsAlone(job) && !runsInBackground(job)).values());
   await worker(jobs.filter(runsAlone));
+  await Promise.all([pool(simulations), background]);
   say("Slowest:");
   const slowest = runs.toSorted((a, b) => b.seconds - a.seconds).slice(0, SLOWEST_SHOWN);
   for (const each of slowest) say(timeLine(each));

@@ -80,10 +80,13 @@ export function withHelpers(file: string): string[] {
   return [...found];
 }
 
+function startsProgram(file: string): boolean {
+  return withHelpers(file).some((each) => STARTS_PROGRAM.test(textOf(each)));
+}
+
 /** Whether a test file starts no program and is not a long simulation. */
 export function isUnitTest(file: string): boolean {
-  return !LONG_SIMULATION.test(file) &&
-    !withHelpers(file).some((each) => STARTS_PROGRAM.test(textOf(each)));
+  return !LONG_SIMULATION.test(file) && !startsProgram(file);
 }
 
 function hasLongForm(file: string): boolean {
@@ -103,6 +106,14 @@ export function byFolder(files: readonly string[]): Map<string, string[]> {
 /** Whether a job runs after all others. The contract suite starts several hosts, which fill the machine. */
 export function runsAlone({ files }: Job): boolean {
   return files.includes("tests/chaos/contract_test.ts");
+}
+
+/**
+ * Whether a job is the long form of a simulation. It uses virtual time, so it can run at a low priority
+ * while the other jobs wait for their programs.
+ */
+export function runsInBackground({ files, env }: Job): boolean {
+  return "KVORUM_SOAK" in env && !files.some(startsProgram);
 }
 
 /** The jobs of a tier, in starting order. */
