@@ -39,8 +39,8 @@ export class ConnectionStatus extends EventTarget {
   readonly #diagnosedMs = new Map<string, number>();
   #diagnosis: Promise<void> = Promise.resolve();
   #isLost = false;
-  /** The cluster that last served each store, by the `storeId` of `servedBy`. */
-  readonly #clusterIds = new Map<string, bigint>();
+  /** The cluster that last served each store, and that store's events, by the `storeId` of `servedBy`. */
+  readonly #stores = new Map<string | undefined, { clusterId: bigint; events: EventTarget }>();
   /**
    * How many connections have been established.
    * @internal
@@ -82,6 +82,12 @@ export class ConnectionStatus extends EventTarget {
    */
   transaction?: () => HostTransaction | null;
 
+  /**
+   * Set by a client whose requests may reach different stores. Names that of the running code.
+   * @internal
+   */
+  storeId?: () => string | undefined;
+
   /** @internal */
   constructor(clock: Clock) {
     super();
@@ -110,6 +116,14 @@ export class ConnectionStatus extends EventTarget {
    */
   get connectedMs(): number {
     return this.#state === "connected" ? this.#clock.wallMs() - this.#sinceMs : 0;
+  }
+
+  /**
+   * Dispatches `replaced` for the running code's store, but not for the client's other stores.
+   * @internal
+   */
+  get storeEvents(): EventTarget {
+    return this.#stores.get(this.storeId?.())?.events ?? this;
   }
 
   /** Aborts when the client is closed, or with the cause when its in-process store has stopped. */
@@ -207,12 +221,13 @@ export class ConnectionStatus extends EventTarget {
    * @internal
    */
   servedBy(clusterId: bigint, storeId = ""): void {
-    const known = this.#clusterIds;
+    const known = this.#stores;
     const before = known.get(storeId);
-    if (clusterId === 0n || clusterId === before) return;
-    known.set(storeId, clusterId);
-    if (known.size > STORES_MAX) known.delete(known.keys().next().value!);
-    if (before !== undefined) this.dispatchEvent(new Event("replaced"));
+    if (clusterId === 0n || clusterId === before?.clusterId) return;
+    known.set(storeId, { clusterId, events: before?.events ?? new EventTarget() });
+    if (known.size > STORES_MAX) known.delete(known.keys().next().value);
+    if (before === undefined) return;
+    for (const target of [before.events, this]) target.dispatchEvent(new Event("replaced"));
   }
 
   /**

@@ -9,7 +9,9 @@ import { PLATFORM_PRNG } from "../../platform/prng.ts";
 import { DATABASES } from "../../proto/database.ts";
 import { KEYS } from "../../proto/keys.ts";
 import { KV, type TxnRequest } from "../../proto/kv.ts";
+import { LEASE } from "../../proto/lease.ts";
 import { MAINTENANCE } from "../../proto/maintenance.ts";
+import { type ChargeRequest, OWNER } from "../../proto/owner.ts";
 import type { Rpc } from "../../proto/rpc.ts";
 import type { BindingError } from "./binding_protocol.ts";
 import { BindingTransport } from "./client/binding_transport.ts";
@@ -48,20 +50,20 @@ export function subclassClient(
   hasStore: () => boolean,
 ): KvorumClient {
   const { transport: inner, status } = direct;
+  // A constructor also runs before a restore and in a deleted object, so its reads create no store.
+  const readsEmptyStore = (method: Pick<Rpc, "path">, request: object) =>
+    sections.isConstructing && isRead(method, request) && !hasStore();
   const transport: ClientTransport = {
     status,
     reachesOwner: true,
     async call(method, request, toResult, options) {
-      // A constructor also runs before a restore and in a deleted object, so its reads create no store.
-      if (sections.isConstructing && readsKeys(method, request) && !hasStore()) {
-        return toResult(
-          await sections.transact(async (txn) => {
-            const guest = new GuestStore({ ...context, env: {}, options: {}, name: "empty" });
-            const response = await guest.call(method, request).finally(() => guest.close());
-            txn.rollback();
-            return response;
-          }),
-        );
+      if (readsEmptyStore(method, request)) {
+        return await sections.transact(async (txn) => {
+          const guest = new GuestStore({ ...context, env: {}, options: {}, name: "empty" });
+          const response = await guest.call(method, request).finally(() => guest.close());
+          txn.rollback();
+          return toResult(response);
+        });
       }
       while (sections.ended !== null) {
         options.signal?.throwIfAborted();
@@ -73,8 +75,10 @@ export function subclassClient(
       return await inner.call(method, request, toResult, options);
     },
     open(method, request) {
-      if (sections.ended === null) return inner.open(method, request);
-      return { next: () => Promise.reject(refusalOf(method)), send() {}, cancel() {} };
+      const isEmpty = readsEmptyStore(method, request);
+      if (!isEmpty && sections.ended === null) return inner.open(method, request);
+      const next = () => isEmpty ? Promise.resolve(null) : Promise.reject(refusalOf(method));
+      return { next, send() {}, cancel() {} };
     },
     close: () => Promise.resolve(),
   };
@@ -88,9 +92,11 @@ function needsOutsideEvents({ waits, name }: Pick<Rpc, "waits" | "name">): boole
   return waits || [KV.Compact.name, MAINTENANCE.Defragment.name].includes(name);
 }
 
-function readsKeys({ path }: Pick<Rpc, "path">, request: object): boolean {
+function isRead({ path }: Pick<Rpc, "path">, request: object): boolean {
   if (path === KV.Txn.path) return isReadOnlyTxn(request as TxnRequest);
-  return [KV.Range.path, KEYS.Get.path, DATABASES.Read.path].includes(path);
+  if (path === OWNER.Charge.path) return (request as ChargeRequest).peek;
+  const keyReads = [KV.Range, KV.RangeStream, KEYS.Get, DATABASES.Read];
+  return [...keyReads, LEASE.LeaseLeases, LEASE.LeaseTimeToLive].some((it) => it.path === path);
 }
 
 function refusalOf({ name }: Pick<Rpc, "name">): KvorumError {

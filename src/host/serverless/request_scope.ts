@@ -3,7 +3,7 @@
  * request uses would hang. A Durable Object is one such scope for its whole life.
  */
 import { KvorumError } from "../../client/errors.ts";
-import type { ClientTransport } from "../../client/transport/transport.ts";
+import type { ClientStream, ClientTransport } from "../../client/transport/transport.ts";
 
 /** Returns an error if the current request may not use the store, or else null. */
 export type ScopeCheck = () => KvorumError | null;
@@ -31,6 +31,11 @@ export function currentRequestScope(): ScopeCheck | null {
   };
 }
 
+/** A stream that could not be opened. */
+export function failedStream(error: KvorumError): ClientStream<never, object> {
+  return { next: () => Promise.reject(error), send() {}, cancel() {} };
+}
+
 /** Makes calls and streams fail at once outside the scope. */
 export function scopedTransport(inner: ClientTransport, check: ScopeCheck): ClientTransport {
   return {
@@ -41,8 +46,7 @@ export function scopedTransport(inner: ClientTransport, check: ScopeCheck): Clie
     },
     open(...args) {
       const error = check();
-      if (error === null) return inner.open(...args);
-      return { next: () => Promise.reject(error), send() {}, cancel() {} };
+      return error === null ? inner.open(...args) : failedStream(error);
     },
     close: () => inner.close(),
   };

@@ -35,18 +35,39 @@ Deno.test("connectObject() outlives a request", { ignore }, async (t) => {
     }
   });
 
-  await t.step("a call for a second object never reaches the request's first", async () => {
-    const [first, second, stored] = await act("switchTenant");
-    assertEquals([first, stored], ["stored", "ann"]);
-    assertMatch(second, /returned two objects in one request/);
+  assertEquals(failures(), []);
+
+  await t.step("a request keeps its first object and its lock, with a warning", async () => {
+    assertEquals(await act("switchTenant"), [["name", "secret"], ["name"]]);
+    await until(() => /returned two objects in one request/.test(workerd.log));
+    assertEquals(await act("failLater"), ["key"]);
+    await until(() => /The function of connectObject failed: .*null/.test(workerd.log));
   });
 
-  assertEquals(failures(), []);
+  await t.step("a client that a request creates selects its object at once", async () => {
+    assertEquals(await act("createClients"), [["first"], ["second"]]);
+  });
+
+  await t.step("concurrent requests keep their objects, even if another is replaced", async () => {
+    const names = Array.from({ length: 8 }, (_, n) => `tenant${n}`);
+    const holders = [];
+    for (const name of names) {
+      holders.push(act("holdTenant", name));
+      await until(() => act("isHolding", name));
+    }
+    await act("wipe", "ann");
+    assertEquals(await act("lockTenant", "ann"), ["ann", 1]);
+    await act("wipe", names[0]);
+    await Promise.all(names.map((name) => act("release", name)));
+    const [wiped, ...others] = await Promise.all(holders);
+    assertMatch(wiped, /restored or replaced/);
+    assertEquals(others, names.slice(1));
+  });
 
   await t.step("a client works after Vitest has reset the objects", async () => {
     assertEquals(await act("useAroundReset", "deleteAllDurableObjects"), [null, null]);
     // The client still notices that a tenant's own store is a new one.
-    assertEquals(await act("lockTenant", "bob"), ["bob", 1]);
+    assertEquals(await act("lockTenant", "bob"), ["bob", 3]);
     assertEquals(await act("useAroundReset", "abortAllDurableObjects"), ["kept", "kept"]);
   });
 });

@@ -4,7 +4,13 @@ import unsafe from "workerd:unsafe";
 import { lock, Queue, transact } from "@kvorum/kvorum";
 import { connectObject } from "@kvorum/kvorum/cloudflare/client";
 import { openKv } from "@kvorum/kvorum/kv";
-export { KvorumObject as Store } from "@kvorum/kvorum/cloudflare/slim";
+import { KvorumObject } from "@kvorum/kvorum/cloudflare/slim";
+
+export class Store extends KvorumObject {
+  wipe() {
+    return this.ctx.storage.deleteAll();
+  }
+}
 
 const newStub = () => env.Store.getByName("app");
 const messageOf = ({ message }) => message;
@@ -24,6 +30,12 @@ const count = (client, key) =>
   transact(client, async (tx) => {
     tx.put(key, `${Number((await tx.get(key))?.text() ?? 0) + 1}`);
   });
+
+const keysOf = (name) =>
+  Array.fromAsync(
+    connectObject(env.Store.getByName(name)).entries({ prefix: "" }),
+    (kv) => kv.name,
+  );
 
 const ACTIONS = {
   whileLoading: () => whileLoading,
@@ -59,14 +71,45 @@ const ACTIONS = {
     await lock(perTenant, "lock", () => perTenant.put("name", name));
     return [(await perTenant.get("name")).text(), replacedCount];
   },
+  /** The function selects another object during a lock, and the first object is then reset. */
   async switchTenant() {
-    const outcomes = [];
-    for (tenant of ["ann", "bob"]) {
-      outcomes.push(perTenant.put("secret", tenant).then(() => "stored", messageOf));
-    }
-    const settled = await Promise.all(outcomes);
-    return [...settled, (await connectObject(env.Store.getByName("ann")).get("secret")).text()];
+    tenant = "ann";
+    await lock(perTenant, "lock", async () => {
+      tenant = "bob";
+      await unsafe.abortAllDurableObjects();
+      await perTenant.put("secret", "of ann");
+    });
+    return await Promise.all(["ann", "bob"].map(keysOf));
   },
+  async createClients() {
+    const names = ["first", "second"];
+    const clients = [];
+    let name;
+    for (name of names) clients.push(connectObject(() => env.Store.getByName(name)));
+    await Promise.all(clients.map((client, at) => client.put(names[at], "")));
+    return await Promise.all(names.map(keysOf));
+  },
+  async failLater() {
+    let bindings = env;
+    const client = connectObject(() => bindings.Store.getByName("later"));
+    bindings = null;
+    await client.put("key", "");
+    return await keysOf("later");
+  },
+  /** Holds a tenant's lock until the key `release` is written, and then reads that tenant's name. */
+  holdTenant([name]) {
+    tenant = name;
+    return lock(perTenant, "lock", async () => {
+      await perTenant.put("name", name);
+      await using watch = shared.watch(`release/${name}`, { startRevision: 1 });
+      await shared.put(`holding/${name}`, "");
+      await watch[Symbol.asyncIterator]().next();
+      return (await perTenant.get("name"))?.text();
+    }).catch(messageOf);
+  },
+  isHolding: async ([name]) => await shared.get(`holding/${name}`) !== null,
+  release: async ([name]) => void await shared.put(`release/${name}`, ""),
+  wipe: ([name]) => env.Store.getByName(name).wipe(),
   /** Vitest runs all tests in one request, and its `reset()` calls this function of the runtime. */
   async useAroundReset([method]) {
     const seen = [];

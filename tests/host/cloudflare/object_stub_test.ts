@@ -79,7 +79,7 @@ Deno.test("connectObject() rejects credentials, and anything but a stub", () => 
   }
 });
 
-Deno.test("connectObject() first calls its function when the client is used", async () => {
+Deno.test("connectObject() reports a failure of its function when the client is used", async () => {
   const failure = new RangeError("there is no request during a build");
   await using early = connectObject(() => {
     throw failure;

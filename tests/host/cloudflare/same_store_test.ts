@@ -93,7 +93,7 @@ Deno.test("a transaction uses the same store", { ignore }, async (t) => {
   });
 
   await t.step("a constructor's reads create no store, so a backup restores", async () => {
-    assertEquals(await call("Reading/fresh", "read"), [null, null, 0, null]);
+    assertEquals(await call("Reading/fresh", "read"), [null, null, 0, null, 0, 9, 0]);
     assertEquals(await call("Reading/fresh", "tables"), []);
     assertEquals(await run("put", "Reading/source", "settings", "dark"), "done");
     await run("restoreFrom", "Reading/fresh", "source");
@@ -108,7 +108,7 @@ Deno.test("a transaction uses the same store", { ignore }, async (t) => {
     for (const name of ["deleted", "failed"]) await run("restoreFrom", `Reading/${name}`, "source");
     await workerd.restart();
     for (const name of ["fresh", "deleted", "failed"]) {
-      assertEquals(await call(`Reading/${name}`, "read"), ["dark", "dark", 0, null]);
+      assertEquals(await call(`Reading/${name}`, "read"), ["dark", "dark", 0, null, 1, 9, 0]);
     }
   });
 

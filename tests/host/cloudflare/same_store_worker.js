@@ -179,6 +179,9 @@ export class Reading extends Plain {
         (await client.getWithTtl("settings"))?.kv.text() ?? null,
         (await new Queue(client, "jobs").counts()).waiting,
         (await (await openKv(client)).get(["settings"])).value,
+        (await Array.fromAsync(kvorum.streamRange(client, { prefix: "settings" }))).length,
+        (await rateLimit(client, "limit", { count: 9, perSeconds: 600, peek: true })).remaining,
+        (await client.leases.list()).length,
       ];
     });
   }

@@ -95,9 +95,7 @@ export class ObjectTasks {
     if (this.#store !== null) {
       throw new TypeError(`Cannot declare ${task.name}: do so in the constructor`);
     }
-    if (this.has(task.name)) {
-      throw new TypeError(`Cannot declare ${task.name} twice`);
-    }
+    if (this.has(task.name)) throw new TypeError(`Cannot declare ${task.name} twice`);
     this.#declared.push(task);
     this.#addForStore(
       task.name,

@@ -11,6 +11,7 @@ const RESETS_MAX = 4;
 /** The error of a stub after `reset()` or `abortAllDurableObjects()` in Vitest. It has no flags. */
 const TEST_RESET = /^Application called (delete|abort)AllDurableObjects/;
 const PASS_FUNCTION = "pass connectObject a function that returns a stub";
+const KEEPS_FIRST = "The request keeps its first object; create a client for each object";
 
 /** A stub of a `KvorumObject`, such as `env.KVORUM.getByName("app")`. */
 export interface ObjectStub {
@@ -33,13 +34,14 @@ export class RenewableStub {
   /** The object's ID as text. */
   readonly objectId: string;
   readonly #source: ObjectStub | (() => ObjectStub);
+  readonly #first: ObjectStub;
   #current: ObjectStub | Promise<ObjectStub> | null;
   /** How many stubs in a row have failed. */
   #failureCount = 0;
 
   /** @throws {TypeError} if `source` is neither a stub nor a function that returns one */
   constructor(source: ObjectStub | (() => ObjectStub), { isFromOtherRequest = false } = {}) {
-    const stub = typeof source === "function" ? source() : source;
+    const stub = this.#first = typeof source === "function" ? source() : source;
     if (typeof stub?.id !== "object") {
       throw new TypeError(
         'Cannot connect: pass a Durable Object stub, such as env.KVORUM.getByName("app")',
@@ -50,17 +52,16 @@ export class RenewableStub {
     this.#source = source;
   }
 
-  /**
-   * Returns the source's stub. Safety: a call for one tenant must never reach the object of another.
-   * @throws {KvorumError} if the source is a function that now returns another object
-   */
-  checkSource(): ObjectStub {
-    if (typeof this.#source !== "function") return this.#source;
-    const stub = this.#source();
-    if (stub?.id?.toString() === this.objectId) return stub;
-    throw misuseError(
-      "the client's function returned two objects in one request; create a client for each object",
-    );
+  /** Returns a new stub from the source's function, or warns if that no longer selects this object. */
+  checkSource(): ObjectStub | undefined {
+    if (typeof this.#source !== "function") return;
+    try {
+      const stub = this.#source();
+      if (stub?.id?.toString() === this.objectId) return stub;
+      warnOnce(`The function of connectObject returned two objects in one request. ${KEEPS_FIRST}`);
+    } catch (error) {
+      warnOnce(`The function of connectObject failed: ${messageOf(error)}. ${KEEPS_FIRST}`);
+    }
   }
 
   /** Calls the object. @throws {KvorumError} if the platform reports a failure */
@@ -79,9 +80,9 @@ export class RenewableStub {
     }
   }
 
+  /** Safety: a retry, or the release of a lock, must not reach another object. */
   async #renew(): Promise<ObjectStub> {
-    const stub = this.checkSource();
-    return stub === this.#source ? await findStub(stub.id) ?? stub : stub;
+    return this.checkSource() ?? await findStub(this.#first.id) ?? this.#first;
   }
 }
 
@@ -104,9 +105,8 @@ async function findStub(id: object): Promise<ObjectStub | undefined> {
 
 /** The error for a call that cannot work as the program makes it. */
 export function misuseError(advice: string, cause?: unknown): KvorumError {
-  return new KvorumError("FAILED_PRECONDITION", `Cannot call the Durable Object: ${advice}`, {
-    cause,
-  });
+  const message = `Cannot call the Durable Object: ${advice}`;
+  return new KvorumError("FAILED_PRECONDITION", message, { cause });
 }
 
 /** Ref: developers.cloudflare.com/durable-objects/best-practices/error-handling */
@@ -127,8 +127,6 @@ function clientErrorOf(cause: unknown, retriesReset: boolean): KvorumError {
   // Retries would make an overload worse. After a reset, a new stub reaches a new instance.
   const retryable = flags.overloaded !== true &&
     (flags.retryable === true || retriesReset && isReset);
-  return new KvorumError("UNAVAILABLE", `the Durable Object failed: ${message}`, {
-    retryable,
-    cause,
-  });
+  const failure = `the Durable Object failed: ${message}`;
+  return new KvorumError("UNAVAILABLE", failure, { retryable, cause });
 }

@@ -11,7 +11,7 @@ import { PLATFORM_CLOCK } from "../../../platform/clock.ts";
 import { PLATFORM_PRNG } from "../../../platform/prng.ts";
 import { KEYS } from "../../../proto/keys.ts";
 import type { Rpc } from "../../../proto/rpc.ts";
-import { currentRequestScope } from "../../serverless/request_scope.ts";
+import { currentRequestScope, failedStream } from "../../serverless/request_scope.ts";
 import { BindingTransport } from "./binding_transport.ts";
 import { stubLink } from "./object_link.ts";
 import { misuseError, type ObjectStub, RenewableStub } from "./object_stub.ts";
@@ -19,6 +19,8 @@ import { keepAliveFor } from "./workers_module.ts";
 
 /** Finding a request costs one exception for each that came after it. An older one gets a new transport. */
 const REQUESTS_MAX = 4;
+/** The limit while requests select different objects, because a new transport selects its object again. */
+const MIXED_REQUESTS_MAX = 32;
 const NO_REQUEST = "there is no request while the Worker's module loads; call it in a handler";
 const OTHER_REQUEST = "this is a watch or stream that another request opened; open one per request";
 
@@ -48,8 +50,10 @@ export class RequestTransport implements ClientTransport {
   constructor(source: ObjectStub | (() => ObjectStub)) {
     this.#source = source;
     this.status.scopes = () => this.#currentPart()?.scopes ?? null;
-    // A function may fail before the first call, as while a module loads or a framework builds.
-    if (typeof source !== "function" && this.#currentPart() === null) new RenewableStub(source);
+    this.status.storeId = () => this.#currentPart()?.stub.objectId;
+    // A function selects its object now. If it fails, as in a framework's build, the first call retries it.
+    if (typeof source === "function") Promise.allSettled([new Promise(() => this.#currentPart())]);
+    else if (this.#currentPart() === null) new RenewableStub(source);
   }
 
   async call<Q extends object, A extends object, R>(
@@ -70,9 +74,7 @@ export class RequestTransport implements ClientTransport {
 
   open<Q extends object, A extends object>(method: Rpc<Q, A>, request: Q): ClientStream<A, Q> {
     const part = this.#currentPart();
-    if (part === null) {
-      return { next: () => Promise.reject(misuseError(NO_REQUEST)), send() {}, cancel() {} };
-    }
+    if (part === null) return failedStream(misuseError(NO_REQUEST));
     const stream = part.transport.open(method, request);
     return {
       next: () => part.isCurrent() ? stream.next() : Promise.reject(misuseError(OTHER_REQUEST)),
@@ -109,15 +111,10 @@ export class RequestTransport implements ClientTransport {
     shareKeysFallback(this.status, stub.objectId);
     const link = stubLink(stub);
     const transport = new BindingTransport(link, PLATFORM_CLOCK, PLATFORM_PRNG, this.status);
-    const part: RequestPart = {
-      isCurrent,
-      stub,
-      transport,
-      scopes: new WeakMap(),
-      attempts: new Set(),
-    };
-    if (this.#parts.unshift(part) > REQUESTS_MAX) this.#parts.pop();
-    return part;
+    this.#parts.unshift({ isCurrent, stub, transport, scopes: new WeakMap(), attempts: new Set() });
+    const isMixed = this.#parts.some((part) => part.stub.objectId !== stub.objectId);
+    this.#parts.splice(isMixed ? MIXED_REQUESTS_MAX : REQUESTS_MAX);
+    return this.#parts[0];
   }
 }
 
