@@ -23,9 +23,11 @@ export interface AwsProfile {
 
 /** @param ca The authorities that AWS's services may have, if not the runtime's. */
 export async function loadAwsProfile(ca: readonly string[] | null): Promise<AwsProfile> {
-  const profile = (await parseKnownFiles({}))[getProfileName({})] ?? {};
+  const sections = await parseKnownFiles({});
+  const profile = sections[getProfileName({})] ?? {};
   const region = variable("AWS_REGION", "AWS_DEFAULT_REGION") ?? profile.region ?? "us-east-1";
-  const endpoint = variable("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL") ?? profile.endpoint_url;
+  const endpoint = variable("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL") ??
+    sections[`services.${profile.services}`]?.["s3.endpoint_url"] ?? profile.endpoint_url;
   // The chain's own error names no provider, and so no cause.
   const reasons = new Set<string>();
   const debug = (line: unknown) => {

@@ -77,6 +77,11 @@ const SOURCES = {
     write(".aws/credentials", `[ci]\n${keysOf("profile")}`);
     return { AWS_PROFILE: "ci", AWS_ENDPOINT_URL_S3: "", AWS_ENDPOINT_URL: "" };
   },
+  services({ write, s3, aws }) {
+    const profile = `[default]\nservices = mine\nendpoint_url = ${aws.url}\n${keysOf("services")}`;
+    write(".aws/config", `${profile}[services mine]\ns3 =\n  endpoint_url = ${s3.endpoint}\n`);
+    return { AWS_ENDPOINT_URL_S3: "", AWS_ENDPOINT_URL: "" };
+  },
   assumed({ write }) {
     const role = `[default]\nrole_arn = ${ROLE}\nsource_profile = base\n`;
     write(".aws/config", `${role}[profile base]\n${keysOf("base")}`);
