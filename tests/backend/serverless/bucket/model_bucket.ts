@@ -24,6 +24,10 @@ export type Counts = Record<"GET" | "PUT" | "LIST" | "DELETE", number>;
 /** The usual times (ms) of S3's requests. Each request varies by up to 30 %. */
 const LATENCY_MS: Counts = { GET: 20, PUT: 40, LIST: 40, DELETE: 20 };
 
+/** A transfer advances in steps of this length. A smaller object than `PACKET_BYTES` takes no step. */
+const STEP_MS = 50;
+const PACKET_BYTES = 1_500;
+
 interface InstanceOptions {
   readonly slotCount?: number;
   readonly aheadMs?: number;
@@ -39,12 +43,17 @@ export class ModelBucket extends Deployment {
   throttleRate = 0;
   /** Allows one write per key and second, as R2 does. */
   limitsWrites = false;
+  /** The bandwidth that all transfers share equally. */
+  bytesPerSecond = Infinity;
+  /** The size of all objects that were sent or received. */
+  transferredBytes = 0;
   /** May throw, or return another condition. */
   beforePut = (_key: string, condition?: Condition): Condition | undefined => condition;
   readonly events: StoreEvent[] = [];
   /** The clock of each instance. */
   readonly clocks: SimClock[] = [];
   #etags = 0;
+  #transfers = 0;
 
   /** Opens an instance with its own clock, which is `aheadMs` ahead of the bucket's. */
   openInstance(
@@ -93,6 +102,17 @@ export class ModelBucket extends Deployment {
     return { ...counts };
   }
 
+  async #transfer(byteLength: number, clock: SimClock): Promise<void> {
+    this.transferredBytes += byteLength;
+    if (this.bytesPerSecond === Infinity || byteLength < PACKET_BYTES) return;
+    this.#transfers++;
+    for (let left = byteLength; left > 0;) {
+      await sleep(clock, STEP_MS);
+      left -= this.bytesPerSecond * STEP_MS / 1_000 / this.#transfers;
+    }
+    this.#transfers--;
+  }
+
   #bucketOf(clock: SimClock): Bucket {
     const { prng } = this.world;
     let clockOffsetMs = 0;
@@ -104,6 +124,7 @@ export class ModelBucket extends Deployment {
         const fault = prng.chance(this.faultRate) ? prng.between(1, 4) : 0;
         const sentAt = readClocks(clock);
         await half();
+        if (kind === "PUT") await this.#transfer(args[1].length, clock);
         if (this.throttleRate > 0 && prng.chance(this.throttleRate)) throw new Error("503");
         if (fault === 1) clock.after(prng.between(1, 6_000), () => attempt(() => run(...args)));
         if (fault === 1 || fault === 2) throw new Error("no response");
@@ -111,6 +132,9 @@ export class ModelBucket extends Deployment {
         const result = run(...args);
         const dateMs = 1_000 * Math.floor(this.clock.wallMs() / 1_000);
         await half();
+        if (kind === "GET" && result && result !== args[1]) {
+          await this.#transfer(result.bytes.length, clock);
+        }
         if (fault === 4) throw new Error("the response was lost");
         const timing = { arrivedMs: clock.wallMs(), elapsedMs: msSince(sentAt, clock) };
         clockOffsetMs = nextClockOffsetMs(clockOffsetMs, { dateMs, ...timing });

@@ -40,6 +40,21 @@ test("is polled once a second by a watcher, also after a change", async (model) 
   assert(GET >= 9 && GET <= 11, `${GET}`);
 });
 
+test("opens over a slow link although old slots hold large entries", async (model) => {
+  const VALUE_BYTES = 60_000;
+  {
+    await using store = await model.openInstance({ ...SMALL_RING, retainedRevisions: 1 });
+    // The last of these completes 3 MiB of log, so a snapshot covers them all.
+    for (let i = 0; i < 53; i++) await store.client.put("k", new Uint8Array(VALUE_BYTES));
+    for (let i = 0; i < 20; i++) await store.client.put("k", `${i}`);
+  }
+  model.bytesPerSecond = 4 * VALUE_BYTES;
+  model.transferredBytes = 0;
+  await using store = await model.openInstance();
+  assertEquals((await store.client.get("k")).text(), "19");
+  assert(model.transferredBytes < 64 * VALUE_BYTES, `${model.transferredBytes}`);
+});
+
 for (const [name, GET] of [["faster", 20], ["slower", 60]]) {
   test(`serves each of 16 writers if reads are ${name} than writes`, async (model) => {
     await using all = await openAll(model, 16);

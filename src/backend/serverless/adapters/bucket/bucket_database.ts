@@ -78,13 +78,10 @@ export class BucketDatabase implements db.SharedDatabase {
     const entries: db.StoredEntry[] = [];
     let byteLength = 0;
     do {
-      const first = from + entries.length;
       const length = from === this.#resumeIndex
         ? SLOTS_AT_ONCE_MAX
         : Math.min(SLOTS_AT_ONCE_MAX, Math.max(1, 3 * (entries.length - 1)));
-      for (
-        const slot of await Promise.all(Array.from({ length }, (_, at) => ring.read(first + at)))
-      ) {
+      for (const slot of await ring.readFrom(from + entries.length, length)) {
         const index = from + entries.length;
         if (slot.index > index) return await this.#readAfterSnapshot(ring, index);
         if (slot.index < index) {

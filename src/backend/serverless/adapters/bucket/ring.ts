@@ -40,6 +40,8 @@ export class Ring {
   readonly #id: bigint;
   /** The newest content seen in each slot, without its bytes. */
   readonly #seen = new Map<number, Slot>();
+  /** The keys of the slots whose last read is in progress or has failed. */
+  readonly #unfinished = new Set<string>();
 
   private constructor(context: RingContext, id: bigint, slotCount: number) {
     assert(slotCount >= 2, "An entry and its predecessor need a slot each");
@@ -122,13 +124,27 @@ export class Ring {
     return slot.index === index ? slot.entryId : null;
   }
 
+  /**
+   * Reads the slots of one to `countMax` consecutive entries at once.
+   *
+   * Why: slots beyond the tip hold old entries, which can be large. If each retry after a timeout
+   * requested them again, the downloads would share the link until none of them finished.
+   */
+  readFrom(first: number, countMax: number): Promise<Slot[]> {
+    let length = 1;
+    while (length < countMax && !this.#unfinished.has(this.#keyOf(first + length))) length++;
+    return Promise.all(Array.from({ length }, (_, at) => this.read(first + at)));
+  }
+
   /** Reads the slot of an entry. It holds that entry, an older one or a newer one. */
   async read(index: number): Promise<Slot> {
-    const key = LOG + index % this.slotCount;
+    const key = this.#keyOf(index);
     const seen = this.#seen.get(index % this.slotCount);
     // An older entry can be large, and is not needed.
     const known = seen !== undefined && seen.index < index ? seen : undefined;
+    this.#unfinished.add(key);
     const object = await this.#context.bucket.get(key, known);
+    this.#unfinished.delete(key);
     if (known !== undefined && object === known) return known;
     if (object === null) throw erasedError();
     const [id, slot] = readRecord(key, object.bytes, (reader) => {
@@ -144,11 +160,15 @@ export class Ring {
   async replace(old: Slot, index: number, entryId: string, bytes: Uint8Array): Promise<boolean> {
     assert(old.index === this.indexReplacedBy(index), "An entry must replace the previous lap's");
     const content = this.#encodeSlot(index, entryId, bytes);
-    const etag = await this.#context.bucket.put(LOG + index % this.slotCount, content, old.etag);
+    const etag = await this.#context.bucket.put(this.#keyOf(index), content, old.etag);
     if (etag === null) return false;
     assert(etag !== "", "A stored entry must have an ETag");
     this.#remember(index, { index, entryId, bytes, etag });
     return true;
+  }
+
+  #keyOf(index: number): string {
+    return LOG + index % this.slotCount;
   }
 
   /** Responses can arrive out of order, so a slot never goes back to an older entry. */
