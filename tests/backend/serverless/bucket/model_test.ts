@@ -155,6 +155,21 @@ test("reports an object that is corrupt", async (model) => {
   await assertRejects(() => model.openInstance(), Error, "log/1: checksum mismatch");
 });
 
+test("reports a slot that holds the entry of another slot", async (model) => {
+  await using store = await model.openInstance(SMALL_RING);
+  for (let i = 0; i < 70; i++) await store.client.put("k", "");
+  model.objects.set("log/20", model.objects.get("log/21"));
+  await assertRejects(() => model.connect().read(20), Error, "or replaced");
+});
+
+test("keeps its snapshot if a paused instance publishes an older one", async (model) => {
+  const database = model.connect(SMALL_RING.slotCount);
+  const publish = (generation) =>
+    database.publishSnapshot({ generation, index: generation, manifest: "m" });
+  for (const generation of [1, 2, 3]) assert(await publish(generation));
+  assertEquals([await publish(2), (await database.readSnapshot()).generation], [false, 3]);
+});
+
 const BROKEN_SERVERS = {
   "ignores If-Match": (condition) => condition === null ? null : undefined,
   "ignores If-None-Match": (condition) => condition ?? undefined,

@@ -193,6 +193,21 @@ Deno.test("S3Bucket fetches new keys after the server has rejected the current o
   assertEquals((await bucket.get("k")).bytes.length, "content".length);
 });
 
+Deno.test("S3Bucket does not keep keys that were revoked before their expiration", async () => {
+  let sessionToken = "revoked";
+  const expiration = new Date(Date.now() + 3_600_000);
+  await using bucket = served(
+    ({ headers }) =>
+      headers.get("x-amz-security-token") === "revoked"
+        ? failure(403, "AccessDenied")
+        : failure(404, "NoSuchKey"),
+    { credentials: () => ({ ...credentials, sessionToken, expiration }) },
+  );
+  await assertRejects(() => bucket.get("k"), Error, "AccessDenied");
+  sessionToken = "new";
+  assertEquals(await bucket.get("k"), null);
+});
+
 Deno.test("S3Bucket reads past a framework's cache of fetch", async () => {
   let version = 0;
   await using bucket = served(() =>
