@@ -57,6 +57,7 @@ Deno.test("commands read and write pipes completely, and pass on a program's exi
   }
   assertEquals(await shell(`${command} lock job -- sh -c 'echo ran; exit 7'; echo $?`), "ran\n7\n");
   assertStringIncludes(await shell(`${command} lock job -- /nowhere`), "Cannot run /nowhere");
+  assertStringIncludes(await shell(`${command} lock job -- /dev/null/x`), "Cannot run /dev/null/x");
 });
 
 Deno.test("a password is typed without echo", { ignore: lacks("script") }, async () => {

@@ -22,6 +22,15 @@ echo $$ > $1.tmp; mv $1.tmp $1.pid
 while [ ! -e finish ] && [ -e tool.sh ]; do sleep 0.1; done
 `;
 
+/** A tool that is no shell. It records its signals, and runs until the file `finish` exists. */
+const NODE_TOOL = `
+const fs = require("fs");
+for (const name of ["INT", "TERM", "HUP", "QUIT"]) {
+  process.on("SIG" + name, () => fs.appendFileSync("node.signals", name + "\\n"));
+}
+require("child_process").spawn("sh", ["tool.sh", "helper"], { stdio: "ignore" });
+`;
+
 async function isRunning(pid: number) {
   return (await listProcesses("none")).some((entry) => entry.pid === pid);
 }
@@ -32,6 +41,7 @@ function startJob(script: string, { hasTerminal = false, flags = [] as string[] 
   const client = connect(served.url);
   const cwd = tempDirectory();
   Deno.writeTextFileSync(`${cwd}/tool.sh`, TOOL);
+  Deno.writeTextFileSync(`${cwd}/tool.cjs`, NODE_TOOL);
   Deno.writeTextFileSync(`${cwd}/job.sh`, script);
   const line = [...COMMAND, "lock", `--endpoints=${served.url}`, ...flags, "job", "sh", "job.sh"];
   const [file, ...args] = hasTerminal
@@ -96,6 +106,44 @@ Deno.test("a cancelled lock is held until all processes of its program have exit
   }));
 });
 
+Deno.test("a cancelled lock signals a tool once, and not its helper processes", async () => {
+  const cases = [
+    ["exec node tool.cjs", "TERM", "command"],
+    ["node tool.cjs; echo continued", "TERM", "command"],
+    ["trap 'kill $!; wait' TERM; node tool.cjs & wait", "TERM", "command"],
+    ["exec node tool.cjs", "TERM", "group"],
+    ["exec node tool.cjs", "INT", "group"],
+    ["exec bash -c 'node tool.cjs; echo continued'", "INT", "group"],
+  ];
+  await Promise.all(cases.map(async ([script, name, target]) => {
+    await using job = startJob(script);
+    await job.pidOf("helper");
+    Deno.kill(target === "command" ? job.pid : -job.pid, `SIG${name}`);
+    await job.untilWaiting();
+    await until(() => job.read("node.signals") !== "");
+    assert(await job.holder() !== null);
+    job.finish();
+    await job.code;
+    assertEquals(job.read("node.signals"), `${name}\n`, script);
+    assertEquals(job.read("helper.signals"), target === "command" ? "" : `${name}\n`, script);
+    assertFalse(job.output.includes("continued"));
+    assertEquals(await job.holder(), null);
+  }));
+});
+
+Deno.test("a lock's program does not outlive the command after SIGHUP, SIGQUIT or SIGKILL", async () => {
+  await using job = startJob("exec node tool.cjs");
+  const helper = await job.pidOf("helper");
+  for (const name of ["HUP", "QUIT"]) {
+    Deno.kill(job.pid, `SIG${name}`);
+    await until(() => job.read("node.signals").includes(name));
+  }
+  Deno.kill(job.pid, "SIGTERM");
+  await job.untilWaiting();
+  Deno.kill(job.pid, "SIGKILL");
+  await until(async () => !await isRunning(helper));
+});
+
 Deno.test("a signal to a lock's group stops a tool in another session, but no daemon", {
   ignore: lacks("setsid"),
 }, async () => {
@@ -139,12 +187,13 @@ Deno.test("ProcessTree finds a process whose parent starts it and exits during a
 
 Deno.test("a lost lock, or the death of a script, stops the script's children", async () => {
   await Promise.all(["lost", "killed"].map(async (cause) => {
-    await using job = startJob("echo $$ > job.pid; sh tool.sh child; true", { flags: ["--ttl=9"] });
+    const script = "trap : TERM; echo $$ > job.pid; sh tool.sh child; true";
+    await using job = startJob(script, { flags: ["--ttl=9"] });
     await job.pidOf("child");
     if (cause === "lost") await job.client.leases.revoke((await job.holder())!.lease!);
     else Deno.kill(await job.pidOf("job"), "SIGKILL");
     await job.untilWaiting();
-    assertEquals(job.read("child.signals"), "TERM\n");
+    await until(() => job.read("child.signals") === "TERM\n");
     job.finish();
     assertEquals(await job.code, cause === "lost" ? 1 : 137);
   }));

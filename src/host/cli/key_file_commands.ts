@@ -130,7 +130,7 @@ export const KEY_FILE_COMMANDS: readonly Command[] = [
     description: "Checks the whole file before it writes a key. With -, reads standard input.",
     examples: [["Copy keys to another prefix", "kvorum import config.json --prefix staging/"]],
     flags: [
-      textFlag("prefix", "Prefix that replaces the one in the file."),
+      textFlag("prefix", "Prefix that replaces the one in the file, unless it is empty."),
       booleanFlag("overwrite", "Replace keys that exist with another value."),
       booleanFlag("dry-run", "Report the counts and write nothing."),
     ],

@@ -31,7 +31,7 @@ async function lock(invocation: Invocation, client: KvorumClient): Promise<numbe
     const held = await Lock.acquire(session, name, { signal });
     if (program.length > 0) {
       const env = { ETCD_LOCK_KEY: held.key, ETCD_LOCK_REV: String(held.token) };
-      const code = await runProgram(program, env, terminal, AbortSignal.any([signal, held.lost]));
+      const code = await runProgram(program, env, terminal, held.lost);
       if (held.lost.aborted) {
         throw new CommandError(`The lock ${name} was lost: its lease expired or was revoked`);
       }
@@ -130,7 +130,8 @@ export const LOCK_COMMANDS: readonly Command[] = [
     description: "Holds the lock while PROGRAM runs and exits with its exit code, or without " +
       "PROGRAM until interrupted. PROGRAM gets the lock key in ETCD_LOCK_KEY and a " +
       "fencing token in ETCD_LOCK_REV. If the command is interrupted or the lock is lost, " +
-      "PROGRAM and its child processes receive SIGTERM, and the command waits for all of them.",
+      "PROGRAM receives SIGTERM, as do the processes that it leaves behind, and the command waits " +
+      "for all of them.",
     examples: [["Run a script on one machine at a time", "kvorum lock migration -- ./migrate.sh"], [
       "Hold the lock until Ctrl-C",
       "kvorum lock migration",

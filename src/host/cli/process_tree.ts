@@ -13,6 +13,8 @@ export class ProcessTree {
   readonly #root: ChildProcess;
   readonly #mark: string;
   readonly #ending: AbortSignal;
+  /** The IDs of the processes that have been told to stop. */
+  readonly #signalled = new Set<number>();
   #members: readonly ProcessEntry[] = [];
   #ownGroup = 0;
 
@@ -26,9 +28,13 @@ export class ProcessTree {
     this.#ending = ending;
   }
 
-  /** The IDs of the processes that the last `refresh` found. */
+  /**
+   * The IDs of the processes that the last `refresh` found. The root is first, so that a script is
+   * signalled before it can proceed to its next command.
+   */
   get pids(): number[] {
-    return this.#members.map(({ pid }) => pid);
+    const pids = this.#members.map(({ pid }) => pid);
+    return this.#isRootRunning ? [...new Set([this.#root.pid!, ...pids])] : pids;
   }
 
   /**
@@ -65,38 +71,56 @@ export class ProcessTree {
   }
 
   /**
-   * Sends SIGTERM to the root, and to each descendant that has not received `groupSignal`. Tools
-   * such as Terraform skip their clean-up on a second signal.
-   *
-   * @param groupSignal The signal that this process's whole group has received, if any.
+   * Spares the processes that have received `signal` with this process's whole group. Tools such as
+   * Terraform skip their clean-up on a second signal.
    */
-  terminate(groupSignal: string | null): void {
-    const wasSignalled = ({ group, ignoresInterrupt }: ProcessEntry) =>
-      group === this.#ownGroup &&
-      (groupSignal === "SIGTERM" || groupSignal === "SIGINT" && !ignoresInterrupt);
-    this.#send("SIGTERM", this.#members.filter((member) => !wasSignalled(member)));
+  noteGroupSignal(signal: string | null): void {
+    for (const { pid, group, ignoresInterrupt, isShell } of this.#members) {
+      // After SIGINT, bash continues its script if the current command has handled the signal.
+      const resists = ignoresInterrupt || isShell && pid === this.#root.pid;
+      const isStopping = signal === "SIGTERM" || signal === "SIGINT" && !resists;
+      if (isStopping && group === this.#ownGroup) this.#signalled.add(pid);
+    }
+  }
+
+  /**
+   * Sends SIGTERM to the root or, once it has exited, to each process whose parent has. A tool may
+   * need its helper processes to shut down, so they get no signal while it runs.
+   */
+  terminateTopmost(): void {
+    const pids = new Set(this.pids);
+    const orphans = this.#members.filter(({ parent }) => !pids.has(parent)).map(({ pid }) => pid);
+    this.#terminate(this.#isRootRunning ? [this.#root.pid!] : orphans);
+  }
+
+  /** Sends SIGTERM to all that have not been signalled yet. */
+  terminateAll(): void {
+    this.#terminate(this.pids);
   }
 
   /** Sends SIGKILL to all of them. */
   kill(): void {
-    this.#send("SIGKILL", this.#members);
+    for (const pid of this.pids) sendSignal(pid, "SIGKILL");
   }
 
   get #isRootRunning(): boolean {
     return this.#root.exitCode === null && this.#root.signalCode === null;
   }
 
-  /** Signals the root first, so that a script does not proceed to its next command. */
-  #send(signal: string, members: readonly ProcessEntry[]): void {
-    const others = members.map(({ pid }) => pid).filter((pid) => pid !== this.#root.pid);
-    for (const pid of this.#isRootRunning ? [this.#root.pid!, ...others] : others) {
-      try {
-        // After `child.kill`, Deno would report that signal instead of the child's exit code.
-        process.kill(pid, signal);
-      } catch (error) {
-        // It has exited, or it belongs to another user and can only be awaited.
-        if (!["ESRCH", "EPERM"].includes(Object(error).code)) throw error;
-      }
+  #terminate(pids: readonly number[]): void {
+    for (const pid of pids) {
+      if (!this.#signalled.has(pid)) sendSignal(pid, "SIGTERM");
+      this.#signalled.add(pid);
     }
+  }
+}
+
+/** Why not `child.kill`: Deno would then report that signal instead of the child's exit code. */
+export function sendSignal(pid: number, signal: string): void {
+  try {
+    process.kill(pid, signal);
+  } catch (error) {
+    // It has exited, or it belongs to another user and can only be awaited.
+    if (!["ESRCH", "EPERM"].includes(Object(error).code)) throw error;
   }
 }

@@ -31,7 +31,7 @@ async function handleBatch(invocation: Invocation, batch: WatchBatch): Promise<v
   else batch.events.forEach((event) => show(invocation, event));
   if (rest.length === 0) return;
   for (const event of batch.events) {
-    const code = await runProgram(rest, environmentOf(batch, event), terminal, terminal.signal);
+    const code = await runProgram(rest, environmentOf(batch, event), terminal);
     if (code !== 0) throw new CommandError(`${rest.join(" ")} exited with code ${code}`);
   }
 }

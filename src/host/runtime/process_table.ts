@@ -17,10 +17,12 @@ export interface ProcessEntry {
   readonly isMarked: boolean;
   /** Whether it ignores SIGINT, as a script's background jobs do. Known only on Linux. */
   readonly ignoresInterrupt: boolean;
+  readonly isShell: boolean;
 }
 
 const LIST_TIMEOUT_MS = 30_000;
 const SIGINT_BIT = 2n;
+const SHELL = /(^|\/)(busybox|(a|ba|da|k|z)?sh)$/;
 
 /**
  * The running processes, without zombies.
@@ -33,17 +35,25 @@ export function listProcesses(mark: string): Promise<ProcessEntry[]> {
 
 /** Why a shell: Deno opens `/proc` only with `--allow-all`, and slim images have no `ps`. */
 async function listFromProc(mark: string): Promise<ProcessEntry[]> {
-  const script = 'cd /proc && cat [0-9]*/stat; grep -lF -e "$0" [0-9]*/environ';
+  const script = 'cd /proc && cat [0-9]*/stat; grep -lF -e "$0" [0-9]*/environ; ls -l [0-9]*/exe';
   const output = await outputOf("/bin/sh", ["-c", script, mark]);
   const marked = new Set(output.match(/^\d+(?=\/environ$)/gm));
+  const links = [...output.matchAll(/ (\d+)\/exe -> (\S+)/g)];
+  const shells = new Set(links.filter(([, , path]) => SHELL.test(path)).map(([, pid]) => pid));
   // Ref: proc_pid_stat(5). `fields` begins at its fourth field.
   return [...output.matchAll(/^(\d+) \(.*\) [^ZX] (.*)$/gm)].map(([, pid, rest]) => {
     const fields = rest.split(" ");
     const [parent, group, session] = fields.map(Number);
-    const identity = `${pid} ${fields[18]}`;
-    const isMarked = marked.has(pid);
-    const ignoresInterrupt = (BigInt(fields[29] ?? 0) & SIGINT_BIT) !== 0n;
-    return { pid: Number(pid), parent, group, session, identity, isMarked, ignoresInterrupt };
+    return {
+      pid: Number(pid),
+      parent,
+      group,
+      session,
+      identity: `${pid} ${fields[18]}`,
+      isMarked: marked.has(pid),
+      ignoresInterrupt: (BigInt(fields[29] ?? 0) & SIGINT_BIT) !== 0n,
+      isShell: shells.has(pid),
+    };
   });
 }
 
@@ -60,6 +70,7 @@ export async function listFromPs(mark: string): Promise<ProcessEntry[]> {
     identity: `${pid} ${start}`,
     isMarked: command.includes(mark),
     ignoresInterrupt: false,
+    isShell: SHELL.test(command.trim().split(" ")[0]),
   }));
 }
 
