@@ -54,6 +54,9 @@ Deno.test("commands read and write pipes completely, and pass on a program's exi
       await shell(`${command} get big > /dev/full`),
       /^kvorum: Cannot write to standard output: .*no space.*\n$/i,
     );
+    // The command warns that it creates the store, and the warning cannot be written.
+    const creating = `${command} lock --backend sqlite:${tempDirectory()}/db job -- echo ran`;
+    assertEquals(await shell(`${creating} 2> /dev/full`), "ran\n");
   }
   assertEquals(await shell(`${command} lock job -- sh -c 'echo ran; exit 7'; echo $?`), "ran\n7\n");
   assertStringIncludes(await shell(`${command} lock job -- /nowhere`), "Cannot run /nowhere");

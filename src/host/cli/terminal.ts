@@ -1,6 +1,7 @@
 import process from "node:process";
 import { isatty } from "node:tty";
 import { CommandError, reasonOf } from "../../base/command_error.ts";
+import { RUNTIME } from "../runtime/runtime.ts";
 import { standardInput, STDERR, STDOUT, writeAllSync } from "../runtime/stdio.ts";
 import { promptPassword, readPipedLine } from "./password_prompt.ts";
 
@@ -31,6 +32,7 @@ export interface Terminal {
 /** The terminal of this process. */
 export function processTerminal(signal: AbortSignal): Terminal {
   const env = (name: string) => process.env[name];
+  const ignore = () => {};
   let input: ReadableStream<Uint8Array> | undefined;
   return {
     write(bytes) {
@@ -46,8 +48,15 @@ export function processTerminal(signal: AbortSignal): Terminal {
       }
     },
     printError(line) {
-      // deno-lint-ignore no-console
-      console.error(line);
+      // Safety: the terminal may have hung up, or the disk be full. That cannot be reported, and must
+      // not end `lock` while its program is still stopping.
+      if (RUNTIME === "node") process.stderr.off("error", ignore).on("error", ignore);
+      try {
+        // deno-lint-ignore no-console
+        console.error(line);
+      } catch {
+        // Deno throws the error that Node.js emits.
+      }
     },
     // deno-lint-ignore require-await -- a failed prompt must be a rejection
     promptPassword: async (prompt) => promptPassword(prompt),

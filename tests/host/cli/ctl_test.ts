@@ -238,6 +238,7 @@ Deno.test("kvorum reports each error in one line, with a remedy", () =>
       ["get a -w fields", "fields is not supported: use --write-out json"],
       ["get a -w yaml", "--write-out must be one of simple, table, json"],
       ["get a --cert x", "--cert and --key must be given together"],
+      ["queue status q --feature-level 5", "--feature-level requires --backend"],
       ["compact now", "whole number"],
       ["completion tcsh", "use bash, zsh, fish"],
       ["get a --endpoints 127.0.0.1:1 --command-timeout 100ms", "Check --endpoints"],
