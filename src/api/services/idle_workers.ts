@@ -15,10 +15,22 @@ import { watchEvents, type WatchService } from "./watch_service.ts";
 
 /** A job that is still there this long after a wake-up wakes another worker. */
 const OFFER_MS = 250;
+/**
+ * A job wakes this many workers one by one, and then twice as many with each repetition.
+ * Why: the waiters of a machine that has failed stay until their connections time out.
+ */
+const SINGLE_OFFERS = 4;
 /** An offer is remembered for this long, so that the next one is known to be a repetition. */
 const OFFER_MEMORY_MS = 1_000;
 /** The wall clock may jump, so it is read at least this often while a job is scheduled. */
 const TIMER_MS_MAX = 60_000;
+
+/** The last offer of a job. */
+export interface Offer {
+  readonly atMs: number;
+  /** How many waiters the job has woken in all. */
+  readonly wokenCount: number;
+}
 
 interface Waiter {
   /** Its wall clock minus the server's. */
@@ -42,11 +54,11 @@ export class IdleWorkers {
   readonly #ended = new AbortController();
   /** Oldest first, except that `#offer` moves one whose clock is ahead to the end. */
   readonly #waiters: Waiter[] = [];
-  readonly #offeredAtMs: Map<string, number>;
+  readonly #offers: Map<string, Offer>;
   #timer: Stoppable | null = null;
 
   /**
-   * @param offeredAtMs The recent offers of all queues, oldest first. They outlive the last waiter, so
+   * @param offers The recent offers of all queues, oldest first. They outlive the last waiter, so
    * that workers which return one by one, as after a failover, are not all woken for one job.
    * @param onEnd Called when the last waiter has left. The object is then of no further use.
    */
@@ -54,12 +66,12 @@ export class IdleWorkers {
     backend: Backend,
     watches: WatchService,
     keys: QueueKeys,
-    offeredAtMs: Map<string, number>,
+    offers: Map<string, Offer>,
     onEnd: () => void,
   ) {
     this.#backend = backend;
     this.#keys = keys;
-    this.#offeredAtMs = offeredAtMs;
+    this.#offers = offers;
     this.#onEnd = onEnd;
     this.#follow(watches).catch((error) => this.#settleAll(error));
   }
@@ -121,23 +133,25 @@ export class IdleWorkers {
     );
     waiters.push(...waiters.splice(waiters.lastIndexOf(ahead), 1));
     const nowMs = Math.floor(clock.wallMs() + skewMsOf(ahead, atMs));
-    const offered = this.#offeredAtMs;
-    for (const [name, offeredMs] of offered) {
-      if (atMs - offeredMs < OFFER_MEMORY_MS) break;
+    const offered = this.#offers;
+    for (const [name, offer] of offered) {
+      if (atMs - offer.atMs < OFFER_MEMORY_MS) break;
       offered.delete(name);
     }
     let delayMs = Infinity;
     for (const job of this.#availableJobs(nowMs, offered.size + waiters.length)) {
       const name = this.#keys.prefix + job;
-      let offeredMs = offered.get(name) ?? -Infinity;
-      if (atMs - offeredMs >= OFFER_MS) {
+      let offer = offered.get(name);
+      if (offer === undefined || atMs - offer.atMs >= OFFER_MS) {
+        const wokenCount = offer?.wokenCount ?? 0;
+        const count = Math.max(1, wokenCount + 1 - SINGLE_OFFERS);
         // The newest waiter probably still has its session. It may also have passed this job by.
-        const waiter = waiters[offered.delete(name) ? 0 : waiters.length - 1];
-        offered.set(name, offeredMs = atMs);
-        waiter.settle();
+        const chosen = offered.delete(name) ? waiters.slice(0, count) : waiters.slice(-1);
+        offered.set(name, offer = { atMs, wokenCount: wokenCount + chosen.length });
+        for (const waiter of chosen) waiter.settle();
         if (waiters.length === 0) return;
       }
-      delayMs = Math.min(delayMs, offeredMs + OFFER_MS - atMs);
+      delayMs = Math.min(delayMs, offer.atMs + OFFER_MS - atMs);
     }
     const dueMs = nextDueMs(store, this.#keys, nowMs);
     if (dueMs > 0) delayMs = Math.min(delayMs, dueMs - nowMs, TIMER_MS_MAX);

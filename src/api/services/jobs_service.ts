@@ -18,7 +18,7 @@ import { type CallContext, proposeOptions, requireServing } from "../call_contex
 import { rpcError } from "../errors.ts";
 import { responseHeader } from "./header.ts";
 import { reserveHeadroom } from "./headroom.ts";
-import { IdleWorkers } from "./idle_workers.ts";
+import { IdleWorkers, type Offer } from "./idle_workers.ts";
 import type { KvService } from "./kv_service.ts";
 import type { WatchService } from "./watch_service.ts";
 
@@ -34,7 +34,7 @@ export class JobsService {
   readonly #watches: WatchService;
   /** By the prefixes of their queue. */
   readonly #idle = new Map<string, IdleWorkers>();
-  readonly #offeredAtMs = new Map<string, number>();
+  readonly #offers = new Map<string, Offer>();
   #waiterCount = 0;
 
   constructor(backend: Backend, kv: KvService, watches: WatchService) {
@@ -88,7 +88,7 @@ export class JobsService {
         this.#backend,
         this.#watches,
         keys,
-        this.#offeredAtMs,
+        this.#offers,
         () => this.#idle.delete(name),
       );
     this.#idle.set(name, idle);

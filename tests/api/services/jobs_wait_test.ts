@@ -87,6 +87,16 @@ test("an unused wake-up passes to the oldest waiter", async ({ queue, take, addW
   assertEquals(await pass(1_000), [5, 1, 2]);
 });
 
+test("1,000 unresponsive waiters delay a job by at most 4 s", async (fixture) => {
+  const { queue, addWaiters, pass } = fixture;
+  addWaiters(1_002);
+  await queue.enqueue("job");
+  for (let i = 0; i < 4; i++) await pass(250);
+  assertEquals(await pass(0), [1_002, 1, 2, 3, 4]);
+  for (let i = 0; i < 12; i++) await pass(250);
+  assertEquals((await pass(0)).length, 1_002);
+});
+
 test("a waiter that has left gets no wake-up", async ({ queue, addWaiters, stops, pass }) => {
   addWaiters(3);
   stops[2].abort();
