@@ -1,14 +1,27 @@
 /** When a worker may claim from its cached view, and how it adapts to a server's limits. */
 import { assert, assertEquals } from "@std/assert";
+import { outcomeUnknown } from "../../../src/client/errors.ts";
 import { KvorumError, PriorityQueue, Queue, work } from "../../../src/client/mod.ts";
 import { JobHead } from "../../../src/client/recipes/jobs/worker/head.ts";
 import { JobKeys } from "../../../src/client/recipes/jobs/layout/keys.ts";
-import { countBelow, turn, until, withClient } from "./fixture.ts";
+import { countBelow, turn, until, watched, withClient } from "./fixture.ts";
 import { intercept, puts } from "./intercept.ts";
-import { take, texts, withEachClaimer } from "./job_fixture.ts";
+import { crash, take, texts, withEachClaimer } from "./job_fixture.ts";
 
 const keys = new JobKeys("q");
+const FULL = new KvorumError("RESOURCE_EXHAUSTED", "database space exceeded");
 const drain = (client, run = () => {}) => work(client, "q", { untilEmpty: true }, run);
+
+/** Drains the queue, through any backoff, and returns the length of each job that ran. */
+async function drainedLengths(client, pass) {
+  const lengths = [];
+  const options = { untilEmpty: true, onError() {} };
+  const draining = work(client, "q", options, ({ item }) => void lengths.push(item.value.length));
+  const state = watched(draining);
+  await until(async () => (await pass(100), state.isSettled));
+  await draining;
+  return lengths;
+}
 
 async function readHead(session, wanted = 1) {
   const head = new JobHead(session, keys);
@@ -83,6 +96,34 @@ Deno.test("a worker that loses its claim while it copies a value leaves the item
     });
     const [job] = await take(worker, 1);
     assertEquals([await seen.promise, job.attempt], [[1, 0], 2]);
+  }));
+
+Deno.test("a large job runs although a full store leaves the outcome of its copy unknown", () =>
+  withEachClaimer(async ({ client, connect, pass }) => {
+    await new Queue(client, "q").enqueue("x".repeat(300_000));
+    const worker = connect();
+    const restore = intercept(worker, async (_method, request, send) => {
+      const response = await send();
+      if (!puts(request, "__q/.data/")) return response;
+      restore();
+      throw outcomeUnknown(FULL);
+    });
+    assertEquals(await drainedLengths(worker, pass), [300_000]);
+  }));
+
+Deno.test("a worker whose copy a full store rejects does not delete the next worker's copy", () =>
+  withEachClaimer(async ({ client, connect, pass }) => {
+    await new Queue(client, "q").enqueue("x".repeat(300_000));
+    const worker = connect();
+    let copying;
+    intercept(worker, async (_method, request, send) => {
+      if (!puts(request, "__q/.data/")) return send();
+      // Another worker takes the job over, and stops after it has moved the value.
+      copying ??= client.delete({ prefix: keys.hands }).then(() => crash({ client, connect }));
+      await copying;
+      throw FULL;
+    });
+    assertEquals(await drainedLengths(worker, pass), [300_000]);
   }));
 
 Deno.test("a successor is postponed for longer each time, up to two seconds", () =>

@@ -214,7 +214,8 @@ export class JobWorker {
     // Its worker has crashed or stopped, and it was cancelled or has a successor.
     if (isLastAttempt(claim.record)) return { type: "done", claim };
     const loaded = await this.#load(claim).catch((error) => {
-      if (!isStoreFull(error)) throw error;
+      // Safety: if the copy may be complete, a release would restore a record that names the original.
+      if (!isRejectedAsFull(error)) throw error;
       return this.#fail(error);
     });
     if (loaded === undefined) return { type: "released", claim };
