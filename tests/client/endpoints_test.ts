@@ -47,6 +47,20 @@ Deno.test("Endpoints randomize the first server and the backoff", () => {
   assertEquals(new Set(pausesMs).size, 20);
 });
 
+Deno.test("Endpoints never adopt a cluster that has served beside their own", () => {
+  const dial = () => channelPair()[0];
+  const status = new ConnectionStatus(new ManualClock());
+  const endpoints = new Endpoints([dial, dial, dial], new SeededPrng(1), status);
+  const visit = (clusterId) => {
+    const verdict = clusterId === null ? "down" : endpoints.identify(clusterId);
+    endpoints.failed("closed");
+    return verdict;
+  };
+  // The other cluster has a majority of the endpoints, and ours goes down after it has been seen twice.
+  const verdicts = [1n, 2n, 2n, 1n, 2n, 2n, null, 2n, 2n].map(visit);
+  assertEquals(verdicts.slice(-5), ["foreign", "foreign", "down", "foreign", "foreign"]);
+});
+
 Deno.test("Endpoints reject an empty list", () => {
   const status = new ConnectionStatus(new ManualClock());
   assertThrows(() => new Endpoints([], new SeededPrng(1), status), TypeError, "endpoints is empty");

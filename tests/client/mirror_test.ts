@@ -10,6 +10,7 @@ import {
   op,
 } from "../../src/client/mod.ts";
 import { LocalMember } from "../support/local_member.ts";
+import { intercept } from "./recipes/intercept.ts";
 
 async function withTwo(
   run: (source: KvorumClient, target: KvorumClient) => Promise<void>,
@@ -138,6 +139,21 @@ Deno.test("mirror() splits a large revision into transactions within the server'
     assertEquals(change?.deletes, 512);
     await good.return();
     assertEquals(await contents(target), { at: `${revision}` });
+  }));
+
+Deno.test("mirror() stores its progress only once the target has all the data", () =>
+  withTwo(async (source, target) => {
+    for (const key of ["k1", "k2", "k3"]) await source.put(key, "x".repeat(500_000));
+    const countsAtProgress = new Set();
+    intercept(target, async (method, _request, send) => {
+      const response = await send();
+      if (method.retry !== "always" && await target.get("at") !== null) {
+        countsAtProgress.add((await target.range({ prefix: "k" }, { countOnly: true })).count);
+      }
+      return response;
+    });
+    await mirrorUntil(source, target, 4, { prefix: "k", progressKey: "at" });
+    assertEquals([...countsAtProgress], [3]);
   }));
 
 Deno.test("mirror() splits large values into transactions within the server's limits", () =>

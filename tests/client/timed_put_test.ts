@@ -119,3 +119,11 @@ Deno.test("an expiring put that is only in the branch that runs on failure gets 
     await client.txn().when(compare.exists("a")).otherwise(op.put("a", "", TTL)).commit();
     assertEquals(await client.leases.list(), [(await client.get("a")).lease]);
   }));
+
+Deno.test("an expiring put fails in a client that sends it without granting its lease", () =>
+  withClient(async ({ client }) => {
+    const request = { compare: [], success: [op.put("k", "v", TTL).wire], failure: [] };
+    const send = () => client.call(KV.Txn, () => request, (response) => response);
+    assertEquals((await assertRejects(send, KvorumError)).code, "NOT_FOUND");
+    assertEquals(await client.get("k"), null);
+  }));

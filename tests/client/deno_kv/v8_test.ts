@@ -112,3 +112,22 @@ Deno.test("encodeV8() keeps values apart if a getter encodes another one", () =>
   }, 100)!;
   assertEquals([decodeV8(earlier), decodeV8(outer)], ["earlier", { inner: "inner" }]);
 });
+
+Deno.test("decodeV8() keeps a property named __proto__, and the object's prototype", () => {
+  const bytes = serialize(JSON.parse('{ "__proto__": { "isAdmin": true } }'));
+  // Deno lacks this setter, which Node.js and browsers have.
+  const before = Object.getOwnPropertyDescriptor(Object.prototype, "__proto__");
+  Object.defineProperty(Object.prototype, "__proto__", {
+    configurable: true,
+    set(prototype) {
+      Object.setPrototypeOf(this, prototype);
+    },
+  });
+  try {
+    const value = decodeV8(bytes);
+    assertEquals([Object.keys(value), value.isAdmin], [["__proto__"], undefined]);
+  } finally {
+    if (before === undefined) Reflect.deleteProperty(Object.prototype, "__proto__");
+    else Object.defineProperty(Object.prototype, "__proto__", before);
+  }
+});

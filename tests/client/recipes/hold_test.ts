@@ -1,5 +1,5 @@
 /** What a holder does when its process was paused, or a rival or an outage comes between requests. */
-import { assert, assertEquals, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertRejects, assertStrictEquals } from "@std/assert";
 import {
   KvorumError,
   Lock,
@@ -45,6 +45,17 @@ Deno.test("Lock.acquire() rejects and leaves the queue if its process was suspen
     onEntry(client, () => suspend(60_000));
     await assertRejects(() => Lock.acquire(session, "l"), SessionLostError);
     assertEquals(await countBelow(client, "l/"), 0);
+  }));
+
+Deno.test("lock() rejects with the reason why its session was lost while the function ran", () =>
+  withClient(async ({ client, pass }) => {
+    let reason;
+    const holding = lock(client, "l", { ttlSeconds: 3 }, async ({ key, signal }) => {
+      await client.leases.revoke((await client.get(key)).lease);
+      await until(async () => (await pass(100), signal.aborted));
+      reason = signal.reason;
+    });
+    assertStrictEquals(await assertRejects(() => holding, SessionLostError), reason);
   }));
 
 Deno.test("a session counts its TTL from the request of its grant, not from the response", async () => {

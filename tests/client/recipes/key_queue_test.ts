@@ -1,4 +1,4 @@
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
 import {
   leaderOf,
   Leadership,
@@ -6,9 +6,12 @@ import {
   lock,
   ReadLock,
   semaphore,
+  SessionLostError,
   WriteLock,
 } from "../../../src/client/mod.ts";
+import { KV } from "../../../src/proto/kv.ts";
 import { withClient } from "./fixture.ts";
+import { intercept } from "./intercept.ts";
 
 Deno.test("untilFront() ignores data below the lock's name", () =>
   withClient(async ({ client, sessions }) => {
@@ -27,4 +30,25 @@ Deno.test("untilFront() ignores data below the lock's name", () =>
     assertEquals(await leaderOf(client, "report"), null);
     await using _leadership = await Leadership.campaign(one, "report", "one");
     assertEquals((await leaderOf(client, "report"))?.text(), "one");
+  }));
+
+Deno.test("Lock.acquire() rejects if its entry expires while it reads past the data below its name", () =>
+  withClient(async ({ client, sessions }) => {
+    const [session] = await sessions(1);
+    for (const name of ["l/a", "l/b"]) await client.put(name, "data");
+    const restore = intercept(client, async (method, _request, send) => {
+      if (method !== KV.Range) return send();
+      restore();
+      await client.leases.revoke(session.lease);
+      return send();
+    });
+    await assertRejects(() => Lock.acquire(session, "l"), SessionLostError);
+  }));
+
+Deno.test("two sessions that draw the same random number do not share a write lock", () =>
+  withClient(async ({ client, sessions }) => {
+    const [one, two] = await sessions(2);
+    client.prng.between = () => 7;
+    await WriteLock.acquire(one, "l");
+    assertEquals(await WriteLock.tryAcquire(two, "l"), null);
   }));

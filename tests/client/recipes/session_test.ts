@@ -1,6 +1,8 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { namespaced, Session, SessionLostError } from "../../../src/client/mod.ts";
+import { LEASE } from "../../../src/proto/lease.ts";
 import { withClient } from "./fixture.ts";
+import { intercept } from "./intercept.ts";
 
 Deno.test("Session renews its lease, and revokes it on close", () =>
   withClient(async ({ client, pass }) => {
@@ -36,6 +38,37 @@ Deno.test("Session is lost when its renewals get no response", () =>
     assertEquals(session.lost.aborted, false);
     await pass(200);
     assertMatch(session.lost.reason.message, /lost: its lease could not be renewed: /);
+  }));
+
+Deno.test("Session is lost one TTL after the request of its grant, however late the response", () =>
+  withClient(async ({ client, pass, sleep }) => {
+    const restore = intercept(
+      client,
+      (method, _request, send) =>
+        method === LEASE.LeaseGrant ? send().finally(() => sleep(5_000)) : new Promise(() => {}),
+    );
+    const session = await Session.open(client, { ttlSeconds: 6 });
+    await pass(900);
+    const wasLostEarly = session.lost.aborted;
+    await pass(100);
+    restore();
+    assertEquals([wasLostEarly, session.lost.aborted], [false, true]);
+  }));
+
+Deno.test("Session is lost as soon as its page resumes after the TTL", () =>
+  withClient(async ({ client, suspend }) => {
+    const page = new EventTarget();
+    globalThis.document = { defaultView: page };
+    try {
+      const session = await Session.open(client, { ttlSeconds: 6 });
+      for (const [suspendedMs, isLost] of [[5_999, false], [1, true]]) {
+        suspend(suspendedMs);
+        page.dispatchEvent(new Event("resume"));
+        assertEquals(session.lost.aborted, isLost);
+      }
+    } finally {
+      delete globalThis.document;
+    }
   }));
 
 Deno.test("Session.isLive is false after a suspension that stopped the monotonic clock", () =>
