@@ -4,6 +4,7 @@ import { BusyKeyError } from "../../../../src/backend/serverless/adapters/bucket
 import { nextClockOffsetMs } from "../../../../src/backend/serverless/adapters/bucket/clock_offset.ts";
 import { SeededPrng } from "../../../../src/base/prng.ts";
 import { EMPTY_TIP } from "../../../../src/backend/serverless/database.ts";
+import { seal } from "../../../../src/backend/serverless/entry.ts";
 import { KvorumError, Lock, Session } from "../../../../src/client/mod.ts";
 import { StoreDataError } from "../../../../src/host/serverless/mod.ts";
 import { ModelBucket } from "./model_bucket.ts";
@@ -90,6 +91,17 @@ test("leaves a user's files in its folders alone", async (model) => {
   await model.load([first, second], 1, 15_000);
   assert(model.events.filter(({ type }) => type === "snapshotSaved").length >= 3);
   assertEquals(files.filter((key) => !model.objects.has(key)), []);
+});
+
+test("deletes only an object that has both the name and the checksum of mail", async (model) => {
+  const [sealed, plain] = [seal(() => {}), new Uint8Array(9)];
+  const files = { "mail/left": sealed, "mail/left.copy": sealed, "mail/inbox": plain };
+  for (const [key, bytes] of Object.entries(files)) {
+    model.objects.set(key, { bytes, etag: "e", writtenMs: 0 });
+  }
+  await model.sleep(61_000);
+  await model.connect(64).trim(0);
+  assertEquals([...model.objects.keys()], ["mail/left.copy", "mail/inbox"]);
 });
 
 test("reports a slot that has gone back to an older entry", async (model) => {

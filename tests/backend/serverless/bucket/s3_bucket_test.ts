@@ -252,6 +252,22 @@ Deno.test("S3Bucket overwrites nothing if a proxy removes the ETags", async () =
   assertEquals(hasWritten, false);
 });
 
+Deno.test("S3Bucket leaves the outcome of a write open if its response has no ETag", async () => {
+  await using bucket = served(() => new Response(""));
+  const error = await assertRejects(() => bucket.put("k", BYTES), Error, "no ETag");
+  assert(!(error instanceof DatabaseRejectedError));
+});
+
+Deno.test("S3Bucket does not follow a redirect with its signed headers", async () => {
+  const paths = [];
+  await using bucket = served(({ url }) => {
+    const isFirst = paths.push(new URL(url).pathname) === 1;
+    return isFirst ? failure(307, "TemporaryRedirect", { location: "/other" }) : new Response("");
+  });
+  await Promise.allSettled([bucket.get("k")]);
+  assertEquals(paths, ["/b/n/k"]);
+});
+
 function listing(names, isTruncated, token) {
   const items = names.map((name) => `<Contents><Key>n/mail/${name}</Key></Contents>`).join("");
   const next = token ? `<NextContinuationToken>${token}</NextContinuationToken>` : "";

@@ -1,5 +1,10 @@
-import { assert, assertEquals, assertRejects } from "@std/assert";
-import { StoreDataError } from "../../../../src/backend/serverless/errors.ts";
+import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
+import {
+  asRequestError,
+  DatabaseRejectedError,
+  RequestRejectedError,
+  StoreDataError,
+} from "../../../../src/backend/serverless/errors.ts";
 import { importBackup } from "../../../../src/backend/serverless/paged/paged_machines.ts";
 import { PagedEngine } from "../../../../src/backend/serverless/paged/paged_engine.ts";
 import { PagedMachine } from "../../../../src/core/state_machine/paged/paged_machine.ts";
@@ -81,6 +86,15 @@ Deno.test("PagedEngine fails the store if compaction throws", async () => {
   machine.compactSlice = () => assert(false, "corrupt");
   await assertRejects(() => upkeep.defragment(), Error, "corrupt");
   assertEquals(steps, ["corrupt"]);
+});
+
+Deno.test("PagedEngine does not report a committed entry as rejected if its pages fail", () => {
+  const { upkeep, machine } = setUp(saved);
+  machine.apply = () => {
+    throw new DatabaseRejectedError("the storage is full");
+  };
+  const error = assertThrows(() => upkeep.apply(new Uint8Array(0), 7), Error, "storage is full");
+  assert(!(asRequestError(error) instanceof RequestRejectedError));
 });
 
 Deno.test("importBackup() lets other tasks run, and blames the backup only for its own faults", async () => {

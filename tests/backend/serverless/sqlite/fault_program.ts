@@ -1,7 +1,8 @@
-/** `fault_program.ts put|fill|paged|crash PATH` writes to a store and prints the outcome. */
+/** `fault_program.ts put|fill|paged|crash|sync PATH` writes to a store and prints the outcome. */
 import process from "node:process";
 import { DatabaseSync } from "node:sqlite";
 import { setTimeout } from "node:timers/promises";
+import { FileDriver } from "../../../../src/backend/serverless/adapters/sqlite/file_driver.ts";
 import { sqliteDatabase } from "../../../../src/backend/serverless/adapters/sqlite/mod.ts";
 import { defragment, type KvorumClient, openStore } from "../../../../src/host/serverless/mod.ts";
 
@@ -11,6 +12,17 @@ if (mode === "crash") {
   new DatabaseSync(path).exec(`PRAGMA journal_mode = TRUNCATE; PRAGMA cache_size = 1;
     BEGIN; CREATE TABLE unfinished AS SELECT zeroblob(1000000)`);
   process.kill(process.pid, "SIGKILL");
+}
+if (mode === "sync") {
+  const driver = new FileDriver(path);
+  // SQLite reports a failed sync with this message, as it does a failed write.
+  const failSync = () => {
+    throw new Error("disk I/O error");
+  };
+  for (const work of [failSync, () => {}]) {
+    await driver.transaction("write", work).catch(({ name }) => process.stdout.write(`${name}\n`));
+  }
+  process.exit();
 }
 const failure = (error: { code?: string; message: string }) => `${error.code}: ${error.message}\n`;
 try {

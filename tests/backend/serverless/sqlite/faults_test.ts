@@ -1,5 +1,7 @@
 /** A SQLite file after a crash, without space, and truncated. */
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { FileDriver } from "../../../../src/backend/serverless/adapters/sqlite/file_driver.ts";
+import * as files from "../../../../src/backend/serverless/adapters/sqlite/files.ts";
 import { sqliteDatabase } from "../../../../src/backend/serverless/adapters/sqlite/mod.ts";
 import { openStore, StoreDataError } from "../../../../src/host/serverless/mod.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";
@@ -46,6 +48,31 @@ Deno.test("a SQLite file's journal keeps its group and mode after a crash", asyn
   assertEquals([gid, mode! & 0o777], [group, 0o660]);
 });
 
+Deno.test("a process keeps its lock on a SQLite file while it inspects and watches the file", async () => {
+  const path = `${tempDirectory()}/store.db`;
+  const owner = new FileDriver(path, true);
+  await owner.transaction("write", (query) => query("CREATE TABLE t (id INTEGER)"));
+  const changed = Promise.withResolvers<void>();
+  const watcher = owner.watch(changed.resolve, changed.reject);
+  try {
+    await owner.transaction("write", (query) => query("INSERT INTO t VALUES (1)"));
+    await changed.promise;
+    const { createPrivateFile, prepareJournal, shareJournal, truncationOf } = files;
+    for (const inspect of [createPrivateFile, prepareJournal, shareJournal, truncationOf]) {
+      inspect(path);
+    }
+    files.lackOfSpace(path, 1);
+    const read = `import { DatabaseSync } from "node:sqlite";
+      new DatabaseSync(Deno.args[0]).exec("SELECT * FROM t")`;
+    const { stderr } = await new Deno.Command(Deno.execPath(), { args: ["eval", read, path] })
+      .output();
+    assertMatch(new TextDecoder().decode(stderr), /database is locked/);
+  } finally {
+    watcher.stop();
+    owner.close();
+  }
+});
+
 Deno.test("a SQLite store names a lack of space, and works once there is space", async () => {
   const directory = tempDirectory();
   const path = `${directory}/store.db`;
@@ -58,6 +85,13 @@ Deno.test("a SQLite store names a lack of space, and works once there is space",
   assertEquals((await store.client.get("key"))?.value.length, 20_000);
   await store.client.put("key", "v");
   assertEquals([...Deno.readDirSync(directory)].length, 2);
+});
+
+Deno.test("without space, SQLite rejects only the write after an I/O error of unknown effect", async () => {
+  const path = `${tempDirectory()}/store.db`;
+  assertEquals(await runProgram("put", path), "written\n");
+  const limitKiB = Math.ceil(Deno.statSync(path).size / 1_024);
+  assertEquals(await runProgram("sync", path, limitKiB), "Error\nDatabaseRejectedError\n");
 });
 
 Deno.test("a SQLite file that was truncated to almost nothing is reported", async () => {
