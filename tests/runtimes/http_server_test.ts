@@ -80,6 +80,16 @@ async function checkConsumedBodyIsRejected(port: number) {
   assertEquals(response.status, 500);
 }
 
+/** A later request on a connection that the application has handed over would bypass its routing. */
+async function checkUpgradeServesOneRequest(port: number) {
+  const socket = await Deno.connect({ hostname: "127.0.0.1", port });
+  const head = `GET /version HTTP/1.1\r\nHost: 127.0.0.1:${port}\r\nConnection:`;
+  const requests = `${head} Upgrade\r\nUpgrade: h2c\r\n\r\n${head} close\r\n\r\n`;
+  await socket.write(new TextEncoder().encode(requests));
+  const responses = await new Response(socket.readable).text();
+  assertEquals(responses.match(/HTTP\/1\.1 \d+/g), ["HTTP/1.1 200"]);
+}
+
 Deno.test("a member, a store and a read replica attach to node:http and Bun.serve", {
   ignore: runtimesIgnored,
 }, async (t) => {
@@ -91,7 +101,10 @@ Deno.test("a member, a store and a read replica attach to node:http and Bun.serv
       await using child = new Deno.Command(await runtime(), { args, stdout: "piped" }).spawn();
       for await (const line of child.stdout.pipeThrough(new TextDecoderStream())) {
         const ports = JSON.parse(line);
-        if (server === "node:http") await checkConsumedBodyIsRejected(ports.member);
+        if (server === "node:http") {
+          await checkConsumedBodyIsRejected(ports.member);
+          await checkUpgradeServesOneRequest(ports.member);
+        }
         return await checkServers(ports);
       }
       throw new Error("The server exited before it printed its ports");

@@ -1,5 +1,5 @@
 /** When an object sets its alarm. The store is a stand-in, whose times lie ahead of the real clock. */
-import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
+import { assert, assertEquals, assertRejects, assertThrows, fail } from "@std/assert";
 import { Budget } from "../../../src/host/cloudflare/alarm/budget.ts";
 import { ObjectNote } from "../../../src/host/cloudflare/store/object_notes.ts";
 import {
@@ -9,7 +9,10 @@ import {
 } from "../../../src/host/cloudflare/store/object_passwords.ts";
 import { ObjectTasks } from "../../../src/host/cloudflare/alarm/object_tasks.ts";
 import { SubclassAlarm } from "../../../src/host/cloudflare/alarm/subclass_alarm.ts";
+import { TaskSessions } from "../../../src/host/cloudflare/alarm/task_sessions.ts";
 import { PLATFORM_CLOCK } from "../../../src/platform/clock.ts";
+import { withClient } from "../../client/recipes/fixture.ts";
+import { intercept } from "../../client/recipes/intercept.ts";
 import { turn } from "../../support/until.ts";
 
 const HOUR_MS = 3_600_000;
@@ -182,6 +185,24 @@ Deno.test("SubclassAlarm spends the budget, and leaves nothing after a handler d
 
 const failingWith = (message: string) => ({ sql: { exec: () => assert(false, message) } });
 
+Deno.test("TaskSessions revokes the lease of an instance that crashed just after its grant", () =>
+  withClient(async ({ client, member, pass }) => {
+    const storage = storageOf();
+    const [crashed, next] = [0, 1].map(() => new TaskSessions(client, storage, fail));
+    const restore = intercept(client, async (_method, _request, send) => {
+      await send();
+      next.load(member);
+      throw new Error("crashed");
+    });
+    const grant = (own) => own.leases.grant(5);
+    await assertRejects(() => crashed.withClient(new Budget(), grant), Error, "crashed");
+    restore();
+    await pass(5_000);
+    assertEquals(member.machine.leases.size, 1);
+    await next.run();
+    assertEquals(member.machine.leases.size, 0);
+  }));
+
 Deno.test("ObjectNote.read() takes only a missing table for no value", () => {
   assertEquals(new ObjectNote(failingWith("no such table: t"), "alarm").read(), null);
   assertThrows(() => new ObjectNote(failingWith("I/O error"), "alarm").read(), Error, "I/O");
@@ -199,4 +220,15 @@ Deno.test("rootPasswordOf() with tokensOnly sets up root once, with a hash that 
   const hash = async () => String(await deriveNoHash(rootPasswordOf(options, false)));
   assert(await hash() !== await hash());
   await assertRejects(() => deriveNoHash("secret"), Error, "tokensOnly");
+});
+
+Deno.test("rootPasswordOf() with tokensOnly has another placeholder in each isolate", async () => {
+  const other = await import("../../../src/host/cloudflare/store/object_passwords.ts?isolate");
+  const options = { tokensOnly: true };
+  await deriveNoHash(rootPasswordOf(options, false));
+  await assertRejects(
+    () => deriveNoHash(other.rootPasswordOf(options, false)),
+    Error,
+    "tokensOnly",
+  );
 });

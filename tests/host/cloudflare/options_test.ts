@@ -1,6 +1,7 @@
 import { assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { KvorumError } from "../../../src/client/errors.ts";
 import {
+  logSettingsOf,
   objectDatabase,
   whileRestoring,
 } from "../../../src/host/cloudflare/store/object_database.ts";
@@ -9,6 +10,7 @@ import {
   withinQuota,
 } from "../../../src/host/cloudflare/store/object_restore.ts";
 import { storeOptionsOf } from "../../../src/host/cloudflare/options.ts";
+import { ManualClock } from "../../support/manual_clock.ts";
 
 const MIB = 1_048_576;
 const policyOf = (options, storage = {}) => objectDatabase(storage, options).pages.policy;
@@ -46,6 +48,10 @@ Deno.test("objectDatabase() tries one conversion after a store outgrows the limi
   assertEquals(limits.map(({ byteLength }) => byteLength / MIB), [16, 32]);
   limits[0].onReached();
   assertEquals([{}, storage, storage].map((it) => policyOf({}, it).converts), [false, true, false]);
+});
+
+Deno.test("logSettingsOf() allows for clocks that differ, since an object moves between machines", () => {
+  assertEquals(logSettingsOf({}, objectDatabase({}, {}), new ManualClock()).clockSkewMs, 500);
 });
 
 Deno.test("whileRestoring() keeps other opens and restores out until it ends, even by failing", async () => {

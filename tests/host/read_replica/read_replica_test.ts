@@ -79,6 +79,14 @@ Deno.test("ReadReplica has a write in its copy when the write resolves", async (
   }
 });
 
+Deno.test("ReadReplica returns bytes that the caller may modify", async () => {
+  await using fixture = await begin();
+  const { client } = await fixture.open();
+  const { key, value } = await client.get("c", LOCAL);
+  for (const bytes of [key, value]) bytes.fill(0);
+  assertEquals((await client.get("c", LOCAL))?.text(), "c!");
+});
+
 Deno.test("ReadReplica.dial() applies a write once when it is retried through another replica", async () => {
   await using fixture = await begin();
   const { member } = fixture.cluster;

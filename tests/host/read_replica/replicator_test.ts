@@ -90,6 +90,33 @@ Deno.test("Replicator.reach() stops waiting when the cluster is recreated", asyn
   await replicator.close();
 });
 
+Deno.test("Replicator drops keys that its user may no longer read before it loads others", async () => {
+  const clock = new TurningClock();
+  const feeds: StallingStream[] = [];
+  const replicator = replicatorOf(clock, (rpc) => {
+    if (rpc !== FEED.Follow) {
+      const rangeResponse = create(RangeResponse, { header: create(ResponseHeader) });
+      // The second load never finishes.
+      return new StallingStream(feeds.length === 1 ? [{ rangeResponse }] : []);
+    }
+    const opening = openingAt(7 + feeds.length);
+    const [span] = opening.opened.spans;
+    if (feeds.length > 0) opening.opened.spans = [{ ...span, key: Uint8Array.of(100) }];
+    feeds.push(
+      new StallingStream([opening, create(FeedResponse, { revision: 7, confirmedId: 100 })]),
+    );
+    return feeds[feeds.length - 1];
+  });
+  await turn();
+  assertEquals(replicator.copy?.revision, 7);
+  feeds[0].cancel();
+  await turn();
+  clock.advance(1_000);
+  await turn();
+  assertEquals([feeds.length, replicator.copy === null], [2, true]);
+  await replicator.close();
+});
+
 Deno.test("Replicator.reach() ends the reconnect backoff", async () => {
   const clock = new TurningClock();
   let feeds = 0;

@@ -1,7 +1,10 @@
-import { assertEquals, assertMatch } from "@std/assert";
+import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { createServices } from "../../../src/api/services/services.ts";
 import { authEnable, snapshot, Users } from "../../../src/client/mod.ts";
 import { openStore, restoreStore } from "../../../src/host/serverless/mod.ts";
+import { applyRootPassword } from "../../../src/host/serverless/root_user.ts";
 import { MemoryDatabase } from "../../backend/serverless/memory_database.ts";
+import { LocalMember } from "../../support/local_member.ts";
 
 /** Opens an instance, and collects its warnings. */
 async function open(database, rootPassword?: string) {
@@ -43,6 +46,21 @@ Deno.test("a new rootPassword replaces the password and ends root's sessions", a
   assertEquals(await new Users(old.client).list(), ["root"]);
   assertEquals((await post(old, "kv/put", { key: "YQ==" }, token)).header, undefined);
   assertEquals(old.warnings, []);
+});
+
+Deno.test("the next open repeats a change of rootPassword that was interrupted", async () => {
+  using member = new LocalMember();
+  const services = createServices(member);
+  const warnings: string[] = [];
+  const apply = (password: string) =>
+    applyRootPassword(member, services, password, ({ error }) => warnings.push(error.message));
+  await apply("first");
+  const { userChangePassword } = services.auth;
+  services.auth.userChangePassword = () => Promise.reject(new Error("killed"));
+  await assertRejects(() => apply("second"), Error, "killed");
+  services.auth.userChangePassword = userChangePassword;
+  await apply("second");
+  assertMatch(warnings.join("\n"), /^rootPassword has a new value[^\n]*$/);
 });
 
 Deno.test("an instance with an earlier rootPassword changes nothing", async () => {

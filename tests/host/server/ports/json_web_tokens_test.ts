@@ -91,6 +91,13 @@ Deno.test("JsonWebTokens signs and verifies with every method, also with only th
   }
 });
 
+Deno.test("the error for a key file that cannot be parsed has none of its text", async () => {
+  const [flag, folder] = flagFor("ES256");
+  Deno.writeTextFileSync(`${folder}/key`, "-----BEGIN HIDDEN-----\n-----END HIDDEN-----\n");
+  const { message } = await assertRejects(() => loginsOf(null, flag), Error);
+  assertEquals(message, `${folder}/key contains no PEM key that --auth-token can use`);
+});
+
 Deno.test("JsonWebTokens rejects forged tokens and other signing methods", async () => {
   const member = await GuardedMember.with({ ann: [] });
   const [flag, folder] = flagFor("RS256");
