@@ -1,6 +1,7 @@
 import { AUTH_MUTANTS } from "./auth_mutants.ts";
 import { CLIENT_MUTANTS } from "./client_mutants.ts";
 import { CLOUDFLARE_MUTANTS } from "./cloudflare_mutants.ts";
+import { GUARD_MUTANTS } from "./guard_mutants.ts";
 import { JOB_MUTANTS } from "./job_mutants.ts";
 import { MACHINE_MUTANTS } from "./machine_mutants.ts";
 import { MEMBER_MUTANTS } from "./member_mutants.ts";
@@ -26,4 +27,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...SERVERLESS_MUTANTS,
   ...ORDERED_APPEND_MUTANTS,
   ...CLOUDFLARE_MUTANTS,
+  ...GUARD_MUTANTS,
 ];

@@ -1,0 +1,185 @@
+import type { Mutant } from "./mutant_source.ts";
+
+/** Bugs that remove the guard of a `Safety:` comment in an adapter, a host or the client. */
+export const GUARD_MUTANTS: readonly Mutant[] = [
+  {
+    name: "a slot of a bucket that has gone back is accepted",
+    file: "backend/serverless/adapters/bucket/ring.ts",
+    search: " || slot.index < (seen?.index ?? 0)",
+    replace: "",
+    caughtBy: [
+      "backend/serverless/bucket/conditions_test.ts",
+      "reports a slot that has gone back to an older entry",
+    ],
+  },
+  {
+    name: "a user's file that is named like mail is deleted",
+    file: "backend/serverless/adapters/bucket/mailbox.ts",
+    search: "if (await this.#read(name) !== null) ",
+    replace: "",
+    caughtBy: [
+      "backend/serverless/bucket/conditions_test.ts",
+      "deletes only an object that has both the name and the checksum of mail",
+    ],
+  },
+  {
+    name: "a read of Deno KV mixes two states of the log",
+    file: "backend/serverless/adapters/deno_kv_database.ts",
+    search: "{ batchSize: limit, limit }",
+    replace: "{ batchSize: 100, limit }",
+    caughtBy: [
+      "backend/serverless/parts/deno_kv_database_test.ts",
+      "DenoKvDatabase.read() returns one state of the log, although it is trimmed meanwhile",
+    ],
+  },
+  {
+    name: "opening a SQLite file releases the process's lock on it",
+    file: "backend/serverless/adapters/sqlite/files.ts",
+    search: "if (existing?.isFile()) return;",
+    replace: 'if (existing?.isFile()) return fs.closeSync(fs.openSync(path, "r"));',
+    caughtBy: [
+      "backend/serverless/sqlite/faults_test.ts",
+      "a process keeps its lock on a SQLite file while it inspects and watches the file",
+    ],
+  },
+  {
+    name: "a SQLite commit whose sync may have failed is reported as rejected",
+    file: "backend/serverless/adapters/sqlite/file_driver.ts",
+    search: "if (hadNoEffect) ",
+    replace: "",
+    caughtBy: [
+      "backend/serverless/sqlite/faults_test.ts",
+      "without space, SQLite rejects only the write after an I/O error of unknown effect",
+    ],
+  },
+  {
+    name: "a write is acknowledged before its entry is durable",
+    file: "backend/serverless/log/log_writer.ts",
+    search: " || applied.index > this.#durableIndex",
+    replace: "",
+    caughtBy: [
+      "backend/serverless/durability_test.ts",
+      "does not acknowledge a readable entry while no commit succeeds",
+    ],
+  },
+  {
+    name: "a serverless store's commands bypass authentication",
+    file: "backend/serverless/log/log_state.ts",
+    search: "origin: this.clusterId,",
+    replace: "origin: 0n,",
+    caughtBy: [
+      "backend/serverless/store_test.ts",
+      "Store.fetch() enforces users and roles on every instance",
+    ],
+  },
+  {
+    name: "a large job is released although its copy may be complete",
+    file: "client/recipes/jobs/worker/worker.ts",
+    search: "the original.\n      if (!isRejectedAsFull(error))",
+    replace: "the original.\n      if (!isStoreFull(error))",
+    caughtBy: [
+      "client/recipes/job_head_test.ts",
+      "a large job runs although a full store leaves the outcome of its copy unknown",
+    ],
+  },
+  {
+    name: "a worker deletes the next worker's copy of a large job",
+    file: "client/recipes/jobs/worker/value.ts",
+    search: "held.do(deleteFrom(0))",
+    replace: "session.client.txn().do(deleteFrom(0))",
+    caughtBy: [
+      "client/recipes/job_head_test.ts",
+      "a worker whose copy a full store rejects does not delete the next worker's copy",
+    ],
+  },
+  {
+    name: "a lock is granted after its entry has expired during a long read",
+    file: "client/recipes/key_queue.ts",
+    search: "(await client.get(key, { signal }))?.createRevision !== token",
+    replace: "false",
+    caughtBy: [
+      "client/recipes/key_queue_test.ts",
+      "Lock.acquire() rejects if its entry expires while it reads past the data below its name",
+    ],
+  },
+  {
+    name: "a session's timer counts from the response",
+    file: "client/recipes/session.ts",
+    search: "requestedAt[0] + this.#ttlMs - clock.nowMs()",
+    replace: "this.#ttlMs",
+    caughtBy: [
+      "client/recipes/session_test.ts",
+      "Session is lost one TTL after the request of its grant, however late the response",
+    ],
+  },
+  {
+    name: "a session outlives its TTL in a suspended page",
+    file: "client/recipes/session.ts",
+    search: 'this.#end("its lease expired while the page was suspended");',
+    replace: ";",
+    caughtBy: [
+      "client/recipes/session_test.ts",
+      "Session is lost as soon as its page resumes after the TTL",
+    ],
+  },
+  {
+    name: "a client adopts a cluster that has served beside its own",
+    file: "client/transport/endpoints.ts",
+    search: ' || before === "foreign"',
+    replace: "",
+    caughtBy: [
+      "client/endpoints_test.ts",
+      "Endpoints never adopt a cluster that has served beside their own",
+    ],
+  },
+  {
+    name: "a write that a browser replica may have sent is reported as not sent",
+    file: "host/browser/offline_writes.ts",
+    search: "status.connectionCount !== connectionCount",
+    replace: "false",
+    caughtBy: [
+      "host/browser/offline_writes_test.ts",
+      "failingOfflineWrites() reports a write as not sent only if no connection has opened since",
+    ],
+  },
+  {
+    name: "a read replica serves revoked keys while it loads others",
+    file: "host/read_replica/replicator.ts",
+    search: "!(isOfThisCluster && keys.includes(copy.keys))",
+    replace: "!isOfThisCluster",
+    caughtBy: [
+      "host/read_replica/replicator_test.ts",
+      "Replicator drops keys that its user may no longer read before it loads others",
+    ],
+  },
+  {
+    name: "a Durable Object resumes an outside socket while authentication is disabled",
+    file: "host/serverless/outside_access.ts",
+    search: "if (this.#isExposed()) this.stack.sockets.disconnect();",
+    replace: "",
+    caughtBy: [
+      "host/cloudflare/object_store_test.ts",
+      "ObjectStore resumes no outside socket while authentication is disabled",
+    ],
+  },
+  {
+    name: "a member joins a server whose CA does not match the invitation",
+    file: "host/server/secure/join_cluster.ts",
+    search: "equalBytes(fingerprintOf(cert), fingerprint)",
+    replace: "true",
+    caughtBy: [
+      "host/server/secure/join_cluster_test.ts",
+      "joinCluster() sends its invitation to no server of another CA",
+    ],
+  },
+  {
+    name: "a replaced Deno KV file goes unnoticed",
+    file: "host/server/data/deno_kv_file.ts",
+    search: "inodeOf(this.#path) === this.#inode",
+    replace: "true",
+    caughtBy: [
+      "host/server/data/deno_kv_file_test.ts",
+      "DenoKvFile serves no read and acknowledges no write after its file is replaced",
+    ],
+  },
+];
