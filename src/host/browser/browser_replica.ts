@@ -122,8 +122,8 @@ export class BrowserReplica implements AsyncDisposable {
       onSignOut: () => this.#onSignOut(),
       work: (signal, hasLocks) => this.#runElections(signal, hasLocks),
     }).catch(this.#opened.reject);
-    if (!this.#isSignedOut) this.#status = emptyStatus("closed", "the replica is closed");
-    else await eraseAfterSignOut(name, this.#database).catch(onError);
+    this.#status = emptyStatus("closed", this.#isSignedOut ? SIGNED_OUT : "the replica is closed");
+    if (this.#isSignedOut) await eraseAfterSignOut(name, this.#database).catch(onError);
   }
 
   /** Joins the tab election of each user that the credentials stand for, one after the other. */
@@ -196,14 +196,17 @@ export class BrowserReplica implements AsyncDisposable {
   #onFailure(error: Error): void {
     if (!this.#isOpen) return this.#opened.reject(error);
     const isRefusal = error instanceof KvorumError && toJoinError(error).reason === "refused";
+    // Safety: the user's session may have ended while the page was suspended.
+    if (isRefusal && this.#wasSuspended) this.client.status.userChanged();
     this.#setStatus(emptyStatus(isRefusal ? "refused" : "catching up", error.message), "");
     if (!(error instanceof KvorumError)) this.#options.onError(error);
   }
 
   #onSignOut(): void {
     this.client.status.userChanged();
-    if (this.#closing.signal.aborted) return;
+    // Safety: a tab that is already closing may store its copy after the sign-out has erased it.
     this.#isSignedOut = true;
+    if (this.#closing.signal.aborted) return;
     this.#closing.abort();
     this.#opened.reject(new KvorumError("CANCELLED", SIGNED_OUT));
     // Unlike `client.close()`, this does not wait to revoke leases. They expire by their TTL.

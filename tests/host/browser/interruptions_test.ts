@@ -117,6 +117,18 @@ Deno.test("a browser replica handles interrupted storage and workers", { ignore 
     await until(async () => (await run<string[]>(page, "stored")).length === 0);
   });
 
+  await t.step("a tab that is closing during the sign-out deletes its copy", async () => {
+    await using page = await newTab();
+    assertEquals(await run(page, "open", clientUrl), "open");
+    const revision = await run<number>(page, "put", "k", "secret");
+    await until(async () => await run<number>(page, "storedRevision") >= revision);
+    await run(page, "closeSlowly");
+    assertEquals(await run(page, "signOutWithoutReplica"), "signed out");
+    await run(page, "vacate");
+    await run(page, "close");
+    assertEquals(await run(page, "stored"), []);
+  });
+
   await t.step("close() stores the copy before the worker has confirmed the open", async () => {
     await using page = await newTab();
     await run(page, "dropOpenResult");

@@ -302,6 +302,19 @@ Object.assign(globalThis, {
         }
       };
     },
+    /** Starts to close the replica. Its worker keeps running until `vacate`. */
+    closeSlowly(): Promise<void> {
+      const { postMessage } = Worker.prototype;
+      return new Promise((resolve) => {
+        Worker.prototype.postMessage = function (message, ...rest) {
+          const post = () => postMessage.call(this, message, ...rest);
+          if (message.path?.[0] !== "close") return post();
+          vacate = post;
+          resolve();
+        };
+        replica.close();
+      });
+    },
     /** Closes right after two writes: the second falls between two periodic saves. */
     async putTwiceAndClose(key: string): Promise<number> {
       let revision = 0;

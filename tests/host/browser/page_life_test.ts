@@ -151,7 +151,7 @@ Deno.test("a page's life in WebKit", { ignore: lacks("webkit", "xvfb") }, async 
   const blob = 'new Blob([await (await fetch("/worker.js")).text()], { type: "text/javascript" })';
   await checkBlockedStorage(t, site, tab, `URL.createObjectURL(${blob})`);
 
-  await t.step("Back drops the keys of a user whom another has replaced", async () => {
+  await t.step("Back drops the keys of a user who is replaced, or gets no token", async () => {
     await site.client.put("mail/ann", "");
     await new Users(site.client).add("root", "password");
     await new Users(site.client).grant("root", "root");
@@ -168,6 +168,13 @@ Deno.test("a page's life in WebKit", { ignore: lacks("webkit", "xvfb") }, async 
     await untilEquals(tab, "view.value", "mail/ann");
     await leave(() => signIn("bob"));
     await untilEquals(tab, "view.value", "");
+
+    await signIn("ann");
+    await inPage(tab, "await replica.close();");
+    await inPage(tab, openReplica(site.clientUrl, "mail/ann", "token: () => localStorage.token"));
+    await untilEquals(tab, "view.value", "mail/ann");
+    await leave(() => inPage(tab, 'localStorage.token = "";'));
+    await untilEquals(tab, "replica.status.state + view.value", "refused");
   });
 });
 
