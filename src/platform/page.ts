@@ -18,6 +18,12 @@ export type LockLoss = "stolen" | "suspended";
 /** A channel to the other tabs and workers of this origin. */
 export type TabChannel = BroadcastChannel | MessagePort;
 
+/** The options of {@linkcode holdLock}. */
+interface HoldOptions extends Pick<LockOptions, "mode" | "steal" | "signal"> {
+  /** Exempts the lock from the invariant above. Only for a browser that does not release it. */
+  readonly keepsInCache?: boolean;
+}
+
 /** A lock that was granted. */
 interface Grant {
   readonly lost: AbortSignal;
@@ -37,7 +43,7 @@ let absence: PromiseWithResolvers<void> | null = null;
  */
 export async function holdLock<T>(
   name: string,
-  options: Pick<LockOptions, "mode" | "steal" | "signal">,
+  options: HoldOptions,
   work: (lost: AbortSignal) => T | Promise<T>,
 ): Promise<T> {
   // The browser ignores a listener that it already has.
@@ -66,7 +72,8 @@ function onPageShow(): void {
 }
 
 /** Resolves with null if the page is suspended before it gets the lock. */
-function requestLock(name: string, { signal, ...options }: LockOptions): Promise<Grant | null> {
+function requestLock(name: string, holdOptions: HoldOptions): Promise<Grant | null> {
+  const { signal, keepsInCache, ...options } = holdOptions;
   return new Promise((resolve, reject) => {
     const lost = new AbortController();
     const released = Promise.withResolvers<void>();
@@ -86,6 +93,7 @@ function requestLock(name: string, { signal, ...options }: LockOptions): Promise
     const waiting = AbortSignal.any(signal ? [signal, lost.signal] : [lost.signal]);
     navigator.locks.request(name, options.steal ? options : { ...options, signal: waiting }, () => {
       isGranted = true;
+      if (keepsInCache) hiding.stop();
       resolve(grant);
       return released.promise;
     }).catch((error) => {

@@ -78,7 +78,7 @@ export class CopyDatabase implements SnapshotCache {
     const version = crypto.randomUUID();
     const ids = [...new Set(manifest.segments.map(({ id }) => id))].sort();
     const bounds = [["segment"], ...ids.map(keyOf), ["segment", []]];
-    const [count] = await store.use("readwrite", (keys) => {
+    const count = await store.use("readwrite", (keys) => {
       for (let i = 1; i < bounds.length; i++) {
         keys.delete(IDBKeyRange.bound(bounds[i - 1], bounds[i], true, true));
       }
@@ -87,8 +87,7 @@ export class CopyDatabase implements SnapshotCache {
         if (!this.#stored.has(id)) keys.put(bytes.slice(), keyOf(id));
       }
       keys.put({ ...manifest, version } satisfies StoredManifest, NEWEST);
-      const counting = keys.count(IDBKeyRange.bound(bounds[0], bounds.at(-1)));
-      return Promise.all([promisifyRequest(counting), promisifyRequest(keys.transaction)]);
+      return promisifyRequest(keys.count(IDBKeyRange.bound(bounds[0], bounds.at(-1))));
     });
     if (count < ids.length) {
       await del(NEWEST, store.use);

@@ -1,4 +1,4 @@
-import { promisifyRequest } from "idb-keyval";
+import { clear } from "idb-keyval";
 import { holdLock } from "../../platform/page.ts";
 import { StrictStore } from "../../storage/indexeddb/strict_store.ts";
 import { explainWebError } from "../../storage/web/web_error.ts";
@@ -55,10 +55,7 @@ async function emptyAndDelete(name: string): Promise<Erasure> {
 
 async function clearDatabase(name: string): Promise<void> {
   const store = await openDatabase(name);
-  await store.use("readwrite", (keys) => {
-    keys.clear();
-    return promisifyRequest(keys.transaction);
-  }).finally(() => store.close());
+  await clear(store.use).finally(() => store.close());
 }
 
 /**

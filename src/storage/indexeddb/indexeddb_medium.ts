@@ -1,4 +1,4 @@
-import { del, get, promisifyRequest, set } from "idb-keyval";
+import { del, get, promisifyRequest, set, type UseStore } from "idb-keyval";
 import { assert } from "../../base/assert.ts";
 import { crc32 } from "../../base/crc32.ts";
 import { frameBytes } from "../journal/frame.ts";
@@ -6,6 +6,7 @@ import type { JournalContents, Medium } from "../journal/medium.ts";
 import { corruptionError } from "../journal/object_record.ts";
 import { readFrames } from "../journal/read_frames.ts";
 import { ObjectSizes } from "../journal/object_sizes.ts";
+import { UnconfirmedError } from "../web/early_commit.ts";
 import { WebLock } from "../web/web_lock.ts";
 import { CachedWatermark } from "./cached_watermark.ts";
 import { StrictStore } from "./strict_store.ts";
@@ -42,16 +43,27 @@ export class IndexedDbMedium implements Medium {
     this.#lock = new WebLock(`kvorum-indexeddb-${databaseName}`);
   }
 
-  get #store(): StrictStore {
-    assert(this.#open !== null, "IndexedDbMedium is used before lock()");
-    return this.#open;
-  }
+  /**
+   * Runs a transaction while this medium has the lock. Every transaction here is idempotent, so one
+   * with an unknown outcome is repeated once.
+   */
+  readonly #use: UseStore = (mode, callback) => {
+    const attempt = async () => {
+      assert(this.#open !== null, "IndexedDbMedium is used before lock()");
+      await this.checkOwnership();
+      return await this.#open.use(mode, callback);
+    };
+    return attempt().catch((error) => {
+      if (error.cause instanceof UnconfirmedError) return attempt();
+      throw error;
+    });
+  };
 
   async lock(): Promise<void> {
     await this.#lock.lock(this.description);
     this.#open = await StrictStore.open(this.#databaseName, this.description);
     this.#notes = await this.watermark.open(this.#open.isNew);
-    const names = await this.#store.use(
+    const names = await this.#use(
       "readonly",
       (store) => promisifyRequest(store.getAllKeys(IDBKeyRange.lowerBound(""))),
     );
@@ -59,7 +71,7 @@ export class IndexedDbMedium implements Medium {
   }
 
   async readObject(name: string): Promise<Uint8Array | null> {
-    const bytes: unknown = await get(name, this.#store.use);
+    const bytes: unknown = await get(name, this.#use);
     if (bytes === undefined) return null;
     if (!(bytes instanceof Uint8Array)) throw corruptionError(`${this.description}: "${name}"`);
     this.#objects.set(name, bytes.length);
@@ -80,12 +92,12 @@ export class IndexedDbMedium implements Medium {
 
   async *#storedFrames(): AsyncGenerator<unknown> {
     const from = (sequence: IDBValidKey) => IDBKeyRange.bound(sequence, Number.MAX_SAFE_INTEGER);
-    const sequences = await this.#store.use(
+    const sequences = await this.#use(
       "readonly",
       (store) => promisifyRequest(store.getAllKeys(from(0))),
     );
     for (let at = 0; at < sequences.length; at += READ_FRAMES) {
-      yield* await this.#store.use(
+      yield* await this.#use(
         "readonly",
         (store) => promisifyRequest(store.getAll(from(sequences[at]), READ_FRAMES)),
       );
@@ -94,9 +106,8 @@ export class IndexedDbMedium implements Medium {
 
   truncateCorruption(): Promise<void> {
     const from = (this.#frames.at(-1)?.sequence ?? -1) + 1;
-    return this.#store.use("readwrite", (store) => {
+    return this.#use("readwrite", (store) => {
       store.delete(IDBKeyRange.bound(from, Number.MAX_SAFE_INTEGER));
-      return promisifyRequest(store.transaction);
     });
   }
 
@@ -105,9 +116,8 @@ export class IndexedDbMedium implements Medium {
   }
 
   async appendFrame(sequence: number, frame: Uint8Array): Promise<void> {
-    await this.checkOwnership();
     // Copied, because the browser would store a view's whole buffer.
-    await set(sequence, frame.slice(), this.#store.use);
+    await set(sequence, frame.slice(), this.#use);
     this.#remember(sequence, frame.length);
   }
 
@@ -120,21 +130,19 @@ export class IndexedDbMedium implements Medium {
     let count = 0;
     while (count < this.#frames.length && this.#frames[count].sequence < sequence) count++;
     if (count === 0) return;
-    await this.#store.use("readwrite", (store) => {
+    await this.#use("readwrite", (store) => {
       store.delete(IDBKeyRange.bound(0, sequence, false, true));
-      return promisifyRequest(store.transaction);
     });
     for (const frame of this.#frames.splice(0, count)) this.#frameBytes -= frame.byteLength;
   }
 
   async writeObject(name: string, bytes: Uint8Array): Promise<void> {
-    await this.checkOwnership();
-    await set(name, bytes.slice(), this.#store.use);
+    await set(name, bytes.slice(), this.#use);
     this.#objects.set(name, bytes.length);
   }
 
   async removeObject(name: string): Promise<void> {
-    await del(name, this.#store.use);
+    await del(name, this.#use);
     this.#objects.delete(name);
   }
 

@@ -1,6 +1,6 @@
 import { promisifyRequest, type UseStore } from "idb-keyval";
 import { StorageError } from "../errors.ts";
-import { canCommitEarly, commitEarly, isWebKitWorker } from "../web/early_commit.ts";
+import { canCommitEarly, commitEarly, runTransaction } from "../web/early_commit.ts";
 import { TransactionQueue } from "../web/transaction_queue.ts";
 import { explainWebError } from "../web/web_error.ts";
 
@@ -52,7 +52,7 @@ export class StrictStore {
     }
   }
 
-  /** The custom store argument for idb-keyval's functions. */
+  /** The custom store argument for idb-keyval's functions. It settles when the transaction has ended. */
   readonly use: UseStore = (mode, callback) =>
     this.#queue.run(() => this.#transact(mode, callback));
 
@@ -71,28 +71,18 @@ export class StrictStore {
           "Replace this member with an empty one",
       );
     }
-    let ended: Promise<unknown> | null = null;
     try {
       const transaction = this.#database.transaction(OBJECT_STORE, mode, { durability: "strict" });
-      // A read has its result before its transaction ends, which is too early for the queue.
-      if (isWebKitWorker()) ended = endOf(transaction);
-      const done = callback(transaction.objectStore(OBJECT_STORE));
-      // An explicit commit completes without this thread, so a tab that is frozen now blocks no
-      // other. idb-keyval has already made all its requests.
-      if (mode === "readonly" || this.#canCommitEarly) commitEarly(transaction);
-      return await done;
+      // Safety: idb-keyval alone would trust any `complete` event.
+      return await runTransaction(transaction, () => {
+        const result = callback(transaction.objectStore(OBJECT_STORE));
+        // An explicit commit completes without this thread, so a tab that is frozen now blocks no
+        // other. idb-keyval has already made all its requests.
+        if (mode === "readonly" || this.#canCommitEarly) commitEarly(transaction);
+        return result;
+      });
     } catch (error) {
       throw explainWebError(error, this.#description);
-    } finally {
-      if (ended !== null) await ended;
     }
   }
-}
-
-/** Resolves when a transaction has completed or aborted. It leaves `oncomplete` to idb-keyval. */
-function endOf(transaction: IDBTransaction): Promise<unknown> {
-  return new Promise((resolve) => {
-    transaction.addEventListener("complete", resolve);
-    transaction.addEventListener("abort", resolve);
-  });
 }

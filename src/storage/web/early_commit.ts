@@ -14,6 +14,9 @@ import { isCached, listen } from "../../platform/page_events.ts";
 /** No other record has this key. */
 const PROBE_KEY = ["probe"];
 
+/** A transaction was reported as complete, but may have been undone. */
+export class UnconfirmedError extends Error {}
+
 /**
  * Commits a transaction that has made all its requests, except in a worker of WebKit.
  *
@@ -26,9 +29,14 @@ export function commitEarly(transaction: IDBTransaction): void {
   if (!isWebKitWorker()) transaction.commit();
 }
 
+/** Whether this code runs in WebKit. */
+export function isWebKit(): boolean {
+  return /AppleWebKit\/(?!.*Chrome\/)/.test(navigator.userAgent);
+}
+
 /** Whether this code runs in a worker of WebKit. */
 export function isWebKitWorker(): boolean {
-  return typeof document === "undefined" && /AppleWebKit\/(?!.*Chrome\/)/.test(navigator.userAgent);
+  return typeof document === "undefined" && isWebKit();
 }
 
 /**
@@ -47,25 +55,52 @@ export async function canCommitEarly(database: IDBDatabase, table: string): Prom
 }
 
 /**
+ * Makes a transaction's requests, and settles when it has ended: with their result if it is known to
+ * have completed.
+ */
+export async function runTransaction<T>(
+  transaction: IDBTransaction,
+  makeRequests: () => T | PromiseLike<T>,
+): Promise<T> {
+  let result: T | PromiseLike<T>;
+  try {
+    result = makeRequests();
+  } catch (error) {
+    // Safety: the requests made so far would otherwise commit without the rest.
+    transaction.abort();
+    throw error;
+  }
+  const completed = completionOf(transaction);
+  // Chromium may deliver a large value after the transaction has completed.
+  await Promise.allSettled([completed, result]);
+  await completed;
+  return await result;
+}
+
+/**
  * Resolves when a transaction has completed, and rejects with the cause if it was or may have been
- * undone.
+ * undone. It leaves `oncomplete` and the other handlers to idb-keyval.
  *
  * Safety: WebKit can undo the transaction of a page that enters the back/forward cache, and report it
  * as complete when the page returns. The outcome is then unknown, which is never a conflict.
  */
-export function completionOf(transaction: IDBTransaction): Promise<void> {
+function completionOf(transaction: IDBTransaction): Promise<void> {
   let wasSuspended = false;
   const showing = listen("pageshow", (event) => wasSuspended ||= isCached(event));
   return new Promise<void>((resolve, reject) => {
     // After `commit()`, WebKit reports the cause only on the request.
     let firstError: DOMException | null = null;
-    transaction.onerror = ({ target }) => firstError ??= (target as IDBRequest).error;
-    transaction.oncomplete = () => {
+    transaction.addEventListener("error", ({ target }) => {
+      firstError ??= (target as IDBRequest).error;
+    });
+    transaction.addEventListener("complete", () => {
       if (firstError === null && !wasSuspended) return resolve();
-      reject(new Error("the browser may have undone the transaction", { cause: firstError }));
-    };
-    transaction.onabort = () =>
+      const message = "the browser may have undone the transaction";
+      reject(new UnconfirmedError(message, { cause: firstError }));
+    });
+    transaction.addEventListener("abort", () => {
       reject(transaction.error ?? firstError ?? new Error("the transaction aborted"));
+    });
   }).finally(() => showing.stop());
 }
 

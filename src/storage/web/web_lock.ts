@@ -4,6 +4,7 @@
  */
 import { holdLock } from "../../platform/page.ts";
 import { StorageLockedError, StorageTakenError } from "../errors.ts";
+import { isWebKit } from "./early_commit.ts";
 
 /**
  * How long to wait for the lock. After a reload, the previous worker holds it for up to two seconds
@@ -14,6 +15,9 @@ const LOCK_TIMEOUT_MS = 3_000;
 /**
  * A lock among all tabs and workers of an origin (Web Locks API). The browser releases it when its
  * holder ends for any reason.
+ *
+ * Why a page keeps it in the back/forward cache: a member cannot resume without it. Chromium evicts
+ * that page when another requests the lock, and Firefox does not cache it. WebKit releases the lock.
  */
 export class WebLock {
   readonly #name: string;
@@ -29,7 +33,7 @@ export class WebLock {
     const signal = AbortSignal.timeout(LOCK_TIMEOUT_MS);
     try {
       await new Promise<void>((resolve, reject) => {
-        holdLock(this.#name, { signal }, (lost) => {
+        holdLock(this.#name, { signal, keepsInCache: !isWebKit() }, (lost) => {
           this.#lost = lost;
           resolve();
           return new Promise<void>((release) => this.#release = release);

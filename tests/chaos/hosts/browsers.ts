@@ -239,7 +239,7 @@ function backAndForward(engine: Engine): Fault<Tabs> {
       await tab.run({ command: "hold", name: "left", ttlSeconds: 3 });
       await host.leave(tab, pressesForward, () => kvorum.lock(client, "left", () => {}));
     }
-    // The other engines do not cache a page that holds a Web Lock.
+    // The other engines may reload the page instead.
     if (engine === WEBKIT && host.tabs.every(({ restorations }) => restorations === 0)) {
       findings.report("no page has returned from the back/forward cache");
     }

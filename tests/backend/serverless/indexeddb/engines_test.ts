@@ -109,48 +109,82 @@ Deno.test("indexedDbDatabase() loses no write when Firefox's storage is full", {
   assertEquals(stored, acknowledged);
 });
 
-// WebKit does this now and then to a page that enters the back/forward cache during a write.
+/**
+ * A script that undoes the transaction of the next request `method` on `table`, and reports it as
+ * complete. WebKit does this now and then to a page that enters the back/forward cache during a write.
+ */
+function undoNextWrite(table: string, method: string, sign: string): string {
+  return `const original = IDBObjectStore.prototype.${method};
+  IDBObjectStore.prototype.${method} = function (...values) {
+    if (this.name !== "${table}") return original.apply(this, values);
+    IDBObjectStore.prototype.${method} = original;
+    const { transaction } = this;
+    transaction.commit = () => {};
+    transaction.addEventListener("abort", (event) => {
+      event.stopImmediatePropagation();
+      transaction.dispatchEvent(new Event("complete"));
+    }, true);
+    queueMicrotask(() => {
+      transaction.abort();
+      if (${sign === "a failed request"}) return;
+      transaction.addEventListener("error", (event) => event.stopImmediatePropagation(), true);
+      dispatchEvent(new PageTransitionEvent("pageshow", { persisted: true }));
+    });
+    return original.apply(this, values);
+  };`;
+}
+
 for (const { name, ignore, start } of ENGINES) {
-  Deno.test(
-    `a put survives an undone transaction that completes in ${name}`,
-    { ignore },
-    async (t) => {
-      await using site = await serveSite();
-      await using browser = await start();
-      const tab = await browser.open(site.url);
-      for (const sign of ["a failed request", "a return from the cache"]) {
-        await t.step(
-          `after ${sign}`,
-          async () => {
-            const stored = await inPage(
-              tab,
-              `await open("${sign.replaceAll(" ", "-")}");
-          const { add } = IDBObjectStore.prototype;
-          IDBObjectStore.prototype.add = function (...values) {
-            if (this.name !== "log") return add.apply(this, values);
-            IDBObjectStore.prototype.add = add;
-            const { transaction } = this;
-            transaction.commit = () => {};
-            queueMicrotask(() => {
-              transaction.onabort = transaction.oncomplete;
-              transaction.abort();
-              if (${sign === "a failed request"}) return;
-              transaction.onerror = null;
-              dispatchEvent(new PageTransitionEvent("pageshow", { persisted: true }));
-            });
-            return add.apply(this, values);
-          };
+  Deno.test(`a write spans the back/forward cache in ${name}`, { ignore }, async (t) => {
+    await using site = await serveSite();
+    await using browser = await start();
+    const tab = await browser.open(site.url);
+    for (const sign of ["a failed request", "a return from the cache"]) {
+      const database = sign.replaceAll(" ", "-");
+
+      await t.step(`a store loses no undone put after ${sign}`, async () => {
+        const stored = await inPage(
+          tab,
+          `await open("${database}");
+          ${undoNextWrite("log", "add", sign)}
           await client.put("key", "acknowledged");
           await store.close();
-          await open("${sign.replaceAll(" ", "-")}");
+          await open("${database}");
           const entry = await client.get("key");
           await store.close();
           return entry && [entry.text(), Number(entry.version)];`,
-            );
-            assertEquals(stored, ["acknowledged", 1]);
-          },
         );
-      }
-    },
-  );
+        assertEquals(stored, ["acknowledged", 1]);
+      });
+
+      await t.step(`a member loses no undone write after ${sign}`, async () => {
+        const stored = await inPage(
+          tab,
+          `const [log, reopened] = [0, 1].map(() => kvorum.indexedDbLogStore("${database}"));
+          await log.open();
+          ${undoNextWrite("kvorum", "put", sign)}
+          await log.saveIdentity(Uint8Array.of(7));
+          await log.close();
+          const { identity } = await reopened.open();
+          await reopened.close();
+          return identity?.[0];`,
+        );
+        assertEquals(stored, 7);
+      });
+    }
+
+    await t.step("a member keeps its storage unless the browser releases its lock", async () => {
+      const outcome = await inPage(
+        tab,
+        `const log = kvorum.indexedDbLogStore("cached");
+        await log.open();
+        const saving = log.saveIdentity(Uint8Array.of(7));
+        for (const type of ["pagehide", "pageshow"]) {
+          dispatchEvent(new PageTransitionEvent(type, { persisted: true }));
+        }
+        return await saving.then(() => log.checkOwnership()).then(() => "kept", (e) => e.name);`,
+      );
+      assertEquals(outcome, name === "WebKit" ? "StorageTakenError" : "kept");
+    });
+  });
 }

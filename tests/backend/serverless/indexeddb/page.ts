@@ -2,5 +2,8 @@
 import * as serverless from "@kvorum/kvorum/serverless";
 import { sharedDatabaseSuite } from "@kvorum/kvorum/serverless/conformance";
 import { indexedDbDatabase } from "@kvorum/kvorum/serverless/indexeddb";
+import { indexedDbLogStore } from "@kvorum/kvorum/storage/indexeddb";
 
-Object.assign(globalThis, { kvorum: { ...serverless, sharedDatabaseSuite, indexedDbDatabase } });
+Object.assign(globalThis, {
+  kvorum: { ...serverless, sharedDatabaseSuite, indexedDbDatabase, indexedDbLogStore },
+});

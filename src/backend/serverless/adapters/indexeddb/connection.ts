@@ -7,8 +7,8 @@ import { messageOf } from "../../../../base/error_message.ts";
 import {
   canCommitEarly,
   commitEarly,
-  completionOf,
   isConflict,
+  runTransaction,
 } from "../../../../storage/web/early_commit.ts";
 import { TransactionQueue } from "../../../../storage/web/transaction_queue.ts";
 import { closedError, DatabaseRejectedError, StoreDataError } from "../../errors.ts";
@@ -216,21 +216,9 @@ function read<T>(database: IDBDatabase, requests: Requests<T>): Promise<T> {
   });
 }
 
-async function run<T>(transaction: IDBTransaction, requests: Requests<T>): Promise<T> {
+function run<T>(transaction: IDBTransaction, requests: Requests<T>): Promise<T> {
   const [head, log, mail, objects] = TABLES.map((table) => transaction.objectStore(table));
-  let result: T | Promise<T>;
-  try {
-    result = requests({ head, log, mail, objects });
-  } catch (error) {
-    // Safety: the requests made so far would otherwise commit without the rest.
-    transaction.abort();
-    throw error;
-  }
-  const completed = completionOf(transaction);
-  // Chromium may deliver a large value after the transaction has completed.
-  await Promise.allSettled([completed, result]);
-  await completed;
-  return await result;
+  return runTransaction(transaction, () => requests({ head, log, mail, objects }));
 }
 
 function deleted(): StoreDataError {

@@ -1,7 +1,7 @@
 /**
  * Ties the lease of each session to a Web Lock, which the browser releases when the tab closes, reloads
  * or crashes, but not when it freezes. A page that enters the back/forward cache loses its locks, and its
- * sessions end. Only WebKit caches such a page, so a tab without a session or a watcher requests no lock.
+ * sessions end. A tab without a session or a watcher requests no lock.
  *
  * Safety: a live tab stores a lease's key only while it holds the lock. A key that is read before and
  * after the lock is seen free therefore belongs to a tab that is gone. Other leases, such as those of
