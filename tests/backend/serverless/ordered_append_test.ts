@@ -87,6 +87,15 @@ simulated("serves an instance that is always too far behind, through its mail", 
   assertEquals(await near.get("far"), "3");
 });
 
+simulated("commits one entry for a lease that 16 instances find due", async (it) => {
+  const instances = await startSeveral(it, ...Array(16).fill({}));
+  await instances[0].putFor("leased", 2);
+  const { index } = it.database.tip;
+  await it.sleep(3_000);
+  const values = await Promise.all(instances.map((instance) => instance.get("leased")));
+  assertEquals([new Set(values), it.database.tip.index], [new Set([null]), index + 1]);
+});
+
 simulated("reads its entry if the append's response lacks it", async (it) => {
   const { database } = it;
   const appendOrdered = database.appendOrdered.bind(database);

@@ -61,6 +61,18 @@ Deno.test("postgresDatabase() orders appends", { ignore }, async (t) => {
     assert(await orderedCount("serializable") > 0);
   });
 
+  await t.step("but not a write that has waited too long in the queue", async () => {
+    await using first = await open(server.url, { name: "queued" });
+    await first.client.put("k", "first");
+    await using store = await open(server.url, { name: "queued" });
+    await using stack = new AsyncDisposableStack();
+    const ahead = stack.adopt(new pg.Client(server.url), (client) => client.end());
+    await ahead.connect();
+    await ahead.query("SELECT pg_advisory_lock(hashtext('kvorum_stores'), hashtext('queued'))");
+    await store.client.put("k", "second", { deadlineMs: 60_000 });
+    assertEquals([(await first.client.get("k"))?.version, await orderedCount("queued")], [2, 0]);
+  });
+
   await t.step("and rejects a barrier that a trigger discards", async () => {
     await server.sql(
       `CREATE FUNCTION discard() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';

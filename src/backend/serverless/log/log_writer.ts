@@ -92,6 +92,8 @@ export class LogWriter {
   #isRunning = false;
   #attempted: PromiseWithResolvers<void> | null = null;
   #posted: { readonly batch: WaitingBatch; readonly mail: Mail } | null = null;
+  /** The last batch whose ordered append the database declined. */
+  #declined: WaitingBatch | null = null;
   /** The last batch that was sent without being rejected, and so may be in the log. */
   #inDoubt: WaitingBatch | null = null;
   #applied: AppliedBatch | null = null;
@@ -180,10 +182,16 @@ export class LogWriter {
     return this.#context.clock.nowMs() - this.#contendedMs < SHARED_MS;
   }
 
-  /** Whether the next append is ordered. A store's only writer uses the conditional one, which costs less. */
+  /**
+   * Whether the next append is ordered. Each ordered append costs a commit, even if another instance's
+   * entry has done its work: expired the same leases, or taken a declined batch from the mailbox.
+   * Those appends are therefore conditional, like the cheaper ones of a store's only writer.
+   */
   get #isOrdered(): boolean {
     const { database, state } = this.#context;
     if (!database.ordersAppends || state.machine.level < ORDERED_LEVEL) return false;
+    const { batch } = this.queue;
+    if (batch === null || batch === this.#declined) return false;
     const isAlone = !this.#isShared && this.isOwn(state.entryId);
     // Safety: the first entry names its store as its predecessor, which the database does not know.
     return state.index > 0 && !isAlone;
@@ -366,10 +374,11 @@ export class LogWriter {
   async #sendOrdered(append: Append): Promise<LogTip | null> {
     const { database, reader, freshness } = this.#context;
     const started = freshness.now();
+    const { batch } = this.queue;
     const tail = await database.appendOrdered(append);
-    if (tail === null) return null;
-    reader.applyTail(tail, started);
-    return tail.tip;
+    if (tail === null) this.#declined = batch;
+    else reader.applyTail(tail, started);
+    return tail?.tip ?? null;
   }
 
   #nextEntry(after: LogTip, isOrdered: boolean): Append {

@@ -27,6 +27,7 @@ Deno.test("classifyError() tells failures that an operator must fix from outages
       "tlsv1 alert protocol version",
       "received fatal alert: ProtocolVersion",
       "Cannot use a pool after calling end on the pool",
+      "Custom query classes such as pg-cursor are not supported in pipeline mode",
       "SSL required",
       "The server does not support SSL connections",
     ].map((message) => new Error(message)),

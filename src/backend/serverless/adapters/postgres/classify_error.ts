@@ -40,6 +40,7 @@ const PROBLEMS_BY_MESSAGE: readonly (readonly [RegExp, string])[] = [
     "the PostgreSQL server supports no permitted TLS version",
   ],
   [/pool after calling end/, "the application has ended its PostgreSQL pool"],
+  [/not supported in pipeline mode/, "the PostgreSQL pool must not have the option pipeline"],
   [/^SSL required/, "the PostgreSQL pooler requires TLS"],
   [/does not support SSL/, "sslmode requires TLS, which the PostgreSQL server does not offer"],
 ];
@@ -61,13 +62,16 @@ export function standbyError(): DatabaseUnavailableError {
   );
 }
 
+/** A statement has given up its wait for a lock. */
+export class LockTimeoutError extends DatabaseUnavailableError {}
+
 /** Wraps a driver error in the store's error for its cause, if that is known. */
 export function classifyError(cause: unknown): unknown {
   if (!(cause instanceof Error) || cause instanceof DatabaseRejectedError) return cause;
   const state = sqlStateOf(cause);
   if (state === SqlState.LockTimeout) {
     const detail = "a lock is held, for example by a commit that waits for a synchronous standby";
-    return new DatabaseUnavailableError(KIND, new Error(detail, { cause }), detail);
+    return new LockTimeoutError(KIND, new Error(detail, { cause }), detail);
   }
   const isCertificate = cause instanceof CertificateError ||
     CERTIFICATE_CODES.test(`${(cause as { code?: unknown }).code}`);

@@ -6,7 +6,14 @@ import { messageOf } from "../../../../base/error_message.ts";
 import { REQUEST_BYTES_LIMIT } from "../../../../base/limits.ts";
 import type * as db from "../../database.ts";
 import { closedError, DatabaseRejectedError, DatabaseUnavailableError } from "../../errors.ts";
-import { classifyError, KIND, SqlState, sqlStateOf, standbyError } from "./classify_error.ts";
+import {
+  classifyError,
+  KIND,
+  LockTimeoutError,
+  SqlState,
+  sqlStateOf,
+  standbyError,
+} from "./classify_error.ts";
 import { ConnectionPool, type QueryOptions } from "./connection_pool.ts";
 import { type ConnectionSettings, parseConnectionString } from "./connection_string.ts";
 import { borrowFrom, dialWith } from "./dial.ts";
@@ -170,8 +177,10 @@ class PostgresDatabase implements db.SharedDatabase {
       [...values, storedIdOf(afterId), afterTimeMs],
       { ...STATEMENT, afterCommit: [readMissed, this.#announcement(entryId)] },
     ).catch((error) => {
-      // Above `read committed`, each wait for the tip fails. The store then posts its batch instead.
-      if (sqlStateOf(error) === SqlState.SerializationFailure) return [];
+      // The wait for the tip fails in a long queue, and always above `read committed`. The store then
+      // posts its batch, so that one commit serves many instances.
+      const isConflict = sqlStateOf(error) === SqlState.SerializationFailure;
+      if (isConflict || error instanceof LockTimeoutError) return [];
       throw error;
     });
     if (row === undefined) return null;
