@@ -25,6 +25,63 @@ async function contend(clients: readonly Store["client"][]): Promise<void> {
   }
 }
 
+/** Checks single ordered appends of the adapter, on a server whose commits are asynchronous by default. */
+async function checkStatement(t: Deno.TestContext, server: PostgresServer): Promise<void> {
+  const options = { schema: "single" };
+  await using stack = new AsyncDisposableStack();
+  await stack.use(await open(server.url, options)).client.put("k", "v");
+  const database = postgresDatabase(`${server.url}?options=-c%20synchronous_commit%3Doff`, options);
+  stack.defer(() => database.close());
+  const append = async (entryId: string) => {
+    const after = (await database.read(1)).tip!;
+    return await database.appendOrdered!({
+      after,
+      entryId,
+      bytes: Uint8Array.of(2),
+      takenMail: [],
+    });
+  };
+
+  await t.step("and announces them", async () => {
+    const listener = stack.adopt(new pg.Client(server.url), (client) => client.end());
+    const payloads: string[] = [];
+    listener.on("notification", ({ payload }: { payload: string }) => payloads.push(payload));
+    await listener.connect();
+    await listener.query("LISTEN kvorum_single");
+    const { index, entryId } = (await append("announced"))!.tip!;
+    await listener.query("SELECT pg_notify('kvorum_single', 'last')");
+    await until(() => payloads.includes("last"));
+    assertEquals(payloads, [`default ${index} ${entryId}`, "last"]);
+  });
+
+  await t.step(
+    "and returns no later entry, which their commit does not prove durable",
+    async () => {
+      await server.sql("INSERT INTO single.kvorum_log VALUES ('default', 99, 0, 'later')");
+      const { entries, tip } = (await append("earlier"))!;
+      assertEquals(entries.map(({ index }) => index), [tip!.index]);
+    },
+  );
+
+  const atCommit = (body: string) =>
+    server.sql(`CREATE OR REPLACE FUNCTION at_commit() RETURNS trigger LANGUAGE plpgsql
+      AS $$ BEGIN ${body}; RETURN NULL; END $$`);
+  await atCommit("INSERT INTO seen VALUES (current_setting('synchronous_commit'))");
+  await server.sql(`CREATE TABLE seen (setting text);
+    CREATE CONSTRAINT TRIGGER spy AFTER INSERT ON single.kvorum_log INITIALLY DEFERRED
+    FOR EACH ROW EXECUTE FUNCTION at_commit()`);
+
+  await t.step("and commits them synchronously", async () => {
+    await append("durable");
+    assertEquals(await server.sql("TABLE seen"), "on");
+  });
+
+  await t.step("and declines one that cannot be serialized", async () => {
+    await atCommit("RAISE serialization_failure");
+    assertEquals(await append("conflicting"), null);
+  });
+}
+
 Deno.test("postgresDatabase() orders appends", { ignore }, async (t) => {
   await using server = await PostgresServer.create("fsync=off");
   const orderedCount = async (name: string, table = "kvorum_log") =>
@@ -72,6 +129,8 @@ Deno.test("postgresDatabase() orders appends", { ignore }, async (t) => {
     await store.client.put("k", "second", { deadlineMs: 60_000 });
     assertEquals([(await first.client.get("k"))?.version, await orderedCount("queued")], [2, 0]);
   });
+
+  await checkStatement(t, server);
 
   await t.step("and rejects a barrier that a trigger discards", async () => {
     await server.sql(
