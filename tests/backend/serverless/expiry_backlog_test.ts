@@ -128,6 +128,20 @@ Deno.test("a read or delete of many keys sees no expired key either", () =>
     }
   }));
 
+Deno.test("a read of too many ranges to search for their leases waits for all leases", () =>
+  new Deployment().run(async (deployment) => {
+    await using store = await openPaged(deployment);
+    const { client } = store;
+    // Each range is compared with each leased key, up to a million times in all.
+    await putMany(client, "due/many/", 8_000, { lease: (await client.leases.grant(99)).id });
+    await Promise.all(Array.from({ length: BACKLOG }, () => client.leases.grant(10)));
+    await client.put("due/last", "", { ttlSeconds: 11 });
+    await deployment.sleep(20_000);
+    const counts = Array(128).fill(op.range({ prefix: "due/" }, { countOnly: true }));
+    const { results } = await client.txn().do(...counts).commit();
+    assertEquals(results[0].count, 8_000);
+  }));
+
 Deno.test("a large range waits for all of its own leases, and for no others", () =>
   new Deployment().run(async (deployment) => {
     await using store = await openPaged(deployment);

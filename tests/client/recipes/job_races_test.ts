@@ -210,7 +210,9 @@ Deno.test("get() finds a delayed job that an earlier release wrote behind many o
   withClient(async ({ client }) => {
     const queue = new Queue(client, "q");
     await Promise.all(Array.from({ length: 5_100 }, () => queue.enqueue("", { delayMs: 1_000 })));
-    await queue.enqueue("last", { delayMs: 2_000, jobId: "order" });
+    await queue.enqueue("last", { delayMs: 500, jobId: "order" });
+    // The job's ID holds only its first due time.
+    await queue.reschedule("order", { delayMs: 2_000 });
     const { id } = await queue.get("order");
     // Earlier releases write no hint at the due time.
     await client.delete({ prefix: new JobKeys("q").dueHintsOf(id) });

@@ -118,7 +118,7 @@ export const SERVERLESS_MUTANTS: readonly Mutant[] = [
     file: "backend/serverless/log/lease_expiry.ts",
     search: "ids === null || ids.length > 0",
     replace: "ids !== null && ids.length > 0",
-    caughtBy: ["backend/serverless/expiry_backlog_test.ts", "a read or delete of many keys"],
+    caughtBy: ["backend/serverless/expiry_backlog_test.ts", "a read of too many ranges"],
   },
   {
     name: "a linearizable read skips the database",
@@ -317,7 +317,7 @@ export const SERVERLESS_MUTANTS: readonly Mutant[] = [
     replace: "false",
     caughtBy: [
       "backend/serverless/sqlite/sqlite_test.ts",
-      "a corrupt SQLite file is reported, and never read as an older store",
+      "a changed head row is reported",
     ],
   },
   {
@@ -497,7 +497,10 @@ export const SERVERLESS_MUTANTS: readonly Mutant[] = [
     file: "backend/serverless/adapters/sql_database.ts",
     search: "index > head.index) throw undoneError",
     replace: "false) throw undoneError",
-    caughtBy: ["backend/serverless/paged/simulation_test.ts", "after its host has undone writes"],
+    caughtBy: [
+      "backend/serverless/paged/undone_writes_test.ts",
+      "a log entry that was rolled back",
+    ],
   },
   {
     name: "a checkpoint is published after its pages were undone",

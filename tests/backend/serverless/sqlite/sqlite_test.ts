@@ -112,6 +112,19 @@ Deno.test("a corrupt SQLite file is reported, and never read as an older store",
   assert(reportedCount > variants.length / 2);
 });
 
+Deno.test("a changed head row is reported, although it is still valid JSON", async () => {
+  const path = newPath();
+  {
+    await using store = await open(path);
+    await store.client.put("a", "");
+  }
+  {
+    using database = new DatabaseSync(path);
+    database.exec(`UPDATE "kvorum:default:head" SET json = json_set(json, '$.index', 1000)`);
+  }
+  await assertRejects(() => open(path), StoreDataError, "the head row fails its checksum");
+});
+
 Deno.test("a changed, shortened or missing row of a snapshot is reported", async () => {
   const path = newPath();
   {
