@@ -9,7 +9,8 @@ const LONG = { deadlineMs: 60_000 };
 const SHORT = { deadlineMs: 3_000 };
 
 async function check(t: Deno.TestContext, featureLevel: number): Promise<void> {
-  await using primary = await PostgresServer.create("fsync=off");
+  // The server would suppress the warning of a cancelled wait, unless the adapter asks for it.
+  await using primary = await PostgresServer.create("fsync=off", "client_min_messages=error");
   await using standby = await primary.createSynchronousStandby();
   const url = `postgres://kvorum@127.0.0.1:${primary.port},127.0.0.1:${standby.port}/postgres`;
   await using writer = await open(url, {}, { featureLevel });

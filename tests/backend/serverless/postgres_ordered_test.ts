@@ -1,6 +1,7 @@
 /** Ordered appends on a real PostgreSQL server. */
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import pg from "pg";
+import { runStatement } from "../../../src/backend/serverless/adapters/postgres/driver.ts";
 import { postgresDatabase } from "../../../src/backend/serverless/adapters/postgres/mod.ts";
 import { connect } from "../../../src/client/mod.ts";
 import { KvorumError, type Store } from "../../../src/host/serverless/mod.ts";
@@ -90,6 +91,18 @@ Deno.test("postgresDatabase() orders appends", { ignore }, async (t) => {
         `SELECT count(*) FROM ${table} WHERE store = '${name}' AND get_byte(bytes, 0) = 2`,
       ),
     );
+
+  await t.step("and reports a commit although the read after it fails", async () => {
+    await server.sql("CREATE TABLE committed (id integer)");
+    const client = new pg.Client(server.url);
+    await client.connect();
+    const errors: string[] = [];
+    const onError = ({ message }: Error) => void errors.push(message);
+    const afterCommit = [{ text: "SELECT 1 / 0", values: [], onError }];
+    await runStatement(client, "INSERT INTO committed VALUES (1)", [], { afterCommit })
+      .finally(() => client.end());
+    assertEquals([await server.sql("TABLE committed"), errors], ["1", ["division by zero"]]);
+  });
 
   await t.step("through a pooler, an application's pool and row security", async () => {
     const options = { name: "mixed", schema: "App-1" };

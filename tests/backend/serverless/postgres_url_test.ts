@@ -241,6 +241,10 @@ Deno.test("a URL connects exactly when it does in psql, with or without TLS alik
       const byAddress = url("scram", query + caFile, "127.0.0.1");
       await compare(byAddress, mode === "verify-full" ? "refused" : "t", "certificate");
     }
+    // Unlike psql, which falls back to a connection without TLS.
+    const unverified = url("either", `sslmode=prefer&sslrootcert=${otherFile}`);
+    const connect = async () => await disconnect((await dial(unverified)).client, false);
+    await assertRejects(connect, Error, "certificate");
     await compare(url("scram", "sslmode=verify-full"), "refused", "certificate");
     await compare(url("scram", "sslrootcert=system&sslmode=verify-full"), "refused", "certificate");
     await compare(url("scram", "sslmode=verify-full&sslrootcert=absent"), "refused", "sslrootcert");

@@ -75,6 +75,22 @@ Deno.test("a session counts its TTL from the request of its grant, not from the 
   }
 });
 
+Deno.test("Session is lost as soon as its page resumes after the TTL", () =>
+  withClient(async ({ client, suspend }) => {
+    const page = new EventTarget();
+    globalThis.document = { defaultView: page };
+    try {
+      const session = await Session.open(client, { ttlSeconds: 6 });
+      for (const [suspendedMs, isLost] of [[5_999, false], [1, true]]) {
+        suspend(suspendedMs);
+        page.dispatchEvent(new Event("resume"));
+        assertEquals(session.lost.aborted, isLost);
+      }
+    } finally {
+      delete globalThis.document;
+    }
+  }));
+
 Deno.test("each restore of the cluster ends the sessions that were open, and no later one", () =>
   withClient(async ({ client, sessions }) => {
     for (let restores = 0; restores < 2; restores++) {

@@ -55,20 +55,13 @@ Deno.test("Session is lost one TTL after the request of its grant, however late 
     assertEquals([wasLostEarly, session.lost.aborted], [false, true]);
   }));
 
-Deno.test("Session is lost as soon as its page resumes after the TTL", () =>
-  withClient(async ({ client, suspend }) => {
-    const page = new EventTarget();
-    globalThis.document = { defaultView: page };
-    try {
-      const session = await Session.open(client, { ttlSeconds: 6 });
-      for (const [suspendedMs, isLost] of [[5_999, false], [1, true]]) {
-        suspend(suspendedMs);
-        page.dispatchEvent(new Event("resume"));
-        assertEquals(session.lost.aborted, isLost);
-      }
-    } finally {
-      delete globalThis.document;
-    }
+Deno.test("Session is lost when the host rolls back the transaction that opened it", () =>
+  withClient(async ({ client }) => {
+    const undone = new AbortController();
+    client.status.transaction = () => ({ ended: undone.signal, undone: undone.signal });
+    const session = await Session.open(client);
+    undone.abort();
+    assertMatch(`${session.lost.reason}`, /rolled back/);
   }));
 
 Deno.test("Session.isLive is false after a suspension that stopped the monotonic clock", () =>

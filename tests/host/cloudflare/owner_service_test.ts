@@ -107,3 +107,14 @@ Deno.test("OwnerService.replace() keeps the caller's own lease, and returns the 
     assertEquals([await replace("a", false), await replace("b", true)], [undefined, toBytes("a")]);
     assertEquals(instance.log.machine.leases.size, 1);
   }));
+
+Deno.test("OwnerService.replace() applies a retried call once", () =>
+  withOwner(async ({ instance, owner }) => {
+    const name = toBytes("k");
+    const replace = (attempt: RequestAttempt) =>
+      owner.replace({ put: putRequest(name, "first", {}), name }, contextOf(attempt));
+    await replace({ client: 7n, sequence: 1 });
+    await instance.put("k", "later");
+    await replace({ client: 7n, sequence: 1, ageMs: 1 });
+    assertEquals(await instance.get("k"), "later");
+  }));

@@ -5,8 +5,9 @@ import {
   isStorageFull,
   SqlCorruptionError,
 } from "../../../src/backend/serverless/adapters/sql_driver.ts";
-import { storageDriver } from "../../../src/host/cloudflare/store/storage_driver.ts";
+import { fencedDriver, storageDriver } from "../../../src/host/cloudflare/store/storage_driver.ts";
 import { sleep } from "../../support/sleep.ts";
+import { settle, track } from "../../support/virtual_time.ts";
 
 function driverWith(sync: () => Promise<void>) {
   return storageDriver({ transactionSync: (work) => work(), sync } as never);
@@ -20,6 +21,14 @@ Deno.test("storageDriver() returns a result only after the storage has synced", 
     synced.resolve();
     assertEquals(await result, "result");
   }
+});
+
+Deno.test("fencedDriver() lets no other event run while it creates the store", async () => {
+  const storage = { transactionSync: (work) => work(), sync: () => new Promise(() => {}) };
+  const driver = fencedDriver(storage, { ended: null }, new AbortController().signal, () => true);
+  const result = track(driver.transaction("write", () => "result"));
+  await settle();
+  assertEquals(result.value, "result");
 });
 
 Deno.test("storageDriver() leaves the outcome of a failed sync open", async () => {

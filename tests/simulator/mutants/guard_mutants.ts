@@ -118,7 +118,7 @@ export const GUARD_MUTANTS: readonly Mutant[] = [
     search: 'this.#end("its lease expired while the page was suspended");',
     replace: ";",
     caughtBy: [
-      "client/recipes/session_test.ts",
+      "client/recipes/hold_test.ts",
       "Session is lost as soon as its page resumes after the TTL",
     ],
   },
