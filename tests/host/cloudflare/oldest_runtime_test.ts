@@ -25,6 +25,6 @@ Deno.test("signals, streams and transactions work in the oldest runtime", { igno
   // The backup is a stream over a WebSocket.
   await run("restoreFrom", "Reading/copy", "source");
   await workerd.restart();
-  assertEquals(await call("Reading/copy", "read"), ["dark", "dark", 0, null]);
+  assertEquals(await call("Reading/copy", "read"), ["dark", "dark", 0, null, 1, 9, 0]);
   assertEquals(failures(), []);
 });
