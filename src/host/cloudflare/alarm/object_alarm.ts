@@ -209,12 +209,8 @@ export class ObjectAlarm {
 
   #saveRetries(): void {
     const { retries, clock, onError } = this.#context;
-    try {
-      retries.write([...this.#retryAtMs].filter(([, atMs]) => atMs > clock.wallMs()));
-    } catch (error) {
-      // The delays still hold until the object hibernates.
-      onError(error);
-    }
+    // After a failure, the delays still hold until the object hibernates.
+    retries.write([...this.#retryAtMs].filter(([, atMs]) => atMs > clock.wallMs()), onError);
   }
 
   #dueMsOf({ name, dueMs }: AlarmTask): number {

@@ -117,12 +117,8 @@ export class TaskSessions implements AlarmTask {
     // The session's own renewals report a lasting failure.
     const renew = () => Promise.allSettled([leases.renew(id)]);
     this.#live.set(id, clock.every(1_000 * Math.max(1, ttlSeconds) / RENEWALS_PER_TTL, renew));
-    try {
-      this.#note.write([...this.#live.keys(), ...this.#abandoned.keys()].map(String));
-    } catch (error) {
-      // Workers must keep draining a full store. After a crash, the lease then expires late.
-      this.#onError(error);
-    }
+    // Workers must keep draining a full store. After a crash, the lease then expires late.
+    this.#note.write([...this.#live.keys(), ...this.#abandoned.keys()].map(String), this.#onError);
   }
 
   /** Returns whether the lease was in use. */

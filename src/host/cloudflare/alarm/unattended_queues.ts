@@ -104,12 +104,8 @@ export class UnattendedQueues implements DeclaredTask {
 
   #save(): void {
     this.#updateDue();
-    try {
-      this.#context.note.write(this.#checks);
-    } catch (error) {
-      // The checks still hold until the object hibernates.
-      this.#context.onWarning(error);
-    }
+    // After a failure, the checks still hold until the object hibernates.
+    this.#context.note.write(this.#checks, this.#context.onWarning);
   }
 
   #updateDue(): void {

@@ -17,6 +17,7 @@ import type {
 import { decode, encodeToBytes } from "../../../proto/codec.ts";
 import type { ResponseHeader } from "../../../proto/header.ts";
 import type { Rpc } from "../../../proto/rpc.ts";
+import { failedStream } from "../../serverless/request_scope.ts";
 import { BindingChannel } from "./binding_channel.ts";
 import type { BindingCall } from "../binding_protocol.ts";
 import type { ObjectLink } from "./object_link.ts";
@@ -85,20 +86,15 @@ export class BindingTransport implements ClientTransport {
     const bytes = encodeToBytes(method.request, request);
     // The store would reject it too, but only after it had taken the object's memory.
     if (bytes.length > REQUEST_BYTES_MAX) throw tooLarge(bytes.length);
-    const { signal, deadlineMs } = options;
-    const body = await this.#loop.run(method, { number: method.number, bytes }, {
-      signal,
-      deadlineMs,
-    });
+    const limits = { signal: options.signal, deadlineMs: options.deadlineMs };
+    const body = await this.#loop.run(method, { number: method.number, bytes }, limits);
     const response: A & { header?: ResponseHeader } = decode(method.response, body);
     this.status.servedBy(response.header?.clusterId ?? 0n, this.#link.objectId);
     return toResult(response);
   }
 
   open<Q extends object, A extends object>(method: Rpc<Q, A>, request: Q): ClientStream<A, Q> {
-    if (this.status.state === "closed") {
-      return { next: () => Promise.reject(closedError()), send() {}, cancel() {} };
-    }
+    if (this.status.state === "closed") return failedStream(closedError());
     const stream = this.#openSocket().open(method, request);
     return {
       next: () => stream.next().catch(this.#explain),

@@ -4,6 +4,7 @@ import type { ObjectStorage } from "../platform.ts";
 type NoteName = "alarm" | "deleted" | "login failures" | "queues" | "retries" | "sessions";
 
 const TABLE = '"kvorum:notes"';
+const COLUMNS = "name TEXT PRIMARY KEY, json TEXT";
 
 /** A small value that outlives hibernation, but is not part of the store or its backups. */
 export class ObjectNote<T> {
@@ -27,17 +28,17 @@ export class ObjectNote<T> {
     }
   }
 
-  /** Replaces the value, which writes one row. */
-  write(value: T | null): void {
+  /** Replaces the value, which writes one row. @param onError Receives a failure instead of the caller. */
+  write(value: T | null, onError?: (error: unknown) => void): void {
     const { sql } = this.#storage;
-    sql.exec(
-      `CREATE TABLE IF NOT EXISTS ${TABLE} (name TEXT PRIMARY KEY, json TEXT) WITHOUT ROWID`,
-    );
-    // See `SqlDatabase` for why this has SELECT and a function.
-    sql.exec(
-      `INSERT OR REPLACE INTO ${TABLE} SELECT ?, trim(?)`,
-      this.#name,
-      JSON.stringify(value),
-    );
+    const json = JSON.stringify(value);
+    try {
+      sql.exec(`CREATE TABLE IF NOT EXISTS ${TABLE} (${COLUMNS}) WITHOUT ROWID`);
+      // See `SqlDatabase` for why this has SELECT and a function.
+      sql.exec(`INSERT OR REPLACE INTO ${TABLE} SELECT ?, trim(?)`, this.#name, json);
+    } catch (error) {
+      if (onError === undefined) throw error;
+      onError(error);
+    }
   }
 }

@@ -27,17 +27,8 @@ export function failureStoreOf(
   onError: (error: unknown) => void,
 ): FailureStore {
   const note = new ObjectNote<SavedFailures>(storage, "login failures");
-  return {
-    load: () => note.read() ?? [],
-    save(failures) {
-      try {
-        note.write(failures);
-      } catch (error) {
-        // Logins must work while storage rejects writes. The throttle still holds until hibernation.
-        onError(error);
-      }
-    },
-  };
+  // Logins must work while storage rejects writes. The throttle still holds until hibernation.
+  return { load: () => note.read() ?? [], save: (failures) => note.write(failures, onError) };
 }
 
 /** The refusal of a login with a password. */
