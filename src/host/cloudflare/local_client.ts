@@ -95,7 +95,7 @@ function needsOutsideEvents({ waits, name }: Pick<Rpc, "waits" | "name">): boole
 function isRead({ path }: Pick<Rpc, "path">, request: object): boolean {
   if (path === KV.Txn.path) return isReadOnlyTxn(request as TxnRequest);
   if (path === OWNER.Charge.path) return (request as ChargeRequest).peek;
-  const keyReads = [KV.Range, KV.RangeStream, KEYS.Get, DATABASES.Read];
+  const keyReads = [KV.Range, KV.RangeStream, KEYS.Get, DATABASES.Read, DATABASES.List];
   return [...keyReads, LEASE.LeaseLeases, LEASE.LeaseTimeToLive].some((it) => it.path === path);
 }
 

@@ -64,7 +64,26 @@ Deno.test("connectObject() outlives a request", { ignore }, async (t) => {
     assertEquals(others, names.slice(1));
   });
 
+  for (const [laterCount, isInSpan] of [[40, false], [8, true]] as const) {
+    const place = isInSpan ? "in a custom span" : "in its own span";
+    await t.step(`a request keeps its object after ${laterCount} others, ${place}`, async () => {
+      for (let n = 0; n < 32; n++) await act("visit", "cy");
+      const reading = act("readLater", "cy", laterCount, isInSpan);
+      await until(() => act("isHolding", laterCount));
+      for (let n = 1; n < laterCount; n++) await act("visit", "cy");
+      await act("visit", "di");
+      await act("release", laterCount);
+      assertEquals(await reading, "cy");
+    });
+  }
+
+  await t.step("a function may return the same stub after the object was reset", async () => {
+    assertEquals(await act("keepStub"), "yes");
+  });
+
   await t.step("a client works after Vitest has reset the objects", async () => {
+    // The reset deletes only the objects that are running.
+    assertEquals(await act("lockTenant", "bob"), ["bob", 2]);
     assertEquals(await act("useAroundReset", "deleteAllDurableObjects"), [null, null]);
     // The client still notices that a tenant's own store is a new one.
     assertEquals(await act("lockTenant", "bob"), ["bob", 3]);

@@ -1,5 +1,5 @@
 /** Clients that live in module variables, and writes that no handler awaits. */
-import { env } from "cloudflare:workers";
+import { env, tracing } from "cloudflare:workers";
 import unsafe from "workerd:unsafe";
 import { lock, Queue, transact } from "@kvorum/kvorum";
 import { connectObject } from "@kvorum/kvorum/cloudflare/client";
@@ -106,6 +106,27 @@ const ACTIONS = {
       await watch[Symbol.asyncIterator]().next();
       return (await perTenant.get("name"))?.text();
     }).catch(messageOf);
+  },
+  /** Selects a tenant, and reads its name after the key `release/GATE` is written. */
+  async readLater([name, gate, isInSpan]) {
+    tenant = name;
+    await perTenant.put("name", name);
+    await using watch = shared.watch(`release/${gate}`, { startRevision: 1 });
+    await shared.put(`holding/${gate}`, "");
+    await watch[Symbol.asyncIterator]().next();
+    const read = async () => (await perTenant.get("name")).text();
+    return await (isInSpan ? tracing.enterSpan("read", read) : read());
+  },
+  async visit([name]) {
+    tenant = name;
+    await perTenant.put("name", name);
+  },
+  async keepStub() {
+    const stub = newStub();
+    const client = connectObject(() => stub);
+    await client.put("kept", "yes");
+    await unsafe.abortAllDurableObjects();
+    return (await client.get("kept")).text();
   },
   isHolding: async ([name]) => await shared.get(`holding/${name}`) !== null,
   release: async ([name]) => void await shared.put(`release/${name}`, ""),

@@ -183,6 +183,7 @@ export class Reading extends Plain {
         (await rateLimit(client, "limit", { count: 9, perSeconds: 600, peek: true })).remaining,
         (await client.leases.list()).length,
       ];
+      await kvorum.databaseList(client);
     });
   }
 

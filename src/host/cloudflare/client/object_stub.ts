@@ -10,7 +10,7 @@ import { workersModule } from "./workers_module.ts";
 const RESETS_MAX = 4;
 /** The error of a stub after `reset()` or `abortAllDurableObjects()` in Vitest. It has no flags. */
 const TEST_RESET = /^Application called (delete|abort)AllDurableObjects/;
-const PASS_FUNCTION = "pass connectObject a function that returns a stub";
+const PASS_FUNCTION = "pass connectObject a function that returns a new stub";
 const KEEPS_FIRST = "The request keeps its first object; create a client for each object";
 
 /** A stub of a `KvorumObject`, such as `env.KVORUM.getByName("app")`. */
@@ -82,7 +82,9 @@ export class RenewableStub {
 
   /** Safety: a retry, or the release of a lock, must not reach another object. */
   async #renew(): Promise<ObjectStub> {
-    return this.checkSource() ?? await findStub(this.#first.id) ?? this.#first;
+    // A function may return a stub that it keeps, which is the broken one.
+    const stub = this.checkSource() ?? this.#first;
+    return stub === this.#first ? await findStub(stub.id) ?? stub : stub;
   }
 }
 

@@ -15,12 +15,12 @@ import { currentRequestScope, failedStream } from "../../serverless/request_scop
 import { BindingTransport } from "./binding_transport.ts";
 import { stubLink } from "./object_link.ts";
 import { misuseError, type ObjectStub, RenewableStub } from "./object_stub.ts";
-import { keepAliveFor } from "./workers_module.ts";
+import { activeSpan, keepAliveFor } from "./workers_module.ts";
 
-/** Finding a request costs one exception for each that came after it. An older one gets a new transport. */
-const REQUESTS_MAX = 4;
-/** The limit while requests select different objects, because a new transport selects its object again. */
-const MIXED_REQUESTS_MAX = 32;
+/** How many requests can be found without their span. Each that is tried in vain costs an exception. */
+const REQUESTS_MAX = 32;
+/** An older request is tried only if a new transport would take it to another object. */
+const RECENT_REQUESTS_MAX = 4;
 const NO_REQUEST = "there is no request while the Worker's module loads; call it in a handler";
 const OTHER_REQUEST = "this is a watch or stream that another request opened; open one per request";
 
@@ -45,6 +45,8 @@ export class RequestTransport implements ClientTransport {
   readonly #source: ObjectStub | (() => ObjectStub);
   /** The latest request comes first. */
   readonly #parts: RequestPart[] = [];
+  /** Finds a request of any age, in a span in which it has used the client before. */
+  readonly #partsBySpan = new WeakMap<object, RequestPart>();
 
   /** @throws {TypeError} if `source` is neither a stub nor a function that returns one */
   constructor(source: ObjectStub | (() => ObjectStub)) {
@@ -90,7 +92,7 @@ export class RequestTransport implements ClientTransport {
 
   /** Writes that have started still finish. So do the calls of other requests, which it cannot reach. */
   async close(): Promise<void> {
-    const part = this.#parts.find((part) => part.isCurrent());
+    const part = this.#findPart(this.#parts);
     if (part !== undefined && part.attempts.size > 0) {
       await Promise.allSettled(part.attempts);
       // Their repetitions start before this timer ends.
@@ -102,18 +104,30 @@ export class RequestTransport implements ClientTransport {
 
   /** Returns null outside a request. */
   #currentPart(): RequestPart | null {
-    const known = this.#parts.find((part) => part.isCurrent());
-    known?.stub.checkSource();
-    if (known !== undefined) return known;
+    const part = this.#findPart(this.#parts.slice(0, RECENT_REQUESTS_MAX)) ?? this.#selectPart();
+    if (part !== null) this.#partsBySpan.set(activeSpan(), part);
+    return part;
+  }
+
+  #findPart(candidates: readonly RequestPart[]): RequestPart | undefined {
+    const part = [this.#partsBySpan.get(activeSpan()), ...candidates].find((it) => it?.isCurrent());
+    part?.stub.checkSource();
+    return part;
+  }
+
+  /** Adds a part for the source's object, unless the request has already selected another one. */
+  #selectPart(): RequestPart | null {
     const isCurrent = currentRequest();
     if (isCurrent === null) return null;
     const stub = new RenewableStub(this.#source, { isFromOtherRequest: this.#parts.length > 0 });
+    const older = this.#parts.slice(RECENT_REQUESTS_MAX);
+    const known = this.#findPart(older.filter((it) => it.stub.objectId !== stub.objectId));
+    if (known !== undefined) return known;
     shareKeysFallback(this.status, stub.objectId);
     const link = stubLink(stub);
     const transport = new BindingTransport(link, PLATFORM_CLOCK, PLATFORM_PRNG, this.status);
     this.#parts.unshift({ isCurrent, stub, transport, scopes: new WeakMap(), attempts: new Set() });
-    const isMixed = this.#parts.some((part) => part.stub.objectId !== stub.objectId);
-    this.#parts.splice(isMixed ? MIXED_REQUESTS_MAX : REQUESTS_MAX);
+    this.#parts.splice(REQUESTS_MAX);
     return this.#parts[0];
   }
 }

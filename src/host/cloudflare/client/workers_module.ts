@@ -10,6 +10,7 @@ const IS_ON_WORKERS = "WebSocketPair" in globalThis;
 interface WorkersModule {
   readonly env?: object;
   readonly exports?: object;
+  readonly tracing?: { getActiveSpan?(): object | undefined };
   readonly waitUntil?: (promise: Promise<unknown>) => void;
 }
 
@@ -24,6 +25,11 @@ export async function workersModule(): Promise<WorkersModule> {
     warnOnce(`Cannot import ${SPECIFIER}, which a bundler must leave alone: ${messageOf(error)}`);
     return loaded = {};
   }
+}
+
+/** The tracing span, which outside custom spans is one object per request. If there is none, a new object. */
+export function activeSpan(): object {
+  return loaded?.tracing?.getActiveSpan?.() ?? {};
 }
 
 /** Keeps the current request alive until `work` has ended, even if its response is sent before. */
