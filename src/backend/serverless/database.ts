@@ -112,6 +112,11 @@ export interface SharedDatabase {
    * as the responses so far show. The instance corrects the times of its leases by it.
    */
   readonly clockOffsetMs?: number | undefined;
+  /**
+   * Whether a large upload or download is in progress, and has not stalled. No call times out meanwhile,
+   * because its retry would only compete for the same link.
+   */
+  readonly isTransferring?: boolean | undefined;
   /** Set by the store. The adapter calls it for a problem that an operator should fix. */
   onWarning?: (error: Error) => void;
   /** Reads the entries from `index` on, the tip and the mailbox in one transaction. */

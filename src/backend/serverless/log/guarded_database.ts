@@ -10,7 +10,7 @@ import {
 } from "../errors.ts";
 import type { StoreEvent } from "../events.ts";
 
-/** A call on the path of a request times out after this long. */
+/** A call on the path of a request times out after this long, unless data is being transferred. */
 const CALL_MS_MAX = 4_000;
 /** The same for calls that move snapshots or trim the log. */
 const TRANSFER_MS_MAX = 30_000;
@@ -160,12 +160,17 @@ export class GuardedDatabase implements db.SharedDatabase {
     let timer: Stoppable | undefined;
     try {
       const call = start();
-      timer = this.#clock.after(timeoutMs, () => {
+      const onTimeout = () => {
+        if (this.#inner.isTransferring) {
+          timer = this.#clock.after(CALL_MS_MAX, onTimeout);
+          return;
+        }
         this.#abandonedCount++;
         const onSettled = () => this.#abandonedCount--;
         call.then(onSettled, onSettled);
         abort(new Error(`no response within ${timeoutMs} ms`));
-      });
+      };
+      timer = this.#clock.after(timeoutMs, onTimeout);
       const result = await Promise.race([call, aborted]);
       if (this.#outage !== null) this.#onEvent({ type: "databaseRecovered" });
       this.#outage = null;

@@ -25,6 +25,8 @@ export type Condition = string | null;
 export interface Bucket {
   /** The server's clock minus this machine's (ms), if responses tell the time. */
   readonly clockOffsetMs?: number;
+  /** Whether a large request or response is in transit, if the bucket can tell. */
+  readonly isTransferring?: boolean;
   /** Reads an object, or returns null if there is none. `known` is returned if it is still current. */
   get(key: string, known?: BucketObject): Promise<BucketObject | null>;
   /**

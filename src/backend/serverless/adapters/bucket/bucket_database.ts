@@ -35,7 +35,7 @@ export class BucketDatabase implements db.SharedDatabase {
   /** Twenty instances that race at a second per PUT need up to 12 s. */
   readonly writeTimeoutMs = 30_000;
   onWarning: (error: Error) => void = () => {};
-  readonly #server: Pick<Bucket, "clockOffsetMs">;
+  readonly #server: Pick<Bucket, "clockOffsetMs" | "isTransferring">;
   readonly #context: RingContext;
   readonly #slotCount: number;
   readonly #mailbox: Mailbox;
@@ -61,6 +61,10 @@ export class BucketDatabase implements db.SharedDatabase {
 
   get clockOffsetMs(): number | undefined {
     return this.#server.clockOffsetMs;
+  }
+
+  get isTransferring(): boolean | undefined {
+    return this.#server.isTransferring;
   }
 
   async read(index: number): Promise<db.LogTail> {

@@ -45,6 +45,10 @@ export class S3Bucket implements Bucket {
     return this.#connection.clockOffsetMs;
   }
 
+  get isTransferring(): boolean {
+    return this.#connection.isTransferring;
+  }
+
   async get(key: string, known?: BucketObject): Promise<BucketObject | null> {
     const headers = known === undefined ? {} : { "if-none-match": known.etag };
     const response = await this.#send({ method: "GET", path: this.#prefix + key, headers });

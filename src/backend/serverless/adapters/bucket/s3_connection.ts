@@ -1,5 +1,5 @@
 import { AwsV4Signer } from "aws4fetch";
-import { latin1 } from "../../../../base/bytes.ts";
+import { concatBytes, latin1 } from "../../../../base/bytes.ts";
 import { msSince, readClocks } from "../../../../base/clock_reading.ts";
 import { decodeUtf8 } from "../../../../base/utf8.ts";
 import { PLATFORM_CLOCK } from "../../../../platform/clock.ts";
@@ -8,8 +8,12 @@ import { nextClockOffsetMs } from "./clock_offset.ts";
 import { codeOf, connectionError, type S3Failure } from "./s3_errors.ts";
 import { type BucketCredentials, problemOf, type S3Settings } from "./s3_settings.ts";
 
-/** The store gives up on every call within this time, so a longer request only holds a connection. */
-const REQUEST_MS_MAX = 30_000;
+/** A request is cancelled if it receives nothing for this long. */
+const SILENCE_MS_MAX = 30_000;
+/** A download has stalled if it receives nothing for this long. */
+const STALL_MS = 2_000;
+/** `fetch` does not report an upload's progress, so uploads get the time that they need at 1 Mbit/s. */
+const UPLOAD_BYTES_PER_MS = 125;
 /** Keys are replaced this long before they expire. */
 const RENEW_BEFORE_MS = 300_000;
 /** The server has refused the signature's time or keys, which the next attempt may have corrected. */
@@ -42,12 +46,19 @@ export class S3Connection {
   readonly #settings: S3Settings;
   /** The keys that the signer derives from the secret, one for each day. */
   readonly #signingKeys = new Map<string, ArrayBuffer>();
-  readonly #requests = new Set<AbortController>();
+  /** The requests in progress, and the time until which each counts as transferring. */
+  readonly #requests = new Map<AbortController, number>();
+  /** The size of their bodies, which share one link. */
+  #uploadBytes = 0;
   #isClosed = false;
   #credentials: BucketCredentials | null = null;
 
   constructor(settings: S3Settings) {
     this.#settings = settings;
+  }
+
+  get isTransferring(): boolean {
+    return Math.max(...this.#requests.values()) > PLATFORM_CLOCK.nowMs();
   }
 
   /** Sends a request. If the server refuses outdated keys or a wrong time, it sends it once more. */
@@ -60,7 +71,7 @@ export class S3Connection {
   /** Cancels the requests in progress, and refuses new ones. */
   close(): void {
     this.#isClosed = true;
-    for (const request of this.#requests) request.abort();
+    for (const request of this.#requests.keys()) request.abort();
   }
 
   get #serverMs(): number {
@@ -78,7 +89,7 @@ export class S3Connection {
       datetime: new Date(this.#serverMs).toISOString().replace(/[:-]|\.\d+/g, ""),
     }).sign();
     const sentAt = readClocks(PLATFORM_CLOCK);
-    const [response, bytes] = await this.#fetch(signed.url, {
+    const [response, bytes] = await this.#fetch(signed.url, body?.length ?? 0, {
       method,
       headers: signed.headers,
       body: body === undefined ? null : new Uint8Array(body),
@@ -103,21 +114,30 @@ export class S3Connection {
     return { method, status, code, isSuccess, etag, bytes, headers: response.headers };
   }
 
-  async #fetch(url: URL, init: RequestInit): Promise<[Response, Uint8Array]> {
+  async #fetch(url: URL, bodyBytes: number, init: RequestInit): Promise<[Response, Uint8Array]> {
     if (this.#isClosed) throw closedError("bucket");
     const request = new AbortController();
-    const timer = PLATFORM_CLOCK.after(
-      REQUEST_MS_MAX,
-      () => request.abort(new Error(`no response within ${REQUEST_MS_MAX} ms`)),
-    );
-    this.#requests.add(request);
+    const abort = () => request.abort(new Error(`no response within ${SILENCE_MS_MAX} ms`));
+    let timer = PLATFORM_CLOCK.after(SILENCE_MS_MAX, abort);
+    this.#uploadBytes += bodyBytes;
+    const uploadMs = bodyBytes === 0 ? 0 : this.#uploadBytes / UPLOAD_BYTES_PER_MS;
+    this.#requests.set(request, PLATFORM_CLOCK.nowMs() + uploadMs);
     try {
       const response = await this.#settings.fetch(url, { ...init, signal: request.signal });
-      return [response, new Uint8Array(await response.arrayBuffer())];
+      const reader = response.body?.getReader();
+      const chunks: Uint8Array[] = [];
+      for (let chunk; (chunk = (await reader?.read())?.value) !== undefined;) {
+        chunks.push(chunk);
+        this.#requests.set(request, PLATFORM_CLOCK.nowMs() + STALL_MS);
+        timer.stop();
+        timer = PLATFORM_CLOCK.after(SILENCE_MS_MAX, abort);
+      }
+      return [response, concatBytes(chunks)];
     } catch (error) {
       throw connectionError(error, url, this.#settings);
     } finally {
       timer.stop();
+      this.#uploadBytes -= bodyBytes;
       this.#requests.delete(request);
     }
   }
