@@ -77,3 +77,15 @@ Deno.test("R2Bucket takes no result for a success that does not prove one", asyn
   );
   await assertRejects(() => returning({ etag: "a" }).get("k"), Error, "without its content");
 });
+
+Deno.test("R2Bucket lists past a page without objects", async () => {
+  const pages = {
+    first: { objects: [], truncated: true, cursor: "last" },
+    last: { objects: [{ key: "n/mail/x", uploaded: new Date(1) }], truncated: false },
+  };
+  const bucket = new R2Bucket(
+    { list: ({ cursor = "first" }) => Promise.resolve(pages[cursor]) },
+    "n/",
+  );
+  assertEquals(await bucket.list("mail/"), [{ name: "x", writtenMs: 1 }]);
+});

@@ -302,3 +302,8 @@ Deno.test("S3Bucket takes a listing that breaks off for an outage", async () => 
   await using bucket = served(() => new Response(xml.slice(0, xml.lastIndexOf("<Contents>"))));
   assertEquals((await assertRejects(() => bucket.list("mail/"))).constructor, Error);
 });
+
+Deno.test("S3Bucket does not list a server's directories", async () => {
+  await using bucket = served(() => listing(["", "old/", "x"], false));
+  assertEquals((await bucket.list("mail/")).map(({ name }) => name), ["x"]);
+});
