@@ -309,6 +309,17 @@ Deno.test("a URL connects exactly when it does in psql, with or without TLS alik
     await putting;
     for await (const { events } of watch) return assertEquals(events[0].kv.text(), "v");
   });
+
+  await t.step("and a certificate that only names the CA as its issuer is refused", async () => {
+    // Deno's node:tls checks no signature of an X.509 v1 certificate.
+    const forged = issue("localhost", { by: issue("ca", { extensions: CA }), extensions: null });
+    await server.startWithTls(forged, "hostssl all scram all scram-sha-256");
+    await compare(
+      url("scram", `sslmode=verify-ca&sslrootcert=${caFile}`),
+      "refused",
+      "certificate",
+    );
+  });
 });
 
 Deno.test(
