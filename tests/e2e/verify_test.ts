@@ -30,7 +30,8 @@ Deno.test("kvorum verify passes a cluster while it is restarted and compacted", 
   await using client = connect(urls, { deadlineMs: 60_000 });
   const countKeys = async () => (await client.range({ all: true }, { countOnly: true })).count;
 
-  const { stdout } = await verify(["--endpoints", urls.join()], async () => {
+  const withSecrets = urls.map((url) => `${url}?token=secret`);
+  const { stdout } = await verify(["--endpoints", withSecrets.join()], async () => {
     await until(async () => await countKeys() > 8);
     const leader = await cluster.leader();
     await leader.end("SIGKILL");

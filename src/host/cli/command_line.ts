@@ -63,6 +63,8 @@ export function takesNext(specs: readonly FlagSpec[], token: string): boolean {
 /** Parses a member or lease ID. @throws {CommandError} */
 export function parseId(what: string, text: string): bigint {
   if (/^[0-9a-f]{1,16}$/i.test(text)) return BigInt(`0x${text}`);
+  // etcd's clients may choose a negative lease ID.
+  if (what === "lease" && /^-[0-9a-f]{1,16}$/i.test(text)) return -BigInt(`0x${text.slice(1)}`);
   throw new CommandError(
     `Invalid ${what} ID "${text}": expected hexadecimal, such as 8e9e05c52164694d`,
   );

@@ -111,7 +111,8 @@ export function suggestJobsLevel(
   if (!members.every(mayRise)) return;
   invocation.terminal.printError(
     `kvorum: Job workers are faster at feature level ${JOBS_LEVEL}. Once every server runs 0.7 or ` +
-      `later, raise it with "kvorum level raise ${JOBS_LEVEL}"; that rules out a rollback to 0.6`,
+      `later and none pins a lower level, raise it with "kvorum level raise ${JOBS_LEVEL}"; ` +
+      "that rules out a rollback to 0.6",
   );
 }
 

@@ -1,5 +1,6 @@
 import { formatId } from "../../base/ids.ts";
 import { toText } from "../../client/data.ts";
+import type { LeaseState } from "../../client/mod.ts";
 import { RENEWALS_PER_TTL } from "../../client/limits.ts";
 import { pause } from "../../client/pause.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
@@ -8,6 +9,9 @@ import { booleanFlag } from "../flags/flags.ts";
 import type { Command, Invocation } from "./command.ts";
 import { parseId, parseNumber } from "./command_line.ts";
 import { bytesToJson } from "./output.ts";
+
+/** Leases that `list` reads at once. Requests that wait in a queue would use up their timeout. */
+const LIST_REQUESTS_MAX = 256;
 
 async function grant(invocation: Invocation): Promise<number> {
   const ttl = parseNumber("TTL in seconds", invocation.args[0]);
@@ -29,14 +33,19 @@ async function keepAlive(invocation: Invocation): Promise<number> {
   const { terminal, flags, wait } = invocation;
   const id = parseId("lease", invocation.args[0]);
   const { leases } = invocation.client();
+  let options = wait;
   for (;;) {
-    const ttlSeconds = await leases.renew(id, wait);
+    const ttlSeconds = await leases.renew(id, options);
     if (ttlSeconds <= 0) throw new CommandError(`lease ${formatId(id)} expired or revoked`);
     if (invocation.isJson) invocation.printJson({ id: formatId(id), ttlSeconds });
     else invocation.print(`lease ${formatId(id)} keepalived with TTL(${ttlSeconds})`);
     if (flags.boolean("once")) return 0;
-    await pause(PLATFORM_CLOCK, ttlSeconds * 1_000 / RENEWALS_PER_TTL, terminal.signal);
+    const intervalMs = ttlSeconds * 1_000 / RENEWALS_PER_TTL;
+    await pause(PLATFORM_CLOCK, intervalMs, terminal.signal);
     if (terminal.signal.aborted) return 0;
+    // An outage must not end the command while the lease can still be renewed.
+    const leftMs = Math.ceil(ttlSeconds * 1_000 - intervalMs);
+    options = { ...wait, deadlineMs: Math.max(leftMs, wait.deadlineMs ?? 0) };
   }
 }
 
@@ -72,9 +81,11 @@ async function list(invocation: Invocation): Promise<number> {
     invocation.printJson({ leases: ids.map(formatId) });
     return 0;
   }
-  const states = await Promise.all(
-    ids.map((id) => leases.state(id, { ...invocation.wait, keys: true })),
-  );
+  const states: LeaseState[] = [];
+  const stateOf = (id: bigint) => leases.state(id, { ...invocation.wait, keys: true });
+  for (let at = 0; at < ids.length; at += LIST_REQUESTS_MAX) {
+    states.push(...await Promise.all(ids.slice(at, at + LIST_REQUESTS_MAX).map(stateOf)));
+  }
   invocation.printTable(
     ["LEASE", "TTL", "REMAINING", "KEYS"],
     ids.flatMap((id, i) => {
@@ -112,6 +123,7 @@ export const LEASE_COMMANDS: readonly Command[] = [
     name: "lease keep-alive",
     usage: "ID",
     help: "Keep a lease alive until interrupted",
+    description: "In an outage, retries until the lease's TTL has passed, and then exits with 1.",
     examples: [["Renew until Ctrl-C", "kvorum lease keep-alive 694d77aa9e38260f"], [
       "Renew once",
       "kvorum lease keep-alive 694d77aa9e38260f --once",

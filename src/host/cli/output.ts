@@ -78,7 +78,7 @@ export function formatTable(
 ): string {
   const all = [headings.map((text): Cell => ({ text, style: "bold" })), ...rows];
   const widths = headings.map((_, column) =>
-    Math.max(...all.map((row) => textOf(row[column]).length))
+    all.reduce((width, row) => Math.max(width, textOf(row[column]).length), 0)
   );
   const lines = all.map((row) =>
     row.map((cell, column) => {
@@ -105,8 +105,9 @@ const SERVER_ADVICE: readonly (readonly [condition: Condition, advice: string])[
   ["no leader", "the cluster has lost quorum; see kvorum status --cluster"],
 ];
 
-/** Advice for failed connections, by a substring of the runtime's error message. */
-const CONNECTION_ADVICE: readonly (readonly [part: string, advice: string])[] = [
+/** Advice for other errors, such as a runtime's failed connections, by a substring of the message. */
+const TEXT_ADVICE: readonly (readonly [part: string, advice: string])[] = [
+  ["not capable", "a member is down, too old or pinned by --feature-level; see the server's log"],
   ["InvalidContentType", "the endpoint does not use TLS; use http://"],
   ["invalid HTTP version", "the endpoint requires TLS; use https://"],
   ["close_notify", "the server may require a client certificate; set --cert and --key"],
@@ -119,7 +120,7 @@ const CONNECTION_ADVICE: readonly (readonly [part: string, advice: string])[] = 
 /** An error in one line, with advice if there is any. */
 export function explain(error: KvorumError): string {
   const { message } = error;
-  const advice = CONNECTION_ADVICE.find(([part]) => message.includes(part)) ??
+  const advice = TEXT_ADVICE.find(([part]) => message.includes(part)) ??
     SERVER_ADVICE.find(([condition]) => reportsCondition(message, condition));
   if (advice !== undefined) return `${message}: ${advice[1]}`;
   if (!/^no (response|snapshot) (before|by) the deadline/.test(message)) return message;

@@ -1,6 +1,9 @@
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import { MemberError } from "../../../src/backend/errors.ts";
 import { addBackup } from "../../../src/host/server/data/backup_directory.ts";
 import { LocalCluster } from "../../support/local_cluster.ts";
+import { LocalMember } from "../../support/local_member.ts";
+import { ServedMember } from "../../support/served_member.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 import { until } from "../../support/until.ts";
 import { CliRunner } from "./fake_terminal.ts";
@@ -40,6 +43,17 @@ Deno.test("kvorum snapshot backup keeps the newest verified backups, and survive
   assertEquals(await code, 0);
   assertStringIncludes(terminal.text, "revision 1, 0 keys");
   assert(kept.every((name) => namesIn(dir).includes(name)));
+});
+
+Deno.test("kvorum snapshot backup warns if the member could not catch up", async () => {
+  const member = new LocalMember();
+  await using served = new ServedMember(member);
+  // Any failure of the read has this effect, and this one is not retried.
+  member.state.refusal = new MemberError("not capable", "not capable");
+  const cli = new CliRunner(served.url);
+  const { code, stderr } = await cli.run(["snapshot", "backup", tempDirectory()]);
+  assertEquals(code, 0, stderr);
+  assertStringIncludes(stderr, "This backup may lack recent writes");
 });
 
 Deno.test("addBackup() keeps no file that cannot be restored", async () => {

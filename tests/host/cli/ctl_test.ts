@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { MemberError } from "../../../src/backend/errors.ts";
 import { ctl, isCtl } from "../../../src/host/cli/ctl.ts";
 import { LocalMember } from "../../support/local_member.ts";
 import { freePorts } from "../../support/free_ports.ts";
@@ -250,6 +251,12 @@ Deno.test("kvorum reports each error in one line, with a remedy", () =>
       assert(stderr.startsWith("kvorum: "), stderr);
       assertStringIncludes(stderr, text, line);
     }
+  }));
+
+Deno.test("kvorum level raise says why a cluster may be not capable", () =>
+  withCli(async (cli, member) => {
+    member.state.refusal = new MemberError("not capable", "not capable");
+    assertStringIncludes(await cli.fails("level raise 6"), "pinned by --feature-level");
   }));
 
 Deno.test("kvorum prefers --endpoints, then KVORUM_ENDPOINTS, then ETCDCTL_ENDPOINTS", () =>
