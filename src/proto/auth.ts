@@ -1,261 +1,171 @@
 import { AUTHENTICATE } from "./multiplex/numbers.ts";
-import { HEADER, type ResponseHeader } from "./header.ts";
+import { HEADER } from "./header.ts";
 import { Done, Empty, service, unary } from "./rpc.ts";
 import {
   bool,
   bytes,
+  defineMessage,
   enumeration,
   message,
-  MessageSchema,
+  type MessageOf,
   repeated,
   string,
   uint64,
 } from "./schema.ts";
 
 /** The response to `AuthStatus`. */
-export interface AuthStatusResponse {
-  header?: ResponseHeader;
-  enabled: boolean;
+export const AuthStatusResponse = /* @__PURE__ */ defineMessage(() => ({
+  header: HEADER,
+  enabled: bool(2),
   /** Counts the changes of users and roles. */
-  authRevision: number;
-}
-export const AuthStatusResponse: MessageSchema<AuthStatusResponse> =
-  /* @__PURE__ */ new MessageSchema<AuthStatusResponse>(() => ({
-    header: HEADER,
-    enabled: bool(2),
-    authRevision: uint64(3, "authRevision"),
-  }));
+  authRevision: uint64(3, "authRevision"),
+}));
+export type AuthStatusResponse = MessageOf<typeof AuthStatusResponse>;
 
 /** Logs in and requests a token. */
-export interface AuthenticateRequest {
-  name: string;
-  password: string;
-  /** Not in etcd: a token to renew, instead of a password. */
-  token: string;
-}
-export const AuthenticateRequest: MessageSchema<AuthenticateRequest> =
-  /* @__PURE__ */ new MessageSchema<AuthenticateRequest>(() => ({
-    name: string(1),
-    password: string(2),
-    // Numbered far above etcd's fields, which may grow.
-    token: string(101),
-  }));
+export const AuthenticateRequest = /* @__PURE__ */ defineMessage(() => ({
+  name: string(1),
+  password: string(2),
+  /** Not in etcd: a token to renew, instead of a password. Numbered far above etcd's growing fields. */
+  token: string(101),
+}));
+export type AuthenticateRequest = MessageOf<typeof AuthenticateRequest>;
 
 /** The response to {@linkcode AuthenticateRequest}. */
-export interface AuthenticateResponse {
-  header?: ResponseHeader;
-  token: string;
-}
-export const AuthenticateResponse: MessageSchema<AuthenticateResponse> =
-  /* @__PURE__ */ new MessageSchema<AuthenticateResponse>(() => ({
-    header: HEADER,
-    token: string(2),
-  }));
+export const AuthenticateResponse = /* @__PURE__ */ defineMessage(() => ({
+  header: HEADER,
+  token: string(2),
+}));
+export type AuthenticateResponse = MessageOf<typeof AuthenticateResponse>;
 
 /** The options of a user. */
-export interface UserAddOptions {
+export const UserAddOptions = /* @__PURE__ */ defineMessage(() => ({
   /** The user cannot log in with a password. */
-  noPassword: boolean;
-}
-export const UserAddOptions: MessageSchema<UserAddOptions> = /* @__PURE__ */ new MessageSchema<
-  UserAddOptions
->(() => ({ noPassword: bool(1) }));
+  noPassword: bool(1),
+}));
 
 /** A user as it is stored. */
-export interface User {
-  name: Uint8Array;
-  /** The password's hash: PBKDF2, or bcrypt if imported from etcd. */
-  password: Uint8Array;
-  roles: string[];
-  options?: UserAddOptions;
-}
-export const User: MessageSchema<User> = /* @__PURE__ */ new MessageSchema<User>(() => ({
+export const User = /* @__PURE__ */ defineMessage(() => ({
   name: bytes(1),
+  /** The password's hash: PBKDF2, or bcrypt if imported from etcd. */
   password: bytes(2),
   roles: repeated(string(3)),
   options: message(4, () => UserAddOptions),
 }));
+export type User = MessageOf<typeof User>;
 
 /** What a permission allows. */
 export const PermissionType = { READ: 0, WRITE: 1, READWRITE: 2 } as const;
 
 /** Access to one key or to the keys in `[key, rangeEnd)`. */
-export interface Permission {
+export const Permission = /* @__PURE__ */ defineMessage(() => ({
   /** One of {@linkcode PermissionType}. */
-  permType: number;
-  key: Uint8Array;
-  rangeEnd: Uint8Array;
-}
-export const Permission: MessageSchema<Permission> = /* @__PURE__ */ new MessageSchema<Permission>(
-  () => ({
-    permType: enumeration(1, PermissionType, "permType"),
-    key: bytes(2),
-    rangeEnd: bytes(3),
-  }),
-);
+  permType: enumeration(1, PermissionType, "permType"),
+  key: bytes(2),
+  rangeEnd: bytes(3),
+}));
+export type Permission = MessageOf<typeof Permission>;
 
 /** A role as it is stored. */
-export interface Role {
-  name: Uint8Array;
-  keyPermission: Permission[];
-}
-export const Role: MessageSchema<Role> = /* @__PURE__ */ new MessageSchema<Role>(() => ({
+export const Role = /* @__PURE__ */ defineMessage(() => ({
   name: bytes(1),
   keyPermission: repeated(message(2, () => Permission, "keyPermission")),
 }));
+export type Role = MessageOf<typeof Role>;
 
 /** Adds a user. */
-export interface AuthUserAddRequest {
-  name: string;
-  password: string;
-  options?: UserAddOptions;
-  hashedPassword: string;
-}
-export const AuthUserAddRequest: MessageSchema<AuthUserAddRequest> =
-  /* @__PURE__ */ new MessageSchema<AuthUserAddRequest>(() => ({
-    name: string(1),
-    password: string(2),
-    options: message(3, () => UserAddOptions),
-    hashedPassword: string(4, "hashedPassword"),
-  }));
+export const AuthUserAddRequest = /* @__PURE__ */ defineMessage(() => ({
+  name: string(1),
+  password: string(2),
+  options: message(3, () => UserAddOptions),
+  hashedPassword: string(4, "hashedPassword"),
+}));
+export type AuthUserAddRequest = MessageOf<typeof AuthUserAddRequest>;
 
 /** Requests a user's roles. */
-export interface AuthUserGetRequest {
-  name: string;
-}
-export const AuthUserGetRequest: MessageSchema<AuthUserGetRequest> =
-  /* @__PURE__ */ new MessageSchema<AuthUserGetRequest>(() => ({ name: string(1) }));
+export const AuthUserGetRequest = /* @__PURE__ */ defineMessage(() => ({ name: string(1) }));
+export type AuthUserGetRequest = MessageOf<typeof AuthUserGetRequest>;
 
 /** The response to {@linkcode AuthUserGetRequest}. */
-export interface AuthUserGetResponse {
-  header?: ResponseHeader;
-  roles: string[];
-}
-export const AuthUserGetResponse: MessageSchema<AuthUserGetResponse> =
-  /* @__PURE__ */ new MessageSchema<AuthUserGetResponse>(() => ({
-    header: HEADER,
-    roles: repeated(string(2)),
-  }));
+export const AuthUserGetResponse = /* @__PURE__ */ defineMessage(() => ({
+  header: HEADER,
+  roles: repeated(string(2)),
+}));
+export type AuthUserGetResponse = MessageOf<typeof AuthUserGetResponse>;
 
 /** The response to `UserList`. */
-export interface AuthUserListResponse {
-  header?: ResponseHeader;
-  users: string[];
-}
-export const AuthUserListResponse: MessageSchema<AuthUserListResponse> =
-  /* @__PURE__ */ new MessageSchema<AuthUserListResponse>(() => ({
-    header: HEADER,
-    users: repeated(string(2)),
-  }));
+export const AuthUserListResponse = /* @__PURE__ */ defineMessage(() => ({
+  header: HEADER,
+  users: repeated(string(2)),
+}));
+export type AuthUserListResponse = MessageOf<typeof AuthUserListResponse>;
 
 /** Deletes a user. */
-export interface AuthUserDeleteRequest {
-  name: string;
-}
-export const AuthUserDeleteRequest: MessageSchema<AuthUserDeleteRequest> =
-  /* @__PURE__ */ new MessageSchema<AuthUserDeleteRequest>(() => ({ name: string(1) }));
+export const AuthUserDeleteRequest = /* @__PURE__ */ defineMessage(() => ({ name: string(1) }));
+export type AuthUserDeleteRequest = MessageOf<typeof AuthUserDeleteRequest>;
 
 /** Changes a user's password. */
-export interface AuthUserChangePasswordRequest {
-  name: string;
-  password: string;
-  hashedPassword: string;
-}
-export const AuthUserChangePasswordRequest: MessageSchema<AuthUserChangePasswordRequest> =
-  /* @__PURE__ */ new MessageSchema<AuthUserChangePasswordRequest>(() => ({
-    name: string(1),
-    password: string(2),
-    hashedPassword: string(3, "hashedPassword"),
-  }));
+export const AuthUserChangePasswordRequest = /* @__PURE__ */ defineMessage(() => ({
+  name: string(1),
+  password: string(2),
+  hashedPassword: string(3, "hashedPassword"),
+}));
+export type AuthUserChangePasswordRequest = MessageOf<typeof AuthUserChangePasswordRequest>;
 
 /** Grants a role to a user. */
-export interface AuthUserGrantRoleRequest {
-  user: string;
-  role: string;
-}
-export const AuthUserGrantRoleRequest: MessageSchema<AuthUserGrantRoleRequest> =
-  /* @__PURE__ */ new MessageSchema<AuthUserGrantRoleRequest>(() => ({
-    user: string(1),
-    role: string(2),
-  }));
+export const AuthUserGrantRoleRequest = /* @__PURE__ */ defineMessage(() => ({
+  user: string(1),
+  role: string(2),
+}));
+export type AuthUserGrantRoleRequest = MessageOf<typeof AuthUserGrantRoleRequest>;
 
 /** Revokes a role from a user. */
-export interface AuthUserRevokeRoleRequest {
-  name: string;
-  role: string;
-}
-export const AuthUserRevokeRoleRequest: MessageSchema<AuthUserRevokeRoleRequest> =
-  /* @__PURE__ */ new MessageSchema<AuthUserRevokeRoleRequest>(() => ({
-    name: string(1),
-    role: string(2),
-  }));
+export const AuthUserRevokeRoleRequest = /* @__PURE__ */ defineMessage(() => ({
+  name: string(1),
+  role: string(2),
+}));
+export type AuthUserRevokeRoleRequest = MessageOf<typeof AuthUserRevokeRoleRequest>;
 
 /** Adds a role. */
-export interface AuthRoleAddRequest {
-  name: string;
-}
-export const AuthRoleAddRequest: MessageSchema<AuthRoleAddRequest> =
-  /* @__PURE__ */ new MessageSchema<AuthRoleAddRequest>(() => ({ name: string(1) }));
+export const AuthRoleAddRequest = /* @__PURE__ */ defineMessage(() => ({ name: string(1) }));
+export type AuthRoleAddRequest = MessageOf<typeof AuthRoleAddRequest>;
 
 /** Requests a role's permissions. */
-export interface AuthRoleGetRequest {
-  role: string;
-}
-export const AuthRoleGetRequest: MessageSchema<AuthRoleGetRequest> =
-  /* @__PURE__ */ new MessageSchema<AuthRoleGetRequest>(() => ({ role: string(1) }));
+export const AuthRoleGetRequest = /* @__PURE__ */ defineMessage(() => ({ role: string(1) }));
+export type AuthRoleGetRequest = MessageOf<typeof AuthRoleGetRequest>;
 
 /** The response to {@linkcode AuthRoleGetRequest}. */
-export interface AuthRoleGetResponse {
-  header?: ResponseHeader;
-  perm: Permission[];
-}
-export const AuthRoleGetResponse: MessageSchema<AuthRoleGetResponse> =
-  /* @__PURE__ */ new MessageSchema<AuthRoleGetResponse>(() => ({
-    header: HEADER,
-    perm: repeated(message(2, () => Permission)),
-  }));
+export const AuthRoleGetResponse = /* @__PURE__ */ defineMessage(() => ({
+  header: HEADER,
+  perm: repeated(message(2, () => Permission)),
+}));
+export type AuthRoleGetResponse = MessageOf<typeof AuthRoleGetResponse>;
 
 /** The response to `RoleList`. */
-export interface AuthRoleListResponse {
-  header?: ResponseHeader;
-  roles: string[];
-}
-export const AuthRoleListResponse: MessageSchema<AuthRoleListResponse> =
-  /* @__PURE__ */ new MessageSchema<AuthRoleListResponse>(() => ({
-    header: HEADER,
-    roles: repeated(string(2)),
-  }));
+export const AuthRoleListResponse = /* @__PURE__ */ defineMessage(() => ({
+  header: HEADER,
+  roles: repeated(string(2)),
+}));
+export type AuthRoleListResponse = MessageOf<typeof AuthRoleListResponse>;
 
 /** Deletes a role. */
-export interface AuthRoleDeleteRequest {
-  role: string;
-}
-export const AuthRoleDeleteRequest: MessageSchema<AuthRoleDeleteRequest> =
-  /* @__PURE__ */ new MessageSchema<AuthRoleDeleteRequest>(() => ({ role: string(1) }));
+export const AuthRoleDeleteRequest = /* @__PURE__ */ defineMessage(() => ({ role: string(1) }));
+export type AuthRoleDeleteRequest = MessageOf<typeof AuthRoleDeleteRequest>;
 
 /** Grants a permission to a role. */
-export interface AuthRoleGrantPermissionRequest {
-  name: string;
-  perm?: Permission;
-}
-export const AuthRoleGrantPermissionRequest: MessageSchema<AuthRoleGrantPermissionRequest> =
-  /* @__PURE__ */ new MessageSchema<AuthRoleGrantPermissionRequest>(() => ({
-    name: string(1),
-    perm: message(2, () => Permission),
-  }));
+export const AuthRoleGrantPermissionRequest = /* @__PURE__ */ defineMessage(() => ({
+  name: string(1),
+  perm: message(2, () => Permission),
+}));
+export type AuthRoleGrantPermissionRequest = MessageOf<typeof AuthRoleGrantPermissionRequest>;
 
 /** Revokes a permission from a role. */
-export interface AuthRoleRevokePermissionRequest {
-  role: string;
-  key: Uint8Array;
-  rangeEnd: Uint8Array;
-}
-export const AuthRoleRevokePermissionRequest: MessageSchema<AuthRoleRevokePermissionRequest> =
-  /* @__PURE__ */ new MessageSchema<AuthRoleRevokePermissionRequest>(() => ({
-    role: string(1),
-    key: bytes(2),
-    rangeEnd: bytes(3),
-  }));
+export const AuthRoleRevokePermissionRequest = /* @__PURE__ */ defineMessage(() => ({
+  role: string(1),
+  key: bytes(2),
+  rangeEnd: bytes(3),
+}));
+export type AuthRoleRevokePermissionRequest = MessageOf<typeof AuthRoleRevokePermissionRequest>;
 
 /** etcd's Auth service. */
 export const AUTH = /* @__PURE__ */ service("etcdserverpb.Auth", "/v3/auth", () => ({

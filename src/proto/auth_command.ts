@@ -9,23 +9,13 @@ import {
   AuthUserGrantRoleRequest,
   AuthUserRevokeRoleRequest,
 } from "./auth.ts";
-import { message, MessageSchema } from "./schema.ts";
+import { defineMessage, message, type MessageOf } from "./schema.ts";
 
-/** A change to users or roles, as a log command. Exactly one property is present. */
-export interface AuthCommand {
-  userAdd?: AuthUserAddRequest;
-  userDelete?: AuthUserDeleteRequest;
-  userChangePassword?: AuthUserChangePasswordRequest;
-  userGrantRole?: AuthUserGrantRoleRequest;
-  userRevokeRole?: AuthUserRevokeRoleRequest;
-  roleAdd?: AuthRoleAddRequest;
-  roleDelete?: AuthRoleDeleteRequest;
-  roleGrantPermission?: AuthRoleGrantPermissionRequest;
-  roleRevokePermission?: AuthRoleRevokePermissionRequest;
-}
-
-/** The schema of {@linkcode AuthCommand}. The numbers are part of the log's format. */
-export const AuthCommand: MessageSchema<AuthCommand> = new MessageSchema<AuthCommand>({
+/**
+ * A change to users or roles, as a log command. Exactly one property is present. The numbers are part
+ * of the log's format.
+ */
+export const AuthCommand = /* @__PURE__ */ defineMessage(() => ({
   userAdd: message(1, () => AuthUserAddRequest),
   userDelete: message(2, () => AuthUserDeleteRequest),
   userChangePassword: message(3, () => AuthUserChangePasswordRequest),
@@ -35,4 +25,5 @@ export const AuthCommand: MessageSchema<AuthCommand> = new MessageSchema<AuthCom
   roleDelete: message(7, () => AuthRoleDeleteRequest),
   roleGrantPermission: message(8, () => AuthRoleGrantPermissionRequest),
   roleRevokePermission: message(9, () => AuthRoleRevokePermissionRequest),
-});
+}));
+export type AuthCommand = MessageOf<typeof AuthCommand>;

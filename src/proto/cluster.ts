@@ -1,145 +1,92 @@
-import type { MemberId } from "../base/ids.ts";
 import { HEADER } from "./header.ts";
-import type { ResponseHeader } from "./header.ts";
 import { service, unary } from "./rpc.ts";
-import { bool, message, MessageSchema, repeated, string, uint64Id } from "./schema.ts";
+import {
+  bool,
+  defineMessage,
+  message,
+  type MessageOf,
+  repeated,
+  string,
+  uint64Id,
+} from "./schema.ts";
 
 /** One member of the cluster. */
-export interface Member {
-  id: MemberId;
-  /** Empty until the member has started. */
-  name: string;
-  peerUrls: string[];
-  clientUrls: string[];
-  isLearner: boolean;
-}
-export const Member: MessageSchema<Member> = /* @__PURE__ */ new MessageSchema<Member>(() => ({
+export const Member = /* @__PURE__ */ defineMessage(() => ({
   id: uint64Id(1, "ID"),
+  /** Empty until the member has started. */
   name: string(2),
   peerUrls: repeated(string(3, "peerURLs")),
   clientUrls: repeated(string(4, "clientURLs")),
   isLearner: bool(5, "isLearner"),
 }));
+export type Member = MessageOf<typeof Member>;
 
 /** Adds a member. */
-export interface MemberAddRequest {
-  peerUrls: string[];
-  isLearner: boolean;
-}
-export const MemberAddRequest: MessageSchema<MemberAddRequest> = /* @__PURE__ */ new MessageSchema<
-  MemberAddRequest
->(() => ({
+export const MemberAddRequest = /* @__PURE__ */ defineMessage(() => ({
   peerUrls: repeated(string(1, "peerURLs")),
   isLearner: bool(2, "isLearner"),
 }));
+export type MemberAddRequest = MessageOf<typeof MemberAddRequest>;
 
 /** The response to {@linkcode MemberAddRequest}. */
-export interface MemberAddResponse {
-  header?: ResponseHeader;
-  member?: Member;
-  members: Member[];
-}
-export const MemberAddResponse: MessageSchema<MemberAddResponse> =
-  /* @__PURE__ */ new MessageSchema<
-    MemberAddResponse
-  >(() => ({
-    header: HEADER,
-    member: message(2, () => Member),
-    members: repeated(message(3, () => Member)),
-  }));
+export const MemberAddResponse = /* @__PURE__ */ defineMessage(() => ({
+  header: HEADER,
+  member: message(2, () => Member),
+  members: repeated(message(3, () => Member)),
+}));
+export type MemberAddResponse = MessageOf<typeof MemberAddResponse>;
 
 /** Removes a member. */
-export interface MemberRemoveRequest {
-  id: MemberId;
-}
-export const MemberRemoveRequest: MessageSchema<MemberRemoveRequest> =
-  /* @__PURE__ */ new MessageSchema<
-    MemberRemoveRequest
-  >(() => ({ id: uint64Id(1, "ID") }));
+export const MemberRemoveRequest = /* @__PURE__ */ defineMessage(() => ({ id: uint64Id(1, "ID") }));
+export type MemberRemoveRequest = MessageOf<typeof MemberRemoveRequest>;
 
 /** The response to {@linkcode MemberRemoveRequest}. */
-export interface MemberRemoveResponse {
-  header?: ResponseHeader;
-  members: Member[];
-}
-export const MemberRemoveResponse: MessageSchema<MemberRemoveResponse> =
-  /* @__PURE__ */ new MessageSchema<
-    MemberRemoveResponse
-  >(() => ({
-    header: HEADER,
-    members: repeated(message(2, () => Member)),
-  }));
+export const MemberRemoveResponse = /* @__PURE__ */ defineMessage(() => ({
+  header: HEADER,
+  members: repeated(message(2, () => Member)),
+}));
+export type MemberRemoveResponse = MessageOf<typeof MemberRemoveResponse>;
 
 /** Changes a member's peer URLs. */
-export interface MemberUpdateRequest {
-  id: MemberId;
-  peerUrls: string[];
-}
-export const MemberUpdateRequest: MessageSchema<MemberUpdateRequest> =
-  /* @__PURE__ */ new MessageSchema<
-    MemberUpdateRequest
-  >(() => ({
-    id: uint64Id(1, "ID"),
-    peerUrls: repeated(string(2, "peerURLs")),
-  }));
+export const MemberUpdateRequest = /* @__PURE__ */ defineMessage(() => ({
+  id: uint64Id(1, "ID"),
+  peerUrls: repeated(string(2, "peerURLs")),
+}));
+export type MemberUpdateRequest = MessageOf<typeof MemberUpdateRequest>;
 
 /** The response to {@linkcode MemberUpdateRequest}. */
-export interface MemberUpdateResponse {
-  header?: ResponseHeader;
-  members: Member[];
-}
-export const MemberUpdateResponse: MessageSchema<MemberUpdateResponse> =
-  /* @__PURE__ */ new MessageSchema<
-    MemberUpdateResponse
-  >(() => ({
-    header: HEADER,
-    members: repeated(message(2, () => Member)),
-  }));
+export const MemberUpdateResponse = /* @__PURE__ */ defineMessage(() => ({
+  header: HEADER,
+  members: repeated(message(2, () => Member)),
+}));
+export type MemberUpdateResponse = MessageOf<typeof MemberUpdateResponse>;
 
 /** Lists the members. */
-export interface MemberListRequest {
+export const MemberListRequest = /* @__PURE__ */ defineMessage(() => ({
   /** Whether to wait for a linearizable read first. */
-  linearizable: boolean;
-}
-export const MemberListRequest: MessageSchema<MemberListRequest> =
-  /* @__PURE__ */ new MessageSchema<
-    MemberListRequest
-  >(() => ({ linearizable: bool(1) }));
+  linearizable: bool(1),
+}));
+export type MemberListRequest = MessageOf<typeof MemberListRequest>;
 
 /** The response to {@linkcode MemberListRequest}. */
-export interface MemberListResponse {
-  header?: ResponseHeader;
-  members: Member[];
-}
-export const MemberListResponse: MessageSchema<MemberListResponse> =
-  /* @__PURE__ */ new MessageSchema<
-    MemberListResponse
-  >(() => ({
-    header: HEADER,
-    members: repeated(message(2, () => Member)),
-  }));
+export const MemberListResponse = /* @__PURE__ */ defineMessage(() => ({
+  header: HEADER,
+  members: repeated(message(2, () => Member)),
+}));
+export type MemberListResponse = MessageOf<typeof MemberListResponse>;
 
 /** Makes a learner a voter. */
-export interface MemberPromoteRequest {
-  id: MemberId;
-}
-export const MemberPromoteRequest: MessageSchema<MemberPromoteRequest> =
-  /* @__PURE__ */ new MessageSchema<
-    MemberPromoteRequest
-  >(() => ({ id: uint64Id(1, "ID") }));
+export const MemberPromoteRequest = /* @__PURE__ */ defineMessage(() => ({
+  id: uint64Id(1, "ID"),
+}));
+export type MemberPromoteRequest = MessageOf<typeof MemberPromoteRequest>;
 
 /** The response to {@linkcode MemberPromoteRequest}. */
-export interface MemberPromoteResponse {
-  header?: ResponseHeader;
-  members: Member[];
-}
-export const MemberPromoteResponse: MessageSchema<MemberPromoteResponse> =
-  /* @__PURE__ */ new MessageSchema<
-    MemberPromoteResponse
-  >(() => ({
-    header: HEADER,
-    members: repeated(message(2, () => Member)),
-  }));
+export const MemberPromoteResponse = /* @__PURE__ */ defineMessage(() => ({
+  header: HEADER,
+  members: repeated(message(2, () => Member)),
+}));
+export type MemberPromoteResponse = MessageOf<typeof MemberPromoteResponse>;
 
 /** etcd's Cluster service. */
 export const CLUSTER = /* @__PURE__ */ service(

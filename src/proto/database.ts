@@ -9,8 +9,10 @@ import { Done, Empty, serverStream, service, unary } from "./rpc.ts";
 import {
   bool,
   bytes,
+  defineMessage,
   int64,
   message,
+  type MessageOf,
   MessageSchema,
   oneof,
   repeated,
@@ -26,217 +28,143 @@ export const DATABASES_PATH = "/kv/";
 export const DATABASE_NAME: RegExp = /^[\w.-]{1,64}$/;
 
 /** An access token of a database, as it is stored. */
-export interface DatabaseToken {
+export const DatabaseToken = /* @__PURE__ */ defineMessage(() => ({
   /** The public part of the token. */
-  id: string;
+  id: string(1),
   /** SHA-256 of the secret part. */
-  secretHash: Uint8Array;
-  readOnly: boolean;
+  secretHash: bytes(2),
+  readOnly: bool(3),
   /** The expiry as Unix time; zero for never. */
-  expiresAtMs: number;
-}
-export const DatabaseToken: MessageSchema<DatabaseToken> = /* @__PURE__ */ new MessageSchema<
-  DatabaseToken
->(() => ({ id: string(1), secretHash: bytes(2), readOnly: bool(3), expiresAtMs: int64(4) }));
+  expiresAtMs: int64(4),
+}));
+export type DatabaseToken = MessageOf<typeof DatabaseToken>;
 
 /** A database's record, stored under its name. */
-export interface DatabaseRecord {
+export const DatabaseRecord = /* @__PURE__ */ defineMessage(() => ({
   /** A unique ID of 16 bytes, which prefixes the keys of its entries. */
-  id: Uint8Array;
-  /** The limit on its entries' key and value bytes. */
-  quotaBytes: number;
-  tokens: DatabaseToken[];
-  /** From level 5: added to a revision to give a versionstamp. */
-  versionBase?: bigint;
-}
-export const DatabaseRecord: MessageSchema<DatabaseRecord> = /* @__PURE__ */ new MessageSchema<
-  DatabaseRecord
->(() => ({
   id: bytes(1),
+  /** The limit on its entries' key and value bytes. */
   quotaBytes: int64(2),
   tokens: repeated(message(3, () => DatabaseToken)),
+  /** From level 5: added to a revision to give a versionstamp. */
   versionBase: oneof("base", uint64Id(4)),
 }));
+export type DatabaseRecord = MessageOf<typeof DatabaseRecord>;
 
 /** An atomic write, as a log command. */
-export interface DatabaseWriteRequest {
-  database: string;
+export const DatabaseWriteRequest = /* @__PURE__ */ defineMessage(() => ({
+  database: string(1),
   /** The token that authorized it. The write fails if the token is revoked before it is applied. */
-  tokenId: string;
+  tokenId: string(2),
   /**
    * As the client sent it, except that `expireAtMs` is a duration from the log entry's lease clock.
    */
-  write?: AtomicWrite;
-}
-export const DatabaseWriteRequest: MessageSchema<DatabaseWriteRequest> =
-  /* @__PURE__ */ new MessageSchema<
-    DatabaseWriteRequest
-  >(() => ({
-    database: string(1),
-    tokenId: string(2),
-    write: message(3, () => AtomicWrite),
-  }));
+  write: message(3, () => AtomicWrite),
+}));
+export type DatabaseWriteRequest = MessageOf<typeof DatabaseWriteRequest>;
 
 /** The result of a write. Its versionstamp is the revision that the command created. */
-export interface DatabaseWriteResponse {
+export const DatabaseWriteResponse = /* @__PURE__ */ defineMessage(() => ({
   /** The indexes of the failed checks. */
-  failedChecks: number[];
+  failedChecks: repeated(uint32(1)),
   /** Why the write was rejected, or "". */
-  refusal: string;
-}
-export const DatabaseWriteResponse: MessageSchema<DatabaseWriteResponse> =
-  /* @__PURE__ */ new MessageSchema<
-    DatabaseWriteResponse
-  >(() => ({ failedChecks: repeated(uint32(1)), refusal: string(2) }));
+  refusal: string(2),
+}));
+export type DatabaseWriteResponse = MessageOf<typeof DatabaseWriteResponse>;
 
 /** Creates a database with its first token. */
-export interface DatabaseCreateRequest {
+export const DatabaseCreateRequest = /* @__PURE__ */ defineMessage(() => ({
   /** Letters, digits, `-`, `_` and `.`, at most 64. */
-  name: string;
+  name: string(1),
   /** Zero for the server's default. */
-  quotaBytes: number;
-}
-export const DatabaseCreateRequest: MessageSchema<DatabaseCreateRequest> =
-  /* @__PURE__ */ new MessageSchema<DatabaseCreateRequest>(() => ({
-    name: string(1),
-    quotaBytes: int64(2),
-  }));
+  quotaBytes: int64(2),
+}));
+export type DatabaseCreateRequest = MessageOf<typeof DatabaseCreateRequest>;
 
 /** Creates an access token for a database. */
-export interface DatabaseTokenAddRequest {
-  name: string;
-  readOnly: boolean;
+export const DatabaseTokenAddRequest = /* @__PURE__ */ defineMessage(() => ({
+  name: string(1),
+  readOnly: bool(2),
   /** The token's lifetime; zero for no expiry. */
-  ttlSeconds: number;
-}
-export const DatabaseTokenAddRequest: MessageSchema<DatabaseTokenAddRequest> =
-  /* @__PURE__ */ new MessageSchema<DatabaseTokenAddRequest>(() => ({
-    name: string(1),
-    readOnly: bool(2),
-    ttlSeconds: int64(3),
-  }));
+  ttlSeconds: int64(3),
+}));
+export type DatabaseTokenAddRequest = MessageOf<typeof DatabaseTokenAddRequest>;
 
 /** A new token. Its secret is returned only once. */
-export interface DatabaseTokenResponse {
-  header?: ResponseHeader;
+export const DatabaseTokenResponse = /* @__PURE__ */ defineMessage(() => ({
+  header: HEADER,
   /** The value for `DENO_KV_ACCESS_TOKEN`. */
-  token: string;
+  token: string(2),
   /** The ID for revoking it. */
-  id: string;
-}
-export const DatabaseTokenResponse: MessageSchema<DatabaseTokenResponse> =
-  /* @__PURE__ */ new MessageSchema<DatabaseTokenResponse>(() => ({
-    header: HEADER,
-    token: string(2),
-    id: string(3),
-  }));
+  id: string(3),
+}));
+export type DatabaseTokenResponse = MessageOf<typeof DatabaseTokenResponse>;
 
 /** Revokes an access token. */
-export interface DatabaseTokenRemoveRequest {
-  name: string;
-  id: string;
-}
-export const DatabaseTokenRemoveRequest: MessageSchema<DatabaseTokenRemoveRequest> =
-  /* @__PURE__ */ new MessageSchema<DatabaseTokenRemoveRequest>(() => ({
-    name: string(1),
-    id: string(2),
-  }));
+export const DatabaseTokenRemoveRequest = /* @__PURE__ */ defineMessage(() => ({
+  name: string(1),
+  id: string(2),
+}));
+export type DatabaseTokenRemoveRequest = MessageOf<typeof DatabaseTokenRemoveRequest>;
 
 /** Deletes a database and all that is in it. */
-export interface DatabaseDropRequest {
-  name: string;
-}
-export const DatabaseDropRequest: MessageSchema<DatabaseDropRequest> =
-  /* @__PURE__ */ new MessageSchema<DatabaseDropRequest>(() => ({ name: string(1) }));
+export const DatabaseDropRequest = /* @__PURE__ */ defineMessage(() => ({ name: string(1) }));
+export type DatabaseDropRequest = MessageOf<typeof DatabaseDropRequest>;
 
 /** Makes all later versionstamps of a database exceed those of another. It requires level 5. */
-export interface DatabaseAdvanceRequest {
-  name: string;
+export const DatabaseAdvanceRequest = /* @__PURE__ */ defineMessage(() => ({
+  name: string(1),
   /** The first eight bytes of the other's newest versionstamp, below 2^63. */
-  version: bigint;
-}
-export const DatabaseAdvanceRequest: MessageSchema<DatabaseAdvanceRequest> =
-  /* @__PURE__ */ new MessageSchema<DatabaseAdvanceRequest>(() => ({
-    name: string(1),
-    version: uint64Id(2),
-  }));
+  version: uint64Id(2),
+}));
+export type DatabaseAdvanceRequest = MessageOf<typeof DatabaseAdvanceRequest>;
 
 /** A database in a listing. */
-export interface DatabaseInfo {
-  name: string;
-  quotaBytes: number;
-  /** Keys and values together. */
-  sizeBytes: number;
-  entryCount: number;
-  /** Without their secrets. */
-  tokens: DatabaseToken[];
-}
-export const DatabaseInfo: MessageSchema<DatabaseInfo> = /* @__PURE__ */ new MessageSchema<
-  DatabaseInfo
->(() => ({
+export const DatabaseInfo = /* @__PURE__ */ defineMessage(() => ({
   name: string(1),
   quotaBytes: int64(2),
+  /** Keys and values together. */
   sizeBytes: int64(3),
   entryCount: int64(4),
+  /** Without their secrets. */
   tokens: repeated(message(5, () => DatabaseToken)),
 }));
 
 /** All databases, by name. */
-export interface DatabaseListResponse {
-  header?: ResponseHeader;
-  databases: DatabaseInfo[];
-}
-export const DatabaseListResponse: MessageSchema<DatabaseListResponse> =
-  /* @__PURE__ */ new MessageSchema<DatabaseListResponse>(() => ({
-    header: HEADER,
-    databases: repeated(message(2, () => DatabaseInfo)),
-  }));
+export const DatabaseListResponse = /* @__PURE__ */ defineMessage(() => ({
+  header: HEADER,
+  databases: repeated(message(2, () => DatabaseInfo)),
+}));
+export type DatabaseListResponse = MessageOf<typeof DatabaseListResponse>;
 
 /** A KV Connect request that a read replica forwards to the cluster. */
-export interface DatabaseRelayRequest {
-  url: string;
+export const DatabaseRelayRequest = /* @__PURE__ */ defineMessage(() => ({
+  url: string(1),
   /** The `Authorization` header, which holds the database's access token. */
-  authorization: string;
-  databaseId: string;
-  body: Uint8Array;
-}
-export const DatabaseRelayRequest: MessageSchema<DatabaseRelayRequest> =
-  /* @__PURE__ */ new MessageSchema<DatabaseRelayRequest>(() => ({
-    url: string(1),
-    authorization: string(2),
-    databaseId: string(3),
-    body: bytes(4),
-  }));
+  authorization: string(2),
+  databaseId: string(3),
+  body: bytes(4),
+}));
+export type DatabaseRelayRequest = MessageOf<typeof DatabaseRelayRequest>;
 
 /** Part of the HTTP response: the first message has the head, later ones have the body. */
-export interface DatabaseRelayResponse {
-  status: number;
-  contentType: string;
-  body: Uint8Array;
-}
-export const DatabaseRelayResponse: MessageSchema<DatabaseRelayResponse> =
-  /* @__PURE__ */ new MessageSchema<DatabaseRelayResponse>(() => ({
-    status: uint32(1),
-    contentType: string(2),
-    body: bytes(3),
-  }));
+export const DatabaseRelayResponse = /* @__PURE__ */ defineMessage(() => ({
+  status: uint32(1),
+  contentType: string(2),
+  body: bytes(3),
+}));
+export type DatabaseRelayResponse = MessageOf<typeof DatabaseRelayResponse>;
 
 /** Reads ranges of a database at one revision. A missing database is empty. */
-export interface DatabaseReadRequest {
-  name: string;
-  ranges: ReadRange[];
+export const DatabaseReadRequest = /* @__PURE__ */ defineMessage(() => ({
+  name: string(1),
+  ranges: repeated(message(2, () => ReadRange)),
   /** Whether the read may be stale. */
-  isEventual: boolean;
+  isEventual: bool(3),
   /** Whether the response lists the keys to watch. */
-  wantsKeys: boolean;
-}
-export const DatabaseReadRequest: MessageSchema<DatabaseReadRequest> =
-  /* @__PURE__ */ new MessageSchema<DatabaseReadRequest>(() => ({
-    name: string(1),
-    ranges: repeated(message(2, () => ReadRange)),
-    isEventual: bool(3),
-    wantsKeys: bool(4),
-  }));
+  wantsKeys: bool(4),
+}));
+export type DatabaseReadRequest = MessageOf<typeof DatabaseReadRequest>;
 
 /** The entries of each range. */
 export interface DatabaseReadResponse {
@@ -253,32 +181,22 @@ export const DatabaseReadResponse: MessageSchema<DatabaseReadResponse> =
   }));
 
 /** Applies an atomic write, and first creates the database if it is missing. */
-export interface DatabaseCommitRequest {
-  name: string;
+export const DatabaseCommitRequest = /* @__PURE__ */ defineMessage(() => ({
+  name: string(1),
   /** Its `expireAtMs` are durations. */
-  write?: AtomicWrite;
-}
-export const DatabaseCommitRequest: MessageSchema<DatabaseCommitRequest> =
-  /* @__PURE__ */ new MessageSchema<DatabaseCommitRequest>(() => ({
-    name: string(1),
-    write: message(2, () => AtomicWrite),
-  }));
+  write: message(2, () => AtomicWrite),
+}));
+export type DatabaseCommitRequest = MessageOf<typeof DatabaseCommitRequest>;
 
 /** The result of a write, whose versionstamp is the header's revision plus `versionBase`. */
-export interface DatabaseCommitResponse {
-  header?: ResponseHeader;
-  failedChecks: number[];
+export const DatabaseCommitResponse = /* @__PURE__ */ defineMessage(() => ({
+  header: HEADER,
+  failedChecks: repeated(uint32(2)),
   /** Why the write was rejected, or "". */
-  refusal: string;
-  versionBase?: bigint;
-}
-export const DatabaseCommitResponse: MessageSchema<DatabaseCommitResponse> =
-  /* @__PURE__ */ new MessageSchema<DatabaseCommitResponse>(() => ({
-    header: HEADER,
-    failedChecks: repeated(uint32(2)),
-    refusal: string(3),
-    versionBase: oneof("base", uint64Id(4)),
-  }));
+  refusal: string(3),
+  versionBase: oneof("base", uint64Id(4)),
+}));
+export type DatabaseCommitResponse = MessageOf<typeof DatabaseCommitResponse>;
 
 /** Kvorum's own service for databases that programs open with `Deno.openKv()`. */
 export const DATABASES = /* @__PURE__ */ service("kvorum.Databases", "/v3/database", () => ({

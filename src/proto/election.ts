@@ -1,85 +1,60 @@
-import type { LeaseId } from "../base/ids.ts";
 import { HEADER } from "./header.ts";
-import type { ResponseHeader } from "./header.ts";
 import { KeyValue } from "./kv.ts";
 import { Done, serverStream, service, unary } from "./rpc.ts";
-import { bytes, int64Clamped, int64Id, message, MessageSchema } from "./schema.ts";
+import { bytes, defineMessage, int64Clamped, int64Id, message, type MessageOf } from "./schema.ts";
 
 /** Proof of a won election. */
-export interface LeaderKey {
+export const LeaderKey = /* @__PURE__ */ defineMessage(() => ({
   /** The election. */
-  name: Uint8Array;
-  /** The key that exists as long as the leadership. */
-  key: Uint8Array;
-  /** The key's create revision. */
-  rev: number;
-  lease: LeaseId;
-}
-export const LeaderKey: MessageSchema<LeaderKey> = new MessageSchema<LeaderKey>({
   name: bytes(1),
+  /** The key that exists as long as the leadership. */
   key: bytes(2),
+  /** The key's create revision. */
   rev: int64Clamped(3),
   lease: int64Id(4),
-});
+}));
+export type LeaderKey = MessageOf<typeof LeaderKey>;
 
 /** Waits to be elected. */
-export interface CampaignRequest {
-  name: Uint8Array;
-  /** The lease that holds the leadership; zero lets the server grant one. */
-  lease: LeaseId;
-  /** The leader's initial value. */
-  value: Uint8Array;
-}
-export const CampaignRequest: MessageSchema<CampaignRequest> = new MessageSchema<CampaignRequest>({
+export const CampaignRequest = /* @__PURE__ */ defineMessage(() => ({
   name: bytes(1),
+  /** The lease that holds the leadership; zero lets the server grant one. */
   lease: int64Id(2),
+  /** The leader's initial value. */
   value: bytes(3),
-});
+}));
+export type CampaignRequest = MessageOf<typeof CampaignRequest>;
 
 /** The response to {@linkcode CampaignRequest}. */
-export interface CampaignResponse {
-  header?: ResponseHeader;
-  leader?: LeaderKey;
-}
-export const CampaignResponse: MessageSchema<CampaignResponse> = new MessageSchema<
-  CampaignResponse
->({ header: HEADER, leader: message(2, () => LeaderKey) });
+export const CampaignResponse = /* @__PURE__ */ defineMessage(() => ({
+  header: HEADER,
+  leader: message(2, () => LeaderKey),
+}));
+export type CampaignResponse = MessageOf<typeof CampaignResponse>;
 
 /** Requests the current leader, or a stream of leaders. */
-export interface LeaderRequest {
-  name: Uint8Array;
-}
-export const LeaderRequest: MessageSchema<LeaderRequest> = new MessageSchema<LeaderRequest>({
-  name: bytes(1),
-});
+export const LeaderRequest = /* @__PURE__ */ defineMessage(() => ({ name: bytes(1) }));
+export type LeaderRequest = MessageOf<typeof LeaderRequest>;
 
 /** The response to {@linkcode LeaderRequest}. */
-export interface LeaderResponse {
-  header?: ResponseHeader;
-  kv?: KeyValue;
-}
-export const LeaderResponse: MessageSchema<LeaderResponse> = new MessageSchema<LeaderResponse>({
+export const LeaderResponse = /* @__PURE__ */ defineMessage(() => ({
   header: HEADER,
   kv: message(2, () => KeyValue),
-});
+}));
+export type LeaderResponse = MessageOf<typeof LeaderResponse>;
 
 /** Resigns a leadership. */
-export interface ResignRequest {
-  leader?: LeaderKey;
-}
-export const ResignRequest: MessageSchema<ResignRequest> = new MessageSchema<ResignRequest>({
+export const ResignRequest = /* @__PURE__ */ defineMessage(() => ({
   leader: message(1, () => LeaderKey),
-});
+}));
+export type ResignRequest = MessageOf<typeof ResignRequest>;
 
 /** Changes the leader's value. */
-export interface ProclaimRequest {
-  leader?: LeaderKey;
-  value: Uint8Array;
-}
-export const ProclaimRequest: MessageSchema<ProclaimRequest> = new MessageSchema<ProclaimRequest>({
+export const ProclaimRequest = /* @__PURE__ */ defineMessage(() => ({
   leader: message(1, () => LeaderKey),
   value: bytes(2),
-});
+}));
+export type ProclaimRequest = MessageOf<typeof ProclaimRequest>;
 
 /** etcd's Election service. */
 export const ELECTION = /* @__PURE__ */ service("v3electionpb.Election", "/v3/election", () => ({

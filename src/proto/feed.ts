@@ -13,8 +13,10 @@ import { bidiStream, Empty, service, unary } from "./rpc.ts";
 import {
   bool,
   bytes,
+  defineMessage,
   int64,
   message,
+  type MessageOf,
   MessageSchema,
   oneof,
   repeated,
@@ -23,42 +25,32 @@ import {
 } from "./schema.ts";
 
 /** One key or the range `[key, rangeEnd)`, as in etcd's requests. */
-export interface KeySpan {
-  key: Uint8Array;
-  rangeEnd: Uint8Array;
-}
-export const KeySpan: MessageSchema<KeySpan> = /* @__PURE__ */ new MessageSchema<KeySpan>(() => ({
+export const KeySpan = /* @__PURE__ */ defineMessage(() => ({
   key: bytes(1),
   rangeEnd: bytes(2),
 }));
+export type KeySpan = MessageOf<typeof KeySpan>;
 
 /** Opens a feed. It must be the first request, and is sent only once. */
-export interface FeedOpenRequest {
+export const FeedOpenRequest = /* @__PURE__ */ defineMessage(() => ({
   /** The selected keys; empty means all that the user may read. */
-  spans: KeySpan[];
+  spans: repeated(message(1, () => KeySpan)),
   /** The revision at which the read replica has these keys; zero if it has none. */
-  afterRevision: number;
+  afterRevision: int64(2),
   /**
    * If not zero, acts as an immediate {@linkcode FeedConfirmRequest}, for clients that can send
    * only one message.
    */
-  confirmId: number;
-}
-export const FeedOpenRequest: MessageSchema<FeedOpenRequest> = /* @__PURE__ */ new MessageSchema<
-  FeedOpenRequest
->(() => ({
-  spans: repeated(message(1, () => KeySpan)),
-  afterRevision: int64(2),
   confirmId: uint64(3),
 }));
+export type FeedOpenRequest = MessageOf<typeof FeedOpenRequest>;
 
 /** Requests confirmation once the feed has delivered every write acknowledged before now. */
-export interface FeedConfirmRequest {
+export const FeedConfirmRequest = /* @__PURE__ */ defineMessage(() => ({
   /** Returned as `confirmedId`. It increases with each request. */
-  id: number;
-}
-export const FeedConfirmRequest: MessageSchema<FeedConfirmRequest> =
-  /* @__PURE__ */ new MessageSchema<FeedConfirmRequest>(() => ({ id: uint64(1) }));
+  id: uint64(1),
+}));
+export type FeedConfirmRequest = MessageOf<typeof FeedConfirmRequest>;
 
 /** A read replica's request: exactly one property is present. */
 export interface FeedRequest {
@@ -74,30 +66,23 @@ export const FeedRequest: MessageSchema<FeedRequest> = /* @__PURE__ */ new Messa
 }));
 
 /** The first response, which describes the feed. */
-export interface FeedOpened {
+export const FeedOpened = /* @__PURE__ */ defineMessage(() => ({
   /** The readable part of the selection, sorted and without overlaps. */
-  spans: KeySpan[];
+  spans: repeated(message(1, () => KeySpan)),
   /**
    * The feed starts after this revision. If it differs from `afterRevision`, the read replica must
    * load the state at this revision: it has no data, or the history it missed is compacted.
    */
-  revision: number;
+  revision: int64(2),
   /**
    * Checksums of the members' storage IDs, where known. If the read replica knows none of them, the
    * cluster was recreated with unrelated revisions, and the state must be loaded again.
    */
-  instances: number[];
+  instances: repeated(uint64(3)),
   /** The same by member, for the read replica's own watches. Absent from servers of 0.2.0. */
-  history?: History;
-}
-export const FeedOpened: MessageSchema<FeedOpened> = /* @__PURE__ */ new MessageSchema<FeedOpened>(
-  () => ({
-    spans: repeated(message(1, () => KeySpan)),
-    revision: int64(2),
-    instances: repeated(uint64(3)),
-    history: message(4, () => History),
-  }),
-);
+  history: message(4, () => History),
+}));
+export type FeedOpened = MessageOf<typeof FeedOpened>;
 
 /** A server's message on a feed. */
 export interface FeedResponse {
@@ -134,31 +119,21 @@ export const FeedResponse: MessageSchema<FeedResponse> = /* @__PURE__ */ new Mes
 }), { write: writeFeedResponse });
 
 /** The caller's permissions, from all of their roles. */
-export interface RightsResponse {
-  header?: ResponseHeader;
-  /** Whether authentication is enabled. If not, every caller may do everything. */
-  enabled: boolean;
-  /** The caller's user name, or "" if anonymous. */
-  name: string;
-  /** Whether the caller may do everything. */
-  isRoot: boolean;
-  permissions: Permission[];
-  /** Counts the changes of users and roles. */
-  authRevision: number;
-  /** The time left to a scoped token; zero for other callers. */
-  expiresInMs: number;
-}
-export const RightsResponse: MessageSchema<RightsResponse> = /* @__PURE__ */ new MessageSchema<
-  RightsResponse
->(() => ({
+export const RightsResponse = /* @__PURE__ */ defineMessage(() => ({
   header: HEADER,
+  /** Whether authentication is enabled. If not, every caller may do everything. */
   enabled: bool(2),
+  /** The caller's user name, or "" if anonymous. */
   name: string(3),
+  /** Whether the caller may do everything. */
   isRoot: bool(4),
   permissions: repeated(message(5, () => Permission)),
+  /** Counts the changes of users and roles. */
   authRevision: uint64(6),
+  /** The time left to a scoped token; zero for other callers. */
   expiresInMs: uint64(7),
 }));
+export type RightsResponse = MessageOf<typeof RightsResponse>;
 
 /** Kvorum's own service for read replicas. */
 export const FEED = /* @__PURE__ */ service("kvorum.Feed", "/v3/feed", () => ({

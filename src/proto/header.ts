@@ -5,7 +5,7 @@ import { mergeField } from "./codec.ts";
 import { writeId, writeNumber } from "./fast_codecs.ts";
 import { int64, message, MessageSchema, uint64, uint64Id } from "./schema.ts";
 import type { WireReader } from "./wire_reader.ts";
-import type { FieldSpec } from "./schema.ts";
+import type { OptionalSpec } from "./schema.ts";
 
 /** The header of every response: the member that served it, and at which revision. */
 export interface ResponseHeader {
@@ -23,7 +23,7 @@ export const ResponseHeader: MessageSchema<ResponseHeader> = new MessageSchema<R
 }, { zero: zeroHeader, merge: mergeHeader, write: writeHeaderFields });
 
 /** The field that holds the header, the same in every response. */
-export const HEADER: FieldSpec<ResponseHeader> = message(1, () => ResponseHeader);
+export const HEADER: OptionalSpec<ResponseHeader> = message(1, () => ResponseHeader);
 
 // Specialized codecs: see `fast_codecs.ts`.
 

@@ -1,4 +1,4 @@
-import { enumeration, MessageSchema, string } from "./schema.ts";
+import { defineMessage, enumeration, string } from "./schema.ts";
 
 /** The status of a service. */
 export const ServingStatus = {
@@ -9,19 +9,13 @@ export const ServingStatus = {
 } as const;
 
 /** Requests the status of a service. */
-export interface HealthCheckRequest {
+export const HealthCheckRequest = /* @__PURE__ */ defineMessage(() => ({
   /** Empty means the whole server. */
-  service: string;
-}
-export const HealthCheckRequest: MessageSchema<HealthCheckRequest> = new MessageSchema<
-  HealthCheckRequest
->({ service: string(1) });
+  service: string(1),
+}));
 
 /** The response to {@linkcode HealthCheckRequest}. */
-export interface HealthCheckResponse {
+export const HealthCheckResponse = /* @__PURE__ */ defineMessage(() => ({
   /** One of {@linkcode ServingStatus}. */
-  status: number;
-}
-export const HealthCheckResponse: MessageSchema<HealthCheckResponse> = new MessageSchema<
-  HealthCheckResponse
->({ status: enumeration(1, ServingStatus) });
+  status: enumeration(1, ServingStatus),
+}));

@@ -1,13 +1,15 @@
 /** Kvorum's own service that hands out the jobs of a queue. See `docs/internals/jobs.md`. */
-import { HEADER, type ResponseHeader } from "./header.ts";
+import { HEADER } from "./header.ts";
 import { KeyValue, TxnRequest, TxnResponse } from "./kv.ts";
 import { Done, service, unary } from "./rpc.ts";
 import {
   bool,
   bytes,
+  defineMessage,
   int64,
   int64Id,
   message,
+  type MessageOf,
   MessageSchema,
   repeated,
   string,
@@ -24,18 +26,16 @@ export interface QueueName {
 }
 
 /** A job whose handler has succeeded. */
-export interface FinishedJob {
-  id: string;
+export const FinishedJob = /* @__PURE__ */ defineMessage(() => ({
+  id: string(1),
   /** The revision that created its claim. Without that claim, nothing is deleted. */
-  token: number;
+  token: int64(2),
   /** The producer's ID for deduplication; empty if it has none. */
-  jobId: Uint8Array;
+  jobId: bytes(3),
   /** Whether its value is a single key, which is cheaper to delete than a range. */
-  hasOnePart: boolean;
-}
-export const FinishedJob: MessageSchema<FinishedJob> = /* @__PURE__ */ new MessageSchema<
-  FinishedJob
->(() => ({ id: string(1), token: int64(2), jobId: bytes(3), hasOnePart: bool(4) }));
+  hasOnePart: bool(4),
+}));
+export type FinishedJob = MessageOf<typeof FinishedJob>;
 
 /** Runs a transaction, finishes jobs and takes others, in that order and in one command. */
 export interface NextRequest extends QueueName {
@@ -65,28 +65,19 @@ export const NextRequest: MessageSchema<NextRequest> = /* @__PURE__ */ new Messa
 }));
 
 /** A job that is now claimed. The token of its claim is the revision of the response. */
-export interface TakenJob {
-  id: string;
+export const TakenJob = /* @__PURE__ */ defineMessage(() => ({
+  id: string(1),
   /** Its record as it is now stored, in JSON. */
-  record: Uint8Array;
+  record: bytes(2),
   /** The item, or else the only part of its value. Absent if the worker must read the value. */
-  kv?: KeyValue;
-  isItem: boolean;
+  kv: message(3, () => KeyValue),
+  isItem: bool(4),
   /** See {@linkcode FinishedJob.hasOnePart}. */
-  hasOnePart: boolean;
+  hasOnePart: bool(5),
   /** The tracing context that was stored beside the item, if any. */
-  trace: Uint8Array;
-}
-export const TakenJob: MessageSchema<TakenJob> = /* @__PURE__ */ new MessageSchema<TakenJob>(
-  () => ({
-    id: string(1),
-    record: bytes(2),
-    kv: message(3, () => KeyValue),
-    isItem: bool(4),
-    hasOnePart: bool(5),
-    trace: bytes(6),
-  }),
-);
+  trace: bytes(6),
+}));
+export type TakenJob = MessageOf<typeof TakenJob>;
 
 /** Why a command took no further job. */
 export const NextStop = {
@@ -99,27 +90,18 @@ export const NextStop = {
 } as const;
 
 /** The response to {@linkcode NextRequest}. */
-export interface NextResponse {
-  header?: ResponseHeader;
-  txn?: TxnResponse;
-  taken: TakenJob[];
-  /** One of {@linkcode NextStop}. */
-  stop: number;
-  /** With {@linkcode NextStop.EMPTY}, when the next job is due; zero if none is scheduled. */
-  dueMs: number;
-  /** The server's clock, in ms since 1970. It is not in the log. */
-  wallMs: number;
-}
-export const NextResponse: MessageSchema<NextResponse> = /* @__PURE__ */ new MessageSchema<
-  NextResponse
->(() => ({
+export const NextResponse = /* @__PURE__ */ defineMessage(() => ({
   header: HEADER,
   txn: message(2, () => TxnResponse),
   taken: repeated(message(3, () => TakenJob)),
+  /** One of {@linkcode NextStop}. */
   stop: uint32(4),
+  /** With {@linkcode NextStop.EMPTY}, when the next job is due; zero if none is scheduled. */
   dueMs: int64(5),
+  /** The server's clock, in ms since 1970. It is not in the log. */
   wallMs: int64(6),
 }));
+export type NextResponse = MessageOf<typeof NextResponse>;
 
 /** Waits until a queue may have a job. Each job wakes one caller. */
 export interface WaitRequest extends QueueName {

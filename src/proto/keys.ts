@@ -19,7 +19,17 @@ import {
   type TxnResponse,
 } from "./kv.ts";
 import { Done, service, unary } from "./rpc.ts";
-import { bool, bytes, int64, message, MessageSchema, oneof, repeated } from "./schema.ts";
+import {
+  bool,
+  bytes,
+  defineMessage,
+  int64,
+  message,
+  type MessageOf,
+  MessageSchema,
+  oneof,
+  repeated,
+} from "./schema.ts";
 
 /** Sets a key, on a lease of its own. */
 export interface ExpiringPutRequest {
@@ -139,34 +149,22 @@ export const ExtendedTxnResponse: MessageSchema<ExtendedTxnResponse> = new Messa
 });
 
 /** Reads a key and its remaining time. */
-export interface GetRequest {
-  key: Uint8Array;
-}
-export const GetRequest: MessageSchema<GetRequest> = new MessageSchema<GetRequest>({
-  key: bytes(1),
-});
+export const GetRequest = /* @__PURE__ */ defineMessage(() => ({ key: bytes(1) }));
+export type GetRequest = MessageOf<typeof GetRequest>;
 
 /** The response to {@linkcode GetRequest}. */
-export interface GetResponse {
-  header?: ResponseHeader;
-  /** Absent if the key does not exist. */
-  kv?: KeyValue;
-  /** The whole seconds that its lease has left; -1 if it has none. */
-  ttl: number;
-}
-export const GetResponse: MessageSchema<GetResponse> = new MessageSchema<GetResponse>({
+export const GetResponse = /* @__PURE__ */ defineMessage(() => ({
   header: HEADER,
+  /** Absent if the key does not exist. */
   kv: message(2, () => KeyValue),
+  /** The whole seconds that its lease has left; -1 if it has none. */
   ttl: int64(3, "TTL"),
-});
+}));
+export type GetResponse = MessageOf<typeof GetResponse>;
 
 /** Raises the feature level. */
-export interface RaiseLevelRequest {
-  level: number;
-}
-export const RaiseLevelRequest: MessageSchema<RaiseLevelRequest> = new MessageSchema<
-  RaiseLevelRequest
->({ level: int64(1) });
+export const RaiseLevelRequest = /* @__PURE__ */ defineMessage(() => ({ level: int64(1) }));
+export type RaiseLevelRequest = MessageOf<typeof RaiseLevelRequest>;
 
 /** The Keys service. A server before release 0.6 responds with `UNIMPLEMENTED`. */
 export const KEYS = /* @__PURE__ */ service("kvorum.Keys", "/v3/keys", () => ({

@@ -9,10 +9,12 @@ import { isEncoded, writeBytes, writeNumber } from "./fast_codecs.ts";
 import {
   bool,
   bytes,
+  defineMessage,
   enumeration,
   int64,
   int64Clamped,
   message,
+  type MessageOf,
   MessageSchema,
   repeated,
   uint32,
@@ -71,14 +73,10 @@ export const ReadRange: MessageSchema<ReadRange> = /* @__PURE__ */ new MessageSc
 );
 
 /** Reads all its ranges at one revision. */
-export interface SnapshotRead {
-  ranges: ReadRange[];
-}
-export const SnapshotRead: MessageSchema<SnapshotRead> = /* @__PURE__ */ new MessageSchema<
-  SnapshotRead
->(() => ({
+export const SnapshotRead = /* @__PURE__ */ defineMessage(() => ({
   ranges: repeated(message(1, () => ReadRange)),
 }));
+export type SnapshotRead = MessageOf<typeof SnapshotRead>;
 
 /** One entry of a database. */
 export interface KvEntry {
@@ -106,19 +104,12 @@ export const ReadRangeOutput: MessageSchema<ReadRangeOutput> = /* @__PURE__ */ n
 }));
 
 /** The response to a {@linkcode SnapshotRead}. */
-export interface SnapshotReadOutput {
-  ranges: ReadRangeOutput[];
-  readDisabled: boolean;
-  readIsStronglyConsistent: boolean;
-  status: number;
-}
-export const SnapshotReadOutput: MessageSchema<SnapshotReadOutput> =
-  /* @__PURE__ */ new MessageSchema<SnapshotReadOutput>(() => ({
-    ranges: repeated(message(1, () => ReadRangeOutput)),
-    readDisabled: bool(2),
-    readIsStronglyConsistent: bool(4),
-    status: enumeration(8, SnapshotReadStatus),
-  }));
+export const SnapshotReadOutput = /* @__PURE__ */ defineMessage(() => ({
+  ranges: repeated(message(1, () => ReadRangeOutput)),
+  readDisabled: bool(2),
+  readIsStronglyConsistent: bool(4),
+  status: enumeration(8, SnapshotReadStatus),
+}));
 
 /** Requires an entry to have this versionstamp, or to be absent if that is empty. */
 export interface Check {
@@ -168,12 +159,8 @@ export const Mutation: MessageSchema<Mutation> = /* @__PURE__ */ new MessageSche
 );
 
 /** A message for a queue, which remote databases do not have. */
-export interface Enqueue {
-  payload: Uint8Array;
-}
-export const Enqueue: MessageSchema<Enqueue> = /* @__PURE__ */ new MessageSchema<Enqueue>(() => ({
-  payload: bytes(1),
-}));
+export const Enqueue = /* @__PURE__ */ defineMessage(() => ({ payload: bytes(1) }));
+export type Enqueue = MessageOf<typeof Enqueue>;
 
 /** Mutations that are applied atomically if all checks pass. */
 export interface AtomicWrite {
@@ -190,58 +177,36 @@ export const AtomicWrite: MessageSchema<AtomicWrite> = /* @__PURE__ */ new Messa
 }), { write: writeAtomicWrite });
 
 /** The response to an {@linkcode AtomicWrite}. */
-export interface AtomicWriteOutput {
-  status: number;
-  versionstamp: Uint8Array;
+export const AtomicWriteOutput = /* @__PURE__ */ defineMessage(() => ({
+  status: enumeration(1, AtomicWriteStatus),
+  versionstamp: bytes(2),
   /** The indexes of the failed checks. */
-  failedChecks: number[];
-}
-export const AtomicWriteOutput: MessageSchema<AtomicWriteOutput> =
-  /* @__PURE__ */ new MessageSchema<AtomicWriteOutput>(() => ({
-    status: enumeration(1, AtomicWriteStatus),
-    versionstamp: bytes(2),
-    failedChecks: repeated(uint32(4)),
-  }));
-
-/** A key to watch. */
-export interface WatchKey {
-  key: Uint8Array;
-}
-export const WatchKey: MessageSchema<WatchKey> = /* @__PURE__ */ new MessageSchema<WatchKey>(
-  () => ({ key: bytes(1) }),
-);
-
-/** Requests the entries of some keys, now and whenever they change. */
-export interface Watch {
-  keys: WatchKey[];
-}
-export const Watch: MessageSchema<Watch> = /* @__PURE__ */ new MessageSchema<Watch>(() => ({
-  keys: repeated(message(1, () => WatchKey)),
+  failedChecks: repeated(uint32(4)),
 }));
 
+/** A key to watch. */
+export const WatchKey = /* @__PURE__ */ defineMessage(() => ({ key: bytes(1) }));
+export type WatchKey = MessageOf<typeof WatchKey>;
+
+/** Requests the entries of some keys, now and whenever they change. */
+export const Watch = /* @__PURE__ */ defineMessage(() => ({
+  keys: repeated(message(1, () => WatchKey)),
+}));
+export type Watch = MessageOf<typeof Watch>;
+
 /** The state of one watched key. */
-export interface WatchKeyOutput {
-  changed: boolean;
-  entryIfChanged?: KvEntry;
-}
-export const WatchKeyOutput: MessageSchema<WatchKeyOutput> = /* @__PURE__ */ new MessageSchema<
-  WatchKeyOutput
->(() => ({
+export const WatchKeyOutput = /* @__PURE__ */ defineMessage(() => ({
   changed: bool(1),
   entryIfChanged: message(2, () => KvEntry),
 }));
+export type WatchKeyOutput = MessageOf<typeof WatchKeyOutput>;
 
 /** All watched keys at one revision, in the order of the request. */
-export interface WatchOutput {
-  status: number;
-  keys: WatchKeyOutput[];
-}
-export const WatchOutput: MessageSchema<WatchOutput> = /* @__PURE__ */ new MessageSchema<
-  WatchOutput
->(() => ({
+export const WatchOutput = /* @__PURE__ */ defineMessage(() => ({
   status: enumeration(1, SnapshotReadStatus),
   keys: repeated(message(2, () => WatchKeyOutput)),
 }));
+export type WatchOutput = MessageOf<typeof WatchOutput>;
 
 // Specialized codecs: see `fast_codecs.ts`.
 

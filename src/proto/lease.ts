@@ -1,127 +1,86 @@
-import type { LeaseId } from "../base/ids.ts";
 import { HEADER } from "./header.ts";
-import type { ResponseHeader } from "./header.ts";
 import { Done, Empty, service, unary, unaryStream } from "./rpc.ts";
 import {
   bool,
   bytes,
+  defineMessage,
   int64,
   int64Clamped,
   int64Id,
   message,
-  MessageSchema,
+  type MessageOf,
   repeated,
   string,
 } from "./schema.ts";
 
 /** Creates a lease. */
-export interface LeaseGrantRequest {
+export const LeaseGrantRequest = /* @__PURE__ */ defineMessage(() => ({
   /** Seconds. */
-  ttl: number;
+  ttl: int64Clamped(1, "TTL"),
   /** Zero lets the server choose. */
-  id: LeaseId;
-}
-export const LeaseGrantRequest: MessageSchema<LeaseGrantRequest> = new MessageSchema<
-  LeaseGrantRequest
->({ ttl: int64Clamped(1, "TTL"), id: int64Id(2, "ID") });
+  id: int64Id(2, "ID"),
+}));
+export type LeaseGrantRequest = MessageOf<typeof LeaseGrantRequest>;
 
 /** The response to {@linkcode LeaseGrantRequest}. */
-export interface LeaseGrantResponse {
-  header?: ResponseHeader;
-  id: LeaseId;
-  /** The seconds that were granted. */
-  ttl: number;
-  error: string;
-}
-export const LeaseGrantResponse: MessageSchema<LeaseGrantResponse> = new MessageSchema<
-  LeaseGrantResponse
->({
+export const LeaseGrantResponse = /* @__PURE__ */ defineMessage(() => ({
   header: HEADER,
   id: int64Id(2, "ID"),
+  /** The seconds that were granted. */
   ttl: int64(3, "TTL"),
   error: string(4),
-});
+}));
+export type LeaseGrantResponse = MessageOf<typeof LeaseGrantResponse>;
 
 /** Ends a lease and deletes its keys. */
-export interface LeaseRevokeRequest {
-  id: LeaseId;
-}
-export const LeaseRevokeRequest: MessageSchema<LeaseRevokeRequest> = new MessageSchema<
-  LeaseRevokeRequest
->({ id: int64Id(1, "ID") });
+export const LeaseRevokeRequest = /* @__PURE__ */ defineMessage(() => ({ id: int64Id(1, "ID") }));
+export type LeaseRevokeRequest = MessageOf<typeof LeaseRevokeRequest>;
 
 /** Renews a lease. */
-export interface LeaseKeepAliveRequest {
-  id: LeaseId;
-}
-export const LeaseKeepAliveRequest: MessageSchema<LeaseKeepAliveRequest> = new MessageSchema<
-  LeaseKeepAliveRequest
->({ id: int64Id(1, "ID") });
+export const LeaseKeepAliveRequest = /* @__PURE__ */ defineMessage(() => ({
+  id: int64Id(1, "ID"),
+}));
+export type LeaseKeepAliveRequest = MessageOf<typeof LeaseKeepAliveRequest>;
 
 /** The response to {@linkcode LeaseKeepAliveRequest}. */
-export interface LeaseKeepAliveResponse {
-  header?: ResponseHeader;
-  id: LeaseId;
-  /** The new seconds; zero if there is no such lease. */
-  ttl: number;
-}
-export const LeaseKeepAliveResponse: MessageSchema<LeaseKeepAliveResponse> = new MessageSchema<
-  LeaseKeepAliveResponse
->({
+export const LeaseKeepAliveResponse = /* @__PURE__ */ defineMessage(() => ({
   header: HEADER,
   id: int64Id(2, "ID"),
+  /** The new seconds; zero if there is no such lease. */
   ttl: int64(3, "TTL"),
-});
+}));
+export type LeaseKeepAliveResponse = MessageOf<typeof LeaseKeepAliveResponse>;
 
 /** Requests a lease's remaining time. */
-export interface LeaseTimeToLiveRequest {
-  id: LeaseId;
+export const LeaseTimeToLiveRequest = /* @__PURE__ */ defineMessage(() => ({
+  id: int64Id(1, "ID"),
   /** Also requests the lease's keys. */
-  keys: boolean;
-}
-export const LeaseTimeToLiveRequest: MessageSchema<LeaseTimeToLiveRequest> = new MessageSchema<
-  LeaseTimeToLiveRequest
->({ id: int64Id(1, "ID"), keys: bool(2) });
+  keys: bool(2),
+}));
+export type LeaseTimeToLiveRequest = MessageOf<typeof LeaseTimeToLiveRequest>;
 
 /** The response to {@linkcode LeaseTimeToLiveRequest}. */
-export interface LeaseTimeToLiveResponse {
-  header?: ResponseHeader;
-  id: LeaseId;
-  /** The seconds left; -1 if there is no such lease. */
-  ttl: number;
-  /** The seconds that were granted. */
-  grantedTtl: number;
-  keys: Uint8Array[];
-}
-export const LeaseTimeToLiveResponse: MessageSchema<LeaseTimeToLiveResponse> = new MessageSchema<
-  LeaseTimeToLiveResponse
->({
+export const LeaseTimeToLiveResponse = /* @__PURE__ */ defineMessage(() => ({
   header: HEADER,
   id: int64Id(2, "ID"),
+  /** The seconds left; -1 if there is no such lease. */
   ttl: int64(3, "TTL"),
+  /** The seconds that were granted. */
   grantedTtl: int64(4, "grantedTTL"),
   keys: repeated(bytes(5)),
-});
+}));
+export type LeaseTimeToLiveResponse = MessageOf<typeof LeaseTimeToLiveResponse>;
 
 /** One lease. */
-export interface LeaseStatus {
-  id: LeaseId;
-}
-export const LeaseStatus: MessageSchema<LeaseStatus> = new MessageSchema<LeaseStatus>({
-  id: int64Id(1, "ID"),
-});
+export const LeaseStatus = /* @__PURE__ */ defineMessage(() => ({ id: int64Id(1, "ID") }));
+export type LeaseStatus = MessageOf<typeof LeaseStatus>;
 
 /** The response to `LeaseLeases`. */
-export interface LeaseLeasesResponse {
-  header?: ResponseHeader;
-  leases: LeaseStatus[];
-}
-export const LeaseLeasesResponse: MessageSchema<LeaseLeasesResponse> = new MessageSchema<
-  LeaseLeasesResponse
->({
+export const LeaseLeasesResponse = /* @__PURE__ */ defineMessage(() => ({
   header: HEADER,
   leases: repeated(message(2, () => LeaseStatus)),
-});
+}));
+export type LeaseLeasesResponse = MessageOf<typeof LeaseLeasesResponse>;
 
 /** etcd's Lease service. */
 export const LEASE = /* @__PURE__ */ service("etcdserverpb.Lease", "/v3/lease", () => ({

@@ -1,38 +1,26 @@
-import type { LeaseId } from "../base/ids.ts";
 import { HEADER } from "./header.ts";
-import type { ResponseHeader } from "./header.ts";
 import { Done, service, unary } from "./rpc.ts";
-import { bytes, int64Id, MessageSchema } from "./schema.ts";
+import { bytes, defineMessage, int64Id, type MessageOf } from "./schema.ts";
 
 /** Waits for a lock. */
-export interface LockRequest {
-  name: Uint8Array;
-  /** The lease that holds the lock; zero lets the server grant one. */
-  lease: LeaseId;
-}
-export const LockRequest: MessageSchema<LockRequest> = new MessageSchema<LockRequest>({
+export const LockRequest = /* @__PURE__ */ defineMessage(() => ({
   name: bytes(1),
+  /** The lease that holds the lock; zero lets the server grant one. */
   lease: int64Id(2),
-});
+}));
+export type LockRequest = MessageOf<typeof LockRequest>;
 
 /** The response to {@linkcode LockRequest}. */
-export interface LockResponse {
-  header?: ResponseHeader;
-  /** The key that exists as long as the lock is held. */
-  key: Uint8Array;
-}
-export const LockResponse: MessageSchema<LockResponse> = new MessageSchema<LockResponse>({
+export const LockResponse = /* @__PURE__ */ defineMessage(() => ({
   header: HEADER,
+  /** The key that exists as long as the lock is held. */
   key: bytes(2),
-});
+}));
+export type LockResponse = MessageOf<typeof LockResponse>;
 
 /** Releases a lock. */
-export interface UnlockRequest {
-  key: Uint8Array;
-}
-export const UnlockRequest: MessageSchema<UnlockRequest> = new MessageSchema<UnlockRequest>({
-  key: bytes(1),
-});
+export const UnlockRequest = /* @__PURE__ */ defineMessage(() => ({ key: bytes(1) }));
+export type UnlockRequest = MessageOf<typeof UnlockRequest>;
 
 /** etcd's Lock service. */
 export const LOCK = /* @__PURE__ */ service("v3lockpb.Lock", "/v3/lock", () => ({

@@ -1,15 +1,14 @@
-import type { MemberId } from "../base/ids.ts";
 import { HEADER } from "./header.ts";
-import type { ResponseHeader } from "./header.ts";
 import { Done, Empty, serverStream, service, unary } from "./rpc.ts";
 import {
   bool,
   bytes,
+  defineMessage,
   enumeration,
   int64,
   int64Clamped,
   message,
-  MessageSchema,
+  type MessageOf,
   repeated,
   string,
   uint32,
@@ -38,198 +37,137 @@ export function alarmName(alarm: AlarmType): string {
 export const AlarmAction = { GET: 0, ACTIVATE: 1, DEACTIVATE: 2 } as const;
 
 /** Lists, raises or clears alarms. */
-export interface AlarmRequest {
+export const AlarmRequest = /* @__PURE__ */ defineMessage(() => ({
   /** One of {@linkcode AlarmAction}. */
-  action: number;
-  memberId: MemberId;
-  /** One of {@linkcode AlarmType}. */
-  alarm: number;
-}
-export const AlarmRequest: MessageSchema<AlarmRequest> = /* @__PURE__ */ new MessageSchema<
-  AlarmRequest
->(() => ({
   action: enumeration(1, AlarmAction),
   memberId: uint64Id(2, "memberID"),
+  /** One of {@linkcode AlarmType}. */
   alarm: enumeration(3, AlarmType),
 }));
+export type AlarmRequest = MessageOf<typeof AlarmRequest>;
 
 /** One alarm of one member. */
-export interface AlarmMember {
-  memberId: MemberId;
+export const AlarmMember = /* @__PURE__ */ defineMessage(() => ({
+  memberId: uint64Id(1, "memberID"),
   /** One of {@linkcode AlarmType}. */
-  alarm: number;
-}
-export const AlarmMember: MessageSchema<AlarmMember> = /* @__PURE__ */ new MessageSchema<
-  AlarmMember
->(() => ({ memberId: uint64Id(1, "memberID"), alarm: enumeration(2, AlarmType) }));
+  alarm: enumeration(2, AlarmType),
+}));
+export type AlarmMember = MessageOf<typeof AlarmMember>;
 
 /** The response to {@linkcode AlarmRequest}. */
-export interface AlarmResponse {
-  header?: ResponseHeader;
-  alarms: AlarmMember[];
-}
-export const AlarmResponse: MessageSchema<AlarmResponse> = /* @__PURE__ */ new MessageSchema<
-  AlarmResponse
->(() => ({ header: HEADER, alarms: repeated(message(2, () => AlarmMember)) }));
+export const AlarmResponse = /* @__PURE__ */ defineMessage(() => ({
+  header: HEADER,
+  alarms: repeated(message(2, () => AlarmMember)),
+}));
+export type AlarmResponse = MessageOf<typeof AlarmResponse>;
 
 /** Whether the cluster is being downgraded. */
-export interface DowngradeInfo {
-  enabled: boolean;
-  targetVersion: string;
-}
-export const DowngradeInfo: MessageSchema<DowngradeInfo> = /* @__PURE__ */ new MessageSchema<
-  DowngradeInfo
->(() => ({ enabled: bool(1), targetVersion: string(2, "targetVersion") }));
+export const DowngradeInfo = /* @__PURE__ */ defineMessage(() => ({
+  enabled: bool(1),
+  targetVersion: string(2, "targetVersion"),
+}));
+export type DowngradeInfo = MessageOf<typeof DowngradeInfo>;
 
 /** One finding of a member's health model. */
-export interface HealthProblem {
-  kind: string;
-  /** `critical` or `warning`. */
-  severity: string;
-  /** The affected member, or zero for the whole cluster. */
-  memberId: MemberId;
-  message: string;
-  advice: string;
-}
-export const HealthProblem: MessageSchema<HealthProblem> = /* @__PURE__ */ new MessageSchema<
-  HealthProblem
->(() => ({
+export const HealthProblem = /* @__PURE__ */ defineMessage(() => ({
   kind: string(1),
+  /** `critical` or `warning`. */
   severity: string(2),
+  /** The affected member, or zero for the whole cluster. */
   memberId: uint64Id(3, "memberID"),
   message: string(4),
   advice: string(5),
 }));
+export type HealthProblem = MessageOf<typeof HealthProblem>;
 
 /** The response to `Status`. */
-export interface StatusResponse {
-  header?: ResponseHeader;
-  version: string;
-  /** Bytes. */
-  dbSize: number;
-  /** Zero if no leader is known. */
-  leader: MemberId;
-  raftIndex: number;
-  raftTerm: number;
-  raftAppliedIndex: number;
-  errors: string[];
-  /** Bytes. */
-  dbSizeInUse: number;
-  isLearner: boolean;
-  storageVersion: string;
-  /** Bytes. */
-  dbSizeQuota: number;
-  downgradeInfo?: DowngradeInfo;
-  /** Kvorum's version. This and the following fields are not in etcd. */
-  release: string;
-  /** The cluster's feature level. */
-  level: number;
-  /** The highest level that the member supports. */
-  levelMax: number;
-  problems: HealthProblem[];
-}
-export const StatusResponse: MessageSchema<StatusResponse> = /* @__PURE__ */ new MessageSchema<
-  StatusResponse
->(() => ({
+export const StatusResponse = /* @__PURE__ */ defineMessage(() => ({
   header: HEADER,
   version: string(2),
+  /** Bytes. */
   dbSize: int64(3, "dbSize"),
+  /** Zero if no leader is known. */
   leader: uint64Id(4),
   raftIndex: uint64(5, "raftIndex"),
   raftTerm: uint64(6, "raftTerm"),
   raftAppliedIndex: uint64(7, "raftAppliedIndex"),
   errors: repeated(string(8)),
+  /** Bytes. */
   dbSizeInUse: int64(9, "dbSizeInUse"),
   isLearner: bool(10, "isLearner"),
   storageVersion: string(11, "storageVersion"),
+  /** Bytes. */
   dbSizeQuota: int64(12, "dbSizeQuota"),
   downgradeInfo: message(13, () => DowngradeInfo, "downgradeInfo"),
+  /** Kvorum's version. This and the following fields are not in etcd. */
   // Numbered far above etcd's fields, which may grow.
   release: string(101),
+  /** The cluster's feature level. */
   level: uint32(102),
+  /** The highest level that the member supports. */
   levelMax: uint32(103, "levelMax"),
   problems: repeated(message(104, () => HealthProblem)),
 }));
+export type StatusResponse = MessageOf<typeof StatusResponse>;
 
 /** The response to `Hash`. */
-export interface HashResponse {
-  header?: ResponseHeader;
-  hash: number;
-}
-export const HashResponse: MessageSchema<HashResponse> = /* @__PURE__ */ new MessageSchema<
-  HashResponse
->(() => ({ header: HEADER, hash: uint32(2) }));
+export const HashResponse = /* @__PURE__ */ defineMessage(() => ({
+  header: HEADER,
+  hash: uint32(2),
+}));
+export type HashResponse = MessageOf<typeof HashResponse>;
 
 /** Requests a hash of the history up to a revision. */
-export interface HashKVRequest {
+export const HashKVRequest = /* @__PURE__ */ defineMessage(() => ({
   /** Zero means the latest. */
-  revision: number;
-}
-export const HashKVRequest: MessageSchema<HashKVRequest> = /* @__PURE__ */ new MessageSchema<
-  HashKVRequest
->(() => ({ revision: int64Clamped(1) }));
+  revision: int64Clamped(1),
+}));
+export type HashKVRequest = MessageOf<typeof HashKVRequest>;
 
 /** The response to {@linkcode HashKVRequest}. */
-export interface HashKVResponse {
-  header?: ResponseHeader;
-  hash: number;
+export const HashKVResponse = /* @__PURE__ */ defineMessage(() => ({
+  header: HEADER,
+  hash: uint32(2),
   /** -1 if nothing was compacted yet. */
-  compactRevision: number;
+  compactRevision: int64(3),
   /** The revision that the hash covers. */
-  hashRevision: number;
-}
-export const HashKVResponse: MessageSchema<HashKVResponse> = /* @__PURE__ */ new MessageSchema<
-  HashKVResponse
->(() => ({ header: HEADER, hash: uint32(2), compactRevision: int64(3), hashRevision: int64(4) }));
+  hashRevision: int64(4),
+}));
+export type HashKVResponse = MessageOf<typeof HashKVResponse>;
 
 /** One chunk of a snapshot. */
-export interface SnapshotResponse {
-  header?: ResponseHeader;
-  /** How many bytes follow this chunk. */
-  remainingBytes: number;
-  blob: Uint8Array;
-  version: string;
-}
-export const SnapshotResponse: MessageSchema<SnapshotResponse> = /* @__PURE__ */ new MessageSchema<
-  SnapshotResponse
->(() => ({
+export const SnapshotResponse = /* @__PURE__ */ defineMessage(() => ({
   header: HEADER,
+  /** How many bytes follow this chunk. */
   remainingBytes: uint64(2),
   blob: bytes(3),
   version: string(4),
 }));
+export type SnapshotResponse = MessageOf<typeof SnapshotResponse>;
 
 /** Transfers the leadership. */
-export interface MoveLeaderRequest {
-  targetId: MemberId;
-}
-export const MoveLeaderRequest: MessageSchema<MoveLeaderRequest> =
-  /* @__PURE__ */ new MessageSchema<
-    MoveLeaderRequest
-  >(() => ({ targetId: uint64Id(1, "targetID") }));
+export const MoveLeaderRequest = /* @__PURE__ */ defineMessage(() => ({
+  targetId: uint64Id(1, "targetID"),
+}));
+export type MoveLeaderRequest = MessageOf<typeof MoveLeaderRequest>;
 
 /** What to do with a downgrade. */
 export const DowngradeAction = { VALIDATE: 0, ENABLE: 1, CANCEL: 2 } as const;
 
 /** Prepares the cluster for an older version. */
-export interface DowngradeRequest {
+export const DowngradeRequest = /* @__PURE__ */ defineMessage(() => ({
   /** One of {@linkcode DowngradeAction}. */
-  action: number;
-  version: string;
-}
-export const DowngradeRequest: MessageSchema<DowngradeRequest> = /* @__PURE__ */ new MessageSchema<
-  DowngradeRequest
->(() => ({ action: enumeration(1, DowngradeAction), version: string(2) }));
+  action: enumeration(1, DowngradeAction),
+  version: string(2),
+}));
+export type DowngradeRequest = MessageOf<typeof DowngradeRequest>;
 
 /** The response to {@linkcode DowngradeRequest}. */
-export interface DowngradeResponse {
-  header?: ResponseHeader;
-  version: string;
-}
-export const DowngradeResponse: MessageSchema<DowngradeResponse> =
-  /* @__PURE__ */ new MessageSchema<
-    DowngradeResponse
-  >(() => ({ header: HEADER, version: string(2) }));
+export const DowngradeResponse = /* @__PURE__ */ defineMessage(() => ({
+  header: HEADER,
+  version: string(2),
+}));
+export type DowngradeResponse = MessageOf<typeof DowngradeResponse>;
 
 /** etcd's Maintenance service. */
 export const MAINTENANCE = /* @__PURE__ */ service(

@@ -1,7 +1,9 @@
 /**
  * The proto module defines the messages and calls of etcd's API, and the commands of the log. Each
- * message is an interface plus a `MessageSchema` of the same name, which drives the protobuf codec
- * (`codec.ts`) and the JSON codec (`json.ts`). `rpc.ts` describes calls.
+ * message is a `MessageSchema`, which drives the protobuf codec (`codec.ts`) and the JSON codec
+ * (`json.ts`). `defineMessage` infers a message's type from its fields. A message has an explicit
+ * interface instead if it is recursive, has a specialized codec, or shows in the public API, where JSR
+ * forbids inference. `rpc.ts` describes calls.
  */
 import type { ByteWriter } from "../base/byte_writer.ts";
 import { EMPTY_BYTES } from "../base/bytes.ts";
@@ -48,6 +50,11 @@ export interface FieldSpec<V> {
   /** The name in the .proto file, where it is not the property's name in snake case. */
   readonly protoName: string | undefined;
 }
+
+/** A field that is absent by default: a nested message, or a member of a oneof group. */
+export type OptionalSpec<V> =
+  & FieldSpec<V>
+  & ({ readonly kind: "message" } | { readonly oneof: string });
 
 /** A field of any type. */
 export type Field = FieldSpec<unknown>;
@@ -101,6 +108,23 @@ export class MessageSchema<T extends object> {
     // All three properties are always set, so that every codec has the same hidden class.
     this.codec = { zero: codec.zero, merge: codec.merge, write: codec.write };
   }
+}
+
+type ValueOf<F> = F extends FieldSpec<infer V> ? V : never;
+
+/** The message that has the fields `F`. */
+type MessageWith<F> =
+  & { [K in keyof F as F[K] extends OptionalSpec<unknown> ? never : K]: ValueOf<F[K]> }
+  & { [K in keyof F as F[K] extends OptionalSpec<unknown> ? K : never]?: ValueOf<F[K]> };
+
+/** The type of the messages of a schema. */
+export type MessageOf<S> = S extends MessageSchema<infer T> ? T : never;
+
+/** Declares a message. `specs` is a function, so that bundlers can drop an unused schema. */
+export function defineMessage<F extends Record<string, Field>>(
+  specs: () => F,
+): MessageSchema<MessageWith<F>> {
+  return new MessageSchema(specs() as unknown as FieldSpecs<MessageWith<F>>);
 }
 
 function field<V>(
@@ -171,8 +195,10 @@ export function message<V extends object>(
   number: number,
   schema: () => MessageSchema<V>,
   protoName?: string,
-): FieldSpec<V> {
-  return field<V>(WireType.LENGTH, "message", number, undefined, protoName, schema);
+): OptionalSpec<V> {
+  return field<V>(WireType.LENGTH, "message", number, undefined, protoName, schema) as OptionalSpec<
+    V
+  >;
 }
 
 /** A repeated field of `spec`. */
@@ -181,6 +207,6 @@ export function repeated<V>(spec: FieldSpec<V>): FieldSpec<V[]> {
 }
 
 /** `spec` as a member of the group `oneof`. */
-export function oneof<V>(oneof: string, spec: FieldSpec<V>): FieldSpec<V> {
+export function oneof<V>(oneof: string, spec: FieldSpec<V>): OptionalSpec<V> {
   return Object.assign(spec, { zero: undefined, oneof });
 }

@@ -9,10 +9,12 @@ import { bidiStream, Empty, service } from "./rpc.ts";
 import {
   bool,
   bytes,
+  defineMessage,
   enumeration,
   int64,
   int64Clamped,
   message,
+  type MessageOf,
   MessageSchema,
   oneof,
   repeated,
@@ -24,44 +26,28 @@ import type { WireReader } from "./wire_reader.ts";
 export const WatchFilter = { NOPUT: 0, NODELETE: 1 } as const;
 
 /** Starts watching one key or the keys in `[key, rangeEnd)`. */
-export interface WatchCreateRequest {
-  key: Uint8Array;
-  rangeEnd: Uint8Array;
-  /** The first revision to deliver; zero means the next one. */
-  startRevision: number;
-  /** Requests periodic empty responses while no events occur. */
-  progressNotify: boolean;
-  /** Each one of {@linkcode WatchFilter}. */
-  filters: number[];
-  prevKv: boolean;
-  /** The watch's ID on its stream; zero lets the server choose. */
-  watchId: number;
-  /** Allows a large response to be split into fragments. */
-  fragment: boolean;
-  /** Not in etcd: requests `history` in the first response. */
-  wantsHistory?: Empty;
-}
-export const WatchCreateRequest: MessageSchema<WatchCreateRequest> = new MessageSchema<
-  WatchCreateRequest
->({
+export const WatchCreateRequest = /* @__PURE__ */ defineMessage(() => ({
   key: bytes(1),
   rangeEnd: bytes(2),
+  /** The first revision to deliver; zero means the next one. */
   startRevision: int64Clamped(3),
+  /** Requests periodic empty responses while no events occur. */
   progressNotify: bool(4),
+  /** Each one of {@linkcode WatchFilter}. */
   filters: repeated(enumeration(5, WatchFilter)),
   prevKv: bool(6),
+  /** The watch's ID on its stream; zero lets the server choose. */
   watchId: int64(7),
+  /** Allows a large response to be split into fragments. */
   fragment: bool(8),
+  /** Not in etcd: requests `history` in the first response. */
   wantsHistory: message(100, () => Empty),
-});
+}));
+export type WatchCreateRequest = MessageOf<typeof WatchCreateRequest>;
 
 /** Ends a watch. */
-export interface WatchCancelRequest {
-  watchId: number;
-}
-export const WatchCancelRequest: MessageSchema<WatchCancelRequest> = new MessageSchema<
-  WatchCancelRequest
->({ watchId: int64(1) });
+export const WatchCancelRequest = /* @__PURE__ */ defineMessage(() => ({ watchId: int64(1) }));
+export type WatchCancelRequest = MessageOf<typeof WatchCancelRequest>;
 
 /** Requests the revision that the stream's watches have reached. */
 export type WatchProgressRequest = Record<never, never>;

@@ -1,19 +1,14 @@
 import type { Clock } from "../../base/clock.ts";
 import type { ServerHello } from "../../proto/multiplex/hello.ts";
-import { MessageSchema, uint64Id } from "../../proto/schema.ts";
+import { defineMessage, type MessageOf, uint64Id } from "../../proto/schema.ts";
 import { KvorumError } from "../errors.ts";
 import { Empty, unary } from "../../proto/rpc.ts";
 import type { ClientTransport } from "./transport.ts";
 import { LEADER_CHECK_MS, LEADER_SEARCH_INTERVAL_MS } from "../limits.ts";
 
 /** The one field of a status response that the search uses. */
-interface LeaderStatus {
-  leader: bigint;
-}
-
-const LeaderStatus: MessageSchema<LeaderStatus> = new MessageSchema<LeaderStatus>({
-  leader: uint64Id(4),
-});
+const LeaderStatus = /* @__PURE__ */ defineMessage(() => ({ leader: uint64Id(4) }));
+type LeaderStatus = MessageOf<typeof LeaderStatus>;
 
 /** Maintenance.Status, declared here so that a bundle need not include the whole service. */
 const LEADER_STATUS = unary(40, "/v3/maintenance/status", "always", Empty, LeaderStatus);

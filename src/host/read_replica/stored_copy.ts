@@ -22,9 +22,10 @@ import { History } from "../../proto/history.ts";
 import {
   bool,
   bytes,
+  defineMessage,
   int64,
   message,
-  MessageSchema,
+  type MessageOf,
   repeated,
   uint64,
 } from "../../proto/schema.ts";
@@ -33,44 +34,27 @@ import type { StoredSnapshot } from "../../storage/log_store.ts";
 import { Copy } from "./copy.ts";
 
 /** Describes a stored copy. Fields 8 and up are zero in copies written by 0.2.0. */
-export interface CopyDescriptor {
+export const CopyDescriptor = /* @__PURE__ */ defineMessage(() => ({
   /** Absent if no copy is stored. */
-  header?: ResponseHeader;
+  header: HEADER,
   /** Identifies the user, the endpoints and the selection: see `copy_owner.ts`. */
-  owner: Uint8Array;
-  spans: KeySpan[];
+  owner: bytes(2),
+  spans: repeated(message(3, () => KeySpan)),
   /** When the cluster last confirmed the copy, in milliseconds since 1970. */
-  asOfMs: number;
+  asOfMs: int64(4),
   /** The header of the store's snapshot. */
-  store: Uint8Array;
-  isOpen: boolean;
-  instances: number[];
-  revision: number;
+  store: bytes(5),
+  isOpen: bool(6),
+  instances: repeated(uint64(7)),
+  revision: int64(8),
   /** How many segments at the end of the manifest are parts of the store's last segment. */
-  tailParts: number;
+  tailParts: uint64(9),
   /** The state of history trimming, so that it also happens in processes that run briefly. */
-  changedBytes: number;
-  mark: number;
-  history?: History;
-}
-export const CopyDescriptor: MessageSchema<CopyDescriptor> = /* @__PURE__ */ new MessageSchema<
-  CopyDescriptor
->(
-  () => ({
-    header: HEADER,
-    owner: bytes(2),
-    spans: repeated(message(3, () => KeySpan)),
-    asOfMs: int64(4),
-    store: bytes(5),
-    isOpen: bool(6),
-    instances: repeated(uint64(7)),
-    revision: int64(8),
-    tailParts: uint64(9),
-    changedBytes: uint64(10),
-    mark: int64(11),
-    history: message(12, () => History),
-  }),
-);
+  changedBytes: uint64(10),
+  mark: int64(11),
+  history: message(12, () => History),
+}));
+export type CopyDescriptor = MessageOf<typeof CopyDescriptor>;
 
 /** A copy that is ready to be written. */
 export interface EncodedCopy {

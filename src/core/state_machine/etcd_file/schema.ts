@@ -1,20 +1,15 @@
 /** The contents of etcd's buckets. Ref: etcd server/storage/schema and server/lease/leasepb. */
 import { ByteWriter } from "../../../base/byte_writer.ts";
-import { int64, int64Id, MessageSchema } from "../../../proto/schema.ts";
+import { defineMessage, int64, int64Id } from "../../../proto/schema.ts";
 import { viewOf } from "./bolt_format.ts";
 import { fail } from "./bolt_reader.ts";
 
 /** A value of the bucket "lease". Times are in seconds; a remaining time of 0 means the full TTL. */
-export interface StoredLease {
-  id: bigint;
-  ttl: number;
-  remainingTtl: number;
-}
-export const StoredLease: MessageSchema<StoredLease> = /* @__PURE__ */ new MessageSchema<
-  StoredLease
->(
-  () => ({ id: int64Id(1), ttl: int64(2), remainingTtl: int64(3) }),
-);
+export const StoredLease = /* @__PURE__ */ defineMessage(() => ({
+  id: int64Id(1),
+  ttl: int64(2),
+  remainingTtl: int64(3),
+}));
 
 /** A key of the bucket "key": 8 bytes main revision, "_", 8 bytes sub-revision, and "t" for a deletion. */
 export interface RevisionKey {
