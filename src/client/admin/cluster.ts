@@ -189,3 +189,9 @@ export function memberPromote(
     options,
   );
 }
+
+/** Lists the members as the endpoint last knew them, which needs no quorum. @internal */
+export function localMemberList(client: KvorumClient, options: WaitOptions): Promise<Member[]> {
+  const toRequest = () => ({ linearizable: false });
+  return client.call(CLUSTER.MemberList, toRequest, ({ members }) => members, options);
+}

@@ -43,8 +43,6 @@ export const AUTH_COMMANDS: readonly Command[] = [
       "Create the root user, then enable authentication",
       "kvorum user add root\nkvorum auth enable",
     ]],
-    flags: [],
-    args: [0, 0],
     run: enable,
   },
   {
@@ -52,8 +50,6 @@ export const AUTH_COMMANDS: readonly Command[] = [
     usage: "",
     help: "Disable authentication",
     examples: [["Give every client full access", "kvorum auth disable --user root"]],
-    flags: [],
-    args: [0, 0],
     run: disable,
   },
   {
@@ -61,8 +57,6 @@ export const AUTH_COMMANDS: readonly Command[] = [
     usage: "",
     help: "Show whether authentication is enabled",
     examples: [["Show the status", "kvorum auth status"]],
-    flags: [],
-    args: [0, 0],
     run: status,
   },
 ];

@@ -94,6 +94,5 @@ export const BACKUP_COMMAND: Command = {
     }),
     numberFlag("keep", "Number of backups to keep.", 24, { least: 1 }),
   ],
-  args: [1, 1],
   run: backup,
 };

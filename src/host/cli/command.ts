@@ -22,9 +22,9 @@ import type { Terminal } from "./terminal.ts";
 
 /** One command, such as `get` or `member add`. */
 export interface Command extends CommandHelp {
-  readonly flags: readonly FlagSpec[];
-  /** The number of positional arguments that it takes. */
-  readonly args: readonly [min: number, max: number];
+  readonly flags?: readonly FlagSpec[];
+  /** The number of positional arguments that it takes, if `usage` does not list them all. */
+  readonly args?: readonly [min: number, max: number];
   /** Whether it takes a program after `--`. */
   readonly takesProgram?: boolean;
   /** Whether standard input carries data for this call, and so cannot carry a password. */

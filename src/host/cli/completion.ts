@@ -42,7 +42,7 @@ export function completionPointsOf(
     }
   }
   const partial = [...groups].map(([path, words]) => ({ path, isCommand: false, words }));
-  const whole = commands.map(({ name, flags }) => ({
+  const whole = commands.map(({ name, flags = [] }) => ({
     path: name,
     isCommand: true,
     words: [...flags, ...shared].map((flag) => ({ text: `--${flag.name}`, help: flag.help })),

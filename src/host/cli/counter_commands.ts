@@ -20,9 +20,7 @@ async function increment(invocation: Invocation): Promise<number> {
   if (!/^-?\d{1,15}$/.test(by)) throw new CommandError(`--by must be an integer: it is "${by}"`);
   const options = { ...wait, ...ttlOf(invocation), by: Number(by) };
   const { revision, value } = await invocation.client().increment(key, options);
-  if (invocation.isJson) invocation.printJson({ revision, value });
-  else invocation.print(String(value));
-  return 0;
+  return invocation.done(String(value), { revision, value });
 }
 
 async function touch(invocation: Invocation): Promise<number> {
@@ -47,7 +45,6 @@ export const COUNTER_COMMANDS: readonly Command[] = [
       textFlag("by", "The integer to add, which may be negative.", "1"),
       textFlag("ttl", "If this creates the key, delete it after this many seconds."),
     ],
-    args: [1, 1],
     run: increment,
   },
   {
@@ -56,8 +53,6 @@ export const COUNTER_COMMANDS: readonly Command[] = [
     help: "Set when a key expires",
     description: "Exits with 1 if the key does not exist. It raises a lower feature level to 5.",
     examples: [["Keep a session for another hour", "kvorum touch sessions/7 3600"]],
-    flags: [],
-    args: [2, 2],
     run: touch,
   },
 ];

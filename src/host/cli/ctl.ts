@@ -36,8 +36,6 @@ const COMPLETION_COMMAND: Command = {
   usage: "bash|zsh|fish",
   help: "Print a shell completion script",
   examples: [["Enable completion in this bash session", "source <(kvorum completion bash)"]],
-  flags: [],
-  args: [1, 1],
   isOffline: true,
   run: complete,
 };
@@ -73,7 +71,7 @@ export function helpOf(words: readonly string[]): string | null {
     const { command } = found;
     const shared = command.isOffline ? PLAIN_FLAGS : SHARED_FLAGS;
     const heading = "Global flags (also set by KVORUM_* or ETCDCTL_* variables)";
-    return formatHelp(command, { Flags: command.flags, [heading]: shared });
+    return formatHelp(command, { Flags: command.flags ?? [], [heading]: shared });
   }
   const group = subcommandsOf(words[0]);
   if (group.length === 0) return null;
@@ -119,7 +117,7 @@ async function run(tokens: readonly string[], terminal: Terminal): Promise<numbe
   }
   const { command, remaining } = commandOf(rest);
   const split = splitCommandLine(
-    [...command.flags, ...SHARED_FLAGS],
+    [...command.flags ?? [], ...SHARED_FLAGS],
     [...flags, ...remaining],
     (name) => sharedVariable(name, terminal),
   );
@@ -127,7 +125,7 @@ async function run(tokens: readonly string[], terminal: Terminal): Promise<numbe
   const line = command.takesProgram
     ? split
     : { ...split, args: [...split.args, ...split.rest], rest: [] };
-  const [min, max] = command.args;
+  const [min, max] = argumentCountOf(command);
   if (line.args.length < min || line.args.length > max) {
     throw new CommandError(`Usage: kvorum ${`${command.name} ${command.usage}`.trim()} [flags]`);
   }
@@ -137,6 +135,12 @@ async function run(tokens: readonly string[], terminal: Terminal): Promise<numbe
     : await credentialsOf(line.flags, terminal, readsInput);
   await using invocation = new Invocation(line, terminal, credentials);
   return await command.run(invocation);
+}
+
+/** The number of positional arguments in a command's usage, where brackets mark the optional ones. */
+export function argumentCountOf({ usage, args }: Command): readonly [min: number, max: number] {
+  const words = usage.replace(/\[-- .*/, "").split(" ").filter(Boolean);
+  return args ?? [words.filter((word) => !word.startsWith("[")).length, words.length];
 }
 
 /** Looks up a global flag in the environment: `KVORUM_*` first, then `ETCDCTL_*`. */

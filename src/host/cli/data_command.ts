@@ -192,7 +192,6 @@ export const DATA_COMMAND: Command = {
     numberFlag("cut-from", "Discard the log entries from this index on."),
     booleanFlag("confirm", "Allow --cut-from to discard entries that may have been acknowledged."),
   ],
-  args: [1, 1],
   isOffline: true,
   run: data,
 };

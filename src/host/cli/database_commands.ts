@@ -64,9 +64,7 @@ async function list(invocation: Invocation): Promise<number> {
 async function drop(invocation: Invocation): Promise<number> {
   const [name] = invocation.args;
   await databaseDrop(invocation.client(), name, invocation.wait);
-  if (invocation.isJson) invocation.printJson({ dropped: name });
-  else invocation.print(`Database ${name} dropped`);
-  return 0;
+  return invocation.done(`Database ${name} dropped`, { dropped: name });
 }
 
 async function token(invocation: Invocation): Promise<number> {
@@ -84,9 +82,7 @@ async function token(invocation: Invocation): Promise<number> {
 async function revoke(invocation: Invocation): Promise<number> {
   const [name, id] = invocation.args;
   await databaseTokenRemove(invocation.client(), name, id, invocation.wait);
-  if (invocation.isJson) invocation.printJson({ revoked: id });
-  else invocation.print(`Token ${id} of ${name} revoked`);
-  return 0;
+  return invocation.done(`Token ${id} of ${name} revoked`, { revoked: id });
 }
 
 function printToken(invocation: Invocation, name: string, { token, id }: NewDatabaseToken): number {
@@ -185,7 +181,6 @@ export const DATABASE_COMMANDS: readonly Command[] = [
       "is shown only once.",
     examples: [["Create a database with a 256 MiB quota", "kvorum kv create shop --quota-mib 256"]],
     flags: [numberFlag("quota-mib", "Size quota (MiB).", 1_024, { least: 1 })],
-    args: [1, 1],
     run: create,
   },
   {
@@ -193,8 +188,6 @@ export const DATABASE_COMMANDS: readonly Command[] = [
     usage: "",
     help: "List databases with their sizes and token IDs",
     examples: [["List databases", "kvorum kv list"]],
-    flags: [],
-    args: [0, 0],
     run: list,
   },
   {
@@ -209,7 +202,6 @@ export const DATABASE_COMMANDS: readonly Command[] = [
       booleanFlag("read-only", "Allow reads only."),
       durationFlag("ttl", "Lifetime of the token, such as 24h; 0 never expires.", "0s", {}),
     ],
-    args: [1, 1],
     run: token,
   },
   {
@@ -217,8 +209,6 @@ export const DATABASE_COMMANDS: readonly Command[] = [
     usage: "NAME TOKEN-ID",
     help: "Revoke an access token",
     examples: [['Revoke a token by the ID from "kv list"', "kvorum kv revoke shop a1cf1a91ad92"]],
-    flags: [],
-    args: [2, 2],
     run: revoke,
   },
   {
@@ -226,8 +216,6 @@ export const DATABASE_COMMANDS: readonly Command[] = [
     usage: "NAME",
     help: "Delete a database and its entries",
     examples: [["Delete a database", "kvorum kv drop shop"]],
-    flags: [],
-    args: [1, 1],
     run: drop,
   },
   {
@@ -238,7 +226,6 @@ export const DATABASE_COMMANDS: readonly Command[] = [
       "compared afterwards. The token for a URL is read from DENO_KV_ACCESS_TOKEN.",
     examples: [["Import a local database", "kvorum kv import shop shop.sqlite3"]],
     flags: [RESUME, EXPIRE],
-    args: [2, 2],
     run: (invocation) => copy(invocation, "theirs"),
   },
   {
@@ -249,7 +236,6 @@ export const DATABASE_COMMANDS: readonly Command[] = [
       "compared afterwards. The token for a URL is read from DENO_KV_ACCESS_TOKEN.",
     examples: [["Export to a local database", "kvorum kv export shop shop.sqlite3"]],
     flags: [RESUME, EXPIRE],
-    args: [2, 2],
     run: (invocation) => copy(invocation, "ours"),
   },
 ];

@@ -1,8 +1,8 @@
 import { formatId } from "../../base/ids.ts";
 import { JOBS_LEVEL } from "../../base/level.ts";
+import { localMemberList } from "../../client/admin/cluster.ts";
 import { diagnoseCluster, type MemberReport } from "../../client/admin/diagnosis.ts";
 import { KvorumError, type Problem, type Status, status } from "../../client/mod.ts";
-import { CLUSTER, type Member } from "../../proto/cluster.ts";
 import { httpsRequest } from "../../net/tls/https_request.ts";
 import { reportsCondition } from "../../proto/conditions.ts";
 import type { Command, Invocation } from "./command.ts";
@@ -50,21 +50,12 @@ export function problemToJson(problem: Problem): Json {
   return { ...problem, memberId: formatId(problem.memberId) };
 }
 
-function listMembers(invocation: Invocation, endpoints: readonly string[]): Promise<Member[]> {
-  return invocation.client(endpoints).call(
-    CLUSTER.MemberList,
-    () => ({ linearizable: false }),
-    ({ members }) => members,
-    invocation.wait,
-  );
-}
-
 /** Adds how the member lists itself, which tells apart two processes that have the same IDs. */
 async function reportWithListing(invocation: Invocation, url: string): Promise<MemberReport> {
   // Why settled: a learner rejects the listing, and the status request reports any other failure.
   const [report, [listed]] = await Promise.all([
     reportOf(invocation, url),
-    Promise.allSettled([listMembers(invocation, [url])]),
+    Promise.allSettled([localMemberList(invocation.client([url]), invocation.wait)]),
   ]);
   const members = listed.status === "fulfilled" ? listed.value : [];
   const self = members.find(({ id }) => id === report.memberId);
@@ -75,7 +66,7 @@ async function reportWithListing(invocation: Invocation, url: string): Promise<M
 
 /** Requests the status of the given endpoints, and of every other member that they list. */
 async function reportCluster(invocation: Invocation): Promise<MemberReport[]> {
-  const listing = listMembers(invocation, invocation.endpoints);
+  const listing = localMemberList(invocation.client(), invocation.wait);
   // Why settled: if no endpoint lists the members, their own reports say why.
   const [[listed], ...given] = await Promise.all([
     Promise.allSettled([listing]),
@@ -153,7 +144,5 @@ export const DOCTOR_COMMAND: Command = {
     ],
     ["Feed a monitoring script", "kvorum doctor --json"],
   ],
-  flags: [],
-  args: [0, 0],
   run: doctor,
 };

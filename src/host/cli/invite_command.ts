@@ -14,9 +14,7 @@ async function invite(invocation: Invocation): Promise<number> {
     );
   }
   const command = await joinCommand(folder, authority);
-  if (invocation.isJson) invocation.printJson({ command });
-  else invocation.print(command);
-  return 0;
+  return invocation.done(command, { command });
 }
 
 /**
@@ -33,8 +31,6 @@ export const INVITE_COMMAND: Command = {
     "Run on a member; paste the output on the new machine",
     "kvorum invite /var/lib/kvorum",
   ]],
-  flags: [],
-  args: [0, 1],
   isOffline: true,
   run: invite,
 };

@@ -119,8 +119,6 @@ export const KEY_FILE_COMMANDS: readonly Command[] = [
     help: "Write the keys under a prefix to a JSON file",
     description: "Reads all keys at one revision. Without FILE, writes to standard output.",
     examples: [["Export the configuration", "kvorum export config/ config.json"]],
-    flags: [],
-    args: [1, 2],
     run: exportPrefix,
   },
   {
@@ -134,7 +132,6 @@ export const KEY_FILE_COMMANDS: readonly Command[] = [
       booleanFlag("overwrite", "Replace keys that exist with another value."),
       booleanFlag("dry-run", "Report the counts and write nothing."),
     ],
-    args: [1, 1],
     readsInput: ({ args }) => STDIN_NAMES.includes(args[0]),
     run: importFile,
   },

@@ -1,5 +1,5 @@
 /** The flags shared by `get`, `put`, `del`, `watch` and the lines of a transaction. */
-import type { KeyRange, RangeOptions, SortBy } from "../../client/mod.ts";
+import type { KeyRange, PutOptions, RangeOptions, SortBy } from "../../client/mod.ts";
 import { CommandError } from "../../base/command_error.ts";
 import {
   booleanFlag,
@@ -8,6 +8,7 @@ import {
   numberFlag,
   textFlag,
 } from "../flags/flags.ts";
+import { parseId } from "./command_line.ts";
 
 /** The flags that select keys. */
 export const RANGE_FLAGS: readonly FlagSpec[] = [
@@ -86,5 +87,15 @@ export function rangeOptionsOf(flags: FlagValues): RangeOptions {
     keysOnly: flags.boolean("keys-only"),
     countOnly: flags.boolean("count-only"),
     serializable: consistency === "s",
+  };
+}
+
+/** The options that {@linkcode PUT_FLAGS} select. */
+export function putOptionsOf(flags: FlagValues): PutOptions {
+  const lease = flags.get("lease");
+  return {
+    ...(lease === "" ? {} : { lease: parseId("lease", lease) }),
+    keepLease: flags.boolean("ignore-lease"),
+    previous: flags.boolean("prev-kv"),
   };
 }

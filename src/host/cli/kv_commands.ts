@@ -4,22 +4,29 @@ import type { KeyValue, RangeResult } from "../../client/mod.ts";
 import { CommandError } from "../../base/command_error.ts";
 import { booleanFlag, textFlag } from "../flags/flags.ts";
 import type { Command, Invocation } from "./command.ts";
-import { parseId, parseNumber } from "./command_line.ts";
+import { parseNumber } from "./command_line.ts";
 import { ttlOf } from "./counter_commands.ts";
 import { explain, type Json, keyLines, keyValueToJson } from "./output.ts";
-import { DEL_FLAGS, GET_FLAGS, PUT_FLAGS, rangeOf, rangeOptionsOf } from "./key_flags.ts";
+import {
+  DEL_FLAGS,
+  GET_FLAGS,
+  PUT_FLAGS,
+  putOptionsOf,
+  rangeOf,
+  rangeOptionsOf,
+} from "./key_flags.ts";
 
 /** Reads keys. Unsorted text output is fetched in pages, all at one revision. */
 async function get(invocation: Invocation): Promise<number> {
   const { args, flags, wait } = invocation;
   const range = rangeOf(args, flags);
   const options = { ...rangeOptionsOf(flags), ...wait };
+  const parts = { key: !flags.boolean("print-value-only"), value: !flags.boolean("keys-only") };
   const client = invocation.client();
   const { sortBy, descending, ...pageOptions } = options;
   const isStreamed = sortBy === undefined && !descending && !options.countOnly &&
     !invocation.isJson;
   if (isStreamed) {
-    const parts = { key: !flags.boolean("print-value-only"), value: !flags.boolean("keys-only") };
     for await (const kv of client.entries(range, pageOptions)) {
       invocation.write(keyLines(kv, parts));
     }
@@ -36,10 +43,7 @@ async function get(invocation: Invocation): Promise<number> {
   });
   if (invocation.isJson) invocation.printJson(rangeToJson(result));
   else if (options.countOnly) invocation.print(String(result.count));
-  else {
-    const parts = { key: !flags.boolean("print-value-only"), value: !flags.boolean("keys-only") };
-    for (const kv of result.kvs) invocation.write(keyLines(kv, parts));
-  }
+  else for (const kv of result.kvs) invocation.write(keyLines(kv, parts));
   return 0;
 }
 
@@ -58,9 +62,7 @@ async function put(invocation: Invocation): Promise<number> {
   const result = await invocation.client().put(key, value, {
     ...wait,
     ...ttlOf(invocation),
-    ...(lease === "" ? {} : { lease: parseId("lease", lease) }),
-    keepLease: flags.boolean("ignore-lease"),
-    previous: flags.boolean("prev-kv"),
+    ...putOptionsOf(flags),
   });
   if (invocation.isJson) {
     const { revision, previous } = result;
@@ -116,9 +118,7 @@ async function compact(invocation: Invocation): Promise<number> {
   const physical = flags.boolean("physical");
   if (physical) invocation.progress("Compacting; waiting until the old revisions are removed …");
   await invocation.client().compact(revision, { ...wait, physical });
-  if (invocation.isJson) invocation.printJson({ compacted: revision });
-  else invocation.print(`compacted revision ${revision}`);
-  return 0;
+  return invocation.done(`compacted revision ${revision}`, { compacted: revision });
 }
 
 /** The commands for keys and compaction. */
@@ -134,7 +134,6 @@ export const KV_COMMANDS: readonly Command[] = [
       "kvorum get config/ --prefix --keys-only",
     ], ["Read a key as of revision 2", "kvorum get greeting --rev 2"]],
     flags: GET_FLAGS,
-    args: [1, 2],
     run: get,
   },
   {
@@ -152,7 +151,6 @@ export const KV_COMMANDS: readonly Command[] = [
       "kvorum put workers/1 up --lease 694d77aa9e38260f",
     ]],
     flags: [...PUT_FLAGS, textFlag("ttl", "Delete the key after this many seconds.")],
-    args: [1, 2],
     readsInput: ({ args }) => args.length === 1,
     run: put,
   },
@@ -170,7 +168,6 @@ export const KV_COMMANDS: readonly Command[] = [
       ...DEL_FLAGS,
       booleanFlag("in-parts", "Delete a range of any size in several requests. Not atomic."),
     ],
-    args: [1, 2],
     run: del,
   },
   {
@@ -180,7 +177,6 @@ export const KV_COMMANDS: readonly Command[] = [
     description: "Current values are kept. Reads and watches at earlier revisions fail afterwards.",
     examples: [["Keep revision 1000 and later", "kvorum compact 1000"]],
     flags: [booleanFlag("physical", "Wait until the old revisions are removed.")],
-    args: [1, 1],
     run: compact,
   },
 ];

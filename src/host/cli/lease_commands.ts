@@ -16,17 +16,16 @@ const LIST_REQUESTS_MAX = 256;
 async function grant(invocation: Invocation): Promise<number> {
   const ttl = parseNumber("TTL in seconds", invocation.args[0]);
   const { id, ttlSeconds } = await invocation.client().leases.grant(ttl, invocation.wait);
-  if (invocation.isJson) invocation.printJson({ id: formatId(id), ttlSeconds });
-  else invocation.print(`lease ${formatId(id)} granted with TTL(${ttlSeconds}s)`);
-  return 0;
+  return invocation.done(`lease ${formatId(id)} granted with TTL(${ttlSeconds}s)`, {
+    id: formatId(id),
+    ttlSeconds,
+  });
 }
 
 async function revoke(invocation: Invocation): Promise<number> {
   const id = parseId("lease", invocation.args[0]);
   await invocation.client().leases.revoke(id, invocation.wait);
-  if (invocation.isJson) invocation.printJson({ revoked: formatId(id) });
-  else invocation.print(`lease ${formatId(id)} revoked`);
-  return 0;
+  return invocation.done(`lease ${formatId(id)} revoked`, { revoked: formatId(id) });
 }
 
 async function keepAlive(invocation: Invocation): Promise<number> {
@@ -37,8 +36,10 @@ async function keepAlive(invocation: Invocation): Promise<number> {
   for (;;) {
     const ttlSeconds = await leases.renew(id, options);
     if (ttlSeconds <= 0) throw new CommandError(`lease ${formatId(id)} expired or revoked`);
-    if (invocation.isJson) invocation.printJson({ id: formatId(id), ttlSeconds });
-    else invocation.print(`lease ${formatId(id)} keepalived with TTL(${ttlSeconds})`);
+    invocation.done(`lease ${formatId(id)} keepalived with TTL(${ttlSeconds})`, {
+      id: formatId(id),
+      ttlSeconds,
+    });
     if (flags.boolean("once")) return 0;
     const intervalMs = ttlSeconds * 1_000 / RENEWALS_PER_TTL;
     await pause(PLATFORM_CLOCK, intervalMs, terminal.signal);
@@ -106,8 +107,6 @@ export const LEASE_COMMANDS: readonly Command[] = [
     help: "Create a lease with a TTL in seconds",
     description: 'Keys attached with "put --lease" are deleted when the lease expires.',
     examples: [["Create a 60-second lease", "kvorum lease grant 60"]],
-    flags: [],
-    args: [1, 1],
     run: grant,
   },
   {
@@ -115,8 +114,6 @@ export const LEASE_COMMANDS: readonly Command[] = [
     usage: "ID",
     help: "Revoke a lease and delete its keys",
     examples: [["Revoke a lease", "kvorum lease revoke 694d77aa9e38260f"]],
-    flags: [],
-    args: [1, 1],
     run: revoke,
   },
   {
@@ -129,7 +126,6 @@ export const LEASE_COMMANDS: readonly Command[] = [
       "kvorum lease keep-alive 694d77aa9e38260f --once",
     ]],
     flags: [booleanFlag("once", "Renew once and exit.")],
-    args: [1, 1],
     run: keepAlive,
   },
   {
@@ -141,7 +137,6 @@ export const LEASE_COMMANDS: readonly Command[] = [
       "kvorum lease timetolive 694d77aa9e38260f --keys",
     ]],
     flags: [booleanFlag("keys", "Also list the attached keys.")],
-    args: [1, 1],
     run: timeToLive,
   },
   {
@@ -149,8 +144,6 @@ export const LEASE_COMMANDS: readonly Command[] = [
     usage: "",
     help: "List leases",
     examples: [["List leases with their TTLs", "kvorum lease list"]],
-    flags: [],
-    args: [0, 0],
     run: list,
   },
 ];

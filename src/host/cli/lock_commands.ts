@@ -37,8 +37,7 @@ async function lock(invocation: Invocation, client: KvorumClient): Promise<numbe
       }
       return code;
     }
-    if (invocation.isJson) invocation.printJson({ key: held.key, token: held.token });
-    else invocation.print(held.key);
+    invocation.done(held.key, { key: held.key, token: held.token });
     await holdUntilInterrupted(
       signal,
       held.lost,
@@ -158,7 +157,6 @@ export const LOCK_COMMANDS: readonly Command[] = [
       TTL_FLAG,
       ...STORE_FLAGS,
     ],
-    args: [1, 2],
     run: (invocation) => withClientOfAnyStore(invocation, (client) => elect(invocation, client)),
   },
 ];

@@ -1,4 +1,5 @@
 import { formatId } from "../../base/ids.ts";
+import { localMemberList } from "../../client/admin/cluster.ts";
 import {
   KvorumError,
   type Member,
@@ -8,7 +9,6 @@ import {
   memberRemove,
   memberUpdate,
 } from "../../client/mod.ts";
-import { CLUSTER } from "../../proto/cluster.ts";
 import { CommandError } from "../../base/command_error.ts";
 import { booleanFlag, textFlag } from "../flags/flags.ts";
 import type { Command, Invocation } from "./command.ts";
@@ -26,11 +26,7 @@ async function list(invocation: Invocation): Promise<number> {
     const isOutage = error instanceof KvorumError && error.code === "DEADLINE_EXCEEDED";
     if (!isOutage || client.status.state !== "connected") throw error;
   }
-  const local = () => ({ linearizable: false });
-  show(
-    invocation,
-    await client.call(CLUSTER.MemberList, local, ({ members }) => members, invocation.wait),
-  );
+  show(invocation, await localMemberList(client, invocation.wait));
   invocation.terminal.printError("kvorum: no quorum confirmed this list, so it may be out of date");
   return 1;
 }
@@ -79,9 +75,7 @@ async function promote(invocation: Invocation): Promise<number> {
 }
 
 function done(invocation: Invocation, id: bigint, what: string): number {
-  if (invocation.isJson) invocation.printJson({ [what]: formatId(id) });
-  else invocation.print(`Member ${formatId(id)} ${what}`);
-  return 0;
+  return invocation.done(`Member ${formatId(id)} ${what}`, { [what]: formatId(id) });
 }
 
 function peerUrlsOf({ flags }: Invocation): string[] {
@@ -123,8 +117,6 @@ export const MEMBER_COMMANDS: readonly Command[] = [
     help: "List the members",
     description: "Without a quorum, prints the list that the endpoint last knew and exits with 1.",
     examples: [["List IDs, names and URLs", "kvorum member list"]],
-    flags: [],
-    args: [0, 0],
     run: list,
   },
   {
@@ -138,7 +130,6 @@ export const MEMBER_COMMANDS: readonly Command[] = [
       "kvorum member add n4 --peer-urls http://10.0.0.4:2380 --learner",
     ]],
     flags: [PEER_URLS, booleanFlag("learner", "Add it as a non-voting learner.")],
-    args: [0, 1],
     run: add,
   },
   {
@@ -149,8 +140,6 @@ export const MEMBER_COMMANDS: readonly Command[] = [
       'Remove a member by the ID from "member list"',
       "kvorum member remove 8e9e05c52164694d",
     ]],
-    flags: [],
-    args: [1, 1],
     run: remove,
   },
   {
@@ -162,7 +151,6 @@ export const MEMBER_COMMANDS: readonly Command[] = [
       "kvorum member update 8e9e05c52164694d --peer-urls http://10.0.0.9:2380",
     ]],
     flags: [PEER_URLS],
-    args: [1, 1],
     run: update,
   },
   {
@@ -170,8 +158,6 @@ export const MEMBER_COMMANDS: readonly Command[] = [
     usage: "ID",
     help: "Promote a learner to a voting member",
     examples: [["Promote a learner that has caught up", "kvorum member promote 8e9e05c52164694d"]],
-    flags: [],
-    args: [1, 1],
     run: promote,
   },
 ];

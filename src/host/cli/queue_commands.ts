@@ -207,7 +207,6 @@ export const QUEUE_COMMANDS: readonly Command[] = [
     help: "Count a queue's jobs by state",
     examples: [["Count waiting, delayed, active and dead jobs", "kvorum queue status mails"]],
     flags: STORE_FLAGS,
-    args: [1, 1],
     run: status,
   },
   {
@@ -220,7 +219,6 @@ export const QUEUE_COMMANDS: readonly Command[] = [
       numberFlag("limit", "Maximum number of jobs; 0 lists all.", 100),
       ...STORE_FLAGS,
     ],
-    args: [1, 1],
     run: onQueue(list),
   },
   {
@@ -229,7 +227,6 @@ export const QUEUE_COMMANDS: readonly Command[] = [
     help: "Show one job, given its job ID or its ID",
     examples: [["Show a job's state and last error", "kvorum queue get mails reminder-7"]],
     flags: STORE_FLAGS,
-    args: [2, 2],
     run: onQueue(get),
   },
   {
@@ -238,7 +235,6 @@ export const QUEUE_COMMANDS: readonly Command[] = [
     help: "Remove a waiting or delayed job",
     examples: [["Cancel a reminder", "kvorum queue cancel mails reminder-7"]],
     flags: STORE_FLAGS,
-    args: [2, 2],
     run: onQueue(cancel),
   },
   {
@@ -254,7 +250,6 @@ export const QUEUE_COMMANDS: readonly Command[] = [
       textFlag("at", "When the job may run, in ISO 8601."),
       ...STORE_FLAGS,
     ],
-    args: [2, 2],
     run: onQueue(reschedule),
   },
   {
@@ -266,7 +261,6 @@ export const QUEUE_COMMANDS: readonly Command[] = [
       textFlag("state", "The state to remove: waiting, delayed, dead or all.", "all"),
       ...STORE_FLAGS,
     ],
-    args: [1, 1],
     run: onQueue(purge),
   },
   {
@@ -275,7 +269,6 @@ export const QUEUE_COMMANDS: readonly Command[] = [
     help: "Retry dead letters with a new set of attempts",
     examples: [["Retry all dead letters", "kvorum queue requeue mails --all"]],
     flags: [ALL, ...STORE_FLAGS],
-    args: [1, 2],
     run: onQueue((invocation, queue) => changeDeadLetters(invocation, queue, "requeue")),
   },
   {
@@ -284,7 +277,6 @@ export const QUEUE_COMMANDS: readonly Command[] = [
     help: "Delete dead letters permanently",
     examples: [["Delete all dead letters", "kvorum queue delete mails --all"]],
     flags: [ALL, ...STORE_FLAGS],
-    args: [1, 2],
     run: onQueue((invocation, queue) => changeDeadLetters(invocation, queue, "delete")),
   },
   {
@@ -294,7 +286,6 @@ export const QUEUE_COMMANDS: readonly Command[] = [
     description: "Every key below NAME/ that is not a queue's item and has no lease becomes a job.",
     examples: [["Run the jobs that were stored with put", "kvorum queue adopt mails"]],
     flags: STORE_FLAGS,
-    args: [1, 1],
     run: onQueue(adopt),
   },
 ];

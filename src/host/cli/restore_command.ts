@@ -10,7 +10,14 @@ import { type BackendSettings, parseBackend, STORE_FLAGS } from "../flags/backen
 import { parseMembers } from "../flags/cluster_flags.ts";
 import { CommandError, reasonOf } from "../../base/command_error.ts";
 import { readConfigFile } from "../flags/config_file.ts";
-import { booleanFlag, type FlagValues, numberFlag, parseFlags, textFlag } from "../flags/flags.ts";
+import {
+  booleanFlag,
+  type FlagSpec,
+  type FlagValues,
+  numberFlag,
+  parseFlags,
+  textFlag,
+} from "../flags/flags.ts";
 import { defaultHost, parseUrls } from "../flags/listen_url.ts";
 import { SERVE_FLAGS } from "../flags/serve_flags.ts";
 import { dataDirectory, STORAGES } from "../flags/storage_flags.ts";
@@ -143,11 +150,11 @@ async function withConfigFile(flags: FlagValues): Promise<FlagValues> {
     );
   }
   const specOf = (name: string) =>
-    fromFile.includes(name) ? RESTORE_COMMAND.flags.find((spec) => spec.name === name) : undefined;
+    fromFile.includes(name) ? FLAGS.find((spec) => spec.name === name) : undefined;
   const file = await readConfigFile(["--config-file", path], () => undefined, specOf);
   const others = ["ca-dir", "new-ca"].filter((name) => flags.isGiven(name))
     .map((name) => `--${name}=${flags.get(name)}`);
-  return parseFlags(RESTORE_COMMAND.flags, [...file?.args ?? [], ...others]);
+  return parseFlags(FLAGS, [...file?.args ?? [], ...others]);
 }
 
 async function restoreBackend(invocation: Invocation, backend: BackendSettings): Promise<number> {
@@ -235,6 +242,25 @@ function shellWord(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
 
+const FLAGS: readonly FlagSpec[] = [
+  ...SERVE_FLAGS.filter(({ name }) => MEMBER_FLAGS.includes(name)),
+  textFlag("config-file", "YAML file of kvorum serve, from which the member's flags are taken."),
+  ...STORE_FLAGS,
+  booleanFlag("secure", "Restore a member that runs with --secure."),
+  textFlag("ca-dir", "Directory with the old cluster's ca.pem and ca-key.pem."),
+  booleanFlag("new-ca", "Create a new certificate authority. Clients need its ca.pem."),
+  numberFlag(
+    "bump-revision",
+    "Number of revisions to skip; use more than were written since the snapshot.",
+    0,
+    { least: 0, most: BUMP_REVISION_MAX },
+  ),
+  booleanFlag(
+    "mark-compacted",
+    "Compact at the new revision, which cancels old watches. Required with --bump-revision.",
+  ),
+];
+
 /** Creates a member's data directory from a snapshot file. */
 export const RESTORE_COMMAND: Command = {
   name: "snapshot restore",
@@ -255,25 +281,7 @@ export const RESTORE_COMMAND: Command = {
       "kvorum snapshot restore backup.snapshot --data-dir restored --secure --ca-dir saved-ca",
     ],
   ],
-  flags: [
-    ...SERVE_FLAGS.filter(({ name }) => MEMBER_FLAGS.includes(name)),
-    textFlag("config-file", "YAML file of kvorum serve, from which the member's flags are taken."),
-    ...STORE_FLAGS,
-    booleanFlag("secure", "Restore a member that runs with --secure."),
-    textFlag("ca-dir", "Directory with the old cluster's ca.pem and ca-key.pem."),
-    booleanFlag("new-ca", "Create a new certificate authority. Clients need its ca.pem."),
-    numberFlag(
-      "bump-revision",
-      "Number of revisions to skip; use more than were written since the snapshot.",
-      0,
-      { least: 0, most: BUMP_REVISION_MAX },
-    ),
-    booleanFlag(
-      "mark-compacted",
-      "Compact at the new revision, which cancels old watches. Required with --bump-revision.",
-    ),
-  ],
-  args: [1, 1],
+  flags: FLAGS,
   isOffline: true,
   run: restore,
 };

@@ -94,8 +94,6 @@ export const ROLE_COMMANDS: readonly Command[] = [
     usage: "ROLE",
     help: "Add a role",
     examples: [["Add a role without permissions", "kvorum role add app"]],
-    flags: [],
-    args: [1, 1],
     run: add,
   },
   {
@@ -103,8 +101,6 @@ export const ROLE_COMMANDS: readonly Command[] = [
     usage: "ROLE",
     help: "Delete a role",
     examples: [["Delete a role and revoke it from all users", "kvorum role delete app"]],
-    flags: [],
-    args: [1, 1],
     run: remove,
   },
   {
@@ -112,8 +108,6 @@ export const ROLE_COMMANDS: readonly Command[] = [
     usage: "ROLE",
     help: "Show a role's permissions",
     examples: [["Show readable and writable ranges", "kvorum role get app"]],
-    flags: [],
-    args: [1, 1],
     run: get,
   },
   {
@@ -121,8 +115,6 @@ export const ROLE_COMMANDS: readonly Command[] = [
     usage: "",
     help: "List roles",
     examples: [["List roles", "kvorum role list"]],
-    flags: [],
-    args: [0, 0],
     run: list,
   },
   {
@@ -134,7 +126,6 @@ export const ROLE_COMMANDS: readonly Command[] = [
       "kvorum role grant-permission app readwrite app/ --prefix",
     ]],
     flags: RANGE_FLAGS,
-    args: [3, 4],
     run: grant,
   },
   {
@@ -146,7 +137,6 @@ export const ROLE_COMMANDS: readonly Command[] = [
       "kvorum role revoke-permission app app/ --prefix",
     ]],
     flags: RANGE_FLAGS,
-    args: [2, 3],
     run: revoke,
   },
 ];

@@ -39,6 +39,5 @@ export const SALVAGE_COMMAND: Command = {
     "Stop the store first. The backup has no history. The exit code is 1 if data is lost.",
   examples: [["Check a store", "kvorum snapshot salvage --backend sqlite:app.db"]],
   flags: STORE_FLAGS,
-  args: [0, 1],
   run: salvage,
 };

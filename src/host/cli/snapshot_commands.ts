@@ -44,7 +44,6 @@ export const SNAPSHOT_COMMANDS: readonly Command[] = [
       ["Save a serverless store", "kvorum snapshot save backup.snapshot --backend sqlite:app.db"],
     ],
     flags: [textFlag("endpoint", "Alias of --endpoints."), ...STORE_FLAGS],
-    args: [1, 1],
     run: save,
   },
   {
@@ -52,8 +51,6 @@ export const SNAPSHOT_COMMANDS: readonly Command[] = [
     usage: "FILE",
     help: "Verify a snapshot file and summarize its contents",
     examples: [["Verify a backup", "kvorum snapshot status backup.snapshot"]],
-    flags: [],
-    args: [1, 1],
     isOffline: true,
     run: status,
   },

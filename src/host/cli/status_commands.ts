@@ -1,6 +1,7 @@
 import { formatBytes } from "../../base/format_bytes.ts";
 import { formatId } from "../../base/ids.ts";
 import { LEVEL } from "../../base/level.ts";
+import { localMemberList } from "../../client/admin/cluster.ts";
 import {
   alarms,
   defragment,
@@ -10,8 +11,6 @@ import {
   status as statusOf,
 } from "../../client/mod.ts";
 import type { MemberReport as Report } from "../../client/admin/diagnosis.ts";
-import { withHexIds } from "../../client/hex_ids.ts";
-import { CLUSTER } from "../../proto/cluster.ts";
 import { KEYS } from "../../proto/keys.ts";
 import { callKeys } from "../../client/extended_txn.ts";
 import { CommandError } from "../../base/command_error.ts";
@@ -99,13 +98,9 @@ async function targetsOf(invocation: Invocation): Promise<readonly string[]> {
 /**
  * The members' client URLs from the endpoint's local state, so that this works without a leader.
  */
-function memberUrls(invocation: Invocation): Promise<readonly string[]> {
-  return invocation.client().call(
-    CLUSTER.MemberList,
-    () => ({ linearizable: false }),
-    ({ members }) => withHexIds(members).flatMap(({ clientUrls }) => clientUrls),
-    invocation.wait,
-  );
+async function memberUrls(invocation: Invocation): Promise<readonly string[]> {
+  const members = await localMemberList(invocation.client(), invocation.wait);
+  return members.flatMap(({ clientUrls }) => clientUrls);
 }
 
 function reportAll(invocation: Invocation, endpoints: readonly string[]): Promise<Report[]> {
@@ -129,9 +124,10 @@ async function move(invocation: Invocation): Promise<number> {
   }
   await moveLeader(invocation.client([endpoint]), to, invocation.wait);
   const from = formatId(status.memberId);
-  if (invocation.isJson) invocation.printJson({ from, to: formatId(to) });
-  else invocation.print(`Leadership transferred from ${from} to ${formatId(to)}`);
-  return 0;
+  return invocation.done(`Leadership transferred from ${from} to ${formatId(to)}`, {
+    from,
+    to: formatId(to),
+  });
 }
 
 async function listAlarms(invocation: Invocation): Promise<number> {
@@ -186,9 +182,7 @@ async function raiseLevel(invocation: Invocation): Promise<number> {
   await callKeys(client, KEYS.RaiseLevel, { level: wanted }, invocation.wait);
   // The store may have been at a higher level already.
   const level = Math.max(wanted, (await statusOf(client, invocation.wait)).level);
-  if (invocation.isJson) invocation.printJson({ level });
-  else invocation.print(`The feature level is ${level}`);
-  return 0;
+  return invocation.done(`The feature level is ${level}`, { level });
 }
 
 /** The diagnosis and maintenance commands. */
@@ -201,7 +195,6 @@ export const STATUS_COMMANDS: readonly Command[] = [
       'Exits with 1 if an endpoint does not respond. For a health check, use "kvorum doctor".',
     examples: [["Show every member", "kvorum status --cluster"]],
     flags: [CLUSTER_FLAG],
-    args: [0, 0],
     run: showStatus,
   },
   DOCTOR_COMMAND,
@@ -210,8 +203,6 @@ export const STATUS_COMMANDS: readonly Command[] = [
     usage: "ID",
     help: "Transfer leadership to another member",
     examples: [['Use an ID from "kvorum member list"', "kvorum move-leader 8e9e05c52164694d"]],
-    flags: [],
-    args: [1, 1],
     run: move,
   },
   {
@@ -220,8 +211,6 @@ export const STATUS_COMMANDS: readonly Command[] = [
     help: "Raise the feature level, which rules out a rollback",
     description: 'Every member must be up and support the level. "kvorum status" shows both.',
     examples: [["Use every feature of this release", `kvorum level raise ${LEVEL}`]],
-    flags: [],
-    args: [1, 1],
     run: raiseLevel,
   },
   {
@@ -229,8 +218,6 @@ export const STATUS_COMMANDS: readonly Command[] = [
     usage: "",
     help: "List active alarms",
     examples: [["Check for NOSPACE and CORRUPT", "kvorum alarm list"]],
-    flags: [],
-    args: [0, 0],
     run: listAlarms,
   },
   {
@@ -239,8 +226,6 @@ export const STATUS_COMMANDS: readonly Command[] = [
     help: "Clear all alarms",
     description: "Fix the cause first, or the alarm is raised again.",
     examples: [["Accept writes again after freeing space", "kvorum alarm disarm"]],
-    flags: [],
-    args: [0, 0],
     run: disarmAlarms,
   },
   {
@@ -249,7 +234,6 @@ export const STATUS_COMMANDS: readonly Command[] = [
     help: "Return the disk space freed by compaction, one endpoint at a time",
     examples: [["Defragment every member", "kvorum defrag --cluster --command-timeout 5m"]],
     flags: [CLUSTER_FLAG],
-    args: [0, 0],
     run: defrag,
   },
 ];

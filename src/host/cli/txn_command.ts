@@ -101,7 +101,6 @@ export const TXN_COMMAND: Command = {
     'printf \'create("owner") = "0"\\n\\nput owner ann\\n\\nget owner\\n\' | kvorum txn',
   ]],
   flags: [booleanFlag("interactive", "Prompt for each section (-i).")],
-  args: [0, 0],
   readsInput: () => true,
   run: txn,
 };

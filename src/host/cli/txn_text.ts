@@ -18,7 +18,14 @@ import {
 import { CommandError } from "../../base/command_error.ts";
 import type { FlagSpec, FlagValues } from "../flags/flags.ts";
 import { parseId, parseNumber, splitCommandLine } from "./command_line.ts";
-import { DEL_FLAGS, GET_FLAGS, PUT_FLAGS, rangeOf, rangeOptionsOf } from "./key_flags.ts";
+import {
+  DEL_FLAGS,
+  GET_FLAGS,
+  PUT_FLAGS,
+  putOptionsOf,
+  rangeOf,
+  rangeOptionsOf,
+} from "./key_flags.ts";
 
 const ESCAPED: Readonly<Record<string, number>> = {
   a: 7,
@@ -140,13 +147,7 @@ export function parseOperation(line: string): TxnOperation {
     case "put": {
       const { args: [key, value, ...more], flags } = splitRequest(PUT_FLAGS, tokens);
       checkArgumentCount(value === undefined ? [] : [key, value, ...more], 2, 2, line);
-      const lease = flags.get("lease");
-      const options = {
-        ...(lease === "" ? {} : { lease: parseId("lease", lease) }),
-        keepLease: flags.boolean("ignore-lease"),
-        previous: flags.boolean("prev-kv"),
-      };
-      return { kind, operation: op.put(key, value, options) };
+      return { kind, operation: op.put(key, value, putOptionsOf(flags)) };
     }
     case "del": {
       const { args, flags } = splitRequest(DEL_FLAGS, tokens);

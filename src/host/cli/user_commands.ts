@@ -100,7 +100,6 @@ export const USER_COMMANDS: readonly Command[] = [
         "Create the user without a password, for client certificate authentication.",
       ),
     ],
-    args: [1, 1],
     run: add,
   },
   {
@@ -108,8 +107,6 @@ export const USER_COMMANDS: readonly Command[] = [
     usage: "NAME",
     help: "Delete a user",
     examples: [["Delete a user", "kvorum user delete ann"]],
-    flags: [],
-    args: [1, 1],
     run: remove,
   },
   {
@@ -118,7 +115,6 @@ export const USER_COMMANDS: readonly Command[] = [
     help: "Show a user's roles",
     examples: [["Show roles and permissions", "kvorum user get ann --detail"]],
     flags: [booleanFlag("detail", "Also show each role's permissions.")],
-    args: [1, 1],
     run: get,
   },
   {
@@ -126,8 +122,6 @@ export const USER_COMMANDS: readonly Command[] = [
     usage: "",
     help: "List users",
     examples: [["List users", "kvorum user list"]],
-    flags: [],
-    args: [0, 0],
     run: list,
   },
   {
@@ -136,7 +130,6 @@ export const USER_COMMANDS: readonly Command[] = [
     help: "Change a user's password",
     examples: [["Prompt for the new password", "kvorum user passwd ann"]],
     flags: [INTERACTIVE],
-    args: [1, 1],
     run: changePassword,
   },
   {
@@ -144,8 +137,6 @@ export const USER_COMMANDS: readonly Command[] = [
     usage: "NAME ROLE",
     help: "Grant a role to a user",
     examples: [["Grant the role app to ann", "kvorum user grant-role ann app"]],
-    flags: [],
-    args: [2, 2],
     run: grantRole,
   },
   {
@@ -153,8 +144,6 @@ export const USER_COMMANDS: readonly Command[] = [
     usage: "NAME ROLE",
     help: "Revoke a role from a user",
     examples: [["Revoke the role app from ann", "kvorum user revoke-role ann app"]],
-    flags: [],
-    args: [2, 2],
     run: revokeRole,
   },
 ];

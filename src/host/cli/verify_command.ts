@@ -211,6 +211,5 @@ export const VERIFY_COMMAND: Command = {
     textFlag("prefix", "Key prefix. Each run uses a new random folder below it.", "kvorum-verify/"),
     ...STORE_FLAGS,
   ],
-  args: [0, 0],
   run: verify,
 };

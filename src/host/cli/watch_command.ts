@@ -84,7 +84,6 @@ export const WATCH_COMMAND: Command = {
     numberFlag("rev", "Start at this revision; 0 is the next change."),
     booleanFlag("prev-kv", "Also print the previous value."),
   ],
-  args: [1, 2],
   takesProgram: true,
   readsInput: ({ rest }) => rest.length > 0,
   run: watch,

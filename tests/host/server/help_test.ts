@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
 import { SHARED_FLAGS } from "../../../src/host/cli/command.ts";
 import { splitCommandLine } from "../../../src/host/cli/command_line.ts";
-import { COMMAND_GROUPS, ctl } from "../../../src/host/cli/ctl.ts";
+import { argumentCountOf, COMMAND_GROUPS, ctl } from "../../../src/host/cli/ctl.ts";
 import { CommandError } from "../../../src/base/command_error.ts";
 import { parseFlags } from "../../../src/host/flags/flags.ts";
 import { helpFor, SERVER_COMMANDS } from "../../../src/host/help.ts";
@@ -53,9 +53,9 @@ Deno.test("the examples in --help use flags and arguments that their command acc
     for (const args of callsIn(command)) parseFlags(specs, args);
   }
   for (const command of COMMANDS) {
-    const [least, most] = command.args;
+    const [least, most] = argumentCountOf(command);
     for (const tokens of callsIn(command)) {
-      const { args } = splitCommandLine([...command.flags, ...SHARED_FLAGS], tokens);
+      const { args } = splitCommandLine([...command.flags ?? [], ...SHARED_FLAGS], tokens);
       assert(args.length >= least && args.length <= most, `${command.name} ${tokens.join(" ")}`);
     }
   }
