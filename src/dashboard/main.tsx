@@ -15,30 +15,18 @@ import { LeasesPage } from "./leases/leases_page.tsx";
 import { HealthPanel, OutageNotice } from "./live/health_panel.tsx";
 import { LiveCluster } from "./live/live_cluster.ts";
 import { OverviewPage, useReport } from "./live/overview_page.tsx";
-import { type TabReplica, useTabReplica } from "./live/tab_replica.tsx";
-import { type Scene, useLiveScene } from "./picture/scene.ts";
+import { useTabReplica } from "./live/tab_replica.tsx";
+import type { PageProps } from "./page_props.ts";
+import { useLiveScene } from "./picture/scene.ts";
 import { DashboardSession, type Principal } from "./session/session.ts";
 import { SignIn } from "./session/sign_in.tsx";
 import { storeName, storeUrl } from "./session/store_address.ts";
-import { hrefOf, type Route, useRoute } from "./ui/route.ts";
+import { hrefOf, useRoute } from "./ui/route.ts";
 import { StoreHeader } from "./ui/store_header.tsx";
 import { OwnRights } from "./users/own_rights.tsx";
 import { UsersPage } from "./users/users_page.tsx";
 
-interface SessionProps {
-  readonly session: DashboardSession;
-  readonly principal: Principal;
-  readonly drafts: Map<string, Draft>;
-}
-
-/** Everything that a page can use. */
-interface PageProps extends SessionProps {
-  readonly cluster: LiveCluster;
-  readonly scene: Scene;
-  readonly tab: TabReplica;
-  readonly client: KvorumClient;
-  readonly params: Route["params"];
-}
+type SessionProps = Pick<PageProps, "session" | "principal" | "drafts">;
 
 interface Page {
   readonly name: string;

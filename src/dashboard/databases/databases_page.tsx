@@ -12,7 +12,9 @@ import {
   type NewDatabaseToken,
 } from "../../client/mod.ts";
 import { storeUrl } from "../session/store_address.ts";
+import { submitHandler } from "../ui/forms.ts";
 import { useAttempt, useQuery } from "../ui/hooks.ts";
+import { Problem } from "../ui/problem.tsx";
 import { DatabaseCard } from "./database_card.tsx";
 
 /** The page of the hosted Deno KV databases. */
@@ -28,17 +30,15 @@ export function DatabasesPage({ client }: { readonly client: KvorumClient }): VN
   };
   const show = (name: string, { token }: NewDatabaseToken) =>
     setTokens((shown) => new Map(shown).set(name, token));
-  const create = (event: SubmitEvent) => {
-    event.preventDefault();
-    const form = event.currentTarget as HTMLFormElement;
-    const name = String(new FormData(form).get("name"));
+  const create = submitHandler((field, form) => {
+    const name = field("name");
     change(async () => show(name, await databaseCreate(client, name)))
       .then((isDone) => isDone && form.reset());
-  };
+  });
   if (databases === null) return <p class="opening" role="status">{problem || "Loading…"}</p>;
   return (
     <main class="databases">
-      {(failure || problem) !== "" && <p class="news failed" role="alert">{failure || problem}</p>}
+      <Problem text={failure || problem} />
       <section aria-labelledby="databases-title">
         <h2 id="databases-title">Deno KV databases</h2>
         <p class="hint">

@@ -9,6 +9,7 @@ import {
   recordKey,
 } from "../../core/state_machine/databases/layout.ts";
 import { useAttempt } from "../ui/hooks.ts";
+import { Problem } from "../ui/problem.tsx";
 import { keyText } from "./key_text.ts";
 import { valueText } from "./value_text.ts";
 
@@ -84,7 +85,7 @@ export function EntryList({ client, name, onRead }: EntryListProps): VNode {
           </div>
         ))}
       </dl>
-      {problem !== "" && <p class="news failed" role="alert">{problem}</p>}
+      <Problem text={problem} />
       {!isBusy && entries.length === 0 && problem === "" && <p class="hint">No entries.</p>}
       <div class="actions">
         {hasMore && (

@@ -2,6 +2,7 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { JobInfo, Queue } from "../../client/mod.ts";
 import { ConfirmButton } from "../ui/confirm_button.tsx";
+import { submitHandler } from "../ui/forms.ts";
 import { plural } from "../ui/units.ts";
 
 /** A change to one job. It resolves with false if the job is no longer in a state that allows it. */
@@ -44,12 +45,11 @@ export function JobActions({ queue, jobs, disabled, onApply }: JobActionsProps):
       </>
     );
   }
-  const reschedule = (event: SubmitEvent) => {
-    event.preventDefault();
-    const runAt = new Date(String(new FormData(event.currentTarget as HTMLFormElement).get("at")));
+  const reschedule = submitHandler((field) => {
+    const runAt = new Date(field("at"));
     setRescheduling(false);
     onApply("Rescheduled", jobs, (job) => queue.reschedule(job, { runAt }));
-  };
+  });
   if (isRescheduling) {
     return (
       <form class="new" onSubmit={reschedule}>

@@ -4,6 +4,7 @@ import type { JobInfo, JobState, Queue } from "../../client/mod.ts";
 import { Editor } from "../editor/editor.tsx";
 import { formatsOf, formatValue, previewOf } from "../keys/value_format.ts";
 import { ConfirmButton } from "../ui/confirm_button.tsx";
+import { submitHandler } from "../ui/forms.ts";
 import { useAttempt, useQuery } from "../ui/hooks.ts";
 import { Problem } from "../ui/problem.tsx";
 import { plural } from "../ui/units.ts";
@@ -83,12 +84,11 @@ export function JobList({ queue, state, mayEdit, onChanged }: JobListProps): VNo
         reload();
       }
     });
-  const search = (event: SubmitEvent) => {
-    event.preventDefault();
+  const search = submitHandler((field) => {
     setPage(0);
-    setSought(String(new FormData(event.currentTarget as HTMLFormElement).get("job")));
+    setSought(field("job"));
     reload();
-  };
+  });
   const mayPurge = mayEdit && sought === "" && jobs.length > 0 && state !== "active";
   return (
     <>

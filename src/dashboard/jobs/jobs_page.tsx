@@ -2,11 +2,12 @@
 import type { VNode } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { type JobState, type KvorumClient, Queue } from "../../client/mod.ts";
+import type { PageProps } from "../page_props.ts";
 import { editableRanges, readableRanges } from "../session/permitted_ranges.ts";
-import type { Principal } from "../session/session.ts";
+import { submitHandler } from "../ui/forms.ts";
 import { usePolledQuery } from "../ui/hooks.ts";
 import { Problem } from "../ui/problem.tsx";
-import { hrefOf, type Route } from "../ui/route.ts";
+import { hrefOf } from "../ui/route.ts";
 import { formatExact } from "../ui/units.ts";
 import { findQueues } from "./find_queues.ts";
 import { JobList } from "./job_list.tsx";
@@ -22,14 +23,8 @@ const QUEUES_POLL_MS = 30_000;
 /** Each queue in the table costs a request per poll. */
 const QUEUES_MAX = 50;
 
-interface JobsPageProps {
-  readonly client: KvorumClient;
-  readonly principal: Principal;
-  readonly params: Route["params"];
-}
-
 /** Shows the job queues that the user may read, and manages their jobs. */
-export function JobsPage({ client, principal, params }: JobsPageProps): VNode {
+export function JobsPage({ client, principal, params }: PageProps): VNode {
   const { queue: name = "" } = params;
   const state = Object.hasOwn(STATES, params.state ?? "") ? params.state as JobState : "dead";
   const [generation, setGeneration] = useState(0);
@@ -40,11 +35,9 @@ export function JobsPage({ client, principal, params }: JobsPageProps): VNode {
   );
   const names = [...new Set([...found?.slice(0, QUEUES_MAX) ?? [], name])].filter(Boolean).sort();
   const queue = useMemo(() => name === "" ? null : new Queue(client, name), [client, name]);
-  const open = (event: SubmitEvent) => {
-    event.preventDefault();
-    const form = new FormData(event.currentTarget as HTMLFormElement);
-    location.hash = hrefOf("jobs", { queue: String(form.get("queue")), state: "waiting" });
-  };
+  const open = submitHandler((field) => {
+    location.hash = hrefOf("jobs", { queue: field("queue"), state: "waiting" });
+  });
   return (
     <main class="jobs-page">
       <section aria-labelledby="queues-title">

@@ -5,15 +5,15 @@
 import type { ComponentChildren, VNode } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { EMPTY_BYTES, latin1 } from "../../base/bytes.ts";
-import type { KvorumClient } from "../../client/mod.ts";
+import type { PageProps } from "../page_props.ts";
 import { editableRanges, rangeText, readableRanges } from "../session/permitted_ranges.ts";
-import type { Principal } from "../session/session.ts";
+import { submitHandler } from "../ui/forms.ts";
 import { useQuery } from "../ui/hooks.ts";
-import { hrefOf, type Route } from "../ui/route.ts";
+import { hrefOf } from "../ui/route.ts";
 import { plural } from "../ui/units.ts";
 import { EventFeed } from "./event_feed.tsx";
 import { ImportDialog } from "./import_dialog.tsx";
-import type { Draft, KeyContext } from "./key_context.ts";
+import type { KeyContext } from "./key_context.ts";
 import { countKeys, folderOf } from "./key_listing.ts";
 import { KeyPane, NewKeyPane } from "./key_pane.tsx";
 import { keyToText, textToKey } from "./key_text.ts";
@@ -33,15 +33,8 @@ const DIALOGS = {
   duplicate: (props: PrefixDialogProps) => <MoveDialog {...props} keepsOriginal />,
 };
 
-interface KeysPageProps {
-  readonly client: KvorumClient;
-  readonly principal: Principal;
-  readonly params: Route["params"];
-  readonly drafts: Map<string, Draft>;
-}
-
 /** Browses and edits the keys that the user may read. */
-export function KeysPage({ client, principal, params, drafts }: KeysPageProps): VNode {
+export function KeysPage({ client, principal, params, drafts }: PageProps): VNode {
   const { separator: separatorText = DEFAULT_SEPARATOR, search = "", key = "", view } = params;
   const prefix = useMemo(() => textToKey(params.prefix ?? ""), [params.prefix]);
   const selected = useMemo(() => key === "" ? null : textToKey(key), [key]);
@@ -189,26 +182,22 @@ function Breadcrumbs(
   );
 }
 
-interface FilterProps extends Pick<KeysPageProps, "params"> {
+interface FilterProps extends Pick<PageProps, "params"> {
   /** Shown in the form's last row. */
   readonly children: ComponentChildren;
 }
 
 function Filter({ params, children }: FilterProps): VNode {
-  const submit = (event: SubmitEvent) => {
-    event.preventDefault();
-    const form = new FormData(event.currentTarget as HTMLFormElement);
-    const [prefix, separator, search] = ["prefix", "separator", "search"].map((name) =>
-      String(form.get(name))
-    );
+  const submit = submitHandler((field) => {
+    const [prefix, separator, search] = ["prefix", "separator", "search"].map(field);
     location.hash = hrefOf("keys", {
       ...params,
       prefix: prefix || undefined,
       separator: separator === DEFAULT_SEPARATOR ? undefined : separator,
       search: search || undefined,
-      in: form.has("values") ? "values" : undefined,
+      in: field("values") === "" ? undefined : "values",
     });
-  };
+  });
   const element = useRef<HTMLFormElement>(null);
   useEffect(() => element.current?.reset(), [
     params.prefix,
@@ -241,7 +230,7 @@ function Filter({ params, children }: FilterProps): VNode {
   );
 }
 
-function OwnRanges({ principal }: Pick<KeysPageProps, "principal">): VNode {
+function OwnRanges({ principal }: Pick<PageProps, "principal">): VNode {
   const ranges = readableRanges({ all: true }, principal).map(rangeText);
   const more = ranges.length > RANGES_SHOWN_MAX
     ? ` and ${ranges.length - RANGES_SHOWN_MAX} more`

@@ -1,11 +1,10 @@
 /** The Leases page. The address holds the open `lease`. */
 import type { ComponentChildren, VNode } from "preact";
-import type { KvorumClient } from "../../client/mod.ts";
 import { keyToText } from "../keys/key_text.ts";
+import type { PageProps } from "../page_props.ts";
 import { readableRanges } from "../session/permitted_ranges.ts";
-import type { Principal } from "../session/session.ts";
 import { usePolledQuery } from "../ui/hooks.ts";
-import { hrefOf, type Route } from "../ui/route.ts";
+import { hrefOf } from "../ui/route.ts";
 import { formatExact } from "../ui/units.ts";
 import { LeasePane } from "./lease_pane.tsx";
 import { type LeaseRow, LEASES_POLL_MS, readLeases, SCANNED_KEYS_MAX } from "./leases.ts";
@@ -13,14 +12,8 @@ import { type LeaseRow, LEASES_POLL_MS, readLeases, SCANNED_KEYS_MAX } from "./l
 /** How many of a lease's keys are named. */
 const KEYS_MAX = 3;
 
-interface LeasesPageProps {
-  readonly client: KvorumClient;
-  readonly principal: Principal;
-  readonly params: Route["params"];
-}
-
 /** The locks with their holders, and the leases with their keys, as far as the user may read them. */
-export function LeasesPage({ client, principal, params }: LeasesPageProps): VNode {
+export function LeasesPage({ client, principal, params }: PageProps): VNode {
   const read = () => readLeases(client, readableRanges({ all: true }, principal));
   const { data, problem, refresh } = usePolledQuery(read, [client, principal], LEASES_POLL_MS);
   const { leases = [], locks = [], leaseCount = 0, isPartial = false } = data ?? {};

@@ -2,10 +2,10 @@
  * Live monitoring for the Overview page. `LiveCluster` polls a `LiveMember` for each member, and
  * the components in this folder show their health, status and metrics.
  */
+import { localMemberList } from "../../client/admin/cluster.ts";
 import type { ReadReplicaStatus } from "../../host/browser/mod.ts";
 import { diagnoseCluster } from "../../client/admin/diagnosis.ts";
 import { type Credentials, KvorumError, type Member, type Problem } from "../../client/mod.ts";
-import { CLUSTER } from "../../proto/cluster.ts";
 import { leaderOf } from "../picture/era.ts";
 import type { ClusterListener } from "../picture/moment.ts";
 import { LiveMember } from "./live_member.ts";
@@ -160,11 +160,7 @@ export class LiveCluster implements AsyncDisposable {
     this.#isListing = true;
     try {
       // Not linearizable, because the list is needed most when there is no quorum.
-      const request = () => ({ linearizable: false });
-      const wait = { deadlineMs: POLL_MS };
-      this.#setMembers(
-        await source.client.call(CLUSTER.MemberList, request, ({ members }) => members, wait),
-      );
+      this.#setMembers(await localMemberList(source.client, { deadlineMs: POLL_MS }));
     } catch (error) {
       // The member has just become unreachable, which its own status request reports.
       if (!(error instanceof KvorumError)) throw error;

@@ -2,6 +2,7 @@
 import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { formatBytes } from "../../base/format_bytes.ts";
+import type { PageProps } from "../page_props.ts";
 import { NotesPanel } from "../picture/notes_panel.tsx";
 import { type Scene, useShown } from "../picture/scene.ts";
 import { Stage } from "../picture/stage.tsx";
@@ -10,7 +11,7 @@ import { formatCount, formatExact, formatMs } from "../ui/units.ts";
 import type { ClusterReport, LiveCluster } from "./live_cluster.ts";
 import { MemberTable } from "./member_table.tsx";
 import { Plots } from "./plots.tsx";
-import { type TabReplica, TabReplicaPanel } from "./tab_replica.tsx";
+import { TabReplicaPanel } from "./tab_replica.tsx";
 
 /** The share of the quota above which its meter changes colour. */
 const QUOTA_WARNING = 0.8;
@@ -22,14 +23,8 @@ export function useReport(cluster: LiveCluster): ClusterReport {
   return report;
 }
 
-interface OverviewPageProps {
-  readonly cluster: LiveCluster;
-  readonly scene: Scene;
-  readonly tab: TabReplica;
-}
-
 /** The state of the cluster, its metrics, and the history of its leaders. */
-export function OverviewPage({ cluster, scene, tab }: OverviewPageProps): VNode {
+export function OverviewPage({ cluster, scene, tab }: PageProps): VNode {
   const report = useReport(cluster);
   const [selected, setSelected] = useState<string | null>(null);
   // With members missing, the picture would show a cluster without a leader.

@@ -6,6 +6,7 @@ import {
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { type Attempt, useAttempt } from "../ui/hooks.ts";
+import { Problem } from "../ui/problem.tsx";
 import type { LiveCluster } from "./live_cluster.ts";
 import { formatCount, formatMs } from "../ui/units.ts";
 import { readableRanges } from "../session/permitted_ranges.ts";
@@ -97,7 +98,7 @@ export function TabReplicaPanel({ tab }: { readonly tab: TabReplica }): VNode {
           The local copy was deleted.
         </p>
       )}
-      {problem !== "" && <p class="news failed" role="alert">{problem}</p>}
+      <Problem text={problem} />
     </section>
   );
 }
@@ -143,7 +144,7 @@ function OwnReplica({ replica, sampleKey, onStop }: OwnReplicaProps): VNode {
         <dd>{isBusy ? "measuring…" : readsPerS === null ? "–" : formatCount(readsPerS)}</dd>
       </dl>
       {reason !== "" && <p class="hint">{reason}</p>}
-      {problem !== "" && <p class="news failed" role="alert">{problem}</p>}
+      <Problem text={problem} />
       <div class="actions">
         <button type="button" disabled={isBusy} onClick={measure}>Measure again</button>
         <button type="button" class="bad" onClick={onStop}>Stop and delete</button>

@@ -1,8 +1,10 @@
 import type { VNode } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import { reportsCondition } from "../../proto/conditions.ts";
+import { submitHandler } from "../ui/forms.ts";
 import { useAttempt } from "../ui/hooks.ts";
 import { OutageNotice } from "../live/health_panel.tsx";
+import { Problem } from "../ui/problem.tsx";
 import type { DashboardSession } from "./session.ts";
 import { storeName } from "./store_address.ts";
 
@@ -17,11 +19,9 @@ export function SignIn({ session, reason }: SignInProps): VNode {
   const { isBusy, problem, attempt } = useAttempt();
   const first = useRef<HTMLInputElement>(null);
   useEffect(() => first.current?.focus(), []);
-  const signIn = (event: SubmitEvent) => {
-    event.preventDefault();
-    const form = new FormData(event.currentTarget as HTMLFormElement);
-    attempt(() => session.signIn(String(form.get("user")), String(form.get("password"))));
-  };
+  const signIn = submitHandler((field) => {
+    attempt(() => session.signIn(field("user"), field("password")));
+  });
   const isWrong = reportsCondition(problem, "wrong password");
   const message = isWrong ? "Incorrect user name or password." : problem || reason;
   return (
@@ -43,7 +43,7 @@ export function SignIn({ session, reason }: SignInProps): VNode {
             {isBusy ? "Signing in…" : "Sign in"}
           </button>
         </form>
-        {message !== "" && <p class="news failed" role="alert">{message}</p>}
+        <Problem text={message} />
       </section>
     </main>
   );

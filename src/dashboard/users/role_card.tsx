@@ -10,6 +10,7 @@ import {
 import { Chip } from "../ui/chip.tsx";
 import { ConfirmButton } from "../ui/confirm_button.tsx";
 import { rangeText } from "../session/permitted_ranges.ts";
+import { submitHandler } from "../ui/forms.ts";
 import { ACCESS_NAMES, PermissionText } from "./permission_text.tsx";
 
 /** An explicit choice, so that an empty field cannot grant access to all keys. */
@@ -34,19 +35,15 @@ export function RoleCard({ role, client, isBusy, onChange }: RoleCardProps): VNo
   const { name, permissions } = role;
   const [kind, setKind] = useState("");
   const roles = new Roles(client);
-  const grant = (event: SubmitEvent) => {
-    event.preventDefault();
-    const form = event.currentTarget as HTMLFormElement;
-    const [access, kind, key] = ["access", "kind", "key"].map((field) =>
-      String(new FormData(form).get(field))
-    );
+  const grant = submitHandler((field, form) => {
+    const [access, kind, key] = ["access", "kind", "key"].map(field);
     onChange(() => roles.grant(name, access as Access, KINDS[kind](key)))
       .then((isDone) => {
         if (!isDone) return;
         form.reset();
         setKind("");
       });
-  };
+  });
   return (
     <li aria-label={`Role ${name}`}>
       <h3>{name}</h3>

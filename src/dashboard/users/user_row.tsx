@@ -3,6 +3,7 @@ import { useState } from "preact/hooks";
 import { type KvorumClient, Users } from "../../client/mod.ts";
 import { Chip } from "../ui/chip.tsx";
 import { ConfirmButton } from "../ui/confirm_button.tsx";
+import { submitHandler } from "../ui/forms.ts";
 
 /** The name of the root user and of its role. Neither can be removed here. */
 const ROOT = "root";
@@ -23,12 +24,10 @@ export function UserRow(props: UserRowProps): VNode {
   const isRoot = name === ROOT;
   const users = new Users(client);
   const others = roleNames.filter((role) => !roles.includes(role));
-  const setPassword = (event: SubmitEvent) => {
-    event.preventDefault();
-    const form = new FormData(event.currentTarget as HTMLFormElement);
-    onChange(() => users.setPassword(name, String(form.get("password"))))
+  const setPassword = submitHandler((field) => {
+    onChange(() => users.setPassword(name, field("password")))
       .then((isDone) => setChanging(!isDone));
-  };
+  });
   return (
     <li>
       <strong>{name}</strong>

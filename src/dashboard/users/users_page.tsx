@@ -4,17 +4,12 @@
  */
 import type { VNode } from "preact";
 import { type KvorumClient, type Permission, Roles, Users } from "../../client/mod.ts";
+import type { PageProps } from "../page_props.ts";
 import { useAttempt, useQuery } from "../ui/hooks.ts";
-import type { DashboardSession, Principal } from "../session/session.ts";
+import { Problem } from "../ui/problem.tsx";
 import { AuthSwitch } from "./auth_switch.tsx";
 import { RoleCard } from "./role_card.tsx";
 import { UserRow } from "./user_row.tsx";
-
-interface UsersPageProps {
-  readonly client: KvorumClient;
-  readonly session: DashboardSession;
-  readonly principal: Principal;
-}
 
 /** All users and roles. */
 interface Table {
@@ -39,7 +34,7 @@ async function readTable(client: KvorumClient): Promise<Table> {
 
 /** The page on which root manages authentication, users and roles. */
 export function UsersPage(
-  { client, session, principal }: UsersPageProps,
+  { client, session, principal }: PageProps,
 ): VNode {
   const { data: table, problem, refresh } = useQuery(() => readTable(client), [client]);
   const { isBusy, problem: failure, attempt } = useAttempt();
@@ -59,7 +54,7 @@ export function UsersPage(
   const roleNames = ["root", ...roles.map(({ name }) => name)];
   return (
     <main class="users">
-      {(failure || problem) !== "" && <p class="news failed" role="alert">{failure || problem}</p>}
+      <Problem text={failure || problem} />
       <AuthSwitch
         client={client}
         session={session}
