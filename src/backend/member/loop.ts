@@ -7,6 +7,7 @@ import type { Ready, Write } from "../../core/raft/ready.ts";
 import type { PeerMessage } from "../../net/peer/peer_message.ts";
 import { ApplyQueue } from "./apply_queue.ts";
 import { CommitNoticeTimer } from "./commit_notices.ts";
+import type { MemberContext } from "./context.ts";
 import { Departure } from "./membership/departure.ts";
 import { MemberError } from "../errors.ts";
 import { Waits } from "../waits.ts";
@@ -139,23 +140,23 @@ export class Loop {
       nowMs: () => clock.nowMs(),
       send: (to, message) => transport.send(to, [message]),
     }, parts.incarnation);
-    const context = {
-      machine,
-      nowMs: () => clock.nowMs(),
-      leads: () => raft.isLeader && this.#applied.term === raft.term && !this.#stopped,
-      proposeAsLeader: (commands: readonly Command[]) => this.#proposeAsLeader(commands),
-      wait: (delayMs: number) => this.wait(delayMs),
-    };
-    this.levels = new Levels({
-      ...context,
+    const context: MemberContext = {
       id: raft.id,
       raft,
+      machine,
       calls: this.calls,
-      levelMax: Math.min(parts.levelMax, options.featureLevel ?? Infinity),
+      slices: parts.slices,
+      nowMs: () => clock.nowMs(),
+      leads: () => raft.isLeader && this.#applied.term === raft.term && !this.#stopped,
+      proposeAsLeader: (commands) => this.#proposeAsLeader(commands),
+      wait: (delayMs) => this.wait(delayMs),
       onEvent,
-    });
-    this.leases = new LeaseKeeper({ ...context, raft }, parts.leaseClock);
-    this.#ownership = new Ownership(storage, context.nowMs, (error) => this.fail(error));
+      fail: (error) => this.fail(error),
+    };
+    const levelMax = Math.min(parts.levelMax, options.featureLevel ?? Infinity);
+    this.levels = new Levels({ ...context, levelMax });
+    this.leases = new LeaseKeeper(context, parts.leaseClock);
+    this.#ownership = new Ownership(storage, context.nowMs, context.fail);
     this.#outbox = new Outbox(
       this.#ownership,
       transport,
@@ -164,23 +165,10 @@ export class Loop {
       clock,
     );
     this.#commitNotices = new CommitNoticeTimer(raft, clock, () => this.schedule());
-    const { slices } = parts;
-    const fail = (error: unknown) => this.fail(error);
-    const maintenanceContext = {
-      ...context,
-      id: raft.id,
-      calls: this.calls,
-      onEvent,
-      slices,
-      fail,
-    };
-    this.maintenance = new Maintenance(maintenanceContext, options.maintenance);
-    const { roster } = parts;
+    this.maintenance = new Maintenance(context, options.maintenance);
     refreshMembersOnUnknownPeer({
       ...context,
-      id: raft.id,
-      roster,
-      calls: this.calls,
+      roster: parts.roster,
       appliedIndex: () => this.#applied.index,
       onRosterChanged: () => this.#updatePeers(),
     });
@@ -188,7 +176,6 @@ export class Loop {
       ...parts,
       ...context,
       forwarding: this.#forwarding,
-      calls: this.calls,
       snapshots: this.#snapshots,
       leases: this.leases,
       onCaughtUp: this.#caughtUp.resolve,

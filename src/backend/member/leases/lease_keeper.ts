@@ -5,16 +5,16 @@
 import type { LeaseTime } from "../../backend.ts";
 import type { LeaseId, MemberId } from "../../../base/ids.ts";
 import { LEASE_CLOCK_MS_MAX } from "../../../base/limits.ts";
-import { type Command, decodeStamp } from "../../../proto/command.ts";
+import { decodeStamp } from "../../../proto/command.ts";
 import { ExpiryQueue } from "../../../core/lease/expiry_queue.ts";
 import { expireLeaseCommand } from "../../../core/state_machine/own_commands.ts";
 import type { Machine } from "../../../core/state_machine/machine.ts";
 import { ByteReader } from "../../../base/byte_reader.ts";
 import { type Entry, EntryKind } from "../../../core/raft/entry.ts";
 import type { Message } from "../../../core/raft/message.ts";
-import type { RaftNode } from "../../../core/raft/node.ts";
 import type { SnapshotMeta } from "../../../core/raft/snapshot.ts";
 import type { LeaseClockMessage, PeerMessage } from "../../../net/peer/peer_message.ts";
+import type { MemberContext } from "../context.ts";
 import { LeaseClock, type Stamp } from "./lease_clock.ts";
 
 /** Leases, and attached keys, to expire per tick: about 10 ms of work, so other writes continue. */
@@ -27,22 +27,12 @@ const EXPIRED_PER_SLOW_TICK = 100;
  */
 const STAMP_INTERVAL_MS = 60_000;
 
-/** What the keeper needs from its member. */
-interface KeeperContext {
-  readonly machine: Machine;
-  readonly raft: RaftNode;
-  nowMs(): number;
-  /** Whether this member leads and has applied an entry of its own term. */
-  leads(): boolean;
-  proposeAsLeader(commands: readonly Command[]): void;
-}
-
 /**
  * Maintains the lease clock. On the leader it also proposes the expiry of due leases, so that every
  * member revokes them at the same log position.
  */
 export class LeaseKeeper {
-  readonly #context: KeeperContext;
+  readonly #context: MemberContext;
   readonly #clock: LeaseClock;
   readonly #queue: ExpiryQueue;
   #isOpen = false;
@@ -50,7 +40,7 @@ export class LeaseKeeper {
   /** The log index of the last proposed batch. */
   #proposedIndex = 0;
 
-  constructor(context: KeeperContext, clock: LeaseClock) {
+  constructor(context: MemberContext, clock: LeaseClock) {
     this.#context = context;
     this.#clock = clock;
     this.#queue = new ExpiryQueue(context.machine.leases);

@@ -1,5 +1,5 @@
 import { ByteReader } from "../../../base/byte_reader.ts";
-import { type SliceScheduler, SlicesTimeoutError } from "../../../base/slice_scheduler.ts";
+import { SlicesTimeoutError } from "../../../base/slice_scheduler.ts";
 import type { MemberId } from "../../../base/ids.ts";
 import { raiseAlarmCommand } from "../../../core/state_machine/own_commands.ts";
 import { MemberError } from "../../errors.ts";
@@ -20,12 +20,6 @@ const CALL = "hash/compaction";
 /** Short, because the peer only looks up a stored hash. */
 const CALL_TIMEOUT_MS = 2_000;
 
-/** What the check needs in addition to {@linkcode CheckContext}. */
-interface CompactionCheckContext extends CheckContext {
-  readonly slices: SliceScheduler;
-  fail(error: unknown): void;
-}
-
 /**
  * Compares the hashes that members compute when they compact. A comparison is cheap, because it
  * hashes nothing. Every member computes the hashes, even if the check is disabled.
@@ -33,13 +27,13 @@ interface CompactionCheckContext extends CheckContext {
  * Ref: etcd server/etcdserver/corrupt.go, CompactHashCheck.
  */
 export class CompactionCheck {
-  readonly #context: CompactionCheckContext;
+  readonly #context: CheckContext;
   #checkedMs: number;
   #isRunning = false;
   /** The newest compaction on which all members agreed. Older ones need no check. */
   #agreedRevision = 0;
 
-  constructor(context: CompactionCheckContext) {
+  constructor(context: CheckContext) {
     this.#context = context;
     this.#checkedMs = context.nowMs();
     context.calls.handleAnywhere(CALL, (body) => {

@@ -2,12 +2,10 @@ import { ByteReader } from "../../../base/byte_reader.ts";
 import { ByteWriter } from "../../../base/byte_writer.ts";
 import type { MemberId } from "../../../base/ids.ts";
 import { raiseAlarmCommand } from "../../../core/state_machine/own_commands.ts";
-import type { Command } from "../../../proto/command.ts";
-import type { Machine } from "../../../core/state_machine/machine.ts";
 import type { MemberRecord } from "../../../core/state_machine/member.ts";
 import { MemberError } from "../../errors.ts";
 import { HASH_STEP_BYTES } from "../../../core/mvcc/hash_kv.ts";
-import type { PeerCalls } from "../peer_calls.ts";
+import type { MemberContext } from "../context.ts";
 import { AlarmType } from "../../../proto/maintenance.ts";
 
 /** The peer call that requests the hash at a revision. */
@@ -32,16 +30,9 @@ export interface HashResponse {
 type Hashes = ReadonlyMap<MemberId, HashResponse>;
 
 /** What the check needs from its member. */
-export interface CheckContext {
-  readonly id: MemberId;
-  readonly machine: Machine;
+export interface CheckContext extends MemberContext {
   /** Interval between checks; 0 disables them. */
   readonly intervalMs: number;
-  nowMs(): number;
-  leads(): boolean;
-  readonly calls: PeerCalls;
-  proposeAsLeader(commands: readonly Command[]): void;
-  wait(delayMs: number): Promise<void>;
 }
 
 /**

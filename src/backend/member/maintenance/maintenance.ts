@@ -3,21 +3,16 @@
  * (`AutoCompaction`) or for space (`QuotaCompaction`), and the checks for diverged members
  * (`HashCheck`, `CompactionCheck`).
  */
-import type { MemberId } from "../../../base/ids.ts";
-import type { SliceScheduler } from "../../../base/slice_scheduler.ts";
 import { compactCommand } from "../../../core/state_machine/own_commands.ts";
-import type { Command } from "../../../proto/command.ts";
 import { hasDatabases } from "../../../core/state_machine/databases/layout.ts";
-import type { Machine } from "../../../core/state_machine/machine.ts";
+import type { MemberContext } from "../context.ts";
 import { AutoCompaction, type CompactionPolicy } from "./auto_compaction.ts";
 import { CompactionCheck } from "./compaction_check.ts";
 import { HashCheck } from "./hash_check.ts";
-import type { PeerCalls } from "../peer_calls.ts";
 import { MachineEvents } from "../machine_events.ts";
 import { type MemoryBudget, MemoryGuard } from "./memory_guard.ts";
 import { Quota } from "./quota.ts";
 import { QuotaCompaction } from "./quota_compaction.ts";
-import type { MemberEvent } from "../../status.ts";
 
 /** Options for the quota and background maintenance. */
 export interface MaintenanceOptions {
@@ -55,21 +50,6 @@ const DEFAULT_MAINTENANCE: MaintenanceOptions = {
  */
 const DATABASE_COMPACTION: CompactionPolicy = { mode: "periodic", retentionMs: 3_600_000 };
 
-/** What maintenance needs from its member. */
-interface MaintenanceContext {
-  readonly id: MemberId;
-  readonly machine: Machine;
-  nowMs(): number;
-  /** Whether this member leads and has applied an entry of its own term. */
-  leads(): boolean;
-  readonly calls: PeerCalls;
-  proposeAsLeader(commands: readonly Command[]): void;
-  wait(delayMs: number): Promise<void>;
-  onEvent(event: MemberEvent): void;
-  readonly slices: SliceScheduler;
-  fail(error: unknown): void;
-}
-
 /** A member's background maintenance: automatic compaction, the quota and corruption checks. */
 export class Maintenance {
   readonly quota: Quota;
@@ -78,12 +58,12 @@ export class Maintenance {
   readonly quotaCompaction: QuotaCompaction | null;
   /** Compares the members' data. */
   readonly hashes: HashCheck;
-  readonly #context: MaintenanceContext;
+  readonly #context: MemberContext;
   readonly #compactions: CompactionCheck;
   #compaction: AutoCompaction | null = null;
   readonly #events: MachineEvents;
 
-  constructor(context: MaintenanceContext, given: Partial<MaintenanceOptions> = {}) {
+  constructor(context: MemberContext, given: Partial<MaintenanceOptions> = {}) {
     const options = { ...DEFAULT_MAINTENANCE, ...given };
     const { machine, onEvent } = context;
     this.#context = context;

@@ -1,9 +1,8 @@
-import { type MemberId, NO_MEMBER } from "../../../base/ids.ts";
-import type { Machine } from "../../../core/state_machine/machine.ts";
+import { NO_MEMBER } from "../../../base/ids.ts";
 import { clearAlarmCommand, compactCommand } from "../../../core/state_machine/own_commands.ts";
 import type { Command } from "../../../proto/command.ts";
 import { AlarmType } from "../../../proto/maintenance.ts";
-import type { MemberEvent } from "../../status.ts";
+import type { MemberContext } from "../context.ts";
 import type { Quota } from "./quota.ts";
 
 /** History is left alone until the store takes this share of its quota. */
@@ -15,15 +14,6 @@ const ALARM_SHARE = 0.5;
 /** The least time between two proposals. One that is lost with its leader is then repeated. */
 const INTERVAL_MS = 1_000;
 
-/** What the compaction needs of its member. */
-interface QuotaCompactionContext {
-  readonly id: MemberId;
-  readonly machine: Machine;
-  nowMs(): number;
-  leads(): boolean;
-  onEvent(event: MemberEvent): void;
-}
-
 /**
  * Keeps history from filling the quota when no retention is configured. The leader compacts the
  * older half of the history as the quota nears. During a NOSPACE alarm it compacts everything, and
@@ -31,7 +21,7 @@ interface QuotaCompactionContext {
  * its quota may be lower than the leader's.
  */
 export class QuotaCompaction {
-  readonly #context: QuotaCompactionContext;
+  readonly #context: MemberContext;
   readonly #quota: Quota;
   #proposedMs = -Infinity;
   #compactRevision: number;
@@ -42,7 +32,7 @@ export class QuotaCompaction {
   /** Null until the member has caught up: an alarm that it replays may be long gone. */
   #propose: ((command: Command) => void) | null = null;
 
-  constructor(context: QuotaCompactionContext, quota: Quota) {
+  constructor(context: MemberContext, quota: Quota) {
     this.#context = context;
     this.#quota = quota;
     this.#compactRevision = context.machine.store.compactRevision;

@@ -1,14 +1,11 @@
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { formatId, type MemberId } from "../../../base/ids.ts";
 import { raiseLevelCommand } from "../../../core/state_machine/own_commands.ts";
-import { type Command, decodeLevel, encodeLevel } from "../../../proto/command.ts";
-import type { Machine } from "../../../core/state_machine/machine.ts";
+import { decodeLevel, encodeLevel } from "../../../proto/command.ts";
 import type { MemberRecord } from "../../../core/state_machine/member.ts";
-import type { RaftNode } from "../../../core/raft/node.ts";
 import { MemberError } from "../../errors.ts";
+import type { MemberContext } from "../context.ts";
 import { isServer } from "../maintenance/hash_check.ts";
-import type { PeerCalls } from "../peer_calls.ts";
-import type { MemberEvent } from "../../status.ts";
 
 /**
  * The peer call that returns a member's highest supported feature level. Releases without levels
@@ -25,20 +22,9 @@ const COMMIT_TIMEOUT_MS = 10_000;
 const POLL_MS = 20;
 
 /** What {@linkcode Levels} needs from its member. */
-interface LevelsContext {
-  readonly id: MemberId;
-  readonly raft: Pick<RaftNode, "isReconfiguring">;
-  readonly machine: Machine;
-  readonly calls: PeerCalls;
+interface LevelsContext extends MemberContext {
   /** The highest feature level that this member confirms. */
   readonly levelMax: number;
-  nowMs(): number;
-  /** Whether this member leads and has applied an entry of its own term. */
-  leads(): boolean;
-  /** Returns whether the commands were appended. */
-  proposeAsLeader(commands: readonly Command[]): boolean;
-  wait(delayMs: number): Promise<void>;
-  onEvent(event: MemberEvent): void;
 }
 
 /**

@@ -2,10 +2,9 @@ import { ByteReader, MalformedBytesError } from "../../../base/byte_reader.ts";
 import { ByteWriter } from "../../../base/byte_writer.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import type { MemberId } from "../../../base/ids.ts";
-import type { Machine } from "../../../core/state_machine/machine.ts";
 import { type MemberRecord, readMember, writeMember } from "../../../core/state_machine/member.ts";
 import { MemberError } from "../../errors.ts";
-import type { PeerCalls } from "../peer_calls.ts";
+import type { MemberContext } from "../context.ts";
 import type { Roster } from "./roster.ts";
 
 const CALL = "members/list";
@@ -15,12 +14,8 @@ const REFRESH_INTERVAL_MS = 1_000;
 const CALL_TIMEOUT_MS = 2_000;
 
 /** What the refresh needs from its member. */
-interface RefreshContext {
-  readonly id: MemberId;
-  readonly machine: Machine;
+interface RefreshContext extends MemberContext {
   readonly roster: Roster;
-  readonly calls: PeerCalls;
-  nowMs(): number;
   /** The index of the last entry that the state machine reflects. */
   appliedIndex(): number;
   /** Called after a response has been merged into the roster. */
