@@ -3,27 +3,8 @@ import { GrpcCode } from "../base/rpc_error.ts";
 import type { Reason } from "../core/state_machine/result.ts";
 import type { MemberErrorReason } from "../backend/errors.ts";
 
-/** Reasons that arise only in the API layer. */
-type EdgeReason =
-  | "canceled"
-  | "deadline exceeded"
-  | "not supported for learner"
-  | "bad member urls"
-  | "wrong downgrade version format"
-  | "invalid downgrade version"
-  | "cannot downgrade"
-  | "authentication failed"
-  | "invalid auth token"
-  | "read too large"
-  | "too many intervals"
-  | "rights changed"
-  | "malformed feed"
-  | "level too low"
-  | "level too low for jobs"
-  | "unknown method";
-
 /** Every reason that can reach a client. */
-export type ApiReason = Reason | MemberErrorReason | EdgeReason;
+export type ApiReason = keyof typeof ERROR_TABLE;
 
 /** A gRPC code, and the text that etcd gives. */
 export type Row = readonly [code: GrpcCode, text: string];
@@ -33,7 +14,7 @@ export type Row = readonly [code: GrpcCode, text: string];
  * protocol. Some have the code Unknown because etcd returns them as plain Go errors. Ref: etcd
  * api/v3rpc/rpctypes/error.go.
  */
-export const ERROR_TABLE: Readonly<Record<ApiReason, Row>> = {
+export const ERROR_TABLE = {
   "key not provided": [GrpcCode.INVALID_ARGUMENT, "etcdserver: key is not provided"],
   "read too large": [
     GrpcCode.RESOURCE_EXHAUSTED,
@@ -168,4 +149,4 @@ export const ERROR_TABLE: Readonly<Record<ApiReason, Row>> = {
     GrpcCode.UNKNOWN,
     "etcdserver: request timed out, leader transfer took too long",
   ],
-};
+} as const satisfies Record<Reason | MemberErrorReason, Row> & Record<string, Row>;

@@ -63,3 +63,8 @@ export function reported(thrown: unknown, operation: string, report: OnInternalE
   }
   return error;
 }
+
+/** The error for a request that breaks a rule of Kvorum's own. */
+export function invalidRequest(problem: string): RpcError {
+  return new RpcError(GrpcCode.INVALID_ARGUMENT, `kvorum: ${problem}`);
+}

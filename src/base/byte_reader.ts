@@ -69,25 +69,6 @@ export class ByteReader {
     throw new MalformedBytesError(`Cannot read a varint at ${this.offset}: it is over 2^53`);
   }
 
-  /** A varint of up to 64 bits, unsigned. */
-  varint64(): bigint {
-    let low = 0;
-    let scale = 1;
-    for (let i = 0; i < 7; i++) {
-      const byte = this.#bytes[this.#take(1)];
-      low += (byte & 0x7f) * scale;
-      if (byte < 0x80) return BigInt(low);
-      scale *= 128;
-    }
-    let value = BigInt(low);
-    for (let shift = 49n; shift < 70n; shift += 7n) {
-      const byte = this.#bytes[this.#take(1)];
-      value |= BigInt(byte & 0x7f) << shift;
-      if (byte < 0x80) return BigInt.asUintN(64, value);
-    }
-    throw new MalformedBytesError(`Cannot read a varint at ${this.offset}: it is over 64 bits`);
-  }
-
   /** `byteCount` bytes, as a view into the input. */
   raw(byteCount: number): Uint8Array {
     const start = this.#take(byteCount);

@@ -77,3 +77,10 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array {
   }
   return new Uint8Array(1);
 }
+
+/** The smallest key after `key`, which is `key` followed by a zero byte. */
+export function keyAfter(key: Uint8Array): Uint8Array {
+  const next = new Uint8Array(key.length + 1);
+  next.set(key);
+  return next;
+}

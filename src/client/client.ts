@@ -1,3 +1,4 @@
+import { keyAfter } from "../base/bytes.ts";
 import type { Clock } from "../base/clock.ts";
 import { PageSizes } from "../base/page_sizes.ts";
 import type { Prng } from "../base/prng.ts";
@@ -314,9 +315,7 @@ export class KvorumClient implements AsyncDisposable {
       left -= page.kvs.length;
       request.revision ||= page.revision;
       // The next page starts at the last key followed by a zero byte.
-      const { key } = page.kvs[page.kvs.length - 1];
-      request.key = new Uint8Array(key.length + 1);
-      request.key.set(key);
+      request.key = keyAfter(page.kvs[page.kvs.length - 1].key);
     }
   }
 

@@ -1,4 +1,8 @@
 /** Base64, for bytes in JSON. Uses the engine's native conversion where available. */
+import { latin1 } from "../base/bytes.ts";
+
+// Every runtime has it, although ECMAScript does not define it.
+declare function btoa(text: string): string;
 
 const LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 const URL_SAFE = /[-_]/;
@@ -49,17 +53,7 @@ export function decodeBase64(text: string): Uint8Array | undefined {
 
 /** The fallback of {@linkcode encodeBase64}. */
 export function encodeBase64Portably(bytes: Uint8Array): string {
-  let text = "";
-  let i = 0;
-  for (; i + 2 < bytes.length; i += 3) {
-    const bits = bytes[i] << 16 | bytes[i + 1] << 8 | bytes[i + 2];
-    text += LETTERS[bits >> 18] + LETTERS[bits >> 12 & 63] + LETTERS[bits >> 6 & 63] +
-      LETTERS[bits & 63];
-  }
-  if (i === bytes.length) return text;
-  const bits = bytes[i] << 16 | (i + 1 < bytes.length ? bytes[i + 1] << 8 : 0);
-  const third = i + 1 < bytes.length ? LETTERS[bits >> 6 & 63] : "=";
-  return text + LETTERS[bits >> 18] + LETTERS[bits >> 12 & 63] + third + "=";
+  return btoa(latin1(bytes));
 }
 
 /** The fallback of {@linkcode decodeBase64}. */

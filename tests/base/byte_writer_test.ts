@@ -2,6 +2,7 @@ import { assertEquals } from "@std/assert";
 import * as fc from "fast-check";
 import { ByteReader } from "../../src/base/byte_reader.ts";
 import { ByteWriter } from "../../src/base/byte_writer.ts";
+import { WireReader } from "../../src/proto/wire_reader.ts";
 
 Deno.test("ByteWriter.endPart() writes a length prefix for a part of any size", () => {
   for (const size of [0, 1, 0x7f, 0x80, 0x3fff, 0x4000, 0x20_0000]) {
@@ -25,8 +26,8 @@ Deno.test("ByteWriter.varint64() round-trips positive and negative values", () =
   fc.assert(fc.property(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 64n - 1n }), (value) => {
     const writer = new ByteWriter(1);
     writer.varint64(value);
-    const reader = new ByteReader(writer.view());
-    assertEquals(reader.varint64(), BigInt.asUintN(64, value));
-    assertEquals(reader.remaining, 0);
+    const reader = new WireReader(writer.view());
+    assertEquals(reader.uint64Id(), BigInt.asUintN(64, value));
+    assertEquals(reader.hasMore, false);
   }));
 });

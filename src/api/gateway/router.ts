@@ -1,5 +1,4 @@
 /** etcd's JSON gateway. `Router` maps a path to a call; `shapes.ts` and `sse.ts` serve it. */
-import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
 import { Login } from "../../proto/login.ts";
 import { AUTHENTICATE } from "../../proto/multiplex/numbers.ts";
 import {
@@ -11,7 +10,7 @@ import { queryOf } from "../request_url.ts";
 import { WATCH } from "../../proto/watch.ts";
 import type { CallContext } from "../call_context.ts";
 import type { Served } from "../contract.ts";
-import { reported } from "../errors.ts";
+import { invalidRequest, reported } from "../errors.ts";
 import type { Credentials } from "../auth/logins.ts";
 import { directCertificateName } from "../auth/client_certificate.ts";
 import { remoteOf } from "../../base/remote.ts";
@@ -109,13 +108,9 @@ function contextOf(request: Request, caller: number): CallContext {
   const text = headers.get(REQUEST_IDENTITY_HEADER);
   if (text === null) return context;
   const requestIdentity = parseRequestIdentity(text);
-  if (requestIdentity === null) throw malformed(REQUEST_IDENTITY_HEADER);
+  if (requestIdentity === null) throw invalidRequest(`malformed ${REQUEST_IDENTITY_HEADER}`);
   const age = request.url.includes("?") ? queryOf(request.url).get(REQUEST_AGE_PARAMETER) : null;
   if (age === null) return { ...context, requestIdentity };
-  if (!/^\d{1,15}$/.test(age)) throw malformed(REQUEST_AGE_PARAMETER);
+  if (!/^\d{1,15}$/.test(age)) throw invalidRequest(`malformed ${REQUEST_AGE_PARAMETER}`);
   return { ...context, requestIdentity: { ...requestIdentity, ageMs: Number(age) } };
-}
-
-function malformed(name: string): RpcError {
-  return new RpcError(GrpcCode.INVALID_ARGUMENT, `kvorum: malformed ${name}`);
 }

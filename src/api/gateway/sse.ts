@@ -31,7 +31,7 @@ import {
   WatchRequest,
   WatchResponse,
 } from "../../proto/watch.ts";
-import { reported, rpcError } from "../errors.ts";
+import { invalidRequest, reported, rpcError } from "../errors.ts";
 import { queryOf } from "../request_url.ts";
 import type { BidiStream } from "../contract.ts";
 import type { HttpServiceSet } from "../served_api.ts";
@@ -162,7 +162,7 @@ function toCreateRequest(request: Request): WatchCreateRequest {
   const prefix = query.get("prefix");
   const key = query.get("key");
   if ((prefix === null) === (key === null)) {
-    throw invalid("a watch needs either a key or a prefix");
+    throw invalidRequest("a watch needs either a key or a prefix");
   }
   const lastSeen = request.headers.get("last-event-id");
   return create(WatchCreateRequest, {
@@ -184,11 +184,11 @@ function prefixRange(prefix: Uint8Array): { key: Uint8Array; rangeEnd: Uint8Arra
 
 function byteParser(encoding: string | null): (text: string) => Uint8Array {
   if (encoding === null) return (text) => new TextEncoder().encode(text);
-  if (encoding !== "base64") throw invalid(`encoding must be base64 or omitted`);
+  if (encoding !== "base64") throw invalidRequest(`encoding must be base64 or omitted`);
   return (text) => {
     // An unescaped "+" in a query arrives as a space.
     const bytes = decodeBase64(text.replaceAll(" ", "+").replaceAll("-", "+").replaceAll("_", "/"));
-    if (bytes === undefined) throw invalid("illegal base64 data in the query");
+    if (bytes === undefined) throw invalidRequest("illegal base64 data in the query");
     return bytes;
   };
 }
@@ -196,16 +196,12 @@ function byteParser(encoding: string | null): (text: string) => Uint8Array {
 function wholeNumber(name: string, text: string): number {
   const number = Number(text);
   if (!/^\d+$/.test(text) || !Number.isSafeInteger(number + 1)) {
-    throw invalid(`${name} must be a revision`);
+    throw invalidRequest(`${name} must be a revision`);
   }
   return number;
 }
 
 function filterOf(name: string): number {
   if (name === "NOPUT" || name === "NODELETE") return WatchFilter[name];
-  throw invalid("filters must be NOPUT or NODELETE");
-}
-
-function invalid(message: string): RpcError {
-  return new RpcError(GrpcCode.INVALID_ARGUMENT, `kvorum: ${message}`);
+  throw invalidRequest("filters must be NOPUT or NODELETE");
 }

@@ -5,13 +5,12 @@
 import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
 import type { GrpcHandler, GrpcStreamCall } from "../../net/http2/grpc/handler.ts";
 import type { Served } from "../contract.ts";
-import type { OnInternalError } from "../errors.ts";
+import { type OnInternalError, reported } from "../errors.ts";
 import { GrpcMetrics, type MethodMeter } from "../metrics/grpc_metrics.ts";
 import { Metrics } from "../metrics/metric.ts";
 import type { ServedApi } from "../served_api.ts";
 import {
   endOf,
-  errorOf,
   serveBidiStream,
   serveServerStream,
   serveUnaryStream,
@@ -109,7 +108,7 @@ function streamHandler(
       } catch (thrown) {
         // A cancelled call cannot send a status.
         if (call.cancelled !== null) return meter.ended(endOf(call));
-        const error = errorOf(thrown, call, onInternalError);
+        const error = reported(thrown, call.path, onInternalError);
         meter.ended(error.code);
         throw error;
       }

@@ -77,15 +77,6 @@ export const decodeRequest = requestDecoder(
   "grpc: error unmarshalling request",
 );
 
-/** Converts what a service threw into the call's error, and reports it if it was unexpected. */
-export function errorOf(
-  thrown: unknown,
-  call: GrpcCall,
-  onInternalError: OnInternalError,
-): RpcError {
-  return reported(thrown, call.path, onInternalError);
-}
-
 /** The code to record for a call. A cancellation takes precedence over the handler's result. */
 export function endOf(call: GrpcCall, code: GrpcCode = GrpcCode.OK): GrpcCode {
   return call.cancelled === null ? code : call.cancelled.code;
@@ -307,7 +298,7 @@ export function unaryHandler(
         meter.ended(endOf(call));
         return encoded;
       } catch (thrown) {
-        const error = errorOf(thrown, call, onInternalError);
+        const error = reported(thrown, call.path, onInternalError);
         meter.ended(endOf(call, error.code));
         throw error;
       }

@@ -47,7 +47,7 @@ import {
 } from "../../proto/kv.ts";
 import type { Done, Empty } from "../../proto/rpc.ts";
 import type { CallContext } from "../call_context.ts";
-import { rpcError } from "../errors.ts";
+import { invalidRequest, rpcError } from "../errors.ts";
 import type { Guarded } from "../contract.ts";
 import { secretHash, tokenText } from "../kv_connect/database_access.ts";
 import { DatabaseSizes } from "../kv_connect/database_sizes.ts";
@@ -108,7 +108,7 @@ export class DatabaseService {
     context: CallContext,
   ): Promise<DatabaseTokenResponse> {
     checkName(name);
-    if (quotaBytes < 0) throw invalid("a quota must not be negative");
+    if (quotaBytes < 0) throw invalidRequest("a quota must not be negative");
     // Clean up first: if this fails, nothing was created and no token is lost.
     await this.#deleteDropped(context);
     const { token, text } = this.#generateToken(false, 0);
@@ -163,7 +163,7 @@ export class DatabaseService {
     { name, readOnly, ttlSeconds }: DatabaseTokenAddRequest,
     context: CallContext,
   ): Promise<DatabaseTokenResponse> {
-    if (ttlSeconds < 0) throw invalid("a token's TTL must not be negative");
+    if (ttlSeconds < 0) throw invalidRequest("a token's TTL must not be negative");
     const { record, modRevision } = await this.#read(name, context);
     const nowMs = this.#backend.clock.wallMs();
     const { token, text } = this.#generateToken(
@@ -174,7 +174,7 @@ export class DatabaseService {
       expiresAtMs === 0 || expiresAtMs > nowMs
     );
     if (unexpired.length >= TOKENS_MAX) {
-      throw invalid(`"${name}" has ${TOKENS_MAX} tokens: remove some`);
+      throw invalidRequest(`"${name}" has ${TOKENS_MAX} tokens: remove some`);
     }
     const tokens = [...unexpired, token];
     const done = await this.#replace(name, modRevision, { ...record, tokens }, context);
@@ -199,7 +199,7 @@ export class DatabaseService {
 
   /** Makes later versionstamps exceed a version. The versionstamps of existing entries rise too. */
   async advance({ name, version }: DatabaseAdvanceRequest, context: CallContext): Promise<Done> {
-    if (version >= 2n ** 63n) throw invalid("a version must be below 2^63");
+    if (version >= 2n ** 63n) throw invalidRequest("a version must be below 2^63");
     const { record, modRevision } = await this.#read(name, context);
     const { level, store } = this.#backend.machine;
     if (level < COUNTERS_LEVEL) throw rpcError("level too low");
@@ -315,14 +315,10 @@ export class DatabaseService {
 
 function checkName(name: string): void {
   if (!DATABASE_NAME.test(name)) {
-    throw invalid(
+    throw invalidRequest(
       `a database name must have 1 to 64 letters, digits, "-", "_" or ".", got "${name}"`,
     );
   }
-}
-
-function invalid(why: string): RpcError {
-  return new RpcError(GrpcCode.INVALID_ARGUMENT, `kvorum: ${why}`);
 }
 
 function concurrentChange(name: string): RpcError {

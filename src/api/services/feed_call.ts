@@ -13,6 +13,7 @@ import { EVERY_KEY, KeySet } from "../../core/mvcc/key_set.ts";
 import type { FeedOpenRequest, FeedRequest, FeedResponse, KeySpan } from "../../proto/feed.ts";
 import type { ResponseHeader } from "../../proto/header.ts";
 import type { History } from "../../proto/history.ts";
+import { BaseStream } from "../base_stream.ts";
 import type { CallContext } from "../call_context.ts";
 import type { BidiStream } from "../contract.ts";
 import { type ApiReason, limitError, rpcError, toRpcError } from "../errors.ts";
@@ -53,7 +54,8 @@ export interface FeedHost {
 }
 
 /** The feed of one read replica. The protocol pulls responses; none is queued here. */
-export class FeedCall implements BidiStream<FeedRequest, FeedResponse> {
+export class FeedCall extends BaseStream implements BidiStream<FeedRequest, FeedResponse> {
+  /** Never full: only the latest confirmation request is kept. */
   readonly full = false;
   readonly #host: FeedHost;
   readonly #context: CallContext;
@@ -71,11 +73,9 @@ export class FeedCall implements BidiStream<FeedRequest, FeedResponse> {
   #next: FeedResponse | null = null;
   /** The latest confirmation request that arrived before the feed was open. */
   #earlyId = 0;
-  #wake: (() => void) | null = null;
-  #ended = false;
-  #failure: RpcError | null = null;
 
   constructor(host: FeedHost, context: CallContext) {
+    super();
     this.#host = host;
     this.#context = context;
   }
@@ -84,17 +84,9 @@ export class FeedCall implements BidiStream<FeedRequest, FeedResponse> {
     return this.#context.requireLeader;
   }
 
-  get ended(): boolean {
-    return this.#ended;
-  }
-
-  get failure(): RpcError | null {
-    return this.#failure;
-  }
-
   /** Handles a request from the read replica. */
   send({ openRequest, confirmRequest }: FeedRequest): void {
-    if (this.#ended) return;
+    if (this.ended) return;
     const isFirst = this.#selected === null;
     if (isFirst && openRequest !== undefined) this.#open(openRequest);
     else if (isFirst || confirmRequest === undefined) this.end(rpcError("malformed feed"));
@@ -119,7 +111,7 @@ export class FeedCall implements BidiStream<FeedRequest, FeedResponse> {
       } catch (error) {
         return this.end(toRpcError(error));
       }
-      if (this.#ended) return;
+      if (this.ended) return;
       keys = this.#readable();
     }
     if (typeof keys === "string") return this.end(rpcError(keys));
@@ -177,7 +169,7 @@ export class FeedCall implements BidiStream<FeedRequest, FeedResponse> {
 
   /** Confirms that the store has every write acknowledged before request `id`. */
   confirm(id: number): void {
-    if (!this.#ended) this.#cursor?.confirm(id);
+    if (!this.ended) this.#cursor?.confirm(id);
   }
 
   /** Ends the feed if its readable keys have changed. */
@@ -195,7 +187,7 @@ export class FeedCall implements BidiStream<FeedRequest, FeedResponse> {
     const { rightsVersion, slices } = this.#host.source;
     // Safety: every response is authorized by the current rights.
     if (rightsVersion !== this.#rightsVersion) this.#recheckRights();
-    if (this.#ended) return null;
+    if (this.ended) return null;
     const next = this.#next;
     this.#next = null;
     return next ?? this.#read(cursor, slices.spare);
@@ -210,46 +202,29 @@ export class FeedCall implements BidiStream<FeedRequest, FeedResponse> {
 
   /** Resolves when `take` may return a response, or the feed has ended. */
   readable(): Promise<void> {
-    if (this.#ended || this.#next !== null) return Promise.resolve();
+    if (this.ended || this.#next !== null) return Promise.resolve();
     if (this.#cursor?.isBehind) return this.#readHistory(this.#cursor);
-    return new Promise((resolve) => this.#wake = resolve);
+    return new Promise((resolve) => this.wake = resolve);
   }
 
   /** Reads missed history in slices, until there is a response or the cursor has caught up. */
   async #readHistory(cursor: FeedCursor): Promise<void> {
     try {
       await this.#host.source.slices.finish((budget) => {
-        if (!this.#ended) this.#next = this.#read(cursor, budget);
-        return this.#ended || this.#next !== null || !cursor.isBehind || null;
+        if (!this.ended) this.#next = this.#read(cursor, budget);
+        return this.ended || this.#next !== null || !cursor.isBehind || null;
       });
     } catch (error) {
       this.end(toRpcError(error));
     }
   }
 
-  /** A feed is never full: only its latest confirmation request is kept. */
-  drained(): Promise<void> {
-    return Promise.resolve();
-  }
-
-  /** Ends the feed, with an error if the server is ending it. */
-  end(failure: RpcError | null = null): void {
-    if (this.#ended) return;
-    this.#ended = true;
-    this.#failure = failure;
+  release(failure: RpcError | null): void {
     this.#next = null;
     this.#auditOpen(failure ?? rpcError("canceled"));
     this.#cursor?.close();
     this.#host.selectedBytes -= this.#selectedBytes;
     this.#host.forget(this);
-    this.wakeUp();
-  }
-
-  /** Resolves a pending `readable`. */
-  wakeUp(): void {
-    const wake = this.#wake;
-    this.#wake = null;
-    wake?.();
   }
 }
 

@@ -1,7 +1,7 @@
 /** Splits a range response into the messages of RangeStream. */
+import { keyAfter } from "../../base/bytes.ts";
 import { PageSizes } from "../../base/page_sizes.ts";
 import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
-import { keyAfter } from "../../core/mvcc/key_interval.ts";
 import {
   type RangeRequest,
   type RangeResponse,

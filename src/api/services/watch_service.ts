@@ -12,6 +12,7 @@ import type { WatchResponse as HubResponse } from "../../core/mvcc/watch/watcher
 import type { WatchStream } from "../../core/mvcc/watch/watch_stream.ts";
 import { WATCH, WatchCreateRequest, WatchRequest, type WatchResponse } from "../../proto/watch.ts";
 import type { Auditor } from "../audit.ts";
+import { BaseStream } from "../base_stream.ts";
 import { limitError, rpcError } from "../errors.ts";
 import type { Backend } from "../../backend/backend.ts";
 import { responseHeader } from "./header.ts";
@@ -143,7 +144,7 @@ const LEADER_MISSED_MAX = 3;
  * responses with `take` and `readable`. Responses that are not pulled stay in the hub's bounded
  * queue, and a slow client falls back to reading history.
  */
-export class WatchCall implements BidiStream<WatchRequest, WatchResponse> {
+export class WatchCall extends BaseStream implements BidiStream<WatchRequest, WatchResponse> {
   /** Identifies the watched history to clients that request it. */
   history: (() => History) | null = null;
   #wantsHistory = false;
@@ -153,13 +154,10 @@ export class WatchCall implements BidiStream<WatchRequest, WatchResponse> {
   readonly #stream: WatchStream;
   /** The remaining fragments of a response. */
   #pieces: WatchResponse[] = [];
-  #wake: (() => void) | null = null;
   #onDrained: (() => void) | null = null;
   #progressTimer: Stoppable | null = null;
   #leaderTimer: Stoppable | null = null;
   #isLeaving = false;
-  #ended = false;
-  #failure: RpcError | null = null;
   readonly #context: CallContext;
   readonly #auditor: Auditor | null;
   /** The auth version at which all watches of this stream were last authorized. */
@@ -177,24 +175,15 @@ export class WatchCall implements BidiStream<WatchRequest, WatchResponse> {
     onEnd: () => void,
     auditor: Auditor | null = null,
   ) {
+    super();
     this.#context = context;
     this.#auditor = auditor;
     this.#checkedVersion = backend.machine.auth.version;
     this.#backend = backend;
     this.#progressIntervalMs = progressIntervalMs;
     this.#onEnd = onEnd;
-    this.#stream = backend.machine.watches.openStream(() => this.#wakeUp());
+    this.#stream = backend.machine.watches.openStream(() => this.wakeUp());
     if (context.requireLeader) this.#watchLeader();
-  }
-
-  /** Whether the stream has ended. */
-  get ended(): boolean {
-    return this.#ended;
-  }
-
-  /** The error with which the server ended the stream, or null. */
-  get failure(): RpcError | null {
-    return this.#failure;
   }
 
   /** Backpressure: whether the protocol should stop reading requests until responses are taken. */
@@ -204,7 +193,7 @@ export class WatchCall implements BidiStream<WatchRequest, WatchResponse> {
 
   /** Handles a request from the client. */
   send(request: WatchRequest): void {
-    if (this.#ended) return;
+    if (this.ended) return;
     const { createRequest, cancelRequest, progressRequest } = request;
     if (createRequest !== undefined) {
       const limit = this.#stream.watcherCount >= WATCHES_PER_STREAM_MAX
@@ -249,7 +238,7 @@ export class WatchCall implements BidiStream<WatchRequest, WatchResponse> {
 
   /** Wakes the reader after a change of users or roles, so that `take` rechecks the watches. */
   onRightsChanged(): void {
-    this.#wakeUp();
+    this.wakeUp();
   }
 
   /** Cancels the watches that are no longer allowed, and drops their queued responses. */
@@ -269,7 +258,7 @@ export class WatchCall implements BidiStream<WatchRequest, WatchResponse> {
   take(): WatchResponse | null {
     // Safety: every response is authorized by the current rights.
     if (this.#checkedVersion !== this.#backend.machine.auth.version) this.#recheckRights();
-    if (this.#ended) return null;
+    if (this.ended) return null;
     const piece = this.#pieces.shift();
     if (piece !== undefined) return piece;
     const taken = this.#stream.take();
@@ -287,17 +276,17 @@ export class WatchCall implements BidiStream<WatchRequest, WatchResponse> {
 
   /** Resolves when `take` may return a response, or the stream has ended. */
   readable(): Promise<void> {
-    if (this.#ended || this.#pieces.length > 0) return Promise.resolve();
+    if (this.ended || this.#pieces.length > 0) return Promise.resolve();
     return new Promise((resolve) => {
-      this.#wake = resolve;
+      this.wake = resolve;
       // History without matches is scanned in steps; yield to other work between them.
-      if (this.#stream.ready) this.#backend.clock.after(0, () => this.#wakeUp());
+      if (this.#stream.ready) this.#backend.clock.after(0, () => this.wakeUp());
     });
   }
 
   /** Resolves when the stream is no longer {@linkcode WatchCall.full}, or has ended. */
-  drained(): Promise<void> {
-    if (this.#ended || !this.full) return Promise.resolve();
+  override drained(): Promise<void> {
+    if (this.ended || !this.full) return Promise.resolve();
     return new Promise((resolve) => this.#onDrained = resolve);
   }
 
@@ -308,26 +297,15 @@ export class WatchCall implements BidiStream<WatchRequest, WatchResponse> {
   leave(): void {
     this.#isLeaving = true;
     this.#stream.requestProgress();
-    this.#wakeUp();
+    this.wakeUp();
   }
 
-  /** Ends the stream and its watches, with an error if the server is ending it. */
-  end(failure: RpcError | null = null): void {
-    if (this.#ended) return;
-    this.#ended = true;
-    this.#failure = failure;
+  release(): void {
     this.#progressTimer?.stop();
     this.#leaderTimer?.stop();
     this.#stream.close();
     this.#onEnd();
     this.#noteDrained();
-    this.#wakeUp();
-  }
-
-  #wakeUp(): void {
-    const wake = this.#wake;
-    this.#wake = null;
-    wake?.();
   }
 
   #noteDrained(): void {

@@ -1,3 +1,4 @@
+import { keyAfter } from "../../base/bytes.ts";
 import { messageOf } from "../../base/error_message.ts";
 import { toHex } from "../../base/hex.ts";
 import { type DatabaseReadResponse, DATABASES } from "../../proto/database.ts";
@@ -97,9 +98,7 @@ export class Database {
 
 /** The range that holds one key. */
 export function rangeOfKey(start: Uint8Array): ReadRange {
-  const end = new Uint8Array(start.length + 1);
-  end.set(start);
-  return { start, end, limit: 1, reverse: false };
+  return { start, end: keyAfter(start), limit: 1, reverse: false };
 }
 
 /** @throws {TypeError} if the key or the value cannot be decoded */

@@ -1,4 +1,5 @@
 import type { Clock } from "../../base/clock.ts";
+import { type ClockReading, msSince, readClocks } from "../../base/clock_reading.ts";
 
 /**
  * Measures the time since a write was first sent. A server that may have forgotten a write of that
@@ -7,7 +8,7 @@ import type { Clock } from "../../base/clock.ts";
 export class WriteAge {
   readonly #clock: Clock;
   readonly #earlierMs: number;
-  #first: { readonly nowMs: number; readonly wallMs: number } | null = null;
+  #first: ClockReading | null = null;
 
   /** @param earlierMs The age of a relayed retry when it arrived. */
   constructor(clock: Clock, earlierMs = 0) {
@@ -18,12 +19,10 @@ export class WriteAge {
 
   /** Call it for each attempt. Returns zero for the first, and a positive integer for a retry. */
   nextAttemptMs(): number {
-    const first = this.#first;
-    const now = { nowMs: this.#clock.nowMs(), wallMs: this.#clock.wallMs() };
-    this.#first ??= now;
-    if (first === null) return 0;
-    // The monotonic clock may stand still while the device sleeps.
-    const elapsedMs = Math.max(1, now.nowMs - first.nowMs, now.wallMs - first.wallMs);
-    return Math.ceil(this.#earlierMs + elapsedMs);
+    if (this.#first !== null) {
+      return Math.ceil(this.#earlierMs + Math.max(1, msSince(this.#first, this.#clock)));
+    }
+    this.#first = readClocks(this.#clock);
+    return 0;
   }
 }

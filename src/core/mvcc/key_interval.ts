@@ -1,4 +1,4 @@
-import { compareBytes } from "../../base/bytes.ts";
+import { compareBytes, keyAfter } from "../../base/bytes.ts";
 
 /** Whether a range end is empty, which selects a single key. */
 export function isSingleKey(rangeEnd: Uint8Array): boolean {
@@ -28,11 +28,4 @@ export function keyInterval(key: Uint8Array, rangeEnd: Uint8Array): KeyInterval 
   if (isFromKey(rangeEnd)) return { start: key, end: null };
   if (compareBytes(key, rangeEnd) >= 0) return null;
   return { start: key, end: rangeEnd };
-}
-
-/** The smallest key after `key`, which is `key` followed by a zero byte. */
-export function keyAfter(key: Uint8Array): Uint8Array {
-  const next = new Uint8Array(key.length + 1);
-  next.set(key);
-  return next;
 }

@@ -1,5 +1,5 @@
-import { compareBytes } from "../../base/bytes.ts";
-import { isFromKey, isSingleKey, keyAfter, type KeyInterval, keyInterval } from "./key_interval.ts";
+import { compareBytes, keyAfter } from "../../base/bytes.ts";
+import { isFromKey, isSingleKey, type KeyInterval, keyInterval } from "./key_interval.ts";
 
 /** A key range in request form. */
 interface Span {

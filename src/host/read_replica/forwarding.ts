@@ -1,4 +1,5 @@
 /** Forwards unary calls and streams from a read replica to the cluster. */
+import { BaseStream } from "../../api/base_stream.ts";
 import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
 import type { CallContext } from "../../api/call_context.ts";
 import type { BidiStream } from "../../api/contract.ts";
@@ -66,7 +67,8 @@ export async function* forwardServerStream(
 }
 
 /** A bidirectional stream between a read replica's client and the cluster. */
-export class ForwardedStream<Q extends object, A extends object> implements BidiStream<Q, A> {
+export class ForwardedStream<Q extends object, A extends object> extends BaseStream
+  implements BidiStream<Q, A> {
   /** Never full: the connection to the cluster bounds the queued requests. */
   readonly full = false;
   readonly #transport: ClientTransport;
@@ -75,26 +77,16 @@ export class ForwardedStream<Q extends object, A extends object> implements Bidi
   #stream: ClientStream<A, Q> | null = null;
   #next: A | null = null;
   #isPulling = false;
-  #wake: (() => void) | null = null;
-  #isEnded = false;
-  #failure: RpcError | null = null;
 
   constructor(transport: ClientTransport, rpc: Rpc<Q, A>, relayed?: RelayedCall) {
+    super();
     this.#transport = transport;
     this.#rpc = rpc;
     this.#relayed = relayed;
   }
 
-  get ended(): boolean {
-    return this.#isEnded;
-  }
-
-  get failure(): RpcError | null {
-    return this.#failure;
-  }
-
   send(request: Q): void {
-    if (this.#isEnded) return;
+    if (this.ended) return;
     if (this.#stream === null) {
       this.#stream = this.#transport.open(this.#rpc, request, this.#relayed);
     } else this.#stream.send(request);
@@ -109,40 +101,27 @@ export class ForwardedStream<Q extends object, A extends object> implements Bidi
   }
 
   readable(): Promise<void> {
-    if (this.#isEnded || this.#next !== null) return Promise.resolve();
-    return new Promise((resolve) => this.#wake = resolve);
+    if (this.ended || this.#next !== null) return Promise.resolve();
+    return new Promise((resolve) => this.wake = resolve);
   }
 
-  drained(): Promise<void> {
-    return Promise.resolve();
-  }
-
-  end(failure: RpcError | null = null): void {
-    if (this.#isEnded) return;
-    this.#isEnded = true;
-    this.#failure = failure;
+  release(): void {
     this.#next = null;
     this.#stream?.cancel();
-    this.#wakeUp();
   }
 
   /** Fetches the next response. Never rejects: a failure ends the stream. */
   async #pull(): Promise<void> {
-    if (this.#isPulling || this.#isEnded || this.#next !== null || this.#stream === null) return;
+    if (this.#isPulling || this.ended || this.#next !== null || this.#stream === null) return;
     this.#isPulling = true;
     try {
       const next = await this.#stream.next();
       if (next === null) this.end();
-      else if (!this.#isEnded) this.#next = next;
+      else if (!this.ended) this.#next = next;
     } catch (error) {
       this.end(toRpcError(toForwardedError(error)));
     }
     this.#isPulling = false;
-    this.#wakeUp();
-  }
-
-  #wakeUp(): void {
-    this.#wake?.();
-    this.#wake = null;
+    this.wakeUp();
   }
 }

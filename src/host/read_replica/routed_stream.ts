@@ -1,24 +1,23 @@
+import { BaseStream } from "../../api/base_stream.ts";
 import type { BidiStream } from "../../api/contract.ts";
 import type { RpcError } from "../../base/rpc_error.ts";
 
 /** A bidirectional stream that picks its implementation from its first request. */
-export class RoutedStream<Q, A> implements BidiStream<Q, A> {
+export class RoutedStream<Q, A> extends BaseStream implements BidiStream<Q, A> {
   readonly #choose: (first: Q) => BidiStream<Q, A>;
   #chosen: BidiStream<Q, A> | null = null;
-  #onChosen: (() => void) | null = null;
-  #isEnded = false;
-  #failure: RpcError | null = null;
 
   constructor(choose: (first: Q) => BidiStream<Q, A>) {
+    super();
     this.#choose = choose;
   }
 
-  get ended(): boolean {
-    return this.#isEnded || this.#chosen?.ended === true;
+  override get ended(): boolean {
+    return super.ended || this.#chosen?.ended === true;
   }
 
-  get failure(): RpcError | null {
-    return this.#failure ?? this.#chosen?.failure ?? null;
+  override get failure(): RpcError | null {
+    return super.failure ?? this.#chosen?.failure ?? null;
   }
 
   get full(): boolean {
@@ -30,7 +29,7 @@ export class RoutedStream<Q, A> implements BidiStream<Q, A> {
     if (this.ended) return;
     this.#chosen ??= this.#choose(request);
     this.#chosen.send(request);
-    this.#wakeReader();
+    this.wakeUp();
   }
 
   take(): A | null {
@@ -39,24 +38,15 @@ export class RoutedStream<Q, A> implements BidiStream<Q, A> {
 
   async readable(): Promise<void> {
     if (this.ended) return;
-    if (this.#chosen === null) await new Promise<void>((resolve) => this.#onChosen = resolve);
+    if (this.#chosen === null) await new Promise<void>((resolve) => this.wake = resolve);
     else await this.#chosen.readable();
   }
 
-  async drained(): Promise<void> {
+  override async drained(): Promise<void> {
     await this.#chosen?.drained();
   }
 
-  end(failure: RpcError | null = null): void {
-    if (this.#isEnded) return;
-    this.#isEnded = true;
-    this.#failure = failure;
+  release(failure: RpcError | null): void {
     this.#chosen?.end(failure);
-    this.#wakeReader();
-  }
-
-  #wakeReader(): void {
-    this.#onChosen?.();
-    this.#onChosen = null;
   }
 }

@@ -1,3 +1,4 @@
+import { BaseStream } from "../../api/base_stream.ts";
 import type { BidiStream } from "../../api/contract.ts";
 import type { RpcError } from "../../base/rpc_error.ts";
 import type { WatchRequest, WatchResponse } from "../../proto/watch.ts";
@@ -19,27 +20,25 @@ export interface WatchSides {
  * One client's watch stream on a read replica. The copy serves watches of replicated keys; the
  * cluster serves all others, including those that start before the copy's history.
  */
-export class SplitWatch implements Watches {
+export class SplitWatch extends BaseStream implements Watches {
   readonly #sides: WatchSides;
   #local: Watches | null = null;
   #remote: Watches | null = null;
   #nextRemoteId = FIRST_REMOTE_ID;
   /** The first side's response to a progress request, held until the other side responds. */
   #progress: { readonly side: Watches; readonly response: WatchResponse } | null = null;
-  #wake: (() => void) | null = null;
-  #isEnded = false;
-  #failure: RpcError | null = null;
 
   constructor(sides: WatchSides) {
+    super();
     this.#sides = sides;
   }
 
-  get ended(): boolean {
-    return this.#isEnded || this.#open.some((side) => side.ended);
+  override get ended(): boolean {
+    return super.ended || this.#open.some((side) => side.ended);
   }
 
-  get failure(): RpcError | null {
-    return this.#failure ?? this.#open.find((side) => side.ended)?.failure ?? null;
+  override get failure(): RpcError | null {
+    return super.failure ?? this.#open.find((side) => side.ended)?.failure ?? null;
   }
 
   get full(): boolean {
@@ -63,7 +62,7 @@ export class SplitWatch implements Watches {
       this.#remote ??= this.#sides.openRemote();
       this.#remote.send({ createRequest: { ...createRequest, watchId } });
     }
-    this.#wakeUp();
+    this.wakeUp();
   }
 
   take(): WatchResponse | null {
@@ -91,26 +90,17 @@ export class SplitWatch implements Watches {
   readable(): Promise<void> {
     if (this.ended) return Promise.resolve();
     return new Promise((resolve) => {
-      this.#wake = resolve;
+      this.wake = resolve;
       for (const side of this.#open) side.readable().then(resolve);
     });
   }
 
-  async drained(): Promise<void> {
+  override async drained(): Promise<void> {
     if (!this.ended) await Promise.all(this.#open.map((side) => side.drained()));
   }
 
-  end(failure: RpcError | null = null): void {
-    if (this.#isEnded) return;
-    this.#isEnded = true;
-    this.#failure = failure;
+  release(failure: RpcError | null): void {
     for (const side of this.#open) side.end(failure);
-    this.#wakeUp();
-  }
-
-  #wakeUp(): void {
-    this.#wake?.();
-    this.#wake = null;
   }
 }
 

@@ -1,4 +1,4 @@
-import { compareBytes, equalBytes } from "../../base/bytes.ts";
+import { compareBytes, equalBytes, keyAfter } from "../../base/bytes.ts";
 import { KvorumError } from "../../client/errors.ts";
 import type { ClientStream, ClientTransport } from "../../client/transport/transport.ts";
 import { create } from "../../proto/codec.ts";
@@ -100,9 +100,7 @@ export class StateReader {
     else if (range.kvs.length > 0) {
       // The successor of a key is that key followed by a zero byte.
       const { key } = range.kvs[range.kvs.length - 1];
-      const next = new Uint8Array(key.length + 1);
-      next.set(key);
-      this.#remaining = [{ key: next, rangeEnd }, ...others];
+      this.#remaining = [{ key: keyAfter(key), rangeEnd }, ...others];
     }
     return isLast;
   }

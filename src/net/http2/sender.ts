@@ -119,7 +119,6 @@ export class Sender {
   }
 
   #end(stream: Stream): void {
-    stream.isLocalEnded = true;
     this.#onEnd(stream);
   }
 }

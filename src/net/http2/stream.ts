@@ -63,8 +63,6 @@ export class Stream {
   consumer: StreamConsumer | null = null;
   /** Whether the peer has ended its side. */
   isRemoteEnded = false;
-  /** Whether we have ended our side. */
-  isLocalEnded = false;
   /** Nothing more is sent or received. */
   isClosed = false;
   /** The bytes still expected under `content-length`, or -1 without one. */

@@ -81,6 +81,11 @@ async function openStore(place: StorePlace): Promise<[LogStore, RecoveredLog]> {
   return [store, await store.open()];
 }
 
+async function reopenAfterKill(place: StorePlace): Promise<[LogStore, RecoveredLog]> {
+  await place.kill();
+  return await openStore(place);
+}
+
 type Test = (title: string, run: (place: StorePlace) => Promise<void>) => void;
 
 function testLog(test: Test): void {
@@ -111,8 +116,7 @@ function testLog(test: Test): void {
     const second = entriesFrom(4, [2, 3]);
     await again.append(batchOf(second));
     await again.append({ hardState: hardStateOf(4, 1n, 4), entries: [] });
-    await place.kill();
-    const [last, afterKill] = await openStore(place);
+    const [last, afterKill] = await reopenAfterKill(place);
     assertEquals(afterKill.entries, [...first, ...second]);
     assertEquals(afterKill.hardState, hardStateOf(4, 1n, 4));
     await last.close();
@@ -123,12 +127,10 @@ function testLog(test: Test): void {
     await store.append(batchOf(entriesOf(1, 5, 1), hardStateOf(1)));
     await store.append(batchOf(entriesOf(6, 5, 1)));
     await store.append(batchOf(entriesOf(4, 1, 2), hardStateOf(2)));
-    await place.kill();
-    const [again, recovered] = await openStore(place);
+    const [again, recovered] = await reopenAfterKill(place);
     assertEquals(recovered.entries, [...entriesOf(1, 3, 1), ...entriesOf(4, 1, 2)]);
     await again.append(batchOf(entriesOf(1, 2, 3), hardStateOf(3)));
-    await place.kill();
-    const [last, replaced] = await openStore(place);
+    const [last, replaced] = await reopenAfterKill(place);
     assertEquals(replaced.entries, entriesOf(1, 2, 3));
     await last.close();
   });
@@ -143,8 +145,7 @@ function testLog(test: Test): void {
     ] as const;
     await store.append(batchOf(entries));
     await store.append(batchOf(entriesOf(5, 3)));
-    await place.kill();
-    const [again, recovered] = await openStore(place);
+    const [again, recovered] = await reopenAfterKill(place);
     assertEquals(recovered.entries, [...entries, ...entriesOf(5, 3)]);
     await again.close();
   });
@@ -157,8 +158,7 @@ function testLog(test: Test): void {
     // A segment of this size holds a single large value.
     const segment = segmentOf(1, byteLength);
     await store.saveSnapshot(manifestOf(1, 1, [segment]), [segment]);
-    await place.kill();
-    const [again, { entries, snapshot }] = await openStore(place);
+    const [again, { entries, snapshot }] = await reopenAfterKill(place);
     assertEquals(entries[0].data, entry.data);
     assertEquals(await snapshot!.readSegment(segment.id), segment.bytes);
     await again.close();
@@ -170,8 +170,7 @@ function testLog(test: Test): void {
     await store.append({ hardState, entries: [] });
     for (let i = 0; i < 120; i++) await store.append(batchOf(entriesOf(1 + i * 3, 3, 1, 40)));
     assert(store.byteLength() > 360 * 40, "byteLength() is less than the bytes written");
-    await place.kill();
-    const [again, recovered] = await openStore(place);
+    const [again, recovered] = await reopenAfterKill(place);
     assertEquals(recovered.entries, entriesOf(1, 360, 1, 40));
     assertEquals(recovered.hardState, hardState);
     await again.close();
@@ -185,8 +184,7 @@ function testLog(test: Test): void {
     const before = store.byteLength();
     await store.compact(40);
     assert(store.byteLength() <= before, "compact() increased the size");
-    await place.kill();
-    const [again, recovered] = await openStore(place);
+    const [again, recovered] = await reopenAfterKill(place);
     assert(recovered.entries[0].index <= 41, "an entry after the compacted index is missing");
     const kept = recovered.entries.filter((entry) => entry.index > 40);
     assertEquals(kept, entriesOf(41, 20, 1, 600));
@@ -210,8 +208,7 @@ function testLog(test: Test): void {
     const compacting = store.compact(30);
     for (let i = 40; i < 60; i++) await store.append(batchOf(entriesOf(1 + i, 1, 1, 600)));
     await compacting;
-    await place.kill();
-    const [again, recovered] = await openStore(place);
+    const [again, recovered] = await reopenAfterKill(place);
     assertEquals(recovered.entries.filter((entry) => entry.index > 30), entriesOf(31, 30, 1, 600));
     await again.close();
   });
@@ -224,8 +221,7 @@ function testSnapshots(test: Test): void {
     const manifest = manifestOf(10, 4, segments);
     await store.append(batchOf(entriesOf(1, 10, 4)));
     await store.saveSnapshot(manifest, segments);
-    await place.kill();
-    const [again, recovered] = await openStore(place);
+    const [again, recovered] = await reopenAfterKill(place);
     assertEquals(recovered.snapshot?.manifest, manifest);
     for (const { id, bytes } of segments) {
       assertEquals(await recovered.snapshot?.readSegment(id), bytes);
@@ -272,8 +268,7 @@ function testSnapshots(test: Test): void {
     await store.append(batchOf(entriesOf(1, 3)));
     giveMore();
     await saving;
-    await place.kill();
-    const [again, recovered] = await openStore(place);
+    const [again, recovered] = await reopenAfterKill(place);
     assertEquals(recovered.entries, entriesOf(1, 3));
     for (const { id, bytes } of segments) {
       assertEquals(await recovered.snapshot?.readSegment(id), bytes);
@@ -285,12 +280,10 @@ function testSnapshots(test: Test): void {
     const [store] = await openStore(place);
     await store.append(batchOf(entriesOf(1, 30, 1), hardStateOf(5)));
     await store.saveSnapshot(manifestOf(20, 4, []), []);
-    await place.kill();
-    const [again, cutShort] = await openStore(place);
+    const [again, cutShort] = await reopenAfterKill(place);
     assertEquals(cutShort.entries, []);
     await again.append(batchOf(entriesOf(21, 4, 5)));
-    await place.kill();
-    const [last, recovered] = await openStore(place);
+    const [last, recovered] = await reopenAfterKill(place);
     assertEquals(recovered.entries, entriesOf(21, 4, 5));
     assertEquals(recovered.hardState, hardStateOf(5));
     await last.saveSnapshot(manifestOf(100, 6, []), []);
@@ -305,13 +298,11 @@ function testSnapshots(test: Test): void {
     const [store] = await openStore(place);
     for (let i = 1; i <= 30; i++) await store.append(batchOf(entriesOf(i, 1, 1, 600)));
     await store.saveSnapshot(manifestOf(20, 4, []), []);
-    await place.kill();
-    const [again, cutShort] = await openStore(place);
+    const [again, cutShort] = await reopenAfterKill(place);
     assertEquals(cutShort.entries, []);
     await again.append(batchOf([], hardStateOf(5, 1n, 20)));
     await again.saveSnapshot(manifestOf(20, 4, []), []);
-    await place.kill();
-    const [last, recovered] = await openStore(place);
+    const [last, recovered] = await reopenAfterKill(place);
     assertEquals(recovered.entries, []);
     await last.append(batchOf(entriesOf(21, 2, 5)));
     await last.close();
@@ -327,8 +318,7 @@ function testSnapshots(test: Test): void {
     const saving = store.saveSnapshot(manifestOf(10, 1, segments), segments);
     for (let i = 11; i <= 30; i++) await store.append(batchOf(entriesOf(i, 1)));
     await saving;
-    await place.kill();
-    const [again, recovered] = await openStore(place);
+    const [again, recovered] = await reopenAfterKill(place);
     assertEquals(recovered.entries, entriesOf(1, 30));
     assertEquals(await recovered.snapshot?.readSegment(segments[1].id), segments[1].bytes);
     await again.close();
@@ -339,8 +329,7 @@ function testLifecycle(test: Test): void {
   test("open() counts incarnations and keeps the identity", async (place) => {
     const [store] = await openStore(place);
     await store.saveIdentity(bytesOf(40));
-    await place.kill();
-    const [again, second] = await openStore(place);
+    const [again, second] = await reopenAfterKill(place);
     assertEquals([second.incarnation, second.identity], [2, bytesOf(40)]);
     await again.close();
     const [last, third] = await openStore(place);

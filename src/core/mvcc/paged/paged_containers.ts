@@ -1,9 +1,10 @@
 import { InvariantError } from "../../../base/assert.ts";
 import type { ByteReader } from "../../../base/byte_reader.ts";
 import type { ByteWriter } from "../../../base/byte_writer.ts";
+import { keyAfter } from "../../../base/bytes.ts";
 import { UNIT_BYTES } from "../../../base/step_budget.ts";
 import type { Containers, ReadBounds } from "../containers.ts";
-import { keyAfter, type KeyInterval } from "../key_interval.ts";
+import type { KeyInterval } from "../key_interval.ts";
 import { ReplacedRecords } from "../replaced_records.ts";
 import { PagedIndex } from "./paged_index.ts";
 import { PagedLog } from "./paged_log.ts";

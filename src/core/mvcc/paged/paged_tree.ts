@@ -1,8 +1,8 @@
 import { assert } from "../../../base/assert.ts";
 import type { ByteReader } from "../../../base/byte_reader.ts";
 import type { ByteWriter } from "../../../base/byte_writer.ts";
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { keyAfter, type KeyInterval } from "../key_interval.ts";
+import { EMPTY_BYTES, keyAfter } from "../../../base/bytes.ts";
+import type { KeyInterval } from "../key_interval.ts";
 import { LongKeys } from "./long_keys.ts";
 import {
   type CorruptedPageError,

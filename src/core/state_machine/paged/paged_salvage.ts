@@ -1,4 +1,5 @@
-import { keyAfter, type KeyInterval } from "../../mvcc/key_interval.ts";
+import { keyAfter } from "../../../base/bytes.ts";
+import type { KeyInterval } from "../../mvcc/key_interval.ts";
 import { type CorruptedPageError, unlessCorrupted } from "../../mvcc/paged/page_format.ts";
 import type { PagedContainers } from "../../mvcc/paged/paged_containers.ts";
 import type { BackupContent } from "./paged_backup.ts";

@@ -15,17 +15,7 @@ import {
 } from "./checks.ts";
 import { ORDERED_CHECKS } from "./ordered_checks.ts";
 
-export type { Stoppable } from "../../../../base/clock.ts";
-export type {
-  Append,
-  Appended,
-  LogTail,
-  LogTip,
-  Mail,
-  SharedDatabase,
-  SnapshotPointer,
-  StoredEntry,
-} from "../../database.ts";
+export * from "../common_exports.ts";
 
 /** The longest name that `checkStoreName` allows. */
 const NAME_LENGTH = 48;

@@ -4,15 +4,5 @@
  *
  * @module
  */
-export type { Stoppable } from "../../../../base/clock.ts";
-export type {
-  Append,
-  Appended,
-  LogTail,
-  LogTip,
-  Mail,
-  SharedDatabase,
-  SnapshotPointer,
-  StoredEntry,
-} from "../../database.ts";
+export * from "../common_exports.ts";
 export { indexedDbDatabase, type IndexedDbOptions } from "./indexeddb_database.ts";

@@ -4,16 +4,6 @@
  *
  * @module
  */
-export type { Stoppable } from "../../../../base/clock.ts";
-export type {
-  Append,
-  Appended,
-  LogTail,
-  LogTip,
-  Mail,
-  SharedDatabase,
-  SnapshotPointer,
-  StoredEntry,
-} from "../../database.ts";
+export * from "../common_exports.ts";
 export type { PostgresOptions, PostgresPool, PostgresPoolClient } from "./options.ts";
 export { postgresDatabase } from "./postgres_database.ts";

@@ -11,17 +11,7 @@ import { checkCacheBytes } from "../../paged/page_storage.ts";
 import { FileDriver } from "./file_driver.ts";
 import { SqlDatabase } from "../sql_database.ts";
 
-export type { Stoppable } from "../../../../base/clock.ts";
-export type {
-  Append,
-  Appended,
-  LogTail,
-  LogTip,
-  Mail,
-  SharedDatabase,
-  SnapshotPointer,
-  StoredEntry,
-} from "../../database.ts";
+export * from "../common_exports.ts";
 
 /** The default quota of a store in memory, so that paging a file makes none of its reads fail. */
 const READ_BYTES_MAX = 128 * 1_048_576;
