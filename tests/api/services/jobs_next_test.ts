@@ -287,3 +287,10 @@ test("a CORRUPT alarm rejects Next", async ({ member, take }) => {
   await member.propose(kind, body);
   await assertRejects(() => take({ limit: 0 }), KvorumError, "corrupt");
 });
+
+test("Next does not give a job the tracing context of an earlier item", async ({ client, take }) => {
+  await client.put(`__q/.trace/${ITEM}`, "earlier");
+  await client.put(`q/${ITEM}`, "job");
+  const { taken: [job] } = await take();
+  assertEquals([job.value, text(job.trace)], ["job", ""]);
+});

@@ -191,3 +191,12 @@ test("a host that hibernates waits only for a due time that its timers keep", as
   assertEquals(errors.length, 1);
   assert(errors[0].includes("watch the queue"));
 });
+
+test("an item that a worker is copying wakes no waiter", async (fixture) => {
+  const { client, queue, lease, addWaiters, pass } = fixture;
+  const { id } = await queue.enqueueJob("large");
+  await client.put(`__q/.active/${id}`, '{"attempts":1}');
+  await client.put(`__q/hands/${id}`, "", { lease });
+  addWaiters(1);
+  assertEquals(await pass(1_000), []);
+});
