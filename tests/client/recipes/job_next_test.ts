@@ -14,7 +14,7 @@ import { JOBS } from "../../../src/proto/jobs.ts";
 import { TurningClock } from "../../support/manual_clock.ts";
 import { countBelow, turn, until, watched, withClient } from "./fixture.ts";
 import { intercept } from "./intercept.ts";
-import { crash, take, texts, withNext } from "./job_fixture.ts";
+import { crash, take, texts, withEachClaimer, withNext } from "./job_fixture.ts";
 
 const numbers = (count) => Array.from({ length: count }, (_, i) => i);
 const HOUR_MS = 3_600_000;
@@ -338,3 +338,22 @@ Deno.test("a client without pings holds no timer for an idle worker", () =>
     await new Queue(client, "q").enqueue("job");
     assertEquals(texts(await done), ["job"]);
   }));
+
+for (const isIdle of [false, true]) {
+  Deno.test(`keys of q/hands hide no abandoned job from ${isIdle ? "an idle" : "a new"} worker`, () =>
+    withEachClaimer(async (fixture) => {
+      const { client, pass } = fixture;
+      await new PriorityQueue(client, "q/hands").enqueue("other", 5);
+      await new Queue(client, "q").enqueue("job");
+      let taking;
+      await crash(fixture, async () => {
+        if (!isIdle) return;
+        taking = take(client, 1, QUIET);
+        await pass(5_000);
+      }, QUIET);
+      const done = watched(taking ??= take(client, 1, QUIET));
+      await pass(5_000);
+      assert(done.isSettled, "The job has not run");
+      assertEquals(texts(await taking), ["job"]);
+    }));
+}

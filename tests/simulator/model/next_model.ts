@@ -75,6 +75,8 @@ class QueueDraft {
     const [active, old, hands] = [".active/", "taken/", "hands/"]
       .map((folder) => this.#namesBelow(folder).length);
     if (active + old > hands) return end(NextStop.BLOCKED);
+    const [first] = this.#namesBelow(".active/");
+    if (first && !this.#get(first.replace(".active", "hands"))) return end(NextStop.BLOCKED);
     const records = this.#namesBelow(".retry/").map((name) => {
       const kv = this.#get(name)!;
       const record = JSON.parse(text(kv.value));

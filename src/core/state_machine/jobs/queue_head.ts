@@ -52,11 +52,30 @@ export function isClaimed(store: MvccStore, keys: QueueKeys, id: string): boolea
   return store.get(keys.keyOf(".active", id)) !== null;
 }
 
-/** How many claimed jobs have no worker. Release 0.2 keeps its jobs below `taken`. */
-export function abandonedCount({ tree }: StoreView, keys: QueueKeys): number {
+/**
+ * How many claimed jobs have no worker. Release 0.2 keeps its jobs below `taken`.
+ *
+ * Keys of the queue `QUEUE/hands` also count as claims, so this looks up the claim of the first job.
+ * An abandoned job is the first one at the latest when the jobs before it have ended.
+ */
+export function abandonedCount(store: StoreView, keys: QueueKeys): number {
+  const { tree, table } = store;
   const count = ({ key, rangeEnd }: KeyRange) => tree.countAlive({ start: key, end: rangeEnd });
   const claimed = count(keys.between(".active")) + count(keys.between("taken"));
-  return Math.max(0, claimed - count(keys.between("hands")));
+  const unheld = firstActiveKeys(store, keys, 1)
+    .filter((key) => table.find(keys.claimKeyOf(key)) < 0 || !table.foundAlive);
+  return Math.max(unheld.length, claimed - count(keys.between("hands")));
+}
+
+/** The first `count` keys below `.active`. */
+export function firstActiveKeys(store: StoreView, keys: QueueKeys, count: number): Uint8Array[] {
+  const { key: start, rangeEnd: end } = keys.between(".active");
+  const cursor = store.tree.range({ start, end });
+  const found: Uint8Array[] = [];
+  for (let entry; found.length < count && (entry = cursor.nextAlive()) >= 0;) {
+    found.push(store.table.key(entry));
+  }
+  return found;
 }
 
 /** When the first job after `nowMs` is due, or zero if none is scheduled. */

@@ -55,6 +55,11 @@ export class QueueKeys {
     return keyBytes(`${this.prefix}${folder}/${name}`);
   }
 
+  /** The claim that belongs to a key below `.active`. */
+  claimKeyOf(activeKey: Uint8Array): Uint8Array {
+    return this.keyOf("hands", latin1(activeKey).slice(`${this.prefix}.active/`.length));
+  }
+
   /** A range of a folder. By default, the names that start with a digit. */
   between(folder: Folder, from = "0", before = ":"): KeyRange {
     return { key: this.keyOf(folder, from), rangeEnd: this.keyOf(folder, before) };

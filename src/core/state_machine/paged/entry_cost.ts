@@ -23,7 +23,13 @@ import type { AuthTable } from "../auth/auth_table.ts";
 import type { KnownDatabases } from "../databases/known_databases.ts";
 import { covers, operationOf } from "../footprint.ts";
 import { brokenRuleOf, rangesToFinish } from "../jobs/apply_next.ts";
-import { abandonedCount, nextDueMs, WINDOW_JOBS_MIN, windowOf } from "../jobs/queue_head.ts";
+import {
+  abandonedCount,
+  firstActiveKeys,
+  nextDueMs,
+  WINDOW_JOBS_MIN,
+  windowOf,
+} from "../jobs/queue_head.ts";
 import { itemIdOf, QueueKeys } from "../jobs/queue_keys.ts";
 import { TAKEN_BYTES_MAX } from "../jobs/take_jobs.ts";
 import type { PagedLeases } from "./paged_leases.ts";
@@ -170,15 +176,15 @@ export class EntryCost {
   #addTaking(keys: QueueKeys, { limit, nowMs }: NextRequest): void {
     const { store } = this.#state;
     const written = this.#putKeys.flatMap((key) => keys.idOf(latin1(key), store.revision) ?? []);
-    let count = Math.max(WINDOW_JOBS_MIN, limit + 1) + this.#takenCount;
-    for (const own of [keys.items, keys.between(".retry")]) {
-      for (const it of this.#deletes) {
-        if (covers(own, it.key) || covers(it, own.key)) count += it.count;
-      }
-    }
+    const count = Math.max(WINDOW_JOBS_MIN, limit + 1) + this.#takenCount +
+      this.#deletedIn(keys.items) + this.#deletedIn(keys.between(".retry"));
     const jobs = [keys.ready, keys.dueBy(nowMs), keys.items]
       .flatMap((range) => windowOf(store, keys, range, count).jobs);
     abandonedCount(store, keys);
+    const active = keys.between(".active");
+    const mayBeFirst = firstActiveKeys(store, keys, this.#deletedIn(active) + 1)
+      .concat(this.#putKeys.filter((key) => covers(active, key)));
+    for (const key of mayBeFirst) store.table.find(keys.claimKeyOf(key));
     nextDueMs(store, keys, nowMs);
     const ids = [...written, ...jobs.map(({ id }) => id)];
     for (const id of ids) if (!this.#readJobs.has(keys.prefix + id)) this.#requireJob(keys, id);
@@ -193,6 +199,12 @@ export class EntryCost {
     this.#readBytes += TAKEN_BYTES_MAX;
     const keyBytes = keys.firstPartOf(ids[0]).length;
     for (let i = 0; i < takenCount * CLAIM_KEYS; i++) this.#addRecord(2 * keyBytes, 1);
+  }
+
+  /** The most keys of a range that the commands so far may delete. */
+  #deletedIn(range: KeyRange): number {
+    return this.#deletes.filter((it) => covers(range, it.key) || covers(it, range.key))
+      .reduce((sum, { count }) => sum + count, 0);
   }
 
   #requireJob(keys: QueueKeys, id: string): void {

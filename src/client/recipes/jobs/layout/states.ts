@@ -78,12 +78,20 @@ export function readClaimsOps({ active, hands, legacy }: JobKeys): Operation<Ran
 /** The reads for {@linkcode mayHaveUnheldJobs}. Their size does not grow with the number of workers. */
 export function countClaimsOps({ active, hands, legacy }: JobKeys): Operation<RangeResult>[] {
   return [active, hands, legacy.prefix]
-    .map((prefix) => op.range(digitsAfter(prefix), { countOnly: true }));
+    .map((prefix) => op.range(digitsAfter(prefix), { keysOnly: true, limit: 1 }));
 }
 
-/** Invariant: every claim has a record below `active`, or is a legacy one. */
-export function mayHaveUnheldJobs([active, hands, legacy]: readonly RangeResult[]): boolean {
-  return active.count !== hands.count || legacy.count > 0;
+/**
+ * Keys of the queue `name/hands` also count as claims, so the first record must match the first claim.
+ *
+ * Invariant: every claim has a record below `active`, or is a legacy one.
+ */
+export function mayHaveUnheldJobs(
+  keys: JobKeys,
+  [active, hands, legacy]: readonly RangeResult[],
+): boolean {
+  return active.count !== hands.count || legacy.count > 0 ||
+    active.kvs[0]?.name.slice(keys.active.length) !== hands.kvs[0]?.name.slice(keys.hands.length);
 }
 
 /** The claimed jobs, those with a legacy claim first. */

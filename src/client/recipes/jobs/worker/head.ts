@@ -205,7 +205,9 @@ export class JobHead {
     // The gaps may hide items that go before the others in the sample.
     if (isSample && !this.#isUniform) return void (this.view = null);
     const isScanned = scan.length > 0;
-    const abandoned = isScanned && mayHaveUnheldJobs(scan) ? await this.#readAbandoned() : [];
+    const abandoned = isScanned && mayHaveUnheldJobs(this.#keys, scan)
+      ? await this.#readAbandoned()
+      : [];
     if (isScanned) this.#scannedMs = atMs;
     const headBytes = head.kvs.reduce((sum, { value }) => sum + value.length, 0);
     if (headBytes > HEAD_BYTES_MAX) this.#keysOnlyReads = head.kvs.length;
