@@ -2,7 +2,7 @@ import { promisifyRequest, type UseStore } from "idb-keyval";
 import { StorageError } from "../errors.ts";
 import { canCommitEarly, commitEarly, runTransaction } from "../web/early_commit.ts";
 import { TransactionQueue } from "../web/transaction_queue.ts";
-import { explainWebError } from "../web/web_error.ts";
+import { explainWebError, REPLACE_MEMBER } from "../web/web_error.ts";
 
 const OBJECT_STORE = "kvorum";
 const VERSION = 1;
@@ -68,7 +68,7 @@ export class StrictStore {
     if (this.#isGone) {
       throw new StorageError(
         `Cannot use ${this.#description}: it has been deleted, or upgraded by another tab. ` +
-          "Replace this member with an empty one",
+          REPLACE_MEMBER,
       );
     }
     try {

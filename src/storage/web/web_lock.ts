@@ -49,7 +49,13 @@ export class WebLock {
 
   /** Null, or a rejection once another tab or worker may have taken the lock. */
   check(what: string): Promise<void> | null {
-    return this.#lost?.aborted ? Promise.reject(new StorageTakenError(what)) : null;
+    if (!this.#lost?.aborted) return null;
+    const error = new StorageTakenError(what);
+    if (this.#lost.reason === "suspended") {
+      error.message = `Lost ownership of ${what}: the page was in the back/forward cache. ` +
+        "No acknowledged write is lost. Open it again";
+    }
+    return Promise.reject(error);
   }
 
   /** Releases the lock if it is held. */

@@ -182,9 +182,9 @@ for (const { name, ignore, start } of ENGINES) {
         for (const type of ["pagehide", "pageshow"]) {
           dispatchEvent(new PageTransitionEvent(type, { persisted: true }));
         }
-        return await saving.then(() => log.checkOwnership()).then(() => "kept", (e) => e.name);`,
+        return await saving.then(() => log.checkOwnership()).then(() => "kept", String);`,
       );
-      assertEquals(outcome, name === "WebKit" ? "StorageTakenError" : "kept");
+      assertMatch(outcome, name === "WebKit" ? /^StorageTakenError: .*forward cache/ : /^kept$/);
     });
   });
 }
