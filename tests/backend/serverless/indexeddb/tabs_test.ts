@@ -276,6 +276,27 @@ Deno.test("the tabs of an IndexedDB store", { ignore: lacks("chromium") }, async
     await until(() => inPage(tab, "return held.aborted;"));
   });
 
+  await t.step("a store that has lost its connection rejects a recreated database", async () => {
+    await using tab = await newTab("recreated");
+    const outcome = await inPage<string>(
+      tab,
+      `const { transaction } = IDBDatabase.prototype;
+      let connection;
+      IDBDatabase.prototype.transaction = function (...values) {
+        return transaction.apply(connection = this, values);
+      };
+      const database = kvorum.indexedDbDatabase({ name: "replaced" });
+      await database.listObjects();
+      // Safari loses a connection like this, without an event.
+      connection.close();
+      indexedDB.deleteDatabase("kvorum-store:replaced");
+      await kvorum.indexedDbDatabase({ name: "replaced" }).listObjects();
+      await database.listObjects().catch(String);
+      return await database.listObjects().then(() => "read the new database", String);`,
+    );
+    assertMatch(outcome, /was deleted while the store was open/);
+  });
+
   await t.step("a clock that is set back does not hide a clearing of the data", async () => {
     await using tab = await newTab("clock");
     await inPage(tab, lead("old"));
