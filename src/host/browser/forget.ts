@@ -75,8 +75,10 @@ export async function forgetLearners(name: string): Promise<void> {
 /** Release 0.1 stored Raft learners in databases and OPFS folders, listed in a `-home` database. */
 async function deleteLearners(name: string): Promise<void> {
   const learner = nameOf(name);
+  // Safety: for the name "shop-owners", `learner` is a database of the replica "shop".
+  const isAmbiguous = /-(owners|copy)$/.test(name);
   const isLocation = (location: string) =>
-    location === learner || location.slice(UUID_LENGTH + 1) === learner;
+    location === learner ? !isAmbiguous : location.slice(UUID_LENGTH + 1) === learner;
   const databases = await databaseNames();
   const obsolete = databases.filter((location) =>
     isLocation(location) || location === `${learner}-home`

@@ -1,6 +1,7 @@
 import { atLeast } from "../../client/arguments.ts";
 import { KvorumError } from "../../client/errors.ts";
 import type { KeyRange } from "../../client/key_range.ts";
+import { isBytes } from "../../client/realms.ts";
 import type { Credentials } from "../../client/transport/login.ts";
 import { DEFAULT_NAME } from "./names.ts";
 import type { BrowserReplicaStatus } from "./status.ts";
@@ -41,12 +42,20 @@ export interface BrowserReplicaOptions extends Credentials {
 /** The options with their defaults. */
 export type TabOptions =
   & BrowserReplicaOptions
-  & Required<Pick<BrowserReplicaOptions, "name" | "maxAgeMs" | "onError">>;
+  & Required<Pick<BrowserReplicaOptions, "name" | "select" | "maxAgeMs" | "onError">>;
 
-/** Fills in the defaults. @throws {TypeError} for an invalid `maxAgeMs` */
+/**
+ * Fills in the defaults, and copies the options that are sent to each worker. The caller may change its
+ * objects before a worker starts, and `postMessage` rejects the proxies of reactive frameworks.
+ *
+ * @throws {TypeError} for an invalid `maxAgeMs`
+ */
 export function withDefaults(options: BrowserReplicaOptions): TabOptions {
+  const { endpoints, select = [] } = options;
   return {
     ...options,
+    endpoints: [endpoints].flat(),
+    select: [select].flat().map((it) => typeof it !== "object" || isBytes(it) ? it : { ...it }),
     name: options.name ?? DEFAULT_NAME,
     maxAgeMs: atLeast(0, options.maxAgeMs ?? Infinity, "maxAgeMs"),
     // deno-lint-ignore no-console -- where a page's developer looks for errors

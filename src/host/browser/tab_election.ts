@@ -196,7 +196,7 @@ export class TabElection {
   async #run(signal: AbortSignal): Promise<void> {
     if (signal.aborted) return;
     const { name, endpoints, worker: url, maxAgeMs, onError } = this.#options;
-    const { select = [], user = "", password = "" } = this.#options;
+    const { select, user = "", password = "" } = this.#options;
     const worker = new Worker(url, { type: "module", name: nameOf(name) });
     const remote = this.#remote = wrap<ReplicaWorker>(worker);
     const over = new Promise<null>((resolve) => signal.onabort = () => resolve(null));

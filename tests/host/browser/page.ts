@@ -13,6 +13,7 @@ import {
   signOutBrowserReplica,
 } from "../../../src/host/browser/mod.ts";
 import { get, setMany, values } from "idb-keyval";
+import { CopyDatabase } from "../../../src/host/browser/copy_database.ts";
 import { openDatabase } from "../../../src/host/browser/databases.ts";
 import { CopyDescriptor } from "../../../src/host/read_replica/stored_copy.ts";
 import { create, decode, encodeToBytes } from "../../../src/proto/codec.ts";
@@ -125,6 +126,21 @@ Object.assign(globalThis, {
       await settled(store.delete(IDBKeyRange.bound(["segment"], ["segment", []])));
       open.result.close();
     },
+    /** Stores a copy again after another writer has replaced it, and returns what is left. */
+    async raceWriters(): Promise<unknown[]> {
+      const [slow, other] = [0, 1].map(() => new CopyDatabase("raced", "owner"));
+      const write = (database: CopyDatabase, id: string) => {
+        const segments = [{ id, byteLength: 1, bytes: Uint8Array.of(1) }];
+        return database.replace({ segments }, segments);
+      };
+      await write(slow, "a");
+      await slow.read();
+      await write(other, "b");
+      const outcome = [await write(slow, "a"), (await slow.read()).snapshot];
+      await Promise.all([slow.close(), other.close()]);
+      await settled(indexedDB.deleteDatabase("kvorum-browser-raced-copy-owner"));
+      return outcome;
+    },
     /** Stores a copy where and how 0.2.0 did: without the fields that came later. */
     async downgradeCopy(owner: number[]): Promise<void> {
       const [name] = await copies();
@@ -159,6 +175,14 @@ Object.assign(globalThis, {
       await this.open(endpoint, { token: request });
       return await this.read(key);
     },
+    /** Opens with proxies, in which Vue and Svelte keep state, and changes them at once. */
+    async openWithReactiveOptions(endpoint: string, token: string, prefix: string): Promise<void> {
+      const [endpoints, select] = [new Proxy([endpoint], {}), new Proxy({ prefix }, {})];
+      const opening = openBrowserReplica({ worker: "/worker.js", endpoints, select, token });
+      select.prefix = "other/";
+      endpoints.pop();
+      replica = await opening;
+    },
     setToken: (next: string) => void (token = next),
     /** @returns the value, or the error's code */
     read: (key: string) =>
@@ -177,7 +201,8 @@ Object.assign(globalThis, {
     view: () => live.ended.aborted ? "ended" : live.value,
     /** @returns the error as text, or "signed out" */
     signOut: () => replica.signOut().then(() => "signed out", String),
-    signOutWithoutReplica: () => signOutBrowserReplica().then(() => "signed out", String),
+    signOutWithoutReplica: (name?: string) =>
+      signOutBrowserReplica(name).then(() => "signed out", String),
     /** Opens with a function that fetches its tokens from `tokenUrl`, and records each new state. */
     openWithFetch(endpoint: string, tokenUrl: string, more = {}): Promise<string> {
       const token = async () => await (await fetch(tokenUrl)).text();

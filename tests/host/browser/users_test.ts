@@ -130,6 +130,25 @@ Deno.test("openBrowserReplica() keeps the users of one browser apart", { ignore 
     assertEquals(await run(unverified, "tryToPut", "ann/2"), "UNAUTHENTICATED");
   });
 
+  await step("a replica leaves the data of a similar name alone", async () => {
+    const page = await opened("openWithFunction", annsToken);
+    await run(page, "close");
+    assertEquals(await run(page, "signOutWithoutReplica", "browser-owners"), "signed out");
+    setOnline(false);
+    assertEquals(await run(await opened("openWithFunction", null), "read", "ann/1"), "ann's");
+  });
+
+  await step("takes options that are reactive, and ignores later changes to them", async () => {
+    const page = await newTab();
+    await run(page, "openWithReactiveOptions", url, annsToken, "ann/");
+    setOnline(false);
+    assertEquals(await run(page, "read", "ann/1"), "ann's");
+  });
+
+  await step("two writers of one copy leave no manifest without its segments", async () => {
+    assertEquals(await run(await newTab(), "raceWriters"), [null, null]);
+  });
+
   await step("a slow token function does not open the previous user's copy", async () => {
     await run(await opened("openWithFunction", bobsToken), "close");
     const page = await newTab();
