@@ -6,7 +6,6 @@ import type { Prng } from "../../base/prng.ts";
 import { messageOf } from "../../base/error_message.ts";
 import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
 import { SliceScheduler } from "../../base/slice_scheduler.ts";
-import type { Footprint } from "../../core/state_machine/footprint.ts";
 import type { Freezer } from "../../core/state_machine/freezer.ts";
 import type { Machine } from "../../core/state_machine/machine.ts";
 import * as own from "../../core/state_machine/own_commands.ts";
@@ -18,7 +17,6 @@ import { configurationOf } from "../../core/raft/configuration.ts";
 import { MemberError } from "../errors.ts";
 import type {
   Backend,
-  BlockedExpiry,
   DataLimits,
   LeaseTime,
   OnDemandState,
@@ -90,7 +88,7 @@ export class SharedLog implements Backend, AsyncDisposable {
   readonly leaseSecondsMin = 2;
   /** The largest request that fits into an entry. */
   readonly requestBytesMax: number;
-  readonly onDemand: OnDemandState = this;
+  readonly onDemand: OnDemandState;
   readonly lateCommits = null;
   readonly disk: OwnDisk = { defragment: () => this.#defragment() };
   readonly freezer: Freezer;
@@ -168,6 +166,7 @@ export class SharedLog implements Backend, AsyncDisposable {
       onAttempted: () => this.#ticker.update(),
     });
     const barrier = this.#barrier = new ReadBarrier({ ...context, reader, writer });
+    this.onDemand = barrier;
     const poller = this.#poller = new ChangePoller({ ...context, reader, writer });
     const { hasAlarm = options.onDue !== undefined } = options;
     this.#ticker = new Ticker({ ...context, writer, barrier, poller, hasAlarm });
@@ -313,22 +312,10 @@ export class SharedLog implements Backend, AsyncDisposable {
   /** Expires the leases that are due, finishes a snapshot in progress and reports the next due time. */
   async runDue(): Promise<void> {
     await this.#barrier.expireAllDue();
-    const blocked = this.blockedExpiry();
+    const blocked = this.#barrier.blockedExpiry();
     if (blocked !== null) throw blocked.error;
     await this.#snapshots.idle();
     this.#leases.restartReports();
-  }
-
-  refresh(isStrict = false): Promise<void> | null {
-    return this.#barrier.refresh(isStrict);
-  }
-
-  expireBacklog(footprint?: Footprint): Promise<void> | null {
-    return this.#barrier.expireBacklog(footprint);
-  }
-
-  blockedExpiry(): BlockedExpiry | null {
-    return this.#barrier.blockedExpiry();
   }
 
   linearize({ signal, footprint }: ReadOptions = {}): Promise<void> {
@@ -344,7 +331,7 @@ export class SharedLog implements Backend, AsyncDisposable {
   async leaseTime(id: LeaseId, options?: WaitOptions): Promise<LeaseTime> {
     await this.linearize({ ...options, footprint: { ranges: [], leases: [id] } });
     const lease = this.machine.leases.get(id);
-    if (lease === null || lease.endsMs <= (this.blockedExpiry()?.endMs ?? -Infinity)) {
+    if (lease === null || lease.endsMs <= (this.#barrier.blockedExpiry()?.endMs ?? -Infinity)) {
       return { remainingSeconds: -1, grantedSeconds: 0 };
     }
     const remainingMs = Math.max(0, lease.endsMs - this.leaseClockMs);

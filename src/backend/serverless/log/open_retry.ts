@@ -1,6 +1,7 @@
 import { backoffMs } from "../../../base/backoff.ts";
 import type { Clock } from "../../../base/clock.ts";
 import type { Prng } from "../../../base/prng.ts";
+import { Waits } from "../../waits.ts";
 import { DatabaseUnavailableError } from "../errors.ts";
 import type { GuardedDatabase } from "./guarded_database.ts";
 
@@ -30,10 +31,10 @@ export async function retryWhileUnavailable<T>(
 ): Promise<T> {
   signal?.throwIfAborted();
   const deadlineAtMs = clock.nowMs() + (openTimeoutMs ?? database.openTimeoutMs ?? OPEN_TIMEOUT_MS);
-  let endPause = () => {};
+  const waits = new Waits();
   const onAbort = () => {
     database.stop(new Error("Opening the store was aborted"));
-    endPause();
+    waits.rejectAll(signal?.reason);
   };
   signal?.addEventListener("abort", onAbort);
   try {
@@ -47,13 +48,7 @@ export async function retryWhileUnavailable<T>(
         const pauseMs = backoffMs(RETRY, failures, prng);
         const isLate = clock.nowMs() + pauseMs >= deadlineAtMs;
         if (!(error instanceof DatabaseUnavailableError) || isLate) throw error;
-        await new Promise<void>((resolve) => {
-          const timer = clock.after(pauseMs, resolve);
-          endPause = () => {
-            timer.stop();
-            resolve();
-          };
-        });
+        await waits.wait(clock, pauseMs);
       }
     }
   } finally {

@@ -1,6 +1,6 @@
 import { REQUEST_TIMEOUT_BASE_MS } from "../../../base/limits.ts";
 import type { Footprint } from "../../../core/state_machine/footprint.ts";
-import { type BlockedExpiry, NO_LEASES } from "../../backend.ts";
+import { type BlockedExpiry, NO_LEASES, type OnDemandState } from "../../backend.ts";
 import {
   DatabaseUnavailableError,
   isDatabaseFailure,
@@ -23,7 +23,7 @@ interface BarrierContext extends LogContext {
 }
 
 /** Holds a read until the instance's copy is recent enough for it, and has no lease that is due. */
-export class ReadBarrier {
+export class ReadBarrier implements OnDemandState {
   /** How many linearizable reads have failed. */
   failedCount = 0;
   readonly #context: BarrierContext;
@@ -62,7 +62,7 @@ export class ReadBarrier {
   }
 
   /** Implements `OnDemandState.refresh`. */
-  refresh(isStrict: boolean): Promise<void> | null {
+  refresh(isStrict = false): Promise<void> | null {
     // Sharing the wait keeps the calls of a connection in order.
     if (this.#refreshing !== null && !isStrict) return this.#refreshing;
     const { database: { isExclusive, isFailing }, freshness } = this.#context;

@@ -1,6 +1,7 @@
 /** Opens a connection to one server, with and without TLS as `sslmode` says. */
 import process from "node:process";
 import type { ConnectionOptions } from "node:tls";
+import { abortable } from "../../../../platform/abortable.ts";
 import { DatabaseRejectedError } from "../../errors.ts";
 import { SqlState, sqlStateOf } from "./classify_error.ts";
 import { type ConnectionSettings, isSocketDirectory } from "./connection_string.ts";
@@ -104,18 +105,14 @@ export class Connector {
       keepAlive: values.keepalives !== "0",
     });
     const { promise: failed, reject: fail } = Promise.withResolvers<never>();
-    const onAbort = () => fail(signal.reason);
-    signal.addEventListener("abort", onAbort);
     // The listener stays: an error event without one would crash the program.
     client.on("error", fail);
     try {
-      await Promise.race([client.connect(), failed]);
+      await abortable(Promise.race([client.connect(), failed]), signal);
       return client;
     } catch (error) {
       client.connection.stream.destroy();
       throw error;
-    } finally {
-      signal.removeEventListener("abort", onAbort);
     }
   }
 }
