@@ -72,13 +72,13 @@ function expectedType({ kind, schema }: Field, value: unknown): string {
 }
 
 /** The timeout and cancellation options that every call accepts. */
-interface WaitLimits {
+export interface Wait {
   readonly signal?: AbortSignal | undefined;
   readonly deadlineMs?: number | undefined;
 }
 
 /** Validates `signal` and `deadlineMs`. @throws {TypeError} with the argument's name */
-export function checkWait({ signal, deadlineMs = 0 }: WaitLimits): void {
+export function checkWait({ signal, deadlineMs = 0 }: Wait): void {
   atLeast(0, deadlineMs, "deadlineMs");
   if (signal !== undefined && typeof signal?.addEventListener !== "function") {
     throw invalidArgument("signal", signal, "an AbortSignal");
@@ -86,7 +86,7 @@ export function checkWait({ signal, deadlineMs = 0 }: WaitLimits): void {
 }
 
 /** Only `signal` and `deadlineMs`, for passing a caller's options on to another call. */
-export function waitOf({ signal, deadlineMs }: WaitLimits): WaitLimits {
+export function waitOf({ signal, deadlineMs }: Wait): Wait {
   return { signal, deadlineMs };
 }
 

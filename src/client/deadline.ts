@@ -1,12 +1,6 @@
 import type { Clock } from "../base/clock.ts";
-import { checkWait } from "./arguments.ts";
+import { checkWait, type Wait } from "./arguments.ts";
 import { boundWait, type MayBeInTransaction } from "./host_transaction.ts";
-
-/** The limits of a call's wait. */
-export interface Wait {
-  readonly signal?: AbortSignal | undefined;
-  readonly deadlineMs?: number | undefined;
-}
 
 /** The options for each request of one call. */
 export interface SharedDeadline extends Wait {

@@ -175,6 +175,12 @@ export function failedWith(error: unknown, condition: Condition): boolean {
   return error instanceof KvorumError && reportsCondition(error.message, condition);
 }
 
+/** Whether a call failed because the cluster was unreachable or did not respond. */
+export function isOutage(error: unknown): boolean {
+  return error instanceof KvorumError &&
+    (error.retryable || error.code === "DEADLINE_EXCEEDED" || error.code === "UNAVAILABLE");
+}
+
 /** Whether the server is overloaded. It is healthy, and did not execute the call. */
 export function isBusy({ message }: KvorumError): boolean {
   return reportsCondition(message, "busy");

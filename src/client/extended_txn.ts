@@ -10,7 +10,7 @@ import {
 } from "../proto/keys.ts";
 import { Empty, type Rpc, unary } from "../proto/rpc.ts";
 import { MessageSchema, uint32 } from "../proto/schema.ts";
-import type { Wait } from "./deadline.ts";
+import type { Wait } from "./arguments.ts";
 import { failedWith, KvorumError, OutcomeUnknownError } from "./errors.ts";
 import type { LeaseCaller } from "./leases.ts";
 import { isTimedPut } from "./operation.ts";

@@ -1,6 +1,6 @@
 import { backoffMs } from "../base/backoff.ts";
 import type { KvorumClient } from "./client.ts";
-import { KvorumError } from "./errors.ts";
+import { isOutage, KvorumError } from "./errors.ts";
 import type { KeyRange } from "./key_range.ts";
 import { distinctName, type KeyValue } from "./key_value.ts";
 import { RESPONSE_TIMEOUT_MS, RETRY } from "./limits.ts";
@@ -140,9 +140,4 @@ export function needsReload(error: unknown, hasStarted: boolean): boolean {
   // OUT_OF_RANGE: the revision is compacted, or the history that had it is gone.
   return error instanceof HistoryChangedError ||
     error instanceof KvorumError && error.code === "OUT_OF_RANGE" || hasStarted && isOutage(error);
-}
-
-function isOutage(error: unknown): boolean {
-  return error instanceof KvorumError &&
-    (error.retryable || error.code === "DEADLINE_EXCEEDED" || error.code === "UNAVAILABLE");
 }

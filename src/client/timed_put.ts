@@ -13,8 +13,8 @@ import {
 } from "../proto/kv.ts";
 import { LEASE } from "../proto/lease.ts";
 import { OWNER } from "../proto/owner.ts";
-import { checkRequest, warnOfNames } from "./arguments.ts";
-import { sharedDeadline, type Wait } from "./deadline.ts";
+import { checkRequest, type Wait, warnOfNames } from "./arguments.ts";
+import { sharedDeadline } from "./deadline.ts";
 import { KvorumError } from "./errors.ts";
 import { type KeysCaller, mayExtend, tryExtendedTxn } from "./extended_txn.ts";
 import type { Leases } from "./leases.ts";

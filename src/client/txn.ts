@@ -235,6 +235,19 @@ export type TxnResult<
   | { readonly succeeded: true; readonly revision: number; readonly results: ResultsOf<S> }
   | { readonly succeeded: false; readonly revision: number; readonly results: ResultsOf<F> };
 
+/** Builds the request of a transaction. */
+export function txnRequest(
+  conditions: readonly Comparison[],
+  success: readonly Operation<unknown>[],
+  failure: readonly Operation<unknown>[] = [],
+): TxnRequest {
+  return {
+    compare: conditions.map(({ wire }) => wire),
+    success: success.map(({ wire }) => wire),
+    failure: failure.map(({ wire }) => wire),
+  };
+}
+
 /** The function with which a client sends a transaction. */
 export type CommitTxn<O> = <R>(
   toRequest: () => TxnRequest,
@@ -312,11 +325,7 @@ export class Txn<
    * @throws {KvorumError} if the request fails
    */
   commit(options?: O): Promise<TxnResult<S, F>> {
-    const toRequest = (): TxnRequest => ({
-      compare: this.#comparisons.map(({ wire }) => wire),
-      success: this.#success.map(({ wire }) => wire),
-      failure: this.#failure.map(({ wire }) => wire),
-    });
+    const toRequest = () => txnRequest(this.#comparisons, this.#success, this.#failure);
     return this.#commit(toRequest, (response) => this.#toResult(response), options);
   }
 

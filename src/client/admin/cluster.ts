@@ -40,12 +40,7 @@ export function memberList(
   client: KvorumClient,
   options?: WaitOptions,
 ): Promise<readonly Member[]> {
-  return client.call(
-    CLUSTER.MemberList,
-    () => ({ linearizable: true }),
-    ({ members }) => withHexIds(members),
-    options,
-  );
+  return client.call(CLUSTER.MemberList, () => ({ linearizable: true }), toMembers, options);
 }
 
 /**
@@ -111,12 +106,7 @@ export function memberRemove(
   id: Id,
   options?: WaitOptions,
 ): Promise<readonly Member[]> {
-  return client.call(
-    CLUSTER.MemberRemove,
-    () => ({ id: id as bigint }),
-    ({ members }) => withHexIds(members),
-    options,
-  );
+  return client.call(CLUSTER.MemberRemove, () => ({ id: id as bigint }), toMembers, options);
 }
 
 /**
@@ -144,12 +134,7 @@ export function memberUpdate(
   options?: WaitOptions,
 ): Promise<readonly Member[]> {
   const toRequest = () => ({ id: id as bigint, peerUrls: [...peerUrls] });
-  return client.call(
-    CLUSTER.MemberUpdate,
-    toRequest,
-    ({ members }) => withHexIds(members),
-    options,
-  );
+  return client.call(CLUSTER.MemberUpdate, toRequest, toMembers, options);
 }
 
 /**
@@ -182,16 +167,15 @@ export function memberPromote(
   id: Id,
   options?: WaitOptions,
 ): Promise<readonly Member[]> {
-  return client.call(
-    CLUSTER.MemberPromote,
-    () => ({ id: id as bigint }),
-    ({ members }) => withHexIds(members),
-    options,
-  );
+  return client.call(CLUSTER.MemberPromote, () => ({ id: id as bigint }), toMembers, options);
 }
 
 /** Lists the members as the endpoint last knew them, which needs no quorum. @internal */
 export function localMemberList(client: KvorumClient, options: WaitOptions): Promise<Member[]> {
   const toRequest = () => ({ linearizable: false });
   return client.call(CLUSTER.MemberList, toRequest, ({ members }) => members, options);
+}
+
+function toMembers({ members }: { readonly members: readonly Member[] }): readonly Member[] {
+  return withHexIds(members);
 }

@@ -88,38 +88,26 @@ export function status(client: KvorumClient, options?: WaitOptions): Promise<Sta
 }
 
 function toStatus(response: StatusResponse): Status {
-  const {
-    header,
-    version,
-    release,
-    level,
-    levelMax,
-    leader,
-    isLearner,
-    raftIndex,
-    raftTerm,
-    raftAppliedIndex,
-    errors,
-  } = response;
+  const { header, leader } = response;
   const memberId = header?.memberId ?? 0n;
   return withHexIds({
     clusterId: header?.clusterId ?? 0n,
     memberId,
-    version,
-    release,
-    level,
-    levelMax,
+    version: response.version,
+    release: response.release,
+    level: response.level,
+    levelMax: response.levelMax,
     leader,
     isLeader: leader !== 0n && leader === memberId,
-    isLearner,
+    isLearner: response.isLearner,
     revision: header?.revision ?? 0,
-    raftTerm,
-    raftIndex,
-    raftAppliedIndex,
+    raftTerm: response.raftTerm,
+    raftIndex: response.raftIndex,
+    raftAppliedIndex: response.raftAppliedIndex,
     dbBytes: response.dbSize,
     dbBytesInUse: response.dbSizeInUse,
     quotaBytes: response.dbSizeQuota,
-    errors,
+    errors: response.errors,
     problems: response.problems,
   });
 }

@@ -21,6 +21,7 @@ import { isOnWorkers } from "../../platform/workers.ts";
 import type { Rpc } from "../../proto/rpc.ts";
 import { KvorumError, OutcomeUnknownError } from "../errors.ts";
 import type { Interval } from "../key_range.ts";
+import { isRejected } from "../new_lease.ts";
 import { rangeRequest } from "../operation.ts";
 import { type OwnedKey, OwnedKeys, type OwnedKeysOptions, REVOKE } from "./owned_keys.ts";
 import { isStoreFull } from "../recipes/server_errors.ts";
@@ -299,8 +300,7 @@ class LeasingTransport implements ClientTransport {
     } catch (error) {
       // Safety: the write may still be applied at any time, unless the ownership it requires has
       // ended.
-      const isDecided = error instanceof KvorumError && !(error instanceof OutcomeUnknownError);
-      if (!isDecided) { for (const [name] of touched) this.#owned.release(name); }
+      if (!isRejected(error)) { for (const [name] of touched) this.#owned.release(name); }
       throw error;
     } finally {
       for (const [, owned] of touched) owned.endWrite();

@@ -4,7 +4,7 @@
  */
 import { warnOnce } from "../../platform/warnings.ts";
 import type { KvorumClient } from "../client.ts";
-import { KvorumError, OutcomeUnknownError } from "../errors.ts";
+import { isOutage, OutcomeUnknownError } from "../errors.ts";
 import { SESSION_RETRY_MS } from "../limits.ts";
 import { pause } from "../pause.ts";
 import { withSignals } from "../signals.ts";
@@ -48,7 +48,7 @@ export function cleanUp(
       const isLast = shutdown.signal.aborted;
       const [result] = await Promise.allSettled([request]);
       if (result.status === "fulfilled" || over.aborted || isLast) return;
-      if (!isOutage(result.reason)) {
+      if (!isOutage(result.reason) && !(result.reason instanceof OutcomeUnknownError)) {
         // The caller handles the failure of the first request. A missing lease needs no clean-up.
         if (request === first || result.reason?.code === "NOT_FOUND") return;
         return warnOnce(`cannot release a lock or registration: ${result.reason?.message}`);
@@ -60,12 +60,6 @@ export function cleanUp(
   const untilDone = () => done;
   shutdown.releases.add(untilDone);
   return { first, done };
-}
-
-function isOutage(error: unknown): boolean {
-  if (!(error instanceof KvorumError)) return false;
-  return error.retryable || error instanceof OutcomeUnknownError ||
-    error.code === "DEADLINE_EXCEEDED" || error.code === "UNAVAILABLE";
 }
 
 /**

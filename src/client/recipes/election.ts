@@ -6,13 +6,12 @@ import type { KeyValue } from "../key_value.ts";
 import { compare, op } from "../txn.ts";
 import { abortOnReturn } from "../abort_on_return.ts";
 import {
-  inQueue,
   isQueueEntry,
   leaveQueue,
   queueEntries,
   type QueueEntry,
   singleQueue,
-  untilFront,
+  waitForFront,
 } from "./key_queue.ts";
 import type { Session } from "./session.ts";
 import { nextChange, type RecipeOptions } from "./wait.ts";
@@ -60,22 +59,14 @@ export class Leadership implements AsyncDisposable {
    * @throws {SessionLostError} if the session is lost while waiting
    * @throws {LockBusyError} if `deadlineMs` passes while another session is ahead
    */
-  static campaign(
+  static async campaign(
     session: Session,
     name: string,
     value: Data,
     options: RecipeOptions = {},
   ): Promise<Leadership> {
-    return inQueue(
-      session,
-      () => singleQueue(session, name),
-      value,
-      options,
-      async (entry, signal) => {
-        await untilFront(session, entry, signal);
-        return new Leadership(session, entry);
-      },
-    );
+    const entry = await waitForFront(session, () => singleQueue(session, name), value, options);
+    return new Leadership(session, entry);
   }
 
   /** Aborts when the session, and so the leadership, is lost. */

@@ -90,7 +90,8 @@ export async function inQueue<T>(
   return await withWaitLimits(session.client, options, session.lost, async (signal) => {
     await afterDeletes(session, queue.key, signal);
     try {
-      const result = await run(await enterQueue(session, queue, value, signal), signal);
+      const entry = await withSessionLease(putEntry(session, queue, value, signal));
+      const result = await run(entry, signal);
       // Safety: the process may have been suspended while the response was on its way.
       if (!session.isLive) throw new SessionLostError();
       return result;
@@ -100,20 +101,23 @@ export async function inQueue<T>(
   });
 }
 
-/**
- * Enters the queue. An existing entry keeps its position and gets the new value.
- * @throws {SessionLostError} if the session's lease has ended
- */
-function enterQueue(
+/** Enters a queue and waits until the entry is at its front. */
+export function waitForFront(
   session: Session,
-  queue: KeyQueue,
+  toQueue: () => KeyQueue,
   value: Data,
-  signal: AbortSignal,
+  options: RecipeOptions,
 ): Promise<QueueEntry> {
-  return withSessionLease(putEntry(session, queue, value, signal));
+  return inQueue(session, toQueue, value, options, async (entry, signal) => {
+    await untilFront(session, entry, signal);
+    return entry;
+  });
 }
 
-/** Like `enterQueue`, but a missing lease is reported as `NOT_FOUND`. */
+/**
+ * Enters the queue. An existing entry keeps its position and gets the new value.
+ * @throws {KvorumError} `NOT_FOUND` if the lease has ended
+ */
 export async function putEntry(
   { client, lease }: Entrant,
   queue: KeyQueue,

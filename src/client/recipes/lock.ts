@@ -6,7 +6,7 @@ import {
   type QueueEntry,
   sharedQueue,
   singleQueue,
-  untilFront,
+  waitForFront,
 } from "./key_queue.ts";
 import type { Session } from "./session.ts";
 import type { RecipeOptions } from "./wait.ts";
@@ -73,18 +73,6 @@ export class HeldLock implements AsyncDisposable {
   }
 }
 
-/** Enters a queue and waits until the entry is at its front. */
-function waitForFront(
-  session: Session,
-  toQueue: () => KeyQueue,
-  options: RecipeOptions,
-): Promise<QueueEntry> {
-  return inQueue(session, toQueue, "", options, async (entry, signal) => {
-    await untilFront(session, entry, signal);
-    return entry;
-  });
-}
-
 /** Enters a queue if no entry is ahead. @returns null otherwise */
 function tryQueue(
   session: Session,
@@ -127,10 +115,8 @@ export class Lock extends HeldLock {
     name: string,
     options: RecipeOptions = {},
   ): Promise<Lock> {
-    return new Lock(
-      session,
-      await waitForFront(session, () => singleQueue(session, name), options),
-    );
+    const entry = await waitForFront(session, () => singleQueue(session, name), "", options);
+    return new Lock(session, entry);
   }
 
   /** Like `acquire`, but returns null instead of waiting. */
@@ -178,10 +164,8 @@ export class ReadLock extends HeldLock {
     name: string,
     options: RecipeOptions = {},
   ): Promise<ReadLock> {
-    return new ReadLock(
-      session,
-      await waitForFront(session, () => queueOf(session, name, "read"), options),
-    );
+    const entry = await waitForFront(session, () => queueOf(session, name, "read"), "", options);
+    return new ReadLock(session, entry);
   }
 
   /** Like `acquire`, but returns null instead of waiting. */
@@ -223,7 +207,7 @@ export class WriteLock extends HeldLock {
     name: string,
     options: RecipeOptions = {},
   ): Promise<WriteLock> {
-    const entry = await waitForFront(session, () => queueOf(session, name, "write"), options);
+    const entry = await waitForFront(session, () => queueOf(session, name, "write"), "", options);
     return new WriteLock(session, entry);
   }
 

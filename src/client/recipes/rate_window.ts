@@ -12,7 +12,7 @@ import type { TxnRequest, TxnResponse } from "../../proto/kv.ts";
 import type { Data } from "../data.ts";
 import { KvorumError } from "../errors.ts";
 import { type KeyValue, optionalKeyValue } from "../key_value.ts";
-import { compare, type Comparison, op, type Operation } from "../txn.ts";
+import { compare, op, txnRequest } from "../txn.ts";
 
 const VALUE = /^(lasting)?(?:\+(\d+))?$/;
 const LASTING = "lasting";
@@ -43,7 +43,7 @@ export function windowOf(kv: KeyValue | null): Window | null {
 
 /** Counts a call if the window is lasting, has this `extra` and has room. It reads the key last. */
 export function countCall(key: Data, count: number, extra: number, cost: number): TxnRequest {
-  return txnOf([
+  return txnRequest([
     compare.value(key, "==", valueOf(true, extra)),
     compare.lease(key, "!=", 0n),
     compare.version(key, "<", Math.min(count - extra - cost + 2, Number.MAX_SAFE_INTEGER)),
@@ -60,7 +60,7 @@ export function countEarlyCall(
   cost: number,
   lease: bigint,
 ): TxnRequest {
-  return txnOf([compare.modRevision(key, "==", window?.kv.modRevision ?? 0)], [
+  return txnRequest([compare.modRevision(key, "==", window?.kv.modRevision ?? 0)], [
     op.put(key, valueOf(false, (window?.extra ?? 0) + cost - 1), { lease }),
     op.get(key, { serializable: true }),
   ], [op.get(key)]);
@@ -68,7 +68,7 @@ export function countEarlyCall(
 
 /** Marks a window as lasting. If another caller has changed the value, that caller marks it. */
 export function markLasting(key: Data, lease: bigint, extra: number): TxnRequest {
-  return txnOf(
+  return txnRequest(
     [compare.lease(key, "==", lease), compare.value(key, "==", valueOf(false, extra))],
     [op.put(key, valueOf(true, extra), { keepLease: true })],
   );
@@ -79,7 +79,7 @@ export function markLasting(key: Data, lease: bigint, extra: number): TxnRequest
  * late, so it only cleans up after windows that see no further call.
  */
 export function endWindow({ kv: { key, createRevision, lease } }: Window): TxnRequest {
-  return txnOf(
+  return txnRequest(
     [compare.createRevision(key, "==", createRevision), compare.lease(key, "==", lease)],
     [op.delete(key)],
   );
@@ -92,16 +92,4 @@ export function windowAfter({ responses }: TxnResponse): Window | null {
 
 function valueOf(isLasting: boolean, extra: number): string {
   return (isLasting ? LASTING : "") + (extra > 0 ? `+${extra}` : "");
-}
-
-function txnOf(
-  conditions: readonly Comparison[],
-  success: readonly Operation<unknown>[],
-  failure: readonly Operation<unknown>[] = [],
-): TxnRequest {
-  return {
-    compare: conditions.map(({ wire }) => wire),
-    success: success.map(({ wire }) => wire),
-    failure: failure.map(({ wire }) => wire),
-  };
 }

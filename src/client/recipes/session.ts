@@ -209,14 +209,15 @@ export class Session implements AsyncDisposable {
 
   /** Safety: the holder learns of the end before the cluster can give its locks to another. */
   async #revoke(reason: string): Promise<void> {
-    const { shutdown } = this.client;
+    const { client, lease } = this;
+    const { shutdown } = client;
     // The tie outlasts the session, because a page that is unloading may not finish the revocation.
     const tie = this.#tie;
     this.#tie = undefined;
     this.#end(reason);
     shutdown.releases.add(this.#release);
     try {
-      await this.#sendRevocation();
+      await cleanUp(client, () => client.leases.revoke(lease), { ttlMs: this.#ttlMs }).first;
     } catch (error) {
       if (!(error instanceof KvorumError && error.code === "NOT_FOUND")) throw error;
       this.hadEnded = true;
@@ -224,11 +225,6 @@ export class Session implements AsyncDisposable {
       shutdown.releases.delete(this.#release);
       tie?.stop();
     }
-  }
-
-  #sendRevocation(): Promise<unknown> {
-    const { client, lease } = this;
-    return cleanUp(client, () => client.leases.revoke(lease), { ttlMs: this.#ttlMs }).first;
   }
 
   readonly #release = async (): Promise<void> => {

@@ -7,8 +7,9 @@ import type { Stoppable } from "../../base/clock.ts";
 import { checkWait } from "../arguments.ts";
 import { scopeOf } from "../call_scope.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
-import { KvorumError, outcomeUnknown, OutcomeUnknownError } from "../errors.ts";
+import { KvorumError, outcomeUnknown } from "../errors.ts";
 import { boundWait } from "../host_transaction.ts";
+import { isRejected } from "../new_lease.ts";
 import { linkSignals } from "../signals.ts";
 
 /** Calls per write. This leaves some of the server's 128 operations for nested ones. */
@@ -202,8 +203,6 @@ async function send(client: KvorumClient, calls: readonly Call[]): Promise<void>
 
 /** Whether a smaller batch may succeed: the request was too large, or one call was invalid. */
 function mayBlameOneCall(error: unknown): boolean {
-  return error instanceof KvorumError && !(error instanceof OutcomeUnknownError) &&
-    ["INVALID_ARGUMENT", "NOT_FOUND", "PERMISSION_DENIED", "RESOURCE_EXHAUSTED"].includes(
-      error.code,
-    );
+  const codes = ["INVALID_ARGUMENT", "NOT_FOUND", "PERMISSION_DENIED", "RESOURCE_EXHAUSTED"];
+  return isRejected(error) && codes.includes(error.code);
 }

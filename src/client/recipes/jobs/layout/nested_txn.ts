@@ -1,7 +1,7 @@
 /** Transactions inside a transaction. All their conditions see the store before any write. */
 import type { TxnResponse } from "../../../../proto/kv.ts";
 import { toBytes } from "../../../data.ts";
-import { compare, type Comparison, type Operation } from "../../../txn.ts";
+import { compare, type Comparison, type Operation, txnRequest } from "../../../txn.ts";
 
 /** Holds if the interval has no key. */
 export function isEmpty(from: string, to: string): Comparison {
@@ -21,13 +21,7 @@ export function nested(
   failure: readonly Operation<unknown>[] = [],
 ): Operation<NestedResult> {
   return {
-    wire: {
-      requestTxn: {
-        compare: conditions.map(({ wire }) => wire),
-        success: success.map(({ wire }) => wire),
-        failure: failure.map(({ wire }) => wire),
-      },
-    },
+    wire: { requestTxn: txnRequest(conditions, success, failure) },
     toResult({ responseTxn }) {
       const { succeeded, responses } = responseTxn as TxnResponse;
       const taken = succeeded ? success : failure;

@@ -2,7 +2,7 @@ import { invalidArgument } from "../../../arguments.ts";
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
 import { type Data, toBytes } from "../../../data.ts";
 import { sharedDeadline } from "../../../deadline.ts";
-import { KvorumError, OutcomeUnknownError } from "../../../errors.ts";
+import { isRejected } from "../../../new_lease.ts";
 import { isBytes } from "../../../realms.ts";
 import type { StandardSchema } from "../../../standard_schema.ts";
 import { asOperation } from "../../../trace_context.ts";
@@ -164,8 +164,7 @@ export class Producer<T> {
       return await append(client, below, items, wait);
     } catch (error) {
       // A producer needs no access to `__NAME/` for plain items. Its jobs then carry no context.
-      const isDenied = error instanceof KvorumError && error.code === "PERMISSION_DENIED";
-      if (!isDenied || error instanceof OutcomeUnknownError) throw error;
+      if (!isRejected(error) || error.code !== "PERMISSION_DENIED") throw error;
       return await append(
         client,
         below,

@@ -152,8 +152,7 @@ export class JobHandler {
   async #runInTime(job: ClaimedJob, abort: (reason: unknown) => void): Promise<void> {
     const { timeoutMs } = this.#policy;
     if (timeoutMs === Infinity) return await this.#run(job);
-    let expire: (error: unknown) => void;
-    const expired = new Promise<never>((_resolve, reject) => expire = reject);
+    const { promise: expired, reject: expire } = Promise.withResolvers<never>();
     const timer = this.#client.clock.after(timeoutMs, () => {
       const error = new KvorumError("DEADLINE_EXCEEDED", `the job timed out after ${timeoutMs} ms`);
       expire(error);

@@ -18,7 +18,7 @@ import {
 import { toBytes } from "../../../data.ts";
 import { failedWith, KvorumError, OutcomeUnknownError } from "../../../errors.ts";
 import { KeyValue } from "../../../key_value.ts";
-import { op, type Operation } from "../../../txn.ts";
+import { op, type Operation, txnRequest } from "../../../txn.ts";
 import { isTooLarge } from "../../server_errors.ts";
 import { type Session, untilLost, withSessionLease } from "../../session.ts";
 import type { JobKeys, JobRecord, StoredJob } from "../layout/keys.ts";
@@ -160,9 +160,7 @@ export class NextClaimer implements Claimer {
       nowMs: Math.floor(client.clock.wallMs()),
       isIsolated: this.#slots.isSolitary,
     };
-    if (operations.length === 0) return request;
-    const success = operations.map(({ wire }) => wire);
-    return { ...request, txn: { compare: [], success, failure: [] } };
+    return operations.length === 0 ? request : { ...request, txn: txnRequest([], operations) };
   }
 
   #noteOutlook({ header, stop, dueMs, wallMs }: NextResponse): void {
