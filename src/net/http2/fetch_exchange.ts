@@ -234,12 +234,10 @@ class RequestBody {
       this.#waiting.reset();
       this.#controller?.enqueue(part);
       this.#onRead(part.length);
-    } else this.#close();
-  }
-
-  #close(): void {
-    this.#controller?.close();
-    this.#controller = null;
+    } else {
+      this.#controller?.close();
+      this.#controller = null;
+    }
   }
 
   /** Appends received data. */

@@ -1,3 +1,4 @@
+import { concatBytes } from "../../base/bytes.ts";
 import { ConnectionError, ErrorCode } from "./error_code.ts";
 import { Flag, FrameType } from "./frame.ts";
 import type { Http2Limits } from "./limits.ts";
@@ -42,12 +43,7 @@ export class HeaderBlock {
   add(flags: number, part: Uint8Array): Uint8Array | null {
     this.#add(part);
     if ((flags & Flag.END_HEADERS) === 0) return null;
-    const block = new Uint8Array(this.#byteCount);
-    let at = 0;
-    for (const each of this.#parts) {
-      block.set(each, at);
-      at += each.length;
-    }
+    const block = concatBytes(this.#parts);
     this.#parts = [];
     this.#byteCount = 0;
     this.streamId = 0;

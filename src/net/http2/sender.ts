@@ -42,7 +42,7 @@ export class Sender {
     this.encoder.encode(fields, out);
     finishHeaders(out, start, stream.id, endStream, this.peer.frameBytesMax);
     this.framesSent++;
-    if (endStream) this.#end(stream);
+    if (endStream) this.#onEnd(stream);
   }
 
   /**
@@ -114,11 +114,7 @@ export class Sender {
     stream.sendWindow.availableBytes -= byteCount;
     // Safety: a peer that grants one byte at a time must not earn flood allowance from it.
     if (byteCount >= TINY_BYTES || stream.queuedBytes === 0) this.framesSent++;
-    if (isLast) this.#end(stream);
+    if (isLast) this.#onEnd(stream);
     else stream.afterData();
-  }
-
-  #end(stream: Stream): void {
-    this.#onEnd(stream);
   }
 }

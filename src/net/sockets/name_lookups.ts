@@ -5,6 +5,7 @@
  * The lookups of abandoned dials to a dead member would queue ahead of those for healthy members.
  */
 import type { Clock } from "../../base/clock.ts";
+import { abortable } from "../../platform/abortable.ts";
 
 /** A lookup that takes this long is slow. It leaves a peer's dial most of its timeout of 5 s. */
 export const SLOW_LOOKUP_MS = 1_000;
@@ -61,14 +62,7 @@ export class NameLookups {
     });
     const delayMs = Math.max(0, startedAtMs + SLOW_LOOKUP_MS - this.#clock.nowMs());
     const timer = this.#clock.after(delayMs, useLast);
-    const abort = () => reject(signal!.reason);
-    signal?.addEventListener("abort", abort, { once: true });
-    try {
-      return await promise;
-    } finally {
-      timer.stop();
-      signal?.removeEventListener("abort", abort);
-    }
+    return await abortable(promise, signal).finally(() => timer.stop());
   }
 
   /** Whether a lookup of the name has been pending for {@linkcode SLOW_LOOKUP_MS}. */

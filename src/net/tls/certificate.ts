@@ -5,6 +5,7 @@ import { readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { concatBytes } from "../../base/bytes.ts";
 import { toHex } from "../../base/hex.ts";
+import { encodeUtf8 } from "../../base/utf8.ts";
 import { makeDirectories, writeAtomically } from "../../storage/file/durable_files.ts";
 import { CommandError, reasonOf } from "../../base/command_error.ts";
 import type { TlsSettings } from "./settings.ts";
@@ -104,7 +105,7 @@ export async function issueCertificate(
   const name = (text: string) =>
     der(
       Tag.Sequence,
-      der(Tag.Set, der(Tag.Sequence, COMMON_NAME, der(Tag.Utf8String, encode(text)))),
+      der(Tag.Set, der(Tag.Sequence, COMMON_NAME, der(Tag.Utf8String, encodeUtf8(text)))),
     );
   const signed = der(
     Tag.Sequence,
@@ -159,7 +160,7 @@ function extensions({ hosts, isAuthority = false }: CertificateRequest): Uint8Ar
 function generalName(host: string): Uint8Array {
   if (/^[\d.]+$/.test(host)) return der(0x87, new Uint8Array(host.split(".").map(Number)));
   if (host.includes(":")) return der(0x87, addressOfVersion6(host));
-  return der(0x82, encode(host));
+  return der(0x82, encodeUtf8(host));
 }
 
 function addressOfVersion6(host: string): Uint8Array {
@@ -190,8 +191,8 @@ function time(date: Date): Uint8Array {
   const text = date.toISOString().replaceAll(/[-:T]|\.\d+/g, "");
   // Ref: RFC 5280 §4.1.2.5: years from 2050 on have four digits, others two.
   return date.getUTCFullYear() < 2050
-    ? der(Tag.UtcTime, encode(text.slice(2)))
-    : der(Tag.GeneralizedTime, encode(text));
+    ? der(Tag.UtcTime, encodeUtf8(text.slice(2)))
+    : der(Tag.GeneralizedTime, encodeUtf8(text));
 }
 
 function oid(hex: string): Uint8Array {
@@ -200,8 +201,4 @@ function oid(hex: string): Uint8Array {
 
 function fromHex(hex: string): Uint8Array {
   return Buffer.from(hex, "hex");
-}
-
-function encode(text: string): Uint8Array {
-  return new TextEncoder().encode(text);
 }

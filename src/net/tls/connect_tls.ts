@@ -1,6 +1,7 @@
 /** Outbound TLS connections to members. */
 import { isIP, type Socket as NetSocket } from "node:net";
 import { connect, type TLSSocket } from "node:tls";
+import { abortable } from "../../platform/abortable.ts";
 import type { TlsVersions } from "./settings.ts";
 import { dialError } from "../sockets/dial_addresses.ts";
 import { lookupOption } from "../sockets/system_lookups.ts";
@@ -77,7 +78,6 @@ export async function untilEvent(
   signal: AbortSignal,
 ): Promise<void> {
   const { promise, resolve, reject } = Promise.withResolvers<void>();
-  const abort = () => reject(signal.reason);
   const fail = (error: Error) => {
     const failure = dialError(error);
     failure.message = explainHandshakeFailure(failure);
@@ -87,13 +87,10 @@ export async function untilEvent(
   socket.once(event, resolve);
   socket.once("error", fail);
   socket.once("close", close);
-  if (signal.aborted) abort();
-  signal.addEventListener("abort", abort, { once: true });
   try {
-    await promise;
+    await abortable(promise, signal);
   } finally {
     // The error listener stays until the caller has attached its own.
     socket.off("close", close);
-    signal.removeEventListener("abort", abort);
   }
 }

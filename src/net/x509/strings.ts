@@ -4,7 +4,7 @@
  * Safety: a common name is a user name. A lenient decoder, which drops a byte order mark or replaces
  * invalid bytes, would give two different certificates the same user.
  */
-import { Buffer } from "node:buffer";
+import { latin1 } from "../../base/bytes.ts";
 import { type DerValue, Tag } from "./der.ts";
 
 const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
@@ -19,13 +19,13 @@ export function decodeString({ tag, content }: Pick<DerValue, "tag" | "content">
     case Tag.Utf8String:
       return decodeUtf8String(content);
     case Tag.PrintableString:
-      return checked(decodeLatin1(content), PRINTABLE, "PrintableString");
+      return checked(latin1(content), PRINTABLE, "PrintableString");
     case Tag.NumericString:
-      return checked(decodeLatin1(content), /^[0-9 ]*$/, "NumericString");
+      return checked(latin1(content), /^[0-9 ]*$/, "NumericString");
     case Tag.Ia5String:
       return decodeAscii(content);
     case Tag.T61String:
-      return decodeLatin1(content);
+      return latin1(content);
     case Tag.BmpString:
       return decodeBmpString(content);
     default:
@@ -36,12 +36,7 @@ export function decodeString({ tag, content }: Pick<DerValue, "tag" | "content">
 /** Decodes an IA5String, the type of DNS names, e-mail addresses and URIs. @throws {RangeError} */
 export function decodeAscii(content: Uint8Array): string {
   if (content.some((byte) => byte > 0x7f)) throw new RangeError("invalid IA5String");
-  return decodeLatin1(content);
-}
-
-/** `TextDecoder` would take this label for Windows-1252. */
-function decodeLatin1(content: Uint8Array): string {
-  return Buffer.from(content).toString("latin1");
+  return latin1(content);
 }
 
 function decodeUtf8String(content: Uint8Array): string {

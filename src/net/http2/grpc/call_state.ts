@@ -35,8 +35,8 @@ const GRPC_STATUS = Object.values(GrpcCode).map((code) =>
 const STALLED = "grpc: timed out sending the response";
 const OK_TRAILERS: readonly HeaderField[] = statusFields(GrpcCode.OK, "");
 
-/** The state of one gRPC call, shared by unary and streaming handlers. */
-export class CallState implements GrpcCall {
+/** The state of one gRPC call: the base class of the unary and the streaming exchange. */
+export abstract class CallState implements GrpcCall {
   readonly stream: Stream;
   readonly context: CallHost;
   readonly #head: RequestHead;
@@ -51,8 +51,8 @@ export class CallState implements GrpcCall {
   /** The timeout of a partially received message. */
   #receiveTimeout: Expiring | null = null;
   #listeners: ((reason: RpcError) => void)[] | null = null;
-  /** Pending `drained()` calls. */
-  #draining: PromiseWithResolvers<void>[] = [];
+  /** The promise that pending `drained()` calls share. */
+  #draining: PromiseWithResolvers<void> | null = null;
 
   constructor(stream: Stream, head: RequestHead, context: CallHost, timeoutMs: number) {
     this.stream = stream;
@@ -106,7 +106,7 @@ export class CallState implements GrpcCall {
   }
 
   async #drainedOrStalled(): Promise<void> {
-    const { clock, deadlines, responseStallMs: responseStallMs } = this.context;
+    const { clock, deadlines, responseStallMs } = this.context;
     const stall: Expiring = {
       expiresAtMs: clock.nowMs() + responseStallMs,
       onDeadline: () => this.abandon(new RpcError(GrpcCode.DEADLINE_EXCEEDED, STALLED)),
@@ -128,17 +128,15 @@ export class CallState implements GrpcCall {
   drained(): Promise<void> {
     if (this.cancelled !== null) return Promise.reject(this.cancelled);
     if (this.isWritable) return Promise.resolve();
-    const waiter = Promise.withResolvers<void>();
-    this.#draining.push(waiter);
-    return waiter.promise;
+    this.#draining ??= Promise.withResolvers();
+    return this.#draining.promise;
   }
 
   /** Called when queued data has been written. */
   onDrained(): void {
-    if (this.#draining.length === 0 || !this.isWritable) return;
-    const draining = this.#draining;
-    this.#draining = [];
-    for (const { resolve } of draining) resolve();
+    if (this.#draining === null || !this.isWritable) return;
+    this.#draining.resolve();
+    this.#draining = null;
   }
 
   /** Ends the call with the status OK. */
@@ -218,16 +216,17 @@ export class CallState implements GrpcCall {
     this.#notifyCancelled(reason);
   }
 
-  /** Cancels the handler without sending a status, because the stream is gone. */
-  cancel(code: GrpcCode, message: string): void {
-    if (this.#endOnce()) this.#notifyCancelled(new RpcError(code, message));
+  /** Cancels the handler without a status, because the stream is gone. Ref: gRPC's PROTOCOL-HTTP2.md. */
+  onAbort(code: ErrorCode, reason: string): void {
+    const isCancelled = code === ErrorCode.CANCEL || code === ErrorCode.NO_ERROR;
+    const status = isCancelled ? GrpcCode.CANCELLED : GrpcCode.INTERNAL;
+    if (this.#endOnce()) this.#notifyCancelled(new RpcError(status, reason));
   }
 
   #notifyCancelled(reason: RpcError): void {
     this.cancelled = reason;
-    const draining = this.#draining;
-    this.#draining = [];
-    for (const { reject } of draining) reject(reason);
+    this.#draining?.reject(reason);
+    this.#draining = null;
     const listeners = this.#listeners ?? [];
     this.#listeners = null;
     for (const listener of listeners) {
@@ -249,13 +248,6 @@ export class CallState implements GrpcCall {
     this.#isReleased = true;
     this.stream.releaseHandler();
   }
-}
-
-/** The status that a reset of the stream stands for. Ref: gRPC's PROTOCOL-HTTP2.md. */
-export function cancellationOf(code: ErrorCode): GrpcCode {
-  return code === ErrorCode.CANCEL || code === ErrorCode.NO_ERROR
-    ? GrpcCode.CANCELLED
-    : GrpcCode.INTERNAL;
 }
 
 /** The fields that carry a status at the end of a call. */

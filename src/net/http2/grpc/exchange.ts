@@ -2,18 +2,11 @@
  * The server side of gRPC over HTTP/2. `openCall` starts a call on a stream, `MessageAssembler`
  * splits its data into messages, and `handler.ts` defines the handlers that serve them.
  */
-import type { Remote } from "../../../base/remote.ts";
 import { GrpcCode, RpcError } from "../../../base/rpc_error.ts";
 import { HeaderField } from "../hpack/header_field.ts";
 import type { RequestHead } from "../request_head.ts";
 import type { Stream, StreamConsumer } from "../stream.ts";
-import {
-  type CallHost,
-  CallState,
-  cancellationOf,
-  RESPONSE_HEAD,
-  statusFields,
-} from "./call_state.ts";
+import { type CallHost, CallState, RESPONSE_HEAD, statusFields } from "./call_state.ts";
 import type { GrpcHandler, GrpcStreamCall, LargeMessage } from "./handler.ts";
 import type { ErrorCode } from "../error_code.ts";
 import { MessageAssembler, PREFIX_BYTES } from "./message_assembler.ts";
@@ -45,10 +38,9 @@ export function openCall(
     refuse(stream, status, code, message);
     return DONE;
   }
-  const timeoutMs = head.grpcTimeout === "" ? Infinity : parseTimeoutMs(head.grpcTimeout);
-  const call = new CallState(stream, head, context, timeoutMs as number);
-  if (handler.kind === "unary") return new UnaryExchange(call, handler);
-  const exchange = new StreamExchange(call);
+  const timeoutMs = head.grpcTimeout === "" ? Infinity : parseTimeoutMs(head.grpcTimeout)!;
+  if (handler.kind === "unary") return new UnaryExchange(stream, head, context, timeoutMs, handler);
+  const exchange = new StreamExchange(stream, head, context, timeoutMs);
   exchange.run(handler);
   return exchange;
 }
@@ -93,34 +85,39 @@ function statusField(status: number): HeaderField {
 }
 
 /** A unary call. */
-class UnaryExchange implements StreamConsumer {
-  readonly #call: CallState;
+class UnaryExchange extends CallState implements StreamConsumer {
   readonly #handler: GrpcHandler & { kind: "unary" };
   #assembler: MessageAssembler | null = null;
   #request: Uint8Array | null = null;
   #isHandling = false;
 
-  constructor(call: CallState, handler: GrpcHandler & { kind: "unary" }) {
-    this.#call = call;
+  constructor(
+    stream: Stream,
+    head: RequestHead,
+    context: CallHost,
+    timeoutMs: number,
+    handler: GrpcHandler & { kind: "unary" },
+  ) {
+    super(stream, head, context, timeoutMs);
     this.#handler = handler;
   }
 
   onData(bytes: Uint8Array, isLast: boolean): void {
-    if (this.#call.isOver) return;
-    if (!isLast) this.#call.startReceiveTimeout();
+    if (this.isOver) return;
+    if (!isLast) this.startReceiveTimeout();
     try {
       this.#assembler ??= new MessageAssembler(
-        this.#call.context.messageBytesMax,
+        this.context.messageBytesMax,
         (message) => this.#onRequest(message),
-        (byteCount) => this.#call.stream.expect(byteCount),
+        (byteCount) => this.stream.expect(byteCount),
       );
       this.#assembler.push(bytes);
       // Safety: copy the message, so that a slow client cannot pin the whole chunk that it arrived
       // in.
       if (!isLast && this.#request !== null) this.#request = this.#request.slice();
     } catch (error) {
-      this.#call.failWith(error);
-      this.#call.release();
+      this.failWith(error);
+      this.release();
     }
   }
 
@@ -132,19 +129,18 @@ class UnaryExchange implements StreamConsumer {
   }
 
   onEnd(): void {
-    const call = this.#call;
-    if (call.isOver) return;
-    call.stopReceiveTimeout();
+    if (this.isOver) return;
+    this.stopReceiveTimeout();
     if (this.#request === null || !this.#assembler?.isEmpty) {
-      call.fail(GrpcCode.INTERNAL, "cardinality violation: not one whole request message");
-      call.release();
+      this.fail(GrpcCode.INTERNAL, "cardinality violation: not one whole request message");
+      this.release();
       return;
     }
     // Credit only now: until the request ends, its message is held and counts as unread.
-    call.stream.credit(PREFIX_BYTES + this.#request.length);
+    this.stream.credit(PREFIX_BYTES + this.#request.length);
     this.#isHandling = true;
     try {
-      const response = this.#handler.handle(this.#request, call);
+      const response = this.#handler.handle(this.#request, this);
       if (!(response instanceof Uint8Array)) {
         response.then((bytes) => this.#onResponse(bytes), (error) => this.#onFailure(error));
       } else this.#onResponse(response);
@@ -154,29 +150,24 @@ class UnaryExchange implements StreamConsumer {
   }
 
   #onResponse(response: Uint8Array | LargeMessage): void {
-    const call = this.#call;
-    call.release();
-    if (call.isOver) return;
+    this.release();
+    if (this.isOver) return;
     if (response instanceof Uint8Array) {
-      call.send(response);
-      call.succeed();
+      this.send(response);
+      this.succeed();
     } else {
-      call.sendLarge(response).then(() => call.succeed(), (error) => call.abandon(error));
+      this.sendLarge(response).then(() => this.succeed(), (error) => this.abandon(error));
     }
   }
 
   #onFailure(error: unknown): void {
-    this.#call.release();
-    if (!this.#call.isOver) this.#call.failWith(error);
+    this.release();
+    if (!this.isOver) this.failWith(error);
   }
 
-  onAbort(code: ErrorCode, reason: string): void {
-    this.#call.cancel(cancellationOf(code), reason);
-    if (!this.#isHandling) this.#call.release();
-  }
-
-  onDrained(): void {
-    this.#call.onDrained();
+  override onAbort(code: ErrorCode, reason: string): void {
+    super.onAbort(code, reason);
+    if (!this.#isHandling) this.release();
   }
 }
 
@@ -187,53 +178,32 @@ interface Waiter<T> {
 }
 
 /** A streaming call, with flow control in both directions. */
-class StreamExchange implements StreamConsumer, GrpcStreamCall {
-  readonly #call: CallState;
+class StreamExchange extends CallState implements StreamConsumer, GrpcStreamCall {
   readonly #assembler: MessageAssembler;
   readonly #unread = new UnreadMessages();
   #hasEnded = false;
   #receiving: Waiter<Uint8Array | null> | null = null;
   #isDraining = false;
 
-  constructor(call: CallState) {
-    this.#call = call;
+  constructor(stream: Stream, head: RequestHead, context: CallHost, timeoutMs: number) {
+    super(stream, head, context, timeoutMs);
     this.#assembler = new MessageAssembler(
-      call.context.messageBytesMax,
+      context.messageBytesMax,
       (message) => this.#onMessage(message),
-      (byteCount) => call.stream.expect(byteCount),
+      (byteCount) => stream.expect(byteCount),
     );
-    call.onCancel((reason) => this.#onCancel(reason));
+    this.onCancel((reason) => this.#onCancel(reason));
   }
 
   /** Runs the handler, and ends the call when it returns. */
   async run(handler: GrpcHandler & { kind: "stream" }): Promise<void> {
     try {
       await handler.handle(this);
-      this.#call.succeed();
+      this.succeed();
     } catch (error) {
-      if (!this.#call.isOver) this.#call.failWith(error);
+      if (!this.isOver) this.failWith(error);
     }
-    this.#call.release();
-  }
-
-  get remote(): Remote {
-    return this.#call.remote;
-  }
-
-  get path(): string {
-    return this.#call.path;
-  }
-
-  metadata(name: string): string | undefined {
-    return this.#call.metadata(name);
-  }
-
-  get cancelled(): RpcError | null {
-    return this.#call.cancelled;
-  }
-
-  onCancel(fn: (reason: RpcError) => void): void {
-    this.#call.onCancel(fn);
+    this.release();
   }
 
   get hasNext(): boolean {
@@ -243,50 +213,46 @@ class StreamExchange implements StreamConsumer, GrpcStreamCall {
   receive(): Promise<Uint8Array | null> {
     const message = this.#unread.take();
     if (message !== null) {
-      this.#call.stream.credit(PREFIX_BYTES + message.length);
-      this.#call.stopReceiveTimeout();
+      this.stream.credit(PREFIX_BYTES + message.length);
+      this.stopReceiveTimeout();
       this.#awaitNext();
       return Promise.resolve(message);
     }
     if (this.#isDraining && !this.#hasEnded) this.#leave();
-    const { cancelled } = this.#call;
+    const { cancelled } = this;
     if (cancelled !== null) return Promise.reject(cancelled);
     if (this.#hasEnded) return Promise.resolve(null);
     if (this.#receiving !== null) throw new TypeError("receive() waits already: one at a time");
     return new Promise((resolve, reject) => this.#receiving = { resolve, reject });
   }
 
-  send(message: Uint8Array): boolean {
-    if (this.#call.isOver) return false;
-    if (!this.#call.isWritable) {
+  override send(message: Uint8Array): boolean {
+    if (this.isOver) return false;
+    if (!this.isWritable) {
       throw new RangeError("Cannot send: the queue is full; wait for drained()");
     }
-    this.#call.send(message);
-    return this.#call.isWritable;
+    super.send(message);
+    return this.isWritable;
   }
 
-  drained(): Promise<void> {
-    return this.#call.drained();
-  }
-
-  async sendLarge(message: LargeMessage): Promise<void> {
+  override async sendLarge(message: LargeMessage): Promise<void> {
     try {
-      await this.#call.sendLarge(message);
+      await super.sendLarge(message);
       await this.drained();
     } catch (error) {
-      this.#call.abandon(error);
+      this.abandon(error);
       throw error;
     }
   }
 
   onData(bytes: Uint8Array): void {
-    if (this.#call.isOver) return;
+    if (this.isOver) return;
     try {
       this.#assembler.push(bytes);
       this.#awaitNext();
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
-      this.#call.abort(error);
+      this.abort(error);
     }
   }
 
@@ -294,7 +260,7 @@ class StreamExchange implements StreamConsumer, GrpcStreamCall {
    * Received data must be completed and read within the timeout, because it holds shared memory.
    */
   #awaitNext(): void {
-    if (!this.#unread.isEmpty || !this.#assembler.isEmpty) this.#call.startReceiveTimeout();
+    if (!this.#unread.isEmpty || !this.#assembler.isEmpty) this.startReceiveTimeout();
   }
 
   #onMessage(message: Uint8Array): void {
@@ -303,16 +269,16 @@ class StreamExchange implements StreamConsumer, GrpcStreamCall {
       this.#unread.add(message);
       return;
     }
-    this.#call.stopReceiveTimeout();
+    this.stopReceiveTimeout();
     this.#receiving = null;
-    this.#call.stream.credit(PREFIX_BYTES + message.length);
+    this.stream.credit(PREFIX_BYTES + message.length);
     waiter.resolve(message);
   }
 
   onEnd(): void {
     this.#hasEnded = true;
     if (!this.#assembler.isEmpty) {
-      this.#call.abort(new RpcError(GrpcCode.INTERNAL, "unexpected EOF"));
+      this.abort(new RpcError(GrpcCode.INTERNAL, "unexpected EOF"));
     }
     this.#receiving?.resolve(null);
     this.#receiving = null;
@@ -325,22 +291,14 @@ class StreamExchange implements StreamConsumer, GrpcStreamCall {
   }
 
   #leave(): void {
-    this.#call.abort(
+    this.abort(
       new RpcError(GrpcCode.UNAVAILABLE, "the server is shutting down; retry on another member"),
     );
-  }
-
-  onAbort(code: ErrorCode, reason: string): void {
-    this.#call.cancel(cancellationOf(code), reason);
   }
 
   #onCancel(reason: RpcError): void {
     this.#unread.clear();
     this.#receiving?.reject(reason);
     this.#receiving = null;
-  }
-
-  onDrained(): void {
-    this.#call.onDrained();
   }
 }
