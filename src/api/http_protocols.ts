@@ -1,8 +1,8 @@
 /** The protocols that a host can pass to a `ServingStack`. */
 import { STATUS_CODE } from "@std/http/status";
 import { remoteOf } from "../base/remote.ts";
-import type { Channel } from "../net/channel/channel.ts";
 import { AcceptedWebSocket } from "../net/channel/web_socket_channel.ts";
+import type { UpgradedRequest } from "../net/channel/web_socket_upgrade.ts";
 import { DATABASES_PATH } from "../proto/database.ts";
 import { Login } from "../proto/login.ts";
 import { MULTIPLEX_PATH } from "../proto/multiplex/numbers.ts";
@@ -45,9 +45,7 @@ export function probeRoutes({ host, health, metrics }: HttpServiceSet): Route {
 }
 
 /** Accepts a WebSocket upgrade, or returns null if the request is not one. */
-export type Upgrade = (request: Request) =>
-  | { readonly response: Response } & ({ socket: WebSocket } | { channel: Channel })
-  | null;
+export type Upgrade = (request: Request) => UpgradedRequest | null;
 
 /** Kvorum's binary protocol at `/kvorum/v1`. */
 export function socketRoutes(upgrade: Upgrade): Protocol<unknown> {

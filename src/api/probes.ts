@@ -88,8 +88,7 @@ export class Probes {
     if (path === "/version") return versionResponse;
     if (path === "/health") return () => this.#health(request);
     if (path === "/metrics") return () => this.#metricsResponse();
-    if (!this.#checks.knows(path)) return null;
-    return () => this.#checks.respond(path, queryOf(request.url));
+    return this.#checks.handlerOf(path, request);
   }
 
   async #health(request: Request): Promise<Response> {
@@ -192,7 +191,7 @@ class HealthChecks {
     const latest = () =>
       Array.from(
         this.#results.values(),
-        ({ labels, isHealthy: isHealthy }) => [labels, Number(isHealthy)] as const,
+        ({ labels, isHealthy }) => [labels, Number(isHealthy)] as const,
       );
     metrics.add(
       this.#counts,
@@ -200,25 +199,17 @@ class HealthChecks {
     );
   }
 
-  /** Whether `path` is that of a probe, or of one of its checks below it. */
-  knows(path: string): boolean {
-    return this.#namesAt(path) !== null;
-  }
-
-  /** Serves a path for which {@linkcode HealthChecks.knows} is true. */
-  respond(path: string, query: URLSearchParams): Promise<Response> {
-    const excluded = query.getAll("exclude");
-    const [probe, names] = this.#namesAt(path) ?? [path, []];
-    const wanted = probe === path ? names.filter((name) => !excluded.includes(name)) : names;
-    return this.#run(probe, wanted, query.has("verbose"));
-  }
-
-  /** The probe that a path belongs to, and the checks that it selects. */
-  #namesAt(path: string): readonly [probe: string, names: readonly string[]] | null {
+  /** The handler of a probe or of one of its checks below it, or null for any other path. */
+  handlerOf(path: string, request: Request): (() => Promise<Response>) | null {
     for (const [probe, checks] of Object.entries(this.#checks)) {
-      if (path === probe) return [probe, Object.keys(checks)];
       const name = path.slice(probe.length + 1);
-      if (path.startsWith(`${probe}/`) && Object.hasOwn(checks, name)) return [probe, [name]];
+      const isOneCheck = path.startsWith(`${probe}/`) && Object.hasOwn(checks, name);
+      if (path !== probe && !isOneCheck) continue;
+      const query = queryOf(request.url);
+      const names = isOneCheck
+        ? [name]
+        : Object.keys(checks).filter((each) => !query.has("exclude", each));
+      return () => this.#run(probe, names, query.has("verbose"));
     }
     return null;
   }
@@ -242,7 +233,7 @@ class HealthChecks {
   }
 
   #record(type: string, name: string, isHealthy: boolean): void {
-    this.#results.set(`${type}/${name}`, { labels: { type, name }, isHealthy: isHealthy });
+    this.#results.set(`${type}/${name}`, { labels: { type, name }, isHealthy });
     this.#counts.cell({ type, name, status: isHealthy ? "success" : "error" }).value++;
   }
 }

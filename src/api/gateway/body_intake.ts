@@ -49,11 +49,6 @@ export class BodyIntake {
       body.then(resolve, reject).finally(() => timer.stop());
     });
   }
-
-  /** Opens a body for reading in chunks. */
-  open(body: ReadableStream<Uint8Array> | null): BodySource {
-    return new BodySource(body, this);
-  }
 }
 
 /** Reads one body in chunks, within the intake's limits. */
@@ -159,7 +154,7 @@ export function bodyOf(request: Request): ReadableStream<Uint8Array> | null {
 export async function readBody(request: Request, intake: BodyIntake): Promise<Uint8Array> {
   const length = request.headers.get("content-length");
   if (length === null || Number(length) > SMALL_BYTES_MAX) {
-    return await readInParts(intake.open(bodyOf(request)), intake);
+    return await readInParts(new BodySource(bodyOf(request), intake), intake);
   }
   try {
     return await intake.withTimeout(request.bytes());

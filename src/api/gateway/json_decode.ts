@@ -13,8 +13,8 @@ import { JsonScanner, JsonSyntaxError } from "./json_scanner.ts";
 export class MessageFault extends RpcError {
   override name = "MessageFault";
 
-  constructor(message: string, options?: ErrorOptions) {
-    super(GrpcCode.INVALID_ARGUMENT, message, options);
+  constructor(message: string, cause?: unknown) {
+    super(GrpcCode.INVALID_ARGUMENT, message, { cause });
   }
 }
 
@@ -57,7 +57,7 @@ function decodeFirstValue<T extends object>(schema: MessageSchema<T>, body: Uint
     end = scanner.scan(body, 0);
     if (end === -1 && scanner.end()) end = body.length;
   } catch (error) {
-    if (error instanceof JsonSyntaxError) throw invalid(error.message, error);
+    if (error instanceof JsonSyntaxError) throw new MessageFault(error.message, error);
     throw error;
   }
   if (end === -1) return create(schema);
@@ -74,13 +74,13 @@ export function decodeValue<T extends object>(schema: MessageSchema<T>, text: st
     const value = parseExactly(text);
     if (value === null) return create(schema);
     const fault = describeFault(schema as unknown as MessageSchema<object>, value);
-    if (fault !== null) throw invalid(fault);
+    if (fault !== null) throw new MessageFault(fault);
     return fromJson(schema, plain(value));
   } catch (error) {
     if (error instanceof RpcError) throw error;
     // Nesting within Go's limit can still overflow the engine's stack.
-    if (error instanceof RangeError) throw invalid("exceeded max depth", error);
-    throw invalid(messageOf(error), error);
+    if (error instanceof RangeError) throw new MessageFault("exceeded max depth", error);
+    throw new MessageFault(messageOf(error), error);
   }
 }
 
@@ -114,7 +114,7 @@ function decodeLong<T extends object>(schema: MessageSchema<T>, text: string): T
     return fromJson(schema, JSON.parse(text.replace(UNSAFE_NUMBERS, '$1"$2"')));
   } catch (error) {
     const message = messageOf(error);
-    throw invalid(syntaxFault(text.slice(0, SCANNED_CHARS_MAX)) ?? message, error);
+    throw new MessageFault(syntaxFault(text.slice(0, SCANNED_CHARS_MAX)) ?? message, error);
   }
 }
 
@@ -143,8 +143,4 @@ function countOf(text: string, characters: readonly string[], max: number): numb
     }
   }
   return count;
-}
-
-function invalid(message: string, cause?: unknown): MessageFault {
-  return new MessageFault(message, { cause });
 }

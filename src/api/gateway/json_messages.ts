@@ -1,5 +1,5 @@
 import { ByteWriter } from "../../base/byte_writer.ts";
-import type { BodyIntake, BodySource } from "./body_intake.ts";
+import { type BodyIntake, BodySource } from "./body_intake.ts";
 import { JsonScanner } from "./json_scanner.ts";
 
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
@@ -19,7 +19,7 @@ export class JsonMessages {
   /** Starts the timeout for the first value. A null `body` is empty. */
   constructor(body: ReadableStream<Uint8Array> | null, intake: BodyIntake) {
     this.#intake = intake;
-    this.#source = intake.open(body);
+    this.#source = new BodySource(body, intake);
     this.#source.startTimeout();
   }
 

@@ -3,7 +3,7 @@
  * on top of `net/http2/grpc/`.
  */
 import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
-import type { GrpcHandler, GrpcStreamCall } from "../../net/http2/grpc/handler.ts";
+import type { GrpcHandler } from "../../net/http2/grpc/handler.ts";
 import type { Served } from "../contract.ts";
 import { type OnInternalError, reported } from "../errors.ts";
 import { GrpcMetrics, type MethodMeter } from "../metrics/grpc_metrics.ts";
@@ -74,23 +74,6 @@ const UNKNOWN_SERVICE: GrpcHandler = {
 /** A call that gRPC carries as a stream. */
 type ServedStream = Exclude<Served, { readonly shape: "unary" }>;
 
-function serveStream(
-  call: GrpcStreamCall,
-  served: ServedStream,
-  writer: MessageWriter,
-  meter: MethodMeter,
-  services: ServedApi,
-): Promise<void> {
-  switch (served.shape) {
-    case "serverStream":
-      return serveServerStream(call, served, writer, meter, services.logins);
-    case "unaryStream":
-      return serveUnaryStream(call, served, writer, meter, services);
-    case "bidiStream":
-      return serveBidiStream(call, served, writer, meter, services);
-  }
-}
-
 function streamHandler(
   served: ServedStream,
   meter: MethodMeter,
@@ -103,7 +86,16 @@ function streamHandler(
     async handle(call) {
       meter.started(call);
       try {
-        await serveStream(call, served, writer, meter, services);
+        switch (served.shape) {
+          case "serverStream":
+            await serveServerStream(call, served, writer, meter, services.logins);
+            break;
+          case "unaryStream":
+            await serveUnaryStream(call, served, writer, meter, services);
+            break;
+          case "bidiStream":
+            await serveBidiStream(call, served, writer, meter, services);
+        }
         meter.ended(endOf(call));
       } catch (thrown) {
         // A cancelled call cannot send a status.

@@ -1,10 +1,9 @@
-import { ByteWriter } from "../../base/byte_writer.ts";
 import { concatBytes } from "../../base/bytes.ts";
 import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
 import { type Backend, NO_LEASES } from "../../backend/backend.ts";
 import { KnownDatabases } from "../../core/state_machine/databases/known_databases.ts";
 import { recordKey } from "../../core/state_machine/databases/layout.ts";
-import { encode } from "../../proto/codec.ts";
+import { encodeToBytes } from "../../proto/codec.ts";
 import { CommandKind } from "../../proto/command.ts";
 import type { AtomicWrite } from "../../proto/kv_connect.ts";
 import {
@@ -44,7 +43,6 @@ export class DatabaseEntries {
   readonly #writes: DatabaseWrites;
   readonly #prepare: Prepare;
   readonly #known: KnownDatabases;
-  readonly #writer = new ByteWriter();
   /** The last admission in progress for each database. */
   readonly #lastAdmission = new Map<string, Promise<void>>();
 
@@ -87,10 +85,8 @@ export class DatabaseEntries {
   ): Promise<DatabaseCommitResponse> {
     requireServing(this.#backend, context, { allowLearner: false });
     checkAtomicWrite(write);
-    const writer = this.#writer;
-    writer.reset();
-    encode(DatabaseWriteRequest, { database: name, tokenId: CLIENT_TOKEN.id, write }, writer);
-    const body = writer.copy();
+    const request = { database: name, tokenId: CLIENT_TOKEN.id, write };
+    const body = encodeToBytes(DatabaseWriteRequest, request);
     await this.#admitInTurn(name, write, context);
     const { reason, response, revision } = await this.#backend.propose(
       CommandKind.DatabaseWrite,

@@ -1,4 +1,4 @@
-import { concatBytes, EMPTY_BYTES, prefixEnd } from "../../base/bytes.ts";
+import { concatBytes, prefixEnd } from "../../base/bytes.ts";
 import type { LeaseId } from "../../base/ids.ts";
 import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
 import { encodeUtf8 } from "../../base/utf8.ts";
@@ -227,12 +227,8 @@ function newestBefore(prefix: Uint8Array, createRevision: number): RangeRequest 
 }
 
 function createdAt(key: Uint8Array, createRevision: number): Compare {
-  return {
-    ...create(Compare, { key, rangeEnd: EMPTY_BYTES }),
-    result: CompareResult.EQUAL,
-    target: CompareTarget.CREATE,
-    createRevision,
-  };
+  const { EQUAL: result } = CompareResult;
+  return create(Compare, { key, result, target: CompareTarget.CREATE, createRevision });
 }
 
 /**

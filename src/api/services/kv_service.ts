@@ -1,4 +1,3 @@
-import { ByteWriter } from "../../base/byte_writer.ts";
 import {
   READ_KEYS_MAX,
   READ_UNITS_MAX,
@@ -19,7 +18,7 @@ import { rangeResponse, txnResponse } from "../../core/state_machine/kv_response
 import type { Reason } from "../../core/state_machine/result.ts";
 import type { UserRights } from "../../core/state_machine/auth/user_rights.ts";
 import { deleteRangeWork, LongWrites, txnWork, type WriteWork } from "./long_writes.ts";
-import { encode } from "../../proto/codec.ts";
+import { encodeToBytes } from "../../proto/codec.ts";
 import { CommandKind } from "../../proto/command.ts";
 import {
   CompactionRequest,
@@ -34,7 +33,6 @@ import {
   type TxnResponse,
 } from "../../proto/kv.ts";
 import type { Done } from "../../proto/rpc.ts";
-import type { MessageSchema } from "../../proto/schema.ts";
 import { abortCheckOf, type CallContext, proposeOptions, requireServing } from "../call_context.ts";
 import { type ApiReason, rpcError } from "../errors.ts";
 import type { Histogram } from "../metrics/metric.ts";
@@ -93,8 +91,6 @@ export class KvService {
   readonly #writeSeconds: Histogram | null;
   readonly #reads: LongReads;
   readonly #longWrites: LongWrites;
-  /** Reused, so that encoding a request allocates only its result. */
-  readonly #writer = new ByteWriter(4_096);
 
   /** @param writeSeconds Records each write's latency until it was applied. */
   constructor(
@@ -178,7 +174,7 @@ export class KvService {
   async put(
     request: PutRequest,
     context: CallContext,
-    encoded: Uint8Array = this.#encode(PutRequest, request),
+    encoded: Uint8Array = encodeToBytes(PutRequest, request),
   ): Promise<PutResponse> {
     requireServing(this.#backend, context, { allowLearner: false });
     throwIfInvalid(checkPutRequest(request));
@@ -194,7 +190,7 @@ export class KvService {
   async deleteRange(
     request: DeleteRangeRequest,
     context: CallContext,
-    encoded: Uint8Array = this.#encode(DeleteRangeRequest, request),
+    encoded: Uint8Array = encodeToBytes(DeleteRangeRequest, request),
   ): Promise<DeleteRangeResponse> {
     requireServing(this.#backend, context, { allowLearner: false });
     throwIfInvalid(checkDeleteRangeRequest(request));
@@ -223,7 +219,7 @@ export class KvService {
       return await this.#readTxn(request, context);
     }
     // Encode after validation, which bounds the nesting depth.
-    const body = encoded ?? this.#encode(TxnRequest, request);
+    const body = encoded ?? encodeToBytes(TxnRequest, request);
     return await this.writeTxn(request, CommandKind.Txn, body, context);
   }
 
@@ -273,7 +269,7 @@ export class KvService {
   async compact(
     request: CompactionRequest,
     context: CallContext,
-    encoded: Uint8Array = this.#encode(CompactionRequest, request),
+    encoded: Uint8Array = encodeToBytes(CompactionRequest, request),
   ): Promise<Done> {
     requireServing(this.#backend, context, { allowLearner: false });
     const response = await this.#propose(CommandKind.Compaction, encoded, context);
@@ -305,12 +301,6 @@ export class KvService {
     return slices.run(() => store.tree.order() || null, abortCheckOf(context));
   }
 
-  #encode<T extends object>(schema: MessageSchema<T>, request: T): Uint8Array {
-    this.#writer.reset();
-    encode(schema, request, this.#writer);
-    return this.#writer.copy();
-  }
-
   /**
    * Whether the state machine will deny a write, judging by local state. Safety: such a write is
    * only proposed, so that an unauthorized caller can neither delay others' writes nor raise the
@@ -325,7 +315,7 @@ export class KvService {
 
   /** Proposes a potentially slow write once `LongWrites` admits it. */
   #proposeLong(
-    { units, responseKeys: responseKeys, responseUnits: responseUnits }: WriteWork,
+    { units, responseKeys, responseUnits }: WriteWork,
     propose: () => Promise<object>,
     context: CallContext,
   ): Promise<object> {

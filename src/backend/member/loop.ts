@@ -18,6 +18,7 @@ import { refreshMembersOnUnknownPeer } from "./membership/member_refresh.ts";
 import { PeerCalls } from "./peer_calls.ts";
 import { LeaseKeeper } from "./leases/lease_keeper.ts";
 import { Levels } from "./membership/levels.ts";
+import { MachineEvents } from "./machine_events.ts";
 import { MemberChanges } from "./membership/member_changes.ts";
 import type { OpenedParts } from "./open.ts";
 import { TICKS_PER_HEARTBEAT } from "./options.ts";
@@ -60,6 +61,7 @@ export class Loop {
   readonly retries: RetryScreen;
   readonly #parts: OpenedParts;
   readonly #onEvent: (event: MemberEvent) => void;
+  readonly #machineEvents: MachineEvents;
   readonly #unapplied: ApplyQueue;
   readonly #forwarding: Forwarding;
   readonly #departure: Departure;
@@ -166,6 +168,7 @@ export class Loop {
     );
     this.#commitNotices = new CommitNoticeTimer(raft, clock, () => this.schedule());
     this.maintenance = new Maintenance(context, options.maintenance);
+    this.#machineEvents = new MachineEvents(machine, onEvent);
     refreshMembersOnUnknownPeer({
       ...context,
       roster: parts.roster,
@@ -353,7 +356,7 @@ export class Loop {
       raft.applied(this.#applied.index);
       this.#parts.roster.applied(this.#applied.index);
       this.leases.follow();
-      this.maintenance.changed();
+      this.#machineEvents.emitChanges();
       this.#saveIfDue();
     }
   }
@@ -418,7 +421,7 @@ export class Loop {
     proposals.settleFromSnapshot(machine);
     this.leases.installed(manifest);
     this.#keeper.onInstalled(manifest.index);
-    this.maintenance.changed();
+    this.#machineEvents.emitChanges();
     this.#updatePeers();
     this.#onEvent({ type: "snapshotInstalled", index: manifest.index, from: message.from });
   }

@@ -47,7 +47,6 @@ import {
 } from "../backend.ts";
 import { deliverInSlices } from "../late_watchers.ts";
 import type { MemoryUse } from "./maintenance/memory_guard.ts";
-import { orderKeys } from "./maintenance/order_keys.ts";
 import { resign, transferLeadership } from "./leadership.ts";
 import { SUPPORTED_LEVEL_CALL } from "./membership/levels.ts";
 import { publishAttributes } from "./membership/publish.ts";
@@ -120,7 +119,7 @@ export class Member implements Backend, AsyncDisposable {
     this.#loop.schedule();
     const { attributes, clock } = parts.options;
     this.ready = untilReady(this, parts, this.#loop).then((isReady) => this.#isReady = isReady);
-    this.ready.then(() => orderKeys(parts, (error) => this.#loop.fail(error)));
+    this.ready.then(() => this.#orderKeys());
     this.ready.then(() => this.#startQuotaCompaction());
     this.#publishing = publishAttributes(this, parts.identity, attributes, clock)
       .catch((error) => this.#loop.fail(error));
@@ -335,6 +334,12 @@ export class Member implements Backend, AsyncDisposable {
     const { revision, compactRevision } = this.machine.store;
     if (revision <= compactRevision) return null;
     return this.#loop.maintenance.quotaCompaction?.compactionTo(revision) ?? null;
+  }
+
+  /** Sorts the key index after a start, in time slices, while the member already serves requests. */
+  #orderKeys(): void {
+    this.slices.finish(() => this.machine.store.tree.order() || null)
+      .catch((error) => this.#loop.fail(error));
   }
 
   #startQuotaCompaction(): void {

@@ -1,3 +1,4 @@
+import type { Backend } from "../backend.ts";
 import { MemberError } from "../errors.ts";
 import type { Loop } from "./loop.ts";
 import { reachStartingLevel } from "./membership/starting_level.ts";
@@ -5,12 +6,6 @@ import type { OpenedParts } from "./open.ts";
 
 /** Delay before a failed readiness read is retried. */
 const RETRY_MS = 100;
-
-/** The part of a member that the readiness check needs. */
-interface Readable {
-  linearize(): Promise<void>;
-  reachLevel(level: number): Promise<void>;
-}
 
 /**
  * Waits until a started member may serve clients. It does not know how much of its log is
@@ -24,7 +19,7 @@ interface Readable {
  * @returns false if the member stops first.
  */
 export async function untilReady(
-  member: Readable,
+  member: Pick<Backend, "linearize" | "reachLevel">,
   parts: OpenedParts,
   loop: Loop,
 ): Promise<boolean> {

@@ -1,4 +1,5 @@
 import fs from "node:fs";
+import { promisify } from "node:util";
 import { crc32 } from "node:zlib";
 import { StorageError } from "../errors.ts";
 import type { FileInfo, FileSystem, OpenFile } from "../file_log/file_system.ts";
@@ -75,7 +76,10 @@ export class DiskFileSystem implements FileSystem {
 
   #open(name: string, flags: string): Promise<OpenFile> {
     const path = this.#pathOf(name);
-    return this.#explained(async () => new DiskFile(await openFile(path, flags), path));
+    return this.#explained(async () => {
+      const descriptor = await promisify(fs.open)(path, flags, PRIVATE_FILE_MODE);
+      return new DiskFile(descriptor, path);
+    });
   }
 
   rename(from: string, to: string): Promise<void> {
@@ -225,16 +229,5 @@ function checkWritten(count: number): number {
 function sync(descriptor: number): Promise<void> {
   return new Promise((resolve, reject) =>
     fs.fdatasync(descriptor, (error) => error ? reject(error) : resolve())
-  );
-}
-
-function openFile(path: string, flags: string): Promise<number> {
-  return new Promise((resolve, reject) =>
-    fs.open(
-      path,
-      flags,
-      PRIVATE_FILE_MODE,
-      (error, descriptor) => error ? reject(error) : resolve(descriptor),
-    )
   );
 }

@@ -14,6 +14,10 @@ class Content {
   #bytes = new Uint8Array(0);
   byteLength = 0;
 
+  constructor(initial: Uint8Array = new Uint8Array(0)) {
+    this.write(initial, 0);
+  }
+
   write(bytes: Uint8Array, offset: number): void {
     const end = offset + bytes.length;
     if (end > this.#bytes.length) {
@@ -23,11 +27,6 @@ class Content {
     }
     this.#bytes.set(bytes, offset);
     this.byteLength = Math.max(this.byteLength, end);
-  }
-
-  truncate(byteLength: number): void {
-    this.#bytes.fill(0, byteLength);
-    this.byteLength = Math.min(this.byteLength, byteLength);
   }
 
   copy(): Uint8Array {
@@ -96,8 +95,7 @@ export class MemoryFile {
   crash(prng: Prng | null): void {
     for (const write of this.#unsynced) if (prng !== null) this.#keepSome(write, prng);
     this.#unsynced = this.#refused = [];
-    this.#visible = new Content();
-    this.#visible.write(this.#durable.copy(), 0);
+    this.#visible = new Content(this.#durable.copy());
   }
 
   #keepSome({ offset, bytes }: UnsyncedWrite, prng: Prng): void {
@@ -123,10 +121,8 @@ export class MemoryFile {
   corrupt(change: (bytes: Uint8Array) => Uint8Array): void {
     const changed = change(this.#durable.copy());
     this.#unsynced = this.#refused = [];
-    for (const content of [this.#durable, this.#visible]) {
-      content.truncate(0);
-      content.write(changed, 0);
-    }
+    this.#durable = new Content(changed);
+    this.#visible = new Content(changed);
   }
 }
 

@@ -9,7 +9,6 @@ import type { MemberContext } from "../context.ts";
 import { AutoCompaction, type CompactionPolicy } from "./auto_compaction.ts";
 import { CompactionCheck } from "./compaction_check.ts";
 import { HashCheck } from "./hash_check.ts";
-import { MachineEvents } from "../machine_events.ts";
 import { type MemoryBudget, MemoryGuard } from "./memory_guard.ts";
 import { Quota } from "./quota.ts";
 import { QuotaCompaction } from "./quota_compaction.ts";
@@ -61,11 +60,10 @@ export class Maintenance {
   readonly #context: MemberContext;
   readonly #compactions: CompactionCheck;
   #compaction: AutoCompaction | null = null;
-  readonly #events: MachineEvents;
 
   constructor(context: MemberContext, given: Partial<MaintenanceOptions> = {}) {
     const options = { ...DEFAULT_MAINTENANCE, ...given };
-    const { machine, onEvent } = context;
+    const { machine } = context;
     this.#context = context;
     this.quota = new Quota(machine, options.quotaBytes);
     this.memory = new MemoryGuard(machine, options.memory);
@@ -76,7 +74,6 @@ export class Maintenance {
     const { compaction, compactionCheckIntervalMs } = options;
     this.#compactions = new CompactionCheck({ ...context, intervalMs: compactionCheckIntervalMs });
     if (compaction !== null) this.#compactBy(compaction);
-    this.#events = new MachineEvents(machine, onEvent);
   }
 
   /** Runs the tasks that are due. */
@@ -96,10 +93,5 @@ export class Maintenance {
   #compactBy(policy: CompactionPolicy): void {
     const { machine, nowMs } = this.#context;
     this.#compaction = new AutoCompaction(policy, nowMs(), machine.store.revision);
-  }
-
-  /** Call after entries were applied or a snapshot was installed. */
-  changed(): void {
-    this.#events.emitChanges();
   }
 }

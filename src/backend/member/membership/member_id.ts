@@ -1,10 +1,9 @@
 import { compareBytes, concatBytes } from "../../../base/bytes.ts";
 import type { ClusterId, MemberId } from "../../../base/ids.ts";
+import { encodeUtf8 } from "../../../base/utf8.ts";
 
-const encoder = new TextEncoder();
-
-async function first8(bytes: Uint8Array<ArrayBuffer>): Promise<bigint> {
-  const digest = await crypto.subtle.digest("SHA-1", bytes);
+async function first8(parts: readonly Uint8Array[]): Promise<bigint> {
+  const digest = await crypto.subtle.digest("SHA-1", new Uint8Array(concatBytes(parts)));
   return new DataView(digest).getBigUint64(0);
 }
 
@@ -15,8 +14,8 @@ async function first8(bytes: Uint8Array<ArrayBuffer>): Promise<bigint> {
  * Ref: etcd server/etcdserver/api/membership/member.go.
  */
 export function memberIdOf(peerUrls: readonly string[], clusterToken: string): Promise<MemberId> {
-  const urls = peerUrls.map((url) => encoder.encode(url)).sort(compareBytes);
-  return first8(ownBytes([...urls, encoder.encode(clusterToken)]));
+  const urls = peerUrls.map((url) => encodeUtf8(url)).sort(compareBytes);
+  return first8([...urls, encodeUtf8(clusterToken)]);
 }
 
 /**
@@ -29,9 +28,5 @@ export function clusterIdOf(memberIds: readonly MemberId[], origin = ""): Promis
   const sorted = [...memberIds].sort((a, b) => (a < b ? -1 : 1));
   const view = new DataView(new ArrayBuffer(8 * sorted.length));
   sorted.forEach((id, i) => view.setBigUint64(8 * i, id));
-  return first8(ownBytes([new Uint8Array(view.buffer), encoder.encode(origin)]));
-}
-
-function ownBytes(parts: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
-  return new Uint8Array(concatBytes(parts));
+  return first8([new Uint8Array(view.buffer), encodeUtf8(origin)]);
 }

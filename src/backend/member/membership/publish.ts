@@ -4,20 +4,13 @@ import { sleep } from "../../../base/sleep.ts";
 import type { Machine } from "../../../core/state_machine/machine.ts";
 import { encodeMemberAttributes } from "../../../core/state_machine/member.ts";
 import { CommandKind } from "../../../proto/command.ts";
-import type { CommandResult } from "../../../core/state_machine/result.ts";
+import type { Backend } from "../../backend.ts";
 import { MemberError } from "../../errors.ts";
 import type { MemberIdentity } from "./identity.ts";
 import type { Attributes } from "../options.ts";
 
 /** Delay before a failed publication is retried. */
 const RETRY_MS = 1_000;
-
-/** The part of a member that publishing needs. */
-interface Publisher {
-  readonly machine: Machine;
-  readonly ready: Promise<boolean>;
-  propose(kind: CommandKind, body: Uint8Array): Promise<CommandResult>;
-}
 
 /** Whether the member table already has this member's current attributes. */
 function isPublished(machine: Machine, identity: MemberIdentity, own: Attributes): boolean {
@@ -33,7 +26,7 @@ function isPublished(machine: Machine, identity: MemberIdentity, own: Attributes
  * as started. Retries until that succeeds or the member stops.
  */
 export async function publishAttributes(
-  member: Publisher,
+  member: Pick<Backend, "machine" | "ready" | "propose">,
   identity: MemberIdentity,
   own: Attributes,
   clock: Clock,

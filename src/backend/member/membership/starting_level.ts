@@ -1,4 +1,5 @@
 import { LEVEL_FIRST, unpagedLevel } from "../../../base/level.ts";
+import type { Backend } from "../../backend.ts";
 import { MemberError } from "../../errors.ts";
 import type { Loop } from "../loop.ts";
 import type { OpenedParts } from "../open.ts";
@@ -7,11 +8,6 @@ import type { OpenedParts } from "../open.ts";
 const RETRY_MS = 1_000;
 /** The revision of a store that has never been written. */
 const EMPTY_REVISION = 1;
-
-/** The part of a member that raises the level. */
-interface Raiser {
-  reachLevel(level: number): Promise<void>;
-}
 
 /**
  * Raises a new cluster to the newest feature level that all its members confirm, and any other to the
@@ -24,7 +20,7 @@ interface Raiser {
  * election timeout at most.
  */
 export function reachStartingLevel(
-  member: Raiser,
+  member: Pick<Backend, "reachLevel">,
   { options, machine, timing, hasBootstrapped }: OpenedParts,
   loop: Loop,
 ): Promise<void> {
