@@ -123,6 +123,8 @@ Deno.test("openBrowserReplica() keeps the users of one browser apart", { ignore 
     assertEquals(await run(await opened("openWithFunction", null), "read", "bob/1"), "bob's");
     const wrong = await newTab();
     const opening = run(wrong, "open", url, { ...ANN, password: "no" });
+    // The forged token names the same login, so it must not get this tab's worker.
+    await opened("open", { token: annsToken });
     const unverified = await opened("open", { token: forged });
     setOnline(true);
     assertStringIncludes(String(await opening), "authentication failed");
