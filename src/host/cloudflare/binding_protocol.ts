@@ -9,9 +9,11 @@ import { StoreDataError } from "../../backend/serverless/errors.ts";
 import { messageOf } from "../../base/error_message.ts";
 import { GrpcCode } from "../../base/rpc_error.ts";
 import { KvorumError } from "../../client/errors.ts";
+import { MULTIPLEX_PATH } from "../../proto/multiplex/numbers.ts";
 
 /** The request header that carries a ticket. */
 export const TICKET_HEADER = "kvorum-ticket";
+export const TICKET_URL = `https://kvorum.invalid${MULTIPLEX_PATH}`;
 
 /** A method's number, the write's sequence number or 0, the encoded request, and a retry's age or 0. */
 export type BindingCall = readonly [

@@ -18,7 +18,7 @@ import {
 import { ObjectHost } from "./object_host.ts";
 import type { ObjectOptions } from "./options.ts";
 import type { ObjectSocket, ObjectState } from "./platform.ts";
-import { wrapAlarmOverride } from "./platform_overrides.ts";
+import { wrapAlarmOverride, wrapFetchOverride } from "./platform_overrides.ts";
 import { closeSocket } from "./store/hibernating_sockets.ts";
 import { ObjectStore } from "./store/object_store.ts";
 
@@ -55,8 +55,9 @@ export class KvorumObject extends DurableObject {
     const dashboard = new.target[WITH_DASHBOARD];
     const context = { state: state as ObjectState, env, options, dashboard };
     this.#host = new ObjectHost(context, () => this.onAlarm());
-    const { alarm } = KvorumObject.prototype;
+    const { alarm, fetch } = KvorumObject.prototype;
     if (this.alarm !== alarm) wrapAlarmOverride(this, this.#host.tasks, alarm.bind(this));
+    if (this.fetch !== fetch) wrapFetchOverride(this, fetch.bind(this));
   }
 
   /** @internal */

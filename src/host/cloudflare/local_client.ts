@@ -21,6 +21,9 @@ import { GuestStore } from "./store/guest_store.ts";
 import { ObjectStore } from "./store/object_store.ts";
 import type { ObjectContext } from "./store/store_instance.ts";
 
+/** These calls wait for a checkpoint, which only the open store saves. */
+const AWAITS_CHECKPOINT = [KV.Compact.name, MAINTENANCE.Defragment.name];
+
 /** Creates a client with full access to the store that `open` returns. */
 export function directClient(open: () => Promise<ObjectStore | BindingError>): KvorumClient {
   const link = {
@@ -67,7 +70,7 @@ export function subclassClient(
       }
       while (sections.ended !== null) {
         options.signal?.throwIfAborted();
-        if (needsOutsideEvents(method)) throw refusalOf(method);
+        if (method.waits || AWAITS_CHECKPOINT.includes(method.name)) throw refusalOf(method);
         const guest = sections.guest();
         if (guest instanceof GuestStore) return toResult(await guest.call(method, request));
         await guest;
@@ -85,11 +88,6 @@ export function subclassClient(
   status.scopes = () => sections.scopes;
   status.transaction = () => sections.transaction;
   return new KvorumClient(transport, direct);
-}
-
-/** Compaction waits for a checkpoint, which only the open store saves. */
-function needsOutsideEvents({ waits, name }: Pick<Rpc, "waits" | "name">): boolean {
-  return waits || [KV.Compact.name, MAINTENANCE.Defragment.name].includes(name);
 }
 
 function isRead({ path }: Pick<Rpc, "path">, request: object): boolean {

@@ -106,8 +106,8 @@ export class ObjectHost {
       logOpenFailure(error);
       return cannotOpenResponse();
     }
-    const [opened] = await Promise.allSettled([this.#open()]);
-    return opened.status === "fulfilled" ? await opened.value.fetch(request) : cannotOpenResponse();
+    const store = await this.open();
+    return store instanceof ObjectStore ? await store.fetch(request) : cannotOpenResponse();
   }
 
   /** The channel of a socket that has an event, given the store if it is open. */

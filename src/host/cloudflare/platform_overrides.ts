@@ -1,5 +1,7 @@
 /** Every method of the platform that an object replaces, with the reason for each. */
+import type { FetchHandler } from "../../api/serving_stack.ts";
 import type { ObjectTasks } from "./alarm/object_tasks.ts";
+import { TICKET_HEADER, TICKET_URL } from "./binding_protocol.ts";
 import type { AlarmStorage, ObjectState } from "./platform.ts";
 import type { CriticalSections } from "./store/critical_sections.ts";
 
@@ -57,6 +59,15 @@ function isCalledByVitest(): boolean {
   if (!("__vitest_worker__" in globalThis)) return false;
   const [_message, _this, _caller, frame = ""] = String(new Error().stack).split("\n");
   return /\brunAlarm\b.*\btest-internal\b/.test(frame);
+}
+
+/** Sends the WebSocket of `connectObject` past an override of `fetch`, whose routes may reject it. */
+export function wrapFetchOverride(object: { fetch: FetchHandler }, serve: FetchHandler): void {
+  const override = object.fetch.bind(object);
+  object.fetch = (request, ...rest) =>
+    request.url === TICKET_URL && request.headers.has(TICKET_HEADER)
+      ? serve(request)
+      : override(request, ...rest);
 }
 
 /**

@@ -43,10 +43,11 @@ export class Store extends KvorumObject {
     this.meter.requests++;
     return super.kvorumTicket();
   }
-  fetch(request) {
+  // Unlike a method, a field also receives the client's WebSocket.
+  fetch = (request) => {
     this.meter.requests++;
     return super.fetch(request);
-  }
+  };
   alarm(info) {
     this.meter.alarms++;
     return super.alarm(info);

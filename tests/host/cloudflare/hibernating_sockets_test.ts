@@ -7,6 +7,8 @@ import {
 import { Login } from "../../../src/proto/login.ts";
 import * as ChannelCode from "../../../src/proto/multiplex/channel_code.ts";
 
+globalThis.WebSocketRequestResponsePair ??= class {};
+
 const IDLE = { client: 1n, caller: 0, token: "", streamIds: [] };
 
 function socketWith(attachment, readyState = 1) {
@@ -33,7 +35,8 @@ function wake(open, kind = "outside") {
     connections.push(it);
     return { resume: (saved) => it.state = saved, save: () => it.state };
   };
-  const sockets = new HibernatingSockets({ getWebSockets: () => open }, { attach }, kind);
+  const state = { getWebSockets: () => open, setWebSocketAutoResponse() {} };
+  const sockets = new HibernatingSockets(state, { attach }, kind);
   sockets.resumeAll();
   return { sockets, connections };
 }
@@ -95,7 +98,8 @@ Deno.test("SocketChannel sends copies while it is open, and is forgotten when ei
 });
 
 Deno.test("HibernatingSockets.accept() refuses a plain request, and any while the server is full", () => {
-  const sockets = new HibernatingSockets({}, { rejection: "too many" }, "outside");
+  const state = { setWebSocketAutoResponse() {} };
+  const sockets = new HibernatingSockets(state, { rejection: "too many" }, "outside");
   const statusOf = (headers) => sockets.accept({ headers: new Headers(headers) }, "").status;
   assertEquals([statusOf({}), statusOf({ upgrade: "WebSocket" })], [426, 503]);
 });

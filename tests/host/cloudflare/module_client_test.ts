@@ -81,6 +81,14 @@ Deno.test("connectObject() outlives a request", { ignore }, async (t) => {
     assertEquals(await act("keepStub"), "yes");
   });
 
+  await t.step("a broken stub is replaced, whenever the caller passes it", async () => {
+    assertMatch(await act("keepLaterStub"), /The store was deleted/);
+  });
+
+  await t.step("only the client's WebSocket bypasses the subclass's fetch", async () => {
+    assertEquals(await act("watchPastRoutes"), [404, 404]);
+  });
+
   await t.step("a client works after Vitest has reset the objects", async () => {
     // The reset deletes only the objects that are running.
     assertEquals(await act("lockTenant", "bob"), ["bob", 2]);

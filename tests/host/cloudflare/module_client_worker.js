@@ -2,11 +2,18 @@
 import { env, tracing } from "cloudflare:workers";
 import unsafe from "workerd:unsafe";
 import { lock, Queue, transact } from "@kvorum/kvorum";
-import { connectObject } from "@kvorum/kvorum/cloudflare/client";
+import { connectObject, deleteObject } from "@kvorum/kvorum/cloudflare/client";
 import { openKv } from "@kvorum/kvorum/kv";
 import { KvorumObject } from "@kvorum/kvorum/cloudflare/slim";
+import { TICKET_HEADER } from "../../../src/host/cloudflare/binding_protocol.ts";
 
 export class Store extends KvorumObject {
+  fetch() {
+    return new Response("No such route", { status: 404 });
+  }
+  reset() {
+    this.ctx.abort();
+  }
   wipe() {
     return this.ctx.storage.deleteAll();
   }
@@ -38,6 +45,28 @@ const keysOf = (name) =>
   );
 
 const ACTIONS = {
+  async watchPastRoutes() {
+    await using client = connectObject(newStub());
+    await client.watch("k", { signal: AbortSignal.timeout(30_000) }).opened();
+    const responses = await Promise.all([
+      newStub().fetch("https://kvorum.invalid/kvorum/v1"),
+      newStub().fetch("https://shop.example/kvorum/v1", { headers: { [TICKET_HEADER]: "guess" } }),
+    ]);
+    return responses.map(({ status }) => status);
+  },
+  async keepLaterStub() {
+    let stub = env.Store.getByName("kept");
+    const client = connectObject(() => stub);
+    await client.put("k", "yes");
+    stub = env.Store.getByName("kept");
+    for (let n = 0; n < 2; n++) {
+      await env.Store.getByName("kept").reset().catch(messageOf);
+      await client.get("k");
+    }
+    await env.Store.getByName("kept").reset().catch(messageOf);
+    await deleteObject(stub).catch(() => deleteObject(stub));
+    return await client.get("k").catch(messageOf);
+  },
   whileLoading: () => whileLoading,
   async use([n]) {
     await count(shared, "shared");

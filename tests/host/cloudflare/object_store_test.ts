@@ -110,5 +110,5 @@ Deno.test("ObjectHost.restore() stops an open store whose tables were dropped", 
   await host.restore(backup.stream(), backup.size);
   const restored = await host.open();
   await restored.log.close();
-  assertEquals([old.wasDeleted, restored === old], [true, false]);
+  assertEquals([old.deleted.aborted, restored === old], [true, false]);
 });

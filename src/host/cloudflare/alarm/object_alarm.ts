@@ -220,9 +220,7 @@ export class ObjectAlarm {
   /** Invariant: a running task has an invocation or an alarm, so that it is retried after a crash. */
   #nextAlarmMs(): number {
     if (this.#running.size > 0) return 0;
-    let firstMs = Infinity;
-    for (const task of this.#budgets.keys()) firstMs = Math.min(firstMs, this.#dueMsOf(task));
-    return firstMs;
+    return Math.min(...Array.from(this.#budgets.keys(), (task) => this.#dueMsOf(task)));
   }
 }
 

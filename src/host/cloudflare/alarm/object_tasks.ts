@@ -199,7 +199,7 @@ export class ObjectTasks {
         const store = this.#store;
         assert(store !== null, "A task of the store is due only while that exists");
         const [outcome] = await Promise.allSettled([run(store, budget)]);
-        if (store.wasDeleted) return true;
+        if (store.deleted.aborted) return true;
         if (outcome.status === "rejected") throw outcome.reason;
         return outcome.value;
       },

@@ -85,7 +85,10 @@ export class BindingTransport implements ClientTransport {
     }
     const bytes = encodeToBytes(method.request, request);
     // The store would reject it too, but only after it had taken the object's memory.
-    if (bytes.length > REQUEST_BYTES_MAX) throw tooLarge(bytes.length);
+    if (bytes.length > REQUEST_BYTES_MAX) {
+      const size = `${bytes.length} bytes, and the limit on Durable Object is ${REQUEST_BYTES_MAX}`;
+      throw new KvorumError("INVALID_ARGUMENT", `kvorum: request is too large: it has ${size}`);
+    }
     const limits = { signal: options.signal, deadlineMs: options.deadlineMs };
     const body = await this.#loop.run(method, { number: method.number, bytes }, limits);
     const response: A & { header?: ResponseHeader } = decode(method.response, body);
@@ -184,12 +187,4 @@ function batchesOf(calls: readonly EncodedCall[]): EncodedCall[][] {
     batches[batches.length - 1].push(call);
   }
   return batches;
-}
-
-function tooLarge(byteLength: number): KvorumError {
-  return new KvorumError(
-    "INVALID_ARGUMENT",
-    `kvorum: request is too large: it has ${byteLength} bytes, and the limit on Durable Object is ` +
-      `${REQUEST_BYTES_MAX}`,
-  );
 }

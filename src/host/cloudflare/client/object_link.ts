@@ -2,12 +2,12 @@ import { errorFromStatus, KvorumError } from "../../../client/errors.ts";
 import { RESPONSE_TIMEOUT_MS } from "../../../client/limits.ts";
 import type { Channel } from "../../../net/channel/channel.ts";
 import { WebSocketChannel } from "../../../net/channel/web_socket_channel.ts";
-import { MULTIPLEX_PATH } from "../../../proto/multiplex/numbers.ts";
 import {
   type BindingCall,
   type BindingError,
   type BindingResult,
   TICKET_HEADER,
+  TICKET_URL,
 } from "../binding_protocol.ts";
 import type { RenewableStub, StoreStub } from "./object_stub.ts";
 
@@ -65,7 +65,7 @@ async function openSocket(stub: StoreStub): Promise<WorkerSocket | KvorumError> 
   const ticket = await stub.kvorumTicket();
   if (typeof ticket !== "string") return errorFromStatus(ticket.code, ticket.message);
   const headers = { upgrade: "websocket", [TICKET_HEADER]: ticket };
-  const response = await stub.fetch(`https://kvorum.invalid${MULTIPLEX_PATH}`, { headers });
+  const response = await stub.fetch(TICKET_URL, { headers });
   const { webSocket } = response as { webSocket?: WorkerSocket | null };
   return webSocket ?? new KvorumError("UNAVAILABLE", await response.text(), { retryable: true });
 }

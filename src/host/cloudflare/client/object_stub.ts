@@ -12,6 +12,8 @@ const RESETS_MAX = 4;
 const TEST_RESET = /^Application called (delete|abort)AllDurableObjects/;
 const PASS_FUNCTION = "pass connectObject a function that returns a new stub";
 const KEEPS_FIRST = "The request keeps its first object; create a client for each object";
+/** The stubs whose object has failed. A caller, or its function, may keep passing one. */
+const brokenStubs = new WeakSet<ObjectStub>();
 
 /** A stub of a `KvorumObject`, such as `env.KVORUM.getByName("app")`. */
 export interface ObjectStub {
@@ -47,7 +49,7 @@ export class RenewableStub {
         'Cannot connect: pass a Durable Object stub, such as env.KVORUM.getByName("app")',
       );
     }
-    this.#current = isFromOtherRequest && stub === source ? null : stub;
+    this.#current = brokenStubs.has(stub) || isFromOtherRequest && stub === source ? null : stub;
     this.objectId = stub.id.toString();
     this.#source = source;
   }
@@ -67,8 +69,9 @@ export class RenewableStub {
   /** Calls the object. @throws {KvorumError} if the platform reports a failure */
   async use<T>(call: (stub: StoreStub) => Promise<T>): Promise<T> {
     const current = this.#current ??= this.#renew();
+    let stub = this.#first;
     try {
-      const result = await call(await current as StoreStub);
+      const result = await call((stub = await current) as StoreStub);
       this.#failureCount = 0;
       return result;
     } catch (thrown) {
@@ -76,15 +79,16 @@ export class RenewableStub {
         this.#current = null;
         this.#failureCount++;
       }
-      throw clientErrorOf(thrown, this.#failureCount <= RESETS_MAX);
+      const error = clientErrorOf(thrown, this.#failureCount <= RESETS_MAX);
+      if (error.code === "UNAVAILABLE") brokenStubs.add(stub);
+      throw error;
     }
   }
 
   /** Safety: a retry, or the release of a lock, must not reach another object. */
   async #renew(): Promise<ObjectStub> {
-    // A function may return a stub that it keeps, which is the broken one.
     const stub = this.checkSource() ?? this.#first;
-    return stub === this.#first ? await findStub(stub.id) ?? stub : stub;
+    return stub === this.#first || brokenStubs.has(stub) ? await findStub(stub.id) ?? stub : stub;
   }
 }
 

@@ -44,6 +44,8 @@ export class HibernatingSockets {
     this.#server = server;
     this.#tag = TAGS[kind];
     this.#caller = kind === "binding" ? Login.Internal : Login.Anonymous;
+    // The platform then responds to pings without waking the object.
+    state.setWebSocketAutoResponse(new WORKERS.WebSocketRequestResponsePair(TEXT_PING, TEXT_PONG));
   }
 
   /** The number of open connections. */
@@ -147,11 +149,6 @@ export class SocketChannel implements Channel {
     const attachment: Attachment = { address: this.#address, saved: fits ? saved : null };
     this.#socket.serializeAttachment(attachment);
   }
-}
-
-/** Lets the platform respond to pings, without waking the object. */
-export function respondToPings(state: ObjectState): void {
-  state.setWebSocketAutoResponse(new WORKERS.WebSocketRequestResponsePair(TEXT_PING, TEXT_PONG));
 }
 
 /** Closes the sockets of a store that is being deleted, so that no new store resumes their logins. */

@@ -13,7 +13,7 @@ import { MULTIPLEX_PATH } from "../../../proto/multiplex/numbers.ts";
 import { type BindingCall, type BindingResult, TICKET_HEADER } from "../binding_protocol.ts";
 import { BindingServer } from "./binding_server.ts";
 import { HibernatingClock } from "./hibernating_clock.ts";
-import { HibernatingSockets, respondToPings, type SocketChannel } from "./hibernating_sockets.ts";
+import { HibernatingSockets, type SocketChannel } from "./hibernating_sockets.ts";
 import type { CriticalSections } from "./critical_sections.ts";
 import { objectDatabase, whileMissing } from "./object_database.ts";
 import { fencedDriver } from "./storage_driver.ts";
@@ -54,11 +54,12 @@ export class ObjectStore {
   readonly #bindingSockets: HibernatingSockets;
   readonly #outsideSockets: HibernatingSockets;
   readonly #serveOutside: FetchHandler;
-  readonly #deleted: AbortSignal;
   readonly #closeDeleted = () => this.log.close();
   /** The revision that watchers were last told of. */
   #reportedRevision: number;
   #progressTimer: Stoppable | null = null;
+  /** Aborts when the object's storage is deleted, which closes the store. */
+  readonly deleted: AbortSignal;
   /** Resolves when the store has failed and closed its connections. */
   readonly closed: Promise<unknown>;
   /** Opens a channel with full access, for a client inside the object. */
@@ -98,7 +99,7 @@ export class ObjectStore {
   ) {
     this.log = log;
     this.services = services;
-    this.#deleted = deleted;
+    this.deleted = deleted;
     deleted.addEventListener("abort", this.#closeDeleted);
     this.#clock = clock;
     this.#reportedRevision = log.machine.store.revision;
@@ -114,7 +115,6 @@ export class ObjectStore {
     this.#serveOutside = outside.fetch;
     this.#bindingSockets = new HibernatingSockets(state, inside.sockets, "binding");
     this.#outsideSockets = new HibernatingSockets(state, outside.stack.sockets, "outside");
-    respondToPings(state);
     this.#bindingSockets.resumeAll();
     this.#outsideSockets.resumeAll();
     outside.disconnectIfExposed();
@@ -122,11 +122,6 @@ export class ObjectStore {
       deleted.removeEventListener("abort", this.#closeDeleted);
       for (const stack of [outside.stack, inside]) stack.close();
     });
-  }
-
-  /** Whether the store has closed because the object's storage was deleted. */
-  get wasDeleted(): boolean {
-    return this.#deleted.aborted;
   }
 
   /** Whether a client is connected. After hibernation, it may not have resumed its watches yet. */

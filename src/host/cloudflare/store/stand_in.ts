@@ -29,7 +29,7 @@ import { storeOptionsOf } from "../options.ts";
 import type { ObjectSocket } from "../platform.ts";
 import { type Authenticate, firstLogin } from "./first_login.ts";
 import { HibernatingClock } from "./hibernating_clock.ts";
-import { HibernatingSockets, respondToPings, type SocketChannel } from "./hibernating_sockets.ts";
+import { HibernatingSockets, type SocketChannel } from "./hibernating_sockets.ts";
 import { logSettingsOf, objectDatabase } from "./object_database.ts";
 import { failureStoreOf } from "./object_passwords.ts";
 import { addressOf, invalidTicketResponse, SOCKET_LIMITS } from "./object_store.ts";
@@ -72,7 +72,6 @@ export class StandIn {
       () => (_path, request) => files(request),
     ], SOCKET_LIMITS);
     this.#sockets = new HibernatingSockets(state, stack.sockets, "outside");
-    respondToPings(state);
     this.#serve = guardOrigins(stack.fetch, options.cors ?? []);
   }
 
