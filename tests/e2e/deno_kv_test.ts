@@ -1,6 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { databaseCreate, databaseList } from "../../src/client/mod.ts";
 import { connect } from "../../src/client/connect.ts";
+import { DATABASES } from "../../src/proto/database.ts";
 import { CliRunner } from "../host/cli/fake_terminal.ts";
 import { until } from "../support/until.ts";
 import { KVORUM, LocalCluster } from "../support/local_cluster.ts";
@@ -147,6 +148,11 @@ Deno.test("kvorum kv leaves no token behind when it is interrupted", async () =>
     return new Response(null, { status: 404 });
   });
   const copy = `kv export shop http://127.0.0.1:${other.addr.port}`;
+  // Only a server before 0.5 needs a token. It does not know this call.
+  const { number } = DATABASES.Read;
+  using restore = new DisposableStack();
+  restore.defer(() => void Object.assign(DATABASES.Read, { number }));
+  Object.assign(DATABASES.Read, { number: 250 });
   const { terminal, code } = new CliRunner(clientUrl).begin(copy);
   assertEquals(await code, 1);
   assertEquals([held[0], await tokensOf()], [2, 1]);

@@ -173,6 +173,24 @@ Deno.test("only the common name root has the rights of root", { ignore }, async 
   }
 });
 
+Deno.test("kvorum kv uses --cacert and --cert", { ignore }, async () => {
+  const root = issue("ca", { extensions: CA });
+  await using server = await startMember([root]);
+  const { host } = new URL(server.member.clientUrl);
+  const { path } = issue("ann", { by: root });
+  const tls = [`--cacert=${root.path}.crt`, `--cert=${path}.crt`, `--key=${path}.key`];
+  const kv = (...args: string[]) =>
+    runKvorum(SERVER_RUNTIME, ["kv", ...args, `--endpoints=${host}`, ...tls]);
+  assertStringIncludes((await kv("create", "shop")).stdout, `https://${host}/kv/shop`);
+  // Bun has no `node:sqlite`.
+  if (SERVER_RUNTIME === "bun") return;
+  const file = `${tempDirectory()}/shop.db`;
+  for (const verb of ["export", "import"]) {
+    const { code, stderr } = await kv(verb, "shop", file);
+    assertEquals(code, 0, stderr);
+  }
+});
+
 Deno.test("a member applies CRLs, cipher suites and new certificates", { ignore }, async () => {
   const root = issue("ca", { extensions: CA });
   const middle = issue("middle", { by: root, extensions: CA });

@@ -15,14 +15,17 @@ import { DATABASES } from "../../proto/database.ts";
 import { KEYS } from "../../proto/keys.ts";
 import { booleanFlag, durationFlag, numberFlag, textFlag } from "../flags/flags.ts";
 import type { Command, Invocation } from "./command.ts";
+import { endpointOf, httpUrlOf, tlsOf } from "./endpoint.ts";
+import { clientLink } from "./kv_copy/client_link.ts";
 import { copyDatabase } from "./kv_copy/copy.ts";
 import { ExpiryRules } from "./kv_copy/expiry_rules.ts";
 import { FileDatabase } from "./kv_copy/file_database.ts";
 import { RemoteDatabase } from "./kv_copy/remote_database.ts";
+import { UrlLink } from "./kv_copy/url_link.ts";
 import { outputOf } from "./output_file.ts";
 
 const MIB = 1_048_576;
-/** The lifetime of the temporary token of an import or export. */
+/** The lifetime of the temporary token that a copy needs with a server before 0.5. */
 const COPY_TTL_SECONDS = 86_400;
 
 async function create(invocation: Invocation): Promise<number> {
@@ -91,8 +94,8 @@ function printToken(invocation: Invocation, name: string, { token, id }: NewData
 }
 
 /** A database's URL on the first endpoint. */
-function urlOf({ endpoints: [endpoint] }: Invocation, name: string): string {
-  return databaseUrl(endpoint, name);
+function urlOf({ endpoints: [endpoint], flags }: Invocation, name: string): string {
+  return databaseUrl(httpUrlOf(endpointOf(endpoint, tlsOf(flags) !== null)), name);
 }
 
 /** Copies between a database of the cluster and an external file or URL. */
@@ -105,16 +108,23 @@ async function copy(invocation: Invocation, from: "ours" | "theirs"): Promise<nu
   }
   const expiryRules = new ExpiryRules(flags.get("expire"), Date.now());
   const client = invocation.client();
-  const created = await databaseTokenAdd(client, name, {
-    ...wait,
-    readOnly,
-    ttlSeconds: COPY_TTL_SECONDS,
-  });
+  const { signal } = invocation.terminal;
+  let link = await clientLink(client, name, wait);
+  let created: NewDatabaseToken | undefined;
+  if (link === null) {
+    created = await databaseTokenAdd(client, name, {
+      ...wait,
+      readOnly,
+      ttlSeconds: COPY_TTL_SECONDS,
+    });
+    link = new UrlLink(urlOf(invocation, name), created.token, signal);
+  }
   try {
-    const { signal } = invocation.terminal;
-    using ours = new RemoteDatabase(urlOf(invocation, name), created.token, signal);
+    using ours = new RemoteDatabase(link);
+    // A mistyped name must fail before the target file is created.
+    await ours.lastKey();
     using theirs = isUrl
-      ? new RemoteDatabase(other, accessTokenOf(invocation), signal)
+      ? new RemoteDatabase(new UrlLink(other, accessTokenOf(invocation), signal))
       : await FileDatabase.open(other, readOnly ? "target" : "source");
     const [source, target] = readOnly ? [ours, theirs] : [theirs, ours];
     const { count, digest } = await copyDatabase(source, target, {
@@ -126,6 +136,13 @@ async function copy(invocation: Invocation, from: "ours" | "theirs"): Promise<nu
       onProgress: (line) => invocation.progress(line),
       onWarning: (line) => invocation.terminal.printError(`Warning: ${line}`),
     });
+    const queued = source instanceof FileDatabase ? source.countQueued() : 0;
+    if (queued > 0) {
+      invocation.terminal.printError(
+        `Warning: Queue messages are not copied, and the source has ${queued}. ` +
+          "Deliver them with listenQueue before you delete the file",
+      );
+    }
     invocation.printFields({ entries: count, sha256: digest });
     return 0;
   } catch (error) {
@@ -133,7 +150,9 @@ async function copy(invocation: Invocation, from: "ours" | "theirs"): Promise<nu
     throw new CommandError(`Cannot copy: ${error.message}`);
   } finally {
     // No signal: the token must be revoked after an interrupt too.
-    await databaseTokenRemove(client, name, created.id, { ...wait, signal: undefined });
+    if (created) {
+      await databaseTokenRemove(client, name, created.id, { ...wait, signal: undefined });
+    }
   }
 }
 

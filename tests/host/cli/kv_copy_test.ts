@@ -12,9 +12,10 @@ import {
 } from "../../../src/host/serverless/mod.ts";
 import { verifyCopy } from "../../../src/host/cli/kv_copy/verify_copy.ts";
 import { LocalCluster } from "../../support/local_cluster.ts";
+import { freePorts } from "../../support/free_ports.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 import { until } from "../../support/until.ts";
-import { FakeTerminal } from "./fake_terminal.ts";
+import { CliRunner, FakeTerminal } from "./fake_terminal.ts";
 import { ctl } from "../../../src/host/cli/ctl.ts";
 
 const LOG_ENTRIES = 60;
@@ -143,6 +144,53 @@ Deno.test("kvorum kv import and export", async (t) => {
     }
   });
 
+  await t.step("a target with entries, or a file of another schema, is rejected", async () => {
+    const source = await fileWith((kv) => kv.set(["z"], 1));
+    const target = await fileWith((kv) => kv.set(["a"], 1));
+    await run("import", "guarded", source);
+    await assertRejects(() => run("export", "guarded", target), Error, "not empty");
+    {
+      using file = new DatabaseSync(target);
+      assertEquals(file.prepare("SELECT count(*) AS n FROM kv").get().n, 1);
+      file.exec("UPDATE migration_state SET version = 4");
+    }
+    await assertRejects(() => run("import", "newer", target), Error, "schema 4");
+  });
+
+  await t.step("a URL is retried after status 503", async () => {
+    await run("import", "flaky", await fileWith((kv) => kv.set(["a"], 1)));
+    let requests = 0;
+    const at = { hostname: "127.0.0.1", port: 0, onListen() {} };
+    await using proxy = Deno.serve(at, async (request) => {
+      const body = await request.bytes();
+      if (++requests === 2) return new Response(null, { status: 503 });
+      const { method, headers, url } = request;
+      return await fetch(clientUrl + new URL(url).pathname, { method, headers, body });
+    });
+    await run("import", "retried", `http://127.0.0.1:${proxy.addr.port}/kv/flaky`);
+    assertEquals(await keysOf(await openKv(client, "retried")), ["a"]);
+  });
+
+  await t.step("undelivered queue messages cause a warning", async () => {
+    const source = await fileWith((kv) => kv.enqueue("mail", { delay: 3_600_000 }));
+    assertMatch(await run("import", "queued", source), /not copied, and the source has 1\./);
+  });
+
+  await t.step(
+    "a copy uses any endpoint that responds, and needs an existing database",
+    async () => {
+      const cli = new CliRunner(`http://127.0.0.1:${freePorts(1)[0]},${clientUrl}`);
+      const source = await fileWith((kv) => kv.set(["a"], 1));
+      for (const command of [`import moved ${source}`, `export moved ${source}.out`]) {
+        assertMatch(await cli.fails(`kv ${command}`), /There is no database "moved"/);
+      }
+      await assertRejects(() => Deno.stat(`${source}.out`), Deno.errors.NotFound);
+      await cli.succeeds("kv create moved");
+      await cli.succeeds(`kv import moved ${source}`);
+      assertEquals(await keysOf(await openKv(client, "moved")), ["a"]);
+    },
+  );
+
   await t.step("the keys of unreadable values are listed, and named by a read", async () => {
     const source = await fileWith(async (kv) => {
       await kv.set(["files", 1], { photo: new Blob(["a"]) });
@@ -158,6 +206,26 @@ Deno.test("kvorum kv import and export", async (t) => {
     await assertRejects(() => kv.get(["files", 1]), TypeError, '["files", 1]');
     assert((await kv.get(["files", 2])).value instanceof DOMException);
   });
+});
+
+Deno.test("kvorum kv export rescues a database from a full store", async () => {
+  await using cluster = new LocalCluster(1, ["--storage=memory", "--quota-backend-bytes=1000000"]);
+  await cluster.start();
+  const [{ clientUrl }] = cluster.members;
+  await using client = connect(clientUrl);
+  await (await openKv(client, "shop")).set(["a"], 1);
+  await assertRejects(
+    async () => {
+      for (let i = 0; i < 100; i++) await client.put(`filler/${i}`, new Uint8Array(100_000));
+    },
+    Error,
+    "space exceeded",
+  );
+  const target = `${tempDirectory()}/target.db`;
+  const { code, stderr } = await new CliRunner(clientUrl).run(["kv", "export", "shop", target]);
+  assertEquals(code, 0, stderr);
+  using exported = await Deno.openKv(target);
+  assertEquals(await keysOf(exported), ["a"]);
 });
 
 Deno.test("verifyCopy() accepts no difference but an entry that has expired", async () => {

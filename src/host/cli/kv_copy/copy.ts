@@ -1,6 +1,6 @@
 /**
  * `kvorum kv import` and `kv export`: copies between Deno KV databases, each a SQLite file or a
- * KV Connect endpoint ({@linkcode RawDatabase}).
+ * database of a server ({@linkcode RawDatabase}).
  *
  * Keys and values are copied as stored. Decoding and encoding a value would give it this runtime's
  * V8 serialization format, which older runtimes cannot read. Ref: denoland/deno#35118.

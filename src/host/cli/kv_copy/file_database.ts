@@ -101,6 +101,12 @@ export class FileDatabase implements RawDatabase {
     return Promise.resolve();
   }
 
+  /** The messages of `kv.enqueue` that have not been delivered. */
+  countQueued(): number {
+    const sql = "SELECT (SELECT count(*) FROM queue) + (SELECT count(*) FROM queue_running) AS n";
+    return Number(this.#database.prepare(sql).get()!.n);
+  }
+
   newestVersion(): bigint {
     const row = this.#database.prepare("SELECT CAST(version AS TEXT) AS text FROM data_version")
       .get();

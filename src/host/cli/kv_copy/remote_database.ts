@@ -1,61 +1,42 @@
 import { concatBytes } from "../../../base/bytes.ts";
 import { messageOf } from "../../../base/error_message.ts";
 import { toHex } from "../../../base/hex.ts";
-import { sleep } from "../../../base/sleep.ts";
 import { PageSizes } from "../../../base/page_sizes.ts";
-import { PLATFORM_CLOCK } from "../../../platform/clock.ts";
-import { create, decode, encodeToBytes } from "../../../proto/codec.ts";
+import { create } from "../../../proto/codec.ts";
 import { reportsCondition } from "../../../proto/conditions.ts";
-import {
-  AtomicWrite,
-  AtomicWriteOutput,
-  AtomicWriteStatus,
-  Mutation,
-  MutationType,
-  type ReadRange,
-  SnapshotRead,
-  SnapshotReadOutput,
-} from "../../../proto/kv_connect.ts";
+import { type KvEntry, Mutation, MutationType, type ReadRange } from "../../../proto/kv_connect.ts";
 import { BATCH_ENTRIES_MAX, type RawDatabase, type RawEntry } from "./raw_database.ts";
 
 /** Every encoded key starts with a type tag between these two bytes. */
 const KEYS_START = Uint8Array.of(0x00);
 const KEYS_END = Uint8Array.of(0xff);
 const VERSION_BYTES = 8;
-const REQUEST_TIMEOUT_MS = 60_000;
-/** Network errors and 5xx responses are retried for this long, which outlasts an election. */
-const RETRY_FOR_MS = 30_000;
-const RETRY_PAUSE_MS = 250;
-/** The data-path token is renewed this long before it expires. */
-const RENEW_BEFORE_MS = 120_000;
 
 /** The widest gap between versions that empty writes close. They take about a minute. */
 const EMPTY_WRITES_MAX = 200_000n;
 const EMPTY_WRITES_AT_ONCE = 64n;
 
-/** The response to the metadata exchange. */
-interface Metadata {
-  readonly version: number;
-  readonly databaseId: string;
-  readonly endpoints: readonly { readonly url: string; readonly consistency: string }[];
-  readonly token: string;
-  readonly expiresAt: string;
+/** The requests to one database of a server. */
+export interface DatabaseLink {
+  read(range: ReadRange): Promise<readonly KvEntry[]>;
+  /** Applies the mutations atomically, and returns the version of the write. */
+  write(mutations: Mutation[]): Promise<bigint>;
 }
 
-/** A database behind a KV Connect URL. Ref: denoland/denokv proto/kv-connect.md. */
+/** The version in a versionstamp. */
+export function versionOf(versionstamp: Uint8Array): bigint {
+  return BigInt(`0x0${toHex(versionstamp.subarray(0, VERSION_BYTES))}`);
+}
+
+/** A database of a server. */
 export class RemoteDatabase implements RawDatabase {
   readonly showsExpiry = false;
-  readonly #url: string;
-  readonly #accessToken: string;
-  readonly #signal: AbortSignal;
-  #metadata: Metadata | null = null;
+  readonly #link: DatabaseLink;
   #newestVersion = 0n;
   readonly #pages = new PageSizes(BATCH_ENTRIES_MAX);
 
-  constructor(url: string, accessToken: string, signal: AbortSignal) {
-    this.#url = url;
-    this.#accessToken = accessToken;
-    this.#signal = signal;
+  constructor(link: DatabaseLink) {
+    this.#link = link;
   }
 
   async read(afterKey: Uint8Array | null, limit: number): Promise<readonly RawEntry[]> {
@@ -92,10 +73,7 @@ export class RemoteDatabase implements RawDatabase {
         expireAtMs,
       })
     );
-    const request = encodeToBytes(AtomicWrite, create(AtomicWrite, { mutations }));
-    const output = decode(AtomicWriteOutput, await this.#call("atomic_write", request));
-    if (output.status !== AtomicWriteStatus.SUCCESS) throw new Error("the target rejects writes");
-    this.#note(output.versionstamp);
+    this.#note(await this.#link.write(mutations));
   }
 
   newestVersion(): bigint {
@@ -115,72 +93,14 @@ export class RemoteDatabase implements RawDatabase {
     return true;
   }
 
-  #note(versionstamp: Uint8Array): void {
-    const version = BigInt(`0x0${toHex(versionstamp.subarray(0, VERSION_BYTES))}`);
+  #note(version: bigint): void {
     if (version > this.#newestVersion) this.#newestVersion = version;
   }
 
   async #readRange(range: ReadRange): Promise<readonly RawEntry[]> {
-    const request = encodeToBytes(SnapshotRead, { ranges: [range] });
-    const output = decode(SnapshotReadOutput, await this.#call("snapshot_read", request));
-    if (output.readDisabled || output.ranges.length !== 1) {
-      throw new Error("the database rejects reads");
-    }
-    const { values } = output.ranges[0];
-    for (const { versionstamp } of values) this.#note(versionstamp);
+    const values = await this.#link.read(range);
+    for (const { versionstamp } of values) this.#note(versionOf(versionstamp));
     return values;
-  }
-
-  async #call(method: string, body: Uint8Array): Promise<Uint8Array> {
-    const { version, databaseId, endpoints, token } = await this.#currentMetadata();
-    const endpoint = endpoints.find(({ consistency }) => consistency === "strong");
-    if (endpoint === undefined) throw new Error("the database has no strongly consistent endpoint");
-    return await this.#post(
-      `${new URL(endpoint.url, this.#url)}`.replace(/\/?$/, `/${method}`),
-      body,
-      {
-        "authorization": `Bearer ${token}`,
-        "content-type": "application/x-protobuf",
-        "x-denokv-database-id": databaseId,
-        "x-denokv-version": String(version),
-      },
-    );
-  }
-
-  async #currentMetadata(): Promise<Metadata> {
-    const known = this.#metadata;
-    if (known !== null && Date.parse(known.expiresAt) - RENEW_BEFORE_MS > Date.now()) return known;
-    const request = new TextEncoder().encode(JSON.stringify({ supportedVersions: [2, 3] }));
-    const response = await this.#post(this.#url, request, {
-      "authorization": `Bearer ${this.#accessToken}`,
-      "content-type": "application/json",
-    });
-    return this.#metadata = JSON.parse(new TextDecoder().decode(response));
-  }
-
-  /** Retrying is safe because reads and unconditional sets are idempotent. */
-  async #post(url: string, bytes: Uint8Array, headers: HeadersInit): Promise<Uint8Array> {
-    const giveUpAtMs = PLATFORM_CLOCK.nowMs() + RETRY_FOR_MS;
-    const body = new Uint8Array(bytes);
-    for (;;) {
-      let status = 0;
-      let problem: string;
-      try {
-        const signal = AbortSignal.any([this.#signal, AbortSignal.timeout(REQUEST_TIMEOUT_MS)]);
-        const response = await fetch(url, { method: "POST", body, headers, signal });
-        if (response.ok) return new Uint8Array(await response.arrayBuffer());
-        status = response.status;
-        problem = `status ${status} ${(await response.text()).trim().slice(0, 200)}`;
-      } catch (error) {
-        this.#signal.throwIfAborted();
-        problem = messageOf(Object(error).cause ?? error);
-      }
-      const isTransient = status === 0 || status >= 500;
-      if (!isTransient || PLATFORM_CLOCK.nowMs() > giveUpAtMs) {
-        throw new Error(`${new URL(url).origin}: ${problem}`);
-      }
-      await sleep(PLATFORM_CLOCK, RETRY_PAUSE_MS);
-    }
   }
 
   /** It holds no connection of its own. */

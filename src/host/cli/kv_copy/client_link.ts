@@ -1,0 +1,61 @@
+import { CommandError } from "../../../base/command_error.ts";
+import { type KvorumClient, KvorumError, type WaitOptions } from "../../../client/mod.ts";
+import { DATABASES } from "../../../proto/database.ts";
+import type { DatabaseLink } from "./remote_database.ts";
+
+/** The least timeout of a request once the copy has begun. It outlasts an election or a restart. */
+const COPY_DEADLINE_MS = 60_000;
+
+/**
+ * Reaches a database through the command's client, and so with its TLS settings and failover. It needs
+ * no access token, which a full store could not save.
+ *
+ * @returns null if the server is older than 0.5, and serves entries only through KV Connect
+ * @throws {CommandError} if there is no such database
+ */
+export async function clientLink(
+  client: KvorumClient,
+  name: string,
+  wait: WaitOptions,
+): Promise<DatabaseLink | null> {
+  const options = { ...wait, deadlineMs: Math.max(wait.deadlineMs ?? 0, COPY_DEADLINE_MS) };
+  const link: DatabaseLink = {
+    async read(range) {
+      const request = { name, ranges: [range], isEventual: false, wantsKeys: true };
+      const { ranges, keys } = await client.call(
+        DATABASES.Read,
+        () => request,
+        (all) => all,
+        options,
+      );
+      // Safety: a missing database reads as empty. Only one that exists has a key besides its record's.
+      if (keys.length < 2) throw new CommandError(`There is no database "${name}"`);
+      return ranges[0].values;
+    },
+    async write(timed) {
+      // This call takes durations in place of expiry times.
+      const nowMs = Date.now();
+      const mutations = timed.map((mutation) => ({
+        ...mutation,
+        expireAtMs: mutation.expireAtMs > 0 ? Math.max(1, mutation.expireAtMs - nowMs) : 0,
+      }));
+      const request = { name, write: { checks: [], mutations, enqueues: [] } };
+      const { header, refusal, versionBase = 0n } = await client.call(
+        DATABASES.Write,
+        () => request,
+        (all) => all,
+        options,
+      );
+      if (refusal !== "") throw new Error(`the target rejects a write: ${refusal}`);
+      return versionBase + BigInt(header!.revision);
+    },
+  };
+  try {
+    const probe = { name, ranges: [], isEventual: false, wantsKeys: false };
+    await client.call(DATABASES.Read, () => probe, () => {}, wait);
+    return link;
+  } catch (error) {
+    if (error instanceof KvorumError && error.code === "UNIMPLEMENTED") return null;
+    throw error;
+  }
+}
