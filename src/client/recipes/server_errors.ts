@@ -11,8 +11,12 @@ export function isRejectedAsFull(error: unknown): boolean {
   return isStoreFull(error) && !(error instanceof OutcomeUnknownError);
 }
 
-/** Whether a request exceeds `--max-request-bytes`, `--max-txn-ops` or a paged store's byte limit. */
+/**
+ * Whether a request had no effect, because it exceeds `--max-request-bytes`, `--max-txn-ops` or a paged
+ * store's byte limit. A member with a larger limit may have applied an earlier attempt.
+ */
 export function isTooLarge(error: unknown): boolean {
+  if (error instanceof OutcomeUnknownError) return false;
   return failedWith(error, "request too large") || failedWith(error, "page too large") ||
     failedWith(error, "delete too large");
 }

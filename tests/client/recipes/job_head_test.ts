@@ -10,6 +10,7 @@ import { crash, take, texts, withEachClaimer } from "./job_fixture.ts";
 
 const keys = new JobKeys("q");
 const FULL = new KvorumError("RESOURCE_EXHAUSTED", "database space exceeded");
+const TOO_LARGE = new KvorumError("INVALID_ARGUMENT", "request is too large");
 const drain = (client, run = () => {}) => work(client, "q", { untilEmpty: true }, run);
 
 /** Drains the queue, through any backoff, and returns the length of each job that ran. */
@@ -98,18 +99,21 @@ Deno.test("a worker that loses its claim while it copies a value leaves the item
     assertEquals([await seen.promise, job.attempt], [[1, 0], 2]);
   }));
 
-Deno.test("a large job runs although a full store leaves the outcome of its copy unknown", () =>
-  withEachClaimer(async ({ client, connect, pass }) => {
-    await new Queue(client, "q").enqueue("x".repeat(300_000));
-    const worker = connect();
-    const restore = intercept(worker, async (_method, request, send) => {
-      const response = await send();
-      if (!puts(request, "__q/.data/")) return response;
-      restore();
-      throw outcomeUnknown(FULL);
-    });
-    assertEquals(await drainedLengths(worker, pass), [300_000]);
-  }));
+// The response is lost, and the retry finds a full store, or a member with a smaller limit.
+for (const rejection of [FULL, TOO_LARGE]) {
+  Deno.test(`a large job runs although its copy has an unknown outcome: ${rejection.message}`, () =>
+    withEachClaimer(async ({ client, connect, pass }) => {
+      await new Queue(client, "q").enqueue("x".repeat(300_000));
+      const worker = connect();
+      const restore = intercept(worker, async (_method, request, send) => {
+        const response = await send();
+        if (!puts(request, "__q/.data/")) return response;
+        restore();
+        throw outcomeUnknown(rejection);
+      });
+      assertEquals(await drainedLengths(worker, pass), [300_000]);
+    }));
+}
 
 Deno.test("a worker whose copy a full store rejects does not delete the next worker's copy", () =>
   withEachClaimer(async ({ client, connect, pass }) => {

@@ -2,11 +2,12 @@
 import { backoffMs } from "../../../../base/backoff.ts";
 import { warnOnce } from "../../../../platform/warnings.ts";
 import type { KvorumClient } from "../../../client.ts";
+import { OutcomeUnknownError } from "../../../errors.ts";
 import { SESSION_RETRY_MS } from "../../../limits.ts";
 import { pause } from "../../../pause.ts";
 import { linkSignals } from "../../../signals.ts";
 import { type HoldOptions, isTransient, runInSessions } from "../../hold.ts";
-import { isRejectedAsFull, isStoreFull } from "../../server_errors.ts";
+import { isRejectedAsFull } from "../../server_errors.ts";
 import { nextDueMs, untilDue } from "./due.ts";
 import type { IdleState } from "./claimer.ts";
 import { HOLD_OFF } from "./steps.ts";
@@ -50,7 +51,7 @@ export async function runJobs(
       if (isRejectedAsFull(error)) {
         warnOnce("the store is full and has no headroom for claims; job workers wait for space");
         await pause(clock, FULL_RETRY_MS, signal);
-      } else if (isStoreFull(error) || isTransient(error, signal)) {
+      } else if (error instanceof OutcomeUnknownError || isTransient(error, signal)) {
         await pause(clock, SESSION_RETRY_MS, signal);
       } else throw error;
     }
