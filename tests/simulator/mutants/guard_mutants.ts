@@ -79,7 +79,7 @@ export const GUARD_MUTANTS: readonly Mutant[] = [
     replace: "the original.\n      if (!isStoreFull(error))",
     caughtBy: [
       "client/recipes/job_head_test.ts",
-      "a large job runs although a full store leaves the outcome of its copy unknown",
+      "a large job runs although its copy has an unknown outcome",
     ],
   },
   {
