@@ -60,7 +60,7 @@ export class PortNetwork implements Disposable {
    */
   join(name: string, member: PortMember): void {
     this.#members.set(name, member);
-    for (const link of this.#linksOf(name)) link.connect();
+    for (const other of this.#members.keys()) if (other !== name) this.#link(name, other).connect();
   }
 
   /** Removes a member without notifying its peers. Messages sent to it are dropped. */
@@ -133,11 +133,6 @@ export class PortNetwork implements Disposable {
   #between(names?: readonly [string, string]): PortLink[] {
     if (names !== undefined) return [this.#link(...names)];
     return [...this.#links.values()];
-  }
-
-  #linksOf(name: string): PortLink[] {
-    const others = [...this.#members.keys()].filter((other) => other !== name);
-    return others.map((other) => this.#link(name, other));
   }
 
   #link(a: string, b: string): PortLink {

@@ -11,6 +11,7 @@ import { KeyList } from "./key_list.tsx";
 import { countKeys, startsWith } from "./key_listing.ts";
 import { moveKeys, type NamePair, NamesTakenError, NeedsStepsError, planMove } from "./key_move.ts";
 import { keyToText, textToKey } from "./key_text.ts";
+import { submitHandler } from "../ui/forms.ts";
 
 interface MoveDialogProps {
   readonly context: KeyContext;
@@ -78,10 +79,7 @@ export function MoveDialog({ context, target, keepsOriginal, onClose }: MoveDial
     }
     await finish(pairs, written);
   };
-  const submit = (event: SubmitEvent) => {
-    event.preventDefault();
-    if (!isBusy) attempt(run);
-  };
+  const submit = submitHandler(() => isBusy || attempt(run));
   const cancel = () => isBusy ? stopping.current?.abort(new Error("Stopped")) : onClose();
   return (
     <Dialog title={`${verb} ${isFolder ? "folder" : "key"}`} isBusy={isBusy} onClose={onClose}>

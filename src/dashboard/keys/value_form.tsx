@@ -13,6 +13,7 @@ import { type Expiry, saveKey } from "./key_writes.ts";
 import { formatsOf, formatValue, parseValue, type ValueFormat } from "./value_format.ts";
 import { encodeUtf8 } from "../../base/utf8.ts";
 import { compactJson, jsonSyntaxError } from "../../client/admin/json_syntax.ts";
+import { submitHandler } from "../ui/forms.ts";
 
 const FORMAT_NAMES: Readonly<Record<ValueFormat, string>> = {
   text: "Text",
@@ -125,10 +126,7 @@ export function ValueForm({ context, target, current, draftName, onSaved }: Valu
       setExpiry("keep");
       onSaved(kv, `Saved ${keyToText(target)} at revision ${kv.modRevision}.`);
     });
-  const submit = (event: SubmitEvent) => {
-    event.preventDefault();
-    if (canSave) save(base);
-  };
+  const submit = submitHandler(() => canSave && save(base));
   const saveOnShortcut = (event: KeyboardEvent) => {
     if (event.key !== "s" || !(event.ctrlKey || event.metaKey)) return;
     event.preventDefault();

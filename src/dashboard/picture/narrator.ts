@@ -1,6 +1,5 @@
 import { leaderOf } from "./era.ts";
-import type { Flight } from "./flight.ts";
-import type { ClusterListener, Moment, Note, ReplicaState, ReplicaView } from "./moment.ts";
+import type { ClusterListener, Moment, ReplicaState, ReplicaView } from "./moment.ts";
 
 const STATES: Readonly<Record<ReplicaState, string>> = {
   running: "is running",
@@ -11,29 +10,19 @@ const STATES: Readonly<Record<ReplicaState, string>> = {
 };
 
 /** Forwards to another listener, and adds a note for each change between two moments. */
-export class Narrator implements ClusterListener {
-  readonly #next: ClusterListener;
-  #before: Moment | null = null;
-
-  constructor(next: ClusterListener) {
-    this.#next = next;
-  }
-
-  onMoment(moment: Moment): void {
-    this.#next.onMoment(moment);
-    if (this.#before !== null) {
-      for (const text of narrate(this.#before, moment)) this.onNote({ atMs: moment.atMs, text });
-    }
-    this.#before = moment;
-  }
-
-  onFlights(flights: readonly Flight[]): void {
-    this.#next.onFlights(flights);
-  }
-
-  onNote(note: Note): void {
-    this.#next.onNote(note);
-  }
+export function narrating(next: ClusterListener): ClusterListener {
+  let before: Moment | null = null;
+  return {
+    onMoment(moment) {
+      next.onMoment(moment);
+      if (before !== null) {
+        for (const text of narrate(before, moment)) next.onNote({ atMs: moment.atMs, text });
+      }
+      before = moment;
+    },
+    onFlights: (flights) => next.onFlights(flights),
+    onNote: (note) => next.onNote(note),
+  };
 }
 
 /** Describes the changes between two moments. */

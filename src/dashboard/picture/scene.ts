@@ -2,7 +2,7 @@ import { useEffect, useMemo, useState } from "preact/hooks";
 import { History } from "./history.ts";
 import type { ClusterListener, Moment } from "./moment.ts";
 import { liveEdge, Playhead } from "./playhead.ts";
-import { Narrator } from "./narrator.ts";
+import { narrating } from "./narrator.ts";
 
 /** A cluster's history and the playback position in it. */
 export interface Scene {
@@ -91,7 +91,7 @@ export function useLiveScene<Source extends AsyncDisposable>(
     return { history, scene, now: { history, playhead: new Playhead(edge) } };
   }, []);
   useEffect(() => {
-    const opening = open(new Narrator(history));
+    const opening = open(narrating(history));
     let opened: Source | undefined;
     const settled = opening.then(
       (source) => setSource(opened = source),

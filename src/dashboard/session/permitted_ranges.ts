@@ -2,7 +2,7 @@
  * The key ranges that the signed-in user may read and write. A member rejects a whole request if any
  * part of its range is not permitted, so the pages clip each range to these first.
  */
-import { compareBytes, concatBytes, EMPTY_BYTES, equalBytes, prefixEnd } from "../../base/bytes.ts";
+import { compareBytes, EMPTY_BYTES, equalBytes, keyAfter, prefixEnd } from "../../base/bytes.ts";
 import { toInterval } from "../../client/key_range.ts";
 import type { Access, KeyRange } from "../../client/mod.ts";
 import { DATABASE_KEYS } from "../../core/state_machine/databases/layout.ts";
@@ -72,7 +72,7 @@ function permitted({ isRoot, roles }: Principal, wanted: Access): readonly Span[
 
 function spanOf(range: KeyRange): Span {
   const { key, rangeEnd } = toInterval(range);
-  if (rangeEnd.length === 0) return { from: key, to: concatBytes([key, Uint8Array.of(0)]) };
+  if (rangeEnd.length === 0) return { from: key, to: keyAfter(key) };
   return equalBytes(rangeEnd, prefixEnd(EMPTY_BYTES)) ? { from: key } : { from: key, to: rangeEnd };
 }
 
@@ -96,9 +96,7 @@ function endsBefore(a: Uint8Array | undefined, b: Uint8Array | undefined): boole
 export function rangeText(range: KeyRange): string {
   const { key, rangeEnd } = toInterval(range);
   const first = keyToText(key);
-  if (rangeEnd.length === 0 || equalBytes(rangeEnd, concatBytes([key, Uint8Array.of(0)]))) {
-    return first;
-  }
+  if (rangeEnd.length === 0 || equalBytes(rangeEnd, keyAfter(key))) return first;
   if (equalBytes(rangeEnd, prefixEnd(EMPTY_BYTES))) {
     return compareBytes(key, Uint8Array.of(0)) <= 0 ? "all keys" : `${first} and all later keys`;
   }

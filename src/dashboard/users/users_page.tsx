@@ -10,6 +10,7 @@ import { Problem } from "../ui/problem.tsx";
 import { AuthSwitch } from "./auth_switch.tsx";
 import { RoleCard } from "./role_card.tsx";
 import { UserRow } from "./user_row.tsx";
+import { submitHandler } from "../ui/forms.ts";
 
 /** All users and roles. */
 interface Table {
@@ -43,12 +44,10 @@ export function UsersPage(
     await refresh();
     return isDone;
   };
-  const add = (event: SubmitEvent, task: (name: string, password: string) => Promise<void>) => {
-    event.preventDefault();
-    const form = event.currentTarget as HTMLFormElement;
-    const [name, password] = ["name", "password"].map((key) => `${new FormData(form).get(key)}`);
-    change(() => task(name, password)).then((isDone) => isDone && form.reset());
-  };
+  const add = (task: (name: string, password: string) => Promise<void>) =>
+    submitHandler((field, form) => {
+      change(() => task(field("name"), field("password"))).then((isDone) => isDone && form.reset());
+    });
   if (table === null) return <p class="opening" role="status">{problem || "Loading…"}</p>;
   const { users, roles } = table;
   const roleNames = ["root", ...roles.map(({ name }) => name)];
@@ -78,11 +77,7 @@ export function UsersPage(
           ))}
         </ul>
         {users.length === 0 && <p class="hint">No users.</p>}
-        <form
-          class="new"
-          onSubmit={(event) =>
-            add(event, (name, password) => new Users(client).add(name, password))}
-        >
+        <form class="new" onSubmit={add((name, password) => new Users(client).add(name, password))}>
           <label>
             New user
             <input name="name" autocomplete="off" autocapitalize="none" required />
@@ -110,7 +105,7 @@ export function UsersPage(
             />
           ))}
         </ul>
-        <form class="new" onSubmit={(event) => add(event, (name) => new Roles(client).add(name))}>
+        <form class="new" onSubmit={add((name) => new Roles(client).add(name))}>
           <label>
             New role
             <input name="name" autocomplete="off" autocapitalize="none" required />

@@ -11,6 +11,7 @@ import {
   durationFlag,
   type FlagSpec,
   type FlagValues,
+  partsOf,
   textFlag,
 } from "../flags/flags.ts";
 import type { CommandHelp } from "../flags/help_page.ts";
@@ -102,8 +103,7 @@ export class Invocation implements AsyncDisposable {
 
   /** The endpoints that were given. */
   get endpoints(): readonly string[] {
-    const text = this.flags.get("endpoints") || DEFAULT_ENDPOINTS;
-    const list = text.split(",").map((part) => part.trim()).filter((part) => part !== "");
+    const list = partsOf(this.flags.get("endpoints") || DEFAULT_ENDPOINTS);
     if (list.length === 0) throw new CommandError("--endpoints needs at least one URL");
     return list;
   }

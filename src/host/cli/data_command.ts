@@ -5,7 +5,12 @@ import { EntryKind } from "../../core/raft/entry.ts";
 import { cutLog } from "../../storage/journal/cut_log.ts";
 import { CommandError } from "../../base/command_error.ts";
 import { copyData, type DataLocation, findData } from "../server/data/data_directory.ts";
-import { type StoredMember, summarize, withStoredMember } from "../server/data/stored_member.ts";
+import {
+  type LogFault,
+  type StoredMember,
+  summarize,
+  withStoredMember,
+} from "../server/data/stored_member.ts";
 import { booleanFlag, numberFlag, textFlag } from "../flags/flags.ts";
 import type { Command, Invocation } from "./command.ts";
 import type { Json } from "./output.ts";
@@ -65,7 +70,9 @@ function fieldsOf(place: DataLocation, member: StoredMember): { readonly [name: 
     lastTerm: last?.term ?? 0,
     committedThrough: hardState.commit,
     readableThrough: fault === null ? last?.index ?? 0 : fault.index - 1,
-    ...(fault === null ? {} : { problem: problemOf(member), advice: adviceFor(member) }),
+    ...(fault === null
+      ? {}
+      : { problem: problemOf(member, fault), advice: adviceFor(member, fault) }),
   };
 }
 
@@ -96,8 +103,7 @@ function hasOthers({ machine }: StoredMember): boolean {
   return machine.members.list().filter(({ isLearner }) => !isLearner).length > 1;
 }
 
-function problemOf({ fault, isSalvaged }: StoredMember): string {
-  if (fault === null) return "none";
+function problemOf({ isSalvaged }: StoredMember, fault: LogFault): string {
   if (fault.isCorruption && isSalvaged) {
     return `the log is corrupted, but all entries through ${
       fault.index - 1
@@ -109,9 +115,7 @@ function problemOf({ fault, isSalvaged }: StoredMember): string {
 }
 
 /** What to do about a fault. */
-function adviceFor(member: StoredMember): string {
-  const { fault } = member;
-  if (fault === null) return "none";
+function adviceFor(member: StoredMember, fault: LogFault): string {
   const cut = `--cut-from ${fault.index}`;
   if (fault.isCorruption) {
     const salvage = "save the readable data with --snapshot FILE, and restore that file with " +

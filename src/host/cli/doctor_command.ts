@@ -6,7 +6,7 @@ import { KvorumError, type Problem, type Status, status } from "../../client/mod
 import { httpsRequest } from "../../net/tls/https_request.ts";
 import { reportsCondition } from "../../proto/conditions.ts";
 import type { Command, Invocation } from "./command.ts";
-import { endpointOf, tlsOf } from "./endpoint.ts";
+import { endpointOf, httpUrlOf, tlsOf } from "./endpoint.ts";
 import type { Json } from "./output.ts";
 
 const PROBE_MS = 2_500;
@@ -33,8 +33,7 @@ export async function reportOf(
 /** Without a leader a member cannot check a password or finish starting, but it serves its probes. */
 async function lacksLeader(invocation: Invocation, endpoint: string): Promise<boolean> {
   const tls = tlsOf(invocation.flags);
-  const base = endpointOf(endpoint, tls !== null).replace(/^ws(s?:\/\/)/, "http$1");
-  const url = new URL("/readyz/linearizable_read", base.includes("://") ? base : `http://${base}`);
+  const url = new URL("/readyz/linearizable_read", httpUrlOf(endpointOf(endpoint, tls !== null)));
   const signal = AbortSignal.any([invocation.terminal.signal, AbortSignal.timeout(PROBE_MS)]);
   // Why settled: if the probe fails too, the status request's error is the one to report.
   const [probe] = await Promise.allSettled([

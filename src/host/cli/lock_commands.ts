@@ -1,4 +1,6 @@
+import { once } from "node:events";
 import {
+  type KeyValue,
   type KvorumClient,
   KvorumError,
   leaderOf,
@@ -29,20 +31,15 @@ async function lock(invocation: Invocation, client: KvorumClient): Promise<numbe
   try {
     invocation.progress(`Waiting for ${name} …`);
     const held = await Lock.acquire(session, name, { signal });
+    const loss = `The lock ${name} was lost: its lease expired or was revoked`;
     if (program.length > 0) {
       const env = { ETCD_LOCK_KEY: held.key, ETCD_LOCK_REV: String(held.token) };
       const code = await runProgram(program, env, terminal, held.lost);
-      if (held.lost.aborted) {
-        throw new CommandError(`The lock ${name} was lost: its lease expired or was revoked`);
-      }
+      if (held.lost.aborted) throw new CommandError(loss);
       return code;
     }
     invocation.done(held.key, { key: held.key, token: held.token });
-    await holdUntilInterrupted(
-      signal,
-      held.lost,
-      `The lock ${name} was lost: its lease expired or was revoked`,
-    );
+    await holdUntilInterrupted(signal, held.lost, loss);
     return 0;
   } finally {
     await release(invocation, session);
@@ -60,8 +57,7 @@ async function elect(invocation: Invocation, client: KvorumClient): Promise<numb
     invocation.progress(`Waiting to lead ${name} …`);
     const leadership = await Leadership.campaign(session, name, value, { signal });
     const own = await leaderOf(session.client, name, invocation.wait);
-    if (own !== null && invocation.isJson) invocation.printJson(keyValueToJson(own));
-    else if (own !== null) invocation.write(keyLines(own));
+    if (own !== null) showLeader(invocation, own);
     await holdUntilInterrupted(
       signal,
       leadership.lost,
@@ -81,11 +77,14 @@ async function observe(
   const { signal } = invocation.terminal;
   return await invocation.untilInterrupted(async () => {
     for await (const leader of observeLeader(client, name, { signal })) {
-      if (leader === null) continue;
-      if (invocation.isJson) invocation.printJson(keyValueToJson(leader));
-      else invocation.write(keyLines(leader));
+      if (leader !== null) showLeader(invocation, leader);
     }
   });
+}
+
+function showLeader(invocation: Invocation, leader: KeyValue): void {
+  if (invocation.isJson) invocation.printJson(keyValueToJson(leader));
+  else invocation.write(keyLines(leader));
 }
 
 async function openSession(invocation: Invocation, client: KvorumClient): Promise<Session> {
@@ -112,11 +111,7 @@ async function holdUntilInterrupted(
   loss: string,
 ): Promise<void> {
   const either = AbortSignal.any([signal, lost]);
-  if (!either.aborted) {
-    await new Promise<void>((resolve) =>
-      either.addEventListener("abort", () => resolve(), { once: true })
-    );
-  }
+  if (!either.aborted) await once(either, "abort");
   if (!signal.aborted) throw new CommandError(loss);
 }
 

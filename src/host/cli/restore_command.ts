@@ -18,7 +18,7 @@ import {
   parseFlags,
   textFlag,
 } from "../flags/flags.ts";
-import { defaultHost, parseUrls } from "../flags/listen_url.ts";
+import { defaultHost, isHttps, parseUrls } from "../flags/listen_url.ts";
 import { SERVE_FLAGS } from "../flags/serve_flags.ts";
 import { dataDirectory, STORAGES } from "../flags/storage_flags.ts";
 import { type Authority, generateAuthority, SecureFolder } from "../server/secure/secure_folder.ts";
@@ -232,10 +232,6 @@ async function authorityOf(flags: FlagValues, folder: SecureFolder): Promise<Aut
   }
   if (present === null || present.cert === wanted.cert) return wanted;
   throw new CommandError(`${folder.path} holds another certificate authority: move it away first`);
-}
-
-function isHttps(url: string): boolean {
-  return url.startsWith("https:");
 }
 
 function shellWord(text: string): string {

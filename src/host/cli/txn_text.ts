@@ -141,17 +141,17 @@ export function parseOperation(line: string): TxnOperation {
   switch (kind) {
     case "get": {
       const { args, flags } = splitRequest(GET_FLAGS, tokens);
-      checkArgumentCount(args, 1, 2, line);
+      if (args.length < 1 || args.length > 2) throw malformed(line);
       return { kind, operation: op.range(rangeOf(args, flags), rangeOptionsOf(flags)) };
     }
     case "put": {
-      const { args: [key, value, ...more], flags } = splitRequest(PUT_FLAGS, tokens);
-      checkArgumentCount(value === undefined ? [] : [key, value, ...more], 2, 2, line);
-      return { kind, operation: op.put(key, value, putOptionsOf(flags)) };
+      const { args, flags } = splitRequest(PUT_FLAGS, tokens);
+      if (args.length !== 2) throw malformed(line);
+      return { kind, operation: op.put(args[0], args[1], putOptionsOf(flags)) };
     }
     case "del": {
       const { args, flags } = splitRequest(DEL_FLAGS, tokens);
-      checkArgumentCount(args, 1, 2, line);
+      if (args.length < 1 || args.length > 2) throw malformed(line);
       const options = { previous: flags.boolean("prev-kv") };
       return { kind, operation: op.delete(rangeOf(args, flags), options) };
     }
@@ -160,14 +160,8 @@ export function parseOperation(line: string): TxnOperation {
   }
 }
 
-function checkArgumentCount(
-  args: readonly unknown[],
-  min: number,
-  max: number,
-  line: string,
-): void {
-  if (args.length >= min && args.length <= max) return;
-  throw new CommandError(
+function malformed(line: string): CommandError {
+  return new CommandError(
     `Invalid request ${line}: expected "get KEY", "put KEY VALUE" or "del KEY"`,
   );
 }

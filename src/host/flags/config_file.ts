@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { CommandError, reasonOf } from "../../base/command_error.ts";
 import { environmentName, type FlagSpec } from "./flags.ts";
 import { parseInteger } from "./values.ts";
+import type { Environment } from "./environment.ts";
 
 /** The prefix that turns a key of each section into a flag. */
 const SECTIONS = new Map([
@@ -63,7 +64,7 @@ class Numeral {
  */
 export async function readConfigFile(
   args: readonly string[],
-  environment: (name: string) => string | undefined,
+  environment: Environment,
   specOf?: (name: string) => Pick<FlagSpec, "kind"> | undefined,
 ): Promise<ConfigFile | null> {
   const path = pathOf(args, environment);
@@ -91,7 +92,7 @@ export async function readConfigFile(
  */
 export function configVariables(
   args: readonly string[],
-  environment: (name: string) => string | undefined,
+  environment: Environment,
 ): Record<string, string> {
   const path = pathOf(args, environment);
   if (!DESCRIPTOR_PATH.test(path)) return {};
@@ -103,7 +104,7 @@ export function configVariables(
   return Object.fromEntries(parts.map((part, i) => [CONTENT_VARIABLE + i, part]));
 }
 
-function bytesOf(path: string, environment: (name: string) => string | undefined): Uint8Array {
+function bytesOf(path: string, environment: Environment): Uint8Array {
   const parts: string[] = [];
   while (DESCRIPTOR_PATH.test(path)) {
     const part = environment(CONTENT_VARIABLE + parts.length);
@@ -121,10 +122,7 @@ function unreadable(path: string, error: unknown): CommandError {
   return new CommandError(`Cannot read --config-file ${path}: ${reasonOf(error).split("\n")[0]}`);
 }
 
-function pathOf(
-  args: readonly string[],
-  environment: (name: string) => string | undefined,
-): string {
+function pathOf(args: readonly string[], environment: Environment): string {
   return pathIn(args) ?? environment(environmentName("config-file")) ?? "";
 }
 

@@ -58,6 +58,11 @@ export function parseListenUrl(flag: string, text: string): ListenUrl {
   };
 }
 
+/** Whether a URL uses TLS. */
+export function isHttps(url: string): boolean {
+  return url.startsWith("https:");
+}
+
 /** Whether a URL has a wildcard address. */
 export function isWildcard(url: string): boolean {
   return WILDCARD_HOSTS.includes(parseListenUrl("listen-client-urls", url).hostname);

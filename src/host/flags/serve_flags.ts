@@ -32,7 +32,7 @@ import {
 import type { FlagNote } from "../../net/tls/settings.ts";
 import type { FlagSections } from "./help_page.ts";
 import { LEVEL_FLAG, parseFeatureLevel } from "./level_flag.ts";
-import { isWildcard } from "./listen_url.ts";
+import { isHttps, isWildcard } from "./listen_url.ts";
 import { LOG_FLAGS, type LogLevel, parseLogLevel, parseLogOutputs } from "./log_flags.ts";
 import { parseSecure, SECURE_FLAGS, secureDefaults, type SecureSettings } from "./secure_flags.ts";
 import {
@@ -135,7 +135,7 @@ export async function parseServeOptions(
   const clientPort = parseClientPort(flags);
   const clientTls = parseClientTls(flags, clientPort, storage.dataDir);
   const shared = await parseSharedPort(flags, cluster.listenPeerUrls, clientPort);
-  const peersAreSecure = shared.ownPeerUrls.some(isSecure);
+  const peersAreSecure = shared.ownPeerUrls.some(isHttps);
   const peerTls = parseTls(flags, "peer-", peersAreSecure, `${storage.dataDir}/fixtures/peer`);
   return {
     name,
@@ -215,9 +215,9 @@ function parseClientTls(
   { listenUrls, listenHttpUrls, listenMetricsUrls }: ClientPortSettings,
   dataDir: string,
 ): TlsSettings | null {
-  const needsTls = [...listenUrls, ...listenHttpUrls].some(isSecure);
+  const needsTls = [...listenUrls, ...listenHttpUrls].some(isHttps);
   const tls = parseTls(flags, "", needsTls, `${dataDir}/fixtures/client`);
-  if (tls !== null || !listenMetricsUrls.some(isSecure)) return tls;
+  if (tls !== null || !listenMetricsUrls.some(isHttps)) return tls;
   throw new CommandError(
     "client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url " +
       listenMetricsUrls.join(),
@@ -228,8 +228,4 @@ function parseClientTls(
 function notePlain(side: string, tls: TlsSettings | null, urls: readonly string[]): FlagNote[] {
   const msg = `${side} are served without TLS: the certificate applies to https:// URLs only`;
   return urls.filter((url) => tls !== null && url.startsWith("http:")).map((url) => ({ msg, url }));
-}
-
-function isSecure(url: string): boolean {
-  return url.startsWith("https:");
 }

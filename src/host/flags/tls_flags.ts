@@ -183,16 +183,11 @@ function parseCipherSuites(flags: FlagValues, versions: TlsVersions): string[] |
 
 function parseVersions(flags: FlagValues): TlsVersions {
   const version = (name: string, value: TlsVersions["minVersion"]) => {
-    switch (flags.get(name).trim()) {
-      case "":
-        return value;
-      case "TLS1.2":
-        return "TLSv1.2";
-      case "TLS1.3":
-        return "TLSv1.3";
-      default:
-        throw new CommandError(`--${name} must be TLS1.2 or TLS1.3: it is "${flags.get(name)}"`);
-    }
+    const text = flags.get(name).trim();
+    if (text === "") return value;
+    if (text === "TLS1.2") return "TLSv1.2";
+    if (text === "TLS1.3") return "TLSv1.3";
+    throw new CommandError(`--${name} must be TLS1.2 or TLS1.3: it is "${flags.get(name)}"`);
   };
   const minVersion = version("tls-min-version", "TLSv1.2");
   const maxVersion = version("tls-max-version", "TLSv1.3");

@@ -93,7 +93,7 @@ export class ReadReplica implements AsyncDisposable {
 
   /** Returns an in-process connection, as an endpoint for `connect` or for another read replica. */
   dial(): Channel {
-    return this.#serving.dial();
+    return this.#serving.sockets.connect();
   }
 
   /**

@@ -12,7 +12,6 @@ import type { HttpServiceSet } from "../../api/served_api.ts";
 import { type FetchHandler, ServingStack } from "../../api/serving_stack.ts";
 import type { ChannelServer } from "../../api/websocket/channel_server.ts";
 import { msSince } from "../../base/clock_reading.ts";
-import type { Channel } from "../../net/channel/channel.ts";
 import type { ClientTransport } from "../../client/transport/transport.ts";
 import { upgradeToWebSocket } from "../../net/channel/web_socket_upgrade.ts";
 import { type DatabaseRelayResponse, DATABASES } from "../../proto/database.ts";
@@ -113,11 +112,6 @@ export class ReadReplicaServer {
     this.sockets = stack.sockets;
     this.fetch = guardOrigins(stack.fetch, origins);
     this.close = () => stack.leave();
-  }
-
-  /** Returns the client's end of an in-process connection. */
-  dial(): Channel {
-    return this.sockets.connect();
   }
 }
 

@@ -23,15 +23,12 @@ export async function untilShutdown(
   signal: AbortSignal,
 ): Promise<Error | undefined> {
   const stop = Promise.withResolvers<undefined>();
-  if (signal.aborted) stop.resolve(undefined);
-  signal.addEventListener("abort", () => stop.resolve(undefined), { once: true });
-  if (options.exitsWithStdin) watchStandardInput(() => stop.resolve(undefined));
+  const onStop = () => stop.resolve(undefined);
+  if (signal.aborted) onStop();
+  signal.addEventListener("abort", onStop, { once: true });
+  // The content of standard input is discarded.
+  if (options.exitsWithStdin) process.stdin.once("end", onStop).once("error", onStop).resume();
   return await Promise.race([stop.promise, backend.closed]);
-}
-
-/** Calls `onEnd` when standard input closes or fails. Its content is discarded. */
-function watchStandardInput(onEnd: () => void): void {
-  process.stdin.once("end", onEnd).once("error", onEnd).resume();
 }
 
 /**

@@ -1,9 +1,9 @@
+import { once } from "node:events";
 import { Audit } from "../../api/audit.ts";
 import { auditedBackend } from "../../api/audited_backend.ts";
 import { KvorumError } from "../../client/errors.ts";
 import { connectionsMetric, readReplicaBackend } from "../read_replica/read_replica_server.ts";
 import { CachedReplicator, type ReadReplicaOptions } from "../read_replica/cached_replicator.ts";
-import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { VERSION } from "../../version.ts";
 import { RUNTIME_TITLE } from "../runtime/runtime.ts";
 import { openStorage } from "./data/data_directory.ts";
@@ -13,11 +13,10 @@ import { loadHeapWatch } from "./memory_limits.ts";
 import { AuditLog } from "./monitoring/audit_log.ts";
 import { createLogger, type Logger } from "./monitoring/log.ts";
 import { LogOutputs } from "./monitoring/log_outputs.ts";
-import { auditFailureLog, connectionLimitLog } from "./monitoring/log_events.ts";
+import { auditFailureLog, loggedConnectionLimit } from "./monitoring/log_events.ts";
 import { internalErrorLog, portHandlers } from "./ports/client_handler.ts";
 import { ClientPorts } from "./ports/client_ports.ts";
 import { parseReadReplicaFlags, type ReadReplicaFlags } from "./read_replica_flags.ts";
-import { ConnectionLimit } from "../../net/sockets/connection_limit.ts";
 import { makeMissingCertificate } from "../../net/tls/certificate.ts";
 
 /** The `caller` field of log lines. */
@@ -47,10 +46,7 @@ export async function replica(
   const { listenUrls, listenMetricsUrls, tls: clientTls } = options;
   await makeMissingCertificate(clientTls, hostsOf(listenUrls));
   const clientPort = { listenUrls, listenHttpUrls: [], listenMetricsUrls, http2: options.http2 };
-  const connections = new ConnectionLimit({
-    clock: PLATFORM_CLOCK,
-    onFull: connectionLimitLog(logger),
-  });
+  const connections = loggedConnectionLimit(logger);
   await using ports = await ClientPorts.bind({ clientPort, clientTls }, logger, connections);
   const onLoading = loadHeapWatch(logger, outputs.startWriting);
   const cached = await openReplicator(options, logger, signal, onLoading);
@@ -71,7 +67,7 @@ export async function replica(
     for (const address of listenUrls) {
       logger.log("info", SOURCE, "serving client traffic", { address });
     }
-    await ended(signal);
+    if (!signal.aborted) await once(signal, "abort");
     logger.log("info", SOURCE, "stopping");
   } finally {
     sync?.stop();
@@ -79,11 +75,6 @@ export async function replica(
     await cached.close();
   }
   return 0;
-}
-
-async function ended(signal: AbortSignal): Promise<void> {
-  if (signal.aborted) return;
-  await new Promise((resolve) => signal.addEventListener("abort", resolve, { once: true }));
 }
 
 /**

@@ -10,7 +10,6 @@ import { VERSION } from "../../version.ts";
 import { clientHandlers, withoutCalls } from "./ports/client_handler.ts";
 import { tokenMaker } from "./ports/json_web_tokens.ts";
 import { ClientPorts } from "./ports/client_ports.ts";
-import { ConnectionLimit } from "../../net/sockets/connection_limit.ts";
 import {
   findMembership,
   refreshMembersUntilReady,
@@ -28,8 +27,8 @@ import { LogOutputs } from "./monitoring/log_outputs.ts";
 import { AuditLog } from "./monitoring/audit_log.ts";
 import {
   auditFailureLog,
-  connectionLimitLog,
   failureLog,
+  loggedConnectionLimit,
   logMemberEvent,
   tlsLog,
 } from "./monitoring/log_events.ts";
@@ -137,10 +136,7 @@ async function run(
   // the data.
   await makeMissingCertificate(options.clientTls, hostsOf(options.clientPort.listenUrls));
   await makeMissingCertificate(options.peerTls, hostsOf(options.listenPeerUrls));
-  const connections = new ConnectionLimit({
-    clock: PLATFORM_CLOCK,
-    onFull: connectionLimitLog(logger),
-  });
+  const connections = loggedConnectionLimit(logger);
   await using clients = await ClientPorts.bind(options, logger, connections);
   const peerTls = options.peerTls?.files ?? null;
   await using peers = await HttpPort.bind("listen-peer-urls", options.ownPeerUrls, {

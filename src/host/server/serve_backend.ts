@@ -21,14 +21,13 @@ import type { ServeOptions } from "../flags/serve_flags.ts";
 import { logNotes, notifyServiceManager, openWhenReady, untilShutdown } from "./lifecycle.ts";
 import { AuditLog } from "./monitoring/audit_log.ts";
 import type { Logger } from "./monitoring/log.ts";
-import { auditFailureLog, connectionLimitLog } from "./monitoring/log_events.ts";
+import { auditFailureLog, loggedConnectionLimit } from "./monitoring/log_events.ts";
 import { ServerMetrics } from "./monitoring/metrics.ts";
 import { clientHandlers } from "./ports/client_handler.ts";
 import { ClientPorts } from "./ports/client_ports.ts";
 import { tokenMaker } from "./ports/json_web_tokens.ts";
 import { RUNTIME_TITLE } from "../runtime/runtime.ts";
 import { SERVER_CLOCK } from "./server_clock.ts";
-import { ConnectionLimit } from "../../net/sockets/connection_limit.ts";
 import { DAY_MS, makeMissingCertificate } from "../../net/tls/certificate.ts";
 import { noteTlsFiles } from "../../net/tls/tls_files.ts";
 
@@ -65,10 +64,7 @@ export async function serveBackend(
   );
   const makeTokens = await tokenMaker(clientPort.logins);
   await makeMissingCertificate(clientTls, hostsOf(clientPort.listenUrls));
-  const connections = new ConnectionLimit({
-    clock: PLATFORM_CLOCK,
-    onFull: connectionLimitLog(logger),
-  });
+  const connections = loggedConnectionLimit(logger);
   const clients = resources.use(await ClientPorts.bind(options, logger, connections));
   const log = resources.use(await openLog(options, backend, logger, resources, signal, machine));
   if (log === null) return 0;

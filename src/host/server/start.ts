@@ -1,4 +1,5 @@
 /** `kvorum start`: supervises a local cluster for development. */
+import { once } from "node:events";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { sleep } from "../../base/sleep.ts";
 import { existsSync } from "node:fs";
@@ -19,7 +20,7 @@ import { reasonOf } from "../../base/command_error.ts";
 import { DATA_GONE } from "./data/data_directory.ts";
 import { JOINING } from "./peers/join.ts";
 import { checkClusterLayout } from "./local_cluster_data.ts";
-import { MemberProcess } from "./member_process.ts";
+import { type LogLine, MemberProcess } from "./member_process.ts";
 import { type ProcessCommand, serveProcess } from "./serve_process.ts";
 import { generateAuthority, PASSWORD_FILE, SecureFolder } from "./secure/secure_folder.ts";
 import { LOOPBACK_HOSTS } from "../flags/listen_url.ts";
@@ -82,12 +83,11 @@ class LocalCluster {
   readonly #ready = new Set<MemberPlan>();
   readonly #lost = new Set<MemberPlan>();
   readonly #replaced = new Set<MemberPlan>();
-  readonly #done = Promise.withResolvers<void>();
+  /** Aborts when the cluster begins to stop. */
   readonly #end = new AbortController();
   #leader = "";
   #announced = false;
   #exitCode = 0;
-  #stopping = false;
 
   constructor(
     plans: readonly MemberPlan[],
@@ -105,7 +105,7 @@ class LocalCluster {
     if (this.#signal.aborted) onAbort();
     print(`Starting ${count(this.#plans.length)} …`);
     for (const plan of this.#plans) this.#launch(plan);
-    await this.#done.promise;
+    if (!this.#end.signal.aborted) await once(this.#end.signal, "abort");
     await Promise.all([...this.#running.values()].map((process) => process.ended));
     this.#signal.removeEventListener("abort", onAbort);
     if (this.#exitCode === 0) print("All members have stopped.");
@@ -113,7 +113,7 @@ class LocalCluster {
   }
 
   #launch(plan: MemberPlan): void {
-    if (this.#stopping) return;
+    if (this.#end.signal.aborted) return;
     const { path, args } = plan.process;
     const joining = this.#replaced.has(plan) ? JOINING.split(" ") : [];
     const process = new MemberProcess({ path, args: [...args, ...joining] }, {
@@ -126,7 +126,7 @@ class LocalCluster {
     this.#running.set(plan, process);
   }
 
-  #onLine(plan: MemberPlan, line: { msg: string; [field: string]: unknown }): void {
+  #onLine(plan: MemberPlan, line: LogLine): void {
     switch (line.msg) {
       case "ready to serve client requests":
         this.#ready.add(plan);
@@ -150,7 +150,7 @@ class LocalCluster {
 
   #onExit(plan: MemberPlan, status: ExitStatus, lastOutput: string): void {
     const hasServed = this.#ready.delete(plan);
-    if (this.#stopping) return;
+    if (this.#end.signal.aborted) return;
     const how = status.signal === null ? `exit code ${status.code}` : status.signal;
     // A member that exits before it has served would fail again in the same way.
     if (!hasServed && status.signal === null) {
@@ -213,7 +213,7 @@ class LocalCluster {
         await replaceMember(client, plan.peerUrl, this.#end.signal);
         return this.#launch(plan);
       } catch (error) {
-        if (this.#stopping) return;
+        if (this.#end.signal.aborted) return;
         const isUnavailable = error instanceof KvorumError && error.code === "UNAVAILABLE";
         if (!isUnavailable || Date.now() > endMs) {
           return this.#giveUp(plan, `${plan.name} cannot rejoin: ${reasonOf(error)}`);
@@ -224,12 +224,10 @@ class LocalCluster {
   }
 
   #stop(exitCode: number): void {
-    if (this.#stopping) return;
-    this.#stopping = true;
+    if (this.#end.signal.aborted) return;
     this.#end.abort();
     this.#exitCode = exitCode;
     for (const process of this.#running.values()) process.stop();
-    this.#done.resolve();
   }
 
   async #announce(): Promise<void> {

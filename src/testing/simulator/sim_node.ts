@@ -8,7 +8,7 @@ import { StorageCorruptedError, StorageVersionError } from "../../storage/errors
 import { memoryLogStore } from "../../storage/memory/memory_log_store.ts";
 import { fakeStorageIdentity } from "./fake_storage_identity.ts";
 import type { MemberOptions } from "../../backend/member/options.ts";
-import { ObservedLogStore } from "./observed_log_store.ts";
+import { observedLogStore } from "./observed_log_store.ts";
 import type { NodeObserver, NodeState, RunObserver } from "./observer.ts";
 import { SimClock } from "./sim_clock.ts";
 import { SimDisk } from "./sim_disk.ts";
@@ -100,7 +100,7 @@ export class SimNode {
     const { network, options } = this.#environment;
     const store = memoryLogStore(this.disk.memory, { segmentBytes: options.diskSegmentBytes });
     return {
-      storage: new ObservedLogStore(store, this.observer?.observeStorage(store)),
+      storage: observedLogStore(store, this.observer?.observeStorage(store)),
       connect: ({ memberId }) => network.connect(memberId, clock),
       clock,
       prng: this.#prng.fork(`generation ${this.generation}`),

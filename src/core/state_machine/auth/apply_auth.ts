@@ -22,14 +22,19 @@ export function applyTokenSecret({ auth }: MachineState, secret: Uint8Array): Ou
 
 /** Applies a change to a user or role. */
 export function applyAuth({ auth }: MachineState, command: AuthCommand): Outcome {
-  const reason = command.roleAdd !== undefined || command.roleDelete !== undefined ||
-      command.roleGrantPermission !== undefined || command.roleRevokePermission !== undefined
-    ? applyToRole(auth, command)
-    : applyToUser(auth, command);
-  return reason ?? {};
+  return applyChange(auth, command) ?? {};
 }
 
-function applyToUser(auth: AuthTable, command: AuthCommand): Reason | null {
+function applyChange(auth: AuthTable, command: AuthCommand): Reason | null {
+  const { roleAdd, roleDelete, roleGrantPermission, roleRevokePermission } = command;
+  if (roleAdd !== undefined) return auth.addRole(roleAdd.name);
+  if (roleDelete !== undefined) return auth.deleteRole(roleDelete.role);
+  if (roleGrantPermission !== undefined) {
+    return auth.grantPermission(roleGrantPermission.name, roleGrantPermission.perm);
+  }
+  if (roleRevokePermission !== undefined) {
+    return auth.revokePermission(roleRevokePermission.role, roleRevokePermission);
+  }
   const { userAdd, userDelete, userChangePassword, userGrantRole, userRevokeRole } = command;
   if (userAdd !== undefined) {
     const { name, options, hashedPassword } = userAdd;
@@ -45,17 +50,6 @@ function applyToUser(auth: AuthTable, command: AuthCommand): Reason | null {
     return auth.revokeRole(userRevokeRole.name, userRevokeRole.role);
   }
   return "malformed command";
-}
-
-function applyToRole(auth: AuthTable, command: AuthCommand): Reason | null {
-  const { roleAdd, roleDelete, roleGrantPermission, roleRevokePermission } = command;
-  if (roleAdd !== undefined) return auth.addRole(roleAdd.name);
-  if (roleDelete !== undefined) return auth.deleteRole(roleDelete.role);
-  if (roleGrantPermission !== undefined) {
-    return auth.grantPermission(roleGrantPermission.name, roleGrantPermission.perm);
-  }
-  if (roleRevokePermission === undefined) return "malformed command";
-  return auth.revokePermission(roleRevokePermission.role, roleRevokePermission);
 }
 
 /**

@@ -1,5 +1,5 @@
 import { doublings, Histogram } from "../../../api/metrics/metric.ts";
-import type { LogBatch, LogStore, RecoveredLog } from "../../../storage/log_store.ts";
+import type { LogStore } from "../../../storage/log_store.ts";
 import { SLOW_FSYNC_MS } from "./diagnose.ts";
 
 /** From 1 ms to 8 s, as in etcd. */
@@ -54,48 +54,16 @@ export class DiskMeter {
 }
 
 /** A storage whose appends are timed. */
-export class MeteredLogStore implements LogStore {
-  readonly #store: LogStore;
-  readonly #meter: DiskMeter;
-
-  constructor(store: LogStore, meter: DiskMeter) {
-    this.#store = store;
-    this.#meter = meter;
-  }
-
-  append(batch: LogBatch): Promise<void> {
-    return this.#meter.time(() => this.#store.append(batch));
-  }
-
-  open(incarnationMin?: number): Promise<RecoveredLog> {
-    return this.#store.open(incarnationMin);
-  }
-
-  saveIdentity(identity: Uint8Array): Promise<void> {
-    return this.#store.saveIdentity(identity);
-  }
-
-  saveSnapshot(...args: Parameters<LogStore["saveSnapshot"]>): Promise<void> {
-    return this.#store.saveSnapshot(...args);
-  }
-
-  compact(throughIndex: number): Promise<void> {
-    return this.#store.compact(throughIndex);
-  }
-
-  checkOwnership(): Promise<void> | null {
-    return this.#store.checkOwnership();
-  }
-
-  async defragment(): Promise<void> {
-    await this.#store.defragment?.();
-  }
-
-  byteLength(): number {
-    return this.#store.byteLength();
-  }
-
-  close(): Promise<void> {
-    return this.#store.close();
-  }
+export function meteredLogStore(store: LogStore, meter: DiskMeter): LogStore {
+  return {
+    append: (batch) => meter.time(() => store.append(batch)),
+    open: (incarnationMin) => store.open(incarnationMin),
+    saveIdentity: (identity) => store.saveIdentity(identity),
+    saveSnapshot: (...args) => store.saveSnapshot(...args),
+    compact: (throughIndex) => store.compact(throughIndex),
+    checkOwnership: () => store.checkOwnership(),
+    defragment: async () => await store.defragment?.(),
+    byteLength: () => store.byteLength(),
+    close: () => store.close(),
+  };
 }

@@ -7,9 +7,10 @@ import { MemberError } from "../../../backend/errors.ts";
 import type { MemberEvent } from "../../../backend/status.ts";
 import type { OnAuditFailure } from "./audit_log.ts";
 import type { Logger } from "./log.ts";
-import type { ConnectionLimitOptions } from "../../../net/sockets/connection_limit.ts";
+import { ConnectionLimit } from "../../../net/sockets/connection_limit.ts";
 import type { TlsHandlers } from "../../../net/tls/tls_listener.ts";
 import { alarmName } from "../../../proto/maintenance.ts";
+import { PLATFORM_CLOCK } from "../../../platform/clock.ts";
 
 /** etcd's message for a removed member, which operators search for. */
 export const REMOVED = "the member has been permanently removed from the cluster";
@@ -128,14 +129,15 @@ export function failureLog(
   };
 }
 
-/** Logs when the connection limit is reached, and when connections are accepted again. */
-export function connectionLimitLog(logger: Logger): ConnectionLimitOptions["onFull"] {
-  return (isFull, count) => {
+/** The process's connection limit. It logs when it is reached, and when it accepts again. */
+export function loggedConnectionLimit(logger: Logger): ConnectionLimit {
+  const onFull = (isFull: boolean, count: number) => {
     const fields = { "open-connections": count };
     if (!isFull) return logger.log("info", "server/port", "accepting connections again", fields);
     const msg = "connection limit reached; rejecting new connections (raise ulimit -n)";
     logger.log("error", "server/port", msg, fields);
   };
+  return new ConnectionLimit({ clock: PLATFORM_CLOCK, onFull });
 }
 
 /** Logs when audit records start to be dropped, and when writing resumes. */

@@ -3,7 +3,6 @@ import process from "node:process";
 import { EventMetrics } from "../../../api/metrics/event_metrics.ts";
 import {
   type Cell,
-  type Counter,
   counterOf,
   doublings,
   gauge,
@@ -20,7 +19,7 @@ import { VERSION } from "../../../version.ts";
 import type { ConnectionLimit } from "../../../net/sockets/connection_limit.ts";
 import { RUNTIME, RUNTIME_VERSION } from "../../runtime/runtime.ts";
 import { isSandboxDenial } from "../../runtime/sandbox.ts";
-import { DiskMeter, MeteredLogStore } from "./disk_meter.ts";
+import { DiskMeter, meteredLogStore } from "./disk_meter.ts";
 
 /** `deno` and `v8` are empty where they do not apply. */
 const BUILD_LABELS = {
@@ -46,20 +45,18 @@ export class ServerMetrics {
     "etcd_network_peer_sent_failures_total",
     "Messages to each peer that were dropped: it was disconnected, or its queue was full.",
   );
-  readonly #sent: Counter;
-  readonly #received: Counter;
+  readonly #sent = this.metrics.counter(
+    "etcd_network_peer_sent_bytes_total",
+    "Bytes sent to each peer.",
+  );
+  readonly #received = this.metrics.counter(
+    "etcd_network_peer_received_bytes_total",
+    "Bytes received from each peer.",
+  );
   readonly #traffic = new Map<MemberId, { readonly sent: Cell; readonly received: Cell }>();
 
   /** @param connections Counts the connections of all ports. */
   constructor(connections: ConnectionLimit) {
-    this.#sent = this.metrics.counter(
-      "etcd_network_peer_sent_bytes_total",
-      "Bytes sent to each peer.",
-    );
-    this.#received = this.metrics.counter(
-      "etcd_network_peer_received_bytes_total",
-      "Bytes received from each peer.",
-    );
     this.metrics.add(
       ...this.disk.histograms,
       this.#roundTrips,
@@ -84,7 +81,7 @@ export class ServerMetrics {
 
   /** Wraps a log store so that its writes are timed. */
   metered(store: LogStore): LogStore {
-    return new MeteredLogStore(store, this.disk);
+    return meteredLogStore(store, this.disk);
   }
 
   /** Counts the bytes sent to and received from a peer. */

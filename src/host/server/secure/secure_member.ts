@@ -14,7 +14,7 @@ import { memberIdOf } from "../../../backend/member/membership/member_id.ts";
 import type { Member } from "../../../backend/member/member.ts";
 import { RpcError } from "../../../base/rpc_error.ts";
 import { CommandError, reasonOf } from "../../../base/command_error.ts";
-import { LOOPBACK_HOSTS, unixPath } from "../../flags/listen_url.ts";
+import { hostsOf, LOOPBACK_HOSTS } from "../../flags/listen_url.ts";
 import type { SecureSettings } from "../../flags/secure_flags.ts";
 import type { ServeOptions } from "../../flags/serve_flags.ts";
 import type { Logger } from "../monitoring/log.ts";
@@ -83,17 +83,14 @@ export class SecureMember implements Disposable {
       ...listenPeerUrls,
       ...clientPort.advertiseUrls,
       ...clientPort.listenUrls,
-    ].filter((url) => unixPath(url) === null).map((url) => new URL(url));
-    const hosts = new Set([
-      ...LOOPBACK_HOSTS,
-      ...urls.map(({ hostname }) => hostname.replace(/^\[|\]$/g, "")),
-    ]);
-    await folder.renew([...hosts]);
+    ];
+    const hosts = [...new Set([...LOOPBACK_HOSTS, ...hostsOf(urls)])];
+    await folder.renew(hosts);
     const [address] = clientPort.advertiseUrls;
     // Written only on a change: a full disk may have free space again once the storage is open.
     if (await folder.read(ADDRESS_FILE) !== address) await folder.write(ADDRESS_FILE, address);
     const known = isJoining ? await withOthers(options, peers) : options;
-    return new SecureMember(known, settings, folder, [...hosts], logger);
+    return new SecureMember(known, settings, folder, hosts, logger);
   }
 
   /** Resolves when clients may be served: the root user exists and authentication is enabled. */
