@@ -8,8 +8,6 @@ import { MemberError } from "../backend/errors.ts";
 import { CorruptedPageError } from "../core/mvcc/paged/page_format.ts";
 import { type ApiReason, ERROR_TABLE } from "./error_table.ts";
 
-export type { ApiReason };
-
 /** The error for a reason in the table. */
 export function rpcError(reason: ApiReason, options?: ErrorOptions): RpcError {
   const [code, text] = ERROR_TABLE[reason] ?? [GrpcCode.UNKNOWN, reason];

@@ -4,8 +4,6 @@ import type { HttpServiceSet } from "./served_api.ts";
 import { createServices } from "./services/services.ts";
 import { type FetchHandler, ServingStack } from "./serving_stack.ts";
 
-export type { FetchHandler };
-
 /** A backend, and overrides for its services. */
 export interface FetchHandlerOptions
   extends Partial<Pick<HttpServiceSet, "intake" | "onInternalError">> {

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertStrictEquals } from "@std/assert";
-import { ERROR_TABLE } from "../../src/api/error_table.ts";
-import { type ApiReason, rpcError, toRpcError } from "../../src/api/errors.ts";
+import { type ApiReason, ERROR_TABLE } from "../../src/api/error_table.ts";
+import { rpcError, toRpcError } from "../../src/api/errors.ts";
 import { httpStatus } from "../../src/api/gateway/status.ts";
 import { GrpcCode, RpcError } from "../../src/base/rpc_error.ts";
 import { SlicesTimeoutError } from "../../src/base/slice_scheduler.ts";

@@ -1,9 +1,10 @@
 import type { Rpc } from "../../proto/rpc.ts";
+import type { ApiReason } from "../error_table.ts";
 import { type Access, type AccessByRequest, accessFor, type AccessOf } from "./access.ts";
 import { type CallContext, proposeOptions } from "../call_context.ts";
 import type { Auditor } from "../audit.ts";
 import type { Guarded, MethodsOf, Served, ServedAs } from "../contract.ts";
-import { type ApiReason, rpcError } from "../errors.ts";
+import { rpcError } from "../errors.ts";
 import { type Backend, NO_LEASES } from "../../backend/backend.ts";
 import { ScopedGuard } from "./scoped_guard.ts";
 

@@ -16,7 +16,8 @@ import type { History } from "../../proto/history.ts";
 import { BaseStream } from "../base_stream.ts";
 import type { CallContext } from "../call_context.ts";
 import type { BidiStream } from "../contract.ts";
-import { type ApiReason, limitError, rpcError, toRpcError } from "../errors.ts";
+import type { ApiReason } from "../error_table.ts";
+import { limitError, rpcError, toRpcError } from "../errors.ts";
 
 /** The source of feeds: a member, or a read replica that serves other read replicas. */
 export interface FeedSource {

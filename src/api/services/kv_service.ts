@@ -17,6 +17,7 @@ import { footprintOfTxn } from "../../core/state_machine/footprint.ts";
 import { rangeResponse, txnResponse } from "../../core/state_machine/kv_response.ts";
 import type { Reason } from "../../core/state_machine/result.ts";
 import type { UserRights } from "../../core/state_machine/auth/user_rights.ts";
+import type { ApiReason } from "../error_table.ts";
 import { deleteRangeWork, LongWrites, txnWork, type WriteWork } from "./long_writes.ts";
 import { encodeToBytes } from "../../proto/codec.ts";
 import { CommandKind } from "../../proto/command.ts";
@@ -34,7 +35,7 @@ import {
 } from "../../proto/kv.ts";
 import type { Done } from "../../proto/rpc.ts";
 import { abortCheckOf, type CallContext, proposeOptions, requireServing } from "../call_context.ts";
-import { type ApiReason, rpcError } from "../errors.ts";
+import { rpcError } from "../errors.ts";
 import type { Histogram } from "../metrics/metric.ts";
 import type { Backend } from "../../backend/backend.ts";
 import { isHeadroomTxn } from "../../proto/headroom.ts";

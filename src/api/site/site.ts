@@ -2,9 +2,9 @@
 import { eTag, ifNoneMatch } from "@std/http/etag";
 import { acceptsEncodings } from "@std/http/negotiation";
 import { STATUS_CODE } from "@std/http/status";
-import type { FetchHandler } from "../fetch_handler.ts";
 import { methodNotAllowed, notFound } from "../gateway/responses.ts";
 import { pathOf } from "../request_url.ts";
+import type { FetchHandler } from "../serving_stack.ts";
 import { bundledFile, type SiteReader } from "./bundled_files.ts";
 import { FOLDER_REDIRECT_HASH } from "./folder_redirect.ts";
 

@@ -16,8 +16,6 @@ import { Connection, type ConnectionHost } from "./connection.ts";
 import { MULTIPLEX_LIMITS, type MultiplexLimits } from "./limits.ts";
 import { multiplexMethods } from "./served_methods.ts";
 
-export type { Host };
-
 /** How long a stopping server waits for a client's calls to complete. */
 const DRAIN_MS = 500;
 

@@ -1,39 +1,24 @@
 import { formatId, type MemberId, NO_MEMBER } from "../../base/ids.ts";
-import type { Machine } from "../../core/state_machine/machine.ts";
 import { EntryKind } from "../../core/raft/entry.ts";
 import type { Message, SnapshotMessage } from "../../core/raft/message.ts";
-import type { RaftNode } from "../../core/raft/node.ts";
 import type { PeerMessage } from "../../net/peer/peer_message.ts";
+import type { MemberContext } from "./context.ts";
+import type { OpenedParts } from "./open.ts";
 import { faultOfBatch, outlineOf } from "./validation/batch_check.ts";
 import type { Forwarding } from "./forwarding.ts";
-import type { PeerCalls } from "./peer_calls.ts";
 import type { LeaseKeeper } from "./leases/lease_keeper.ts";
 import { faultOf } from "./validation/message_check.ts";
 import { CALLERS, type PeerRole, SENDERS } from "./validation/message_rights.ts";
-import type { MemberOptions } from "./options.ts";
-import type { Proposals } from "./proposals.ts";
-import type { ReadBarriers } from "./read_barriers.ts";
-import type { Roster } from "./membership/roster.ts";
 import type { SnapshotExchange } from "./snapshots/snapshot_exchange.ts";
 import { TermSteps } from "./term_steps.ts";
 
 /** The components to which the inbox dispatches messages. */
-interface InboxContext {
-  readonly options: MemberOptions;
-  readonly machine: Machine;
-  /** The highest feature level that this member supports. */
-  readonly levelMax: number;
-  readonly raft: RaftNode;
-  readonly roster: Roster;
-  readonly proposals: Proposals;
-  readonly barriers: ReadBarriers;
+interface InboxContext extends OpenedParts, MemberContext {
   readonly forwarding: Forwarding;
-  readonly calls: PeerCalls;
   readonly snapshots: SnapshotExchange;
   readonly leases: LeaseKeeper;
   /** Called when the local commit index has reached the leader's. */
   onCaughtUp(commitIndex: number): void;
-  nowMs(): number;
 }
 
 /**

@@ -9,8 +9,6 @@ import { TIMER_MS_MAX } from "../../base/limits.ts";
 import { CommandError } from "../../base/command_error.ts";
 import { formatDuration, parseBoolean, parseDurationMs, parseInteger } from "./values.ts";
 
-export { parseDurationMs };
-
 /** The bounds of a number, or of a duration in milliseconds. */
 export interface FlagBounds {
   /** @default 0 */

@@ -1,6 +1,7 @@
 import { TOKEN_SECONDS } from "../../api/auth/signed_tokens.ts";
 import { CommandError } from "../../base/command_error.ts";
-import { type FlagSpec, type FlagValues, numberFlag, parseDurationMs, textFlag } from "./flags.ts";
+import { type FlagSpec, type FlagValues, numberFlag, textFlag } from "./flags.ts";
+import { parseDurationMs } from "./values.ts";
 
 const METHODS = /^([HRPE]S(256|384|512)|EdDSA)$/;
 const OPTIONS = ["sign-method", "priv-key", "pub-key", "ttl"] as const;

@@ -45,8 +45,6 @@ import { parseTls, TLS_FLAGS } from "./tls_flags.ts";
 import type { TlsSettings } from "../../net/tls/settings.ts";
 import { IGNORED_FLAGS, isObsolete, noteUnsupported, REFUSED_FLAGS } from "./unsupported_flags.ts";
 
-export type { LogLevel };
-
 /** The flags of `kvorum serve`, as `--help` groups them: etcd's, and a few of its own. */
 export const SERVE_FLAG_SECTIONS: FlagSections = {
   Member: [

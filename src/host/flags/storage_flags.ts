@@ -8,9 +8,9 @@ import {
   type FlagSpec,
   type FlagValues,
   numberFlag,
-  parseDurationMs,
   textFlag,
 } from "./flags.ts";
+import { parseDurationMs } from "./values.ts";
 
 const HOUR_MS = 3_600_000;
 /** The values of `--storage`. */

@@ -1,4 +1,4 @@
-import type { Host } from "../../api/websocket/channel_server.ts";
+import type { Host } from "../../backend/backend.ts";
 import { NO_MEMBER } from "../../base/ids.ts";
 import type { Replicator } from "./replicator.ts";
 

@@ -1,5 +1,5 @@
+import type { FetchHandler } from "../../api/serving_stack.ts";
 import { sleep } from "../../base/sleep.ts";
-import type { FetchHandler } from "../../api/fetch_handler.ts";
 import { formatId } from "../../base/ids.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { PLATFORM_PRNG } from "../../platform/prng.ts";

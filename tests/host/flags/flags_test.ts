@@ -7,10 +7,10 @@ import {
   environmentName,
   type FlagSpec,
   numberFlag,
-  parseDurationMs,
   parseFlags,
   textFlag,
 } from "../../../src/host/flags/flags.ts";
+import { parseDurationMs } from "../../../src/host/flags/values.ts";
 
 const SPECS: FlagSpec[] = [
   textFlag("data-dir", "", "here"),

@@ -1,9 +1,10 @@
 import type { CallContext } from "../../../src/api/call_context.ts";
 import type { Guarded } from "../../../src/api/contract.ts";
-import { createFetchHandler, type FetchHandler } from "../../../src/api/fetch_handler.ts";
+import { createFetchHandler } from "../../../src/api/fetch_handler.ts";
 import { createGrpcHandlers, type GrpcLookup } from "../../../src/api/grpc/handlers.ts";
 import type { Credentials } from "../../../src/api/auth/logins.ts";
 import type { Services } from "../../../src/api/services/services.ts";
+import type { FetchHandler } from "../../../src/api/serving_stack.ts";
 import { assert } from "../../../src/base/assert.ts";
 import { concatBytes } from "../../../src/base/bytes.ts";
 import { GrpcCode, RpcError } from "../../../src/base/rpc_error.ts";

@@ -1,10 +1,7 @@
 import { assert } from "../../../base/assert.ts";
 import type { MemberId } from "../../../base/ids.ts";
-import type { SliceScheduler } from "../../../base/slice_scheduler.ts";
 import { messageOf } from "../../../base/error_message.ts";
-import type { Machine } from "../../../core/state_machine/machine.ts";
 import type { SnapshotMessage } from "../../../core/raft/message.ts";
-import type { RaftNode } from "../../../core/raft/node.ts";
 import type { SnapshotMeta } from "../../../core/raft/snapshot.ts";
 import type {
   ChunkRequest,
@@ -12,7 +9,7 @@ import type {
   ManifestRequest,
   ManifestResponse,
 } from "../../../net/peer/peer_message.ts";
-import type { PeerTransport } from "../../../net/peer/peer_transport.ts";
+import type { OpenedParts } from "../open.ts";
 import { type FetchedSnapshot, SnapshotFetch } from "./snapshot_fetch.ts";
 import { SnapshotSource } from "./snapshot_source.ts";
 
@@ -33,11 +30,7 @@ export interface ReadSnapshot extends FetchedSnapshot {
 const KEEP_ALIVE_MS = 500;
 
 /** What the exchange needs from its member. */
-interface ExchangeContext {
-  readonly raft: RaftNode;
-  readonly machine: Machine;
-  readonly transport: PeerTransport;
-  readonly slices: SliceScheduler;
+interface ExchangeContext extends Pick<OpenedParts, "raft" | "machine" | "transport" | "slices"> {
   /** Called when a snapshot is fetched and decoded, so that its message may be passed to Raft. */
   onRead(message: SnapshotMessage): void;
   /** Called when a fetched snapshot cannot be decoded. */

@@ -3,7 +3,7 @@
  * Prometheus metrics, and the health model behind `kvorum doctor` (`diagnose.ts`,
  * `health_monitor.ts`).
  */
-import type { LogLevel } from "../../flags/serve_flags.ts";
+import type { LogLevel } from "../../flags/log_flags.ts";
 
 const ORDER: readonly LogLevel[] = ["debug", "info", "warn", "error"];
 

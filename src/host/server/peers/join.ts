@@ -1,8 +1,8 @@
 /** The checks that a member without data runs before it joins or bootstraps a cluster. */
+import type { FetchHandler } from "../../../api/serving_stack.ts";
 import { PLATFORM_CLOCK } from "../../../platform/clock.ts";
 import { messageOf } from "../../../base/error_message.ts";
 import { sleep } from "../../../base/sleep.ts";
-import type { FetchHandler } from "../../../api/fetch_handler.ts";
 import { pathOf } from "../../../api/request_url.ts";
 import type { Clock } from "../../../base/clock.ts";
 import { type ClusterId, formatId, type MemberId } from "../../../base/ids.ts";

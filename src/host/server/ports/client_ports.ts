@@ -3,8 +3,8 @@
  * flag, {@linkcode ClientPorts} groups those for clients, and `client_handler.ts` connects them to
  * a backend. Access rules, JWTs and the dashboard's files are also here.
  */
-import type { FetchHandler } from "../../../api/fetch_handler.ts";
 import { notFound } from "../../../api/gateway/responses.ts";
+import type { FetchHandler } from "../../../api/serving_stack.ts";
 import { PLATFORM_CLOCK } from "../../../platform/clock.ts";
 import { pathOf } from "../../../api/request_url.ts";
 import { guardCalls, guardPages } from "../../../api/cors/origin_guard.ts";

@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { promisify } from "node:util";
 import { gunzip } from "node:zlib";
-import type { FetchHandler } from "../../../api/fetch_handler.ts";
+import type { FetchHandler } from "../../../api/serving_stack.ts";
 import { embeddedFile } from "../../../api/site/bundled_files.ts";
 import { withSite } from "../../../api/site/site.ts";
 import { SITE } from "../../installation.ts";

@@ -1,10 +1,10 @@
 /** The cluster's side of `kvorum serve --join`. */
-import type { FetchHandler } from "../../../api/fetch_handler.ts";
 import { BodyIntake, readBody } from "../../../api/gateway/body_intake.ts";
 import { type CallContext, INTERNAL_CONTEXT } from "../../../api/call_context.ts";
 import { toRpcError } from "../../../api/errors.ts";
 import { pathOf } from "../../../api/request_url.ts";
 import type { Services } from "../../../api/services/services.ts";
+import type { FetchHandler } from "../../../api/serving_stack.ts";
 import { formatId } from "../../../base/ids.ts";
 import { remoteOf } from "../../../base/remote.ts";
 import { GrpcCode, RpcError } from "../../../base/rpc_error.ts";

@@ -4,23 +4,20 @@ import type { Remote } from "../../../base/remote.ts";
 import { GrpcCode, RpcError } from "../../../base/rpc_error.ts";
 import { ErrorCode, type Http2Event } from "../error_code.ts";
 import { HeaderField } from "../hpack/header_field.ts";
+import type { Http2Limits } from "../limits.ts";
 import type { RequestHead } from "../request_head.ts";
 import type { Stream } from "../stream.ts";
 import type { Deadlines, Expiring } from "./deadlines.ts";
 import type { GrpcCall, LargeMessage } from "./handler.ts";
 import { encodeUtf8 } from "../../../base/utf8.ts";
 
+type CallLimit = "messageBytesMax" | "streamQueueBytesMax" | "unfinishedMs" | "responseStallMs";
+
 /** What the calls of a connection share. */
-export interface CallHost {
+export interface CallHost extends Pick<Http2Limits, CallLimit> {
   readonly clock: Clock;
   readonly remote: Remote;
   readonly deadlines: Deadlines;
-  readonly messageBytesMax: number;
-  readonly streamQueueBytesMax: number;
-  /** The time allowed for receiving one message. */
-  readonly unfinishedMs: number;
-  /** How long a client may stop reading a large message. */
-  readonly responseStallMs: number;
   onEvent(event: Http2Event): void;
 }
 

@@ -1,5 +1,5 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import type { FetchHandler } from "../../../../src/api/fetch_handler.ts";
+import type { FetchHandler } from "../../../../src/api/serving_stack.ts";
 import { formatId } from "../../../../src/base/ids.ts";
 import { LEVEL } from "../../../../src/base/level.ts";
 import { CommandError } from "../../../../src/base/command_error.ts";

@@ -17,13 +17,9 @@ export const BATCH_BYTES_MAX = 262_144;
 const SUCCESSOR_DELAY = { minMs: 50, maxMs: 2_000 };
 
 /** A job that was free when the worker last read the queue. */
-export interface Candidate {
-  readonly id: string;
+export interface Candidate extends StoredJob {
   readonly state: "queued" | "abandoned" | "retry";
-  /** The key that shows the job in that state. */
-  readonly kv: KeyValue;
-  readonly record: JobRecord;
-  /** Whether `kv` holds the item's value. */
+  /** Whether `kv`, the key that shows the job in that state, holds the item's value. */
   readonly hasValue: boolean;
 }
 
