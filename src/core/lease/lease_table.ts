@@ -6,8 +6,7 @@
  * @module
  */
 import { assert } from "../../base/assert.ts";
-import type { ByteReader } from "../../base/byte_reader.ts";
-import { MalformedBytesError } from "../../base/byte_reader.ts";
+import { type ByteReader, MalformedBytesError } from "../../base/byte_reader.ts";
 import type { ByteWriter } from "../../base/byte_writer.ts";
 import { latin1, latin1Bytes } from "../../base/bytes.ts";
 import type { LeaseId } from "../../base/ids.ts";
@@ -16,8 +15,6 @@ import type { KeySet } from "../mvcc/key_set.ts";
 import { LeaseOrder } from "./lease_order.ts";
 import type { Lease, LeaseCounts, LeaseObserver, Leases } from "./leases.ts";
 import { textMatcherOf } from "./text_matcher.ts";
-
-export type { Lease, LeaseObserver };
 
 /** The estimated memory that one attached key uses outside the store. */
 export const ATTACHMENT_BYTES = 160;
@@ -178,15 +175,7 @@ export class LeaseTable implements Leases {
   grant(id: LeaseId, ttlSeconds: number, endsMs: number = this.#endOf(ttlSeconds)): boolean {
     assert(id !== 0n, "LeaseTable cannot grant lease zero: it means no lease");
     if (this.#leases.has(id)) return false;
-    const lease: LeaseRecord = {
-      id,
-      ttlSeconds,
-      endsMs,
-      keyCount: 0,
-      firstKey: null,
-      own: null,
-      isRemoved: false,
-    };
+    const lease = leaseWithoutKeys(id, ttlSeconds, endsMs);
     this.#leases.set(id, lease);
     this.#order?.add(lease);
     this.counts.granted++;
@@ -395,15 +384,7 @@ export class LeaseTable implements Leases {
     for (let i = 0; i < count; i++) {
       const { id, ttlSeconds, endsMs } = readLease(reader);
       if (this.#leases.has(id)) throw invalidId(id);
-      this.#leases.set(id, {
-        id,
-        ttlSeconds,
-        endsMs,
-        keyCount: 0,
-        firstKey: null,
-        own: null,
-        isRemoved: false,
-      });
+      this.#leases.set(id, leaseWithoutKeys(id, ttlSeconds, endsMs));
       this.#onGrowth(this.heapBytes);
     }
   }
@@ -424,6 +405,10 @@ export function readLease(reader: ByteReader): StoredLease {
   const id = BigInt.asIntN(64, reader.uint64());
   if (id === 0n) throw invalidId(id);
   return { id, ttlSeconds: reader.varint(), endsMs: reader.varint() };
+}
+
+function leaseWithoutKeys(id: LeaseId, ttlSeconds: number, endsMs: number): LeaseRecord {
+  return { id, ttlSeconds, endsMs, keyCount: 0, firstKey: null, own: null, isRemoved: false };
 }
 
 function invalidId(id: LeaseId): MalformedBytesError {

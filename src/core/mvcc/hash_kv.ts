@@ -1,4 +1,3 @@
-import { assert } from "../../base/assert.ts";
 import { ByteWriter } from "../../base/byte_writer.ts";
 import { crc32c } from "../../base/crc32.ts";
 import { isNewestAt } from "./compaction.ts";
@@ -209,13 +208,6 @@ class SegmentsReader implements RecordReader {
     this.offset = this.segment.offsetAt(this.#ordinal++);
     return true;
   }
-}
-
-/** Computes the hash of {@linkcode HashPass} in one call. */
-export function hashKv(store: StoreView, atRevision: number): KvHash | MvccReason {
-  const result = new HashPass(store, atRevision).step(Infinity);
-  assert(result !== null, "A pass with an unlimited budget ends in one step");
-  return result;
 }
 
 /** Writes a record as etcd stores it: the revision key, then the protobuf KeyValue. */

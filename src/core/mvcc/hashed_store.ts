@@ -1,4 +1,5 @@
-import { hashKv, HashPass, KeptHashes, type KvHash } from "./hash_kv.ts";
+import { assert } from "../../base/assert.ts";
+import { HashPass, KeptHashes, type KvHash } from "./hash_kv.ts";
 import type { MvccReason } from "./results.ts";
 import type { RestoredParts } from "./snapshot.ts";
 import { MvccStore } from "./store.ts";
@@ -17,7 +18,9 @@ export class HashedStore extends MvccStore {
 
   /** The hash of the history up to a revision (0 for the newest), as etcd's HashKV defines it. */
   hashKv(revision: number): KvHash | MvccReason {
-    return hashKv(this, revision);
+    const result = new HashPass(this, revision).step(Infinity);
+    assert(result !== null, "A pass with an unlimited budget ends in one step");
+    return result;
   }
 
   /** The same hash in steps, between which the store may change. */

@@ -6,8 +6,7 @@ import { NO_LEASE } from "./results.ts";
 import type { RecordDraft } from "./record_log.ts";
 import { RevisionLog } from "./revision_log.ts";
 import type { LeasedKey, RestoredParts } from "./snapshot.ts";
-
-const NEVER_COMPACTED = -1;
+import { NEVER_COMPACTED } from "./store.ts";
 
 /**
  * Builds a store from the records of another one, with their revisions and versions. The result counts as

@@ -3,7 +3,7 @@ import type { KeyValue } from "../../proto/kv.ts";
 import { KeyTable } from "./index/key_table.ts";
 import { KeyTree } from "./index/key_tree.ts";
 import { MergeSort } from "./merge_sort.ts";
-import type { RecordDraft } from "./record_log.ts";
+import { emptyDraft, type RecordDraft } from "./record_log.ts";
 import { RevisionLog } from "./revision_log.ts";
 import type { RestoredHeader } from "./snapshot.ts";
 
@@ -24,19 +24,7 @@ export class ImportPass {
   readonly tree: KeyTree;
   readonly #sort: MergeSort<KeyValue>;
   #doneCount = 0;
-  readonly #draft: RecordDraft = {
-    main: 0,
-    sub: 0,
-    tombstone: false,
-    createRevision: 0,
-    version: 0,
-    lease: 0n,
-    prevMain: 0,
-    prevSub: 0,
-    jumpMain: 0,
-    jumpSub: 0,
-    depth: 0,
-  };
+  readonly #draft: RecordDraft = emptyDraft();
 
   /** @param kvs All keys, without duplicates. The pass takes ownership of the array. */
   constructor(kvs: KeyValue[], revision: number, hashSeed: number) {

@@ -1,11 +1,11 @@
 import { compareBytes, keyAfter } from "../../base/bytes.ts";
-import { isFromKey, isSingleKey, type KeyInterval, keyInterval } from "./key_interval.ts";
-
-/** A key range in request form. */
-interface Span {
-  readonly key: Uint8Array;
-  readonly rangeEnd: Uint8Array;
-}
+import {
+  isFromKey,
+  isSingleKey,
+  type KeyInterval,
+  keyInterval,
+  type KeyRange,
+} from "./key_interval.ts";
 
 /** The interval of one key. Its end is made on demand: allocating it dominates building a large set. */
 class SingleKey implements KeyInterval {
@@ -35,7 +35,7 @@ export class KeySet {
    * Creates the union of `spans` and `sets`. The largest of `sets` is not sorted again, so adding a
    * few keys to a large set is cheap.
    */
-  constructor(spans: readonly Span[], sets: readonly KeySet[] = []) {
+  constructor(spans: readonly KeyRange[], sets: readonly KeySet[] = []) {
     const [largest = [], ...others] = sets.map(({ intervals }) => intervals)
       .sort((a, b) => b.length - a.length);
     const added = others.flat();
@@ -57,7 +57,7 @@ export class KeySet {
   }
 
   /** The intervals in request form. */
-  get spans(): Span[] {
+  get spans(): KeyRange[] {
     return this.intervals.map(({ start, end }) => ({ key: start, rangeEnd: end ?? FROM_KEY_END }));
   }
 
@@ -65,7 +65,7 @@ export class KeySet {
   commonWith(other: KeySet): KeySet {
     const a = this.intervals;
     const b = other.intervals;
-    const common: Span[] = [];
+    const common: KeyRange[] = [];
     for (let i = 0, j = 0; i < a.length && j < b.length;) {
       const key = compareBytes(a[i].start, b[j].start) > 0 ? a[i].start : b[j].start;
       const aEndsFirst = endsBefore(a[i], b[j]);

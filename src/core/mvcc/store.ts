@@ -16,12 +16,7 @@ import { KeyTable } from "./index/key_table.ts";
 import { KeyTree } from "./index/key_tree.ts";
 import { MemoryContainers } from "./memory_containers.ts";
 import type { MvccReason, RangeResult } from "./results.ts";
-import {
-  type LeaseAttachments,
-  noOperations,
-  type OperationCounts,
-  type WritableStore,
-} from "./store_view.ts";
+import type { LeaseAttachments, OperationCounts, WritableStore } from "./store_view.ts";
 import { beginRange, executeRange, type RangePass } from "./range_pass.ts";
 import { RecordKeyValue } from "./record_key_value.ts";
 import {
@@ -91,7 +86,7 @@ export class MvccStore implements WritableStore {
   onObserversChanged: () => void = () => {};
 
   /** Counters for metrics. They are not replicated. */
-  readonly counts: OperationCounts = noOperations();
+  readonly counts: OperationCounts = { ranges: 0, puts: 0, deletes: 0, txns: 0, putBytes: 0 };
 
   readonly #options: MvccOptions;
   #parts: Containers;

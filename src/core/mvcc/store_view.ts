@@ -1,7 +1,6 @@
 import type { Containers, KeyLookup, KeyOrder } from "./containers.ts";
-import type { MvccReason, RangeResult } from "./results.ts";
 import type { RecordLog } from "./record_log.ts";
-import type { KeyValue, RangeRequest } from "../../proto/kv.ts";
+import type { KeyValue } from "../../proto/kv.ts";
 
 /** The read-only view of the store that passes, watches and feeds use. */
 export interface StoreView {
@@ -44,7 +43,6 @@ export interface LeaseAttachments {
 export interface WritableStore extends StoreView {
   readonly leases: LeaseAttachments;
   get(key: Uint8Array): KeyValue | null;
-  range(request: RangeRequest): RangeResult | MvccReason;
   /** Makes the open transaction's revision visible to reads. */
   setVisible(revision: number): void;
   /**
@@ -63,9 +61,4 @@ export interface OperationCounts {
   txns: number;
   /** The total size of the keys and values put. */
   putBytes: number;
-}
-
-/** Returns counters that are all zero. */
-export function noOperations(): OperationCounts {
-  return { ranges: 0, puts: 0, deletes: 0, txns: 0, putBytes: 0 };
 }

@@ -3,11 +3,11 @@ import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { isSingleKey, keyInterval } from "./key_interval.ts";
 import type { Moment } from "./pass.ts";
 import type { OperationCounts, WritableStore } from "./store_view.ts";
-import { type MvccReason, NO_LEASE, type RangeResult } from "./results.ts";
+import { NO_LEASE } from "./results.ts";
 import { RecordKeyValue } from "./record_key_value.ts";
 import type { RecordDraft } from "./record_log.ts";
 import type { Segment } from "./segment.ts";
-import type { KeyValue, RangeRequest } from "../../proto/kv.ts";
+import type { KeyValue } from "../../proto/kv.ts";
 
 /** The effect of a command on the store. */
 interface WriteOutcome {
@@ -45,11 +45,6 @@ export class WriteTxn {
   get moment(): Moment {
     const subBefore = this.#changes > 0 ? this.#changes : Infinity;
     return { revision: this.revision, subBefore };
-  }
-
-  /** Reads a range, including the transaction's own writes. */
-  range(request: RangeRequest): RangeResult | MvccReason {
-    return this.#store.range(request);
   }
 
   /** The current key-value of a key, or null. */

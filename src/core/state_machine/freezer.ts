@@ -1,5 +1,5 @@
 import { SLICED_WORK_MS_MAX } from "../../base/limits.ts";
-import type { Lease } from "../lease/leases.ts";
+import type { StoredLease } from "../lease/lease_table.ts";
 import type { HashPass } from "../mvcc/hash_kv.ts";
 import { MergeSort } from "../mvcc/merge_sort.ts";
 import { type RecordAddress, Segment } from "../mvcc/segment.ts";
@@ -8,8 +8,6 @@ import { encodeSnapshotFile, type SnapshotOrigin } from "./snapshot_file.ts";
 
 /** The comparisons made per step when sorting leases. */
 const SORT_STEP_UNITS = 4_096;
-
-type LeaseCopy = Pick<Lease, "id" | "ttlSeconds" | "endsMs">;
 
 /**
  * Reads all of a machine's current state while later writes change it. The caller must `release` each
@@ -38,7 +36,7 @@ export interface FrozenData {
   /** Runs one step of sorting the leases. Returns whether `leases` is ready. */
   sortLeases(): boolean;
   /** By ID as an unsigned number. */
-  leases(): Iterable<LeaseCopy>;
+  leases(): Iterable<StoredLease>;
   release(): void;
 }
 
@@ -59,10 +57,10 @@ export function memoryFreezer(machine: Machine): Freezer {
 
 function dataOf({ store, leases }: Machine): FrozenData {
   const { segments } = store.snapshot();
-  const copies: LeaseCopy[] = [];
+  const copies: StoredLease[] = [];
   for (const { id, ttlSeconds, endsMs } of leases.list()) copies.push({ id, ttlSeconds, endsMs });
   const sort = new MergeSort(copies, compareUnsignedIds);
-  let sorted: LeaseCopy[] | null = null;
+  let sorted: StoredLease[] | null = null;
   return {
     *records() {
       for (const { id, bytes } of segments) {
@@ -77,7 +75,7 @@ function dataOf({ store, leases }: Machine): FrozenData {
 }
 
 /** Orders distinct leases by their big-endian keys, which puts negative IDs last. */
-function compareUnsignedIds({ id: a }: LeaseCopy, { id: b }: LeaseCopy): number {
+function compareUnsignedIds({ id: a }: StoredLease, { id: b }: StoredLease): number {
   if ((a < 0n) !== (b < 0n)) return a < 0n ? 1 : -1;
   return a < b ? -1 : 1;
 }

@@ -8,17 +8,8 @@ import { decodeUtf8, encodeUtf8 } from "../../base/utf8.ts";
 import type { SnapshotSegment } from "../mvcc/snapshot.ts";
 import type { MachineSnapshot } from "./machine_snapshot.ts";
 
-/** "KVRMSNAP", the first bytes of every snapshot file. */
-export const SNAPSHOT_MAGIC: Uint8Array = Uint8Array.of(
-  0x4b,
-  0x56,
-  0x52,
-  0x4d,
-  0x53,
-  0x4e,
-  0x41,
-  0x50,
-);
+/** The first bytes of every snapshot file. */
+export const SNAPSHOT_MAGIC: Uint8Array = /* @__PURE__ */ encodeUtf8("KVRMSNAP");
 const VERSION = 1;
 /**
  * The file is padded to this size, because etcdctl accepts a snapshot only if its length is a

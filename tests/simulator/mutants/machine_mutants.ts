@@ -105,8 +105,8 @@ export const MACHINE_MUTANTS: readonly Mutant[] = [
   {
     name: "a snapshot loses a lease",
     file: "core/lease/lease_table.ts",
-    search: "this.#leases.set(id, {",
-    replace: "if (i > 0) this.#leases.set(id, {",
+    search: "this.#leases.set(id, leaseWithoutKeys(",
+    replace: "if (i > 0) this.#leases.set(id, leaseWithoutKeys(",
     caughtBy: [
       "core/lease/lease_table_test.ts",
       "LeaseTable.restore() preserves the clock, order, TTLs, deadlines and negative IDs",

@@ -1,6 +1,6 @@
 import type { Clock } from "../../../base/clock.ts";
 import type { LeaseId } from "../../../base/ids.ts";
-import type { Lease, LeaseObserver } from "../../../core/lease/lease_table.ts";
+import type { Lease, LeaseObserver } from "../../../core/lease/leases.ts";
 import type { Footprint } from "../../../core/state_machine/footprint.ts";
 import * as own from "../../../core/state_machine/own_commands.ts";
 import type { Command } from "../../../proto/command.ts";

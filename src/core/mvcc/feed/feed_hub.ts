@@ -6,7 +6,6 @@
  */
 import { compareBytes, latin1 } from "../../../base/bytes.ts";
 import type { StepBudget } from "../../../base/step_budget.ts";
-import { RECORD_HEADER_BYTES } from "../record.ts";
 import { FeedCursor } from "./feed_cursor.ts";
 import { FeedGroup } from "./feed_group.ts";
 import { FeedMessage } from "./feed_message.ts";
@@ -14,7 +13,6 @@ import { StepCache } from "./feed_steps.ts";
 import { IntervalTree } from "../watch/interval_tree.ts";
 import type { KeyInterval } from "../key_interval.ts";
 import type { KeySet } from "../key_set.ts";
-import type { Segment } from "../segment.ts";
 import type { StoreListener } from "../store.ts";
 import type { StoreView } from "../store_view.ts";
 
@@ -151,14 +149,14 @@ export class FeedHub implements StoreListener {
     const { log } = this.store;
     if (changes === 1) {
       const { tail } = log;
-      this.#match(keyAt(tail, tail.offsetAt(tail.count - 1)), revision);
+      this.#match(tail.key(tail.offsetAt(tail.count - 1)), revision);
       return;
     }
     // Why: a large deletion is in key order. After one key has been matched, later keys can find
     // another group only from the next interval's start on, so most keys need no search.
     let matched: KeyInterval | null = null;
     for (const reader = log.readFrom(revision); reader.next();) {
-      const key = keyAt(reader.segment, reader.offset);
+      const key = reader.segment.key(reader.offset);
       if (matched !== null && contains(matched, key)) continue;
       this.#match(key, revision);
       matched = { start: key, end: this.#byKey.startAfter(key) };
@@ -249,12 +247,6 @@ export class FeedHub implements StoreListener {
     if (this.#mark?.revision !== revision) this.#mark = new FeedMessage(revision, []);
     return this.#mark;
   }
-}
-
-/** A view of a record's key. */
-function keyAt(segment: Segment, offset: number): Uint8Array {
-  const start = offset + RECORD_HEADER_BYTES;
-  return segment.bytes.subarray(start, start + segment.keyBytes(offset));
 }
 
 function contains({ start, end }: KeyInterval, key: Uint8Array): boolean {

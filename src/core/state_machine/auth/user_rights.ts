@@ -1,7 +1,7 @@
 import { compareBytes } from "../../../base/bytes.ts";
 import type { LeaseId } from "../../../base/ids.ts";
 import type { Leases } from "../../lease/leases.ts";
-import { keyInterval } from "../../mvcc/key_interval.ts";
+import { keyInterval, type KeyRange } from "../../mvcc/key_interval.ts";
 import { EVERY_KEY, KeySet } from "../../mvcc/key_set.ts";
 import { type Permission, PermissionType } from "../../../proto/auth.ts";
 import { DATABASE_KEYS } from "../databases/layout.ts";
@@ -11,7 +11,7 @@ export type GrantedKeys = ReadonlyMap<number, KeySet>;
 
 /** Converts permissions to key sets. */
 export function grantedKeys(permissions: readonly Permission[]): GrantedKeys {
-  const spansByType = new Map<number, Span[]>();
+  const spansByType = new Map<number, KeyRange[]>();
   for (const permission of permissions) {
     const spans = spansByType.get(permission.permType) ?? [];
     spansByType.set(permission.permType, spans);
@@ -113,16 +113,14 @@ class PermittedKeys extends KeySet {
   }
 }
 
-type Span = Pick<Permission, "key" | "rangeEnd">;
-
 /** Splits a request's interval into its parts before and after the database prefix. */
-function outsideOfDatabases(span: Span): Span[] {
+function outsideOfDatabases(span: KeyRange): KeyRange[] {
   const { start, end } = DATABASE_KEYS;
   if (compareBytes(span.key, end) >= 0) return [span];
   const interval = keyInterval(span.key, span.rangeEnd);
   if (interval === null) return [span];
   if (interval.end !== null && compareBytes(interval.end, start) <= 0) return [span];
-  const parts: Span[] = [];
+  const parts: KeyRange[] = [];
   if (compareBytes(interval.start, start) < 0) parts.push({ key: interval.start, rangeEnd: start });
   if (interval.end === null || compareBytes(end, interval.end) < 0) {
     parts.push({ key: end, rangeEnd: span.rangeEnd });

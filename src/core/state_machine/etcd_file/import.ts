@@ -7,15 +7,17 @@ import { ByteWriter } from "../../../base/byte_writer.ts";
 import { latin1 } from "../../../base/bytes.ts";
 import { NO_MEMBER } from "../../../base/ids.ts";
 import { AUTH_LEVEL, DATABASES_LEVEL } from "../../../base/level.ts";
+import { LEASE_TTL_SECONDS_MAX } from "../../../base/limits.ts";
 import { decodeUtf8 } from "../../../base/utf8.ts";
 import { HistoryImport } from "../../mvcc/history_import.ts";
 import { type Permission, PermissionType, Role, User } from "../../../proto/auth.ts";
 import { decode } from "../../../proto/codec.ts";
-import { CommandKind, encodeBatch, encodeLevel, stampBatch } from "../../../proto/command.ts";
+import { encodeBatch, stampBatch } from "../../../proto/command.ts";
 import { KeyValue } from "../../../proto/kv.ts";
 import { grants } from "../auth/scoped_logins.ts";
 import { hasDatabases } from "../databases/layout.ts";
 import { Machine } from "../machine.ts";
+import { raiseLevelCommand } from "../own_commands.ts";
 import { BoltReader, type ByteSource, fail } from "./bolt_reader.ts";
 import {
   decodeNumber,
@@ -24,9 +26,6 @@ import {
   LEASE_ENDS_BUCKET,
   StoredLease,
 } from "./schema.ts";
-
-/** The longest TTL that etcd grants. */
-const TTL_SECONDS_MAX = 9_000_000_000;
 
 /** The state read from an etcd database, and its position in etcd's log. */
 export interface ImportedState {
@@ -79,7 +78,7 @@ function numberIn(values: Values, name: string): number {
 function importLeases(file: BoltReader, { leases }: Machine, ends: Values): void {
   for (const [key, value] of file.pairs("lease")) {
     const { id, ttl, remainingTtl } = decode(StoredLease, value);
-    if (id === 0n || ttl < 0 || ttl > TTL_SECONDS_MAX) fail("a lease is malformed");
+    if (id === 0n || ttl < 0 || ttl > LEASE_TTL_SECONDS_MAX) fail("a lease is malformed");
     const seconds = remainingTtl > 0 ? Math.min(remainingTtl, ttl) : ttl;
     const endsMs = numberIn(ends, latin1(key)) || leases.clockMs + 1_000 * seconds;
     if (!leases.grant(id, ttl, endsMs)) fail(`lease ${id} exists twice`);
@@ -117,7 +116,7 @@ function importHistory(
   store.endRestore(history.finish(Math.max(last.main, compactRevision)));
   for (const { key, lease } of history.leasedKeys()) {
     // In etcd, a key whose lease is missing never expires.
-    if (!leases.has(lease)) leases.grant(lease, TTL_SECONDS_MAX);
+    if (!leases.has(lease)) leases.grant(lease, LEASE_TTL_SECONDS_MAX);
     leases.attach(lease, key);
   }
   if (compactRevision === 0) return;
@@ -177,7 +176,7 @@ function mergePermissions(permissions: readonly Permission[]): Iterable<Permissi
 }
 
 function raiseLevel(machine: Machine, level: number): void {
-  const commands = [{ kind: CommandKind.Level, body: encodeLevel(level), identity: null }];
+  const commands = [raiseLevelCommand(level)];
   const writer = new ByteWriter();
   encodeBatch({ origin: NO_MEMBER, incarnation: 0, number: 0, commands }, writer);
   machine.apply(stampBatch(writer.view(), 0));
