@@ -124,7 +124,7 @@ export class ModelBucket extends Deployment {
         const fault = prng.chance(this.faultRate) ? prng.between(1, 4) : 0;
         const sentAt = readClocks(clock);
         await half();
-        if (kind === "PUT") await this.#transfer(args[1].length, clock);
+        if (kind === "PUT") await this.#transfer((args[1] as Uint8Array).length, clock);
         if (this.throttleRate > 0 && prng.chance(this.throttleRate)) throw new Error("503");
         if (fault === 1) clock.after(prng.between(1, 6_000), () => attempt(() => run(...args)));
         if (fault === 1 || fault === 2) throw new Error("no response");
@@ -133,7 +133,7 @@ export class ModelBucket extends Deployment {
         const dateMs = 1_000 * Math.floor(this.clock.wallMs() / 1_000);
         await half();
         if (kind === "GET" && result && result !== args[1]) {
-          await this.#transfer(result.bytes.length, clock);
+          await this.#transfer((result as unknown as BucketObject).bytes.length, clock);
         }
         if (fault === 4) throw new Error("the response was lost");
         const timing = { arrivedMs: clock.wallMs(), elapsedMs: msSince(sentAt, clock) };
