@@ -78,6 +78,10 @@ export class MultiplexTransport implements ClientTransport {
     this.#policy = new RetryPolicy(this.#clock, this.#endpoints.count);
     this.#leaderSearch = options.leaderSearch &&
       new options.leaderSearch(this.#endpoints.count, this.#clock, this);
+    // Safety: the cluster deduplicates a write only for the user that first sent it.
+    this.status.addEventListener("userchange", () => {
+      this.#abandonWrites(new KvorumError("CANCELLED", "the user has changed"));
+    });
     this.#connect();
     this.#checkAfter(CHECK_MS);
   }
@@ -202,12 +206,7 @@ export class MultiplexTransport implements ClientTransport {
     const cluster = this.#endpoints.identify(hello.clusterId);
     if (cluster === "replaced") {
       // Safety: the backup may or may not contain a write that was sent, and cannot deduplicate it.
-      const error = new KvorumError("UNAVAILABLE", "the cluster was restored or replaced");
-      for (const call of this.#calls.values()) {
-        if (!call.isOver && call.wasSent && call.method.retry !== "always") {
-          this.#abandon(call, error);
-        }
-      }
+      this.#abandonWrites(new KvorumError("UNAVAILABLE", "the cluster was restored or replaced"));
     }
     if (cluster !== "foreign") this.status.servedBy(hello.clusterId, this.#options.storeId);
     if (this.#connection !== connection) return;
@@ -408,6 +407,13 @@ export class MultiplexTransport implements ClientTransport {
       const restMs = this.#policy.denied();
       this.#redial = this.#clock.after(restMs, () => this.#denial = this.#redial = null);
       this.#failAll(this.#denial);
+    }
+  }
+
+  #abandonWrites(error: KvorumError): void {
+    for (const call of this.#calls.values()) {
+      const isSentWrite = call.wasSent && call.method.retry !== "always";
+      if (isSentWrite && !call.isOver) this.#abandon(call, error);
     }
   }
 

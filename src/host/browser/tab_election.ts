@@ -52,8 +52,10 @@ export class TabElection {
   #savesOnClose = true;
   #takesOver = false;
   #isHolder = false;
-  /** The worker that was running and rejected by the cluster when this tab arrived. */
+  /** The last worker that this tab took over from because the cluster rejected it. */
   #rejectedHolder: string | null = null;
+  /** Whether this tab's own worker has been rejected, or has failed, since any worker was live. */
+  #isRejected = false;
   /** Identifies this tab's worker in its status notices. */
   #ownHolder = "";
   /** The last worker that reported while this tab's own was running. */
@@ -128,12 +130,13 @@ export class TabElection {
     if (notice.type === "status" || notice.type === "opening") this.#watchdog.reset();
     if (notice.type !== "status" || notice.holder === this.#rejectedHolder) return;
     const { status, holder } = notice;
-    if (this.#rejectedHolder === null && status.state === "refused" && this.#remote === null) {
-      // The other tab's token may have expired, while this tab's is new.
+    if (status.state === "live") this.#isRejected = false;
+    if (status.state === "refused" && holder === this.#ownHolder) this.#isRejected = true;
+    if (status.state === "refused" && !this.#isRejected && this.#remote === null) {
+      // The other tab's token may have expired, while this tab's is valid.
       this.#rejectedHolder = holder;
       return this.#takeOver();
     }
-    this.#rejectedHolder ??= "";
     if (this.#isHolder && holder !== this.#ownHolder) return this.#onRival(holder);
     // The first status of this tab's worker can overtake the result of its `open`.
     if (holder === this.#ownHolder) {
@@ -168,6 +171,7 @@ export class TabElection {
         // The election is closing, the lock is lost, or this tab is about to steal it.
         if (signal.aborted) continue;
         turn.abort();
+        this.#isRejected = true;
         this.#turn = new AbortController();
         this.#listener.onFailure(error as Error);
         await pause(PLATFORM_CLOCK, backoffMs(RESTART, this.#failures++), this.#turn.signal);

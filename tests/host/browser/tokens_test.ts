@@ -63,6 +63,35 @@ Deno.test("openBrowserReplica() with scoped tokens", { ignore: lacks("chromium")
     assertEquals([await run(page, "states"), proxy.accepted], [["live"], connections]);
   });
 
+  await step("takes over from a tab whose token the cluster no longer accepts", async (page) => {
+    grant.ttlSeconds = 3;
+    await using first = await chromium.page.context().newPage();
+    await first.goto(site.url);
+    await open(first);
+    await open(page);
+    await first.evaluate(`void (globalThis.fetch = async () => new Response("Sign in"))`);
+    await until(async () => await run(page, "isHolder") && await isLive(page));
+    grant = { ...defaults };
+    await until(async () => await run(page, "write", "ann/2", 5_000) === "written");
+    await root.delete("ann/2");
+    await run(first, "close");
+  });
+
+  await step("does not resend a write as the next user", async (page) => {
+    await open(page);
+    assertEquals(await run(page, "read", "ann/1"), "ann's");
+    proxy.passesResponses = false;
+    const write = run<string>(page, "write", "ann/once", 50_000);
+    await until(async () => await root.get("ann/once") !== null);
+    grant.subject = "bob";
+    proxy.cut();
+    proxy.passesResponses = true;
+    const outcome = await write;
+    assertEquals((await root.get("ann/once"))?.version, 1);
+    assertMatch(outcome, /^OutcomeUnknownError: .*the user has changed/);
+    await root.delete("ann/once");
+  });
+
   await step("erases a revoked prefix, and keeps the views of the others", async (page) => {
     Object.assign(grant, { prefixes: ["ann/", "team/"], ttlSeconds: 3 });
     await open(page);
