@@ -13,7 +13,7 @@ import { atLeast } from "../arguments.ts";
 import { ConnectionStatus, describeFailure } from "./connection_status.ts";
 import { closedError, isBusy, isLoginExpired, KvorumError } from "../errors.ts";
 import { errorFromJson, type JsonError, JsonLineStream } from "./json_line_stream.ts";
-import { type Credentials, LOGIN, loginOf } from "./login.ts";
+import { bearerOf, type Credentials, LOGIN, loginOf } from "./login.ts";
 import { awaitsEvent } from "./pending_call.ts";
 import type { Relayed } from "../../proto/multiplex/frame.ts";
 import { KV } from "../../proto/kv.ts";
@@ -23,7 +23,7 @@ import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { PLATFORM_PRNG } from "../../platform/prng.ts";
 import { linkSignals, withSignals } from "../signals.ts";
 import { abandon, type Call, RetryLoop } from "./retry_loop.ts";
-import { RetryPolicy } from "./retry_policy.ts";
+import { RetryPolicy, userChangedError } from "./retry_policy.ts";
 import { SharedToken } from "./shared_token.ts";
 import type { CallOptions, ClientStream, ClientTransport } from "./transport.ts";
 import { LOGIN_TIMEOUT_MS } from "../limits.ts";
@@ -48,6 +48,8 @@ interface JsonRequest {
   lastError: KvorumError;
   /** Whether it is a write that a failed attempt may have applied. */
   mayBeApplied: boolean;
+  /** The token of its last attempt. */
+  token?: string;
 }
 
 /** Options of a {@linkcode FetchTransport}. */
@@ -281,7 +283,11 @@ export class FetchTransport implements ClientTransport {
     const ageMs = age.nextAttemptMs();
     const query = ageMs === 0 ? "" : `?${REQUEST_AGE_PARAMETER}=${ageMs}`;
     const headers = { [REQUEST_IDENTITY_HEADER]: formatRequestIdentity(identity) };
-    return this.#send(path + query, body, headers, signal);
+    return this.#send(path + query, body, headers, signal, (token) => {
+      const isOther = bearerOf(token) !== bearerOf(request.token ?? token);
+      if (isOther && request.mayBeApplied) throw userChangedError();
+      request.token = token;
+    });
   }
 
   /**
@@ -351,11 +357,13 @@ export class FetchTransport implements ClientTransport {
     body: string,
     headers: Readonly<Record<string, string>>,
     signal: AbortSignal,
+    checkToken?: (token: string) => void,
   ): Promise<Response> {
     if (this.#token === null) return await this.#fetch(this.#post(path, body, headers, signal));
     for (let isLast = false;; isLast = true) {
       const token = this.#token.get();
       const authorization = await abortable(token, signal);
+      checkToken?.(authorization);
       const request = this.#post(path, body, { ...headers, authorization }, signal);
       const response = await this.#fetch(request);
       if (response.status !== UNAUTHORIZED || isLast) return response;

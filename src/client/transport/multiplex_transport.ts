@@ -14,9 +14,9 @@ import type { ConnectionStatus } from "./connection_status.ts";
 import type { Endpoints } from "./endpoints.ts";
 import { errorFromStatus, isAuthDisabled, isLoginExpired, KvorumError } from "../errors.ts";
 import type { LeaderSearch } from "./leader_search.ts";
-import { LOGIN, type Login, loginOf, LoginRenewedError } from "./login.ts";
-import { awaitsEvent, PendingCall } from "./pending_call.ts";
-import { isDenial, noResponseError, RetryPolicy } from "./retry_policy.ts";
+import { bearerOf, LOGIN, type Login, loginOf, LoginRenewedError } from "./login.ts";
+import { awaitsEvent, hasCall, PendingCall } from "./pending_call.ts";
+import { isDenial, noResponseError, RetryPolicy, userChangedError } from "./retry_policy.ts";
 import { ServerStream } from "./server_stream.ts";
 import type { CallOptions, ClientStream, ClientTransport } from "./transport.ts";
 import { WriteAge } from "./write_age.ts";
@@ -64,6 +64,7 @@ export class MultiplexTransport implements ClientTransport {
   #redial: Stoppable | null = null;
   /** The timeout of the current login. */
   #loginTimer: Stoppable | null = null;
+  #bearer: string | undefined;
   #timer: Stoppable | null = null;
   /** Whether no call was pending at the last check. */
   #isIdle = false;
@@ -79,9 +80,7 @@ export class MultiplexTransport implements ClientTransport {
     this.#leaderSearch = options.leaderSearch &&
       new options.leaderSearch(this.#endpoints.count, this.#clock, this);
     // Safety: the cluster deduplicates a write only for the user that first sent it.
-    this.status.addEventListener("userchange", () => {
-      this.#abandonWrites(new KvorumError("CANCELLED", "the user has changed"));
-    });
+    this.status.addEventListener("userchange", () => this.#abandonWrites(userChangedError()));
     this.#connect();
     this.#checkAfter(CHECK_MS);
   }
@@ -226,6 +225,9 @@ export class MultiplexTransport implements ClientTransport {
     );
     try {
       const request = await login();
+      const bearer = bearerOf(request.token);
+      if (bearer !== this.#bearer) this.#abandonWrites(userChangedError());
+      this.#bearer = bearer;
       await new Promise((resolve, reject) => {
         if (this.#connection !== connection) return resolve(null);
         const call = new PendingCall(++this.#lastId, LOGIN, request, Infinity, resolve, reject);
@@ -278,7 +280,7 @@ export class MultiplexTransport implements ClientTransport {
   #stopTimerIfIdle(): void {
     if (this.#options.silenceTimeoutMs < Infinity || this.#leaderSearch !== null) return;
     if (this.#ready === null) return;
-    if (this.#hasCall((call) => !call.isIdle || call.deadlineAtMs < Infinity)) return;
+    if (hasCall(this.#calls, (call) => !call.isIdle || call.deadlineAtMs < Infinity)) return;
     this.#timer?.stop();
     this.#isIdle = true;
   }
@@ -433,7 +435,7 @@ export class MultiplexTransport implements ClientTransport {
   /** Expires and retries calls, and checks the connection. @param atMs When this check was due. */
   #check(atMs: number): void {
     // Scheduled first, so that a `close` from a callback below stops the timer.
-    this.#checkAfter(this.#hasCall(({ isIdle }) => !isIdle) ? CHECK_MS : IDLE_CHECK_MS);
+    this.#checkAfter(hasCall(this.#calls, ({ isIdle }) => !isIdle) ? CHECK_MS : IDLE_CHECK_MS);
     const nowMs = this.#clock.nowMs();
     for (const call of this.#calls.values()) {
       if (call.isOver) continue;
@@ -460,14 +462,9 @@ export class MultiplexTransport implements ClientTransport {
   }
 
   #awaited(): Awaited {
-    if (this.#hasCall(({ byteLength, isIdle }) => byteLength > 0 && !isIdle)) return "work";
+    if (hasCall(this.#calls, ({ byteLength, isIdle }) => byteLength > 0 && !isIdle)) return "work";
     for (const { isBackup } of this.#streams.values()) if (isBackup) return "work";
     return this.#streams.size + this.#inFlight > 0 ? "events" : "nothing";
-  }
-
-  #hasCall(predicate: (call: PendingCall) => boolean): boolean {
-    for (const call of this.#calls.values()) if (predicate(call)) return true;
-    return false;
   }
 
   #cancelOnAbort(signal: AbortSignal, call: PendingCall): void {

@@ -85,6 +85,11 @@ export class RetryPolicy {
   }
 }
 
+/** Ends a write that another user's token would retry. */
+export function userChangedError(): KvorumError {
+  return new KvorumError("CANCELLED", "the user has changed");
+}
+
 /** Whether a login failed because of its credentials, so that an immediate retry cannot help. */
 export function isDenial(error: unknown): error is KvorumError {
   return error instanceof KvorumError && !error.retryable;

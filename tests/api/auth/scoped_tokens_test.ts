@@ -14,6 +14,7 @@ import {
   Leases,
   lock,
   logIn,
+  OutcomeUnknownError,
   type Permission,
   Users,
 } from "../../../src/client/mod.ts";
@@ -345,3 +346,53 @@ Deno.test("A scoped token from one serverless instance works on another", async 
   const { kvs } = await first.client.range({ prefix: "cart/" });
   assertEquals(kvs.map((kv) => kv.text()), ["2"]);
 });
+
+/** Each connects with a token function, and calls `isLost` to decide whether a response arrives. */
+const LOSSY_CLIENTS = {
+  WebSocket: (site, token, isLost) =>
+    connect(() => {
+      const channel = site.dial();
+      const start = channel.start.bind(channel);
+      channel.start = (handler) =>
+        start({
+          onOpen: () => handler.onOpen(),
+          onMessage: (bytes) => isLost() ? channel.close(1006, "lost") : handler.onMessage(bytes),
+          onClose: (...args) => handler.onClose(...args),
+        });
+      return channel;
+    }, { token }),
+  fetch(site, token, isLost) {
+    const fetch = async (request: Request) => {
+      const response = await site.stack.fetch(request);
+      if (!isLost()) return response;
+      await response.body?.cancel();
+      throw new TypeError("fetch failed");
+    };
+    return connect([], { transport: new FetchTransport(["http://a"], { fetch, token }) });
+  },
+};
+
+for (const [name, open] of Object.entries(LOSSY_CLIENTS)) {
+  for (const next of ["ann", "bob"]) {
+    Deno.test(`ann's write is applied once if ${next}'s token would retry it over ${name}`, async () => {
+      await using site = await setUp();
+      const permissions = cartOf("shared");
+      let subject = "ann";
+      let losesNext = false;
+      const token = async () => (await issueToken(site.own, { subject, permissions })).token;
+      await using client = open(site, token, () => {
+        if (!losesNext) return false;
+        [losesNext, subject] = [false, next];
+        // The first token has expired.
+        site.time.laterMs += 86_400_000;
+        return true;
+      });
+      await client.get("cart/shared/a");
+      losesNext = true;
+      const writing = client.put("cart/shared/a", "");
+      if (next === "ann") await writing;
+      else await assertRejects(() => writing, OutcomeUnknownError, "the user has changed");
+      assertEquals((await client.get("cart/shared/a"))?.version, 1);
+    });
+  }
+}
