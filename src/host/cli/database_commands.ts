@@ -121,8 +121,6 @@ async function copy(invocation: Invocation, from: "ours" | "theirs"): Promise<nu
   }
   try {
     using ours = new RemoteDatabase(link);
-    // A mistyped name must fail before the target file is created.
-    await ours.lastKey();
     using theirs = isUrl
       ? new RemoteDatabase(new UrlLink(other, accessTokenOf(invocation), signal))
       : await FileDatabase.open(other, readOnly ? "target" : "source");

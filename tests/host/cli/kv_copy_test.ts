@@ -84,6 +84,7 @@ Deno.test("kvorum kv import and export", async (t) => {
         await appendToLog(kv, "file");
       }
       assertMatch(await run("import", "far", source), /feature level 5/);
+      assertEquals(await run("import", "far", source, "--resume"), "");
       const checkWith = async (kv, labels) => {
         await assertLogContinues(kv, labels);
         const { versionstamp } = await kv.set(["log", kv.commitVersionstamp()], "");

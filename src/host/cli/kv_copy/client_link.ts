@@ -1,6 +1,8 @@
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { CommandError } from "../../../base/command_error.ts";
 import { type KvorumClient, KvorumError, type WaitOptions } from "../../../client/mod.ts";
 import { DATABASES } from "../../../proto/database.ts";
+import type { KvEntry, ReadRange } from "../../../proto/kv_connect.ts";
 import type { DatabaseLink } from "./remote_database.ts";
 
 /** The least timeout of a request once the copy has begun. It outlasts an election or a restart. */
@@ -18,20 +20,22 @@ export async function clientLink(
   name: string,
   wait: WaitOptions,
 ): Promise<DatabaseLink | null> {
+  async function read(range: ReadRange, options: WaitOptions): Promise<readonly KvEntry[]> {
+    const request = { name, ranges: [range], isEventual: false, wantsKeys: true };
+    const response = await client.call(DATABASES.Read, () => request, (all) => all, options);
+    // Safety: a missing database reads as empty. Only one that exists has a key besides its record's.
+    if (response.keys.length < 2) throw new CommandError(`There is no database "${name}"`);
+    return response.ranges[0].values;
+  }
+  try {
+    await read({ start: EMPTY_BYTES, end: EMPTY_BYTES, limit: 1, reverse: false }, wait);
+  } catch (error) {
+    if (error instanceof KvorumError && error.code === "UNIMPLEMENTED") return null;
+    throw error;
+  }
   const options = { ...wait, deadlineMs: Math.max(wait.deadlineMs ?? 0, COPY_DEADLINE_MS) };
-  const link: DatabaseLink = {
-    async read(range) {
-      const request = { name, ranges: [range], isEventual: false, wantsKeys: true };
-      const { ranges, keys } = await client.call(
-        DATABASES.Read,
-        () => request,
-        (all) => all,
-        options,
-      );
-      // Safety: a missing database reads as empty. Only one that exists has a key besides its record's.
-      if (keys.length < 2) throw new CommandError(`There is no database "${name}"`);
-      return ranges[0].values;
-    },
+  return {
+    read: (range) => read(range, options),
     async write(timed) {
       // This call takes durations in place of expiry times.
       const nowMs = Date.now();
@@ -50,12 +54,4 @@ export async function clientLink(
       return versionBase + BigInt(header!.revision);
     },
   };
-  try {
-    const probe = { name, ranges: [], isEventual: false, wantsKeys: false };
-    await client.call(DATABASES.Read, () => probe, () => {}, wait);
-    return link;
-  } catch (error) {
-    if (error instanceof KvorumError && error.code === "UNIMPLEMENTED") return null;
-    throw error;
-  }
 }

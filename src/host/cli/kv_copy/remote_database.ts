@@ -44,13 +44,7 @@ export class RemoteDatabase implements RawDatabase {
     const pages = this.#pages;
     for (;;) {
       try {
-        const range = {
-          start,
-          end: KEYS_END,
-          limit: Math.min(limit, pages.keyCount),
-          reverse: false,
-        };
-        const kvs = await this.#readRange(range);
+        const kvs = await this.#readFrom(start, Math.min(limit, pages.keyCount), false);
         pages.adaptTo({ kvs });
         return kvs;
       } catch (error) {
@@ -60,8 +54,7 @@ export class RemoteDatabase implements RawDatabase {
   }
 
   async lastKey(): Promise<Uint8Array | null> {
-    const range = { start: KEYS_START, end: KEYS_END, limit: 1, reverse: true };
-    return (await this.#readRange(range))[0]?.key ?? null;
+    return (await this.#readFrom(KEYS_START, 1, true))[0]?.key ?? null;
   }
 
   async write(entries: readonly RawEntry[]): Promise<void> {
@@ -97,8 +90,8 @@ export class RemoteDatabase implements RawDatabase {
     if (version > this.#newestVersion) this.#newestVersion = version;
   }
 
-  async #readRange(range: ReadRange): Promise<readonly RawEntry[]> {
-    const values = await this.#link.read(range);
+  async #readFrom(start: Uint8Array, limit: number, reverse: boolean): Promise<readonly KvEntry[]> {
+    const values = await this.#link.read({ start, end: KEYS_END, limit, reverse });
     for (const { versionstamp } of values) this.#note(versionOf(versionstamp));
     return values;
   }
