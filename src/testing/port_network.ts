@@ -103,20 +103,12 @@ export class PortNetwork implements Disposable {
 
   /** Sets the one-way latency between two members, or the default latency. */
   setDelay(delayMs: number, between?: readonly [string, string]): void {
-    atLeast(0, delayMs, "delayMs");
-    if (between === undefined) this.#host.delayMs = delayMs;
-    for (const link of this.#between(between)) {
-      link.delayMs = between === undefined ? null : delayMs;
-    }
+    this.#set("delayMs", delayMs, between);
   }
 
   /** Sets the fraction of messages lost, from 0 to 1, between two members or everywhere. */
   setLossRate(lossRate: number, between?: readonly [string, string]): void {
-    atLeast(0, lossRate, "lossRate");
-    if (between === undefined) this.#host.lossRate = lossRate;
-    for (const link of this.#between(between)) {
-      link.lossRate = between === undefined ? null : lossRate;
-    }
+    this.#set("lossRate", lossRate, between);
   }
 
   /** Closes all connections. */
@@ -128,6 +120,12 @@ export class PortNetwork implements Disposable {
   /** Calls {@linkcode PortNetwork.close}, for `using`. */
   [Symbol.dispose](): void {
     this.close();
+  }
+
+  #set(setting: "delayMs" | "lossRate", value: number, between?: readonly [string, string]): void {
+    atLeast(0, value, setting);
+    if (between === undefined) this.#host[setting] = value;
+    for (const link of this.#between(between)) link[setting] = between === undefined ? null : value;
   }
 
   #between(names?: readonly [string, string]): PortLink[] {

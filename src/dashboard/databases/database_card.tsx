@@ -11,16 +11,15 @@ import {
 } from "../../client/mod.ts";
 import { storeUrl } from "../session/store_address.ts";
 import { Chip } from "../ui/chip.tsx";
+import type { ChangeProps } from "../ui/hooks.ts";
 import { formatCount } from "../ui/units.ts";
 import { EntryList } from "./entry_list.tsx";
 
-interface DatabaseCardProps {
+interface DatabaseCardProps extends ChangeProps {
   readonly database: DatabaseInfo;
   /** A token that was just created, or null. */
   readonly token: string | null;
   readonly client: KvorumClient;
-  readonly isBusy: boolean;
-  readonly onChange: (task: () => Promise<void>) => Promise<boolean>;
   readonly onToken: (token: NewDatabaseToken) => void;
   /** Called when the entries are reloaded. */
   readonly onRead: () => void;

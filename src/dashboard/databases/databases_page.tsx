@@ -13,32 +13,27 @@ import {
 } from "../../client/mod.ts";
 import { storeUrl } from "../session/store_address.ts";
 import { submitHandler } from "../ui/forms.ts";
-import { useAttempt, useQuery } from "../ui/hooks.ts";
+import { useEditableQuery } from "../ui/hooks.ts";
 import { Problem } from "../ui/problem.tsx";
 import { DatabaseCard } from "./database_card.tsx";
 
 /** The page of the hosted Deno KV databases. */
 export function DatabasesPage({ client }: { readonly client: KvorumClient }): VNode {
-  const { data: databases, problem, refresh } = useQuery(() => databaseList(client), [client]);
-  const { isBusy, problem: failure, attempt } = useAttempt();
+  const list = () => databaseList(client);
+  const { data: databases, problem, refresh, changes } = useEditableQuery(list, [client]);
   /** Tokens created on this page, by database. The server never returns them again. */
   const [tokens, setTokens] = useState<ReadonlyMap<string, string>>(new Map());
-  const change = async (task: () => Promise<void>) => {
-    const isDone = await attempt(task);
-    await refresh();
-    return isDone;
-  };
   const show = (name: string, { token }: NewDatabaseToken) =>
     setTokens((shown) => new Map(shown).set(name, token));
   const create = submitHandler((field, form) => {
     const name = field("name");
-    change(async () => show(name, await databaseCreate(client, name)))
+    changes.onChange(async () => show(name, await databaseCreate(client, name)))
       .then((isDone) => isDone && form.reset());
   });
   if (databases === null) return <p class="opening" role="status">{problem || "Loading…"}</p>;
   return (
     <main class="databases">
-      <Problem text={failure || problem} />
+      <Problem text={problem} />
       <section aria-labelledby="databases-title">
         <h2 id="databases-title">Deno KV databases</h2>
         <p class="hint">
@@ -58,7 +53,7 @@ export function DatabasesPage({ client }: { readonly client: KvorumClient }): VN
               required
             />
           </label>
-          <button type="submit" disabled={isBusy}>Create</button>
+          <button type="submit" disabled={changes.isBusy}>Create</button>
         </form>
       </section>
       {databases.map((database) => (
@@ -67,8 +62,7 @@ export function DatabasesPage({ client }: { readonly client: KvorumClient }): VN
           database={database}
           token={tokens.get(database.name) ?? null}
           client={client}
-          isBusy={isBusy}
-          onChange={change}
+          {...changes}
           onToken={(token) => show(database.name, token)}
           onRead={refresh}
         />

@@ -1,7 +1,7 @@
 import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { KeyValue, KvorumClient } from "../../client/mod.ts";
-import { concatBytes, prefixEnd } from "../../base/bytes.ts";
+import { keyAfter, prefixEnd } from "../../base/bytes.ts";
 import {
   decodeStored,
   entriesPrefix,
@@ -32,7 +32,7 @@ async function readEntries(
   const record = readRecord((await client.get(recordKey(name)))?.value ?? new Uint8Array());
   if (record === null) throw new Error("The database was dropped");
   const prefix = entriesPrefix(record.id);
-  const from = last === null ? prefix : concatBytes([last, new Uint8Array(1)]);
+  const from = last === null ? prefix : keyAfter(last);
   const range = { from, to: prefixEnd(prefix) };
   const { kvs, more } = await client.range(range, { limit: PAGE_ENTRIES });
   return { entries: kvs.map((kv) => toEntry(kv, prefix.length)), more };

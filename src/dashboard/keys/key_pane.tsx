@@ -1,11 +1,11 @@
 import { formatId } from "../../base/ids.ts";
 import type { VNode } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import { formatBytes } from "../../base/format_bytes.ts";
 import { CompactedError, type KeyValue, type KvorumClient } from "../../client/mod.ts";
 import { contains, editableRanges, readableRanges } from "../session/permitted_ranges.ts";
 import { Dialog } from "../ui/dialog.tsx";
-import { reasonOf, useAttempt, usePolledQuery } from "../ui/hooks.ts";
+import { reasonOf, useAttempt, useFocus, usePolledQuery } from "../ui/hooks.ts";
 import { Problem } from "../ui/problem.tsx";
 import { hrefOf } from "../ui/route.ts";
 import { formatExact } from "../ui/units.ts";
@@ -167,8 +167,7 @@ export function KeyPane({ context, target, showsHistory }: KeyPaneProps): VNode 
 /** The form for a key that does not exist yet. */
 export function NewKeyPane({ context }: { readonly context: KeyContext }): VNode {
   const [name, setName] = useState(keyToText(context.prefix));
-  const field = useRef<HTMLInputElement>(null);
-  useEffect(() => field.current?.focus(), []);
+  const field = useFocus<HTMLInputElement>();
   const open = ({ key }: KeyValue, message: string) =>
     context.onChanged(message, { key: keyToText(key), view: undefined });
   return (
@@ -203,8 +202,7 @@ export function NewKeyPane({ context }: { readonly context: KeyContext }): VNode
 export function PaneTitle(
   { context, title }: { readonly context: KeyContext; readonly title: string },
 ): VNode {
-  const heading = useRef<HTMLHeadingElement>(null);
-  useEffect(() => heading.current?.focus(), []);
+  const heading = useFocus<HTMLHeadingElement>();
   return (
     <div class="pane-title">
       <h2 id="pane-title" class="key-name" ref={heading} tabIndex={-1}>{title}</h2>

@@ -88,6 +88,15 @@ export function KeysPage({ client, principal, params, drafts }: PageProps): VNod
     ? <EventFeed key={params.prefix} context={context} />
     : null;
   const OpenDialog = dialog && DIALOGS[dialog];
+  const dialogButton = (name: keyof typeof DIALOGS, label: string, style?: string) => (
+    <button
+      type="button"
+      class={style}
+      onClick={() => setDialog(name)}
+    >
+      {label}
+    </button>
+  );
   const listKey = JSON.stringify([params.prefix, separatorText, search, inValues]);
   return (
     <main class={pane === null ? "keys-page" : "keys-page has-pane"}>
@@ -103,29 +112,11 @@ export function KeysPage({ client, principal, params, drafts }: PageProps): VNod
           <a class="button" href={context.hrefWith({ key: undefined, view: "events" })}>
             Live events
           </a>
-          <button type="button" onClick={() => setDialog("export")}>Export</button>
-          {mayEdit && <button type="button" onClick={() => setDialog("import")}>Import</button>}
-          {mayEdit && prefix.length > 0 && (
-            <button
-              type="button"
-              onClick={() => setDialog("rename")}
-            >
-              Rename folder
-            </button>
-          )}
-          {mayCreate && prefix.length > 0 && (
-            <button
-              type="button"
-              onClick={() => setDialog("duplicate")}
-            >
-              Duplicate folder
-            </button>
-          )}
-          {mayEdit && (
-            <button type="button" class="bad" onClick={() => setDialog("delete")}>
-              Delete prefix
-            </button>
-          )}
+          {dialogButton("export", "Export")}
+          {mayEdit && dialogButton("import", "Import")}
+          {mayEdit && prefix.length > 0 && dialogButton("rename", "Rename folder")}
+          {mayCreate && prefix.length > 0 && dialogButton("duplicate", "Duplicate folder")}
+          {mayEdit && dialogButton("delete", "Delete prefix", "bad")}
         </div>
       </div>
       <section class="key-list" aria-label="Keys">

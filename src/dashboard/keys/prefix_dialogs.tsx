@@ -5,6 +5,7 @@ import { formatKeyFile } from "../../client/admin/key_file.ts";
 import { exportKeys } from "../../client/admin/key_transfer.ts";
 import { editableRanges, readableRanges } from "../session/permitted_ranges.ts";
 import { Dialog } from "../ui/dialog.tsx";
+import { submitHandler } from "../ui/forms.ts";
 import { reasonOf, useAttempt, useQuery } from "../ui/hooks.ts";
 import { Problem } from "../ui/problem.tsx";
 import { plural } from "../ui/units.ts";
@@ -45,8 +46,7 @@ export function DeletePrefixDialog({ context, onClose }: PrefixDialogProps): VNo
   const needsTyping = deletable > CLICK_DELETES_MAX || prefix.length === 0;
   const canDelete = !isBusy && deletable > 0 &&
     (!needsTyping || typed.trim().toLowerCase() === "delete");
-  const submit = (event: SubmitEvent) => {
-    event.preventDefault();
+  const submit = submitHandler(() => {
     if (!canDelete) return;
     attempt(async () => {
       let deleted = 0;
@@ -60,7 +60,7 @@ export function DeletePrefixDialog({ context, onClose }: PrefixDialogProps): VNo
       onChanged(`Deleted ${plural(deleted, "key")}.`);
       onClose();
     });
-  };
+  });
   return (
     <Dialog
       title={counts.data === null ? "Counting keys…" : `Delete ${plural(deletable, "key")}?`}

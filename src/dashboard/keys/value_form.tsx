@@ -1,11 +1,11 @@
 import type { VNode } from "preact";
-import { useEffect, useMemo, useRef, useState } from "preact/hooks";
+import { useEffect, useMemo, useState } from "preact/hooks";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { KeyValue } from "../../client/mod.ts";
 import { Diff, Editor } from "../editor/editor.tsx";
 import { lineEndingOf, withLineBreak } from "../editor/line_endings.ts";
 import { contains, editableRanges } from "../session/permitted_ranges.ts";
-import { useAttempt } from "../ui/hooks.ts";
+import { useAttempt, useFocus } from "../ui/hooks.ts";
 import { Problem } from "../ui/problem.tsx";
 import type { Draft, KeyContext } from "./key_context.ts";
 import { keyToText } from "./key_text.ts";
@@ -229,8 +229,7 @@ interface ConflictViewProps {
 
 function ConflictView({ conflict, isBusy, onOverwrite, onDiscard }: ConflictViewProps): VNode {
   const { theirs, mine } = conflict;
-  const message = useRef<HTMLParagraphElement>(null);
-  useEffect(() => message.current?.focus(), [conflict]);
+  const message = useFocus<HTMLParagraphElement>([conflict]);
   return (
     <div class="conflict">
       <p ref={message} role="alert" tabIndex={-1}>

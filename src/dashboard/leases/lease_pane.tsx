@@ -1,9 +1,9 @@
 import type { VNode } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import type { KvorumClient } from "../../client/mod.ts";
 import { KeyList } from "../keys/key_list.tsx";
 import { Dialog } from "../ui/dialog.tsx";
-import { useAttempt, usePolledQuery } from "../ui/hooks.ts";
+import { useAttempt, useFocus, usePolledQuery } from "../ui/hooks.ts";
 import { Problem } from "../ui/problem.tsx";
 import { hrefOf } from "../ui/route.ts";
 import { plural } from "../ui/units.ts";
@@ -23,8 +23,7 @@ export function LeasePane({ client, id, onRevoked }: LeasePaneProps): VNode {
   const [isAsking, setAsking] = useState(false);
   const [isRevoked, setRevoked] = useState(false);
   const revoking = useAttempt();
-  const heading = useRef<HTMLHeadingElement>(null);
-  useEffect(() => heading.current?.focus(), []);
+  const heading = useFocus<HTMLHeadingElement>();
   const revoke = () =>
     revoking.attempt(async () => {
       await client.leases.revoke(parseLeaseId(id));

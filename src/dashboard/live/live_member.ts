@@ -11,9 +11,10 @@ export class LiveMember {
   readonly #urls: readonly string[];
   readonly #session: DashboardSession;
   #at = 0;
-  #client: KvorumClient;
   #isPolling = false;
   #isClosed = false;
+  /** A client that talks to this member alone. */
+  client: KvorumClient;
   /** The last status that it reported. */
   status: Status | null = null;
   /** Its last two metric scrapes, or null until there are two. */
@@ -30,17 +31,12 @@ export class LiveMember {
   constructor(urls: readonly string[], session: DashboardSession) {
     this.#urls = urls;
     this.#session = session;
-    this.#client = connect(urls[0], session.credentials);
+    this.client = connect(urls[0], session.credentials);
   }
 
   /** The URL in use. */
   get url(): string {
     return this.#urls[this.#at];
-  }
-
-  /** A client that talks to this member alone. */
-  get client(): KvorumClient {
-    return this.#client;
   }
 
   /** All its URLs, joined by commas. */
@@ -59,7 +55,7 @@ export class LiveMember {
     this.#isPolling = true;
     const scraping = this.#scrape();
     try {
-      this.status = await status(this.#client, { deadlineMs: RESPONSE_TIMEOUT_MS });
+      this.status = await status(this.client, { deadlineMs: RESPONSE_TIMEOUT_MS });
       this.isReachable = true;
       this.isForbidden = false;
     } catch (error) {
@@ -77,7 +73,7 @@ export class LiveMember {
   /** Closes the connection. */
   close(): Promise<void> {
     this.#isClosed = true;
-    return this.#client.close();
+    return this.client.close();
   }
 
   async #scrape(): Promise<void> {
@@ -102,9 +98,9 @@ export class LiveMember {
   }
 
   async #tryNextUrl(): Promise<void> {
-    const old = this.#client;
+    const old = this.client;
     this.#at = (this.#at + 1) % this.#urls.length;
-    this.#client = connect(this.url, this.#session.credentials);
+    this.client = connect(this.url, this.#session.credentials);
     await old.close();
   }
 }

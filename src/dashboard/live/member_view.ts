@@ -1,6 +1,6 @@
 import { formatId } from "../../base/ids.ts";
 import type { ReadReplicaStatus } from "../../host/browser/mod.ts";
-import type { ReplicaView } from "../picture/moment.ts";
+import { type ReplicaView, unheard } from "../picture/moment.ts";
 import type { LiveMember } from "./live_member.ts";
 import type { Member } from "../../client/mod.ts";
 
@@ -61,11 +61,10 @@ export function viewOfOwn(
   const leader = others.find(({ role, state }) => role === "leader" && state === "running");
   const appliedIndex = leader?.appliedIndex ?? 0;
   return {
-    name: OWN_NAME,
+    ...unheard(OWN_NAME, isLive ? "running" : "unreachable"),
     fullName: OWN_NAME,
     url: "",
     isForbidden: false,
-    state: isLive ? "running" : "unreachable",
     role: "reader",
     term: leader?.term ?? 0,
     leader: isLive ? leader?.name ?? null : null,
@@ -73,7 +72,6 @@ export function viewOfOwn(
     appliedIndex,
     lastIndex: appliedIndex,
     revision,
-    tail: [],
     dbBytes: null,
     quotaBytes: 0,
     readReplicaCount: null,

@@ -1,8 +1,7 @@
 import type { VNode } from "preact";
-import { useEffect, useRef } from "preact/hooks";
 import { reportsCondition } from "../../proto/conditions.ts";
 import { submitHandler } from "../ui/forms.ts";
-import { useAttempt } from "../ui/hooks.ts";
+import { useAttempt, useFocus } from "../ui/hooks.ts";
 import { OutageNotice } from "../live/health_panel.tsx";
 import { Problem } from "../ui/problem.tsx";
 import type { DashboardSession } from "./session.ts";
@@ -17,8 +16,7 @@ interface SignInProps {
 /** The sign-in form. */
 export function SignIn({ session, reason }: SignInProps): VNode {
   const { isBusy, problem, attempt } = useAttempt();
-  const first = useRef<HTMLInputElement>(null);
-  useEffect(() => first.current?.focus(), []);
+  const first = useFocus<HTMLInputElement>();
   const signIn = submitHandler((field) => {
     attempt(() => session.signIn(field("user"), field("password")));
   });

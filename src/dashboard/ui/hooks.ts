@@ -2,6 +2,7 @@
  * What the dashboard's pages share: hooks for queries and actions (here), routing, number formats,
  * and small components such as `Dialog`.
  */
+import type { RefObject } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 
 /** The state of an action that the user starts and that may fail. */
@@ -77,6 +78,33 @@ export function usePolledQuery<T>(
     return () => clearInterval(timer);
   }, inputs);
   return result;
+}
+
+/** Lets a component change the data that its page shows. */
+export interface ChangeProps {
+  readonly isBusy: boolean;
+  /** Runs a change and reloads the page's data. Resolves with whether the change succeeded. */
+  readonly onChange: (task: () => Promise<void>) => Promise<boolean>;
+}
+
+/** Like {@linkcode useQuery}, for data that the user changes. `problem` also reports failed changes. */
+export function useEditableQuery<T>(
+  query: () => Promise<T>,
+  inputs: readonly unknown[],
+): Query<T> & { readonly changes: ChangeProps } {
+  const { data, problem, refresh } = useQuery(query, inputs);
+  const { isBusy, problem: failure, attempt } = useAttempt();
+  const onChange = (task: () => Promise<void>) => attempt(task).finally(refresh);
+  return { data, problem: failure || problem, refresh, changes: { isBusy, onChange } };
+}
+
+/** A ref whose element takes the focus on mount, and whenever `inputs` change. */
+export function useFocus<T extends HTMLElement>(
+  inputs: readonly unknown[] = [],
+): RefObject<T | null> {
+  const ref = useRef<T>(null);
+  useEffect(() => ref.current?.focus(), inputs);
+  return ref;
 }
 
 /** An error's message as a sentence, without the server's prefix. */

@@ -1,17 +1,16 @@
 import type { VNode } from "preact";
 import { authDisable, authEnable, type KvorumClient, Users } from "../../client/mod.ts";
 import { ConfirmButton } from "../ui/confirm_button.tsx";
+import { submitHandler } from "../ui/forms.ts";
+import type { ChangeProps } from "../ui/hooks.ts";
 import type { DashboardSession } from "../session/session.ts";
 
-interface AuthSwitchProps {
+interface AuthSwitchProps extends ChangeProps {
   readonly client: KvorumClient;
   readonly session: DashboardSession;
   readonly isOn: boolean;
   /** Whether the user `root` exists. */
   readonly hasRoot: boolean;
-  readonly isBusy: boolean;
-  /** Runs a change and reloads the page's data. */
-  readonly onChange: (task: () => Promise<void>) => void;
 }
 
 /** Enables or disables authentication. */
@@ -23,19 +22,16 @@ export function AuthSwitch(
       await authDisable(client);
       await session.refresh();
     });
-  const turnOn = (event: SubmitEvent) => {
-    event.preventDefault();
-    const form = new FormData(event.currentTarget as HTMLFormElement);
-    const password = form.get("password");
+  const turnOn = submitHandler((field) =>
     onChange(async () => {
       const users = new Users(client);
-      if (password !== null) await users.add("root", String(password));
+      if (!hasRoot) await users.add("root", field("password"));
       await users.grant("root", "root");
       await authEnable(client);
-      if (password === null) await session.refresh();
-      else await session.signIn("root", String(password));
-    });
-  };
+      if (hasRoot) await session.refresh();
+      else await session.signIn("root", field("password"));
+    })
+  );
   if (isOn) {
     return (
       <section class="auth-switch" aria-labelledby="auth-title">

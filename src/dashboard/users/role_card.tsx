@@ -11,6 +11,7 @@ import { Chip } from "../ui/chip.tsx";
 import { ConfirmButton } from "../ui/confirm_button.tsx";
 import { rangeText } from "../session/permitted_ranges.ts";
 import { submitHandler } from "../ui/forms.ts";
+import type { ChangeProps } from "../ui/hooks.ts";
 import { ACCESS_NAMES, PermissionText } from "./permission_text.tsx";
 
 /** An explicit choice, so that an empty field cannot grant access to all keys. */
@@ -23,11 +24,9 @@ const KINDS: Readonly<Record<string, (key: string) => KeyRange>> = {
   [ALL]: () => ({ all: true }),
 };
 
-interface RoleCardProps {
+interface RoleCardProps extends ChangeProps {
   readonly role: { readonly name: string; readonly permissions: readonly Permission[] };
   readonly client: KvorumClient;
-  readonly isBusy: boolean;
-  readonly onChange: (task: () => Promise<void>) => Promise<boolean>;
 }
 
 /** One role, with forms to change its permissions. */

@@ -4,17 +4,16 @@ import { type KvorumClient, Users } from "../../client/mod.ts";
 import { Chip } from "../ui/chip.tsx";
 import { ConfirmButton } from "../ui/confirm_button.tsx";
 import { submitHandler } from "../ui/forms.ts";
+import type { ChangeProps } from "../ui/hooks.ts";
 
 /** The name of the root user and of its role. Neither can be removed here. */
 const ROOT = "root";
 
-interface UserRowProps {
+interface UserRowProps extends ChangeProps {
   readonly user: { readonly name: string; readonly roles: readonly string[] };
   /** The names of all roles. */
   readonly roleNames: readonly string[];
   readonly client: KvorumClient;
-  readonly isBusy: boolean;
-  readonly onChange: (task: () => Promise<void>) => Promise<boolean>;
 }
 
 /** One user, with their roles. */

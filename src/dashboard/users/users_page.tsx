@@ -5,7 +5,7 @@
 import type { VNode } from "preact";
 import { type KvorumClient, type Permission, Roles, Users } from "../../client/mod.ts";
 import type { PageProps } from "../page_props.ts";
-import { useAttempt, useQuery } from "../ui/hooks.ts";
+import { useEditableQuery } from "../ui/hooks.ts";
 import { Problem } from "../ui/problem.tsx";
 import { AuthSwitch } from "./auth_switch.tsx";
 import { RoleCard } from "./role_card.tsx";
@@ -37,30 +37,24 @@ async function readTable(client: KvorumClient): Promise<Table> {
 export function UsersPage(
   { client, session, principal }: PageProps,
 ): VNode {
-  const { data: table, problem, refresh } = useQuery(() => readTable(client), [client]);
-  const { isBusy, problem: failure, attempt } = useAttempt();
-  const change = async (task: () => Promise<void>) => {
-    const isDone = await attempt(task);
-    await refresh();
-    return isDone;
-  };
+  const { data: table, problem, changes } = useEditableQuery(() => readTable(client), [client]);
   const add = (task: (name: string, password: string) => Promise<void>) =>
     submitHandler((field, form) => {
-      change(() => task(field("name"), field("password"))).then((isDone) => isDone && form.reset());
+      changes.onChange(() => task(field("name"), field("password")))
+        .then((isDone) => isDone && form.reset());
     });
   if (table === null) return <p class="opening" role="status">{problem || "Loading…"}</p>;
   const { users, roles } = table;
   const roleNames = ["root", ...roles.map(({ name }) => name)];
   return (
     <main class="users">
-      <Problem text={failure || problem} />
+      <Problem text={problem} />
       <AuthSwitch
         client={client}
         session={session}
         isOn={principal.user !== ""}
         hasRoot={users.some(({ name }) => name === "root")}
-        isBusy={isBusy}
-        onChange={change}
+        {...changes}
       />
       <section aria-labelledby="users-title">
         <h2 id="users-title">Users</h2>
@@ -71,8 +65,7 @@ export function UsersPage(
               user={user}
               roleNames={roleNames}
               client={client}
-              isBusy={isBusy}
-              onChange={change}
+              {...changes}
             />
           ))}
         </ul>
@@ -86,7 +79,7 @@ export function UsersPage(
             Password
             <input name="password" type="password" autocomplete="new-password" required />
           </label>
-          <button type="submit" disabled={isBusy}>Add user</button>
+          <button type="submit" disabled={changes.isBusy}>Add user</button>
         </form>
       </section>
       <section aria-labelledby="roles-title">
@@ -100,8 +93,7 @@ export function UsersPage(
               key={role.name}
               role={role}
               client={client}
-              isBusy={isBusy}
-              onChange={change}
+              {...changes}
             />
           ))}
         </ul>
@@ -110,7 +102,7 @@ export function UsersPage(
             New role
             <input name="name" autocomplete="off" autocapitalize="none" required />
           </label>
-          <button type="submit" disabled={isBusy}>Add role</button>
+          <button type="submit" disabled={changes.isBusy}>Add role</button>
         </form>
       </section>
     </main>

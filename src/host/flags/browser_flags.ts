@@ -49,8 +49,7 @@ export function parsePages(flags: FlagValues): PageSettings {
  */
 export function dashboardDirectory(flag: string): string | null {
   if (flag === "off") return null;
-  if (flag !== "") return flag;
-  return SITE;
+  return flag || SITE;
 }
 
 /** Normalizes an origin to the form that browsers send. @throws {CommandError} */

@@ -1,4 +1,3 @@
-import type { CallContext } from "../../api/call_context.ts";
 import { type BidiStream, responsesOf, type Served } from "../../api/contract.ts";
 import { rpcError } from "../../api/errors.ts";
 import type { ConnectionStatus } from "../../client/transport/connection_status.ts";
@@ -44,24 +43,16 @@ export class InProcessTransport implements ClientTransport {
     const context = { caller: Login.Internal, requireLeader: false, deadlineMs };
     let response: object;
     try {
-      response = await this.#callHandler(
-        method as unknown as Rpc,
-        request,
-        signal ? { ...context, signal } : context,
-      );
+      const served = this.#serve(method as unknown as Rpc);
+      if (served.shape !== "unary" && served.shape !== "unaryStream") {
+        throw rpcError("unknown method");
+      }
+      response = await served.serve(request, signal ? { ...context, signal } : context);
     } catch (error) {
       signal?.throwIfAborted();
       throw toKvorumError(error);
     }
     return toResult(deepCopy(method.response, response as A));
-  }
-
-  #callHandler(method: Rpc, request: object, context: CallContext): Promise<object> {
-    const served = this.#serve(method);
-    if (served.shape !== "unary" && served.shape !== "unaryStream") {
-      throw rpcError("unknown method");
-    }
-    return served.serve(request, context);
   }
 
   open<Q extends object, A extends object>(method: Rpc<Q, A>, request: Q): ClientStream<A, Q> {

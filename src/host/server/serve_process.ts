@@ -118,6 +118,7 @@ async function confinementOf(
   if (fromFile !== null) variables.push(...READ_BY_YAML);
   if (usesRoots) variables.push(...ROOT_VARIABLES);
   const needsAddress = isSecure || hosts.some((host) => WILDCARDS.includes(host));
+  const systemInfo = `statfs,systemMemoryInfo${needsAddress ? ",networkInterfaces" : ""}`;
   return [
     "--no-prompt",
     backend.variables.includes("*") ? "--allow-env" : `--allow-env=${variables}`,
@@ -132,11 +133,7 @@ async function confinementOf(
       ])
       : "--allow-net",
     // Deno has no narrower name for reading root certificates, or for the umask of a Unix socket.
-    ...(sockets.length > 0 || usesRoots
-      ? ["--allow-sys"]
-      : needsAddress
-      ? ["--allow-sys=statfs,systemMemoryInfo,networkInterfaces"]
-      : ["--allow-sys=statfs,systemMemoryInfo"]),
+    sockets.length > 0 || usesRoots ? "--allow-sys" : `--allow-sys=${systemInfo}`,
   ];
 }
 

@@ -143,14 +143,12 @@ export async function readSnapshotFile(
     const inMemory = importEtcdBytes(bytes, onProgress);
     if (inMemory !== null) return { ...inMemory, clusterId: 0n };
   } catch (error) {
-    throw new CommandError(`Cannot read the snapshot ${path}: ${reasonOf(error)}`);
+    throw unreadable(path, error);
   }
   const digest = digestOf(bytes.subarray(0, Math.max(0, bytes.length - SHA256_BYTES)));
   if (!equalBytes(digest, bytes.subarray(-SHA256_BYTES))) {
     if (isTarArchive(bytes)) {
-      throw new CommandError(
-        `Cannot read the snapshot ${path}: it is a tar archive: extract it first`,
-      );
+      throw unreadable(path, new Error("it is a tar archive: extract it first"));
     }
     throw new CommandError(
       `The snapshot ${path} is corrupted or truncated (SHA-256 mismatch): use another backup`,
@@ -164,6 +162,11 @@ export async function readSnapshotFile(
   } catch (error) {
     throw new CommandError(`Cannot use the snapshot ${path}: ${reasonOf(error)}`);
   }
+}
+
+/** The error for a snapshot file that cannot be read. */
+export function unreadable(path: string, error: unknown): CommandError {
+  return new CommandError(`Cannot read the snapshot ${path}: ${reasonOf(error)}`);
 }
 
 async function readStandardInput(signal?: AbortSignal): Promise<Uint8Array> {

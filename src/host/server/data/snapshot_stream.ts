@@ -2,9 +2,8 @@
 import { createReadStream } from "node:fs";
 import { open, stat } from "node:fs/promises";
 import { equalBytes } from "../../../base/bytes.ts";
-import { CommandError, reasonOf } from "../../../base/command_error.ts";
 import { SNAPSHOT_MAGIC } from "../../../core/state_machine/snapshot_file.ts";
-import type { OnProgress } from "./snapshot_files.ts";
+import { type OnProgress, unreadable } from "./snapshot_files.ts";
 
 const CHUNK_BYTES = 1_048_576;
 
@@ -39,8 +38,4 @@ export async function* snapshotChunks(
   } catch (error) {
     throw unreadable(path, error);
   }
-}
-
-function unreadable(path: string, error: unknown): CommandError {
-  return new CommandError(`Cannot read the snapshot ${path}: ${reasonOf(error)}`);
 }

@@ -77,21 +77,14 @@ export class AuditLog implements AsyncDisposable {
     this.#timer = null;
     this.#lostCount = 0;
     // The failed write may have left an unfinished line.
-    if (this.#hasFailed) lines.unshift("\n");
-    if (lostCount > 0) {
-      lines.splice(
-        this.#hasFailed ? 1 : 0,
-        0,
-        `${JSON.stringify({ time: new Date(), lostCount })}\n`,
-      );
-    }
+    const lineEnd = this.#hasFailed ? "\n" : "";
+    const notice = lostCount > 0 ? `${JSON.stringify({ time: new Date(), lostCount })}\n` : "";
     try {
-      await this.#append(new TextEncoder().encode(lines.join("")));
+      await this.#append(new TextEncoder().encode(lineEnd + notice + lines.join("")));
       if (this.#hasFailed || hadOverflowed) this.#onFailure(null, lostCount);
       this.#hasFailed = false;
     } catch (error) {
-      const ownCount = (this.#hasFailed ? 1 : 0) + (lostCount > 0 ? 1 : 0);
-      this.#lostCount += lostCount + lines.length - ownCount;
+      this.#lostCount += lostCount + lines.length;
       this.#closeFile();
       if (!this.#hasFailed) this.#onFailure(reasonOf(error), this.#lostCount);
       this.#hasFailed = true;

@@ -33,17 +33,9 @@ export function dialPeer(
   credential = "",
 ): Channel {
   const path = unixPath(peerUrl);
-  if (path === null) {
-    return SocketChannel.dial(
-      webSocketUrl(peerUrl, PEER_PATH),
-      peerConnector(tls),
-      clock,
-      undefined,
-      credential,
-    );
-  }
-  const connect = () => NETWORK.connect({ path });
-  return SocketChannel.dial(`ws://localhost${PEER_PATH}`, connect, clock, undefined, credential);
+  const url = path === null ? webSocketUrl(peerUrl, PEER_PATH) : `ws://localhost${PEER_PATH}`;
+  const connect = path === null ? peerConnector(tls) : () => NETWORK.connect({ path });
+  return SocketChannel.dial(url, connect, clock, undefined, credential);
 }
 
 /** Adds to a failed dial that the peer's host name does not resolve, which a timeout would hide. */

@@ -128,13 +128,8 @@ export class SecureFolder {
   }
 
   /** The content of a file, or null if it does not exist. @throws {CommandError} */
-  async read(name: string): Promise<string | null> {
-    try {
-      return await readFile(`${this.path}/${name}`, "utf8");
-    } catch (error) {
-      if (Object(error).code === "ENOENT") return null;
-      throw new CommandError(`Cannot read ${this.path}/${name}: ${reasonOf(error)}`);
-    }
+  read(name: string): Promise<string | null> {
+    return this.#ifPresent("read", name, (path) => readFile(path, "utf8"));
   }
 
   /** Writes a file atomically. @throws {CommandError} */
@@ -149,21 +144,22 @@ export class SecureFolder {
 
   /** Renames a file, unless another member that shares the folder has done so. */
   async rename(from: string, to: string): Promise<void> {
-    try {
-      await renameDurably(`${this.path}/${from}`, `${this.path}/${to}`);
-    } catch (error) {
-      if (Object(error).code === "ENOENT") return;
-      throw new CommandError(`Cannot rename ${this.path}/${from}: ${reasonOf(error)}`);
-    }
+    await this.#ifPresent("rename", from, (path) => renameDurably(path, `${this.path}/${to}`));
   }
 
   /** Removes a file, if there is one. @throws {CommandError} */
   async remove(name: string): Promise<void> {
+    await this.#ifPresent("remove", name, unlink);
+  }
+
+  /** Calls `use` with a file's path. Returns null if the file does not exist. */
+  async #ifPresent<T>(verb: string, name: string, use: (path: string) => Promise<T>) {
+    const path = `${this.path}/${name}`;
     try {
-      await unlink(`${this.path}/${name}`);
+      return await use(path);
     } catch (error) {
-      if (Object(error).code === "ENOENT") return;
-      throw new CommandError(`Cannot remove ${this.path}/${name}: ${reasonOf(error)}`);
+      if (Object(error).code === "ENOENT") return null;
+      throw new CommandError(`Cannot ${verb} ${path}: ${reasonOf(error)}`);
     }
   }
 }
