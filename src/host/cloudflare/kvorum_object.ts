@@ -57,7 +57,7 @@ export class KvorumObject extends DurableObject {
     this.#host = new ObjectHost(context, () => this.onAlarm());
     const { alarm, fetch } = KvorumObject.prototype;
     if (this.alarm !== alarm) wrapAlarmOverride(this, this.#host.tasks, alarm.bind(this));
-    if (this.fetch !== fetch) wrapFetchOverride(this, fetch.bind(this));
+    wrapFetchOverride(this, fetch.bind(this));
   }
 
   /** @internal */

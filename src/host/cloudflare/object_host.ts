@@ -8,7 +8,7 @@ import { type Salvage, salvageOf, salvageStore } from "../serverless/salvage.ts"
 import { ObjectTasks } from "./alarm/object_tasks.ts";
 import { queueTaskName } from "./alarm/queue_task.ts";
 import { UnattendedQueues } from "./alarm/unattended_queues.ts";
-import { type BindingError, bindingErrorOf } from "./binding_protocol.ts";
+import { type BindingError, bindingErrorOf, TICKET_HEADER } from "./binding_protocol.ts";
 import { directClient, subclassClient } from "./local_client.ts";
 import type { ObjectSocket } from "./platform.ts";
 import { overrideState } from "./platform_overrides.ts";
@@ -18,7 +18,7 @@ import { closeAllSockets, type SocketChannel } from "./store/hibernating_sockets
 import { hasStore, isOutgrown, objectDatabase } from "./store/object_database.ts";
 import { ObjectNote } from "./store/object_notes.ts";
 import { restoreIntoStorage } from "./store/object_restore.ts";
-import { ObjectStore } from "./store/object_store.ts";
+import { invalidTicketResponse, ObjectStore } from "./store/object_store.ts";
 import { StandIn } from "./store/stand_in.ts";
 import type { ObjectContext } from "./store/store_instance.ts";
 
@@ -93,6 +93,7 @@ export class ObjectHost {
       }
       if (!this.#exists) {
         if (this.#tombstone.read()) return textResponse(410, "The store was deleted.");
+        if (request.headers.has(TICKET_HEADER)) return invalidTicketResponse();
         if (this.#context.options.allowUnauthenticated !== true) {
           this.#standIn ??= new StandIn(
             this.#context,

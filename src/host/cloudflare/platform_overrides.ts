@@ -61,13 +61,13 @@ function isCalledByVitest(): boolean {
   return /\brunAlarm\b.*\btest-internal\b/.test(frame);
 }
 
-/** Sends the WebSocket of `connectObject` past an override of `fetch`, whose routes may reject it. */
-export function wrapFetchOverride(object: { fetch: FetchHandler }, serve: FetchHandler): void {
-  const override = object.fetch.bind(object);
-  object.fetch = (request, ...rest) =>
+/** Sends the client's WebSocket past a subclass's `fetch` method or getter, which may reject it. */
+export function wrapFetchOverride(object: object, serve: FetchHandler): void {
+  const value: FetchHandler = (request, ...rest) =>
     request.url === TICKET_URL && request.headers.has(TICKET_HEADER)
       ? serve(request)
-      : override(request, ...rest);
+      : Reflect.get(Object.getPrototypeOf(object), "fetch", object).call(object, request, ...rest);
+  Object.defineProperty(object, "fetch", { value, writable: true, configurable: true });
 }
 
 /**

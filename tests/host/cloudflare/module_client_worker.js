@@ -1,11 +1,11 @@
 /** Clients that live in module variables, and writes that no handler awaits. */
 import { env, tracing } from "cloudflare:workers";
 import unsafe from "workerd:unsafe";
-import { lock, Queue, transact } from "@kvorum/kvorum";
-import { connectObject, deleteObject } from "@kvorum/kvorum/cloudflare/client";
+import { lock, Queue, snapshot, transact } from "@kvorum/kvorum";
+import { connectObject, deleteObject, restoreObject } from "@kvorum/kvorum/cloudflare/client";
 import { openKv } from "@kvorum/kvorum/kv";
 import { KvorumObject } from "@kvorum/kvorum/cloudflare/slim";
-import { TICKET_HEADER } from "../../../src/host/cloudflare/binding_protocol.ts";
+import { TICKET_HEADER, TICKET_URL } from "../../../src/host/cloudflare/binding_protocol.ts";
 
 export class Store extends KvorumObject {
   fetch() {
@@ -16,6 +16,16 @@ export class Store extends KvorumObject {
   }
   wipe() {
     return this.ctx.storage.deleteAll();
+  }
+}
+
+export class Guarded extends KvorumObject {
+  #reject = () => new Response("Sign in", { status: 401 });
+  constructor(state, env) {
+    super(state, env, { allowUnauthenticated: true });
+  }
+  get fetch() {
+    return this.#reject;
   }
 }
 
@@ -45,6 +55,17 @@ const keysOf = (name) =>
   );
 
 const ACTIONS = {
+  async restoreAfterBadTicket() {
+    const stub = env.Guarded.getByName("app");
+    const responses = await Promise.all([
+      stub.fetch("https://shop.example/"),
+      stub.fetch(TICKET_URL, { headers: { [TICKET_HEADER]: "guess" } }),
+    ]);
+    await restoreObject(stub, new Blob(await Array.fromAsync(snapshot(shared))).stream());
+    await using client = connectObject(stub);
+    await client.watch("k", { signal: AbortSignal.timeout(30_000) }).opened();
+    return responses.map(({ status }) => status);
+  },
   async watchPastRoutes() {
     await using client = connectObject(newStub());
     await client.watch("k", { signal: AbortSignal.timeout(30_000) }).opened();

@@ -24,7 +24,6 @@ import { AUTH } from "../../../proto/auth.ts";
 import { Login } from "../../../proto/login.ts";
 import { MULTIPLEX_PATH } from "../../../proto/multiplex/numbers.ts";
 import { disabledError } from "../../serverless/outside_access.ts";
-import { TICKET_HEADER } from "../binding_protocol.ts";
 import { storeOptionsOf } from "../options.ts";
 import type { ObjectSocket } from "../platform.ts";
 import { type Authenticate, firstLogin } from "./first_login.ts";
@@ -32,7 +31,7 @@ import { HibernatingClock } from "./hibernating_clock.ts";
 import { HibernatingSockets, type SocketChannel } from "./hibernating_sockets.ts";
 import { logSettingsOf, objectDatabase } from "./object_database.ts";
 import { failureStoreOf } from "./object_passwords.ts";
-import { addressOf, invalidTicketResponse, SOCKET_LIMITS } from "./object_store.ts";
+import { addressOf, SOCKET_LIMITS } from "./object_store.ts";
 import { INTAKE_BYTES_MAX, type ObjectContext } from "./store_instance.ts";
 
 /** Takes the place of a store that does not exist. Safety: it authenticates no caller. */
@@ -78,7 +77,6 @@ export class StandIn {
   /** Serves an HTTP request. */
   async fetch(request: Request): Promise<Response> {
     this.#clock.runDue();
-    if (request.headers.has(TICKET_HEADER)) return invalidTicketResponse();
     setRemote(request, { address: addressOf(request), certificateName: "" });
     return await this.#serve(request);
   }
