@@ -10,15 +10,13 @@ async function enable(invocation: Invocation): Promise<number> {
   } catch (error) {
     // Like etcdctl, create the root role and grant it to the root user.
     if (!failedWith(error, "no root role")) throw error;
-    await new Roles(client).add("root", wait).catch(ignoreExisting);
+    await new Roles(client).add("root", wait).catch((error) => {
+      if (!failedWith(error, "role exists")) throw error;
+    });
     await new Users(client).grant("root", "root", wait);
     await authEnable(client, wait);
   }
   return invocation.done("Authentication Enabled", { enabled: true });
-}
-
-function ignoreExisting(error: unknown): void {
-  if (!failedWith(error, "role exists")) throw error;
 }
 
 async function disable(invocation: Invocation): Promise<number> {

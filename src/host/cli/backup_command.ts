@@ -38,16 +38,11 @@ async function backUpOnce(invocation: Invocation, client: KvorumClient): Promise
   const staleReason = await catchUp(invocation, client);
   const content = snapshot(client, invocation.wait);
   const keep = invocation.flags.number("keep");
-  const result = await addBackup(
-    directory,
-    content,
-    keep,
-    (action) => byteProgress(invocation, action),
-  )
-    .catch((error) => {
-      if (error instanceof CommandError || error instanceof KvorumError) throw error;
-      throw new CommandError(`Cannot back up to ${directory}: ${reasonOf(error)}`);
-    });
+  const progressOf = (action: string) => byteProgress(invocation, action);
+  const result = await addBackup(directory, content, keep, progressOf).catch((error) => {
+    if (error instanceof CommandError || error instanceof KvorumError) throw error;
+    throw new CommandError(`Cannot back up to ${directory}: ${reasonOf(error)}`);
+  });
   if (staleReason !== null) {
     invocation.terminal.printError(
       `kvorum: This backup may lack recent writes, because no quorum confirmed it: ${staleReason}`,

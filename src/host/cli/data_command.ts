@@ -84,14 +84,8 @@ async function* snapshotOf(member: StoredMember): AsyncGenerator<Uint8Array> {
   const { stored: { manifest }, identity: { clusterId }, machine, entries } = member;
   const { index = 0, term = 0 } = entries.at(-1) ?? manifest ?? {};
   const hash = createHash("sha256");
-  for (
-    const part of encodeSnapshotFile({
-      clusterId,
-      index,
-      term,
-      ...machine.snapshot({ isBackup: true }),
-    })
-  ) {
+  const state = machine.snapshot({ isBackup: true });
+  for (const part of encodeSnapshotFile({ clusterId, index, term, ...state })) {
     hash.update(part);
     yield part;
   }

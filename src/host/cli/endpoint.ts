@@ -63,14 +63,8 @@ export function fetchOf(tls: TlsClientOptions | null): Pick<FetchTransportOption
       if (!request.url.startsWith("https:")) return await fetch(request);
       const [https, body] = await Promise.all([import("node:https"), request.text()]);
       const { url, method, signal } = request;
-      const options = {
-        ca,
-        cert,
-        key,
-        method,
-        signal,
-        headers: Object.fromEntries(request.headers),
-      };
+      const headers = Object.fromEntries(request.headers);
+      const options = { ca, cert, key, method, signal, headers };
       const incoming = await new Promise<IncomingMessage>((resolve, reject) =>
         https.request(url, options, resolve).on("error", reject).end(body)
       );

@@ -24,10 +24,10 @@ const TTL_FLAG = numberFlag(
 );
 
 async function lock(invocation: Invocation, client: KvorumClient): Promise<number> {
-  const { args: [name, ...words], terminal, rest } = invocation;
+  const { args: [name, ...words], flags, terminal, rest } = invocation;
   const { signal } = terminal;
   const program = rest.length > 0 ? rest : words;
-  const session = await openSession(invocation, client);
+  const session = await Session.open(client, { ttlSeconds: flags.number("ttl") });
   try {
     invocation.progress(`Waiting for ${name} …`);
     const held = await Lock.acquire(session, name, { signal });
@@ -51,8 +51,14 @@ async function elect(invocation: Invocation, client: KvorumClient): Promise<numb
   if (flags.boolean("listen") !== (value === undefined)) {
     throw new CommandError("Give either a VALUE to campaign with or --listen to observe");
   }
-  if (value === undefined) return await observe(invocation, client, name);
-  const session = await openSession(invocation, client);
+  if (value === undefined) {
+    return await invocation.untilInterrupted(async () => {
+      for await (const leader of observeLeader(client, name, { signal })) {
+        if (leader !== null) showLeader(invocation, leader);
+      }
+    });
+  }
+  const session = await Session.open(client, { ttlSeconds: flags.number("ttl") });
   try {
     invocation.progress(`Waiting to lead ${name} …`);
     const leadership = await Leadership.campaign(session, name, value, { signal });
@@ -69,27 +75,9 @@ async function elect(invocation: Invocation, client: KvorumClient): Promise<numb
   }
 }
 
-async function observe(
-  invocation: Invocation,
-  client: KvorumClient,
-  name: string,
-): Promise<number> {
-  const { signal } = invocation.terminal;
-  return await invocation.untilInterrupted(async () => {
-    for await (const leader of observeLeader(client, name, { signal })) {
-      if (leader !== null) showLeader(invocation, leader);
-    }
-  });
-}
-
 function showLeader(invocation: Invocation, leader: KeyValue): void {
   if (invocation.isJson) invocation.printJson(keyValueToJson(leader));
   else invocation.write(keyLines(leader));
-}
-
-async function openSession(invocation: Invocation, client: KvorumClient): Promise<Session> {
-  const ttlSeconds = invocation.flags.number("ttl");
-  return await Session.open(client, { ttlSeconds });
 }
 
 /** Revokes the session's lease, and so its key. A failure must not replace the exit code. */

@@ -39,7 +39,7 @@ async function add(invocation: Invocation): Promise<number> {
   const before = await memberList(client, wait);
   const { id, peerUrls } = await memberAdd(client, peerUrlsOf(invocation), { ...wait, learner });
   if (invocation.isJson) {
-    invocation.printJson({ id: formatId(id), peerUrls: [...peerUrls], isLearner: learner });
+    invocation.printJson({ id: formatId(id), peerUrls, isLearner: learner });
     return 0;
   }
   const members = [...before, { id, name: "", peerUrls }];
@@ -100,13 +100,7 @@ function show(invocation: Invocation, members: readonly Member[]): void {
 }
 
 function memberToJson({ id, name, peerUrls, clientUrls, isLearner }: Member): Json {
-  return {
-    id: formatId(id),
-    name,
-    peerUrls: [...peerUrls],
-    clientUrls: [...clientUrls],
-    isLearner,
-  };
+  return { id: formatId(id), name, peerUrls, clientUrls, isLearner };
 }
 
 /** `kvorum member`. */

@@ -11,24 +11,24 @@ const ACCESS: readonly string[] = ["read", "write", "readwrite"] satisfies Acces
 
 async function add(invocation: Invocation): Promise<number> {
   const { args: [role], wait } = invocation;
-  await rolesOf(invocation).add(role, wait);
+  await new Roles(invocation.client()).add(role, wait);
   return invocation.done(`Role ${role} created`, { created: role });
 }
 
 async function remove(invocation: Invocation): Promise<number> {
   const { args: [role], wait } = invocation;
-  await rolesOf(invocation).remove(role, wait);
+  await new Roles(invocation.client()).remove(role, wait);
   return invocation.done(`Role ${role} deleted`, { deleted: role });
 }
 
 async function get(invocation: Invocation): Promise<number> {
   const { args: [role], wait } = invocation;
-  const permissions = await rolesOf(invocation).permissions(role, wait);
+  const permissions = await new Roles(invocation.client()).permissions(role, wait);
   return invocation.done(roleToText(role, permissions), roleToJson(role, permissions));
 }
 
 async function list(invocation: Invocation): Promise<number> {
-  return invocation.doneList("roles", await rolesOf(invocation).list(invocation.wait));
+  return invocation.doneList("roles", await new Roles(invocation.client()).list(invocation.wait));
 }
 
 async function grant(invocation: Invocation): Promise<number> {
@@ -37,21 +37,17 @@ async function grant(invocation: Invocation): Promise<number> {
   if (!ACCESS.includes(access)) {
     throw new CommandError(`Invalid permission "${type}": use ${ACCESS.join(", ")}`);
   }
-  await rolesOf(invocation).grant(role, access as Access, rangeOf(keys, flags), wait);
+  await new Roles(invocation.client()).grant(role, access as Access, rangeOf(keys, flags), wait);
   return invocation.done(`Role ${role} updated`, { updated: role });
 }
 
 async function revoke(invocation: Invocation): Promise<number> {
   const { args: [role, ...keys], flags, wait } = invocation;
   const range = rangeOf(keys, flags);
-  await rolesOf(invocation).revoke(role, range, wait);
+  await new Roles(invocation.client()).revoke(role, range, wait);
   const { rangeEnd } = toInterval(range);
   const what = rangeEnd.length === 0 ? `key ${keys[0]}` : `range ${interval(keys[0], rangeEnd)}`;
   return invocation.done(`Permission of ${what} is revoked from role ${role}`, { updated: role });
-}
-
-function rolesOf(invocation: Invocation): Roles {
-  return new Roles(invocation.client());
 }
 
 /** A role as etcdctl shows it. */

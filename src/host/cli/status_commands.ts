@@ -85,7 +85,7 @@ function reportToJson({ url: endpoint, status, error: problem }: Report): Json {
     clusterId: formatId(clusterId),
     memberId: formatId(memberId),
     leader: formatId(leader),
-    errors: [...errors],
+    errors,
     problems: problems.map(problemToJson),
   };
 }
@@ -130,25 +130,15 @@ async function move(invocation: Invocation): Promise<number> {
   });
 }
 
-async function listAlarms(invocation: Invocation): Promise<number> {
-  return showAlarms(invocation, await alarms(invocation.client(), invocation.wait));
-}
-
-async function disarmAlarms(invocation: Invocation): Promise<number> {
-  return showAlarms(invocation, await disarm(invocation.client(), undefined, invocation.wait));
-}
-
-function showAlarms(
-  invocation: Invocation,
-  found: Awaited<ReturnType<typeof alarms>>,
-): number {
+/** Lists or clears the alarms, and prints them. */
+async function showAlarms(invocation: Invocation, action: "list" | "disarm"): Promise<number> {
+  const [client, wait] = [invocation.client(), invocation.wait];
+  const found = await (action === "list" ? alarms(client, wait) : disarm(client, undefined, wait));
   const rows = found.map(({ memberId, type }) => ({ memberId: formatId(memberId), type }));
   if (invocation.isJson) invocation.printJson({ alarms: rows });
   else if (rows.length === 0) invocation.print("No alarms");
   else {
-    const cells = rows.map((
-      { memberId, type },
-    ): Cell[] => [memberId, { text: type, style: "red" }]);
+    const cells = rows.map((row): Cell[] => [row.memberId, { text: row.type, style: "red" }]);
     invocation.printTable(["MEMBER", "ALARM"], cells);
   }
   return 0;
@@ -218,7 +208,7 @@ export const STATUS_COMMANDS: readonly Command[] = [
     usage: "",
     help: "List active alarms",
     examples: [["Check for NOSPACE and CORRUPT", "kvorum alarm list"]],
-    run: listAlarms,
+    run: (invocation) => showAlarms(invocation, "list"),
   },
   {
     name: "alarm disarm",
@@ -226,7 +216,7 @@ export const STATUS_COMMANDS: readonly Command[] = [
     help: "Clear all alarms",
     description: "Fix the cause first, or the alarm is raised again.",
     examples: [["Accept writes again after freeing space", "kvorum alarm disarm"]],
-    run: disarmAlarms,
+    run: (invocation) => showAlarms(invocation, "disarm"),
   },
   {
     name: "defrag",

@@ -1,9 +1,9 @@
-import type { DeleteResult, Operation, PutResult, RangeResult } from "../../client/mod.ts";
+import type { DeleteResult, PutResult, RangeResult } from "../../client/mod.ts";
 import { booleanFlag } from "../flags/flags.ts";
 import type { Command, Invocation } from "./command.ts";
 import { type Json, keyLines, keyValueToJson } from "./output.ts";
 import { rangeToJson } from "./kv_commands.ts";
-import { paragraphs, parseComparison, parseOperation, type TxnOperation } from "./txn_text.ts";
+import { paragraphs, parseComparison, parseOperation } from "./txn_text.ts";
 
 const PARTS = [
   "compares:",
@@ -33,12 +33,12 @@ async function txn(invocation: Invocation): Promise<number> {
   const otherwise = failure.map(parseOperation);
   const outcome = await invocation.client().txn()
     .when(...conditions.map(parseComparison))
-    .do(...then.map(({ operation }): Operation<unknown> => operation))
-    .otherwise(...otherwise.map(({ operation }): Operation<unknown> => operation))
+    .do(...then.map(({ operation }) => operation))
+    .otherwise(...otherwise.map(({ operation }) => operation))
     .commit(wait);
   const { succeeded, revision, results } = outcome;
   const branch = succeeded ? then : otherwise;
-  const responses = branch.map(({ kind }: TxnOperation, i) =>
+  const responses = branch.map(({ kind }, i) =>
     // An operation's kind determines the type of its result.
     ({ kind, result: results[i] }) as OperationResult
   );

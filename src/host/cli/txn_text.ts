@@ -5,16 +5,7 @@
 import { Buffer, isUtf8 } from "node:buffer";
 import { concatBytes } from "../../base/bytes.ts";
 import { decodeUtf8 } from "../../base/utf8.ts";
-import {
-  compare,
-  type Comparison,
-  type DeleteResult,
-  op,
-  type Operation,
-  type PutResult,
-  type RangeResult,
-  type Relation,
-} from "../../client/mod.ts";
+import { compare, type Comparison, op, type Operation, type Relation } from "../../client/mod.ts";
 import { CommandError } from "../../base/command_error.ts";
 import type { FlagSpec, FlagValues } from "../flags/flags.ts";
 import { parseId, parseNumber, splitCommandLine } from "./command_line.ts";
@@ -95,10 +86,10 @@ function splitWords(line: string): string[] {
 }
 
 /** One operation of a transaction, tagged with its kind. */
-export type TxnOperation =
-  | { readonly kind: "get"; readonly operation: Operation<RangeResult> }
-  | { readonly kind: "put"; readonly operation: Operation<PutResult> }
-  | { readonly kind: "del"; readonly operation: Operation<DeleteResult> };
+export interface TxnOperation {
+  readonly kind: "get" | "put" | "del";
+  readonly operation: Operation<unknown>;
+}
 
 const COMPARISON = /^(\w+)\(("(?:[^"\\]|\\.)*")\)\s*(=|==|!=|<|>)\s*("(?:[^"\\]|\\.)*")$/;
 

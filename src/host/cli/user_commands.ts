@@ -18,13 +18,13 @@ async function add(invocation: Invocation): Promise<number> {
   const { user, password } = isWithout || given !== ""
     ? { user: text, password: isWithout ? null : given }
     : await parseUserPassword(text, () => newPassword(invocation, text));
-  await usersOf(invocation).add(user, password, wait);
+  await new Users(invocation.client()).add(user, password, wait);
   return invocation.done(`User ${user} created`, { created: user });
 }
 
 async function remove(invocation: Invocation): Promise<number> {
   const { args: [user], wait } = invocation;
-  await usersOf(invocation).remove(user, wait);
+  await new Users(invocation.client()).remove(user, wait);
   return invocation.done(`User ${user} deleted`, { deleted: user });
 }
 
@@ -44,29 +44,26 @@ async function get(invocation: Invocation): Promise<number> {
 }
 
 async function list(invocation: Invocation): Promise<number> {
-  return invocation.doneList("users", await usersOf(invocation).list(invocation.wait));
+  return invocation.doneList("users", await new Users(invocation.client()).list(invocation.wait));
 }
 
 async function changePassword(invocation: Invocation): Promise<number> {
   const { args: [user], wait } = invocation;
-  await usersOf(invocation).setPassword(user, await newPassword(invocation, user), wait);
+  const users = new Users(invocation.client());
+  await users.setPassword(user, await newPassword(invocation, user), wait);
   return invocation.done("Password updated", { updated: user });
 }
 
 async function grantRole(invocation: Invocation): Promise<number> {
   const { args: [user, role], wait } = invocation;
-  await usersOf(invocation).grant(user, role, wait);
+  await new Users(invocation.client()).grant(user, role, wait);
   return invocation.done(`Role ${role} is granted to user ${user}`, { user, granted: role });
 }
 
 async function revokeRole(invocation: Invocation): Promise<number> {
   const { args: [user, role], wait } = invocation;
-  await usersOf(invocation).revoke(user, role, wait);
+  await new Users(invocation.client()).revoke(user, role, wait);
   return invocation.done(`Role ${role} is revoked from user ${user}`, { user, revoked: role });
-}
-
-function usersOf(invocation: Invocation): Users {
-  return new Users(invocation.client());
 }
 
 /** Reads a new password from a prompt or from standard input. */

@@ -19,7 +19,9 @@ export async function checkClusterLayout(directory: string, flags: string): Prom
   const path = `${directory}/${FLAGS_FILE}`;
   try {
     await makeDirectories(directory);
-    if (!await hasMemberData(directory)) return await writeAtomically(path, flags);
+    const entries = await readdir(directory, { withFileTypes: true });
+    const hasMemberData = entries.some((entry) => entry.isDirectory());
+    if (!hasMemberData) return await writeAtomically(path, flags);
     // Data of an earlier release has no such file.
     if (!existsSync(path)) return;
     const recorded = await readFile(path, "utf8");
@@ -34,9 +36,4 @@ export async function checkClusterLayout(directory: string, flags: string): Prom
     if (error instanceof CommandError) throw error;
     throw new CommandError(`Cannot use the data directory ${directory}: ${reasonOf(error)}`);
   }
-}
-
-async function hasMemberData(directory: string): Promise<boolean> {
-  const entries = await readdir(directory, { withFileTypes: true });
-  return entries.some((entry) => entry.isDirectory());
 }

@@ -38,6 +38,7 @@ import { noteTlsFiles } from "../../net/tls/tls_files.ts";
 import { rejectInsecureStart, SecureMember } from "./secure/secure_member.ts";
 import { DATA_GONE, openStorage, storageKindOf, watchData } from "./data/data_directory.ts";
 import { watchLeader } from "./peers/missing_members.ts";
+import { meteredLogStore } from "./monitoring/disk_meter.ts";
 import { HealthMonitor } from "./monitoring/health_monitor.ts";
 import { NOTIFY_SOCKET } from "../runtime/service_manager.ts";
 import { PEER_PATHS, peerSecretOf, requirePeerSecret } from "./peers/peer_gate.ts";
@@ -277,8 +278,9 @@ async function openMember(
   let self = options.memberId;
   const onNote = (note: string) =>
     logger.log("warn", "server/storage", "restricted the data directory's permissions", { note });
+  const storage = await openStorage(options.storage, options.dataDir, onNote);
   const member = await Member.open({
-    storage: metrics.metered(await openStorage(options.storage, options.dataDir, onNote)),
+    storage: meteredLogStore(storage, metrics.disk),
     connect: (identity, roster) => {
       self = identity.memberId;
       const fields = {

@@ -103,7 +103,8 @@ class LocalCluster {
     const onAbort = () => this.#stop(0);
     this.#signal.addEventListener("abort", onAbort, { once: true });
     if (this.#signal.aborted) onAbort();
-    print(`Starting ${count(this.#plans.length)} …`);
+    const count = this.#plans.length;
+    print(`Starting ${count === 1 ? "one member" : `${count} members`} …`);
     for (const plan of this.#plans) this.#launch(plan);
     if (!this.#end.signal.aborted) await once(this.#end.signal, "abort");
     await Promise.all([...this.#running.values()].map((process) => process.ended));
@@ -266,10 +267,6 @@ async function replaceMember(
   const old = members.find(({ peerUrls }) => peerUrls.includes(peerUrl));
   if (old !== undefined) await memberRemove(client, old.id, wait);
   await memberAdd(client, [peerUrl], wait);
-}
-
-function count(members: number): string {
-  return members === 1 ? "one member" : `${members} members`;
 }
 
 function print(line: string): void {

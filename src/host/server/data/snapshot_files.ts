@@ -138,8 +138,10 @@ export async function readSnapshotFile(
     const isFile = !isStandardInput && (await stat(path)).isFile();
     const inPlace = isFile ? await readEtcdSnapshot(path, onProgress) : null;
     if (inPlace !== null) return { ...inPlace, clusterId: 0n };
-    const whole = isStandardInput ? readStandardInput(signal) : readWhole(path, onProgress);
-    bytes = await decompress(await whole);
+    const whole = isStandardInput
+      ? concatBytes(await Array.fromAsync(standardInput(signal)))
+      : await readWhole(path, onProgress);
+    bytes = await decompress(whole);
     const inMemory = importEtcdBytes(bytes, onProgress);
     if (inMemory !== null) return { ...inMemory, clusterId: 0n };
   } catch (error) {
@@ -167,10 +169,6 @@ export async function readSnapshotFile(
 /** The error for a snapshot file that cannot be read. */
 export function unreadable(path: string, error: unknown): CommandError {
   return new CommandError(`Cannot read the snapshot ${path}: ${reasonOf(error)}`);
-}
-
-async function readStandardInput(signal?: AbortSignal): Promise<Uint8Array> {
-  return concatBytes(await Array.fromAsync(standardInput(signal)));
 }
 
 /** Reads a file into one buffer, which the store then adopts. */

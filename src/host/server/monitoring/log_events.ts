@@ -117,12 +117,7 @@ export function failureLog(
 ): (error: Error | null) => void {
   return (error) => {
     if (error === null) {
-      return logger.log(
-        "info",
-        "server/port",
-        `accepting connections on ${kind} endpoint again`,
-        {},
-      );
+      return logger.log("info", "server/port", `accepting connections on ${kind} endpoint again`);
     }
     const fields = { error: error.message };
     logger.log("error", "server/port", `cannot accept connections on ${kind} endpoint`, fields);
@@ -159,7 +154,7 @@ export function tlsLog(
       logger.log("warn", "server/tls", `rejected connection on ${kind} endpoint`, fields);
     },
     onReload: (error) => {
-      if (error === null) return logger.log("info", "server/tls", "reloaded TLS certificates", {});
+      if (error === null) return logger.log("info", "server/tls", "reloaded TLS certificates");
       const fields = { error: error.message };
       logger.log(
         "warn",

@@ -14,12 +14,11 @@ import {
 import { memberMetrics } from "../../../api/metrics/member_metrics.ts";
 import type { Backend } from "../../../backend/backend.ts";
 import { formatId, type MemberId } from "../../../base/ids.ts";
-import type { LogStore } from "../../../storage/log_store.ts";
 import { VERSION } from "../../../version.ts";
 import type { ConnectionLimit } from "../../../net/sockets/connection_limit.ts";
 import { RUNTIME, RUNTIME_VERSION } from "../../runtime/runtime.ts";
 import { isSandboxDenial } from "../../runtime/sandbox.ts";
-import { DiskMeter, meteredLogStore } from "./disk_meter.ts";
+import { DiskMeter } from "./disk_meter.ts";
 
 /** `deno` and `v8` are empty where they do not apply. */
 const BUILD_LABELS = {
@@ -77,11 +76,6 @@ export class ServerMetrics {
       ),
       ...processMetrics(),
     );
-  }
-
-  /** Wraps a log store so that its writes are timed. */
-  metered(store: LogStore): LogStore {
-    return meteredLogStore(store, this.disk);
   }
 
   /** Counts the bytes sent to and received from a peer. */
