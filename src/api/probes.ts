@@ -14,7 +14,7 @@ import { queryOf } from "./request_url.ts";
 import { ETCD_CLUSTER_VERSION, ETCD_SERVER_VERSION } from "./etcd_version.ts";
 import { type Backend, NO_LEASES } from "../backend/backend.ts";
 import { alarmName, AlarmType } from "../proto/maintenance.ts";
-import { Counter, counterOf, gauges, type Labels, type Metrics } from "./metrics/metric.ts";
+import { type Cell, Counter, gauges, type Labels, type Metrics } from "./metrics/metric.ts";
 import { methodNotAllowed } from "./gateway/responses.ts";
 
 /** What the probes check of a backend. */
@@ -54,26 +54,18 @@ export class Probes {
   readonly #clock: Clock;
   readonly #metrics: Metrics;
   readonly #checks: HealthChecks;
-  #successes = 0;
-  #failures = 0;
+  readonly #successes: Cell;
+  readonly #failures: Cell;
 
   constructor(health: Health, clock: Clock, metrics: Metrics) {
     this.#backend = health;
     this.#clock = clock;
     this.#metrics = metrics;
     this.#checks = new HealthChecks(health, clock, metrics);
-    metrics.add(
-      counterOf(
-        "etcd_server_health_success",
-        "Successful /health checks.",
-        () => this.#successes,
-      ),
-      counterOf(
-        "etcd_server_health_failures",
-        "Failed /health checks.",
-        () => this.#failures,
-      ),
-    );
+    this.#successes = metrics.counter("etcd_server_health_success", "Successful /health checks.")
+      .cell();
+    this.#failures = metrics.counter("etcd_server_health_failures", "Failed /health checks.")
+      .cell();
   }
 
   /** Serves a request, or returns null if the path is not one of these. */
@@ -93,8 +85,8 @@ export class Probes {
 
   async #health(request: Request): Promise<Response> {
     const reason = await unhealthyReason(queryOf(request.url), this.#backend, this.#clock);
-    if (reason === "") this.#successes++;
-    else this.#failures++;
+    if (reason === "") this.#successes.value++;
+    else this.#failures.value++;
     const body = JSON.stringify({ health: String(reason === ""), reason });
     return reason === ""
       ? new Response(body, { headers: TEXT })

@@ -40,26 +40,12 @@ export type MemberAddResponse = MessageOf<typeof MemberAddResponse>;
 export const MemberRemoveRequest = /* @__PURE__ */ defineMessage(() => ({ id: uint64Id(1, "ID") }));
 export type MemberRemoveRequest = MessageOf<typeof MemberRemoveRequest>;
 
-/** The response to {@linkcode MemberRemoveRequest}. */
-export const MemberRemoveResponse = /* @__PURE__ */ defineMessage(() => ({
-  header: HEADER,
-  members: repeated(message(2, () => Member)),
-}));
-export type MemberRemoveResponse = MessageOf<typeof MemberRemoveResponse>;
-
 /** Changes a member's peer URLs. */
 export const MemberUpdateRequest = /* @__PURE__ */ defineMessage(() => ({
   id: uint64Id(1, "ID"),
   peerUrls: repeated(string(2, "peerURLs")),
 }));
 export type MemberUpdateRequest = MessageOf<typeof MemberUpdateRequest>;
-
-/** The response to {@linkcode MemberUpdateRequest}. */
-export const MemberUpdateResponse = /* @__PURE__ */ defineMessage(() => ({
-  header: HEADER,
-  members: repeated(message(2, () => Member)),
-}));
-export type MemberUpdateResponse = MessageOf<typeof MemberUpdateResponse>;
 
 /** Lists the members. */
 export const MemberListRequest = /* @__PURE__ */ defineMessage(() => ({
@@ -68,7 +54,7 @@ export const MemberListRequest = /* @__PURE__ */ defineMessage(() => ({
 }));
 export type MemberListRequest = MessageOf<typeof MemberListRequest>;
 
-/** The response to {@linkcode MemberListRequest}. */
+/** All members: the response to a list, a removal, an update and a promotion. */
 export const MemberListResponse = /* @__PURE__ */ defineMessage(() => ({
   header: HEADER,
   members: repeated(message(2, () => Member)),
@@ -81,13 +67,6 @@ export const MemberPromoteRequest = /* @__PURE__ */ defineMessage(() => ({
 }));
 export type MemberPromoteRequest = MessageOf<typeof MemberPromoteRequest>;
 
-/** The response to {@linkcode MemberPromoteRequest}. */
-export const MemberPromoteResponse = /* @__PURE__ */ defineMessage(() => ({
-  header: HEADER,
-  members: repeated(message(2, () => Member)),
-}));
-export type MemberPromoteResponse = MessageOf<typeof MemberPromoteResponse>;
-
 /** etcd's Cluster service. */
 export const CLUSTER = /* @__PURE__ */ service(
   "etcdserverpb.Cluster",
@@ -95,8 +74,8 @@ export const CLUSTER = /* @__PURE__ */ service(
   () => ({
     MemberList: unary(30, "list", "always", MemberListRequest, MemberListResponse),
     MemberAdd: unary(31, "add", "never", MemberAddRequest, MemberAddResponse),
-    MemberRemove: unary(32, "remove", "never", MemberRemoveRequest, MemberRemoveResponse),
-    MemberUpdate: unary(33, "update", "always", MemberUpdateRequest, MemberUpdateResponse),
-    MemberPromote: unary(34, "promote", "never", MemberPromoteRequest, MemberPromoteResponse),
+    MemberRemove: unary(32, "remove", "never", MemberRemoveRequest, MemberListResponse),
+    MemberUpdate: unary(33, "update", "always", MemberUpdateRequest, MemberListResponse),
+    MemberPromote: unary(34, "promote", "never", MemberPromoteRequest, MemberListResponse),
   }),
 );

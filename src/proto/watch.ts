@@ -49,24 +49,19 @@ export type WatchCreateRequest = MessageOf<typeof WatchCreateRequest>;
 export const WatchCancelRequest = /* @__PURE__ */ defineMessage(() => ({ watchId: int64(1) }));
 export type WatchCancelRequest = MessageOf<typeof WatchCancelRequest>;
 
-/** Requests the revision that the stream's watches have reached. */
-export type WatchProgressRequest = Record<never, never>;
-export const WatchProgressRequest: MessageSchema<WatchProgressRequest> = new MessageSchema<
-  WatchProgressRequest
->({});
-
 /** A client's message on a watch stream: at most one property is present. */
 export interface WatchRequest {
   createRequest?: WatchCreateRequest;
   cancelRequest?: WatchCancelRequest;
-  progressRequest?: WatchProgressRequest;
+  /** Requests the revision that the stream's watches have reached. */
+  progressRequest?: Empty;
 }
 
 const REQUEST_UNION = "etcdserverpb.WatchRequest.request_union";
 export const WatchRequest: MessageSchema<WatchRequest> = new MessageSchema<WatchRequest>({
   createRequest: oneof(REQUEST_UNION, message(1, () => WatchCreateRequest)),
   cancelRequest: oneof(REQUEST_UNION, message(2, () => WatchCancelRequest)),
-  progressRequest: oneof(REQUEST_UNION, message(3, () => WatchProgressRequest)),
+  progressRequest: oneof(REQUEST_UNION, message(3, () => Empty)),
 });
 
 /** A server's message on a watch stream. */

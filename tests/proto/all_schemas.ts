@@ -36,9 +36,10 @@ export const ALL_SCHEMAS: readonly MessageSchema<object>[] = MODULES.flatMap((mo
 
 /**
  * The schema with the given full name. Empty requests share one schema, as do header-only
- * responses.
+ * responses, and responses that only list the members.
  */
 export function schemaNamed(name: string): MessageSchema<object> {
+  if (/\.Member(Remove|Update|Promote)Response$/.test(name)) return cluster.MemberListResponse;
   const schema = ALL_SCHEMAS.find((candidate) => fullNameOf(candidate) === name);
   return schema ?? (name.endsWith("Request") ? rpc.Empty : rpc.Done);
 }

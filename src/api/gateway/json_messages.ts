@@ -45,7 +45,9 @@ export class JsonMessages {
       const part = await this.#source.read();
       if (part === null) {
         this.#chunk = new Uint8Array(0);
-        return this.#scanner.end() ? this.#take(0) : this.#end();
+        if (this.#scanner.end()) return this.#take(0);
+        this.#source.release();
+        return null;
       }
       this.#chunk = part;
     }
@@ -54,11 +56,6 @@ export class JsonMessages {
   /** Stops reading and discards the rest of the body. */
   cancel(): Promise<void> {
     return this.#source.cancel();
-  }
-
-  #end(): null {
-    this.#source.release();
-    return null;
   }
 
   #keep(): void {

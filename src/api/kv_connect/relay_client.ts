@@ -48,7 +48,9 @@ export async function forwardKvConnect(
       { ...relayed, body },
       AbortSignal.any([gone.signal, request.signal]),
     );
-    const { status, contentType } = await headOf(parts);
+    const head = await parts.next();
+    if (head.done) throw rpcError("canceled");
+    const { status, contentType } = head.value;
     const stream = new ReadableStream<Uint8Array>({
       async pull(controller) {
         const { done, value } = await parts.next();
@@ -75,10 +77,4 @@ export async function forwardKvConnect(
     if (code === GrpcCode.INTERNAL) throw thrown;
     return errorResponse(httpStatus(code), message);
   }
-}
-
-async function headOf(parts: AsyncIterator<DatabaseRelayResponse>): Promise<DatabaseRelayResponse> {
-  const { done, value } = await parts.next();
-  if (done) throw rpcError("canceled");
-  return value;
 }

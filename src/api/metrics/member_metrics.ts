@@ -3,7 +3,7 @@ import { LEVEL } from "../../base/level.ts";
 import { VERSION } from "../../version.ts";
 import { ETCD_CLUSTER_VERSION, ETCD_SERVER_VERSION } from "../etcd_version.ts";
 import type { Backend } from "../../backend/backend.ts";
-import { counterOf, gauge, gauges, Histogram, type Metric } from "./metric.ts";
+import { counterOf, doublings, gauge, gauges, Histogram, type Metric } from "./metric.ts";
 import { alarmName, AlarmType } from "../../proto/maintenance.ts";
 import type { OperationCounts } from "../../core/mvcc/store_view.ts";
 
@@ -16,6 +16,7 @@ export function memberMetrics(backend: Backend): readonly Metric[] {
     ...serverMetrics(backend),
     ...proposalMetrics(backend),
     ...storeMetrics(backend),
+    ...watchMetrics(backend),
     ...leaseMetrics(backend),
   ];
 }
@@ -167,26 +168,21 @@ function storeMetrics({ machine }: Backend): readonly Metric[] {
       () => machine.store.counts.putBytes,
     ),
     ...operationMetrics(() => machine.store.counts),
-    ...watchMetrics({ machine }),
   ];
 }
 
 function operationMetrics(counts: () => OperationCounts): readonly Metric[] {
-  const of = (name: string, help: string, read: (counts: OperationCounts) => number) =>
-    both(name, (full) => counterOf(full, help, () => read(counts())));
+  const of = (name: string, help: string, key: keyof OperationCounts) =>
+    both(name, (full) => counterOf(full, help, () => counts()[key]));
   return [
-    ...of("mvcc_range_total", "Range reads served by this member.", ({ ranges }) => ranges),
-    ...of("mvcc_put_total", "Puts applied by this member.", ({ puts }) => puts),
-    ...of("mvcc_delete_total", "Deletes applied by this member.", ({ deletes }) => deletes),
-    ...of(
-      "mvcc_txn_total",
-      "Transactions applied by this member.",
-      ({ txns }) => txns,
-    ),
+    ...of("mvcc_range_total", "Range reads served by this member.", "ranges"),
+    ...of("mvcc_put_total", "Puts applied by this member.", "puts"),
+    ...of("mvcc_delete_total", "Deletes applied by this member.", "deletes"),
+    ...of("mvcc_txn_total", "Transactions applied by this member.", "txns"),
   ];
 }
 
-function watchMetrics({ machine }: Pick<Backend, "machine">): readonly Metric[] {
+function watchMetrics({ machine }: Backend): readonly Metric[] {
   return [
     gauge(
       "etcd_debugging_mvcc_watch_stream_total",
@@ -250,7 +246,7 @@ function both(name: string, make: (name: string) => Metric): readonly Metric[] {
 }
 
 /** From 0.1 ms to 6.5 s, in doublings: in-memory storage is faster than any disk. */
-const BOUNDS_SECONDS: readonly number[] = Array.from({ length: 17 }, (_, i) => 0.0001 * 2 ** i);
+const BOUNDS_SECONDS: readonly number[] = doublings(0.0001, 17);
 
 /** The histogram of write latency on this member. */
 export function writeDurations(): Histogram {

@@ -11,16 +11,14 @@ import type {
   MemberListRequest,
   MemberListResponse,
   MemberPromoteRequest,
-  MemberPromoteResponse,
   MemberRemoveRequest,
-  MemberRemoveResponse,
   MemberUpdateRequest,
-  MemberUpdateResponse,
 } from "../../proto/cluster.ts";
 import { type CallContext, proposeOptions, requireServing } from "../call_context.ts";
 import { type Backend, NO_LEASES } from "../../backend/backend.ts";
 import { responseHeader } from "./header.ts";
 import { compareBytes, concatBytes } from "../../base/bytes.ts";
+import { encodeUtf8 } from "../../base/utf8.ts";
 import { rpcError } from "../errors.ts";
 
 /** Options for membership changes. */
@@ -75,7 +73,7 @@ export class ClusterService {
   async memberRemove(
     { id }: MemberRemoveRequest,
     context: CallContext,
-  ): Promise<MemberRemoveResponse> {
+  ): Promise<MemberListResponse> {
     requireServing(this.#backend, context, { allowLearner: false });
     await this.#change({ kind: "remove", id }, context);
     return this.#members(id);
@@ -85,7 +83,7 @@ export class ClusterService {
   async memberUpdate(
     { id, peerUrls }: MemberUpdateRequest,
     context: CallContext,
-  ): Promise<MemberUpdateResponse> {
+  ): Promise<MemberListResponse> {
     requireServing(this.#backend, context, { allowLearner: false });
     await this.#change({ kind: "update", id, peerUrls: checkPeerUrls(peerUrls) }, context);
     return this.#members();
@@ -95,7 +93,7 @@ export class ClusterService {
   async memberPromote(
     { id }: MemberPromoteRequest,
     context: CallContext,
-  ): Promise<MemberPromoteResponse> {
+  ): Promise<MemberListResponse> {
     requireServing(this.#backend, context, { allowLearner: false });
     await this.#change({ kind: "promote", id }, context);
     return this.#members();
@@ -134,8 +132,6 @@ function toMessage({ id, name, peerUrls, clientUrls, isLearner }: KnownMember): 
   return { id, name, peerUrls: [...peerUrls], clientUrls: [...clientUrls], isLearner };
 }
 
-const encoder = new TextEncoder();
-
 /**
  * Validates and sorts peer URLs. Each is an HTTP origin with a port, or a Unix socket.
  * @throws {RpcError} if one is invalid, or there is none
@@ -158,8 +154,8 @@ function isPeerUrl(text: string): boolean {
  * seconds. Ref: etcd membership/member.go.
  */
 export async function newMemberId(peerUrls: readonly string[], wallMs: number): Promise<MemberId> {
-  const parts = peerUrls.map((url) => encoder.encode(url)).sort(compareBytes);
-  parts.push(encoder.encode(String(Math.floor(wallMs / 1_000))));
+  const parts = peerUrls.map(encodeUtf8).sort(compareBytes);
+  parts.push(encodeUtf8(String(Math.floor(wallMs / 1_000))));
   const digest = await crypto.subtle.digest("SHA-1", new Uint8Array(concatBytes(parts)));
   return new DataView(digest).getBigUint64(0);
 }

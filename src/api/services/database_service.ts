@@ -1,4 +1,4 @@
-import { concatBytes, prefixEnd } from "../../base/bytes.ts";
+import { keyAfter, prefixEnd } from "../../base/bytes.ts";
 import { toHex } from "../../base/hex.ts";
 import { PageSizes } from "../../base/page_sizes.ts";
 import { COUNTERS_LEVEL } from "../../base/level.ts";
@@ -302,7 +302,7 @@ export class DatabaseService {
       const page = await this.#kv.range({ ...range, limit: pages.keyCount }, context);
       const last = page.kvs.at(-1);
       if (last === undefined) return;
-      const rangeEnd = concatBytes([last.key, new Uint8Array(1)]);
+      const rangeEnd = keyAfter(last.key);
       try {
         await this.#kv.deleteRange(create(DeleteRangeRequest, { key: prefix, rangeEnd }), context);
         pages.adaptTo(page);

@@ -3,7 +3,6 @@ import { Buffer } from "node:buffer";
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { concatBytes } from "../../base/bytes.ts";
 import { toHex } from "../../base/hex.ts";
 import { encodeUtf8 } from "../../base/utf8.ts";
 import { makeDirectories, writeAtomically } from "../../storage/file/durable_files.ts";
@@ -184,7 +183,7 @@ function integer(magnitude: Uint8Array): Uint8Array {
 }
 
 function bitString(bytes: Uint8Array): Uint8Array {
-  return der(Tag.BitString, concatBytes([new Uint8Array(1), bytes]));
+  return der(Tag.BitString, new Uint8Array(1), bytes);
 }
 
 function time(date: Date): Uint8Array {

@@ -146,8 +146,9 @@ class DiskFile implements OpenFile {
     }
   }
 
+  /** Flushes the file's data. `fdatasync` skips its timestamps. */
   sync(): Promise<void> {
-    return this.#background(sync);
+    return this.#background(promisify(fs.fdatasync));
   }
 
   /**
@@ -223,11 +224,4 @@ async function readWhole(descriptor: number): Promise<Uint8Array> {
 function checkWritten(count: number): number {
   if (count === 0) throw new StorageError("Cannot write: the operating system accepted 0 bytes");
   return count;
-}
-
-/** Flushes the file's data. `fdatasync` skips its timestamps. */
-function sync(descriptor: number): Promise<void> {
-  return new Promise((resolve, reject) =>
-    fs.fdatasync(descriptor, (error) => error ? reject(error) : resolve())
-  );
 }

@@ -5,6 +5,7 @@
 import fs from "node:fs";
 import { dirname, resolve } from "node:path";
 import process from "node:process";
+import { promisify } from "node:util";
 import { codeOf } from "./file_error.ts";
 import { PRIVATE_DIRECTORY_MODE, PRIVATE_FILE_MODE } from "./private_files.ts";
 
@@ -75,9 +76,7 @@ export async function syncDirectory(path: string): Promise<void> {
 async function syncFile(path: string, flags = "r+"): Promise<void> {
   const file = await fs.promises.open(path, flags);
   try {
-    await new Promise<void>((resolve, reject) =>
-      fs.fsync(file.fd, (error) => error ? reject(error) : resolve())
-    );
+    await promisify(fs.fsync)(file.fd);
   } finally {
     await file.close();
   }
