@@ -44,9 +44,17 @@ export async function importKey(record: KeyRecord): Promise<CryptoKey> {
   return key;
 }
 
-/** The record of a key, or null. Web Crypto exports keys only asynchronously, and not all of them. */
-export function recordOf(key: CryptoKey): KeyRecord | null {
-  return records.get(key) ?? Reflect.get(key, DENO_RECORD)?.call(key) ?? null;
+/**
+ * The record of a key. Web Crypto exports keys only asynchronously, and not all of them.
+ *
+ * @throws {TypeError} if the key's data is out of reach
+ */
+export function keyRecord(key: CryptoKey): KeyRecord {
+  const record = records.get(key) ?? Reflect.get(key, DENO_RECORD)?.call(key);
+  if (record) return record;
+  throw new TypeError(
+    "Cannot store the value: only Deno can store a new CryptoKey. Store the result of exportKey()",
+  );
 }
 
 type StandardForm = [format: "raw" | "pkcs8" | "spki", bytes: Uint8Array];

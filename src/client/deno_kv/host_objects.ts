@@ -3,7 +3,7 @@
  * stores typed arrays itself. Ref: deno, libs/core/ops_builtin_v8.rs; node, lib/v8.js.
  */
 import { type ByteReader, MalformedBytesError } from "../../base/byte_reader.ts";
-import { type KeyRecord, recordOf } from "./crypto_keys.ts";
+import type { KeyRecord } from "./crypto_keys.ts";
 
 /** Follows the tag of a host object if a record of Deno comes next. Node.js writes an index there. */
 export const DENO_RECORD = 0xffff_ffff;
@@ -61,13 +61,4 @@ export function fromDenoRecord(stored: unknown, keyOf: KeySource): object {
 /** The record in which Deno stores a `DOMException`. */
 export function exceptionRecord({ message, name, stack }: DOMException): object {
   return { type: "DOMException", message, name, stack };
-}
-
-/** The record in which Deno stores a `CryptoKey`. @throws {TypeError} if its data is out of reach */
-export function keyRecord(key: CryptoKey): object {
-  const record = recordOf(key);
-  if (record !== null) return record;
-  throw new TypeError(
-    "Cannot store the value: only Deno can store a new CryptoKey. Store the result of exportKey()",
-  );
 }

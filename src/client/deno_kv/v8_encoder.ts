@@ -1,6 +1,7 @@
 import { type ByteWriter, FullWriterError } from "../../base/byte_writer.ts";
+import { keyRecord } from "./crypto_keys.ts";
 import { bytesOfDouble } from "./doubles.ts";
-import { DENO_RECORD, exceptionRecord, keyRecord } from "./host_objects.ts";
+import { DENO_RECORD, exceptionRecord } from "./host_objects.ts";
 import { withScratchWriter } from "./scratch_writer.ts";
 import {
   DEPTH_MAX,

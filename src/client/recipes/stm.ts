@@ -359,7 +359,7 @@ class StmAttempt implements TransactionalMemory {
     let kv = this.#snapshot?.kvs.get(key);
     if (kv === undefined) {
       try {
-        kv = await (this.#isSnapshot ? this.#fetchSnapshot(key) : this.#fetchLatest(key));
+        kv = await this.#fetchFromStore(key);
       } catch (error) {
         this.isOutdated ||= error instanceof CompactedError;
         throw error;
@@ -369,16 +369,11 @@ class StmAttempt implements TransactionalMemory {
     return kv;
   }
 
-  get #isSnapshot(): boolean {
-    return this.#isolation === "serializable-snapshot" || this.#isolation === "serializable";
-  }
-
-  #fetchLatest(key: string): Promise<KeyValue | null> {
-    return this.#client.get(key, { serializable: true, signal: this.#signal });
-  }
-
-  async #fetchSnapshot(key: string): Promise<KeyValue | null> {
+  async #fetchFromStore(key: string): Promise<KeyValue | null> {
     const signal = this.#signal;
+    if (this.#isolation !== "serializable-snapshot" && this.#isolation !== "serializable") {
+      return await this.#client.get(key, { serializable: true, signal });
+    }
     if (this.#revision === 0 && this.#first === null) {
       // A transaction bypasses a `leasing` cache, whose revision may already be compacted.
       this.#first = readSnapshot(this.#client, [key], signal);

@@ -10,6 +10,7 @@ import {
   encodeRevision,
   type HashResponse,
   isServer,
+  periodicCheck,
   suspectsOf,
 } from "./hash_check.ts";
 import { AlarmType } from "../../../proto/maintenance.ts";
@@ -27,15 +28,15 @@ const CALL_TIMEOUT_MS = 2_000;
  * Ref: etcd server/etcdserver/corrupt.go, CompactHashCheck.
  */
 export class CompactionCheck {
+  /** Starts a comparison if one is due. */
+  readonly tick: () => void;
   readonly #context: CheckContext;
-  #checkedMs: number;
-  #isRunning = false;
   /** The newest compaction on which all members agreed. Older ones need no check. */
   #agreedRevision = 0;
 
   constructor(context: CheckContext) {
     this.#context = context;
-    this.#checkedMs = context.nowMs();
+    this.tick = periodicCheck(context, () => this.#compare());
     context.calls.handleAnywhere(CALL, (body) => {
       const kept = context.machine.store.keptHashes.at(new ByteReader(body).varint());
       if (kept !== undefined) return Promise.resolve(encodeHashResponse(kept));
@@ -59,17 +60,6 @@ export class CompactionCheck {
       if (!(error instanceof SlicesTimeoutError)) throw error;
     }
     store.keptHashes.end(revision, hash);
-  }
-
-  /** Starts a comparison if one is due. */
-  tick(): void {
-    const { intervalMs, leads, machine } = this.#context;
-    const nowMs = this.#context.nowMs();
-    if (intervalMs === 0 || this.#isRunning || nowMs - this.#checkedMs < intervalMs) return;
-    this.#checkedMs = nowMs;
-    if (!leads() || machine.alarms.has(AlarmType.CORRUPT)) return;
-    this.#isRunning = true;
-    this.#compare().finally(() => this.#isRunning = false);
   }
 
   /**

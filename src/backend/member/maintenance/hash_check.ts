@@ -35,31 +35,35 @@ export interface CheckContext extends MemberContext {
   readonly intervalMs: number;
 }
 
+/** Returns a function that starts `compare` on the leader if it is due and not running. */
+export function periodicCheck(context: CheckContext, compare: () => Promise<void>): () => void {
+  let checkedMs = context.nowMs();
+  let isRunning = false;
+  return () => {
+    const { intervalMs, leads, machine } = context;
+    const nowMs = context.nowMs();
+    if (intervalMs === 0 || isRunning || nowMs - checkedMs < intervalMs) return;
+    checkedMs = nowMs;
+    if (!leads() || machine.alarms.has(AlarmType.CORRUPT)) return;
+    isRunning = true;
+    compare().finally(() => isRunning = false);
+  };
+}
+
 /**
  * Detects diverged members. The leader hashes its history up to a revision and requests the same
  * hash from its peers. A member that differs from the majority gets a CORRUPT alarm, which blocks
  * writes until an operator clears it. Ref: etcd server/etcdserver/corrupt.go.
  */
 export class HashCheck {
+  /** Starts a comparison if one is due. */
+  readonly tick: () => void;
   readonly #context: CheckContext;
-  #checkedMs: number;
-  #isRunning = false;
 
   constructor(context: CheckContext) {
     this.#context = context;
-    this.#checkedMs = context.nowMs();
+    this.tick = periodicCheck(context, () => this.#compare());
     context.calls.handleAnywhere(HASH_CALL, (body) => this.#handleRequest(body));
-  }
-
-  /** Starts a comparison if one is due. */
-  tick(): void {
-    const { intervalMs, leads } = this.#context;
-    const nowMs = this.#context.nowMs();
-    if (intervalMs === 0 || this.#isRunning || nowMs - this.#checkedMs < intervalMs) return;
-    this.#checkedMs = nowMs;
-    if (!leads() || this.#context.machine.alarms.has(AlarmType.CORRUPT)) return;
-    this.#isRunning = true;
-    this.#compare().finally(() => this.#isRunning = false);
   }
 
   /**

@@ -35,14 +35,6 @@ export interface MaintenanceOptions {
   readonly compactionCheckIntervalMs: number;
 }
 
-/** The default quota, with no compaction and no checks. */
-const DEFAULT_MAINTENANCE: MaintenanceOptions = {
-  quotaBytes: 0,
-  compaction: null,
-  hashCheckIntervalMs: 0,
-  compactionCheckIntervalMs: 0,
-};
-
 /**
  * The policy when none is configured and the store holds Deno KV databases. Their clients never
  * compact, so history would fill the quota.
@@ -61,8 +53,8 @@ export class Maintenance {
   readonly #compactions: CompactionCheck;
   #compaction: AutoCompaction | null = null;
 
-  constructor(context: MemberContext, given: Partial<MaintenanceOptions> = {}) {
-    const options = { ...DEFAULT_MAINTENANCE, ...given };
+  constructor(context: MemberContext, options: Partial<MaintenanceOptions> = {}) {
+    const { compaction = null, hashCheckIntervalMs = 0, compactionCheckIntervalMs = 0 } = options;
     const { machine } = context;
     this.#context = context;
     this.quota = new Quota(machine, options.quotaBytes);
@@ -70,8 +62,7 @@ export class Maintenance {
     this.quotaCompaction = options.compactsNearQuota === true
       ? new QuotaCompaction(context, this.quota)
       : null;
-    this.hashes = new HashCheck({ ...context, intervalMs: options.hashCheckIntervalMs });
-    const { compaction, compactionCheckIntervalMs } = options;
+    this.hashes = new HashCheck({ ...context, intervalMs: hashCheckIntervalMs });
     this.#compactions = new CompactionCheck({ ...context, intervalMs: compactionCheckIntervalMs });
     if (compaction !== null) this.#compactBy(compaction);
   }

@@ -199,12 +199,8 @@ export class MemberChanges {
       case "remove":
         return { kind: "remove", id };
       case "update":
-        return { kind: this.#isLearner(id) ? "addLearner" : "addVoter", id };
+        return { kind: this.#machine.members.get(id)?.isLearner ? "addLearner" : "addVoter", id };
     }
-  }
-
-  #isLearner(id: MemberId): boolean {
-    return this.#machine.members.get(id)?.isLearner === true;
   }
 }
 

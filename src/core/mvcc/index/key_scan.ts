@@ -1,11 +1,9 @@
-import { concatBytes } from "../../../base/bytes.ts";
+import { keyAfter } from "../../../base/bytes.ts";
 import type { KeyInterval } from "../key_interval.ts";
 import type { Moment } from "../pass.ts";
 import type { Segment } from "../segment.ts";
 import type { StepBudget } from "../../../base/step_budget.ts";
 import type { StoreView } from "../store_view.ts";
-
-const ZERO = new Uint8Array(1);
 
 /** Receives a key's record at the scan's moment. Returns false to stop the scan. */
 export type VisitRecord = (segment: Segment, offset: number) => boolean;
@@ -65,9 +63,7 @@ export class KeyScan {
       }
       if (count < chunk.length) return this.#end();
       if (budget.units > 0) continue;
-      // The smallest key after `k` is `k` followed by a zero byte.
-      const start = concatBytes([table.key(chunk[count - 1]), ZERO]);
-      this.#left = { start, end: this.#left.end };
+      this.#left = { start: keyAfter(table.key(chunk[count - 1])), end: this.#left.end };
       return false;
     }
   }

@@ -50,8 +50,7 @@ export class TreeBuilder {
       const above: Built<Inner>[] = [];
       for (let start = 0; start < level.length; start += FILLED) {
         const children = level.slice(start, start + FILLED);
-        const node = new Inner();
-        node.setFences(children[0].low, level[start + FILLED]?.low ?? null);
+        const node = new Inner(children[0].low, level[start + FILLED]?.low ?? null);
         for (const { node: child, low, alive } of children) {
           node.insertAt(node.count, node.count === 0 ? EMPTY_BYTES : low, child, alive);
         }

@@ -12,7 +12,6 @@ import { contentSums } from "../content_sums.ts";
 
 const SUMS_BYTES = 16;
 const AT_ID = 16;
-const AT_EPOCH = 20;
 const HEADER_BYTES = 24;
 
 /** The size of an encoded {@linkcode PageRef}. */
@@ -88,7 +87,7 @@ export function unsealPage(ref: PageRef, stored: Uint8Array | null): Uint8Array 
     if (bytes[i] !== sums.charCodeAt(i)) throw new CorruptedPageError(ref.id, "wrong checksum");
   }
   const view = new DataView(bytes.buffer, bytes.byteOffset, HEADER_BYTES);
-  const [id, epoch] = [view.getUint32(AT_ID, true), view.getUint32(AT_EPOCH, true)];
+  const { id, epoch } = readRef(view, AT_ID);
   if (id !== ref.id) throw new CorruptedPageError(ref.id, `it holds page ${id}`);
   if (epoch !== ref.epoch) {
     throw new CorruptedPageError(ref.id, `it is from epoch ${epoch}, not ${ref.epoch}`);

@@ -2,6 +2,7 @@ import { assert } from "../../../base/assert.ts";
 import type { ByteReader } from "../../../base/byte_reader.ts";
 import type { ByteWriter } from "../../../base/byte_writer.ts";
 import { EMPTY_BYTES, keyAfter } from "../../../base/bytes.ts";
+import { shortestSeparator } from "../index/key_tree_nodes.ts";
 import type { KeyInterval } from "../key_interval.ts";
 import { LongKeys } from "./long_keys.ts";
 import {
@@ -274,9 +275,7 @@ export class PagedTree {
   #separate(left: TreeNode, right: TreeNode): Uint8Array {
     if (!right.isLeaf) return right.swapFirstKey(EMPTY_BYTES);
     const [before, after] = [left.key(left.entryCount - 1), right.key(0)];
-    let shared = 0;
-    while (shared < before.length && before[shared] === after[shared]) shared++;
-    return this.#longKeys.store(after.subarray(0, shared + 1));
+    return this.#longKeys.store(shortestSeparator(before, after));
   }
 
   /** Removes an entry. Returns whether it existed. */

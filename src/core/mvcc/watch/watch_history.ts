@@ -39,10 +39,16 @@ export function readHistory(store: StoreView, watcher: Watcher): Event[] | "too 
   const { key, interval } = watcher;
   const reader = store.log.readFrom(watcher.nextRevision);
   let bytesLeft = store.parts.bounds.watchStepBytes;
+  let scannedRevision = 0;
   for (let records = 0; reader.next(); records++) {
     const { segment, offset } = reader;
+    const main = segment.main(offset);
     const isSpent = records >= SCAN_RECORDS || bytesLeft <= 0;
-    if (isSpent && batch.endsBefore(segment.main(offset))) return batch.events;
+    // A step ends only between two revisions.
+    if (isSpent && main !== scannedRevision) {
+      watcher.nextRevision = main;
+      return batch.events;
+    }
     bytesLeft -= segment.recordBytes(offset);
     const recordKey = segment.key(offset);
     const matches = interval === null
@@ -50,7 +56,7 @@ export function readHistory(store: StoreView, watcher: Watcher): Event[] | "too 
       : compareBytes(recordKey, interval.start) >= 0 &&
         (interval.end === null || compareBytes(recordKey, interval.end) < 0);
     if (matches && !batch.add(segment, offset)) return batch.result;
-    batch.passed(segment.main(offset));
+    scannedRevision = main;
   }
   watcher.nextRevision = store.revision + 1;
   return batch.events;
@@ -92,7 +98,6 @@ class HistoryBatch {
   readonly #store: StoreView;
   readonly #watcher: Watcher;
   #lastRevision = 0;
-  #passedRevision = 0;
   #revisions = 0;
   #bytes = 0;
   /** The index of the last revision's first event, and the size of that revision's keys and values. */
@@ -140,19 +145,6 @@ class HistoryBatch {
     this.events.length = this.#revisionStart;
     this.#watcher.nextRevision = main;
     return false;
-  }
-
-  passed(main: number): void {
-    this.#passedRevision = main;
-  }
-
-  /**
-   * Whether the step can end before a record of revision `main`. If so, the watcher resumes there.
-   */
-  endsBefore(main: number): boolean {
-    if (main === this.#passedRevision) return false;
-    this.#watcher.nextRevision = main;
-    return true;
   }
 }
 

@@ -65,7 +65,7 @@ export class WatchHub implements StoreListener, StreamHub {
   onLate: () => void = () => {};
   watcherCount = 0;
   keyBytes = 0;
-  #takenEvents = 0;
+  takenEventCount = 0;
 
   constructor(
     store: MvccStore,
@@ -118,15 +118,6 @@ export class WatchHub implements StoreListener, StreamHub {
     let count = 0;
     for (const stream of this.#streams) count += stream.pendingEventCount;
     return count;
-  }
-
-  /** The total number of events taken from streams. */
-  get takenEventCount(): number {
-    return this.#takenEvents;
-  }
-
-  noteTaken(events: number): void {
-    this.#takenEvents += events;
   }
 
   /**

@@ -24,8 +24,8 @@ export interface StreamHub {
   watcherCount: number;
   /** The total size of those watchers' keys. */
   keyBytes: number;
-  /** Counts events taken from a stream. */
-  noteTaken(events: number): void;
+  /** The total number of events taken from streams. */
+  takenEventCount: number;
   /** Removes a closed stream. */
   forget(stream: WatchStream): void;
 }
@@ -143,14 +143,10 @@ export class WatchStream implements WatcherOwner {
   /** Rejects a create request by queueing a response that is both "created" and "canceled". */
   refuse(cancelReason: string): typeof NO_WATCH_ID {
     this.#push({
-      watchId: NO_WATCH_ID,
-      revision: this.#hub.store.revision,
+      ...this.#plainResponse(NO_WATCH_ID),
       created: true,
       canceled: true,
-      compactRevision: 0,
       cancelReason,
-      fragment: false,
-      events: NO_EVENTS,
     });
     return NO_WATCH_ID;
   }
@@ -192,11 +188,7 @@ export class WatchStream implements WatcherOwner {
       const watcher = this.#watchers.get(id);
       if (watcher !== undefined) this.#forget(watcher);
       else this.#compactedIds.delete(id);
-      const canceled = {
-        ...response({ id, fragment: false }, this.#hub.store.revision),
-        canceled: true,
-      };
-      this.#push({ ...canceled, cancelReason });
+      this.#push({ ...this.#plainResponse(id), canceled: true, cancelReason });
     }
   }
 
@@ -218,12 +210,12 @@ export class WatchStream implements WatcherOwner {
   requestProgress(): void {
     if (this.#watchers.size === 0 || this.full || this.#hub.isLate) return;
     for (const watcher of this.#watchers.values()) if (!this.#hasProgress(watcher)) return;
-    const [first] = this.#watchers.values();
-    this.#push({
-      ...response(first, this.#hub.store.revision),
-      watchId: NO_WATCH_ID,
-      fragment: false,
-    });
+    this.#push(this.#plainResponse(NO_WATCH_ID));
+  }
+
+  /** A response at the current revision that has no events and is never fragmented. */
+  #plainResponse(id: number): WatchResponse {
+    return response({ id, fragment: false }, this.#hub.store.revision);
   }
 
   /**
@@ -254,7 +246,7 @@ export class WatchStream implements WatcherOwner {
     const taken = this.#queue.shift() ?? null;
     if (taken === null) this.#notified = false;
     else {
-      this.#hub.noteTaken(taken.events.length);
+      this.#hub.takenEventCount += taken.events.length;
       this.#queuedBytes -= this.#bytesOf(taken);
     }
     return taken;
