@@ -116,25 +116,21 @@ async function identify(
   { storage, bootstrap }: MemberOptions,
   recovered: RecoveredLog,
 ): Promise<MemberIdentity> {
+  let identity: MemberIdentity;
   if (recovered.identity !== null) {
     const known = decodeIdentity(recovered.identity);
-    if (known.storageIdentity.publicKey.length > 0) return known;
-    const identity = {
-      ...known,
-      storageIdentity: await generateStorageIdentity(known.storageIdentity.id),
-    };
-    await storage.saveIdentity(encodeIdentity(identity));
-    return identity;
+    const { id, publicKey } = known.storageIdentity;
+    if (publicKey.length > 0) return known;
+    identity = { ...known, storageIdentity: await generateStorageIdentity(id) };
+  } else {
+    assert(
+      recovered.entries.length === 0 && recovered.snapshot === null,
+      "Storage has data but no identity",
+    );
+    const initial = typeof bootstrap === "function" ? await bootstrap() : bootstrap;
+    const storageIdentity = initial.storageIdentity ?? await generateStorageIdentity();
+    identity = { ...initial, storageIdentity };
   }
-  assert(
-    recovered.entries.length === 0 && recovered.snapshot === null,
-    "Storage has data but no identity",
-  );
-  const initial = typeof bootstrap === "function" ? await bootstrap() : bootstrap;
-  const identity = {
-    ...initial,
-    storageIdentity: initial.storageIdentity ?? await generateStorageIdentity(),
-  };
   await storage.saveIdentity(encodeIdentity(identity));
   return identity;
 }

@@ -23,6 +23,8 @@ interface Pending {
   readonly options: CallOptions;
   readonly resolve: (body: Uint8Array) => void;
   readonly reject: (error: unknown) => void;
+  /** Listens to the signal of `options` until the call is settled. */
+  readonly onAbort: () => void;
   sentTo: MemberId;
   sentMs: number;
 }
@@ -95,21 +97,7 @@ export class PeerCalls {
       const { signal } = options;
       const message: CallMessage = { type: "call", id: this.#nextId++, method, body };
       const onAbort = () => this.#settle(message.id)?.reject(signal?.reason);
-      const release = () => signal?.removeEventListener("abort", onAbort);
-      const pending: Pending = {
-        message,
-        options,
-        resolve: (response) => {
-          release();
-          resolve(response);
-        },
-        reject: (error) => {
-          release();
-          reject(error);
-        },
-        sentTo: NO_MEMBER,
-        sentMs: 0,
-      };
+      const pending = { message, options, resolve, reject, onAbort, sentTo: NO_MEMBER, sentMs: 0 };
       this.#pending.set(message.id, pending);
       signal?.addEventListener("abort", onAbort);
       if (signal?.aborted === true) onAbort();
@@ -193,6 +181,7 @@ export class PeerCalls {
   #settle(id: number): Pending | undefined {
     const pending = this.#pending.get(id);
     this.#pending.delete(id);
+    pending?.options.signal?.removeEventListener("abort", pending.onAbort);
     return pending;
   }
 

@@ -83,45 +83,37 @@ export class DeadLetters {
    * its `jobId` back, unless a newer job has that ID; then both jobs run.
    * @returns false if there is no such dead letter
    */
-  async requeue(id: string, options: WaitOptions = {}): Promise<boolean> {
-    options = boundWait(this.#client, options);
-    const kv = await this.#client.get(this.#keyOf(id), waitOf(options));
-    if (kv === null) return false;
-    const { jobId, name, trace } = kv.json<JobRecord>();
-    const record: JobRecord = { attempts: 0, jobId, name, trace };
-    const writes: Operation<unknown>[] = [op.put(this.#keys.readyOf(id), JSON.stringify(record))];
-    if (jobId !== undefined) {
+  requeue(id: string, options: WaitOptions = {}): Promise<boolean> {
+    return this.#remove(id, options, ({ jobId, name, trace }) => {
+      const record: JobRecord = { attempts: 0, jobId, name, trace };
+      const ready = op.put(this.#keys.readyOf(id), JSON.stringify(record));
+      if (jobId === undefined) return [ready];
       const idKey = this.#keys.ids + jobId;
-      writes.push(nested([compare.missing(idKey)], [op.put(idKey, id)]));
-    }
-    return await this.#remove(id, record, writes, options);
+      return [ready, nested([compare.missing(idKey)], [op.put(idKey, id)])];
+    });
   }
 
   /**
    * Deletes a dead letter permanently.
    * @returns false if there is no such dead letter
    */
-  async delete(id: string, options: WaitOptions = {}): Promise<boolean> {
+  delete(id: string, options: WaitOptions = {}): Promise<boolean> {
+    return this.#remove(id, options, () => [op.delete(this.#keys.dataOf(id))]);
+  }
+
+  /** Deletes a dead letter's record, and runs `alsoOps` in the same transaction. */
+  async #remove(
+    id: string,
+    options: WaitOptions,
+    alsoOps: (record: JobRecord) => Operation<unknown>[],
+  ): Promise<boolean> {
     options = boundWait(this.#client, options);
     const kv = await this.#client.get(this.#keyOf(id), waitOf(options));
     if (kv === null) return false;
-    return await this.#remove(
-      id,
-      kv.json<JobRecord>(),
-      [op.delete(this.#keys.dataOf(id))],
-      options,
-    );
-  }
-
-  async #remove(
-    id: string,
-    record: JobRecord,
-    also: Operation<unknown>[],
-    options: WaitOptions,
-  ): Promise<boolean> {
+    const record = kv.json<JobRecord>();
     const txn = this.#client.txn()
       .when(compare.exists(this.#keyOf(id)))
-      .do(...this.#keys.deleteDeadOps(id, record), ...also);
+      .do(...this.#keys.deleteDeadOps(id, record), ...alsoOps(record));
     return (await txn.commit(options)).succeeded;
   }
 
