@@ -46,13 +46,13 @@ export async function forwardCall(
  * Forwards a server-streaming call, at the pace of its consumer.
  * @throws {RpcError}
  */
-export async function* forwardServerStream(
+export async function* forwardServerStream<Q extends object, A extends object>(
   transport: ClientTransport,
-  rpc: Rpc,
-  request: object,
-  { signal }: CallContext,
+  rpc: Rpc<Q, A>,
+  request: Q,
+  { signal }: Pick<CallContext, "signal">,
   relayed?: RelayedCall,
-): AsyncGenerator<object> {
+): AsyncGenerator<A> {
   const stream = transport.open(rpc, request, relayed);
   const cancel = () => stream.cancel();
   signal?.addEventListener("abort", cancel, { once: true });

@@ -61,17 +61,13 @@ export class InProcessTransport implements ClientTransport {
     if (served.shape === "bidiStream") {
       const stream = served.serve(context) as unknown as BidiStream<Q, A>;
       stream.send(request);
-      const responses = responsesOf(stream);
-      return new InProcessStream(method.response, responses, () => stream.end(), stream);
+      const send = (further: Q) => stream.send(further);
+      return clientStream(method.response, responsesOf(stream), () => stream.end(), send);
     }
     if (served.shape !== "serverStream") throw toKvorumError(rpcError("unknown method"));
     const controller = new AbortController();
     const responses = served.serve(request, { ...context, signal: controller.signal });
-    return new InProcessStream(
-      method.response,
-      responses as AsyncIterable<A>,
-      () => controller.abort(),
-    );
+    return clientStream(method.response, responses as AsyncIterable<A>, () => controller.abort());
   }
 
   close(): Promise<void> {
@@ -79,43 +75,31 @@ export class InProcessTransport implements ClientTransport {
   }
 }
 
-class InProcessStream<A extends object, Q extends object> implements ClientStream<A, Q> {
-  readonly #schema: MessageSchema<A>;
-  readonly #responses: AsyncIterator<A>;
-  readonly #cancel: () => void;
-  readonly #stream: BidiStream<Q, A> | null;
-  #isCancelled = false;
-
-  constructor(
-    schema: MessageSchema<A>,
-    responses: AsyncIterable<A>,
-    cancel: () => void,
-    stream: BidiStream<Q, A> | null = null,
-  ) {
-    this.#schema = schema;
-    this.#responses = responses[Symbol.asyncIterator]();
-    this.#cancel = cancel;
-    this.#stream = stream;
-  }
-
-  async next(): Promise<A | null> {
-    try {
-      const { value, done } = await this.#responses.next();
-      return done === true || this.#isCancelled ? null : deepCopy(this.#schema, value);
-    } catch (error) {
-      if (this.#isCancelled) return null;
-      throw toKvorumError(error);
-    }
-  }
-
-  send(request: Q): void {
-    this.#stream?.send(request);
-  }
-
-  cancel(): void {
-    this.#isCancelled = true;
-    this.#cancel();
-  }
+/** Adapts a handler's responses to a client stream. Without `send`, further requests are ignored. */
+function clientStream<A extends object, Q extends object>(
+  schema: MessageSchema<A>,
+  responses: AsyncIterable<A>,
+  cancel: () => void,
+  send: (request: Q) => void = () => {},
+): ClientStream<A, Q> {
+  const iterator = responses[Symbol.asyncIterator]();
+  let isCancelled = false;
+  return {
+    async next() {
+      try {
+        const { value, done } = await iterator.next();
+        return done === true || isCancelled ? null : deepCopy(schema, value);
+      } catch (error) {
+        if (isCancelled) return null;
+        throw toKvorumError(error);
+      }
+    },
+    send,
+    cancel() {
+      isCancelled = true;
+      cancel();
+    },
+  };
 }
 
 /**

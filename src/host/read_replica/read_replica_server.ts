@@ -1,4 +1,4 @@
-import { type CallContext, INTERNAL_CONTEXT } from "../../api/call_context.ts";
+import type { CallContext } from "../../api/call_context.ts";
 import type { Served } from "../../api/contract.ts";
 import { rpcError } from "../../api/errors.ts";
 import { BodyIntake } from "../../api/gateway/body_intake.ts";
@@ -14,7 +14,7 @@ import type { ChannelServer } from "../../api/websocket/channel_server.ts";
 import { msSince } from "../../base/clock_reading.ts";
 import type { ClientTransport } from "../../client/transport/transport.ts";
 import { upgradeToWebSocket } from "../../net/channel/web_socket_upgrade.ts";
-import { type DatabaseRelayResponse, DATABASES } from "../../proto/database.ts";
+import { DATABASES } from "../../proto/database.ts";
 import { FEED, type FeedRequest } from "../../proto/feed.ts";
 import { ALL_CALLS } from "../../proto/all_calls.ts";
 import { Callers } from "./callers.ts";
@@ -73,12 +73,7 @@ export function readReplicaBackend(
       return replicator.state === "live";
     },
     relay: (request, signal) =>
-      forwardServerStream(transport, DATABASES.Relay, request, {
-        ...INTERNAL_CONTEXT,
-        signal,
-      }) as AsyncIterator<
-        DatabaseRelayResponse
-      >,
+      forwardServerStream(transport, DATABASES.Relay, request, { signal }),
   };
   return {
     kvConnect: { route: (path, request) => forwardKvConnect(upstream, intake, path, request) },
