@@ -52,7 +52,7 @@ export class Logins {
   }
 
   #identify(credentials: Credentials): number | Promise<number> {
-    const { token, certificateName, acceptsExpired: acceptsExpired } = credentials;
+    const { token, certificateName, acceptsExpired } = credentials;
     const { auth } = this.#backend.machine;
     // Like etcd, ignore tokens while authentication is disabled.
     if (!auth.isEnabled) return Login.Anonymous;
@@ -100,7 +100,7 @@ export class Logins {
   async #recheck(
     token: string,
     first: TokenLogin | Promise<TokenLogin>,
-    { remote, acceptsExpired: acceptsExpired }: Credentials,
+    { remote, acceptsExpired }: Credentials,
   ): Promise<number> {
     const login = await first;
     if (typeof login === "number") return login;

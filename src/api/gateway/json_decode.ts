@@ -7,7 +7,7 @@ import { create } from "../../proto/codec.ts";
 import { fromJson } from "../../proto/json.ts";
 import type { MessageSchema } from "../../proto/schema.ts";
 import { describeFault, JsonNumber, parseExactly } from "./json_fault.ts";
-import { JsonScanner, JsonSyntaxError } from "./json_scanner.ts";
+import { DEPTH_MAX, JsonScanner, JsonSyntaxError } from "./json_scanner.ts";
 
 /** A body that is not a valid message of the expected type. */
 export class MessageFault extends RpcError {
@@ -24,8 +24,6 @@ const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 const UNSAFE_NUMBER = /[:,[\s]-?\d{16}/;
 /** The same with its leading delimiter, for adding quotes. */
 const UNSAFE_NUMBERS = /([:,[\s])(-?\d{16,})(?=[\s,\]}]|$)/g;
-/** Go's nesting limit. */
-const DEPTH_MAX = 10_000;
 /** Up to this length, every error matches Go's exactly. */
 const EXACT_CHARS_MAX = 65_536;
 /** In longer texts, syntax errors within this prefix match Go's, which covers the nesting limit. */

@@ -10,7 +10,7 @@ export class JsonSyntaxError extends Error {
 }
 
 /** Go's nesting limit. */
-const DEPTH_MAX = 10_000;
+export const DEPTH_MAX = 10_000;
 
 /** What the scanner expects next. */
 const Expect = {

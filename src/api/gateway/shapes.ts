@@ -93,21 +93,18 @@ export async function serveUnaryStream(
   { intake, onInternalError }: HttpServiceSet,
 ): Promise<Response> {
   const messages = new JsonMessages(bodyOf(request), intake);
-  let first: string | null;
+  let line: string | null;
   try {
-    first = await respondToNext(messages, served, context);
+    line = await respondToNext(messages, served, context);
   } catch (error) {
     throw streamFault(error);
   }
-  if (first === null) return jsonResponse("");
+  if (line === null) return jsonResponse("");
   const lines = textStream(async function* () {
     try {
-      for (
-        let line: string | null = first;
-        line !== null;
-        line = await respondToNext(messages, served, withoutLeaderRequirement(context))
-      ) {
+      while (line !== null) {
         yield line;
+        line = await respondToNext(messages, served, withoutLeaderRequirement(context));
       }
     } catch (error) {
       // As in etcd's gateway, a malformed message ends the stream silently.

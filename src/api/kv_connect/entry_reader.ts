@@ -1,5 +1,5 @@
 import { ByteWriter } from "../../base/byte_writer.ts";
-import { concatBytes, EMPTY_BYTES } from "../../base/bytes.ts";
+import { concatBytes, EMPTY_BYTES, keyAfter } from "../../base/bytes.ts";
 import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
 import type { KnownDatabase } from "../../core/state_machine/databases/known_databases.ts";
 import { decodeStored } from "../../core/state_machine/databases/layout.ts";
@@ -14,7 +14,6 @@ import { TooMuchDataError } from "../services/byte_limits.ts";
 const SKIPPED_MAX = 10_000;
 /** The smallest page to read once entries have been skipped, and the largest in a paged store. */
 const PAGE_ENTRIES_MIN = 100;
-const ZERO = new Uint8Array(1);
 /** An entry's key in the store. It is shared because allocating it costs more than a lookup. */
 const KEY = /* @__PURE__ */ new ByteWriter(256);
 
@@ -77,7 +76,7 @@ export class EntryReader {
       const last = result.kvs.at(-1);
       if (!result.more || last === undefined) return entries;
       if (reverse) request.rangeEnd = last.key;
-      else request.key = concatBytes([last.key, ZERO]);
+      else request.key = keyAfter(last.key);
     }
     throw new RpcError(
       GrpcCode.UNAVAILABLE,

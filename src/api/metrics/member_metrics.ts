@@ -132,6 +132,8 @@ function proposalMetrics(backend: Backend): readonly Metric[] {
 /** The store's size and activity. etcd has some of these under two names. */
 function storeMetrics({ machine }: Backend): readonly Metric[] {
   // Read through `machine` each time: installing a snapshot may replace its parts.
+  const operations = (name: string, help: string, key: keyof OperationCounts) =>
+    both(name, (full) => counterOf(full, help, () => machine.store.counts[key]));
   return [
     ...both(
       "mvcc_db_total_size_in_bytes",
@@ -167,18 +169,10 @@ function storeMetrics({ machine }: Backend): readonly Metric[] {
       "Key and value bytes written by puts.",
       () => machine.store.counts.putBytes,
     ),
-    ...operationMetrics(() => machine.store.counts),
-  ];
-}
-
-function operationMetrics(counts: () => OperationCounts): readonly Metric[] {
-  const of = (name: string, help: string, key: keyof OperationCounts) =>
-    both(name, (full) => counterOf(full, help, () => counts()[key]));
-  return [
-    ...of("mvcc_range_total", "Range reads served by this member.", "ranges"),
-    ...of("mvcc_put_total", "Puts applied by this member.", "puts"),
-    ...of("mvcc_delete_total", "Deletes applied by this member.", "deletes"),
-    ...of("mvcc_txn_total", "Transactions applied by this member.", "txns"),
+    ...operations("mvcc_range_total", "Range reads served by this member.", "ranges"),
+    ...operations("mvcc_put_total", "Puts applied by this member.", "puts"),
+    ...operations("mvcc_delete_total", "Deletes applied by this member.", "deletes"),
+    ...operations("mvcc_txn_total", "Transactions applied by this member.", "txns"),
   ];
 }
 

@@ -17,13 +17,12 @@ import {
   writeMessageHead,
   writeResponseHead,
 } from "../../proto/multiplex/frame.ts";
-import { AUTHENTICATE } from "../../proto/multiplex/numbers.ts";
+import { AUTHENTICATE, PROTOCOL_VERSION } from "../../proto/multiplex/numbers.ts";
 import {
   decodeClientHello,
   type ServerHello,
   writeServerHello,
 } from "../../proto/multiplex/hello.ts";
-import { PROTOCOL_VERSION } from "../../proto/multiplex/numbers.ts";
 import { FrameAssembler } from "../../proto/multiplex/parts.ts";
 import type { AuthenticateRequest, AuthenticateResponse } from "../../proto/auth.ts";
 import { Login } from "../../proto/login.ts";

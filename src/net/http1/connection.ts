@@ -8,6 +8,7 @@ import type { UpgradeOffer } from "../websocket/upgrade.ts";
 import { Exchange } from "./exchange.ts";
 import { Input } from "./input.ts";
 import { Output } from "./output.ts";
+import { disconnected } from "./request_body.ts";
 import { BadRequestError, parseRequestHead, type RequestHead } from "./request_head.ts";
 
 /** The time from a request head's first byte to its last. */
@@ -124,7 +125,7 @@ export class Http1Connection {
     } catch {
       this.close();
     }
-    if (this.#isHalfClosed) this.#exchange?.abort(clientGone());
+    if (this.#isHalfClosed) this.#exchange?.abort(disconnected());
   }
 
   async #refuse({ status, message }: BadRequestError): Promise<void> {
@@ -202,7 +203,7 @@ export class Http1Connection {
     this.#isClosed = true;
     closeQuietly(this.#socket);
     this.#closed.resolve();
-    this.#exchange?.cancel(clientGone()).catch((error) => this.#report(error));
+    this.#exchange?.cancel(disconnected()).catch((error) => this.#report(error));
   }
 
   #report(error: unknown): void {
@@ -219,8 +220,4 @@ function isClientFault(error: unknown): boolean {
     error instanceof Error && ["BadResource", "Interrupted"].includes(error.name) ||
     error instanceof DOMException && error.name === "AbortError" ||
     typeof Object(error).code === "string";
-}
-
-function clientGone(): DOMException {
-  return new DOMException("the client disconnected", "AbortError");
 }

@@ -96,6 +96,7 @@ function malformed(): BadRequestError {
   return new BadRequestError(400, "malformed chunk");
 }
 
-function disconnected(): DOMException {
+/** The error for a request whose client has disconnected. */
+export function disconnected(): DOMException {
   return new DOMException("the client disconnected", "AbortError");
 }

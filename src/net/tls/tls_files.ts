@@ -3,8 +3,7 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
 import process from "node:process";
 import { CommandError, reasonOf } from "../../base/command_error.ts";
-import type { FlagNote } from "./settings.ts";
-import type { TlsFiles, TlsSettings } from "./settings.ts";
+import type { FlagNote, TlsFiles, TlsSettings } from "./settings.ts";
 import { validityProblem } from "./certificate_rules.ts";
 import { CERTIFICATE_LABEL, readPem, writePem } from "../x509/pem.ts";
 import { HAS_DENO_LIMITS, VERSION_1 } from "../x509/deno_limits.ts";
@@ -106,10 +105,10 @@ function readBlocks(
  * expired, close to expiry or not yet valid. Generated certificates are skipped.
  */
 export function noteTlsFiles(settings: readonly (TlsSettings | null)[]): FlagNote[] {
-  const given = settings.filter((tls) => tls !== null && tls.generatedValidityDays === null);
-  const keys = new Set(given.flatMap((tls) => [tls!.files.keyFile, tls!.files.clientKeyFile]));
-  const certs = new Set(given.flatMap((tls) => [tls!.files.certFile, tls!.files.clientCertFile]));
-  const authorities = new Set(given.map((tls) => tls!.files.trustedCaFile));
+  const given = settings.flatMap((tls) => tls?.generatedValidityDays === null ? [tls.files] : []);
+  const keys = new Set(given.flatMap((files) => [files.keyFile, files.clientKeyFile]));
+  const certs = new Set(given.flatMap((files) => [files.certFile, files.clientCertFile]));
+  const authorities = new Set(given.map((files) => files.trustedCaFile));
   return [
     ...[...keys].filter((path) => path !== "" && isOpenToOthers(path))
       .map((path) => ({ msg: "private key is readable by other users; run chmod 600", path })),

@@ -1,4 +1,4 @@
-import { concatBytes } from "../../../base/bytes.ts";
+import { keyAfter } from "../../../base/bytes.ts";
 import { messageOf } from "../../../base/error_message.ts";
 import { toHex } from "../../../base/hex.ts";
 import { PageSizes } from "../../../base/page_sizes.ts";
@@ -40,7 +40,7 @@ export class RemoteDatabase implements RawDatabase {
   }
 
   async read(afterKey: Uint8Array | null, limit: number): Promise<readonly RawEntry[]> {
-    const start = afterKey === null ? KEYS_START : concatBytes([afterKey, KEYS_START]);
+    const start = afterKey === null ? KEYS_START : keyAfter(afterKey);
     const pages = this.#pages;
     for (;;) {
       try {

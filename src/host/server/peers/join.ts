@@ -85,11 +85,8 @@ export async function findMembership(
     if (attempt > 0) await sleep(PLATFORM_CLOCK, ATTEMPT_MS);
     signal.throwIfAborted();
     // In parallel, so that a member that hangs does not delay the others.
-    for (
-      const response of await Promise.all(
-        urls.map((url) => requestMemberList(url, peerTls, credential)),
-      )
-    ) {
+    const requests = urls.map((url) => requestMemberList(url, peerTls, credential));
+    for (const response of await Promise.all(requests)) {
       if (typeof response === "string") {
         failure = response;
         continue;
@@ -292,13 +289,7 @@ async function requestMemberList(
   credential: string,
 ): Promise<MemberList | string> {
   try {
-    const headers = credential === "" ? {} : { authorization: `Bearer ${credential}` };
-    const text = await getText(
-      url,
-      tls?.files ?? null,
-      headers,
-      AbortSignal.timeout(REQUEST_TIMEOUT_MS),
-    );
+    const text = await getText(url, tls?.files ?? null, credential);
     if (text === PEER_REFUSAL) return wrongSecret(url);
     if (text === STARTING || text === WITHOUT_DATA) return text;
     return parseMemberList(JSON.parse(text)) ?? `${url}: the response is not a member list`;
@@ -311,12 +302,9 @@ function wrongSecret(url: string): string {
   return `${url} rejects this member's peer secret`;
 }
 
-async function getText(
-  url: string,
-  tls: TlsFiles | null,
-  headers: Record<string, string>,
-  signal: AbortSignal,
-): Promise<string> {
+async function getText(url: string, tls: TlsFiles | null, credential: string): Promise<string> {
+  const headers = credential === "" ? {} : { authorization: `Bearer ${credential}` };
+  const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
   const path = unixPath(url);
   const address = new URL(MEMBERS_PATH, path === null ? url : "http://localhost");
   const socket = path === null
