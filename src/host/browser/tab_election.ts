@@ -19,6 +19,8 @@ const CLOSE_MS_MAX = 5_000;
 const FIRST_STATUS_WAIT_MS = 3_000;
 /** Delays before a tab restarts a worker that has failed. */
 export const RESTART = { minMs: 500, maxMs: 10_000 };
+/** Delays before a tab whose token was rejected takes over from another rejected worker. */
+const RETAKE = { minMs: 4_000, maxMs: 60_000 };
 
 /** The events of a {@linkcode TabElection}. */
 export interface TabElectionListener {
@@ -54,8 +56,10 @@ export class TabElection {
   #isHolder = false;
   /** The last worker that this tab took over from because the cluster rejected it. */
   #rejectedHolder: string | null = null;
-  /** Whether this tab's own worker has been rejected, or has failed, since any worker was live. */
-  #isRejected = false;
+  /** When this tab may next take over from a rejected worker. */
+  #retakeAtMs = -Infinity;
+  /** How often it has done so since any worker was live. */
+  #retakes = 0;
   /** Identifies this tab's worker in its status notices. */
   #ownHolder = "";
   /** The last worker that reported while this tab's own was running. */
@@ -130,11 +134,13 @@ export class TabElection {
     if (notice.type === "status" || notice.type === "opening") this.#watchdog.reset();
     if (notice.type !== "status" || notice.holder === this.#rejectedHolder) return;
     const { status, holder } = notice;
-    if (status.state === "live") this.#isRejected = false;
-    if (status.state === "refused" && holder === this.#ownHolder) this.#isRejected = true;
-    if (status.state === "refused" && !this.#isRejected && this.#remote === null) {
+    if (status.state === "live") [this.#retakeAtMs, this.#retakes] = [-Infinity, 0];
+    const isRefused = status.state === "refused";
+    if (isRefused && holder === this.#ownHolder) this.#postponeRetake();
+    if (isRefused && this.#remote === null && PLATFORM_CLOCK.nowMs() >= this.#retakeAtMs) {
       // The other tab's token may have expired, while this tab's is valid.
       this.#rejectedHolder = holder;
+      this.#retakes++;
       return this.#takeOver();
     }
     if (this.#isHolder && holder !== this.#ownHolder) return this.#onRival(holder);
@@ -144,6 +150,13 @@ export class TabElection {
       this.#reported.abort();
     }
     this.#listener.onStatus(status, holder);
+  }
+
+  /** This tab's worker was rejected or has failed. Only a token function can yield other credentials. */
+  #postponeRetake(): void {
+    const mayRecover = typeof this.#options.token === "function";
+    const delayMs = mayRecover ? backoffMs(RETAKE, this.#retakes) : Infinity;
+    this.#retakeAtMs = PLATFORM_CLOCK.nowMs() + delayMs;
   }
 
   /** Another worker runs too: briefly after a takeover, or for good after the site's data was cleared. */
@@ -171,7 +184,7 @@ export class TabElection {
         // The election is closing, the lock is lost, or this tab is about to steal it.
         if (signal.aborted) continue;
         turn.abort();
-        this.#isRejected = true;
+        this.#postponeRetake();
         this.#turn = new AbortController();
         this.#listener.onFailure(error as Error);
         await pause(PLATFORM_CLOCK, backoffMs(RESTART, this.#failures++), this.#turn.signal);

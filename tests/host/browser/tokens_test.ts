@@ -77,6 +77,26 @@ Deno.test("openBrowserReplica() with scoped tokens", { ignore: lacks("chromium")
     await run(first, "close");
   });
 
+  await step("takes over again when its rejected token function has recovered", async (page) => {
+    grant.ttlSeconds = 3;
+    await using other = await chromium.page.context().newPage();
+    await other.goto(site.url);
+    await open(page);
+    await open(other);
+    await page.evaluate("void (globalThis.workingFetch = fetch)");
+    for (const tab of [other, page]) {
+      await tab.evaluate(`void (globalThis.fetch = async () => new Response("Sign in"))`);
+    }
+    await until(async () =>
+      await run(other, "isHolder") &&
+      (await run<{ state: string }>(other, "status")).state === "refused"
+    );
+    grant = { ...defaults };
+    await page.evaluate("void (globalThis.fetch = workingFetch)");
+    await until(async () => await run(page, "isHolder") && await isLive(page));
+    await run(other, "close");
+  });
+
   await step("does not resend a write as the next user", async (page) => {
     await open(page);
     assertEquals(await run(page, "read", "ann/1"), "ann's");
