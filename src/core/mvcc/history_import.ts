@@ -3,7 +3,7 @@ import type { KeyValue } from "../../proto/kv.ts";
 import { KeyTable } from "./index/key_table.ts";
 import { KeyTree } from "./index/key_tree.ts";
 import { NO_LEASE } from "./results.ts";
-import type { RecordDraft } from "./record_log.ts";
+import { emptyDraft, type RecordDraft } from "./record_log.ts";
 import { RevisionLog } from "./revision_log.ts";
 import type { LeasedKey, RestoredParts } from "./snapshot.ts";
 import { NEVER_COMPACTED } from "./store.ts";
@@ -27,17 +27,13 @@ export class HistoryImport {
     const [log, table, tree] = [this.#log, this.#table, this.#tree];
     const { key } = record;
     const draft: RecordDraft = {
+      ...emptyDraft(),
       main,
       sub,
       tombstone,
       createRevision: tombstone ? 0 : record.createRevision,
       version: tombstone ? 0 : record.version,
       lease: tombstone ? NO_LEASE : record.lease,
-      prevMain: 0,
-      prevSub: 0,
-      jumpMain: 0,
-      jumpSub: 0,
-      depth: 0,
     };
     const known = table.find(key);
     const wasAlive = known >= 0 && table.foundAlive;

@@ -61,7 +61,7 @@ interface Handler {
 }
 
 function handler<Request, Response extends object>(
-  decodeRequest: (body: Uint8Array) => Request,
+  format: MessageSchema<Request & object> | ((body: Uint8Array) => Request),
   applyRequest: (state: MachineState, request: Request) => Outcome,
   response: MessageSchema<Response>,
   isPermitted: (user: UserRights, request: Request) => boolean,
@@ -73,7 +73,7 @@ function handler<Request, Response extends object>(
       // rejects identically. The same error from `applyRequest` would be a bug, and must stop the
       // member.
       try {
-        request = decodeRequest(body);
+        request = typeof format === "function" ? format(body) : decode(format, body);
       } catch (error) {
         if (error instanceof MalformedBytesError) return "malformed command";
         throw error;
@@ -84,10 +84,6 @@ function handler<Request, Response extends object>(
     encodeResponse: (message, writer) => encode(response, message as Response, writer),
     decodeResponse: (bytes) => decode(response, bytes),
   };
-}
-
-function reads<Request extends object>(schema: MessageSchema<Request>) {
-  return (body: Uint8Array): Request => decode(schema, body);
 }
 
 const anyUser = () => true;
@@ -103,46 +99,46 @@ const writesKeysOfLease = (user: UserRights, { id }: { readonly id: LeaseId }) =
   user.mayWriteKeysOf(id);
 
 const HANDLERS: Readonly<Record<CommandKind, Handler>> = {
-  [CommandKind.Put]: handler(reads(PutRequest), applyPut, PutResponse, mayPut),
+  [CommandKind.Put]: handler(PutRequest, applyPut, PutResponse, mayPut),
   [CommandKind.DeleteRange]: handler(
-    reads(DeleteRangeRequest),
+    DeleteRangeRequest,
     applyDeleteRange,
     DeleteRangeResponse,
     mayDeleteRange,
   ),
-  [CommandKind.Txn]: handler(reads(TxnRequest), applyTxn, TxnResponse, mayTxn),
-  [CommandKind.Compaction]: handler(reads(CompactionRequest), applyCompaction, Empty, rootOnly),
+  [CommandKind.Txn]: handler(TxnRequest, applyTxn, TxnResponse, mayTxn),
+  [CommandKind.Compaction]: handler(CompactionRequest, applyCompaction, Empty, rootOnly),
   [CommandKind.LeaseGrant]: handler(
-    reads(LeaseGrantRequest),
+    LeaseGrantRequest,
     applyLeaseGrant,
     LeaseGrantResponse,
     anyUser,
   ),
   [CommandKind.LeaseRevoke]: handler(
-    reads(LeaseRevokeRequest),
+    LeaseRevokeRequest,
     applyLeaseRevoke,
     Empty,
     writesKeysOfLease,
   ),
   [CommandKind.LeaseRenew]: handler(
-    reads(LeaseKeepAliveRequest),
+    LeaseKeepAliveRequest,
     applyLeaseRenew,
     LeaseKeepAliveResponse,
     writesKeysOfLease,
   ),
   [CommandKind.LeaseExpire]: handler(
-    reads(LeaseRevokeRequest),
+    LeaseRevokeRequest,
     applyLeaseExpire,
     Empty,
     internalOnly,
   ),
   [CommandKind.Alarm]: handler(
-    reads(AlarmRequest),
+    AlarmRequest,
     applyAlarm,
     AlarmResponse,
     ({ isRoot }, { action }) => isRoot || action === AlarmAction.GET,
   ),
-  [CommandKind.Auth]: handler(reads(AuthCommand), applyAuth, Empty, rootOnly),
+  [CommandKind.Auth]: handler(AuthCommand, applyAuth, Empty, rootOnly),
   [CommandKind.MemberAttributes]: handler(
     decodeMemberAttributes,
     applyMemberAttributes,
@@ -150,22 +146,22 @@ const HANDLERS: Readonly<Record<CommandKind, Handler>> = {
     internalOnly,
   ),
   [CommandKind.Level]: handler(decodeLevel, applyLevel, Empty, internalOnly),
-  [CommandKind.AuthEnable]: handler(reads(Empty), applyAuthEnable, Empty, rootOnly),
-  [CommandKind.AuthDisable]: handler(reads(Empty), applyAuthDisable, Empty, rootOnly),
+  [CommandKind.AuthEnable]: handler(Empty, applyAuthEnable, Empty, rootOnly),
+  [CommandKind.AuthDisable]: handler(Empty, applyAuthDisable, Empty, rootOnly),
   [CommandKind.TokenSecret]: handler((body) => body, applyTokenSecret, Empty, rootOnly),
   [CommandKind.DatabaseWrite]: handler(
-    reads(DatabaseWriteRequest),
+    DatabaseWriteRequest,
     applyDatabaseWrite,
     DatabaseWriteResponse,
     rootOnly,
   ),
   [CommandKind.ExtendedTxn]: handler(
-    reads(ExtendedTxnRequest),
+    ExtendedTxnRequest,
     applyExtendedTxn,
     ExtendedTxnResponse,
     mayExtendedTxn,
   ),
-  [CommandKind.Next]: handler(reads(NextRequest), applyNext, NextResponse, mayNext),
+  [CommandKind.Next]: handler(NextRequest, applyNext, NextResponse, mayNext),
 };
 
 /**

@@ -6,6 +6,16 @@ import type { RaftOptions, ReadMode } from "../../core/raft/options.ts";
 import type { Timing } from "../../backend/member/options.ts";
 import { WHOLE_FRAME_BYTES_MAX } from "../../net/peer/peer_limits.ts";
 
+const MEMBERSHIP_KINDS = [
+  "addLearner",
+  "addVoter",
+  "promote",
+  "remove",
+  "replace",
+  "reconfigure",
+  "removeThenCrash",
+] as const;
+const STORAGE_LOSSES = ["wipe", "bitRot"] as const;
 /** The kinds of independent fault. */
 export const FAULT_KINDS = [
   "loss",
@@ -28,15 +38,8 @@ export const FAULT_KINDS = [
   "clockJump",
   "transfer",
   "close",
-  "addLearner",
-  "addVoter",
-  "promote",
-  "remove",
-  "replace",
-  "reconfigure",
-  "removeThenCrash",
-  "wipe",
-  "bitRot",
+  ...MEMBERSHIP_KINDS,
+  ...STORAGE_LOSSES,
   "leaderReturns",
   "leaderHunt",
 ] as const;
@@ -348,16 +351,6 @@ function aheadOf(appendBytesMax: number, isNarrow: boolean) {
 
 /** The largest clock drift at which lease reads are safe. */
 const LEASE_DRIFT_MAX = 0.05;
-const MEMBERSHIP_KINDS = [
-  "addLearner",
-  "addVoter",
-  "promote",
-  "remove",
-  "replace",
-  "reconfigure",
-  "removeThenCrash",
-] as const;
-const STORAGE_LOSSES = ["wipe", "bitRot"] as const;
 
 /** @param isSteady Whether to omit pauses, as recorded plain seeds with lease reads require. */
 function drawFaults(prng: Prng, isSteady: boolean): Partial<Record<FaultKind, FaultPlan>> {
