@@ -35,8 +35,8 @@ for (const [list, command] of Object.entries(LISTS)) {
 }
 for (const [name, value] of Object.entries(exported)) {
   if (!/_COMMANDS?$/.test(name)) continue;
-  for (const { name, flags, isOffline } of [value].flat()) {
-    if (flags === undefined) continue;
+  for (const { name, flags = [], isOffline, run } of [value].flat()) {
+    if (run === undefined) continue;
     add(name, [...flags, ...exported[isOffline ? "PLAIN_FLAGS" : "SHARED_FLAGS"]]);
   }
 }
