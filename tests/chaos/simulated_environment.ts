@@ -113,12 +113,13 @@ export async function simulateChaos(seed: number, durationMs: number): Promise<F
   await world.runUntil(durationMs, isDone);
   isOver = true;
   await world.runUntil(durationMs + 180_000, isDone);
-  await truth.close();
-  for (const node of cluster.nodes) node.crash("process");
   if (failure !== null) throw failure;
   if (verdict.violation !== null) {
     throw new Error(`${verdict.violation.rule}: ${verdict.violation.text}`);
   }
   if (findings === null) throw new Error("The run did not come to its end within three minutes");
+  // This would hang after a failure, because a session's release needs the stopped clock.
+  await truth.close();
+  for (const node of cluster.nodes) node.crash("process");
   return findings;
 }

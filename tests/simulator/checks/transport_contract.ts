@@ -7,8 +7,12 @@ import {
 } from "../../../src/net/channel/channel.ts";
 import { CloseCode, isRefusalCode } from "../../../src/net/peer/close_code.ts";
 import { FrameKind } from "../../../src/net/peer/frame.ts";
-import { decodeMessagesFrame } from "../../../src/net/peer/peer_codec.ts";
-import { DEFAULT_PEER_TIMING } from "../../../src/net/peer/peer_limits.ts";
+import {
+  decodeMessagesFrame,
+  MESSAGES_FRAME_OVERHEAD_BYTES,
+  peerMessageBytesMax,
+} from "../../../src/net/peer/peer_codec.ts";
+import { DEFAULT_PEER_TIMING, FRAME_BYTES_TARGET } from "../../../src/net/peer/peer_limits.ts";
 import type { PeerMessage } from "../../../src/net/peer/peer_message.ts";
 import type { TransportEvent } from "../../../src/net/peer/transport_event.ts";
 import { matchesExpected } from "../model/responses.ts";
@@ -262,9 +266,13 @@ export class TransportContract {
     this.#unflushed.delete(to);
     const awaited = this.#awaited?.get(to);
     if (awaited === undefined) return;
-    this.#awaited?.delete(to);
     const { messages } = decodeMessagesFrame(frame);
-    if (messages.some((message) => matchesExpected(message, awaited))) return;
+    const isSent = messages.some((message) => matchesExpected(message, awaited));
+    // A message that does not fit beside the others must be in a later frame.
+    const bytes = [...messages, awaited].reduce((sum, it) => sum + peerMessageBytesMax(it), 0);
+    if (!isSent && MESSAGES_FRAME_OVERHEAD_BYTES + bytes > FRAME_BYTES_TARGET) return;
+    this.#awaited?.delete(to);
+    if (isSent) return;
     this.#report(`drops a message to ${to}: ${awaited.type}`);
   }
 
