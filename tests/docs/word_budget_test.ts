@@ -3,18 +3,28 @@ import { MOVED_PAGES } from "../../tools/docs/moved_pages.ts";
 import { pagesOf } from "./examples.ts";
 
 const ROOT = new URL("../../", import.meta.url).pathname;
-/** The parts that a user reads. Reference and Internals are for look-up, and have no budget. */
+/** The guides, which share one budget. The reference has its own, and Internals has none. */
 const PARTS = ["start", "build", "hosts", "operate"];
 /** Counted as `wc -w` does, so with code and tables. */
 const WORDS_MAX = 24_000;
 
 const read = (page: string) => Deno.readTextFileSync(ROOT + page);
 
-Deno.test("the pages that a user reads stay within the word budget", () => {
-  const counts = PARTS.map((part) =>
-    pagesOf(ROOT).filter((page) => page.startsWith(`docs/${part}/`))
-      .flatMap((page) => read(page).match(/\S+/g)).length
+function wordsOf(part: string): number {
+  return pagesOf(ROOT).filter((page) => page.startsWith(`docs/${part}/`))
+    .flatMap((page) => read(page).match(/\S+/g)).length;
+}
+
+Deno.test("the reference stays within the word budget", () => {
+  const total = wordsOf("reference");
+  assert(
+    total > 0 && total <= WORDS_MAX,
+    `${total} words: move a design reason to docs/internals/`,
   );
+});
+
+Deno.test("the pages that a user reads stay within the word budget", () => {
+  const counts = PARTS.map(wordsOf);
   const total = counts.reduce((sum, count) => sum + count);
   const summary = PARTS.map((part, i) => `${part} ${counts[i]}`).join(", ");
   assert(!counts.includes(0), summary);
