@@ -161,7 +161,7 @@ class Shell {
       : isInterrupted
       ? `exec ${text}`
       : `${text}\nstatus=$?; export -p >.variables; exit $status`;
-    const child = new Deno.Command("bash", {
+    const child = new Deno.Command("sh", {
       args: ["-c", `exec 2>&1; . ./.variables; set -a\n${line}`, "example", ...args],
       cwd: this.directory,
       env: this.#env,
