@@ -12,7 +12,7 @@ import {
   Session,
   signOutBrowserReplica,
 } from "../../../src/host/browser/mod.ts";
-import { get, setMany, values } from "idb-keyval";
+import { get, setMany } from "idb-keyval";
 import { CopyDatabase } from "../../../src/host/browser/copy_database.ts";
 import { openDatabase } from "../../../src/host/browser/databases.ts";
 import { CopyDescriptor } from "../../../src/host/read_replica/stored_copy.ts";
@@ -38,6 +38,30 @@ function settled(request: IDBRequest): Promise<unknown> {
     request.onerror = () => reject(request.error);
   });
 }
+
+/**
+ * Reads from each stored copy, while the worker may be deleting it. The connection closes at once, so
+ * a deletion waits for the read. A copy that is gone already is skipped, and not created again.
+ */
+async function readCopies<T>(read: (store: IDBObjectStore) => IDBRequest<T>): Promise<T[]> {
+  const results: T[] = [];
+  for (const name of await copies()) {
+    const open = indexedDB.open(name);
+    open.onupgradeneeded = () => open.transaction!.abort();
+    try {
+      await settled(open);
+    } catch (error) {
+      if (error.name === "AbortError") continue;
+      throw error;
+    }
+    const request = read(open.result.transaction("kvorum").objectStore("kvorum"));
+    open.result.close();
+    await settled(request);
+    results.push(request.result);
+  }
+  return results;
+}
+
 const seen: string[] = [];
 
 Object.assign(globalThis, {
@@ -107,16 +131,8 @@ Object.assign(globalThis, {
     },
     /** The highest revision of any stored copy. */
     async storedRevision(): Promise<number> {
-      const revisions = [0];
-      for (const name of await copies()) {
-        const open = indexedDB.open(name);
-        await settled(open);
-        const newest = open.result.transaction("kvorum").objectStore("kvorum").get("newest");
-        await settled(newest);
-        open.result.close();
-        if (newest.result) revisions.push(decode(CopyDescriptor, newest.result.header).revision);
-      }
-      return Math.max(...revisions);
+      const manifests = (await readCopies((store) => store.get("newest"))).filter(Boolean);
+      return Math.max(0, ...manifests.map(({ header }) => decode(CopyDescriptor, header).revision));
     },
     /** Deletes the segments of a closed replica's stored copy. */
     async losePart(): Promise<void> {
@@ -217,16 +233,10 @@ Object.assign(globalThis, {
     },
     /** The number of databases that contain a text. */
     async countStored(text: string): Promise<number> {
-      let count = 0;
-      for (const name of await copies()) {
-        const store = await openDatabase(name);
-        const stored = await values(store.use).finally(() => store.close());
-        const texts = stored.filter(ArrayBuffer.isView).map((bytes) =>
-          new TextDecoder().decode(bytes)
-        );
-        if (texts.some((each) => each.includes(text))) count++;
-      }
-      return count;
+      const contains = (value: unknown) =>
+        ArrayBuffer.isView(value) && new TextDecoder().decode(value).includes(text);
+      const stored = await readCopies((store) => store.getAll());
+      return stored.filter((values) => values.some(contains)).length;
     },
     async writeLegacyCopy(): Promise<void> {
       const store = await openDatabase("kvorum-browser-browser-copy");
