@@ -17,7 +17,7 @@ import type { SharedDatabase } from "./database.ts";
 import type { Batch } from "./entry.ts";
 import type { StoreEvent } from "./events.ts";
 import type { BackupSource } from "./snapshots/backup_source.ts";
-import type { StoreBuilder } from "./snapshots/bootstrap.ts";
+import type { CreationContext, StoreBuilder } from "./snapshots/bootstrap.ts";
 import type { Position, Snapshot } from "./snapshots/snapshots.ts";
 
 /** A state machine, and how it is saved and kept within its limits. */
@@ -117,13 +117,7 @@ export interface ReplayedStore {
 }
 
 /** What loading needs besides the database. */
-export interface LoadContext {
-  readonly clock: Clock;
-  readonly prng: Prng;
-  /** The ID of the store, if it has to be created. By default it is random. */
-  readonly newClusterId?: bigint | undefined;
-  /** The feature level to create the store at or raise it to. No request may raise it further. */
-  readonly featureLevel?: number | undefined;
+export interface LoadContext extends CreationContext {
   readonly onEvent: (event: StoreEvent) => void;
   /** Called with the heap that leases take, whenever that grows. */
   readonly onLeaseGrowth?: (heapBytes: number) => void;

@@ -1,3 +1,4 @@
+import { partitionPoint } from "../../base/binary_search.ts";
 import { compareBytes, keyAfter } from "../../base/bytes.ts";
 import {
   isFromKey,
@@ -133,12 +134,7 @@ function countThrough(
   low = 0,
   high = sorted.length,
 ): number {
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (compareBytes(sorted[middle].start, key) <= 0) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return low + partitionPoint(high - low, (i) => compareBytes(sorted[low + i].start, key) <= 0);
 }
 
 /** `countThrough` by exponential search, which is faster if the result is little more than `low`. */

@@ -1,4 +1,5 @@
 /** Detects keys that a transaction writes twice. */
+import { partitionPoint } from "../../base/binary_search.ts";
 import { compareBytes, equalBytes, latin1 } from "../../base/bytes.ts";
 import type { DeleteRangeRequest, RequestOp } from "../../proto/kv.ts";
 import { IntervalTree } from "./watch/interval_tree.ts";
@@ -35,7 +36,7 @@ function mayOverlap(ops: readonly RequestOp[]): boolean {
   puts.sort(compareBytes);
   return puts.some((key, i) => i > 0 && equalBytes(key, puts[i - 1])) ||
     deletes.some(({ key, rangeEnd }) => {
-      const next = firstFrom(puts, key);
+      const next = puts[partitionPoint(puts.length, (i) => compareBytes(puts[i], key) < 0)];
       if (next === undefined) return false;
       return isSingleKey(rangeEnd) ? equalBytes(next, key) : compareBytes(next, rangeEnd) < 0;
     });
@@ -53,18 +54,6 @@ function flatten(
     flatten(requestTxn.success, puts, deletes);
     flatten(requestTxn.failure, puts, deletes);
   }
-}
-
-/** The first key in `sorted` that is at or after `key`. */
-function firstFrom(sorted: readonly Uint8Array[], key: Uint8Array): Uint8Array | undefined {
-  let low = 0;
-  let high = sorted.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (compareBytes(sorted[middle], key) < 0) low = middle + 1;
-    else high = middle;
-  }
-  return sorted[low];
 }
 
 /** Collects the writes of `ops`. Returns null if any overlap. */

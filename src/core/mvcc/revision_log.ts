@@ -1,4 +1,5 @@
 import { assert } from "../../base/assert.ts";
+import { partitionPoint } from "../../base/binary_search.ts";
 import { SEGMENT_BYTES, SEGMENT_RECORDS_MAX } from "../../base/limits.ts";
 import { RecordLog, type RecordReader } from "./record_log.ts";
 import { CorruptedSnapshotError, Segment } from "./segment.ts";
@@ -144,17 +145,9 @@ export class RevisionLog extends RecordLog {
   /** The index in `segments` of the last segment that starts at or before a revision, or -1. */
   ordinalOf(main: number, sub: number): number {
     const order = this.#order;
-    let low = 0;
-    let high = order.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      const segment = order[middle];
-      const begins = segment.count > 0 && (segment.firstMain < main ||
-        (segment.firstMain === main && segment.firstSub <= sub));
-      if (begins) low = middle + 1;
-      else high = middle;
-    }
-    return low - 1;
+    const hasBegun = ({ count, firstMain, firstSub }: Segment) =>
+      count > 0 && (firstMain < main || (firstMain === main && firstSub <= sub));
+    return partitionPoint(order.length, (i) => hasBegun(order[i])) - 1;
   }
 
   /**

@@ -1,3 +1,4 @@
+import { partitionPoint } from "../../base/binary_search.ts";
 import { type Era, eraOf, extendsEra } from "./era.ts";
 import type { Flight } from "./flight.ts";
 import type { ClusterListener, Moment, Note } from "./moment.ts";
@@ -91,12 +92,5 @@ function push<T>(list: T[], item: T, countMax: number): void {
 
 /** Counts the items of a time-ordered list at or before `ms`. */
 function countUntil<T>(list: readonly T[], ms: number, timeOf: (item: T) => number): number {
-  let low = 0;
-  let high = list.length;
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if (timeOf(list[middle]) <= ms) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return partitionPoint(list.length, (i) => timeOf(list[i]) <= ms);
 }

@@ -1,4 +1,5 @@
 /** The model of a store: the state of its keys at each revision, rebuilt from a watch. */
+import { partitionPoint } from "../../base/binary_search.ts";
 import type { KeyValue, RangeResult, WatchBatch } from "../../client/mod.ts";
 
 /** A key as one revision left it. */
@@ -112,13 +113,8 @@ export class History {
   /** A key at a revision, or null if it did not exist then. */
   keyAt(key: string, revision: number): Version | null {
     const versions = this.#versionsByKey.get(key) ?? [];
-    let [low, high] = [0, versions.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (versions[middle].modRevision <= revision) low = middle + 1;
-      else high = middle;
-    }
-    return low === 0 || versions[low - 1].value === null ? null : versions[low - 1];
+    const count = partitionPoint(versions.length, (i) => versions[i].modRevision <= revision);
+    return count === 0 || versions[count - 1].value === null ? null : versions[count - 1];
   }
 
   /** While a database rejects writes, a read leaves out expired keys whose deletion is yet to come. */

@@ -25,10 +25,12 @@ export function builderOf(machine: Machine): StoreBuilder {
 }
 
 /** What a store is created with. */
-interface CreationContext {
+export interface CreationContext {
   readonly clock: Clock;
   readonly prng: Prng;
+  /** The ID of the store, if it has to be created. By default it is random. */
   readonly newClusterId?: bigint | undefined;
+  /** The feature level to create the store at or raise it to. No request may raise it further. */
   readonly featureLevel?: number | undefined;
 }
 

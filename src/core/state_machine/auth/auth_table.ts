@@ -1,3 +1,4 @@
+import { partitionPoint } from "../../../base/binary_search.ts";
 import type { ByteReader } from "../../../base/byte_reader.ts";
 import type { ByteWriter } from "../../../base/byte_writer.ts";
 import { compareBytes, EMPTY_BYTES, equalBytes } from "../../../base/bytes.ts";
@@ -445,16 +446,9 @@ function findPermission(
   sorted: readonly Interval[],
   interval: Interval,
 ): { index: number; isPresent: boolean } {
-  let low = 0;
-  let high = sorted.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    const order = compareIntervals(sorted[middle], interval);
-    if (order === 0) return { index: middle, isPresent: true };
-    if (order < 0) low = middle + 1;
-    else high = middle;
-  }
-  return { index: low, isPresent: false };
+  const index = partitionPoint(sorted.length, (i) => compareIntervals(sorted[i], interval) < 0);
+  const isPresent = index < sorted.length && compareIntervals(sorted[index], interval) === 0;
+  return { index, isPresent };
 }
 
 function compareIntervals(a: Interval, b: Interval): number {

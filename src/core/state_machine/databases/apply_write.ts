@@ -3,6 +3,7 @@
  * `layout.ts` maps their entries to ordinary keys, and `arithmetic.ts` computes `sum`, `min` and
  * `max`.
  */
+import { partitionPoint } from "../../../base/binary_search.ts";
 import { toHex } from "../../../base/hex.ts";
 import { ByteWriter } from "../../../base/byte_writer.ts";
 import { compareBytes, concatBytes, EMPTY_BYTES, latin1 } from "../../../base/bytes.ts";
@@ -208,13 +209,8 @@ function leaseUntil(leases: Leases, endsMs: number): bigint {
   const second = Math.ceil(endsMs / 1_000);
   const idOf = (i: number) => LEASE_BASE + BigInt(second) * BigInt(LEASES_PER_SECOND) + BigInt(i);
   // The leases of a second fill up in order, so binary search finds the first with spare capacity.
-  let [low, high] = [0, LEASES_PER_SECOND - 1];
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if ((leases.get(idOf(middle))?.keyCount ?? 0) < LEASE_KEYS_MAX) high = middle;
-    else low = middle + 1;
-  }
-  const id = idOf(low);
+  const isFull = (i: number) => (leases.get(idOf(i))?.keyCount ?? 0) >= LEASE_KEYS_MAX;
+  const id = idOf(partitionPoint(LEASES_PER_SECOND - 1, isFull));
   if (!leases.has(id)) leases.grant(id, second - Math.floor(leases.clockMs / 1_000));
   return id;
 }
