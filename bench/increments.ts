@@ -5,7 +5,9 @@
  *
  * deno task bench increments [--seconds N] [--rounds N]
  */
+import { createRequire } from "node:module";
 import { connect, transact } from "../mod.ts";
+import { npmPackage } from "../tests/runtimes/npm_program.ts";
 import { freePorts } from "../tests/support/free_ports.ts";
 import { LocalCluster } from "../tests/support/local_cluster.ts";
 import { flag } from "../tools/program.ts";
@@ -16,8 +18,6 @@ import { compared } from "./support/ratios.ts";
 const durationMs = 1_000 * Number(flag("seconds", "3"));
 const rounds = Number(flag("rounds", "5"));
 const KEY = "counter";
-// A variable, so that type checks do not download the package.
-const ETCD3 = "npm:etcd3@1.1.2";
 
 /** One client of a counter. */
 interface Counter {
@@ -41,7 +41,7 @@ function byTransact(url: string): Counter {
 
 /** A failed comparison returns the current value, so that each attempt is one request. */
 async function byCompareAndSwap(url: string): Promise<Counter> {
-  const { Etcd3 } = await import(ETCD3);
+  const { Etcd3 } = createRequire(import.meta.url)(await npmPackage("etcd3", "1.1.2"));
   const client = new Etcd3({ hosts: url });
   let [count, revision] = [0, "0"];
   async function increment(): Promise<void> {
