@@ -61,13 +61,16 @@ function isCalledByVitest(): boolean {
   return /\brunAlarm\b.*\btest-internal\b/.test(frame);
 }
 
-/** Sends the client's WebSocket past a subclass's `fetch` method or getter, which may reject it. */
+/** Sends the client's WebSocket past a `fetch` that a subclass defines or assigns, which may reject it. */
 export function wrapFetchOverride(object: object, serve: FetchHandler): void {
-  const value: FetchHandler = (request, ...rest) =>
+  const wrap = (override: FetchHandler): FetchHandler => (request, ...rest) =>
     request.url === TICKET_URL && request.headers.has(TICKET_HEADER)
       ? serve(request)
-      : Reflect.get(Object.getPrototypeOf(object), "fetch", object).call(object, request, ...rest);
-  Object.defineProperty(object, "fetch", { value, writable: true, configurable: true });
+      : override.call(object, request, ...rest);
+  const inherited = () => Reflect.get(Object.getPrototypeOf(object), "fetch", object);
+  let handler = wrap((...args) => inherited().apply(object, args));
+  const set = (override: FetchHandler) => handler = wrap(override);
+  Object.defineProperty(object, "fetch", { get: () => handler, set, configurable: true });
 }
 
 /**

@@ -5,7 +5,7 @@ import { until } from "../../support/until.ts";
 import { startReporting } from "./reporting_worker.ts";
 
 Deno.test("connectObject() outlives a request", { ignore }, async (t) => {
-  const classes = ["Store", "Guarded"];
+  const classes = ["Store", "Guarded", "Routed"];
   const { workerd, run, failures } = await startReporting("module_client_worker.js", classes);
   await using _ = workerd;
   const act = (action: string, ...input: unknown[]) => run(action, "Store/app", ...input);
@@ -88,6 +88,10 @@ Deno.test("connectObject() outlives a request", { ignore }, async (t) => {
 
   await t.step("only the client's WebSocket bypasses the subclass's fetch", async () => {
     assertEquals(await act("watchPastRoutes"), [404, 404]);
+  });
+
+  await t.step("the constructor may assign fetch, and call the one that it replaces", async () => {
+    assertEquals(await act("watchPastAssignedRouter"), [403, 404]);
   });
 
   await t.step("fetch may be a getter, and an invalid ticket creates no store", async () => {

@@ -29,6 +29,15 @@ export class Guarded extends KvorumObject {
   }
 }
 
+export class Routed extends KvorumObject {
+  constructor(state, env) {
+    super(state, env);
+    const inherited = this.fetch;
+    this.fetch = (request) =>
+      request.url.endsWith("/livez") ? inherited(request) : new Response(null, { status: 404 });
+  }
+}
+
 const newStub = () => env.Store.getByName("app");
 const messageOf = ({ message }) => message;
 
@@ -74,6 +83,13 @@ const ACTIONS = {
       newStub().fetch("https://shop.example/kvorum/v1", { headers: { [TICKET_HEADER]: "guess" } }),
     ]);
     return responses.map(({ status }) => status);
+  },
+  async watchPastAssignedRouter() {
+    const stub = env.Routed.getByName("app");
+    await using client = connectObject(stub);
+    await client.watch("k", { signal: AbortSignal.timeout(30_000) }).opened();
+    const paths = ["livez", "other"].map((path) => stub.fetch(`https://shop.example/${path}`));
+    return (await Promise.all(paths)).map(({ status }) => status);
   },
   async keepLaterStub() {
     let stub = env.Store.getByName("kept");
