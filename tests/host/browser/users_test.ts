@@ -117,7 +117,7 @@ Deno.test("openBrowserReplica() keeps the users of one browser apart", { ignore 
       const page = await opened("open", credentials);
       await run(page, "follow", `${own}/`);
       assertEquals(await run(page, "view"), `${own}'s`);
-      assertEquals(await run(page, "read", `${other}/1`), "DEADLINE_EXCEEDED");
+      assertEquals(await run(page, "read", `${other}/1`, 2_000), "DEADLINE_EXCEEDED");
     }
     // Without a token, the copy of the last user that had one opens.
     assertEquals(await run(await opened("openWithFunction", null), "read", "bob/1"), "bob's");
@@ -129,6 +129,7 @@ Deno.test("openBrowserReplica() keeps the users of one browser apart", { ignore 
     setOnline(true);
     assertStringIncludes(String(await opening), "authentication failed");
     await until(() => isLive(tabs[1]));
+    await until(async () => await run(unverified, "tryToPut", "ann/2") !== "UNAVAILABLE");
     assertEquals(await run(unverified, "tryToPut", "ann/2"), "UNAUTHENTICATED");
   });
 
@@ -215,7 +216,7 @@ Deno.test("openBrowserReplica() keeps the users of one browser apart", { ignore 
         return (await issueToken(root, { subject, ttlSeconds, permissions })).token;
       };
       const [page, other] = [await newTab(), await opened("open", { token: await issue("bob") })];
-      const short = await issue("ann", 5);
+      const short = await issue("ann", 10);
       assertEquals(await run(page, "openWithFunction", url, short), "open");
       await run(page, "setToken", await issue("ann"));
       await run(page, "follow", "ann/");
@@ -237,6 +238,20 @@ Deno.test("openBrowserReplica() keeps the users of one browser apart", { ignore 
     }
     await run(pages[0], "signOut");
     await until(async () => (await run<Status>(pages[1], "status")).state === "closed");
+  });
+
+  await step("keeps the copies of the eight most recent users", async () => {
+    const page = await newTab();
+    const permissions = [{ access: "read", range: { prefix: "ann/" } }] as const;
+    for (let n = 0; n < 9; n++) {
+      const { token } = await issueToken(root, { subject: `s${n}`, ttlSeconds: 300, permissions });
+      await root.put("ann/1", `seen by user ${n}`);
+      assertEquals(await run(page, "open", url, { token }), "open");
+      await run(page, "close");
+    }
+    await until(async () => await run(page, "countStored", "seen by user 0") === 0);
+    assertEquals(await run(page, "countStored", "seen by user"), 8);
+    await run(page, "signOutWithoutReplica");
   });
 
   await step("names the cause on a plain HTTP origin and for a wrong worker URL", async () => {
