@@ -56,7 +56,7 @@ export class TabElection {
   #isHolder = false;
   /** The last worker that this tab took over from because the cluster rejected it. */
   #rejectedHolder: string | null = null;
-  /** When this tab may next take over from a rejected worker. */
+  /** When this tab may next take over from a worker without a valid token. */
   #retakeAtMs = -Infinity;
   /** How often it has done so since any worker was live. */
   #retakes = 0;
@@ -131,6 +131,7 @@ export class TabElection {
     if (notice.type === "ask" && this.#remote !== null && !this.#isHolder) {
       this.#post({ type: "opening" });
     }
+    if (notice.type === "noToken") this.#takeOverWithToken().catch(this.#options.onError);
     if (notice.type === "status" || notice.type === "opening") this.#watchdog.reset();
     if (notice.type !== "status" || notice.holder === this.#rejectedHolder) return;
     const { status, holder } = notice;
@@ -152,7 +153,17 @@ export class TabElection {
     this.#listener.onStatus(status, holder);
   }
 
-  /** This tab's worker was rejected or has failed. Only a token function can yield other credentials. */
+  /** Takes over if this tab's token function works. Offline it fails too, and the worker stays. */
+  async #takeOverWithToken(): Promise<void> {
+    if (this.#remote !== null || PLATFORM_CLOCK.nowMs() < this.#retakeAtMs) return;
+    this.#postponeRetake();
+    this.#retakes++;
+    const [own] = await Promise.allSettled([this.#user.nextToken?.()]);
+    const hasToken = own.status === "fulfilled" && typeof own.value === "string";
+    if (hasToken && this.#remote === null) this.#takeOver();
+  }
+
+  /** Delays this tab's next takeover. Only a token function can yield other credentials. */
   #postponeRetake(): void {
     const mayRecover = typeof this.#options.token === "function";
     const delayMs = mayRecover ? backoffMs(RETAKE, this.#retakes) : Infinity;
@@ -203,7 +214,10 @@ export class TabElection {
   }
 
   async #token(): Promise<string> {
-    const token = await this.#user.nextToken?.();
+    const token = await this.#user.nextToken?.().catch((error) => {
+      if (!this.#isClosing) this.#post({ type: "noToken" });
+      throw error;
+    });
     if (typeof token === "string") return token;
     if (token !== undefined) this.#listener.onOwnerChange(token);
     throw new Error("the token has another user or other permissions");

@@ -3,6 +3,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { authEnable, connect, issueToken, op, Users } from "../../../mod.ts";
 import { ChromiumPage } from "../../support/chromium.ts";
 import { lacks } from "../../support/programs.ts";
+import { sleep } from "../../support/sleep.ts";
 import { TcpProxy } from "../../support/tcp_proxy.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 import { until } from "../../support/until.ts";
@@ -53,18 +54,22 @@ Deno.test("openBrowserReplica() with scoped tokens", { ignore: lacks("chromium")
     });
 
   await step("renews the token on the open connection and stays live", async (page) => {
-    grant.ttlSeconds = 4;
+    grant.ttlSeconds = 10;
     await open(page);
     await run(page, "follow", "ann/");
     const [connections, before] = [proxy.accepted, issued];
-    await until(async () => await run(page, "write", "ann/2", 5_000) && issued >= before + 2);
+    await until(async () => {
+      assertEquals(await run(page, "write", "ann/2", 30_000), "written");
+      await sleep(250);
+      return issued >= before + 2;
+    });
     await root.delete("ann/2");
     await until(async () => await run(page, "rendered") === "ann's");
     assertEquals([await run(page, "states"), proxy.accepted], [["live"], connections]);
   });
 
   await step("takes over from a tab whose token the cluster no longer accepts", async (page) => {
-    grant.ttlSeconds = 3;
+    grant.ttlSeconds = 8;
     await using first = await chromium.page.context().newPage();
     await first.goto(site.url);
     await open(first);
@@ -77,8 +82,22 @@ Deno.test("openBrowserReplica() with scoped tokens", { ignore: lacks("chromium")
     await run(first, "close");
   });
 
+  await step("takes over from a tab whose token function throws", async (page) => {
+    grant.ttlSeconds = 8;
+    await using first = await chromium.page.context().newPage();
+    await first.goto(site.url);
+    await open(first);
+    await open(page);
+    await first.evaluate(`void (globalThis.fetch = () => Promise.reject(new Error("No session")))`);
+    await until(async () => await run(page, "isHolder") && await isLive(page));
+    grant = { ...defaults };
+    await until(async () => await run(first, "write", "ann/2", 5_000) === "written");
+    await root.delete("ann/2");
+    await run(first, "close");
+  });
+
   await step("takes over again when its rejected token function has recovered", async (page) => {
-    grant.ttlSeconds = 3;
+    grant.ttlSeconds = 8;
     await using other = await chromium.page.context().newPage();
     await other.goto(site.url);
     await open(page);
@@ -113,7 +132,7 @@ Deno.test("openBrowserReplica() with scoped tokens", { ignore: lacks("chromium")
   });
 
   await step("erases a revoked prefix, and keeps the views of the others", async (page) => {
-    Object.assign(grant, { prefixes: ["ann/", "team/"], ttlSeconds: 3 });
+    Object.assign(grant, { prefixes: ["ann/", "team/"], ttlSeconds: 8 });
     await open(page);
     await run(page, "follow", "ann/");
     await until(async () => await run(page, "countStored", "team secret") === 1);
