@@ -25,8 +25,6 @@ function normalised(body: string): string {
   return body
     .replaceAll(/"(cluster_id|member_id|ID|leader)":"\d+"/g, '"$1":"1"')
     .replaceAll(/"raft_term":"\d+"/g, '"raft_term":"1"')
-    // Only etcd runs on a real clock.
-    .replaceAll('"TTL":"999"', '"TTL":"1000"')
     .replaceAll(/"http:\/\/127\.0\.0\.1:\d+"/g, '"http://address"');
 }
 
@@ -81,7 +79,10 @@ Deno.test({
 
     await t.step("valid requests", async () => {
       for (const each of GOOD) {
-        assertEquals(await replyTo(ours, each), await replyTo(theirs, each), describe(each));
+        const expected = await replyTo(theirs, each);
+        // Only etcd runs on a real clock.
+        const body = expected.body.replaceAll(/"TTL":"9\d\d"/g, '"TTL":"1000"');
+        assertEquals(await replyTo(ours, each), { ...expected, body }, describe(each));
       }
     });
     await t.step("invalid requests", async () => {

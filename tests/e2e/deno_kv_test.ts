@@ -18,7 +18,6 @@ interface CommandOutput {
   readonly entries: number;
   readonly sha256: string;
   readonly count: number;
-  readonly members: readonly { readonly id: string; readonly name: string }[];
   readonly databases: readonly { readonly entryCount: number }[];
 }
 
@@ -82,9 +81,10 @@ Deno.test("Deno.openKv() neither loses nor repeats a write while leaders are kil
     await until(() => counted.size > before + 20);
     const leader = await cluster.leader();
     if (leader === steady) {
-      const { members } = await kvorum(steady.clientUrl, "member", "list");
-      const other = members.find(({ name }) => name !== steady.name)!;
-      await kvorum(steady.clientUrl, "move-leader", other.id);
+      // A transfer is abandoned if its target stalls. The next round then finds the same leader.
+      const status = await cluster.members[1].call("/v3/maintenance/status", {});
+      const targetID = status?.header.member_id;
+      await steady.call("/v3/maintenance/transfer-leadership", { targetID });
       kills--;
       continue;
     }

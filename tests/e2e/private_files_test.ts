@@ -1,4 +1,5 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
+import { lstatSync } from "node:fs";
 import { freePorts } from "../support/free_ports.ts";
 import { LocalCluster, ServerProcess } from "../support/local_cluster.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
@@ -9,7 +10,9 @@ const VECTORS = new URL("../vectors/tls/", import.meta.url).pathname;
 function openToOthers(directory: string, below = ""): string[] {
   return Array.from(Deno.readDirSync(`${directory}/${below}`)).flatMap(({ name, isDirectory }) => {
     const path = below + name;
-    const isOpen = (Deno.lstatSync(`${directory}/${path}`).mode! & 0o077) !== 0;
+    // A running server renames and deletes files while it saves a snapshot.
+    const stats = lstatSync(`${directory}/${path}`, { throwIfNoEntry: false });
+    const isOpen = stats !== undefined && (stats.mode & 0o077) !== 0;
     return [...(isOpen ? [path] : []), ...(isDirectory ? openToOthers(directory, `${path}/`) : [])];
   });
 }

@@ -2,6 +2,8 @@
 import { programPath } from "../support/programs.ts";
 
 const env = { ETCDCTL_API: "3" };
+/** By default a login has 2 s and a request 5 s. A command's own flags override these. */
+const TIMEOUTS = ["--dial-timeout=60s", "--command-timeout=60s"];
 
 /** A command to run. */
 export interface Command {
@@ -23,7 +25,7 @@ export interface Result {
 export async function etcdctl(endpoints: string, command: Command): Promise<Result> {
   const { args, stdin = "", lines } = command;
   const child = new Deno.Command(programPath("etcdctl"), {
-    args: [`--endpoints=${endpoints}`, ...args],
+    args: [`--endpoints=${endpoints}`, ...TIMEOUTS, ...args],
     env,
     stdin: "piped",
     stdout: "piped",

@@ -16,7 +16,7 @@ import { etcdctl } from "./etcdctl.ts";
 const ignore = lacks("etcd", "etcdctl");
 
 async function ctl(cluster: LocalCluster, line: string): Promise<string> {
-  const args = ["--command-timeout=60s", ...line.split(" ")];
+  const args = line.split(" ");
   const { code, stdout, stderr } = await etcdctl(cluster.members[0].clientUrl, { args });
   assertEquals(code, 0, `${line}: ${stderr}`);
   return stdout;

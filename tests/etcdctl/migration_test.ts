@@ -11,7 +11,7 @@ const ignore = lacks("etcd", "etcdctl");
 const ALL = { key: "AA==", range_end: "AA==" };
 
 async function ctl(cluster: LocalCluster, line: string): Promise<string> {
-  const args = ["--command-timeout=60s", ...line.split(" ")];
+  const args = line.split(" ");
   const { code, stdout, stderr } = await etcdctl(cluster.members[0].clientUrl, { args });
   assertEquals(code, 0, `${line}: ${stderr}`);
   return stdout;

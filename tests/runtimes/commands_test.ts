@@ -165,6 +165,9 @@ Deno.test("kvorum start serves behind a gateway, and its members end with it", a
   const isHealthy = (port: number) =>
     fetch(`http://127.0.0.1:${port}/health`)
       .then(async (response) => (await response.json()).health === "true", () => false);
+  const isListening = (port: number) =>
+    Deno.connect({ hostname: "127.0.0.1", port })
+      .then((connection) => (connection.close(), true), () => false);
   await using start = spawn("start", "--replicas=1", `--port=${port}`, `--data=${tempDirectory()}`);
   const addresses = [`--listen-addr=127.0.0.1:${port + 5}`, `--endpoints=127.0.0.1:${port}`];
   await using gateway = spawn("gateway", "start", ...addresses);
@@ -172,7 +175,8 @@ Deno.test("kvorum start serves behind a gateway, and its members end with it", a
   gateway.kill("SIGTERM");
   assertEquals((await gateway.status).code, 0);
   start.kill("SIGKILL");
-  await until(async () => !await isHealthy(port));
+  // The client port closes first, while the member may still write to its data directory.
+  for (const each of [port, port + 1]) await until(async () => !await isListening(each));
 });
 
 Deno.test("a member reports its readiness to systemd", {

@@ -35,6 +35,13 @@ async function isRunning(pid: number) {
   return (await listProcesses("none")).some((entry) => entry.pid === pid);
 }
 
+/** Waits until a process has reaped another child. Ref: `cminflt` in proc_pid_stat(5). */
+async function untilChildExits(pid: number): Promise<void> {
+  const childFaults = () => Deno.readTextFileSync(`/proc/${pid}/stat`).split(") ")[1].split(" ")[8];
+  const before = childFaults();
+  await until(() => childFaults() !== before);
+}
+
 /** Runs a script under the lock `job`, in a process group of its own or on a pseudo-terminal. */
 function startJob(script: string, { hasTerminal = false, flags = [] as string[] } = {}) {
   const served = new ServedMember(new LocalMember());
@@ -64,6 +71,11 @@ function startJob(script: string, { hasTerminal = false, flags = [] as string[] 
     async pidOf(tool: string) {
       await until(() => read(`${tool}.pid`) !== "");
       return Number(read(`${tool}.pid`));
+    },
+    /** Waits until a tool has recorded a signal, and returns all that it has recorded. */
+    async signalsOf(tool: string) {
+      await until(() => read(`${tool}.signals`) !== "");
+      return read(`${tool}.signals`);
     },
     /** Waits until the command has noticed processes that outlast its signal. */
     untilWaiting: () =>
@@ -98,7 +110,7 @@ Deno.test("a cancelled lock is held until all processes of its program have exit
     Deno.kill(target === "command" ? job.pid : -job.pid, "SIGTERM");
     await job.untilWaiting();
     assert(await job.holder() !== null);
-    for (const tool of tools) assertEquals(job.read(`${tool}.signals`), "TERM\n", tool);
+    for (const tool of tools) assertEquals(await job.signalsOf(tool), "TERM\n", tool);
     job.finish();
     assertEquals(await job.code, 143);
     assertEquals(await job.holder(), null);
@@ -120,7 +132,7 @@ Deno.test("a cancelled lock signals a tool once, and not its helper processes", 
     await job.pidOf("helper");
     Deno.kill(target === "command" ? job.pid : -job.pid, `SIG${name}`);
     await job.untilWaiting();
-    await until(() => job.read("node.signals") !== "");
+    await job.signalsOf("node");
     assert(await job.holder() !== null);
     job.finish();
     await job.code;
@@ -150,14 +162,14 @@ Deno.test("a signal to a lock's group stops a tool in another session, but no da
   await using job = startJob(`
     (setsid sh tool.sh daemon > /dev/null 2>&1 &)
     setsid sh tool.sh child &
-    # The command lists the processes every second.
-    sleep 3
     sh tool.sh last; true
   `);
   for (const tool of ["daemon", "child", "last"]) await job.pidOf(tool);
+  // The command knows the tool only from a listing. The first may have begun before the tool did.
+  for (let i = 0; i < 2; i++) await untilChildExits(job.pid);
   Deno.kill(-job.pid, "SIGTERM");
   await job.untilWaiting();
-  assertEquals([job.read("child.signals"), job.read("daemon.signals")], ["TERM\n", ""]);
+  assertEquals([await job.signalsOf("child"), job.read("daemon.signals")], ["TERM\n", ""]);
   job.finish();
   assertEquals(await job.code, 143);
 });
@@ -244,9 +256,9 @@ Deno.test("a lock's program reads the terminal, and its children get Ctrl-C once
   job.type("\x03");
   await job.untilWaiting();
   assertStringIncludes(job.output, "got one two");
-  assertEquals(job.read("foreground.signals"), "INT\n");
+  assertEquals(await job.signalsOf("foreground"), "INT\n");
   // A script's background job ignores SIGINT.
-  assertEquals(job.read("background.signals"), "TERM\n");
+  assertEquals(await job.signalsOf("background"), "TERM\n");
   assert(await job.holder() !== null);
   job.finish();
   await job.code;

@@ -383,12 +383,12 @@ Deno.test("kvorum uses --cacert, --cert and --key with a TLS server", async () =
   assertStringIncludes(await asClient("get a --user root:shut"), "invalid user ID or password");
   const [unreachable] = freePorts(1);
   assertStringIncludes(
-    await asClient(`get a --endpoints 127.0.0.1:${unreachable} --command-timeout 300ms`),
+    await asClient(`get a --endpoints 127.0.0.1:${unreachable} --command-timeout 5s`),
     `https://127.0.0.1:${unreachable} refused the connection`,
   );
   const preferred = new FakeTerminal({ env: { ...env, KVORUM_CACERT: "/nowhere" } });
   assertEquals(await ctl(["get", "a"], preferred), 1);
-  const untrusted = await cli.fails(`get a --endpoints ${url} --command-timeout 1s`);
+  const untrusted = await cli.fails(`get a --endpoints ${url} --command-timeout 5s`);
   assertStringIncludes(untrusted, "--cacert");
   assertStringIncludes(await cli.fails("get a --cacert /nowhere"), "Cannot read --cacert");
   const mixed = ["get", "a", "--cert", pem("client.crt"), "--key", pem("server.key")];

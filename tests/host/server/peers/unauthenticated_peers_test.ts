@@ -10,7 +10,8 @@ import { RawPeer } from "../../../net/peer/raw_peer.ts";
 Deno.test("kvorum serve rejects peers that cannot prove their membership", async (t) => {
   await using cluster = new LocalCluster(3, ["--storage", "memory"]);
   await cluster.start();
-  await using client = connect(cluster.members.map(({ clientUrl }) => clientUrl));
+  // Another member could confirm a new member before the first one has applied the change.
+  await using client = connect(cluster.members[0].clientUrl);
   const members = (await memberList(client)).toSorted((a, b) => a.name < b.name ? -1 : 1);
   const clusterId = await clusterIdOf(members.map(({ id }) => id));
   const [first, second] = members;
