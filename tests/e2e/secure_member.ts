@@ -1,7 +1,8 @@
 import { serveProcess } from "../../src/host/server/serve_process.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { freePorts } from "../support/free_ports.ts";
-import { type Program, ServerProcess } from "../support/local_cluster.ts";
+import { KVORUM, type Program, ServerProcess } from "../support/local_cluster.ts";
+import { SERVER_RUNTIME } from "../support/server_runtime.ts";
 
 /** A server process that is started with `--secure` or `--join`. */
 export class SecureMember extends ServerProcess implements AsyncDisposable {
@@ -22,7 +23,7 @@ export class SecureMember extends ServerProcess implements AsyncDisposable {
     this.start([command, ...args.with(at, `https://127.0.0.1:${port}`)]);
   }
 
-  /** Creates a member with the permissions that `kvorum serve` grants. */
+  /** Creates a member, on Deno with the permissions that `kvorum serve` grants. */
   static async with(
     name: string,
     flags: readonly string[],
@@ -30,7 +31,7 @@ export class SecureMember extends ServerProcess implements AsyncDisposable {
   ): Promise<SecureMember> {
     const [client, peer] = freePorts(2).map((port) => `https://127.0.0.1:${port}`);
     const dataDir = `${directory}/data`;
-    const { path, args } = await serveProcess([
+    const serveFlags = [
       "--name",
       name,
       "--data-dir",
@@ -40,7 +41,11 @@ export class SecureMember extends ServerProcess implements AsyncDisposable {
       client,
       "--listen-peer-urls",
       peer,
-    ], {});
+    ];
+    if (SERVER_RUNTIME !== "deno") {
+      return new SecureMember(name, client, dataDir, [...KVORUM, ...serveFlags]);
+    }
+    const { path, args } = await serveProcess(serveFlags, {});
     return new SecureMember(name, client, dataDir, [path, ...args]);
   }
 

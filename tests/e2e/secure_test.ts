@@ -1,7 +1,9 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { existsSync } from "node:fs";
 import { freePorts } from "../support/free_ports.ts";
 import { KVORUM } from "../support/local_cluster.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
+import { until } from "../support/until.ts";
 import { SecureMember } from "./secure_member.ts";
 
 const [COMMAND, ...ARGS] = KVORUM;
@@ -15,6 +17,8 @@ async function invitationOf({ dataDir }: SecureMember): Promise<string> {
 Deno.test("kvorum serve --secure serves no request before root exists, and --join adds a member", async () => {
   await using first = await SecureMember.with("a", ["--secure"]);
   first.start();
+  // Without the CA a request fails before any I/O, and the loop below would only spin.
+  await until(() => existsSync(`${first.dataDir}/secure/ca.pem`));
   const served: [number, string][] = [];
   for (let isOver = false; !isOver;) {
     isOver = first.lines.some((line) => line.includes("serving client traffic"));
