@@ -13,7 +13,7 @@ Deno.test("kvorum doctor reports a member whose disk is nearly full", {
   member.start([...OWN_MOUNTS, "sh", "-c", script, cluster.dataDir(member), ...KVORUM]);
   await member.line("serving client traffic");
   const doctor = () => new CliRunner(member.clientUrl).run(["doctor"]);
-  await until(async () => (await doctor()).text.includes("[disk-space]"));
+  await until(async () => (await doctor()).text.includes("[disk-space]"), 250);
   const { code, text } = await doctor();
   assertEquals(code, 1);
   assertMatch(text, /CRITICAL \[disk-space\] Disk of n1 has [\d.]+ MB free/);

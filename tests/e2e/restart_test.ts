@@ -5,6 +5,7 @@ import { Writers } from "../clients/writers.ts";
 import { LocalCluster, type ServerProcess } from "../support/local_cluster.ts";
 import { lacks } from "../support/programs.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
+import { until } from "../support/until.ts";
 
 const WRITERS = 12;
 
@@ -13,11 +14,11 @@ const WRITERS = 12;
  * would wait at least as long before restarting the next member.
  */
 async function untilConnected({ clientUrl }: ServerProcess): Promise<void> {
-  for (let count = 0; count <= WRITERS;) {
+  await until(async () => {
     const metrics = await (await fetch(`${clientUrl}/metrics`)).text();
     // This request has a connection, too.
-    count = Number(/^kvorum_client_connections (\d+)$/m.exec(metrics)?.[1]);
-  }
+    return Number(/^kvorum_client_connections (\d+)$/m.exec(metrics)?.[1]) > WRITERS;
+  }, 100);
 }
 
 Deno.test({

@@ -1,18 +1,14 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { freePorts } from "../support/free_ports.ts";
+import { runKvorum } from "../support/kvorum_command.ts";
 import { LocalCluster, ServerProcess } from "../support/local_cluster.ts";
+import { SERVER_RUNTIME } from "../support/server_runtime.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
-
-const MAIN = new URL("../../src/server/main.ts", import.meta.url).href;
 
 /** Runs `kvorum snapshot …` to completion. */
 async function snapshot(...args: string[]): Promise<{ code: number; output: string }> {
-  const command = new Deno.Command(Deno.execPath(), {
-    args: ["run", "--quiet", "-A", "--unstable-kv", MAIN, "snapshot", ...args],
-    stdin: "null",
-  });
-  const { code, stdout, stderr } = await command.output();
-  return { code, output: new TextDecoder().decode(stdout) + new TextDecoder().decode(stderr) };
+  const { code, stdout, stderr } = await runKvorum(SERVER_RUNTIME, ["snapshot", ...args]);
+  return { code, output: stdout + stderr };
 }
 
 interface RangeResponse {

@@ -4,8 +4,9 @@ import { LocalCluster, ServerProcess } from "../support/local_cluster.ts";
 import { until } from "../support/until.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { lacks } from "../support/programs.ts";
+import { kvorumCommand } from "../support/server_runtime.ts";
 
-const MAIN = new URL("../../src/server/main.ts", import.meta.url).href;
+const [PROGRAM, ...PROGRAM_ARGS] = await kvorumCommand("deno");
 
 /** The ports of three members, as offsets from `--port`. */
 const START_OFFSETS = [0, 1, 10, 11, 20, 21];
@@ -15,9 +16,9 @@ const PROXY = `http://127.0.0.1:${freePorts(1)[0]}`;
 const PROXY_ENV = { HTTP_PROXY: PROXY, ALL_PROXY: PROXY };
 
 function kvorum(args: readonly string[]): Deno.Command {
-  return new Deno.Command(Deno.execPath(), {
+  return new Deno.Command(PROGRAM, {
     env: PROXY_ENV,
-    args: ["run", "--quiet", "-A", "--unstable-kv", MAIN, ...args],
+    args: [...PROGRAM_ARGS, ...args],
     stdin: "null",
     stdout: "piped",
     stderr: "piped",

@@ -19,6 +19,7 @@ Deno.test("the npm client etcd3 works unchanged", async () => {
       "test",
       "-A",
       "--unstable-kv",
+      "--no-check",
       "--config",
       `${directory}/deno.json`,
       new URL("suite.ts", HERE).pathname,

@@ -6,11 +6,18 @@ export function turn(): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, 0));
 }
 
-/** Polls until `condition` holds, at intervals that grow to 20 ms. Throws after a minute. */
-export async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
+/**
+ * Polls until `condition` holds, at intervals that grow to 20 ms. Throws after a minute.
+ *
+ * @param intervalMs A fixed interval instead, for a condition that is costly to evaluate.
+ */
+export async function until(
+  condition: () => boolean | Promise<boolean>,
+  intervalMs?: number,
+): Promise<void> {
   const endMs = performance.now() + TIMEOUT_MS;
   for (let pauseMs = 0; !await condition(); pauseMs = Math.min(pauseMs + 1, 20)) {
     if (performance.now() > endMs) throw new Error(`Timed out waiting for ${condition}`);
-    await new Promise((resolve) => setTimeout(resolve, pauseMs));
+    await new Promise((resolve) => setTimeout(resolve, intervalMs ?? pauseMs));
   }
 }

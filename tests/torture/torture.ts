@@ -89,12 +89,13 @@ async function writeUntilKilled(
   const writers = Array.from({ length: WRITERS }, (_, writer) => write(writer));
   await firstWrite.promise;
   await sleep(prng.between(0, KILL_WITHIN_MS));
+  // No writer runs between this line and the signal, so all of them have a request in flight.
+  alive = false;
   if (disk === null) await member.end("SIGKILL");
   else {
     Deno.kill(member.pid, "SIGSTOP");
     await disk.cutPower(() => member.end("SIGKILL"));
   }
-  alive = false;
   await Promise.all(writers);
   return acknowledged;
 }

@@ -3,10 +3,12 @@
 import { assert, assertEquals } from "@std/assert";
 import { LocalCluster } from "../../support/local_cluster.ts";
 import { lacks } from "../../support/programs.ts";
+import { kvorumCommand } from "../../support/server_runtime.ts";
 import { CliRunner } from "./fake_terminal.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
+import { until } from "../../support/until.ts";
 
-const MAIN = new URL("../../../src/server/main.ts", import.meta.url).pathname;
+const [PROGRAM, ...PROGRAM_ARGS] = await kvorumCommand("deno");
 const QUICK = ["--storage", "memory", "--heartbeat-interval", "10", "--election-timeout", "50"];
 
 /** A child process whose stdout is collected. */
@@ -77,8 +79,7 @@ class CliPair {
 
   kvorum(...args: string[]): ChildProgram {
     const env = { KVORUM_ENDPOINTS: this.#url };
-    const run = ["run", "--quiet", "-A", MAIN, ...args];
-    return this.#stack.use(new ChildProgram(Deno.execPath(), run, env));
+    return this.#stack.use(new ChildProgram(PROGRAM, [...PROGRAM_ARGS, ...args], env));
   }
 
   etcdctl(...args: string[]): ChildProgram {
@@ -89,7 +90,7 @@ class CliPair {
   /** Waits until a lock or election has `count` contenders. */
   async untilContenders(name: string, count: number): Promise<void> {
     const line = `get ${name}/ --prefix --count-only`;
-    while (Number(await this.observer.succeeds(line)) !== count);
+    await until(async () => Number(await this.observer.succeeds(line)) === count, 50);
   }
 }
 
