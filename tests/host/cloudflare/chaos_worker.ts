@@ -17,12 +17,37 @@ export class Open extends KvorumObject {
   }
 }
 
+/** How long an eviction competes with the load for an idle moment. The runtime gives up after 30 s. */
+const CONTENDED_MS = 2_000;
+
+/** While this is set, the clients' new calls wait for it. */
+let eviction = null;
+
+function connectGated(stub) {
+  const client = connectObject(stub);
+  const call = client.transport.call.bind(client.transport);
+  client.transport.call = (...args) => eviction?.then(() => call(...args)) ?? call(...args);
+  return client;
+}
+
+/** The runtime evicts only an idle object, so this delays new calls if the object stays busy. */
+async function evict(stub, webSockets) {
+  const evicted = unsafe.evict(stub, { webSockets });
+  const timer = clock.after(CONTENDED_MS, () => eviction = Promise.allSettled([evicted]));
+  try {
+    await evicted;
+  } finally {
+    timer.stop();
+    eviction = null;
+  }
+}
+
 export default {
   async fetch(request, bindings) {
     const { seed, restarts } = await request.json();
     const stub = () => bindings.Open.getByName("chaos");
     const prng = new SeededPrng(seed);
-    const env = { clock, prng, links: [], connect: () => connectObject(stub()) };
+    const env = { clock, prng, links: [], connect: () => connectGated(stub()) };
     await using truth = connectObject(stub(), { deadlineMs: 60_000 });
     const { violations, counts } = await chaos(env, {
       truth,
@@ -30,7 +55,7 @@ export default {
         for (let i = 0; i < restarts; i++) {
           await sleep(env, 200 + prng.next() * 600);
           if (i % 2 === 0) await stub().abort().catch((error) => error);
-          else await unsafe.evict(stub(), { webSockets: i % 4 === 1 ? "hibernate" : "close" });
+          else await evict(stub(), i % 4 === 1 ? "hibernate" : "close");
         }
       },
     });
