@@ -4,6 +4,9 @@ import { serveBackend } from "../backend/serverless/serve_backend.ts";
 import { Comparison } from "./comparison.ts";
 import { Subject } from "./subject.ts";
 
+/** The cost of etcd's password hashes changes no response. */
+const ETCD_FLAGS = ["--bcrypt-cost=4"];
+
 /** A single-member Kvorum and a single-member etcd, each in its own process. */
 export class ServerPair implements AsyncDisposable {
   readonly comparison: Comparison;
@@ -39,7 +42,7 @@ export class ServerPair implements AsyncDisposable {
       await cluster.start();
       return cluster.members[0].clientUrl;
     };
-    const [etcd, clientUrl] = await Promise.all([EtcdProcess.start(), start()]);
+    const [etcd, clientUrl] = await Promise.all([EtcdProcess.start(ETCD_FLAGS), start()]);
     resources.use(etcd);
     const clientUrls = [clientUrl, etcd.clientUrl];
     const ours = resources.use(new Subject("Kvorum", clientUrls[0]));

@@ -2,8 +2,11 @@
 import { assert } from "@std/assert";
 import { rmSync } from "node:fs";
 import { dirname } from "node:path";
+import { run } from "../../../tools/release/npm_package.ts";
+import { builtOnce } from "../../support/built_once.ts";
 import { freePorts } from "../../support/free_ports.ts";
 import { lacks, programPath } from "../../support/programs.ts";
+import { sleep } from "../../support/sleep.ts";
 import { until } from "../../support/until.ts";
 
 /** Neither program runs as root. 65534 is Debian's `nobody`. */
@@ -11,6 +14,11 @@ const USER = Deno.uid() === 0 ? { uid: 65534, gid: 65534 } : {};
 
 /** Whether PostgreSQL or PgBouncer is not installed. */
 export const postgresIgnored: boolean = lacks("initdb", "psql", "pgbouncer");
+
+/** Like `until`, but with long pauses, because each query starts `psql` and a server process. */
+export function untilQueried(condition: () => Promise<boolean>): Promise<void> {
+  return until(async () => await condition() || await sleep(200).then(() => false));
+}
 
 /** A server whose superuser `kvorum` needs no password. */
 export class PostgresServer implements AsyncDisposable {
@@ -29,7 +37,13 @@ export class PostgresServer implements AsyncDisposable {
   /** @param settings Server settings such as `synchronous_commit=off`. */
   static async create(...settings: string[]): Promise<PostgresServer> {
     const server = new PostgresServer();
-    await server.#run("initdb", "-D", "data", "-U", "kvorum", "-A", "trust", "--no-sync");
+    // A copy takes a fraction of the time of `initdb`. `-p` keeps the owner and the mode.
+    const template = await builtOnce("postgres", async (directory) => {
+      await using first = new PostgresServer();
+      await first.#run("initdb", "-D", "data", "-U", "kvorum", "-A", "trust", "--no-sync");
+      await run("cp", ["-Rp", `${first.directory}/data`, directory]);
+    });
+    await run("cp", ["-Rp", `${template}/data`, server.directory]);
     await server.start(...settings);
     return server;
   }
@@ -80,7 +94,7 @@ export class PostgresServer implements AsyncDisposable {
   async untilReplicated(): Promise<void> {
     const position = await this.sql("SELECT pg_current_wal_flush_lsn()");
     const state = `SELECT sync_state FROM pg_stat_replication WHERE flush_lsn >= '${position}'`;
-    await until(async () => await this.sql(state) === "sync");
+    await untilQueried(async () => await this.sql(state) === "sync");
   }
 
   /** Makes this standby a primary that commits without a standby of its own. */

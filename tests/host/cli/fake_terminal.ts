@@ -1,6 +1,7 @@
 /** Runs the CLI in-process for tests. */
 import { assert } from "@std/assert";
 import { ctl } from "../../../src/host/cli/ctl.ts";
+import { concatBytes } from "../../../src/base/bytes.ts";
 import { CommandError } from "../../../src/base/command_error.ts";
 import type { Terminal } from "../../../src/host/cli/terminal.ts";
 
@@ -42,7 +43,7 @@ export class FakeTerminal implements Terminal {
 
   /** The bytes written to stdout. */
   get bytes(): Uint8Array {
-    return new Uint8Array(this.#chunks.flatMap((chunk) => [...chunk]));
+    return concatBytes(this.#chunks);
   }
 
   get text(): string {
