@@ -20,7 +20,7 @@ export interface WatchEvent {
 }
 
 /** The timeout for an expected line. */
-const LINE_MS_MAX = 3_000;
+const LINE_MS_MAX = 20_000;
 
 /** A watch stream that is read in the background, keeping its lines in order. */
 export class WatchSession {

@@ -69,7 +69,8 @@ async function checkStandby(t: Deno.TestContext, featureLevel: number): Promise<
       await store.client.put("other", "v", LONG);
       assertEquals(await read(store), "after the switchover");
     }
-    assertEquals(await primary.connectionCount(), 0);
+    // A server process exits some time after its connection has closed.
+    await until(async () => await primary.connectionCount() === 0);
   });
 }
 

@@ -50,7 +50,9 @@ Deno.test("postgresDatabase()", { ignore }, async (t) => {
   });
 
   await t.step("prepares statements on a direct connection, also after errors", async () => {
-    await using store = await openOnPostgres(server.url, { name: "prepared", poolSize: 1 });
+    // A new connection would have no prepared statements.
+    const options = { name: "prepared", poolSize: 1, idleTimeoutMs: 600_000 };
+    await using store = await openOnPostgres(server.url, options);
     // The trigger runs in the store's session.
     const onAppend = (body: string) =>
       server.sql(

@@ -179,7 +179,7 @@ Deno.test("a URL connects exactly when it does in psql, with or without TLS alik
       return assertEquals([error.code, error.retryable], ["FAILED_PRECONDITION", false], url);
     }
     const name = crypto.randomUUID();
-    await using _store = await open(`${url}&application_name=${name}`);
+    await using _store = await open(`${url}&application_name=${name}`, { idleTimeoutMs: 600_000 });
     assertEquals(await server.sql(`${uses} application_name = '${name}'`), expected, url);
   };
 

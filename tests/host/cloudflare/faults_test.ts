@@ -133,12 +133,8 @@ Deno.test("A Durable Object reports or survives the platform's failures", { igno
   await t.step("the store serves requests while it hashes a password in JavaScript", async () => {
     await run("call", "Secure/b", ["get", "k"]);
     await run("limitHash", "Secure/b");
-    const before = await run("hashCount", "Secure/b");
-    let isDone = false;
-    const login = logIn("Secure/b", "former", "outdated").finally(() => isDone = true);
-    await until(async () => await run("hashCount", "Secure/b") > before);
-    for (let i = 0; i < 3; i++) assertEquals(await run("call", "Secure/b", ["get", "k"]), "ok");
-    assert(!isDone);
-    assertStringIncludes(await login, "authentication failed");
+    const { reads, wasHashing, response } = await run("readDuringLogin", "Secure/b");
+    assertEquals([reads, wasHashing], [["ok", "ok", "ok"], true]);
+    assertStringIncludes(response, "authentication failed");
   });
 });

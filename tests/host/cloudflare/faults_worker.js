@@ -92,6 +92,19 @@ const ACTIONS = {
     return outcomes;
   },
 
+  /** Reads while a login is hashed. It runs here, because the hash may end while the test is stalled. */
+  async readDuringLogin({ newStub }) {
+    const before = hashCount;
+    const init = { method: "POST", body: JSON.stringify({ name: "former", password: "outdated" }) };
+    let isDone = false;
+    const login = newStub().fetch("http://store/v3/auth/authenticate", init)
+      .finally(() => isDone = true);
+    while (hashCount === before && !isDone) await scheduler.wait(1);
+    const reads = [];
+    while (reads.length < 3) reads.push(await outcomeOf(connectObject(newStub()).get("k")));
+    return { reads, wasHashing: !isDone, response: await (await login).text() };
+  },
+
   async token({ stub }) {
     const permissions = [{ access: "readwrite", range: { prefix: "ada/" } }];
     return (await issueToken(connectObject(stub), { subject: "ada", permissions })).token;

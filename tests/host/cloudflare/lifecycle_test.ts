@@ -85,16 +85,16 @@ Deno.test("KvorumObject runs background work reliably", { ignore }, async (t) =>
   assertEquals(failures(), []);
 
   await t.step("a retry delay outlasts hibernation", async () => {
+    const startMs = Date.now();
     await call("Worker/failing", "failSoon");
     const storedDelay = () =>
       call("Worker/failing", "sql", `SELECT 1 FROM "kvorum:notes" WHERE name = 'retries'`);
     await until(async () => (await storedDelay()).length === 1);
-    const failedMs = Date.now();
     await run("hibernate", "Worker/failing");
     await run("enqueue", "Worker/failing", "jobs", ["later"]);
     await until(() => reports("failing job").length === 1);
     // On a slow machine, the delay of 10 s may be over.
-    assert(reports("failing failed").length === 1 || Date.now() - failedMs > 8_000);
+    assert(reports("failing failed").length === 1 || Date.now() - startMs > 8_000);
   });
 });
 

@@ -18,12 +18,13 @@ import {
   type Watch,
   work,
 } from "../../../src/client/mod.ts";
+import { TEXT_PONG } from "../../../src/net/channel/channel.ts";
 import { runtimesIgnored as ignore } from "../../runtimes/runtimes.ts";
 import { sleep } from "../../support/sleep.ts";
 import { scaled } from "../../support/soak.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 import { until } from "../../support/until.ts";
-import { Workerd } from "./workerd.ts";
+import { KEEPS_CONNECTION, Workerd } from "./workerd.ts";
 
 const ROOT = { user: "root", password: "secret" };
 
@@ -36,6 +37,31 @@ async function eventsOf(watch: Watch): Promise<() => Promise<string[]>> {
   await watch.opened();
   const batches = watch[Symbol.asyncIterator]();
   return async () => (await batches.next()).value!.events.map((e) => `${e.type} ${e.kv.name}`);
+}
+
+/** Counts the connections of the clients that have its `options`, and the pongs that they receive. */
+class Traffic {
+  dials = 0;
+  readonly #pongCounts: number[] = [];
+  readonly options = {
+    ...KEEPS_CONNECTION,
+    webSocket: (url: string) => {
+      const [socket, at] = [new WebSocket(url), this.dials++];
+      this.#pongCounts[at] = 0;
+      socket.addEventListener(
+        "message",
+        ({ data }) => data === TEXT_PONG && this.#pongCounts[at]++,
+      );
+      return socket;
+    },
+  };
+
+  /** Waits until each connection has sent a new ping and received its pong. */
+  async untilPinged(): Promise<void> {
+    // The first pong may belong to an earlier ping.
+    const expected = this.#pongCounts.map((count) => count + 2);
+    await until(() => expected.every((count, at) => this.#pongCounts[at] >= count));
+  }
 }
 
 /** Hibernates an object once it holds no timer, as the platform would. */
@@ -177,7 +203,7 @@ Deno.test(
       "users, anonymous clients and tokens keep their rights after hibernation",
       async () => {
         const url = workerd.urlOf("Secure/a");
-        await using root = connect(url, ROOT);
+        await using root = connect(url, { ...ROOT, ...KEEPS_CONNECTION, deadlineMs: 60_000 });
         await using overFetch = connect(url, { transport: new FetchTransport([url], ROOT) });
         await using anonymous = connect(url);
         await using ada = connect(url, { token: await workerd.run("token", "Secure/a") });
@@ -210,24 +236,23 @@ Deno.test("KvorumObject hibernates with idle watchers", { ignore }, async (t) =>
   await using workerd = await Workerd.start();
 
   await t.step("pings do not wake it, and the next write reaches the same connection", async () => {
-    let dials = 0;
-    const webSocket = (url: string) => (dials++, new WebSocket(url));
-    await using client = connect(workerd.urlOf("Open/idle"), { webSocket });
+    const traffic = new Traffic();
+    await using client = connect(workerd.urlOf("Open/idle"), traffic.options);
     const next = await eventsOf(client.watch({ prefix: "k" }));
     await hibernate(workerd, "Open/idle");
     const before = await workerd.run("counts", "Open/idle");
     // The client pings after each second of silence.
-    await sleep(1_500);
+    await traffic.untilPinged();
     assertEquals(await workerd.run("counts", "Open/idle"), before);
     await call(workerd, "Open/idle", "put", "k1", "");
     assertEquals(await next(), ["put k1"]);
-    assertEquals([dials, (await workerd.run("counts", "Open/idle")).starts], [1, 2]);
+    assertEquals([traffic.dials, (await workerd.run("counts", "Open/idle")).starts], [1, 2]);
     if (scaled(0, 1) === 0) return;
     // The runtime itself hibernates an object after 10 s.
     await sleep(13_000);
     await client.put("k2", "");
     assertEquals(await next(), ["put k2"]);
-    assertEquals([dials, (await workerd.run("counts", "Open/idle")).starts], [1, 3]);
+    assertEquals([traffic.dials, (await workerd.run("counts", "Open/idle")).starts], [1, 3]);
   });
 
   await t.step("a watcher of quiet keys survives a compaction", async () => {
@@ -244,14 +269,13 @@ Deno.test("KvorumObject hibernates with idle watchers", { ignore }, async (t) =>
   await t.step(
     "idle job workers keep their connections, and run new and delayed jobs",
     async () => {
-      let dials = 0;
-      const webSocket = (url: string) => (dials++, new WebSocket(url));
+      const traffic = new Traffic();
       await using clients = new AsyncDisposableStack();
       const open = (options = {}) => clients.use(connect(workerd.urlOf("Open/jobs"), options));
       const [stop, done, producer] = [new AbortController(), [] as string[], open()];
       const workers = [1, 2, 3].map(() =>
         work(
-          open({ webSocket }),
+          open(traffic.options),
           "q",
           { signal: stop.signal },
           ({ item }) => void done.push(item.text()),
@@ -265,7 +289,7 @@ Deno.test("KvorumObject hibernates with idle watchers", { ignore }, async (t) =>
       await hibernate(workerd, "Open/jobs");
       const before = await workerd.run("counts", "Open/jobs");
       // Their pings do not wake the object.
-      await sleep(1_500);
+      await traffic.untilPinged();
       assertEquals(await workerd.run("counts", "Open/jobs"), before);
       await queue.enqueue("new");
       await until(() => done.length === 2);
@@ -275,7 +299,7 @@ Deno.test("KvorumObject hibernates with idle watchers", { ignore }, async (t) =>
       await until(() => done.length === 3);
       stop.abort();
       await Promise.all(workers);
-      assertEquals([done, dials], [["first", "new", "delayed"], 3]);
+      assertEquals([done, traffic.dials], [["first", "new", "delayed"], 3]);
     },
   );
 

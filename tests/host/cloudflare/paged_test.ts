@@ -21,7 +21,7 @@ import { tempDirectory } from "../../support/temp_directory.ts";
 import { until } from "../../support/until.ts";
 import { hasHistory } from "../../upgrade/releases.ts";
 import { bundleWithRelease } from "./release_bundle.ts";
-import { Workerd } from "./workerd.ts";
+import { KEEPS_CONNECTION, Workerd } from "./workerd.ts";
 
 const WORKER = new URL("paged_worker.ts", import.meta.url);
 const MIB = 1_048_576;
@@ -31,7 +31,7 @@ const withOptions = (script: string, options: object) =>
   `globalThis.OPTIONS = ${JSON.stringify(options)};\n${script}`;
 const start = (script: string) => Workerd.start(script, { Store: "Store" });
 const clientOf = (workerd: Workerd, name: string) =>
-  connect(workerd.urlOf(`Store/${name}`), { deadlineMs: 120_000 });
+  connect(workerd.urlOf(`Store/${name}`), { ...KEEPS_CONNECTION, deadlineMs: 120_000 });
 const get = (workerd: Workerd, name: string, i: number) =>
   workerd.run("get", `Store/${name}`, keyOf(i));
 

@@ -3,7 +3,7 @@ import { connect, snapshot } from "../../../src/client/mod.ts";
 import { runtimesIgnored as ignore } from "../../runtimes/runtimes.ts";
 import { bundleProgram } from "../../support/bundle_program.ts";
 import { sleep } from "../../support/sleep.ts";
-import { Workerd } from "./workerd.ts";
+import { KEEPS_CONNECTION, Workerd } from "./workerd.ts";
 
 Deno.test(
   "an object stays in memory while the reader of its backup pauses",
@@ -13,7 +13,10 @@ Deno.test(
     await using workerd = await Workerd.start(script, { Store: "Store" });
     const contents = JSON.stringify({ from: 0, to: 2_000, valueBytes: 10_000 });
     assertEquals(await workerd.run("fill", "Store/a", contents), null);
-    await using client = connect(workerd.urlOf("Store/a"), { deadlineMs: 120_000 });
+    await using client = connect(workerd.urlOf("Store/a"), {
+      ...KEEPS_CONNECTION,
+      deadlineMs: 120_000,
+    });
     let [byteCount, hasPaused] = [0, false];
     for await (const { length } of snapshot(client)) {
       byteCount += length;

@@ -4,6 +4,7 @@ import { connect } from "../../../src/client/mod.ts";
 import { runtimesIgnored as ignore } from "../../runtimes/runtimes.ts";
 import { until } from "../../support/until.ts";
 import { startReporting } from "./reporting_worker.ts";
+import { KEEPS_CONNECTION } from "./workerd.ts";
 
 const range = (length: number) => Array.from({ length }, (_, at) => at);
 
@@ -68,7 +69,7 @@ Deno.test("localClient() inside a critical section", { ignore }, async (t) => {
   });
 
   await t.step("other clients do not notice sections or rollbacks", async () => {
-    await using client = connect(workerd.urlOf("Shop/busy"));
+    await using client = connect(workerd.urlOf("Shop/busy"), KEEPS_CONNECTION);
     const { revision } = await client.put("start", "");
     const watcher = client.watch({ prefix: "order/" }, { startRevision: revision });
     const { connectionCount } = client.status;

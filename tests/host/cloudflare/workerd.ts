@@ -13,6 +13,12 @@ const CLASSES: Bindings = Object.fromEntries(
   ["Open", "Closed", "Secure", "Small", "Misconfigured", "Bare", "WithoutSql"].map((n) => [n, n]),
 );
 
+/**
+ * Options for a client that must keep its first connection. By default, a client replaces a connection
+ * after 3 s of silence, which a busy machine can cause.
+ */
+export const KEEPS_CONNECTION = { connectTimeoutMs: 60_000, silenceTimeoutMs: 60_000 } as const;
+
 /** A workerd process whose objects keep their data across restarts. It can reach no network. */
 export class Workerd implements AsyncDisposable {
   readonly port: number = freePorts(1)[0];

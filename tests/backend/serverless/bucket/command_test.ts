@@ -137,7 +137,7 @@ Deno.test("kvorum lock renews a role's keys while its program runs", async () =>
   };
   const script = `until test -e ${home}/renewed; do sleep 0.1; done`;
   const result = await machine.lock(SOURCES.container(machine), [
-    "--ttl=6",
+    "--ttl=15",
     "--",
     "sh",
     "-c",

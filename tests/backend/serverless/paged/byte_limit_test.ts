@@ -17,6 +17,11 @@ const LARGE = "x".repeat(1_400_000);
 /** So many large values exceed 16 MiB. */
 const COUNT = 14;
 const DOCS = { prefix: "docs/" };
+/** For a client whose calls queue behind 18 MB of its own writes. */
+const LONG = { deadlineMs: 120_000 };
+/** A client in this process cannot renew its lease while the store reads or copies large values. */
+const LEASE = { ttlSeconds: 600 };
+const WORK = { ...LEASE, untilEmpty: true };
 
 /** A paged file with the limits of a Durable Object. */
 function limitedDatabase() {
@@ -87,12 +92,15 @@ Deno.test("deleteAll() deletes a range that one request cannot, and nothing else
 Deno.test("locks, elections and semaphores work above large data", async () => {
   await using store = await openFilled();
   const { client } = store;
-  await kvorum.lock(client, "docs", async () => {
+  await kvorum.lock(client, "docs", LEASE, async () => {
     await client.put("docs/newer", "data");
-    assertEquals((await kvorum.tryLock(client, "docs", () => {})).isAcquired, false);
+    assertEquals((await kvorum.tryLock(client, "docs", LEASE, () => {})).isAcquired, false);
   });
-  assertEquals(await kvorum.semaphore(client, "docs", { permits: 2 }, () => "ran"), "ran");
-  await using session = await kvorum.Session.open(client);
+  assertEquals(
+    await kvorum.semaphore(client, "docs", { ...LEASE, permits: 2 }, () => "ran"),
+    "ran",
+  );
+  await using session = await kvorum.Session.open(client, LEASE);
   await kvorum.Leadership.campaign(session, "docs", "first");
   assertEquals((await kvorum.leaderOf(client, "docs"))?.text(), "first");
 });
@@ -112,7 +120,7 @@ Deno.test("a queue lists, works and purges large jobs", async () => {
     await enqueueLarge();
     const errors = [];
     let runCount = 0;
-    const options = { untilEmpty: true, attempts: 1, onError: (error) => errors.push(`${error}`) };
+    const options = { ...WORK, attempts: 1, onError: (error) => errors.push(`${error}`) };
     await kvorum.work(queue, options, () => void runCount++);
     assertEquals([runCount, errors], [smallCount + COUNT, []]);
   }
@@ -120,7 +128,7 @@ Deno.test("a queue lists, works and purges large jobs", async () => {
 
 Deno.test("databaseDrop() drops a database that exceeds one request", async () => {
   await using store = await kvorum.openStore({ database: limitedDatabase() });
-  const { client } = store;
+  await using client = store.connect(LONG);
   using kv = await openKv(client, "old");
   await Promise.all(Array.from({ length: 300 }, (_, i) => kv.set([i], new Uint8Array(60_000))));
   await kvorum.databaseDrop(client, "old");
@@ -172,11 +180,7 @@ Deno.test("workers drain a full store whose headroom holds only history", async 
     await client.delete("copy");
   }
   const lengths = [];
-  await kvorum.work(
-    queue,
-    { untilEmpty: true },
-    ({ item }) => void lengths.push(item.value.length),
-  );
+  await kvorum.work(queue, WORK, ({ item }) => void lengths.push(item.value.length));
   assertEquals(lengths, [LARGE.length]);
 });
 
@@ -193,23 +197,27 @@ for (const paged of [true, false]) {
       Error,
       "space exceeded",
     );
-    const options = { untilEmpty: true, concurrency: 16 };
+    const options = { ...WORK, concurrency: 16 };
     await kvorum.work(queue, options, ({ item }) => void ran.push(item.value.length));
     assertEquals(ran, enqueued);
   });
 }
 
+/** One request moves up to 16 MiB, which can take longer than the default of 5 s. */
+const TIMEOUT = "--command-timeout=2m";
+const GET_DESCENDING = `get docs/ --prefix --order DESCEND ${TIMEOUT}`;
+
 /** Runs `use` with the command and a client, on a filled store behind a port. */
 async function withCommand(use) {
   await using store = await openFilled();
   await using server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, store.fetch);
-  await use(new CliRunner(`http://127.0.0.1:${server.addr.port}`), store.client);
+  await using client = store.connect(LONG);
+  await use(new CliRunner(`http://127.0.0.1:${server.addr.port}`), client);
 }
 
 Deno.test("kvorum get sorts more data than one request may read", () =>
   withCommand(async (cli) => {
-    const lines = (await cli.succeeds("get docs/ --prefix --order DESCEND --limit 13")).trim()
-      .split("\n");
+    const lines = (await cli.succeeds(`${GET_DESCENDING} --limit 13`)).trim().split("\n");
     const expected = Array.from({ length: 13 }, (_, i) => [`docs/${9 + COUNT - i}`, "large"]);
     assertEquals(lines.map((line) => line === `"${LARGE}"` ? "large" : line), expected.flat());
   }));
@@ -218,13 +226,14 @@ Deno.test("kvorum get --rev returns the old values of a sorted range that exceed
   withCommand(async (cli, client) => {
     const { revision } = await client.put("docs/z", "old");
     await client.put("docs/z", "new");
-    const text = await cli.succeeds(`get docs/ --prefix --order DESCEND --rev ${revision}`);
+    const text = await cli.succeeds(`${GET_DESCENDING} --rev ${revision}`);
     assertEquals(text.split("\n", 2), ["docs/z", "old"]);
   }));
 
 Deno.test("kvorum txn warns of a range that the byte limit has cut short", () =>
   withCommand(async (cli) => {
-    const run = (limit) => cli.run(["txn"], `\nput a 1\nget docs/ --prefix --limit ${limit}\n\n`);
+    const run = (limit) =>
+      cli.run(["txn", TIMEOUT], `\nput a 1\nget docs/ --prefix --limit ${limit}\n\n`);
     assertStringIncludes((await run(13)).stderr, "returned 11 of 13 keys");
     assertEquals((await run(2)).stderr, "");
   }));
@@ -236,7 +245,7 @@ Deno.test("kvorum kv exports and imports a database that exceeds one request", (
     const file = `${tempDirectory()}/copy.kv`;
     await cli.succeeds("kv create new");
     for (const args of [["export", "old"], ["import", "new"]]) {
-      const { code, text, stderr } = await cli.run(["kv", ...args, file]);
+      const { code, text, stderr } = await cli.run(["kv", ...args, file, TIMEOUT]);
       assertEquals([code, /entries\W+(\d+)/i.exec(text)?.[1]], [0, "301"], stderr);
     }
   }));
