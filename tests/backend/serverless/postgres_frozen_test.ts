@@ -5,7 +5,7 @@ import { connect } from "../../../src/client/mod.ts";
 import { until } from "../../support/until.ts";
 import { Fleet, plainStore } from "./fleet.ts";
 import { MovingAddress } from "./moving_address.ts";
-import { postgresIgnored as ignore, PostgresServer, untilQueried } from "./postgres_server.ts";
+import { postgresIgnored as ignore, PostgresServer, QUERY_INTERVAL_MS } from "./postgres_server.ts";
 import { openOnPostgres as open } from "./postgres_store.ts";
 
 Deno.test("postgresDatabase() in a frozen instance", { ignore }, async (t) => {
@@ -45,7 +45,7 @@ Deno.test("postgresDatabase() in a frozen instance", { ignore }, async (t) => {
     );
     // The first statement sets the limit, and the freeze may have come before it.
     for (const name of names) {
-      await untilQueried(async () => await sessions(name, "query <> ''") === "");
+      await until(async () => await sessions(name, "query <> ''") === "", QUERY_INTERVAL_MS);
     }
     assertEquals(await listener("running"), runningListener);
 
@@ -89,7 +89,7 @@ Deno.test("postgresDatabase() in a frozen instance", { ignore }, async (t) => {
     await silenced.opened();
     // By the first heartbeat, no read is in flight whose timeout would reveal the silence.
     const beating = "query LIKE 'LISTEN%' AND query_start > backend_start + interval '2s'";
-    await untilQueried(async () => await sessions("silenced", beating) !== "");
+    await until(async () => await sessions("silenced", beating) !== "", QUERY_INTERVAL_MS);
     address.silence();
     await until(() => store.events.some((event) => event.startsWith("notificationsLost")));
     await running.client.put("silenced", "v");

@@ -6,7 +6,6 @@ import { run } from "../../../tools/release/npm_package.ts";
 import { builtOnce } from "../../support/built_once.ts";
 import { freePorts } from "../../support/free_ports.ts";
 import { lacks, programPath } from "../../support/programs.ts";
-import { sleep } from "../../support/sleep.ts";
 import { until } from "../../support/until.ts";
 
 /** Neither program runs as root. 65534 is Debian's `nobody`. */
@@ -15,10 +14,8 @@ const USER = Deno.uid() === 0 ? { uid: 65534, gid: 65534 } : {};
 /** Whether PostgreSQL or PgBouncer is not installed. */
 export const postgresIgnored: boolean = lacks("initdb", "psql", "pgbouncer");
 
-/** Like `until`, but with long pauses, because each query starts `psql` and a server process. */
-export function untilQueried(condition: () => Promise<boolean>): Promise<void> {
-  return until(async () => await condition() || await sleep(200).then(() => false));
-}
+/** The interval of a long wait for a query, each of which starts `psql` and a server process. */
+export const QUERY_INTERVAL_MS = 200;
 
 /** A server whose superuser `kvorum` needs no password. */
 export class PostgresServer implements AsyncDisposable {
@@ -94,7 +91,7 @@ export class PostgresServer implements AsyncDisposable {
   async untilReplicated(): Promise<void> {
     const position = await this.sql("SELECT pg_current_wal_flush_lsn()");
     const state = `SELECT sync_state FROM pg_stat_replication WHERE flush_lsn >= '${position}'`;
-    await untilQueried(async () => await this.sql(state) === "sync");
+    await until(async () => await this.sql(state) === "sync", QUERY_INTERVAL_MS);
   }
 
   /** Makes this standby a primary that commits without a standby of its own. */
