@@ -51,6 +51,16 @@ function inSource(context: Deno.lint.RuleContext): boolean {
   return modulePathOf(context.filename) !== undefined;
 }
 
+/**
+ * Whether the file's text has a word without which a rule finds nothing. Deno tries every selector on
+ * every node, so a rule returns no selectors for the other files. A new selector needs its word too.
+ *
+ * @param words Regular expressions that match at the start of a word.
+ */
+function mentions(context: Deno.lint.RuleContext, ...words: string[]): boolean {
+  return new RegExp(`\\b(?:${words.join("|")})`).test(context.sourceCode.text);
+}
+
 /** Whether an identifier refers to a global, unlike `x.name` or `{ name: … }`. */
 function isGlobalUse(node: Deno.lint.Identifier): boolean {
   const parent = node.parent;
@@ -77,6 +87,8 @@ const KEYED = new Set([
 const pure: Deno.lint.Rule = {
   create(context) {
     if (platformOf(context) !== "ecmascript") return {};
+    const words = [...IMPURE.keys(), "random", "localeCompare", "toLocale", "await"];
+    if (!mentions(context, ...words)) return {};
     return {
       Identifier(node) {
         const hint = IMPURE.get(node.name);
@@ -114,6 +126,8 @@ function isGivenDate({ name, parent }: Deno.lint.Identifier): boolean {
 const simulated: Deno.lint.Rule = {
   create(context) {
     if (moduleFor(context)?.isSimulated !== true) return {};
+    const words = [...UNSIMULATED, "random", "getRandomValues", "AbortSignal\\W+timeout"];
+    if (!mentions(context, ...words)) return {};
     const hint = "take a Clock or a Prng: the simulator runs this code, too";
     return {
       Identifier(node) {
@@ -134,7 +148,7 @@ const simulated: Deno.lint.Rule = {
 const noDenoGlobal: Deno.lint.Rule = {
   create(context) {
     const platform = platformOf(context);
-    if (platform === undefined || platform === "server") return {};
+    if (platform === undefined || platform === "server" || !mentions(context, "Deno")) return {};
     const hint = "only server modules may; take a function or an open handle";
     return {
       Identifier(node) {
@@ -157,6 +171,7 @@ const page: Deno.lint.Rule = {
     if (!inSource(context) || context.filename.replaceAll("\\", "/").endsWith(PAGE_MODULE)) {
       return {};
     }
+    if (!mentions(context, "navigator", "BroadcastChannel", "addEventListener")) return {};
     const report = (hint: string) => (node: Deno.lint.Node) =>
       context.report({ node, message: `only ${PAGE_MODULE.slice(1)} may use this API`, hint });
     return {
@@ -216,6 +231,7 @@ const noSilentCatch: Deno.lint.Rule = {
   create(context) {
     // A test may turn a failure that it provokes into a value.
     const isTest = /(^|[\\/])tests[\\/]/.test(context.filename) && !inSource(context);
+    if (!mentions(context, "catch", ...isTest ? [] : ["then", "void"])) return {};
     const check = (node: Deno.lint.Node, handler: Deno.lint.Node | undefined) => {
       const result = resultOf(handler);
       if (result === undefined || !(isTest ? isNothing(result) : isConstant(result))) return;
@@ -248,6 +264,9 @@ const noSilentCatch: Deno.lint.Rule = {
 const conventions: Deno.lint.Rule = {
   create(context) {
     if (!inSource(context)) return {};
+    if (!mentions(context, "enum", "private", "protected", "constructor", "export default")) {
+      return {};
+    }
     return {
       TSEnumDeclaration(node) {
         context.report({ node, message: "no enum", hint: "a const object or a string union" });
@@ -273,6 +292,7 @@ const MID_LINE_DEFAULT = /[^\s*].*\s@default\b/;
 /** Editors and `deno doc` show a `@default` as raw text unless it starts its line. */
 const defaultTag: Deno.lint.Rule = {
   create(context) {
+    if (!context.sourceCode.text.includes("@default")) return {};
     return {
       Program() {
         for (const { type, value, range } of context.sourceCode.getAllComments()) {
