@@ -9,6 +9,7 @@
 import { messageOf } from "../src/base/error_message.ts";
 import { installBundler } from "./bundler.ts";
 import { checkBundle } from "./check_bundle.ts";
+import { checkExamples, WORKERS_ONLY } from "./check_examples.ts";
 import { checkLayers, entryPoints } from "./check_layers.ts";
 import { checkPlatform } from "./check_platforms.ts";
 import { checkSize } from "./check_size.ts";
@@ -59,22 +60,9 @@ async function checkDocs(root: string): Promise<string[]> {
 const TABLE_ADVICE =
   "tools/layers.ts ranks the folders; break a cycle by moving shared code to a new file";
 
-/** Deno cannot load this module, so its examples are type-checked but not run. */
-const WORKERS_ONLY = "src/host/cloudflare";
-
-/** Runs the examples in doc comments. `--ignore` has no effect with `--doc`, so files are listed. */
-async function runExamples(root: string): Promise<string[]> {
-  const files = ["mod.ts", ...sourceFiles(root, "src")].filter((file) =>
-    !file.startsWith(WORKERS_ONLY) && Deno.readTextFileSync(`${root}/${file}`).includes("```ts")
-  );
-  const args = ["test", "--doc", "--quiet", "-A", "--unstable-kv", ...files];
-  const { ok, output } = await runDeno(root, args, { limitMs: 600_000 });
-  return ok ? [] : [failuresIn(output).trim()];
-}
-
 /** The static checks. The slowest starts first, so that it does not run alone at the end. */
 export const CHECKS: readonly Step[] = [
-  { name: "examples", advice: "fix the example in the doc comment", run: runExamples },
+  { name: "examples", advice: "fix the example in the doc comment", run: checkExamples },
   {
     name: "types",
     advice: "if the lock file is out of date, run `deno install` and commit deno.lock",

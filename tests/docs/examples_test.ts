@@ -49,7 +49,7 @@ function blockOf(doc: string): string | undefined {
   return /^```ts\n(.*?)^```$/ms.exec(doc)?.[1];
 }
 
-/** Whether one of the examples does something when `deno test --doc` runs it. */
+/** Whether one of the examples does something when `deno task ok examples` runs it. */
 function hasExample({ jsDoc }: Declaration, mayDefineOnly: boolean): boolean {
   const blocks = (jsDoc?.tags ?? [])
     .filter(({ kind }) => kind === "example")

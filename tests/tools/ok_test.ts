@@ -15,8 +15,13 @@ async function problems(name: string, files: Readonly<Record<string, string>>): 
 const version = { "src/version.ts": `export const VERSION = "1.2.3";` };
 const fine = { "mod.ts": "/** One. */\nexport const one: number = 1;\n" };
 
+/** A module whose doc comment has `code` as its example. */
+const withExample = (code: string) => `/**\n * \`\`\`ts\n * ${code}\n * \`\`\`\n */\nexport {};\n`;
+
 for (
   const [step, source, problem] of [
+    ["examples", withExample("const _one: number = '1';"), "TS2322"],
+    ["examples", withExample("throw new Error('planted');"), "Error: planted"],
     ["types", "/** One. */\nexport const one: number = '1';\n", "TS2322"],
     ["format", "/** One. */\nexport   const one: number = 1;\n", "mod.ts"],
     ["lint", "/** One. */\nexport const one: any = 1;\n", "no-explicit-any"],

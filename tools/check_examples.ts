@@ -1,0 +1,52 @@
+/**
+ * Type-checks and runs the examples in doc comments, each as a module and a test of its own.
+ *
+ * `deno test --doc` would load the product again for each example, which takes far longer than the
+ * example itself.
+ */
+import { runDeno } from "./run_deno.ts";
+import { sourceFiles } from "./source_files.ts";
+import { failuresIn } from "./tally.ts";
+
+/** Deno cannot load this module, so its examples are type-checked but not run. */
+export const WORKERS_ONLY = "src/host/cloudflare";
+
+const BLOCK = /^ *\* ```ts\n(.*?)^ *\* ```$/gms;
+const MARGIN = /^ *\* ?/gm;
+/** Matches an example that would affect those after it. */
+const PATCHES_GLOBALS = /\binstallDenoKv\(/;
+
+/** The code of each example below `root`, by its file and line. */
+function examplesBelow(root: string): [place: string, code: string][] {
+  const files = ["mod.ts", ...sourceFiles(root, "src")];
+  return files.filter((file) => !file.startsWith(WORKERS_ONLY)).flatMap((file) => {
+    const text = Deno.readTextFileSync(`${root}/${file}`);
+    return [...text.matchAll(BLOCK)].map(({ index, 1: code }): [string, string] => {
+      const line = text.slice(0, index).split("\n").length;
+      return [`${file}:${line}`, code.replace(MARGIN, "")];
+    });
+  });
+}
+
+/** Reports the examples below `root` that have a type error, throw, or leak a resource. */
+export async function checkExamples(root: string): Promise<string[]> {
+  const folder = await Deno.makeTempDir({ prefix: "kvorum_examples_" });
+  try {
+    const entries = new Set<string>();
+    for (const [place, code] of examplesBelow(root)) {
+      const name = place.replace(/[/:]/g, "-");
+      Deno.writeTextFileSync(`${folder}/${name}.mts`, code);
+      // Deno gives each entry an isolate of its own.
+      const entry = `${folder}/${PATCHES_GLOBALS.test(code) ? name : "shared"}_test.ts`;
+      const test = `Deno.test("${place}", async () => { await import("./${name}.mts"); });\n`;
+      Deno.writeTextFileSync(entry, test, { append: true });
+      entries.add(entry);
+    }
+    if (entries.size === 0) return ["No doc comment has an example"];
+    const args = ["test", "--quiet", "-A", "--unstable-kv", "--config=deno.json", ...entries];
+    const { ok, output } = await runDeno(root, args, { limitMs: 600_000 });
+    return ok ? [] : [failuresIn(output).trim()];
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
+}
