@@ -5,6 +5,32 @@ import { npmPackage } from "../runtimes/npm_program.ts";
 
 const ts = createRequire(import.meta.url)(await npmPackage("typescript", "5.9.3"));
 
+const OPTIONS = {
+  strict: true,
+  target: ts.ScriptTarget.ESNext,
+  module: ts.ModuleKind.ESNext,
+  moduleResolution: ts.ModuleResolutionKind.Bundler,
+  allowImportingTsExtensions: true,
+  jsx: ts.JsxEmit.Preserve,
+  types: [],
+};
+
+/** The parsed files that comparisons share, by path: the current tree and the built-in types. */
+const parsed = new Map<string, any>();
+
+/** A compiler host that parses each file outside `before` only once. */
+function hostFor(before: string): any {
+  const host = ts.createCompilerHost(OPTIONS);
+  return {
+    ...host,
+    getSourceFile(path: string, ...rest: unknown[]) {
+      const file = parsed.get(path) ?? host.getSourceFile(path, ...rest);
+      if (!path.startsWith(before)) parsed.set(path, file);
+      return file;
+    },
+  };
+}
+
 function entriesOf(root: string): Record<string, string> {
   const { exports } = JSON.parse(Deno.readTextFileSync(`${root}/deno.json`));
   return Object.fromEntries(
@@ -23,15 +49,8 @@ function entriesOf(root: string): Record<string, string> {
  */
 export function apiBreaks(before: string, after: string, { bothWays = false } = {}): string[] {
   const [old, now] = [entriesOf(before), entriesOf(after)];
-  const program = ts.createProgram([...Object.values(old), ...Object.values(now)], {
-    strict: true,
-    target: ts.ScriptTarget.ESNext,
-    module: ts.ModuleKind.ESNext,
-    moduleResolution: ts.ModuleResolutionKind.Bundler,
-    allowImportingTsExtensions: true,
-    jsx: ts.JsxEmit.Preserve,
-    types: [],
-  });
+  const entries = [...Object.values(old), ...Object.values(now)];
+  const program = ts.createProgram(entries, OPTIONS, hostFor(before));
   const comparison = new Comparison(program.getTypeChecker(), before, bothWays);
   for (const [name, path] of Object.entries(old)) {
     if (name in now) {

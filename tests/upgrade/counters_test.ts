@@ -5,7 +5,8 @@ import { openStore } from "../../src/host/serverless/mod.ts";
 import { EtcdProcess } from "../support/etcd_process.ts";
 import { KVORUM, LocalCluster } from "../support/local_cluster.ts";
 import { lacks } from "../support/programs.ts";
-import { checkOut, hasHistory, RELEASES } from "./releases.ts";
+import { onceCapable } from "./once_capable.ts";
+import { cachedRelease, hasHistory, RELEASES } from "./releases.ts";
 
 const ignore = !hasHistory;
 const TTL = { ttlSeconds: 600 };
@@ -21,7 +22,7 @@ async function replace(member, program) {
 Deno.test("a cluster rolls back until its first increment, which waits for every member", {
   ignore,
 }, async () => {
-  const old = await checkOut(RELEASES["0.5.0"]);
+  const old = await cachedRelease(RELEASES["0.5.0"]);
   await using cluster = new LocalCluster(3, ["--storage", "file"], old.program);
   await cluster.start();
   const [first, , last] = cluster.members;
@@ -37,7 +38,7 @@ Deno.test("a cluster rolls back until its first increment, which waits for every
   await assertRejects(() => client.increment("n"), KvorumError, "not capable");
 
   await replace(last, KVORUM);
-  assertEquals((await throughOld.increment("n", TTL)).value, 1);
+  assertEquals((await onceCapable(() => throughOld.increment("n", TTL))).value, 1);
   assertEquals([await client.touch("mixed", TTL), (await status(client)).level], [true, 5]);
   const oldLibrary = await import(`${old.root}/src/client/mod.ts`);
   await using oldClient = oldLibrary.connect(first.clientUrl, { deadlineMs });
@@ -61,7 +62,7 @@ Deno.test(
   "an old instance shares a store until the first increment, and then stops",
   { ignore },
   async () => {
-    const { root } = await checkOut(RELEASES["0.5.0"]);
+    const { root } = await cachedRelease(RELEASES["0.5.0"]);
     using kv = await Deno.openKv(":memory:");
     await using old = await (await import(`${root}/src/host/serverless/mod.ts`)).openStore({
       kv,

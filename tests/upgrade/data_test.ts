@@ -7,7 +7,7 @@ import {
   type ServerProcess,
 } from "../support/local_cluster.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
-import { checkOut, hasHistory, RELEASES } from "./releases.ts";
+import { cachedRelease, hasHistory, RELEASES } from "./releases.ts";
 
 /** Low enough that the data ends up partly in a snapshot and partly in the log. */
 const FLAGS = ["--snapshot-count", "20", "--snapshot-catchup-entries", "2"];
@@ -57,7 +57,7 @@ for (const [version, commit] of Object.entries(RELEASES)) {
     Deno.test(`the ${storage} data of ${version} opens whole, and its metrics remain`, {
       ignore: !hasHistory,
     }, async () => {
-      const { program } = await checkOut(commit);
+      const { program } = await cachedRelease(commit);
       await using cluster = new LocalCluster(1, FLAGS, [...program, "--storage", storage]);
       await cluster.start();
       const [member] = cluster.members;
@@ -78,7 +78,7 @@ for (const [version, commit] of Object.entries(RELEASES)) {
     `a cluster of ${version} upgrades by a restart of all members`,
     { ignore: !hasHistory },
     async () => {
-      await using cluster = new LocalCluster(3, FLAGS, (await checkOut(commit)).program);
+      await using cluster = new LocalCluster(3, FLAGS, (await cachedRelease(commit)).program);
       await cluster.start();
       const members = cluster.members;
       await fill(members[0]);
@@ -93,7 +93,7 @@ for (const [version, commit] of Object.entries(RELEASES)) {
   );
 
   Deno.test(`a snapshot file of ${version} restores whole`, { ignore: !hasHistory }, async () => {
-    const { program, command } = await checkOut(commit);
+    const { program, command } = await cachedRelease(commit);
     const file = `${tempDirectory()}/backup`;
     await using old = new LocalCluster(1, ["--storage", "memory"], program);
     await old.start();

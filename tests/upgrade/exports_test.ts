@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { FixtureTree } from "../tools/fixture_tree.ts";
 import { apiBreaks } from "./api_breaks.ts";
-import { checkOut, hasHistory, PREVIOUS, RELEASES, ROOT } from "./releases.ts";
+import { cachedRelease, hasHistory, PREVIOUS, RELEASES, ROOT } from "./releases.ts";
 
 /** Differences that no program can depend on, by release. */
 const ACCEPTED: Readonly<Record<string, readonly RegExp[]>> = {
@@ -14,7 +14,7 @@ for (const [version, commit] of Object.entries(RELEASES)) {
   Deno.test(`programs written against ${version} find every export`, {
     ignore: !hasHistory,
   }, async () => {
-    const breaks = apiBreaks((await checkOut(commit)).root, ROOT, {
+    const breaks = apiBreaks((await cachedRelease(commit)).root, ROOT, {
       bothWays: version === PREVIOUS,
     })
       .filter((each) => !each.startsWith(". VERSION "));

@@ -1,12 +1,14 @@
 import { assert, assertEquals } from "@std/assert";
-import { checkOut, flagsOf, hasHistory, RELEASES, ROOT } from "./releases.ts";
+import { cachedRelease, flagsOf, hasHistory, RELEASES, ROOT } from "./releases.ts";
+
+const CURRENT = await flagsOf(ROOT);
 
 for (const [version, commit] of Object.entries(RELEASES)) {
   Deno.test(`every command and flag of ${version} is still accepted`, {
     ignore: !hasHistory,
   }, async () => {
-    const before = await flagsOf((await checkOut(commit)).root);
+    const before = await flagsOf((await cachedRelease(commit)).root);
     assert(before.has("serve --data-dir VALUE") && before.has("get --prefix"));
-    assertEquals([...before.difference(await flagsOf(ROOT))], []);
+    assertEquals([...before.difference(CURRENT)], []);
   });
 }

@@ -7,7 +7,7 @@ import { kvorumOutput } from "../support/kvorum_command.ts";
 import { KVORUM, LocalCluster } from "../support/local_cluster.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { until } from "../support/until.ts";
-import { checkOut, hasHistory, PREVIOUS, RELEASES } from "./releases.ts";
+import { cachedRelease, hasHistory, PREVIOUS, RELEASES } from "./releases.ts";
 
 const ignore = !hasHistory;
 const deadlineMs = 60_000;
@@ -24,7 +24,7 @@ Deno.test("clients and read replicas of every release work against a new cluster
   assertEquals((await status(current)).level, LEVEL);
   for (const version of VERSIONS) {
     await t.step(version, async () => {
-      const { root } = await checkOut(RELEASES[version]);
+      const { root } = await cachedRelease(RELEASES[version]);
       const { exports } = JSON.parse(await Deno.readTextFile(`${root}/deno.json`));
       const library = await import(`${root}/${exports["./client"]}`);
       await using old = library.connect(endpoints, { deadlineMs });
@@ -46,7 +46,7 @@ Deno.test("clients and read replicas of every release work against a new cluster
 });
 
 Deno.test(`a cluster that --feature-level pins rolls back to ${PREVIOUS}`, { ignore }, async () => {
-  const { program } = await checkOut(RELEASES[PREVIOUS]);
+  const { program } = await cachedRelease(RELEASES[PREVIOUS]);
   await using cluster = new LocalCluster(1, [], [...KVORUM, `--feature-level=${LEVEL_BEFORE}`]);
   await cluster.start();
   const [member] = cluster.members;
@@ -70,7 +70,7 @@ Deno.test(`a cluster that --feature-level pins rolls back to ${PREVIOUS}`, { ign
 Deno.test("--feature-level keeps an instance and the commands from stopping 0.5.0", {
   ignore,
 }, async () => {
-  const { program } = await checkOut(RELEASES["0.5.0"]);
+  const { program } = await cachedRelease(RELEASES["0.5.0"]);
   const flags = ["--backend", `sqlite:${tempDirectory()}/store.db`];
   const pinned = [...flags, "--feature-level", "3"];
   await kvorum("lock", ...pinned, "name", "--", "true");

@@ -6,7 +6,7 @@ import { type Example, examplesIn, pagesOf } from "../docs/examples.ts";
 import { DENO, runPage } from "../docs/run_page.ts";
 import { lacks } from "../support/programs.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
-import { checkOut, hasHistory, RELEASES, ROOT } from "./releases.ts";
+import { cachedRelease, checkOut, hasHistory, RELEASES, ROOT } from "./releases.ts";
 
 const CONFIG = `--config=${ROOT}/deno.json`;
 /** The demos that import the package by name, where a release has them. */
@@ -21,6 +21,7 @@ const DEMOS = [
 const WITHOUT_OUTPUT = ["0.1.0", "0.2.0"];
 /** A package that readers of earlier manuals installed themselves. */
 const WS = "npm:ws@8.18.3";
+const LOOSE_USAGE = "tests/upgrade/programs/loose_usage.ts";
 
 const ignore = !hasHistory;
 
@@ -42,17 +43,32 @@ function runnableOn(version: string, root: string, page: string): Example[] {
     .map((example) => ({ ...example, output: "…" }));
 }
 
-/** `tests/docs/` runs the pages of this checkout, so a page that has not changed needs no run. */
-function keyOf(examples: readonly Example[]): string {
-  return JSON.stringify(examples.map(({ text, output }) => [text, output]));
+/**
+ * Splits a page into groups that can run apart. A program that starts its own cluster in memory is
+ * a group; the other examples share a server and a directory.
+ */
+function groupsOf(page: readonly Example[]): Example[][] {
+  const runsAlone = ({ text }: Example) => text.includes("TestCluster.start(");
+  return [page.filter((it) => !runsAlone(it)), ...page.filter(runsAlone).map((it) => [it])];
 }
+
+function keyOf(group: readonly Example[]): string {
+  return JSON.stringify(
+    group.map(({ text, output, isInterrupted }) => [text, output, isInterrupted]),
+  );
+}
+
+/** The groups that need no further run. `tests/docs/` runs those of this checkout. */
+const covered = new Set(
+  pagesOf(ROOT).flatMap((page) => groupsOf(runnableOn("", ROOT, page))).map(keyOf),
+);
 
 // One run for all releases, because checking the package takes most of the time.
 Deno.test("the programs of every release type-check", { ignore }, async () => {
   const directory = tempDirectory();
-  const files = [`${ROOT}/tests/upgrade/job_types.ts`];
+  const files = [`${ROOT}/tests/upgrade/job_types.ts`, `${ROOT}/${LOOSE_USAGE}`];
   for (const [version, commit] of Object.entries(RELEASES)) {
-    const { root } = await checkOut(commit);
+    const { root } = await cachedRelease(commit);
     cpSync(`${root}/demo`, `${directory}/${version}/demo`, { recursive: true });
     const programs = pagesOf(root).flatMap((page) => examplesOn(version, root, page))
       .filter(({ kind }) => kind === "program");
@@ -70,13 +86,14 @@ for (const [version, commit] of Object.entries(RELEASES)) {
   Deno.test(`the examples of ${version} run as its manual shows`, {
     ignore: ignore || lacks("curl", "etcdctl"),
   }, async () => {
-    const { root } = await checkOut(commit);
-    const current = new Set(pagesOf(ROOT).map((page) => keyOf(runnableOn("", ROOT, page))));
+    const { root } = await cachedRelease(commit);
     const pages = pagesOf(root).map((page) => runnableOn(version, root, page));
     assert(pages.flat().length > 20);
     const problems: string[] = [];
-    for (const examples of pages.filter((examples) => !current.has(keyOf(examples)))) {
-      problems.push(...await runPage(examples, DENO, tempDirectory()));
+    for (const group of pages.flatMap(groupsOf)) {
+      if (covered.has(keyOf(group))) continue;
+      covered.add(keyOf(group));
+      problems.push(...await runPage(group, DENO, tempDirectory()));
     }
     if (problems.length > 0) throw new Error(problems.join("\n\n"));
   });
@@ -84,10 +101,10 @@ for (const [version, commit] of Object.entries(RELEASES)) {
 
 Deno.test("loose calls that 0.3.0 accepted type-check and run", { ignore }, async () => {
   const { root } = await checkOut(RELEASES["0.3.0"]);
-  const program = "tests/upgrade/programs/loose_usage.ts";
-  cpSync(`${ROOT}/${program}`, `${root}/${program}`);
-  for (const tree of [root, ROOT]) {
-    const output = await deno(tree, "run", "-qA", "--check", "--config=deno.json", program);
+  cpSync(`${ROOT}/${LOOSE_USAGE}`, `${root}/${LOOSE_USAGE}`);
+  // The first test of this file checks its types against this checkout.
+  for (const [tree, check] of [[root, "--check"], [ROOT, "--no-check"]]) {
+    const output = await deno(tree, "run", "-qA", check, "--config=deno.json", LOOSE_USAGE);
     assertEquals(output, "2 stored,ann true\n", tree);
   }
 });

@@ -1,4 +1,6 @@
+import { existsSync } from "node:fs";
 import { deno, run } from "../../tools/release/npm_package.ts";
+import { CACHE, exclusively } from "../runtimes/npm_program.ts";
 import type { Program } from "../support/local_cluster.ts";
 
 /** The checkout. */
@@ -20,7 +22,7 @@ export const PREVIOUS: string = Object.keys(RELEASES).at(-1)!;
 /** The last commit that supports only feature level 2: it stands for any release that is too old. */
 export const LEVEL_2 = "b093edd8dc1fbd2c7c69cb4997c7cef90a3e5c4d";
 
-/** The source of a commit in the repository's history. It is deleted when the test file ends. */
+/** The source of a commit in the repository's history. */
 export interface Release {
   readonly root: string;
   /** Its `kvorum`. */
@@ -29,13 +31,40 @@ export interface Release {
   readonly program: Program;
 }
 
-/** Extracts `commit`. @throws {Error} in a clone without that commit, such as a shallow one. */
+/**
+ * Extracts `commit` into a directory that the caller may write to. It is deleted when the test file ends.
+ *
+ * @throws {Error} in a clone without that commit, such as a shallow one.
+ */
 export async function checkOut(commit: string): Promise<Release> {
   const root = await Deno.makeTempDir({ prefix: "kvorum-release-" });
   globalThis.addEventListener("unload", () => Deno.removeSync(root, { recursive: true }));
+  await extract(commit, root);
+  return releaseAt(root);
+}
+
+/**
+ * Like {@linkcode checkOut}, but all test processes share the directory, so that Deno compiles its
+ * modules only once. Do not write to it.
+ */
+export async function cachedRelease(commit: string): Promise<Release> {
+  const root = `${CACHE}/release-${commit}`;
+  await exclusively(`${root}.lock`, async () => {
+    if (existsSync(`${root}/complete`)) return;
+    await Deno.mkdir(root, { recursive: true });
+    await extract(commit, root);
+    await Deno.writeTextFile(`${root}/complete`, "");
+  });
+  return releaseAt(root);
+}
+
+async function extract(commit: string, root: string): Promise<void> {
   const paths = "mod.ts src std deno.json deno.lock README.md docs demo";
   const script = `git -C "$0" archive "$1" ${paths} | tar -x -C "$2"`;
   await run("bash", ["-o", "pipefail", "-c", script, ROOT, commit, root]);
+}
+
+function releaseAt(root: string): Release {
   const flags = ["--quiet", "-A", "--unstable-kv", `--config=${root}/deno.json`];
   const command: Program = [Deno.execPath(), "run", ...flags, `${root}/src/server/main.ts`];
   return { root, command, program: [...command, "serve"] };

@@ -31,28 +31,38 @@ async function inPostgres(): Promise<Host> {
   return inDeno("postgres", server.url, server);
 }
 
-/** Returns a function that bundles a program with the code at a root, once for each. */
-function bundlerOf(program: string): (root: string) => Promise<string> {
+const bundles = new Map<string, string>();
+
+/** Bundles a program with the code at `root`, once. */
+async function bundle(root: string, program: string): Promise<string> {
   const flags = ["-q", "--config=deno.json", "--platform=browser", "--external=cloudflare:workers"];
-  const bundles = new Map<string, string>();
-  return async (root) => {
-    if (!bundles.has(root)) {
-      bundles.set(root, await deno(root, "bundle", ...flags, `${PROGRAMS}/${program}`));
-    }
-    return bundles.get(root)!;
-  };
+  const path = `${root}/${PROGRAMS}/${program}`;
+  if (!bundles.has(path)) bundles.set(path, await deno(root, "bundle", ...flags, path));
+  return bundles.get(path)!;
+}
+
+const roots = new Map<string, string>();
+
+/** The source of a release with the programs added. All hosts use the same copy. */
+async function rootOf(version: string): Promise<string> {
+  if (!roots.has(version)) {
+    const { root } = await checkOut(RELEASES[version]);
+    cpSync(`${ROOT}/${PROGRAMS}`, `${root}/${PROGRAMS}`, { recursive: true });
+    roots.set(version, root);
+  }
+  return roots.get(version)!;
 }
 
 async function inDurableObject(): Promise<Host> {
-  const bundle = bundlerOf("worker_store.ts");
+  const workerAt = (root: string) => bundle(root, "worker_store.ts");
   const variables = { KVORUM_ROOT_PASSWORD: "PASSWORD" };
-  const workerd = await Workerd.start(await bundle(ROOT), { Store: "Store" }, variables);
+  const workerd = await Workerd.start(await workerAt(ROOT), { Store: "Store" }, variables);
   const path = `${workerd.directory}/config.capnp`;
   const config = await Deno.readTextFile(path);
   return {
     async run(root, step, rootPassword) {
       await Deno.writeTextFile(path, config.replace('"PASSWORD"', `"${rootPassword}"`));
-      await workerd.deploy(await bundle(root));
+      await workerd.deploy(await workerAt(root));
       const response = await fetch(`${workerd.url}/${step}`);
       const text = await response.text();
       assert(response.ok, `${text}\n${workerd.log}`);
@@ -63,7 +73,6 @@ async function inDurableObject(): Promise<Host> {
 }
 
 async function inIndexedDb(): Promise<Host> {
-  const bundle = bundlerOf("browser_store.ts");
   let script = "";
   const server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, ({ url }) => {
     const [type, body] = url.endsWith(".js") ? ["javascript", script] : ["html", "<!doctype html>"];
@@ -76,7 +85,7 @@ async function inIndexedDb(): Promise<Host> {
   );
   return {
     async run(root, ...args) {
-      script = await bundle(root);
+      script = await bundle(root, "browser_store.ts");
       await chromium.page.reload();
       const call = `import("/page.js").then(() => runStep(...${JSON.stringify(args)}))`;
       return await chromium.page.evaluate(call);
@@ -104,8 +113,7 @@ for (const { name, since, open, ignore = false } of HOSTS) {
     Deno.test(`a store of ${version} in ${name} opens whole`, {
       ignore: ignore || !hasHistory,
     }, async (t) => {
-      const { root: old } = await checkOut(RELEASES[version]);
-      cpSync(`${ROOT}/${PROGRAMS}`, `${old}/${PROGRAMS}`, { recursive: true });
+      const old = await rootOf(version);
       await using host = await open();
       const run = async (root: string, step: string, rootPassword: string) => {
         const { result, logins } = JSON.parse(await host.run(root, step, rootPassword));

@@ -1,4 +1,4 @@
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
 import { SeededPrng } from "../../src/base/prng.ts";
 import { connect } from "../../src/client/mod.ts";
 import { PLATFORM_CLOCK } from "../../src/platform/clock.ts";
@@ -11,11 +11,13 @@ import {
   type ServerProcess,
 } from "../support/local_cluster.ts";
 import { SOURCE_COMMAND } from "../support/server_runtime.ts";
+import { until } from "../support/until.ts";
 import { COMMANDS_LEVEL } from "../../src/base/level.ts";
 import { Member } from "../../src/backend/member/member.ts";
 import { openStorage } from "../../src/host/server/data/data_directory.ts";
 import { REMINDED } from "../chaos/reminders.ts";
-import { checkOut, hasHistory, LEVEL_2, PREVIOUS, RELEASES } from "./releases.ts";
+import { onceCapable } from "./once_capable.ts";
+import { cachedRelease, hasHistory, LEVEL_2, PREVIOUS, RELEASES } from "./releases.ts";
 
 /** Low enough that restarted members receive both entries and snapshots from the other release. */
 const FLAGS = ["--snapshot-count", "300", "--snapshot-catchup-entries", "20"];
@@ -51,7 +53,7 @@ Deno.test({
   name: "an older release leaves newer data untouched and explains why it exits",
   ignore: !hasHistory,
   fn: async () => {
-    const before = await checkOut(LEVEL_2);
+    const before = await cachedRelease(LEVEL_2);
     await using cluster = new LocalCluster(1, ["--storage", "file"], before.program);
     await cluster.start();
     const [member] = cluster.members;
@@ -85,7 +87,7 @@ Deno.test({
   name: "A new feature waits until every member supports it, and then prevents a rollback",
   ignore: !hasHistory,
   fn: async () => {
-    const before = await checkOut(LEVEL_2);
+    const before = await cachedRelease(LEVEL_2);
     const dir = await Deno.makeTempDir({ prefix: "kvorum-newcomer-" });
     const program = await programWithNewFeature(dir);
     await using cluster = new LocalCluster(3, ["--storage", "file"], before.program);
@@ -94,14 +96,18 @@ Deno.test({
     const addUser = async () => {
       const body = JSON.stringify({ name: "ann", options: { no_password: true } });
       const response = await fetch(`${first.clientUrl}/v3/auth/user/add`, { method: "POST", body });
-      return (await response.json()).message ?? "added";
+      const { message } = await response.json();
+      if (message !== undefined) throw new Error(message);
     };
     for (const member of [first, second]) await replace(member, program);
-    assertEquals(await addUser(), "etcdserver: not capable");
-    await first.line("no support confirmed by n3");
+    // The line also names n2 if that member stalls for two seconds.
+    await until(async () => {
+      assertEquals((await assertRejects(addUser, Error)).message, "etcdserver: not capable");
+      return first.lines.some((line) => line.includes("no support confirmed by n3"));
+    });
     assert(await first.call("/v3/kv/put", { key: "YQ==" }) !== null);
     await replace(last, program);
-    assertEquals(await addUser(), "added");
+    await onceCapable(addUser);
     await last.line("raised the cluster's level");
 
     assertEquals((await last.end("SIGTERM")).code, 0);
@@ -154,7 +160,7 @@ Deno.test({
     `A cluster serves through a rolling upgrade from ${PREVIOUS}, a rollback and another upgrade`,
   ignore: !hasHistory,
   fn: async () => {
-    const before = await checkOut(RELEASES[PREVIOUS]);
+    const before = await cachedRelease(RELEASES[PREVIOUS]);
     await using cluster = new LocalCluster(3, FLAGS, before.program);
     await cluster.start();
     const { members } = cluster;

@@ -8,7 +8,8 @@ import { intercept } from "../client/recipes/intercept.ts";
 import { KVORUM, LocalCluster } from "../support/local_cluster.ts";
 import { sleep } from "../support/sleep.ts";
 import { until } from "../support/until.ts";
-import { checkOut, hasHistory, PREVIOUS, RELEASES } from "./releases.ts";
+import { onceCapable } from "./once_capable.ts";
+import { cachedRelease, hasHistory, PREVIOUS, RELEASES } from "./releases.ts";
 
 /** Jobs that each stage of the upgrade must run. */
 const STAGE_JOBS = 100;
@@ -18,7 +19,7 @@ const OPTIONS = { ttlSeconds: 600, backoff: { minMs: 20 }, gracePeriodMs: 60_000
 Deno.test(`a cluster upgrades from ${PREVIOUS} under a working queue, and runs each job once`, {
   ignore: !hasHistory,
 }, async () => {
-  const release = await checkOut(RELEASES[PREVIOUS]);
+  const release = await cachedRelease(RELEASES[PREVIOUS]);
   const previous = await import(`file://${release.root}/src/client/mod.ts`);
   await using cluster = new LocalCluster(3, ["--storage", "file"], release.program);
   await cluster.start();
@@ -26,7 +27,7 @@ Deno.test(`a cluster upgrades from ${PREVIOUS} under a working queue, and runs e
   const urls = cluster.members.map(({ clientUrl }) => clientUrl);
   const connect = (library) => clients.use(library.connect(urls, { deadlineMs: 120_000 }));
   const admin = connect(current);
-  await admin.increment("uses the newest level of the previous release");
+  await onceCapable(() => admin.increment("uses the newest level of the previous release"));
 
   const [stopProducers, stopWorkers] = [new AbortController(), new AbortController()];
   const done = [];
@@ -71,7 +72,7 @@ Deno.test(`a cluster upgrades from ${PREVIOUS} under a working queue, and runs e
     await runStage();
     for (const member of cluster.members) await restart(member);
     assertEquals([(await current.status(admin)).level, takenByNext], [LEVEL_BEFORE, 0]);
-    await admin.call(KEYS.RaiseLevel, () => ({ level: LEVEL }), () => {});
+    await onceCapable(() => admin.call(KEYS.RaiseLevel, () => ({ level: LEVEL }), () => {}));
     // The running workers would try the new level within a minute.
     workers.push(work(current, 1), work(current, 4));
     await runStage();
