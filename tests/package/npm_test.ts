@@ -3,12 +3,12 @@ import { dirname } from "node:path";
 import denoJson from "../../deno.json" with { type: "json" };
 import packageJson from "../../package.json" with { type: "json" };
 import { NOT_ON_NPM } from "../../tools/release/library.ts";
-import { run } from "../../tools/release/npm_package.ts";
 import { pagesOf } from "../docs/examples.ts";
 import { runPages } from "../docs/run_page.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { npmProgram } from "../runtimes/npm_program.ts";
 import { bun, RUNTIMES, runtimesIgnored } from "../runtimes/runtimes.ts";
+import { installedTarball } from "./installed.ts";
 import { cloneCheckout, Project, ROOT } from "./project.ts";
 
 const START_PROGRAM = `import { start } from "@kvorum/kvorum/server";
@@ -27,13 +27,10 @@ for (const [source, runtime] of [["a tarball", "Node 22"], ["git", "Bun"]]) {
 async function install(t, source, manualRuntime) {
   const directory = await Deno.makeTempDir({ prefix: "kvorum-npm-" });
   const clone = `${directory}/clone`;
-  await cloneCheckout(clone);
+  if (source === "git") await cloneCheckout(clone);
   const project = new Project(`${directory}/project`);
   await project.write("package.json", "{}");
-  if (source !== "git") await run(Deno.execPath(), ["task", "pack"], { cwd: clone });
-  const specifier = source === "git"
-    ? `git+file://${clone}`
-    : `${clone}/dist/kvorum-kvorum-${denoJson.version}.tgz`;
+  const specifier = source === "git" ? `git+file://${clone}` : (await installedTarball()).tarball;
   await project.run(
     "npm",
     "install",
@@ -52,7 +49,7 @@ async function install(t, source, manualRuntime) {
       await project.run(node, attw, "--profile=esm-only", specifier);
     });
   }
-  await Deno.remove(clone, { recursive: true });
+  if (source === "git") await Deno.remove(clone, { recursive: true });
   const kvorum = `${project.directory}/node_modules/.bin/kvorum`;
   const hasDeno = source === "git";
   // A Deno on the tester's own PATH must stay out of reach.
