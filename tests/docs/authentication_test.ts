@@ -26,7 +26,7 @@ Deno.test("the commands of the authentication page print what it shows", async (
     // Each user's password is their name.
     const secrets = output.split("\n").filter((line) => /assword.*:$/.test(line))
       .map((line) => /assword of (\w+)/.exec(line)?.[1] ?? name);
-    const env = { KVORUM_ENDPOINTS: cluster.members[0].clientUrl };
+    const env = { KVORUM_ENDPOINTS: cluster.members[0].clientUrl, KVORUM_COMMAND_TIMEOUT: "60s" };
     const terminal = new FakeTerminal({ env, secrets });
     await ctl(args, terminal);
     const { prompts, text, stderr } = terminal;

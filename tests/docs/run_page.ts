@@ -135,6 +135,10 @@ class Shell {
       PATH: `${directory}/.bin:${Deno.env.get("PATH")}`,
       KVORUM_ENDPOINTS: url,
       ETCDCTL_ENDPOINTS: url,
+      // The defaults of 5 s and 2 s can expire on a busy machine.
+      KVORUM_COMMAND_TIMEOUT: "30s",
+      ETCDCTL_COMMAND_TIMEOUT: "30s",
+      ETCDCTL_DIAL_TIMEOUT: "30s",
       NO_COLOR: "1",
     };
   }

@@ -138,9 +138,11 @@ Deno.test("the manual's site", { ignore: lacks("chromium") }, async (t) => {
     await page.goto(`${url}start/concepts.html`);
     await page.locator("iframe.playground").scrollIntoViewIfNeeded();
     const playground = page.frameLocator("iframe.playground");
-    const leader = playground.locator(".stage").getByRole("button", { name: /leader/ });
-    await leader.click();
+    // A deposed leader keeps its label until it learns of its successor.
+    const leader = playground.locator(".stage").getByRole("button", { name: /leader/ }).first();
+    // Read before the click: after an unplanned election it would name a leader that survives.
     const before = await leader.textContent();
+    await leader.click();
     await playground.getByRole("button", { name: "Kill" }).click();
     await playground.locator(".stage").getByRole("button", { name: /stopped/ }).waitFor();
     await leader.waitFor();

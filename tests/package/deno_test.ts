@@ -1,4 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
+import { getPriority } from "node:os";
 import denoJson from "../../deno.json" with { type: "json" };
 import { run } from "../../tools/release/npm_package.ts";
 import { isFile, sourceFiles } from "../../tools/source_files.ts";
@@ -71,6 +72,12 @@ Deno.test("Deno installs the command from a clone, and links the library to it",
 Deno.test("deno task start has the permissions to build the dashboard", async () => {
   const clone = `${tempDirectory()}/clone`;
   await cloneCheckout(clone);
+  // At the lowest priority the bundler times out on a busy machine. The call needs its permission
+  // for any value.
+  const tool = `${clone}/tools/build_site.ts`;
+  const [source, lowest] = [await Deno.readTextFile(tool), "constants.priority.PRIORITY_LOW"];
+  assert(source.includes(`setPriority(${lowest})`));
+  await Deno.writeTextFile(tool, source.replace(lowest, `${getPriority()}`));
   // The task runs this in the background and discards its errors.
   const [, ...build] = denoJson.tasks.start.command.split(" &>")[0].split(" ");
   await run(DENO, build, { cwd: clone });

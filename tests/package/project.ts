@@ -52,7 +52,8 @@ export class Project {
     }).spawn();
     try {
       await fetchWhenReady(`${url}/health`);
-      const command = (...args: string[]) => this.run(...client, ...args, "--endpoints", url);
+      const command = (...args: string[]) =>
+        this.run(...client, ...args, "--endpoints", url, "--command-timeout=60s");
       assertEquals(await command("put", "greeting", "hello"), "OK\n");
       await this.write("read.mjs", PROGRAM);
       assertEquals(await this.run(...runtime, "read.mjs", url), "hello\n");

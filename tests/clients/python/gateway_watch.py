@@ -10,10 +10,15 @@ from urllib.parse import urlparse
 import etcd3gw
 
 url, count = urlparse(sys.argv[1]), int(sys.argv[2])
-# A dead watch reports no error.
-signal.alarm(60)
+# A dead watch reports no error, so the program ends after this long without an event.
+SILENCE_SECONDS = 60
+signal.alarm(SILENCE_SECONDS)
 client = etcd3gw.client(host=url.hostname, port=url.port, protocol=url.scheme, api_path="/v3/")
 events, cancel = client.watch_prefix("gateway/")
 print("watching", flush=True)
-print(" ".join(next(events)["kv"]["value"].decode() for _ in range(count)), flush=True)
+values = []
+for _ in range(count):
+    signal.alarm(SILENCE_SECONDS)
+    values.append(next(events)["kv"]["value"].decode())
+print(" ".join(values), flush=True)
 cancel()

@@ -71,7 +71,7 @@ for worker in workers:
     worker.start()
 for worker in workers:
     worker.join()
-deadline = time.monotonic() + 10
+deadline = time.monotonic() + 60
 while sum(events) < WATCHES * sum(calls) and not failures and time.monotonic() < deadline:
     time.sleep(0.01)
 over.set()
