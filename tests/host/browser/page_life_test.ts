@@ -13,6 +13,7 @@ import { tempDirectory } from "../../support/temp_directory.ts";
 import { until } from "../../support/until.ts";
 import { WebKit } from "../../support/webkit.ts";
 import type { Tab } from "./driven_page.ts";
+import { checkFailedRequests, checkOfflineUserChange } from "./failure_steps.ts";
 
 const PAGE = `<!doctype html><script type="module" src="/page.js"></script>`;
 
@@ -238,6 +239,8 @@ Deno.test("a page's life in Firefox", { ignore: lacks("firefox") }, async (t) =>
   {
     await using firefox = await Firefox.start();
     const tab = await firefox.open(site.url);
+    await checkFailedRequests(t, tab);
+    await checkOfflineUserChange(t, site, tab);
 
     await t.step(
       "a client reconnects after more unanswered handshakes than the pool holds",

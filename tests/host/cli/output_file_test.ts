@@ -1,7 +1,8 @@
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertThrows } from "@std/assert";
 import fs from "node:fs";
+import { CommandError } from "../../../src/base/command_error.ts";
 import { encodeUtf8 } from "../../../src/base/utf8.ts";
-import { writeInPlace } from "../../../src/host/cli/output_file.ts";
+import { outputOf, writeInPlace } from "../../../src/host/cli/output_file.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 
 Deno.test("writeInPlace() appends to a descriptor that the shell opened with >>", async () => {
@@ -16,4 +17,23 @@ Deno.test("writeInPlace() appends to a descriptor that the shell opened with >>"
     fs.closeSync(descriptor);
   }
   assertEquals(fs.readFileSync(path, "utf8"), "first\nsecond\n");
+});
+
+Deno.test("outputOf() does not resolve a link that the system forbids following", () => {
+  const directory = fs.realpathSync(tempDirectory());
+  const link = `${directory}/link`;
+  fs.symlinkSync("target", link);
+  assertEquals(outputOf(link), { kind: "file", path: `${directory}/target` });
+  // Linux does this for another user's link in /tmp, if fs.protected_symlinks is set.
+  const { statSync } = fs;
+  const denial = Object.assign(new Error("permission denied"), { code: "EACCES" });
+  fs.statSync = (path, options) => {
+    if (path === link) throw denial;
+    return statSync(path, options);
+  };
+  try {
+    assertThrows(() => outputOf(link), CommandError, "permission denied");
+  } finally {
+    fs.statSync = statSync;
+  }
 });

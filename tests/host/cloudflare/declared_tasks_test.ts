@@ -6,6 +6,7 @@ import { Budget } from "../../../src/host/cloudflare/alarm/budget.ts";
 import { QueueTask } from "../../../src/host/cloudflare/alarm/queue_task.ts";
 import { ScheduleTask } from "../../../src/host/cloudflare/alarm/schedule_task.ts";
 import { withClient } from "../../client/recipes/fixture.ts";
+import { ManualClock } from "../../support/manual_clock.ts";
 
 const CLAIM = `${new JobKeys("q").hands}1.1`;
 
@@ -30,6 +31,24 @@ Deno.test("QueueTask is due with its soonest job, before the producer has its re
       await queue.enqueue("job", delayMs === 0 ? {} : { delayMs });
       assertEquals(announced.at(-1), dueMs);
     }
+  }));
+
+Deno.test("QueueTask finds a job behind more history than one read of its watch scans", () =>
+  withClient(async ({ client, member: { machine } }) => {
+    // A paged store has such a bound, of 2 MiB.
+    const { parts } = machine.store;
+    Object.assign(parts, { bounds: { ...parts.bounds, watchStepBytes: 1_000 } });
+    const clock = new ManualClock();
+    const task = new QueueTask("q", {}, () => {});
+    task.follow({ clock, machine }, () => {});
+    // The task takes no event until its clock advances, so the first write fills its stream.
+    const [queue, large] = [new Queue(client, "q"), "x".repeat(2_000)];
+    await client.put(CLAIM, large);
+    await queue.enqueue("later", { delayMs: 9_000 });
+    for (let i = 0; i < 50; i++) await client.put("other", large);
+    await queue.enqueue("sooner", { delayMs: 2_000 });
+    clock.advance(0);
+    assertEquals([task.dueMs, clock.timers], [2_000, 0]);
   }));
 
 Deno.test("QueueTask is due when a claim ends, but not when it begins or a job is removed", () =>
