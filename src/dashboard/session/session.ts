@@ -176,10 +176,10 @@ export class DashboardSession {
     }
     // Without a quorum the permissions are unknown. The members still enforce them.
     setTimeout(() => this.refresh(), RETRY_MS);
-    if (this.#state.principal !== undefined) return this.#state;
-    if (this.#login === null) return AUTH_DISABLED;
+    const { principal } = this.#state;
+    if (this.#login === null) return principal === undefined ? AUTH_DISABLED : this.#state;
     const { user, isRoot } = this.#login;
-    return { principal: { user, isRoot, roles: [] }, problem: "" };
+    return { principal: principal ?? { user, isRoot, roles: [] }, problem: "" };
   }
 
   #storeLogin(login: Login | null): void {
