@@ -54,10 +54,25 @@ export class WebKit implements AsyncDisposable {
     return new WebKit(session, resources.move());
   }
 
-  /** Loads `url` in the tab. */
+  /** Loads `url` in the tab, and waits until its scripts have run. */
   async open(url: string): Promise<this> {
+    // The driver responds when any load of the tab ends, which may be that of a new tab's blank page.
+    const previous = await this.#loadedUrl();
     await command("POST", `${this.#session}/url`, { url });
+    await until(async () => previous === new URL(url).href || await this.#loadedUrl() !== previous);
     return this;
+  }
+
+  /** Waits until the tab's current document is complete, and returns its URL. */
+  async #loadedUrl(): Promise<string> {
+    const body = { script: 'return document.readyState === "complete" && location.href', args: [] };
+    let url: unknown;
+    await until(async () => {
+      // The script fails if its document is replaced meanwhile.
+      url = await command("POST", `${this.#session}/execute/sync`, body).catch(() => null);
+      return typeof url === "string";
+    });
+    return url as string;
   }
 
   /** Loads `url` in a new window, which later calls then use. */
