@@ -27,6 +27,8 @@ const ARGUMENTS = [
 ];
 
 const STARTS_MAX = 3;
+/** As long as `until()` waits. A step can take half of Playwright's default, 30 s, on a busy machine. */
+const ACTION_TIMEOUT_MS = 60_000;
 
 interface Started {
   readonly process: Deno.ChildProcess;
@@ -61,7 +63,9 @@ export class ChromiumPage implements AsyncDisposable {
     { hidesTabs = false } = {},
   ): Promise<ChromiumPage> {
     const started = await startBrowser(profile, flags, hidesTabs);
-    const page = await started.browser.contexts()[0].newPage();
+    const [context] = started.browser.contexts();
+    context.setDefaultTimeout(ACTION_TIMEOUT_MS);
+    const page = await context.newPage();
     await page.goto(url);
     return new ChromiumPage(started, page);
   }

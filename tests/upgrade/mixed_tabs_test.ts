@@ -63,10 +63,11 @@ Deno.test("a tab of 0.4.0 shares an IndexedDB store", {
   });
 
   await t.step("it publishes no snapshot between the read and the write of another", async () => {
-    const before = await generation();
     {
       const write = `${stallBeforeWrite("append")} await client.put("late", "");`;
       await using _ = await site.freeze(current, write);
+      // Until the freeze, a snapshot that the previous step began may still be published.
+      const before = await generation();
       await inPage(old, 'for (let i = 0; i < 8; i++) await client.put("x", "x".repeat(600000));');
       assertEquals(await generation(), before);
     }

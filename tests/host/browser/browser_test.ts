@@ -93,7 +93,7 @@ Deno.test(
           const { ageMs, reason } = await run<Status>(page, "status");
           assert(ageMs > 0 && ageMs < 60_000 && reason !== "", `${ageMs} ${reason}`);
           assertEquals(await localNames(page, "p7/w"), ["p7/w0"]);
-          const code = await run<string>(page, "tryToGet", "p7/w0");
+          const code = await run<string>(page, "tryToGet", "p7/w0", 100);
           assert(["DEADLINE_EXCEEDED", "UNAVAILABLE"].includes(code), code);
         } finally {
           Deno.kill(server.pid, "SIGCONT");

@@ -19,6 +19,9 @@ import { CopyDescriptor } from "../../../src/host/read_replica/stored_copy.ts";
 import { create, decode, encodeToBytes } from "../../../src/proto/codec.ts";
 import { sleep } from "../../support/sleep.ts";
 
+/** The deadline of a call that should get a response. A test that expects none passes a short one. */
+const DEADLINE_MS = 10_000;
+
 let replica: BrowserReplica;
 let live: Live<string>;
 let token: string | null = null;
@@ -88,10 +91,10 @@ Object.assign(globalThis, {
     async get(key: string): Promise<string | undefined> {
       return (await replica.client.get(key))?.text();
     },
-    /** @returns the error of a read that the cluster would have to confirm within 100 ms */
-    async tryToGet(key: string): Promise<string> {
+    /** @returns the error of a read that the cluster has to confirm */
+    async tryToGet(key: string, deadlineMs = DEADLINE_MS): Promise<string> {
       try {
-        await replica.client.get(key, { deadlineMs: 100 });
+        await replica.client.get(key, { deadlineMs });
         return "it was confirmed";
       } catch (error) {
         return error instanceof KvorumError ? error.code : String(error);
@@ -201,11 +204,14 @@ Object.assign(globalThis, {
     },
     setToken: (next: string) => void (token = next),
     /** @returns the value, or the error's code */
-    read: (key: string) =>
-      replica.client.get(key, { serializable: true, deadlineMs: 2_000 })
+    read: (key: string, deadlineMs = DEADLINE_MS) =>
+      replica.client.get(key, { serializable: true, deadlineMs })
         .then((kv) => kv?.text(), ({ code }) => code),
     tryToPut: (key: string) =>
-      replica.client.put(key, "", { deadlineMs: 2_000 }).then(() => "written", ({ code }) => code),
+      replica.client.put(key, "", { deadlineMs: DEADLINE_MS }).then(
+        () => "written",
+        ({ code }) => code,
+      ),
     async follow(prefix: string): Promise<void> {
       const texts = (keys: KeysByName) => [...keys.values()].map((kv) => kv.text()).join();
       live = await Live.follow(replica.client, { prefix }, texts);

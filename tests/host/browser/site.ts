@@ -5,8 +5,15 @@ export const WORKER: URL = new URL("../../../src/host/browser/worker.ts", import
 /** The default page, which only loads its script. */
 const PAGE = `<!doctype html><script type="module" src="/page.js"></script>`;
 
-/** Bundles a module and its imports for a browser. */
-export async function bundle(url: URL): Promise<string> {
+const bundles = new Map<string, Promise<string>>();
+
+/** Bundles a module and its imports for a browser, once per process. */
+export function bundle(url: URL): Promise<string> {
+  if (!bundles.has(url.href)) bundles.set(url.href, runBundler(url));
+  return bundles.get(url.href)!;
+}
+
+async function runBundler(url: URL): Promise<string> {
   const { success, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
     args: ["bundle", "--quiet", "--no-lock", "--minify", "--platform", "browser", url.pathname],
   }).output();

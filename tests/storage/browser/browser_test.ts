@@ -7,6 +7,7 @@ import { ChromiumPage } from "../../support/chromium.ts";
 import { openSuiteSite } from "./suite_site.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 import { Firefox } from "../../support/firefox.ts";
+import { until } from "../../support/until.ts";
 import { lacks } from "../../support/programs.ts";
 
 /** Sends a request to the suite's worker, with a timeout. */
@@ -73,24 +74,15 @@ for (const storage of ["indexeddb", "opfs"]) {
     assertStringIncludes(refused, "StorageLockedError: Cannot open");
     assertStringIncludes(refused, "another tab or worker is using it");
     await browser.page.close();
-    await page.waitForFunction(
-      (storage) =>
-        Reflect.get(globalThis, "callWorker")({ hold: storage }).then((response: string) =>
-          response === "held"
-        ),
-      storage,
-      { timeout: CALL_TIMEOUT_MS },
-    );
+    await until(async () => await callWorker({ page }, { hold: storage }) === "held");
   });
 
   Deno.test(`${name} refuses to open when its files have lost writes`, { ignore }, async () => {
     await using site = await openSuiteSite();
     const original = tempDirectory();
     const doomed = await ChromiumPage.open(original, site.url);
-    const writing = callWorker(doomed, { write: storage }).catch((error) => error);
-    await doomed.page.waitForFunction(() => Reflect.get(globalThis, "acknowledged") > 60);
-    await doomed.kill();
-    await writing;
+    const seeded = await callWorker(doomed, { seed: storage }).finally(() => doomed.kill());
+    assertEquals(seeded, "seeded");
     const entry = Buffer.from(entriesOf(10, 1, 1, 700)[0].data);
     // Without its one file, an IndexedDB database is as gone as after deleteDatabase().
     for (const fault of ["flipped bit", "truncated", ...storage === "opfs" ? ["deleted"] : []]) {

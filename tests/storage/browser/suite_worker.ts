@@ -4,6 +4,7 @@
  */
 import { FileMedium } from "../../../src/storage/file_log/file_medium.ts";
 import type { OpenFile } from "../../../src/storage/file_log/file_system.ts";
+import { CachedWatermark } from "../../../src/storage/indexeddb/cached_watermark.ts";
 import { IndexedDbMedium } from "../../../src/storage/indexeddb/indexeddb_medium.ts";
 import { indexedDbLogStore } from "../../../src/storage/indexeddb/indexeddb_log_store.ts";
 import type { Medium } from "../../../src/storage/journal/medium.ts";
@@ -21,10 +22,12 @@ import {
   logStoreSuite,
   type StorePlace,
 } from "../../../src/storage/conformance/log_store_suite.ts";
+import { until } from "../../support/until.ts";
 import { registerIndexedDbTests } from "./indexeddb_tests.ts";
 
 const SEGMENT_BYTES = 64 * 1024;
 const FILL_ENTRIES_MAX = 20_000;
+const SEED_BATCHES = 40;
 const tests = new Map<string, () => Promise<void>>();
 let placeCount = 0;
 
@@ -164,6 +167,22 @@ async function write(storage: string): Promise<void> {
   }
 }
 
+/** Appends `SEED_BATCHES` batches of two entries, compacts none, and leaves the log open. */
+async function seed(storage: string): Promise<string> {
+  const store = openStore(storage);
+  await store.open();
+  for (let i = 0; i < SEED_BATCHES; i++) {
+    await store.append(batchOf(entriesOf(2 * i + 1, 2, 1, 700)));
+  }
+  if (storage === "indexeddb") {
+    // Only the watermark reveals lost writes, and it is written in the background.
+    const watermark = new CachedWatermark("killed");
+    await watermark.open(false);
+    await until(async () => (await watermark.read())?.sequence >= SEED_BATCHES);
+  }
+  return "seeded";
+}
+
 /** Appends until the quota is exceeded. Returns the last acknowledged index and the error. */
 async function fill(storage: string): Promise<{ acknowledged: number; message: string }> {
   const store = openStore(storage);
@@ -210,6 +229,8 @@ type Request = { readonly list: true } | { readonly hold: string } | { readonly 
 } | {
   readonly write: string;
 } | {
+  readonly seed: string;
+} | {
   readonly recover: string;
 };
 
@@ -218,6 +239,7 @@ async function response(request: Request): Promise<unknown> {
   if ("fill" in request) return await fill(request.fill);
   if ("hold" in request) return await hold(request.hold);
   if ("write" in request) return await write(request.write);
+  if ("seed" in request) return await seed(request.seed);
   if ("recover" in request) return await recover(request.recover);
   try {
     await tests.get(request.test)!();

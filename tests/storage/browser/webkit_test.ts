@@ -36,8 +36,8 @@ Deno.test(
     const display = new TextDecoder().decode((await output.read()).value).trim();
     // Xvfb exits if the pipe closes before it has written the line break.
     await using _output = { [Symbol.asyncDispose]: () => output.cancel() };
-    const browser = `/usr/lib/${Deno.build.arch}-linux-gnu/webkit2gtk-4.1/MiniBrowser`;
-    await using _browser = new Deno.Command(browser, {
+    const program = `/usr/lib/${Deno.build.arch}-linux-gnu/webkit2gtk-4.1/MiniBrowser`;
+    const browser = new Deno.Command(program, {
       args: [
         "--features=+StorageAPI,+FileSystem,+AccessHandle",
         `http://127.0.0.1:${server.addr.port}/`,
@@ -45,9 +45,15 @@ Deno.test(
       clearEnv: true,
       env: { DISPLAY: `:${display}`, HOME: tempDirectory(), WEBKIT_DISABLE_COMPOSITING_MODE: "1" },
       stdout: "null",
-      stderr: "null",
+      stderr: "piped",
     }).spawn();
-    await until(() => results.length > 0);
+    // Its helpers inherit stderr. They write to the home directory until they have all exited.
+    const allExited = browser.stderr.pipeTo(new WritableStream());
+    try {
+      await until(() => results.length > 0);
+    } finally {
+      await Promise.all([browser[Symbol.asyncDispose](), allExited]);
+    }
     assertEquals(results, [{ response: null }]);
   },
 );

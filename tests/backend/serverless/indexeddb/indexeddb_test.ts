@@ -34,12 +34,13 @@ Deno.test("indexedDbDatabase() in Chromium", { ignore: lacks("chromium") }, asyn
 
   await t.step("another tab is elected when the leader's tab closes", async () => {
     const [first, second] = [await newTab("election"), await newTab("election")];
-    const campaign = (name: string) =>
-      `const session = await kvorum.Session.open(client, { ttlSeconds: 2 });
+    const campaign = (name: string, ttlSeconds: number) =>
+      `const session = await kvorum.Session.open(client, { ttlSeconds: ${ttlSeconds} });
       await kvorum.Leadership.campaign(session, "leader", "${name}");
       return (await client.range({ prefix: "leader" })).kvs.map((kv) => kv.text());`;
-    assertEquals(await inPage(first, campaign("first")), ["first"]);
-    const elected = inPage(second, campaign("second"));
+    // The first session must outlast its campaign, and expires if the tab's close does not release it.
+    assertEquals(await inPage(first, campaign("first", 10)), ["first"]);
+    const elected = inPage(second, campaign("second", 3600));
     await first.close();
     assertEquals(await elected, ["second"]);
     await second.close();
