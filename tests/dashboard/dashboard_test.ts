@@ -1,19 +1,31 @@
 import { assert, assertEquals, assertNotEquals } from "@std/assert";
 import { connect, type KvorumClient, memberList } from "../../src/client/mod.ts";
 import { copySite } from "../support/built_site.ts";
+import { sleep } from "../support/sleep.ts";
 import { until } from "../support/until.ts";
 import { LocalCluster } from "../support/local_cluster.ts";
 import { ChromiumPage } from "../support/chromium.ts";
-import { axeViolations, isTooWide, LAPTOP, PHONE, picture } from "./page_checks.ts";
+import {
+  axeViolations,
+  isTooWide,
+  LAPTOP,
+  openWithSlowAnimations,
+  PHONE,
+  picture,
+} from "./page_checks.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { lacks } from "../support/programs.ts";
 
 const BROWSER_TOOLBARS_PX = 88;
+const WRITE_PAUSE_MS = 100;
 const ignore = lacks("chromium");
 
 /** Generates traffic for the plots until `signal` aborts. */
 async function write(client: KvorumClient, signal: AbortSignal): Promise<void> {
-  for (let i = 0; !signal.aborted; i++) await client.put(`k/${i % 100}`, "x".repeat(100));
+  for (let i = 0; !signal.aborted; i++) {
+    await client.put(`k/${i % 100}`, "x".repeat(100), { deadlineMs: 60_000 });
+    await sleep(WRITE_PAUSE_MS);
+  }
 }
 
 Deno.test("The overview shows the cluster and survives the loss of the member that served it", {
@@ -26,14 +38,16 @@ Deno.test("The overview shows the cluster and survives the loss of the member th
     directory,
     "--host-whitelist",
     "127.0.0.1,dashboard.test",
+    // The steps rely on one leader until it is killed, also if its process stalls.
+    "--election-timeout",
+    "5000",
   ]);
   await Promise.all([copySite(directory), cluster.start()]);
   const first = await cluster.leader();
   await using client = connect(cluster.members.map(({ clientUrl }) => clientUrl));
   const stop = new AbortController();
   const writing = write(client, stop.signal);
-  // The leader serves the page, and is killed later.
-  const chromium = await ChromiumPage.open(profile, first.clientUrl, [
+  const chromium = await ChromiumPage.open(profile, "about:blank", [
     "--host-resolver-rules=MAP dashboard.test 127.0.0.1",
   ]);
   const { page } = chromium;
@@ -44,10 +58,13 @@ Deno.test("The overview shows the cluster and survives the loss of the member th
   const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
   try {
     await page.setViewportSize(LAPTOP);
+    // The leader serves the page, and is killed later.
+    await openWithSlowAnimations(page, first.clientUrl);
 
     await t.step("names the leader", async () => {
       await row(first.name, "leader").waitFor();
-      assertEquals(await page.getByRole("row", { name: "follower" }).count(), 2);
+      // A member that responds late is shown as unreachable until the next poll.
+      await until(async () => await page.getByRole("row", { name: "follower" }).count() === 2);
     });
 
     await t.step(
@@ -73,12 +90,17 @@ Deno.test("The overview shows the cluster and survives the loss of the member th
       "shows health, members, traffic and quota on a laptop's first screen",
       async () => {
         const parts = [".health", ".members", ".plot", ".figures meter"];
-        for (const part of parts) {
-          const { y, height } = (await page.locator(part).first().boundingBox())!;
-          assert(
-            y + height <= LAPTOP.height - BROWSER_TOOLBARS_PX,
-            `${part} ends at ${y + height}`,
-          );
+        // A warning about a member that responds late pushes the other parts down.
+        const bottoms = await page.waitForFunction(
+          (parts) =>
+            document.querySelector(".health.healthy") &&
+            parts.map((
+              part,
+            ) => [part, document.querySelector(part).getBoundingClientRect().bottom]),
+          parts,
+        );
+        for (const [part, bottom] of await bottoms.jsonValue()) {
+          assert(bottom <= LAPTOP.height - BROWSER_TOOLBARS_PX, `${part} ends at ${bottom}`);
         }
         await picture(page, "dashboard");
       },
@@ -96,8 +118,9 @@ Deno.test("The overview shows the cluster and survives the loss of the member th
       const second = await cluster.leader();
       assertNotEquals(second.name, first.name);
       await row(second.name, "leader").waitFor();
-      await row("tab", "reader").waitFor();
+      // The page shows only the last four events.
       await page.getByText(`${second.name} is the leader of term`).waitFor();
+      await row("tab", "reader").waitFor();
       await page.getByText(/^puts [1-9]/).waitFor();
     });
 

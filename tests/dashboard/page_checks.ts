@@ -21,13 +21,43 @@ export const PHONE = { width: 390, height: 844 };
 
 type Page = ChromiumPage["page"];
 
+/**
+ * A script that slows animation loops to four frames per second. Without a GPU, the cluster's picture
+ * otherwise keeps a core busy. A single frame, such as Preact and the editor request, is not delayed.
+ */
+const SLOW_ANIMATIONS = `{
+  const { requestAnimationFrame: request, cancelAnimationFrame: cancel } = window;
+  let isDrawing = false;
+  window.requestAnimationFrame = (draw) => {
+    const run = (nowMs) => {
+      isDrawing = true;
+      try {
+        draw(nowMs);
+      } finally {
+        isDrawing = false;
+      }
+    };
+    return isDrawing ? -setTimeout(() => run(performance.now()), 250) : request(run);
+  };
+  window.cancelAnimationFrame = (id) => id < 0 ? clearTimeout(-id) : cancel(id);
+}`;
+
+/** Opens `url` with slow animations. They also apply to later pages and tabs. */
+export async function openWithSlowAnimations(page: Page, url: string): Promise<void> {
+  await page.context().addInitScript(SLOW_ANIMATIONS);
+  await page.goto(url);
+}
+
 /** The axe-core rules that the page violates, each with its first offending element. */
 export async function axeViolations(page: Page): Promise<string[]> {
   // Evaluated directly, because the page's CSP forbids injected script elements.
-  await page.evaluate(
-    await Deno.readTextFile(await npmProgram("axe-core", "4.14.1", "axe.min.js")),
-  );
-  return await page.evaluate(`axe.run().then(({ violations }) =>
+  if (!await page.evaluate(`"axe" in globalThis`)) {
+    await page.evaluate(
+      await Deno.readTextFile(await npmProgram("axe-core", "4.14.1", "axe.min.js")),
+    );
+  }
+  // All rules still run, but axe does not describe each element that passes them.
+  return await page.evaluate(`axe.run({ resultTypes: ["violations"] }).then(({ violations }) =>
     violations.map(({ id, nodes }) => id + ": " + nodes[0].html))`);
 }
 

@@ -13,7 +13,13 @@ import { LocalCluster } from "../support/local_cluster.ts";
 import { ChromiumPage } from "../support/chromium.ts";
 import { until } from "../support/until.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
-import { axeViolations, isTooWide, LAPTOP, picture } from "./page_checks.ts";
+import {
+  axeViolations,
+  isTooWide,
+  LAPTOP,
+  openWithSlowAnimations,
+  picture,
+} from "./page_checks.ts";
 import { lacks } from "../support/programs.ts";
 
 const PASSWORDS = { root: "open sesame", ann: "her own" } as const;
@@ -46,7 +52,7 @@ Deno.test("The dashboard manages users, and shows each user only their own data"
     await using client = connect(urls);
     for (const key of ["orders/1", "orders/2", "prices/1", "secrets/1"]) await client.put(key, "1");
   }
-  const chromium = await ChromiumPage.open(tempDirectory(), clientUrl);
+  const chromium = await ChromiumPage.open(tempDirectory(), "about:blank");
   const { page } = chromium;
   const problems: string[] = [];
   page.on("pageerror", ({ message }) => problems.push(message));
@@ -64,6 +70,7 @@ Deno.test("The dashboard manages users, and shows each user only their own data"
   const assertAccessible = async () => assertEquals(await axeViolations(page), []);
   try {
     await page.setViewportSize(LAPTOP);
+    await openWithSlowAnimations(page, clientUrl);
 
     await t.step("enables authentication with a root password, and signs root in", async () => {
       await go("Users");

@@ -81,6 +81,8 @@ for (const backend of ["a cluster", "the serverless store"]) {
       await page.getByRole("alert").filter({ hasText: "letters or digits" }).waitFor();
       await submit(page, "Name", "ann");
       await submit(page, "Item", "apples");
+      // A click does not wait for its write, and the cart is in the order of the commits.
+      await shows(page, "Live", ["apples"]);
       await submit(other, "Item", "<b>pears</b>");
       for (const each of [page, other]) await shows(each, "Live", ["apples", "<b>pears</b>"]);
       await until(async () => (await storedText(page)).includes("pears"));

@@ -2,7 +2,12 @@ import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { until } from "../support/until.ts";
 import { ChromiumPage } from "../support/chromium.ts";
 import { DemoSite } from "../dashboard/demo_site.ts";
-import { axeViolations, isTooWide, picture } from "../dashboard/page_checks.ts";
+import {
+  axeViolations,
+  isTooWide,
+  openWithSlowAnimations,
+  picture,
+} from "../dashboard/page_checks.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { lacks } from "../support/programs.ts";
 
@@ -13,15 +18,17 @@ const LAPTOP = { width: 1366, height: 680 };
 
 Deno.test("The playground page teaches Raft and is accessible", { ignore }, async (t) => {
   await using site = await DemoSite.open();
-  await using chromium = await ChromiumPage.open(tempDirectory(), site.url);
+  await using chromium = await ChromiumPage.open(tempDirectory(), "about:blank");
   const { page } = chromium;
   const problems: string[] = [];
   page.on("pageerror", ({ message }) => problems.push(message));
   const press = (name: string | RegExp) => page.getByRole("button", { name }).first().click();
   const member = (name: RegExp) => page.locator(".stage").getByRole("button", { name });
-  const leader = member(/leader/);
+  // A deposed leader is shown beside the new one until it learns of the new term.
+  const leader = member(/leader/).first();
   const heading = () => page.locator(".lesson h2").textContent();
   await page.setViewportSize(LAPTOP);
+  await openWithSlowAnimations(page, site.url);
   /** The labels of the picture and the controls that extend below the window. */
   const cutOff = () =>
     page.evaluate(`[...document.querySelectorAll(".stage, .side section")]
@@ -31,10 +38,10 @@ Deno.test("The playground page teaches Raft and is accessible", { ignore }, asyn
 
   await t.step("opens with a lock and a job that survive the leader", async () => {
     const application = page.locator(".application");
-    await application.getByText("running, attempt 1").waitFor({ timeout: 60_000 });
+    await application.getByText("running, attempt 1").waitFor();
     const [token] = /token \d+/.exec(await application.innerText())!;
     await press("Do it for me");
-    await application.getByText("done in attempt 1").waitFor({ timeout: 60_000 });
+    await application.getByText("done in attempt 1").waitFor();
     assertStringIncludes(await application.innerText(), `still held, with fencing ${token}`);
     await member(/stopped/).waitFor();
     assertEquals(await cutOff(), []);
@@ -46,7 +53,7 @@ Deno.test("The playground page teaches Raft and is accessible", { ignore }, asyn
     await press("Next");
     for (let last = await heading(); last !== "Tour complete"; last = await heading()) {
       await press("Do it for me");
-      await page.locator(".lesson .task.done").waitFor({ timeout: 60_000 });
+      await page.locator(".lesson .task.done").waitFor();
       assertEquals(await cutOff(), []);
       if (last === "Partition the network") await picture(page, "playground");
       await press("Next");
@@ -96,7 +103,8 @@ Deno.test("The playground page teaches Raft and is accessible", { ignore }, asyn
     await page.keyboard.press("Enter");
     await member(/^c stopped/).waitFor();
     await page.getByRole("button", { name: "Start", exact: true }).press("Enter");
-    await member(/^c follower/).waitFor();
+    // If c was the leader, it may win the election that its kill has caused.
+    await member(/^c (follower|leader)/).waitFor();
     await page.getByRole("button", { name: /^Freeze/ }).press("Enter");
     await member(/^c paused/).waitFor();
   });
@@ -128,7 +136,8 @@ Deno.test("The playground page teaches Raft and is accessible", { ignore }, asyn
   await t.step("runs two lock clients alongside a write load", async () => {
     await press("Start clients");
     await press("50/s");
-    await page.locator(".rivals li.holds").waitFor();
+    // The next holder can hear of a release before the client that released the lock.
+    await page.locator(".rivals li.holds").first().waitFor();
     await page.getByText(/\d+ writes per second/).waitFor();
     await press("None");
     await press("Stop clients");
@@ -136,7 +145,7 @@ Deno.test("The playground page teaches Raft and is accessible", { ignore }, asyn
 
   await t.step("resets to an empty cluster", async () => {
     await press("Reset");
-    await page.getByText(/held, with fencing token 2$/).waitFor({ timeout: 60_000 });
+    await page.getByText(/held, with fencing token 2$/).waitFor();
     await page.getByRole("button", { name: "Write" }).click();
     await page.getByRole("button", { name: "greeting at e: hello" }).waitFor();
   });

@@ -1,5 +1,4 @@
 import { assert, assertEquals, assertNotEquals } from "@std/assert";
-import type { Flight } from "../../src/dashboard/picture/flight.ts";
 import type { Moment, ReplicaView } from "../../src/dashboard/picture/moment.ts";
 import type { RivalView } from "../../demo/playground/rivals.ts";
 import type { TrafficView } from "../../demo/playground/traffic.ts";
@@ -10,6 +9,8 @@ import { tempDirectory } from "../support/temp_directory.ts";
 import { lacks } from "../support/programs.ts";
 
 const ignore = lacks("chromium");
+/** Long enough for several rounds of an election. */
+const PAUSE_MS = 6_000;
 
 Deno.test("Playground runs five members in Chromium", { ignore }, async (t) => {
   await using site = await DemoSite.open(new URL("playground_page.ts", import.meta.url));
@@ -20,6 +21,7 @@ Deno.test("Playground runs five members in Chromium", { ignore }, async (t) => {
   const run = <T>(name: string, ...args: unknown[]): Promise<T> =>
     page.evaluate(`run.${name}(${args.map((arg) => JSON.stringify(arg)).join()})`);
   const moment = () => run<Moment>("moment");
+  const reported = () => run<string[]>("reported");
   const view = async (name: string) =>
     (await moment()).replicas.find((each) => each.name === name)!;
   /** Waits for a running leader of the newest term, and returns its name. */
@@ -39,9 +41,7 @@ Deno.test("Playground runs five members in Chromium", { ignore }, async (t) => {
     await leader();
     await run("put", "a", "greeting", "hello");
     for (const name of "abcde") assertEquals(await run("get", name, "greeting"), "hello");
-    const flights = await run<Flight[]>("flights");
-    const kinds = new Set(flights.map(({ kind }) => kind));
-    assert(kinds.has("vote") && kinds.has("entries") && kinds.has("answer"));
+    for (const kind of ["vote", "entries", "answer"]) await until(() => run("hasSent", kind));
   });
 
   await t.step("survives a killed leader, which catches up after its restart", async () => {
@@ -53,18 +53,18 @@ Deno.test("Playground runs five members in Chromium", { ignore }, async (t) => {
     await run("put", next, "after", "the kill");
     await run("start", old);
     assertEquals(await run("get", old, "after"), "the kill");
-    assertEquals((await view(old)).state, "running");
+    await until(async () => (await view(old)).state === "running");
   });
 
   await t.step("replaces a paused leader", async () => {
     const old = await leader();
-    const pause = run("pause", old, 2_000);
-    await until(async () => (await view(old)).state === "paused");
+    await run("forgetReported");
+    await run("pause", old, PAUSE_MS);
+    await until(async () => (await reported()).includes(`${old} follower`));
+    assert((await reported()).includes(`${old} paused`));
     await until(async () =>
-      (await moment()).replicas.some(({ name, role }) => name !== old && role === "leader")
+      (await reported()).some((it) => /leader$/.test(it) && it !== `${old} leader`)
     );
-    await pause;
-    await until(async () => (await view(old)).role === "follower");
   });
 
   await t.step("makes a leader in a minority step down, and heals the partition", async () => {
@@ -76,7 +76,7 @@ Deno.test("Playground runs five members in Chromium", { ignore }, async (t) => {
     await run("put", others[0], "split", "the majority's");
     await run("healAll");
     assertEquals(await run("get", friend, "split"), "the majority's");
-    assertEquals((await moment()).links, []);
+    await until(async () => (await moment()).links.length === 0);
   });
 
   await t.step("transfers leadership", async () => {
@@ -119,8 +119,7 @@ Deno.test("Playground runs five members in Chromium", { ignore }, async (t) => {
     assertEquals((await run<TrafficView>("traffic")).failed, 0);
     await run("start", "e");
     await until(async () => (await view("e")).commitIndex >= before.lastIndex + 200);
-    const flights = await run<Flight[]>("flights");
-    assert(flights.some(({ to, kind }) => to === "e" && kind === "snapshot"));
+    await until(() => run("hasSent", "snapshot to e"));
   });
 
   await t.step("has a cluster of its own in each tab, which a reload keeps", async () => {
