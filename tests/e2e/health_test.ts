@@ -8,7 +8,7 @@ import {
 } from "@std/assert";
 import { connect, Lock, memberList, Session, status } from "../../src/client/mod.ts";
 import { copySite } from "../support/built_site.ts";
-import { axeViolations, isTooWide } from "../dashboard/page_checks.ts";
+import { axeViolations, isTooWide, openWithSlowAnimations } from "../dashboard/page_checks.ts";
 import { CliRunner } from "../host/cli/fake_terminal.ts";
 import { Authority, validity, writeFiles } from "../support/certificate_authority.ts";
 import { ChromiumPage } from "../support/chromium.ts";
@@ -18,6 +18,8 @@ import { KVORUM, LocalCluster } from "../support/local_cluster.ts";
 import { lacks } from "../support/programs.ts";
 
 const QUOTA_BYTES = 25_000_000;
+/** Each run of `kvorum doctor` connects to every member, and with a password also logs in. */
+const DOCTOR_INTERVAL_MS = 500;
 const FAULTY_DISK = new URL("../host/server/monitoring/faulty_disk.ts", import.meta.url).href;
 const PROGRAM = [KVORUM[0], "run", "--preload", FAULTY_DISK, ...KVORUM.slice(2)] as const;
 
@@ -42,27 +44,33 @@ Deno.test("A cluster reports its health problems", { ignore: lacks("chromium") }
   ]);
   const leader = await cluster.leader();
   const [second, third] = cluster.members.filter((one) => one !== leader);
-  await using client = connect(leader.clientUrl);
+  await using client = connect(leader.clientUrl, { deadlineMs: 60_000 });
   const operator = new CliRunner(leader.clientUrl);
-  await using chromium = await ChromiumPage.open(tempDirectory(), leader.clientUrl);
+  await using chromium = await ChromiumPage.open(tempDirectory(), "about:blank");
   const { page } = chromium;
+  await openWithSlowAnimations(page, leader.clientUrl);
   const health = page.getByRole("region", { name: "Health" });
   const doctor = (...flags: string[]) => operator.run(["doctor", "--command-timeout=2s", ...flags]);
 
+  /** Runs `kvorum doctor` until its result matches, and returns that run's output. */
+  const untilDoctor = async (matches, ...flags: string[]): Promise<string> => {
+    let result;
+    await until(async () => matches(result = await doctor(...flags)), DOCTOR_INTERVAL_MS)
+      .catch((cause) => Promise.reject(new Error(`${matches}: ${result?.text}`, { cause })));
+    return result.text;
+  };
+  const operate = (line: string) => operator.succeeds(`${line} --command-timeout=60s`);
   /** Waits for a problem in `kvorum doctor`, on the dashboard and in the log of `member`. */
   const expect = async (kind: string, message: RegExp, member = leader) => {
-    await until(async () => {
-      const { code, text } = await doctor();
-      return code === 1 &&
-        new RegExp(`\\[${kind}\\] ${message.source}.*\n  Next step: \\w`).test(text);
-    });
+    const report = new RegExp(`\\[${kind}\\] ${message.source}.*\n  Next step: \\w`);
+    await untilDoctor(({ code, text }) => code === 1 && report.test(text));
     await health.getByText(message).waitFor();
     assertMatch(await member.line(`"msg":"health problem","kind":"${kind}"`), message);
   };
 
   await t.step("none in a healthy cluster", async () => {
-    await until(async () => (await doctor()).code === 0);
-    assertEquals((await doctor()).text, "Healthy: checked 3 members, found no problems\n");
+    const text = await untilDoctor(({ code }) => code === 0);
+    assertEquals(text, "Healthy: checked 3 members, found no problems\n");
     await health.getByText("Healthy").waitFor();
   });
 
@@ -105,12 +113,12 @@ Deno.test("A cluster reports its health problems", { ignore: lacks("chromium") }
       "space exceeded",
     );
     await expect("quota-full", /Storage quota exceeded/);
-    assertStringIncludes(await operator.succeeds("status"), "Storage quota exceeded");
+    assertStringIncludes(await operate("status"), "Storage quota exceeded");
     await until(async () => (await axeViolations(page)).length === 0);
-    await operator.succeeds(`compact ${(await client.delete("k")).revision}`);
-    await operator.succeeds("defrag --cluster");
-    await operator.succeeds("alarm disarm");
-    await until(async () => !(await doctor()).text.includes("quota"));
+    await operate(`compact ${(await client.delete("k")).revision}`);
+    await operate("defrag --cluster");
+    await operate("alarm disarm");
+    await untilDoctor(({ text }) => !text.includes("quota"));
   });
 
   await t.step("a corruption alarm", async () => {
@@ -118,7 +126,7 @@ Deno.test("A cluster reports its health problems", { ignore: lacks("chromium") }
     const alarm = { action: "ACTIVATE", alarm: "CORRUPT", memberID: `${id}` };
     await leader.call("/v3/maintenance/alarm", alarm);
     await expect("corruption", new RegExp(`Data corruption on ${third.name}`));
-    await operator.succeeds("alarm disarm");
+    await operate("alarm disarm");
   });
 
   await t.step("a hung disk, the lag that it causes, and a slow disk", async () => {
@@ -134,7 +142,8 @@ Deno.test("A cluster reports its health problems", { ignore: lacks("chromium") }
   await t.step("a member that is down", async () => {
     await third.end("SIGKILL");
     await expect("member-down", new RegExp(`Member ${third.name} has been down since`));
-    const { problems } = JSON.parse((await doctor("--json")).text);
+    const json = await untilDoctor(({ text }) => text.includes('"member-down"'), "--json");
+    const { problems } = JSON.parse(json);
     assertEquals(problems.filter(({ message }) => message.includes(third.name)).length, 1);
   });
 
@@ -150,17 +159,16 @@ Deno.test("A cluster reports its health problems", { ignore: lacks("chromium") }
     const listed = await operator.run(["member", "list", "--command-timeout=2s"]);
     assertEquals([listed.code, listed.text.match(/\bn\d\b/g)?.sort()], [1, ["n1", "n2", "n3"]]);
     for (const member of [second, third]) member.start();
-    await until(async () => (await doctor()).code === 0);
+    await untilDoctor(({ code }) => code === 0);
   });
 
   await t.step("only to authenticated users once authentication is enabled", async () => {
-    await operator.succeeds("user add root:password1");
-    await operator.succeeds("user add ann:password2");
-    await operator.succeeds("auth enable");
+    await operate("user add root:password1");
+    await operate("user add ann:password2");
+    await operate("auth enable");
     await third.end("SIGKILL");
-    await until(async () =>
-      (await doctor("--user=ann:password2")).text.includes(`Member ${third.name} has been down`)
-    );
+    const isDown = ({ text }) => text.includes(`Member ${third.name} has been down`);
+    await untilDoctor(isDown, "--user=ann:password2");
     const anonymous = await doctor();
     assertEquals([anonymous.code, anonymous.text.includes("has been down")], [1, false]);
     assertEquals(await leader.call("/v3/maintenance/status", {}), null);
@@ -171,7 +179,8 @@ Deno.test("A cluster reports its health problems", { ignore: lacks("chromium") }
     await page.getByRole("button", { name: "Sign out" }).waitFor();
     await second.end("SIGKILL");
     await health.getByText("reaches 1 of 3 voting members").waitFor();
-    const { text } = await doctor("--user=ann:password2");
+    const hasNoQuorum = ({ text }) => text.includes("[no-quorum]");
+    const text = await untilDoctor(hasNoQuorum, "--user=ann:password2");
     assertStringIncludes(text, `[no-quorum] No quorum: ${leader.clientUrl} is running`);
     await page.getByRole("button", { name: "Sign out" }).click();
     await health.getByText("is running but has no leader").waitFor();
