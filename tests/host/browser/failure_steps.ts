@@ -1,5 +1,5 @@
 /** Steps that inject failures into a tab of `life_page.ts`. */
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertMatch } from "@std/assert";
 import type { KvorumClient } from "../../../src/client/mod.ts";
 import { inPage } from "../../backend/serverless/indexeddb/site.ts";
 import { TcpProxy } from "../../support/tcp_proxy.ts";
@@ -32,8 +32,25 @@ const connectTwice = async (name) => {
   return databases;
 };`;
 
-/** Checks IndexedDB requests that throw. */
+/** Run it in Firefox, which stores the rest of a committed transaction in which a request has failed. */
 export async function checkFailedRequests(t: Deno.TestContext, tab: Tab): Promise<void> {
+  await t.step("a database whose creation failed once rejects its successor", async () => {
+    const script = `${HELPERS}
+      const [database, successor] = [0, 1].map(() => kvorum.indexedDbDatabase({ name: "id" }));
+      // The second request fails, because its key exists.
+      replaceOnce("put", (_, key) => key === "id", (head) => (head.add(0, 0), head.add(0, 0)));
+      await tryToRead(database);
+      await tryToRead(database);
+      // Safari loses a connection like this, without an event.
+      replaceOnce("get", () => true, (head, key) => (head.transaction.db.close(), head.get(key)));
+      await tryToRead(database);
+      indexedDB.deleteDatabase("kvorum-store:id");
+      await tryToRead(successor);
+      await tryToRead(database);
+      return await tryToRead(database);`;
+    assertMatch(await inPage(tab, script), /was deleted while the store was open/);
+  });
+
   await t.step("an append whose last request throws stores nothing", async () => {
     const script = `${HELPERS}
       const [writer, reader] = await connectTwice("append");

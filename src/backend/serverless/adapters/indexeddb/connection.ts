@@ -167,7 +167,9 @@ export class Connection {
     try {
       this.#canCommitEarly ||= await canCommitEarly(database, "head");
       const id = await read(database, ({ head }) => promisifyRequest(head.get(ID)));
-      if (id !== (this.#id ??= id)) this.#failure ??= deleted();
+      // The ID is undefined if its write failed at the creation, which Firefox completes regardless.
+      if (this.#id === null) this.#id = id;
+      if (id !== this.#id) this.#failure ??= deleted();
       if (this.#failure !== null) throw this.#failure;
       return this.#database = database;
     } catch (error) {
@@ -190,7 +192,6 @@ export class Connection {
         if (refusal !== null) return request.transaction?.abort();
         const [head] = TABLES.map((table) => request.result.createObjectStore(table));
         head.put(PLATFORM_CLOCK.wallMs(), EXISTED_MS);
-        // Safety: every browser undoes the transaction if its last request fails. The time is optional.
         head.put(PLATFORM_PRNG.id().toString(16), ID);
         commitEarly(head.transaction);
       };
