@@ -121,10 +121,10 @@ Deno.test("openBrowserReplica() keeps the users of one browser apart", { ignore 
     }
     // Without a token, the copy of the last user that had one opens.
     assertEquals(await run(await opened("openWithFunction", null), "read", "bob/1"), "bob's");
-    const wrong = await newTab();
-    const opening = run(wrong, "open", url, { ...ANN, password: "no" });
     // The forged token names the same login, so it must not get this tab's worker.
     await opened("open", { token: annsToken });
+    // This open gives up after 10 s offline, so little may happen before the network returns.
+    const opening = run(await newTab(), "open", url, { ...ANN, password: "no" });
     const unverified = await opened("open", { token: forged });
     setOnline(true);
     assertStringIncludes(String(await opening), "authentication failed");
