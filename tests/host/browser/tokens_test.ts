@@ -68,33 +68,28 @@ Deno.test("openBrowserReplica() with scoped tokens", { ignore: lacks("chromium")
     assertEquals([await run(page, "states"), proxy.accepted], [["live"], connections]);
   });
 
-  await step("takes over from a tab whose token the cluster no longer accepts", async (page) => {
-    grant.ttlSeconds = 8;
-    await using first = await chromium.page.context().newPage();
-    await first.goto(site.url);
-    await open(first);
-    await open(page);
-    await first.evaluate(`void (globalThis.fetch = async () => new Response("Sign in"))`);
-    await until(async () => await run(page, "isHolder") && await isLive(page));
-    grant = { ...defaults };
-    await until(async () => await run(page, "write", "ann/2", 5_000) === "written");
-    await root.delete("ann/2");
-    await run(first, "close");
-  });
-
-  await step("takes over from a tab whose token function throws", async (page) => {
-    grant.ttlSeconds = 8;
-    await using first = await chromium.page.context().newPage();
-    await first.goto(site.url);
-    await open(first);
-    await open(page);
-    await first.evaluate(`void (globalThis.fetch = () => Promise.reject(new Error("No session")))`);
-    await until(async () => await run(page, "isHolder") && await isLive(page));
-    grant = { ...defaults };
-    await until(async () => await run(first, "write", "ann/2", 5_000) === "written");
-    await root.delete("ann/2");
-    await run(first, "close");
-  });
+  for (
+    const [problem, brokenFetch] of [
+      ["token the cluster no longer accepts", 'async () => new Response("Sign in")'],
+      ["token function throws", '() => Promise.reject(new Error("No session"))'],
+    ]
+  ) {
+    await step(`takes over from a tab whose ${problem}`, async (page) => {
+      grant.ttlSeconds = 8;
+      await using first = await chromium.page.context().newPage();
+      await first.goto(site.url);
+      await open(first);
+      await open(page);
+      await first.evaluate(`void (globalThis.fetch = ${brokenFetch})`);
+      await until(async () => await run(page, "isHolder") && await isLive(page));
+      grant = { ...defaults };
+      for (const tab of [page, first]) {
+        await until(async () => await run(tab, "write", "ann/2", 5_000) === "written");
+      }
+      await root.delete("ann/2");
+      await run(first, "close");
+    });
+  }
 
   await step("takes over again when its rejected token function has recovered", async (page) => {
     grant.ttlSeconds = 8;
