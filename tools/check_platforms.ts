@@ -2,6 +2,7 @@
  * Type-checks each module against its own platform's library only. `setTimeout`, `console` and
  * `TextEncoder` then do not exist in an ECMAScript module, and `Deno` does not in a Web module.
  */
+import { pathToFileURL } from "node:url";
 import { moduleOf, MODULES } from "./layers.ts";
 import type { Platform } from "./layers.ts";
 import { runDeno } from "./run_deno.ts";
@@ -39,7 +40,7 @@ export async function checkPlatform(root: string, platform: Platform): Promise<s
 /** The repository's own settings with another library, so that the two cannot drift apart. */
 function configFor(root: string, platform: Platform): unknown {
   const config = JSON.parse(Deno.readTextFileSync(`${root}/deno.json`));
-  const rootUrl = new URL(`file://${Deno.realPathSync(root)}/`);
+  const rootUrl = pathToFileURL(`${Deno.realPathSync(root)}/`);
   const imports: Record<string, string> = { ...config.imports };
   for (const member of config.workspace ?? []) {
     const { name, exports } = JSON.parse(Deno.readTextFileSync(`${root}/${member}/deno.json`));

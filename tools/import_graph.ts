@@ -2,6 +2,7 @@
  * The import graph of the repository's own files, as Deno itself resolves it: type imports, dynamic
  * imports and re-exports included.
  */
+import { pathToFileURL } from "node:url";
 import { runDeno } from "./run_deno.ts";
 
 /** One import statement. */
@@ -73,7 +74,7 @@ async function describeModules(root: string, urls: readonly string[]): Promise<M
 }
 
 function directoryUrl(root: string): URL {
-  return new URL(`file://${Deno.realPathSync(root)}/`);
+  return pathToFileURL(`${Deno.realPathSync(root)}/`);
 }
 
 /**

@@ -1,3 +1,4 @@
+import { fileURLToPath } from "node:url";
 import type { Program } from "../../tests/support/local_cluster.ts";
 
 const PROBE = new URL("loop_probe.ts", import.meta.url).href;
@@ -17,7 +18,7 @@ export function probedProgram(root: string): Program {
 }
 
 /** The checkout that this file belongs to. */
-export const THIS_CHECKOUT: string = new URL("../..", import.meta.url).pathname;
+export const THIS_CHECKOUT: string = fileURLToPath(new URL("../..", import.meta.url));
 
 /** An event loop pause, in milliseconds. */
 export interface Pause {

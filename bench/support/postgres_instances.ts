@@ -1,4 +1,5 @@
 /** Instances of this checkout and of the previous release on PostgreSQL, all in this process. */
+import { pathToFileURL } from "node:url";
 import * as postgres from "../../src/backend/serverless/adapters/postgres/mod.ts";
 import * as serverless from "../../src/host/serverless/mod.ts";
 import { checkOut, PREVIOUS, RELEASES } from "../../tests/upgrade/releases.ts";
@@ -17,7 +18,7 @@ let storeCount = 0;
 export async function previousRelease(): Promise<Release> {
   const { root } = await checkOut(RELEASES[PREVIOUS]);
   const { exports } = JSON.parse(Deno.readTextFileSync(`${root}/deno.json`));
-  const load = (name: string) => import(`file://${root}/${exports[name]}`);
+  const load = (name: string) => import(pathToFileURL(`${root}/${exports[name]}`).href);
   return { ...await load("./serverless"), ...await load("./serverless/postgres") };
 }
 

@@ -3,6 +3,7 @@
  * one fault after another. After each fault the store must accept writes, reopen, restore from its
  * backup, and let every workload continue.
  */
+import { pathToFileURL } from "node:url";
 import { SeededPrng } from "../../src/base/prng.ts";
 import type { HashKv } from "../../src/client/mod.ts";
 import { PLATFORM_CLOCK as clock } from "../../src/platform/clock.ts";
@@ -68,7 +69,7 @@ export async function runContract(host: Host, options: ContractOptions): Promise
 async function importPackedLoad(): Promise<Load> {
   const path = await Deno.makeTempFile({ suffix: ".js" });
   await Deno.writeTextFile(path, await bundleProgram(new URL("load.ts", import.meta.url)));
-  return await import(`file://${path}`);
+  return await import(pathToFileURL(path).href);
 }
 
 function faultsOf(host: Host, { faults, log }: ContractOptions): FaultName[] {

@@ -1,10 +1,11 @@
 /** Every workload on every host, under every fault that applies. See `contract.ts`. */
 import { assert } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { lacks } from "../support/programs.ts";
 import { SEED } from "../support/seed.ts";
 import { HOSTS } from "./hosts/mod.ts";
 
-const PROGRAM = new URL("run_contract.ts", import.meta.url).pathname;
+const PROGRAM = fileURLToPath(new URL("run_contract.ts", import.meta.url));
 /** A host mostly waits for timeouts and TTLs, so several share the machine. */
 const HOSTS_AT_ONCE = 3;
 /** The long form repeats each fault this many times. */

@@ -1,5 +1,6 @@
 /** Tests gateway clients that assume more than HTTP/1.1 guarantees, on every kind of port. */
 import { assertEquals } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { freePorts } from "../support/free_ports.ts";
 import { ServerProcess } from "../support/local_cluster.ts";
 import { lacks } from "../support/programs.ts";
@@ -9,7 +10,7 @@ import { buildPython, type CommandLine } from "./programs.ts";
 const EVENTS = 2_000;
 /** Concurrent puts, so that events are produced faster than they are read. */
 const WRITERS = 50;
-const TLS = new URL("../vectors/tls/", import.meta.url).pathname;
+const TLS = fileURLToPath(new URL("../vectors/tls/", import.meta.url));
 
 /**
  * A member that serves JSON over HTTP and HTTPS, on the shared client port or on separate ports.

@@ -5,6 +5,7 @@
  * a get (except in Rust; see its source) as fast as it can, until both the duration and the put
  * count are reached. The program then prints a {@linkcode LoadReport}.
  */
+import { fileURLToPath } from "node:url";
 
 /** The JSON on a program's last output line. */
 export interface LoadReport {
@@ -23,7 +24,7 @@ export interface CommandLine {
   readonly cwd?: string;
 }
 
-const HERE = new URL(".", import.meta.url).pathname;
+const HERE = fileURLToPath(new URL(".", import.meta.url));
 
 /** For each language, builds a program in a directory and returns its command line. */
 const BUILDS = {

@@ -1,4 +1,5 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { authEnable, connect, Users } from "../../src/client/mod.ts";
 import type { Page } from "../host/browser/driven_page.ts";
 import { freePorts } from "../support/free_ports.ts";
@@ -10,7 +11,7 @@ import { lacks } from "../support/programs.ts";
 import { axeViolations, LAPTOP, PHONE, picture } from "../dashboard/page_checks.ts";
 
 const ignore = lacks("chromium");
-const MAIN = new URL("../../demo/cart/main.ts", import.meta.url).pathname;
+const MAIN = fileURLToPath(new URL("../../demo/cart/main.ts", import.meta.url));
 
 async function submit(page: Page, label: string, text: string): Promise<void> {
   await page.getByLabel(label).fill(text);

@@ -1,4 +1,5 @@
 import { assertEquals } from "@std/assert";
+import { pathToFileURL } from "node:url";
 import * as snippets from "../../demo/playground/snippets.ts";
 import * as kvorum from "../../mod.ts";
 import { TestCluster } from "../../src/testing/mod.ts";
@@ -51,5 +52,5 @@ Deno.test("The program in the playground's guide runs", async () => {
     .replace('"app.db"', JSON.stringify(`${directory}/app.db`))
     .replace("console.log", "printed.push");
   Deno.writeTextFileSync(`${directory}/main.js`, `export const printed = [];\n${program}`);
-  assertEquals((await import(`file://${directory}/main.js`)).printed, ["ann"]);
+  assertEquals((await import(pathToFileURL(`${directory}/main.js`).href)).printed, ["ann"]);
 });

@@ -1,9 +1,10 @@
 import { assert } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { freePorts } from "../support/free_ports.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { until } from "../support/until.ts";
 
-const CONFIG = new URL("../../deno.json", import.meta.url).pathname;
+const CONFIG = fileURLToPath(new URL("../../deno.json", import.meta.url));
 /** An instance is killed this long after SIGINT. */
 const NOTICE_MS = 5_000;
 

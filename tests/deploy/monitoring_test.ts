@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { parse } from "yaml";
 import { connect, databaseCreate, databaseUrl, memberList } from "../../src/client/mod.ts";
 import { ADVICE } from "../../src/host/server/monitoring/diagnose.ts";
@@ -7,7 +8,7 @@ import { lacks } from "../support/programs.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { until } from "../support/until.ts";
 
-const ROOT = new URL("../../", import.meta.url).pathname;
+const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const ALERTS = `${ROOT}deploy/alerts.yaml`;
 const rules = parse(Deno.readTextFileSync(ALERTS)).groups[0].rules;
 const { panels } = JSON.parse(Deno.readTextFileSync(`${ROOT}deploy/grafana.json`));

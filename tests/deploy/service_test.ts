@@ -1,9 +1,10 @@
 import { assert, assertEquals } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { parseServeOptions } from "../../src/host/flags/serve_flags.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { lacks } from "../support/programs.ts";
 
-const DEPLOY = new URL("../../deploy/", import.meta.url).pathname;
+const DEPLOY = fileURLToPath(new URL("../../deploy/", import.meta.url));
 
 /** A stand-in for systemd: prints "listens", then the first notification on its socket. */
 const MANAGER = `

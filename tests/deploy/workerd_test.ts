@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { authEnable, connect, Users } from "../../src/client/mod.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { LocalCluster } from "../support/local_cluster.ts";
@@ -8,7 +9,7 @@ import { tempDirectory } from "../support/temp_directory.ts";
 import { until } from "../support/until.ts";
 
 const PAGE = new URL("../../docs/hosts/cloudflare.md", import.meta.url);
-const CONFIG = new URL("../../deno.json", import.meta.url).pathname;
+const CONFIG = fileURLToPath(new URL("../../deno.json", import.meta.url));
 const ROOT = { user: "root", password: "root's password" };
 
 /** Runs a program in Cloudflare's runtime. */

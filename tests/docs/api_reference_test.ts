@@ -1,10 +1,11 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { inIndexOrder, withPageLinks } from "../../tools/docs/api_index.ts";
 import { apiPages } from "../../tools/docs/api_reference.ts";
 import { readEntryPoints } from "../../tools/docs/exports.ts";
 import { oneLine, signatureAt } from "../../tools/docs/signature.ts";
 
-const ROOT = new URL("../../", import.meta.url).pathname.slice(0, -1);
+const ROOT = fileURLToPath(new URL("../../", import.meta.url)).slice(0, -1);
 const ENTRY_POINTS = await readEntryPoints(ROOT);
 const PAGES = apiPages(ENTRY_POINTS);
 const ALL = PAGES.map(({ markdown }) => markdown).join("\n");

@@ -1,7 +1,8 @@
 import { assert, assertEquals } from "@std/assert";
 import { readdirSync } from "node:fs";
+import { fileURLToPath } from "node:url";
 
-const ROOT = new URL("../../", import.meta.url).pathname;
+const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 
 /** Code without its comments, and with each chain of concatenated strings on one line. */
 function joinStrings(code: string): string {

@@ -1,5 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import denoJson from "../../deno.json" with { type: "json" };
+import { fileURLToPath } from "node:url";
 import { runDeno } from "../../tools/run_deno.ts";
 
 const ROOT = new URL("../../", import.meta.url);
@@ -84,7 +85,7 @@ function exportsAndExamples({ nodes }: Documentation): { all: Set<string>; bare:
 Deno.test("every exported class and function has an example that is run", async () => {
   const entryPoints = Object.values(denoJson.exports);
   const args = ["doc", "--json", "--quiet", ...entryPoints];
-  const { ok, stdout, output } = await runDeno(ROOT.pathname, args);
+  const { ok, stdout, output } = await runDeno(fileURLToPath(ROOT), args);
   assert(ok, output);
   const { all, bare } = exportsAndExamples(JSON.parse(stdout));
   assert(

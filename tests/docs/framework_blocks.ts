@@ -1,4 +1,5 @@
 /** The code blocks of the frameworks guide. */
+import { pathToFileURL } from "node:url";
 import { blocksOf } from "../host/cloudflare/guide.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import type { loadPackage } from "./load_package.ts";
@@ -15,5 +16,5 @@ export async function importBlock(code: string): ReturnType<typeof loadPackage> 
     .replace('"@kvorum/kvorum"', JSON.stringify(import.meta.resolve("../../mod.ts")))
     .replace('import session from "express-session"', "const { session } = globalThis");
   await Deno.writeTextFile(path, resolved);
-  return await import(`file://${path}`);
+  return await import(pathToFileURL(path).href);
 }

@@ -1,6 +1,7 @@
 /** The adapters of the frameworks guide, in the libraries that they are written for. */
 import { assert, assertEquals } from "@std/assert";
 import { once } from "node:events";
+import { pathToFileURL } from "node:url";
 import { TestCluster } from "../../src/testing/mod.ts";
 import { run } from "../../tools/release/npm_package.ts";
 import { Workerd } from "../host/cloudflare/workerd.ts";
@@ -20,7 +21,7 @@ async function bundleAuthWorker(): Promise<string> {
     `export { namespaced } from "@kvorum/kvorum";
      export { connectObject, KvorumObject } from "@kvorum/kvorum/cloudflare";`,
   );
-  await write("kvorum.js", await bundleProgram(new URL(`file://${directory}/exports.js`)));
+  await write("kvorum.js", await bundleProgram(pathToFileURL(`${directory}/exports.js`)));
   await write("auth_storage.js", AUTH_STORAGE);
   await write("worker.js", AUTH_WORKER);
   await Deno.symlink(

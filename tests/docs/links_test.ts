@@ -1,5 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { existsSync } from "node:fs";
+import { fileURLToPath } from "node:url";
 import { MOVED_PAGES } from "../../tools/docs/moved_pages.ts";
 import { KEYWORDS } from "../../tools/docs/vitepress/config/keywords.js";
 import { pagesOf } from "./examples.ts";
@@ -25,7 +26,7 @@ function linksOf(markdown: string): string[] {
 }
 
 const PAGES = [
-  ...pagesOf(ROOT.pathname),
+  ...pagesOf(fileURLToPath(ROOT)),
   "CHANGELOG.md",
   "CONTRIBUTING.md",
   "SECURITY.md",

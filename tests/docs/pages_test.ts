@@ -1,11 +1,12 @@
 /** One page alone: `deno task test tests/docs/pages_test.ts --filter locks.md`. */
 import { assertEquals, assertThrows } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { lacks, type ProgramName } from "../support/programs.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { examplesIn, examplesOf, isShown, pagesOf, uncalledIn } from "./examples.ts";
 import { DENO, runPage } from "./run_page.ts";
 
-const ROOT = new URL("../../", import.meta.url).pathname.slice(0, -1);
+const ROOT = fileURLToPath(new URL("../../", import.meta.url)).slice(0, -1);
 
 /** The outside programs that a page's examples run. */
 function programsNeededBy(markdown: string): ProgramName[] {

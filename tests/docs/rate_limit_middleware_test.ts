@@ -1,6 +1,7 @@
 /** The rate limit guide's middleware, in the frameworks that it is written for. */
 import { assertEquals, assertMatch } from "@std/assert";
 import { once } from "node:events";
+import { pathToFileURL } from "node:url";
 import { TestCluster } from "../../src/testing/mod.ts";
 import { blocksOf } from "../host/cloudflare/guide.ts";
 import { runtimesIgnored as ignore } from "../runtimes/runtimes.ts";
@@ -19,7 +20,7 @@ async function importBlock(code: string) {
       "const { limiter } = globalThis",
     );
   await Deno.writeTextFile(path, resolved);
-  return await import(`file://${path}`);
+  return await import(pathToFileURL(path).href);
 }
 
 /** Checks three requests against a limit of two in 600 s. */

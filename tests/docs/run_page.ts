@@ -1,4 +1,5 @@
 /** Runs the examples of one page in order, as a reader who has just started a cluster would. */
+import { fileURLToPath, pathToFileURL } from "node:url";
 import { Site, WORKER } from "../host/browser/site.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { KVORUM, LocalCluster } from "../support/local_cluster.ts";
@@ -7,7 +8,7 @@ import { until } from "../support/until.ts";
 import { type Example, examplesOf, isShown } from "./examples.ts";
 import { lacks } from "../support/programs.ts";
 
-const ROOT = new URL("../../", import.meta.url).pathname;
+const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const LIMIT_MS = 60_000;
 /** The client addresses of `kvorum start`. */
 const CLUSTER = /(?:127\.0\.0\.1|localhost):23[789]9\b/g;
@@ -204,7 +205,7 @@ async function runInBrowser(
   worker: Example | undefined,
   directory: string,
 ): Promise<Outcome> {
-  const fileOf = (name: string) => new URL(`file://${directory}/${name}`);
+  const fileOf = (name: string) => pathToFileURL(`${directory}/${name}`);
   const workers = [...text.matchAll(/"(\/[\w-]+\.js)"/g)]
     .map(([, path]) => [path, worker === undefined ? WORKER : fileOf(worker.name)]);
   const scripts = { ...Object.fromEntries(workers), "/page.js": fileOf(name) };

@@ -1,5 +1,6 @@
 /** Builds the manual's site below a path, and uses it in Chromium. */
 import { assert, assertEquals, assertNotEquals, assertStringIncludes } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { buildManual } from "../../tools/docs/build_manual.ts";
 import { staticFiles } from "../../tools/docs/static_files.ts";
 import { isFile, sourceFiles } from "../../tools/source_files.ts";
@@ -10,7 +11,7 @@ import { ChromiumPage } from "../support/chromium.ts";
 import { lacks } from "../support/programs.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 
-const ROOT = new URL("../../", import.meta.url).pathname.slice(0, -1);
+const ROOT = fileURLToPath(new URL("../../", import.meta.url)).slice(0, -1);
 const BASE = "/kvorum/";
 
 async function buildInto(output: string): Promise<void> {

@@ -1,8 +1,9 @@
 import { assert, assertEquals } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { MOVED_PAGES } from "../../tools/docs/moved_pages.ts";
 import { pagesOf } from "./examples.ts";
 
-const ROOT = new URL("../../", import.meta.url).pathname;
+const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 /** The guides, which share one budget. The reference has its own, and Internals has none. */
 const PARTS = ["start", "build", "hosts", "operate"];
 /** Counted as `wc -w` does, so with code and tables. */

@@ -1,9 +1,10 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { freePortBlock, freePorts } from "../support/free_ports.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { lacks } from "../support/programs.ts";
 
-const ROOT = new URL("../../", import.meta.url).pathname;
+const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const VECTORS = `${ROOT}tests/vectors/tls/`;
 
 /** Runs a `deno task` of the repository until disposed. */

@@ -1,4 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { connect } from "../../src/client/connect.ts";
 import { KVORUM, LocalCluster, type Program } from "../support/local_cluster.ts";
 
@@ -40,7 +41,7 @@ Deno.test("kvorum serve survives more connections than it has descriptors", asyn
 });
 
 Deno.test("kvorum serve accepts a TLS client while silent connections fill its port", async () => {
-  const files = new URL("../vectors/tls/", import.meta.url).pathname;
+  const files = fileURLToPath(new URL("../vectors/tls/", import.meta.url));
   const tls = ["--cert-file", `${files}server.crt`, "--key-file", `${files}server.key`];
   await using cluster = new LocalCluster(1, ["--storage", "memory", ...tls], LIMITED);
   await cluster.start();

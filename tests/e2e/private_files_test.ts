@@ -1,10 +1,11 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { lstatSync } from "node:fs";
+import { fileURLToPath } from "node:url";
 import { freePorts } from "../support/free_ports.ts";
 import { LocalCluster, ServerProcess } from "../support/local_cluster.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 
-const VECTORS = new URL("../vectors/tls/", import.meta.url).pathname;
+const VECTORS = fileURLToPath(new URL("../vectors/tls/", import.meta.url));
 
 /** Returns the relative paths under `directory` that grant any access to the group or to others. */
 function openToOthers(directory: string, below = ""): string[] {

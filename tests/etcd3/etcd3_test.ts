@@ -3,6 +3,7 @@
  * not load the client's many packages.
  */
 import { assert } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { tempDirectory } from "../support/temp_directory.ts";
 
 const HERE = new URL(".", import.meta.url);
@@ -22,7 +23,7 @@ Deno.test("the npm client etcd3 works unchanged", async () => {
       "--no-check",
       "--config",
       `${directory}/deno.json`,
-      new URL("suite.ts", HERE).pathname,
+      fileURLToPath(new URL("suite.ts", HERE)),
     ],
     env: { NO_COLOR: "1" },
     stdin: "null",

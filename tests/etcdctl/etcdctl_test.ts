@@ -3,6 +3,7 @@
  * including revisions, once IDs, addresses and times are normalized.
  */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { EtcdProcess } from "../support/etcd_process.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { LocalCluster } from "../support/local_cluster.ts";
@@ -111,7 +112,7 @@ Deno.test({
   name: "etcdctl is served over TLS only with a trusted client certificate",
   ignore: lacks("etcdctl"),
   async fn() {
-    const pem = (name: string) => new URL(`../vectors/tls/${name}`, import.meta.url).pathname;
+    const pem = (name: string) => fileURLToPath(new URL(`../vectors/tls/${name}`, import.meta.url));
     const [port] = freePorts(1);
     const url = `https://127.0.0.1:${port}`;
     await using cluster = new LocalCluster(1, [

@@ -1,6 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { getPriority } from "node:os";
 import denoJson from "../../deno.json" with { type: "json" };
+import { fileURLToPath } from "node:url";
 import { run } from "../../tools/release/npm_package.ts";
 import { isFile, sourceFiles } from "../../tools/source_files.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
@@ -11,7 +12,9 @@ const DENO = Deno.execPath();
 
 /** Puts the modules that `std/` stands in for into the registry, as JSR has them. */
 async function addStd(registry: LocalRegistry): Promise<void> {
-  const files = new URL("..", import.meta.resolve("npm:deno-std@1.4.0/assert/mod.js")).pathname;
+  const files = fileURLToPath(
+    new URL("..", import.meta.resolve("npm:deno-std@1.4.0/assert/mod.js")),
+  );
   for (const member of denoJson.workspace) {
     const read = (path: string) => Deno.readTextFileSync(`${ROOT}/${member}/${path}`);
     const { name, version, exports } = JSON.parse(read("deno.json"));

@@ -1,10 +1,11 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { fetchWhenReady } from "../../tools/release/fetch_when_ready.ts";
 import { run } from "../../tools/release/npm_package.ts";
 import { freePortBlock } from "../support/free_ports.ts";
 
 /** The checkout. */
-export const ROOT = new URL("../../", import.meta.url).pathname.slice(0, -1);
+export const ROOT = fileURLToPath(new URL("../../", import.meta.url)).slice(0, -1);
 
 const PROGRAM = `import { connect } from "@kvorum/kvorum";
 import process from "node:process";

@@ -1,10 +1,11 @@
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { connect, FetchTransport, KvorumError } from "../../src/client/mod.ts";
 import { PeerSecret } from "../../src/host/embedded/peer_secret.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { bun, bundleForAll, node, runtimesIgnored } from "./runtimes.ts";
 
-const PROGRAM = new URL("attached_server.ts", import.meta.url).pathname;
+const PROGRAM = fileURLToPath(new URL("attached_server.ts", import.meta.url));
 const UPGRADE = "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n" +
   "Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n";
 const deadlineMs = 60_000;

@@ -1,8 +1,9 @@
 import { assertEquals } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { installStandardApis } from "../../src/host/runtime/standard_apis.ts";
 import { sourceFiles } from "../../tools/source_files.ts";
 
-const ROOT = new URL("../..", import.meta.url).pathname;
+const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 /** The files that may use the `Deno` global, each behind a check of the runtime. */
 const DENO_SPECIFIC =
   /^src\/(host\/runtime\/|net\/sockets\/deno_(network|permissions)|storage\/file\/held_lock)/;

@@ -3,10 +3,11 @@ import { assert, assertEquals } from "@std/assert";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
+import { fileURLToPath } from "node:url";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { bun, runtimesIgnored as ignore } from "./runtimes.ts";
 
-const SOURCE = new URL("../../src/", import.meta.url).pathname;
+const SOURCE = fileURLToPath(new URL("../../src/", import.meta.url));
 
 /** Runs a script in a process group of its own, and returns the JSON value that it prints. */
 async function resultOf(program: string, flags: string[], script: string): Promise<unknown> {

@@ -1,4 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { LocalCluster } from "../support/local_cluster.ts";
 import { ChromiumPage } from "../support/chromium.ts";
 import { bundleForAll, RUNTIMES, runtimesIgnored } from "./runtimes.ts";
@@ -7,7 +8,7 @@ import { tempDirectory } from "../support/temp_directory.ts";
 import { scaled } from "../support/soak.ts";
 import { lacks } from "../support/programs.ts";
 
-const SUITE = new URL("suite.ts", import.meta.url).pathname;
+const SUITE = fileURLToPath(new URL("suite.ts", import.meta.url));
 /** Fails the run if the bundle has silently lost tests. */
 const TESTS_MIN = 60;
 

@@ -1,12 +1,13 @@
 import { assert, assertEquals } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { fileLogStore } from "../../src/storage/file/file_log_store.ts";
 import { killWriters } from "../storage/kill_writers.ts";
 import { bundleForAll, RUNTIMES, runtimesIgnored } from "./runtimes.ts";
 import { lacks } from "../support/programs.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 
-const SUITE = new URL("storage_suite.ts", import.meta.url).pathname;
-const WRITER = new URL("../storage/endless_writer.ts", import.meta.url).pathname;
+const SUITE = fileURLToPath(new URL("storage_suite.ts", import.meta.url));
+const WRITER = fileURLToPath(new URL("../storage/endless_writer.ts", import.meta.url));
 /** Fails the run if the bundle has silently lost tests. */
 const TESTS_MIN = 17;
 const KILLS = 2;

@@ -1,3 +1,4 @@
+import { fileURLToPath } from "node:url";
 import { openDenoKvLogStore } from "../../src/storage/deno_kv/deno_kv_log_store.ts";
 import { fileLogStore } from "../../src/storage/file/file_log_store.ts";
 import type { LogStore } from "../../src/storage/log_store.ts";
@@ -5,7 +6,7 @@ import { killWriters } from "./kill_writers.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 
 const ROUNDS = 4;
-const SCRIPT = new URL("endless_writer.ts", import.meta.url).pathname;
+const SCRIPT = fileURLToPath(new URL("endless_writer.ts", import.meta.url));
 const WRITER = [Deno.execPath(), "run", "-A", "--unstable-kv", SCRIPT];
 
 Deno.test("fileLogStore() keeps what it acknowledged before a SIGKILL", async () => {

@@ -3,6 +3,7 @@
  * are skipped without them.
  */
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { openDenoKvLogStore } from "../../src/storage/deno_kv/deno_kv_log_store.ts";
 import { StorageError } from "../../src/storage/errors.ts";
 import { fileLogStore } from "../../src/storage/file/file_log_store.ts";
@@ -10,7 +11,7 @@ import type { BoundedRun } from "./bounded_writer.ts";
 import { canMount, isAllowed, OWN_MOUNTS } from "../support/own_mounts.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 
-const WRITER = new URL("bounded_writer.ts", import.meta.url).pathname;
+const WRITER = fileURLToPath(new URL("bounded_writer.ts", import.meta.url));
 const RUN = `"${Deno.execPath()}" run -A --unstable-kv --no-check "${WRITER}"`;
 const ENTRIES = 20;
 

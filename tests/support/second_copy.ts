@@ -1,4 +1,5 @@
 import { cpSync } from "node:fs";
+import { pathToFileURL } from "node:url";
 import type * as client from "../../src/client/mod.ts";
 
 /** Loads the client's sources a second time, as a bundler that includes the library twice does. */
@@ -10,7 +11,7 @@ export async function secondCopy(): Promise<typeof client> {
         recursive: true,
       });
     }
-    return await import(`file://${root}/client/mod.ts`);
+    return await import(pathToFileURL(`${root}/client/mod.ts`).href);
   } finally {
     await Deno.remove(root, { recursive: true });
   }

@@ -1,4 +1,5 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { CHECKS } from "../../tools/ok.ts";
 import { failuresIn } from "../../tools/tally.ts";
 import { runDeno } from "../../tools/run_deno.ts";
@@ -51,7 +52,7 @@ Deno.test("runDeno() stops a child at its timeout and reports it", async () => {
 Deno.test("ok runs the named steps and exits with their result", async () => {
   const runOk = async (source: string, ...steps: string[]) => {
     await using tree = new FixtureTree({ ...version, "mod.ts": source });
-    const tool = new URL("../../tools/ok.ts", import.meta.url).pathname;
+    const tool = fileURLToPath(new URL("../../tools/ok.ts", import.meta.url));
     const { ok, stdout } = await runDeno(tree.root, ["run", "-A", tool, ...steps]);
     return { ok, stdout };
   };
@@ -68,13 +69,13 @@ Deno.test("ok runs the named steps and exits with their result", async () => {
 });
 
 Deno.test("ok ends with the test tally and fails if a test fails", async () => {
-  const runTests = new URL("../../tools/run_tests.ts", import.meta.url).pathname;
+  const runTests = fileURLToPath(new URL("../../tools/run_tests.ts", import.meta.url));
   await using tree = new FixtureTree({
     "deno.json": JSON.stringify({ tasks: { test: `deno run -A ${runTests}` } }),
     "tests/a_test.ts": `Deno.test("passes", () => {});
 Deno.test("fails", () => { throw new Error("planted"); });`,
   });
-  const tool = new URL("../../tools/ok.ts", import.meta.url).pathname;
+  const tool = fileURLToPath(new URL("../../tools/ok.ts", import.meta.url));
   const { ok, stdout } = await runDeno(tree.root, ["run", "-A", tool, "tests"]);
   assertEquals(ok, false);
   assertStringIncludes(stdout, "Error: planted");

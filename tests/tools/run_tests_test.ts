@@ -1,4 +1,5 @@
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { tallyLine, tallyOf } from "../../tools/tally.ts";
 import { SMOKE_TESTS } from "../../tools/test_plan.ts";
 import { FixtureTree } from "./fixture_tree.ts";
@@ -35,7 +36,12 @@ async function run(tree: FixtureTree, env: Record<string, string>, ...args: stri
   const inherited = Object.entries(Deno.env.toObject())
     .filter(([name]) => !/^(?:CI$|KVORUM_)/.test(name));
   const { code, stdout } = await new Deno.Command(Deno.execPath(), {
-    args: ["run", "-A", new URL("../../tools/run_tests.ts", import.meta.url).pathname, ...args],
+    args: [
+      "run",
+      "-A",
+      fileURLToPath(new URL("../../tools/run_tests.ts", import.meta.url)),
+      ...args,
+    ],
     cwd: tree.root,
     clearEnv: true,
     env: { ...Object.fromEntries(inherited), ...env },

@@ -1,5 +1,6 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import fs from "node:fs";
+import { fileURLToPath } from "node:url";
 import { SeededPrng } from "../../src/base/prng.ts";
 import { bytesOf, entriesOf } from "../../src/storage/conformance/fixtures.ts";
 import { openDenoKvLogStore } from "../../src/storage/deno_kv/deno_kv_log_store.ts";
@@ -7,7 +8,7 @@ import { StorageCorruptedError, StorageVersionError } from "../../src/storage/er
 import { fileLogStore } from "../../src/storage/file/file_log_store.ts";
 import { writeAndKill } from "../storage/kill_writers.ts";
 
-const WRITER = new URL("../storage/endless_writer.ts", import.meta.url).pathname;
+const WRITER = fileURLToPath(new URL("../storage/endless_writer.ts", import.meta.url));
 
 /** File faults by name. `at` is an offset inside the written bytes. */
 export const FAULTS = {

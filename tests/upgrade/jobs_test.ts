@@ -1,5 +1,6 @@
 /** Workers, producers and schedules of the previous release, beside the current ones. */
 import { assert, assertEquals } from "@std/assert";
+import { pathToFileURL } from "node:url";
 import * as current from "../../src/client/mod.ts";
 import { LocalCluster } from "../support/local_cluster.ts";
 import { checkOut, hasHistory, PREVIOUS, RELEASES } from "./releases.ts";
@@ -11,7 +12,7 @@ for (const server of ["current", PREVIOUS]) {
     ignore: !hasHistory,
   }, async (t) => {
     const release = await checkOut(RELEASES[PREVIOUS]);
-    const previous = await import(`file://${release.root}/src/client/mod.ts`);
+    const previous = await import(pathToFileURL(`${release.root}/src/client/mod.ts`).href);
     const program = server === PREVIOUS ? release.program : undefined;
     await using cluster = new LocalCluster(1, ["--storage", "memory"], program);
     await cluster.start();

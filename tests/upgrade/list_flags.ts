@@ -1,4 +1,5 @@
 /** Prints the commands and flags of the tree it runs in, as `["get", "get --limit VALUE", …]`. */
+import { pathToFileURL } from "node:url";
 import { say } from "../../tools/say.ts";
 import { sourceFiles } from "../../tools/source_files.ts";
 
@@ -19,7 +20,7 @@ const files = ["src/server", "src/host"].flatMap((folder) =>
 );
 const exported = Object.assign(
   {},
-  ...await Promise.all(files.map((file) => import(`file://${root}/${file}`))),
+  ...await Promise.all(files.map((file) => import(pathToFileURL(`${root}/${file}`).href))),
 );
 const found = new Set<string>();
 const add = (command: string, flags) => {

@@ -1,10 +1,11 @@
 import { existsSync } from "node:fs";
+import { fileURLToPath } from "node:url";
 import { deno, run } from "../../tools/release/npm_package.ts";
 import { CACHE, exclusively } from "../runtimes/npm_program.ts";
 import type { Program } from "../support/local_cluster.ts";
 
 /** The checkout. */
-export const ROOT = new URL("../../", import.meta.url).pathname.slice(0, -1);
+export const ROOT = fileURLToPath(new URL("../../", import.meta.url)).slice(0, -1);
 
 /** The commit of every release, oldest first. Each stays compatible with this checkout. */
 export const RELEASES: Readonly<Record<string, string>> = {

@@ -1,5 +1,6 @@
 /** A rolling upgrade from the previous release, under producers and workers of both. */
 import { assert, assertEquals } from "@std/assert";
+import { pathToFileURL } from "node:url";
 import { LEVEL, LEVEL_BEFORE } from "../../src/base/level.ts";
 import * as current from "../../src/client/mod.ts";
 import { JOBS } from "../../src/proto/jobs.ts";
@@ -20,7 +21,7 @@ Deno.test(`a cluster upgrades from ${PREVIOUS} under a working queue, and runs e
   ignore: !hasHistory,
 }, async () => {
   const release = await cachedRelease(RELEASES[PREVIOUS]);
-  const previous = await import(`file://${release.root}/src/client/mod.ts`);
+  const previous = await import(pathToFileURL(`${release.root}/src/client/mod.ts`).href);
   await using cluster = new LocalCluster(3, ["--storage", "file"], release.program);
   await cluster.start();
   await using clients = new AsyncDisposableStack();

@@ -1,5 +1,6 @@
 /** Runs one workload on Deno and Node, against a local database and against Kvorum. */
 import { assert, assertEquals } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { tempDirectory } from "../../support/temp_directory.ts";
 import { useDatabase } from "./calls.js";
 import { ServedDatabases } from "./served_databases.ts";
@@ -38,7 +39,7 @@ Deno.test("A program gets the same results from Kvorum as from a local database,
   const directory = tempDirectory();
   await Deno.writeTextFile(`${directory}/package.json`, `{ "type": "module" }`);
   await run(directory, "npm", "install", "--no-audit", "--no-fund", PACKAGE);
-  const calls = new URL("calls.js", import.meta.url).pathname;
+  const calls = fileURLToPath(new URL("calls.js", import.meta.url));
   await Deno.copyFile(calls, `${directory}/calls.js`);
   await Deno.writeTextFile(`${directory}/main.js`, onNode("./calls.js"));
   Deno.env.set("DENO_KV_ACCESS_TOKEN", await served.create("node"));

@@ -1,5 +1,6 @@
 /** Instances as processes on a real database, under the chaos load and the linearizability checker. */
 import { assert, assertEquals } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { SeededPrng } from "../../../src/base/prng.ts";
 import { GrpcCode, RpcError } from "../../../src/base/rpc_error.ts";
 import { connect, hashKv } from "../../../src/client/mod.ts";
@@ -12,7 +13,9 @@ import { SEED } from "../../support/seed.ts";
 import { attempt, type PlainStore, Registers } from "./registers.ts";
 
 /** The path of the program that an instance runs. */
-export const INSTANCE_PROGRAM: string = new URL("instance_program.ts", import.meta.url).pathname;
+export const INSTANCE_PROGRAM: string = fileURLToPath(
+  new URL("instance_program.ts", import.meta.url),
+);
 
 /** Uses the JSON API, whose writes carry no request identity. */
 export function plainStore(instance: ServerProcess): PlainStore {

@@ -54,7 +54,7 @@ export class Server {
   /** Starts the process, without waiting for it. */
   async spawn(): Promise<void> {
     const command = await (this.isPrevious ? previousCommand() : kvorumCommand(SERVER_RUNTIME));
-    if (this.preload !== null) command.splice(-1, 0, `--import=${this.preload.pathname}`);
+    if (this.preload !== null) command.splice(-1, 0, `--import=${this.preload.href}`);
     const program: Program = [...command, this.#subcommand, ...this.flags];
     this.process.start(this.#disk?.enter(program) ?? program);
   }

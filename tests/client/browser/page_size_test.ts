@@ -1,8 +1,9 @@
 import { assert, assertEquals } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { brotliCompressSync, gzipSync } from "node:zlib";
 import { firstLoadOf, sentBytesOf } from "../../../tools/first_load.ts";
 
-const ROOT = new URL("../../../", import.meta.url).pathname;
+const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 // Limits on the compressed size of the client in a minimal page.
 const BROTLI_BYTES_MAX = 24_800;
 const GZIP_BYTES_MAX = 27_800;

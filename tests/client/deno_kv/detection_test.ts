@@ -1,5 +1,6 @@
 /** Packages that look for the global `Deno` must work on Node.js after `installDenoKv`. */
 import { assertEquals } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { run } from "../../../tools/release/npm_package.ts";
 import { npmPackage } from "../../runtimes/npm_program.ts";
 import { bundleForAll, node, runtimesIgnored as ignore } from "../../runtimes/runtimes.ts";
@@ -18,7 +19,7 @@ Deno.test(
   { ignore },
   async () => {
     const directory = tempDirectory();
-    const entry = new URL("../../../src/client/deno_kv/mod.ts", import.meta.url).pathname;
+    const entry = fileURLToPath(new URL("../../../src/client/deno_kv/mod.ts", import.meta.url));
     await bundleForAll(entry, `${directory}/kv.mjs`);
     const probes = await Promise.all(
       PACKAGES.map(async ([name, version, path, probe]) =>

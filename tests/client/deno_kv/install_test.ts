@@ -1,11 +1,12 @@
 import { assertEquals } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { run } from "../../../tools/release/npm_package.ts";
 import { bun, bundleForAll, node, runtimesIgnored } from "../../runtimes/runtimes.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 
 Deno.test("installDenoKv() provides Deno KV", { ignore: runtimesIgnored }, async (t) => {
   const script = `${tempDirectory()}/program.mjs`;
-  await bundleForAll(new URL("install_program.ts", import.meta.url).pathname, script);
+  await bundleForAll(fileURLToPath(new URL("install_program.ts", import.meta.url)), script);
   const commands = {
     "Node.js": [await node()],
     "Bun": [await bun()],

@@ -1,4 +1,5 @@
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { ORIGIN_DENIED } from "../../../src/api/cors/origin_guard.ts";
 import { connect, memberList } from "../../../src/client/mod.ts";
 import { freePorts } from "../../support/free_ports.ts";
@@ -125,7 +126,8 @@ for (const { name, ignore, start } of BROWSERS) {
 Deno.test("A page of another origin cannot use the browser's client certificate", {
   ignore: lacks("chromium"),
 }, async () => {
-  const pem = (name: string) => new URL(`../../vectors/tls/${name}`, import.meta.url).pathname;
+  const pem = (name: string) =>
+    fileURLToPath(new URL(`../../vectors/tls/${name}`, import.meta.url));
   const clientUrl = `https://127.0.0.1:${freePorts(1)[0]}`;
   await using cluster = new LocalCluster(1, [
     "--storage",

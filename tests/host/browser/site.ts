@@ -1,4 +1,5 @@
 import { assert } from "@std/assert";
+import { fileURLToPath } from "node:url";
 
 /** The entry point of the replica's worker. */
 export const WORKER: URL = new URL("../../../src/host/browser/worker.ts", import.meta.url);
@@ -15,7 +16,15 @@ export function bundle(url: URL): Promise<string> {
 
 async function runBundler(url: URL): Promise<string> {
   const { success, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
-    args: ["bundle", "--quiet", "--no-lock", "--minify", "--platform", "browser", url.pathname],
+    args: [
+      "bundle",
+      "--quiet",
+      "--no-lock",
+      "--minify",
+      "--platform",
+      "browser",
+      fileURLToPath(url),
+    ],
   }).output();
   assert(success, new TextDecoder().decode(stderr));
   return new TextDecoder().decode(stdout);

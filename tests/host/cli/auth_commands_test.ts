@@ -1,5 +1,6 @@
 // Compares `kvorum user`, `role` and `auth` with Debian's etcdctl, each on its own cluster.
 import { assert, assertEquals, assertMatch, assertStringIncludes, assertThrows } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { ctl } from "../../../src/host/cli/ctl.ts";
 import { readSecret } from "../../../src/host/cli/password_prompt.ts";
 import { CommandError } from "../../../src/base/command_error.ts";
@@ -157,7 +158,7 @@ Deno.test("kvorum reads piped passwords, and prompts on the terminal when the pi
   ignore: lacks("script"),
 }, () =>
   withAuth(async (url) => {
-    const program = new URL("../../../src/server/main.ts", import.meta.url).pathname;
+    const program = fileURLToPath(new URL("../../../src/server/main.ts", import.meta.url));
     const permissions = "--allow-net --allow-read --allow-write --allow-run --allow-env";
     const kvorum = `'${Deno.execPath()}' run -q ${permissions} '${program}' --endpoints ${url}`;
     // `script` gives the shell a terminal. The password is typed there after the prompt.

@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { MemberError } from "../../../src/backend/errors.ts";
 import { ctl, isCtl } from "../../../src/host/cli/ctl.ts";
 import { LocalMember } from "../../support/local_member.ts";
@@ -315,7 +316,8 @@ _kvorum; echo "\${COMPREPLY[@]}"`;
 });
 
 Deno.test("kvorum uses --cacert, --cert and --key with a TLS server", async () => {
-  const pem = (name: string) => new URL(`../../vectors/tls/${name}`, import.meta.url).pathname;
+  const pem = (name: string) =>
+    fileURLToPath(new URL(`../../vectors/tls/${name}`, import.meta.url));
   const [port] = freePorts(1);
   const url = `https://127.0.0.1:${port}`;
   await using cluster = new LocalCluster(1, [

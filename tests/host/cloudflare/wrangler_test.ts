@@ -1,5 +1,6 @@
 /** The guide's project on the packed package, and the demo, as a user starts them. */
 import { assertEquals, assertStringIncludes } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { connect } from "../../../src/client/mod.ts";
 import { runtimesIgnored } from "../../runtimes/runtimes.ts";
 import { installedPackage } from "../../support/bundle_program.ts";
@@ -34,7 +35,9 @@ Deno.test("the Cloudflare guide's Worker serves calls and the dashboard", { igno
 });
 
 Deno.test("the demo Worker serves a cart that two tabs share", { ignore }, async () => {
-  await using worker = await wranglerDev(new URL("../../../demo/worker", import.meta.url).pathname);
+  await using worker = await wranglerDev(
+    fileURLToPath(new URL("../../../demo/worker", import.meta.url)),
+  );
   await using chromium = await ChromiumPage.open(tempDirectory(), worker.url);
   const { page } = chromium;
   const other = await page.context().newPage();

@@ -1,9 +1,10 @@
 import { assertEquals } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { freePorts } from "../../support/free_ports.ts";
 import { canMount, OWN_MOUNTS } from "../../support/own_mounts.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 
-const ROOT = new URL("../../../", import.meta.url).pathname;
+const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 const LIMIT_BYTES = 536_870_912;
 /** Covers the control groups, in a private namespace, with files that show a limit in both versions. */
 const SHOW_LIMIT = `mount -t tmpfs tmpfs /sys/fs/cgroup && cd /sys/fs/cgroup && mkdir memory &&

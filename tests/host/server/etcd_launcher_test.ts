@@ -1,10 +1,11 @@
 // Test harnesses signal etcd by the PID that they spawned, and parse its log as JSON.
+import { fileURLToPath } from "node:url";
 import { lacks } from "../../support/programs.ts";
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { freePorts } from "../../support/free_ports.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 
-const ETCD = new URL("../../../tools/etcd", import.meta.url).pathname;
+const ETCD = fileURLToPath(new URL("../../../tools/etcd", import.meta.url));
 
 /** Starts the launcher as etcd's own tests do, with an almost empty environment. */
 function etcd(args: readonly string[]): Deno.Command {

@@ -1,4 +1,5 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { HttpPort, type PortHandlers } from "../../../src/host/server/ports/http_port.ts";
 import { CommandError } from "../../../src/base/command_error.ts";
 import { PLATFORM_CLOCK } from "../../../src/platform/clock.ts";
@@ -18,7 +19,7 @@ function pem(name: string): string {
 }
 
 function path(name: string): string {
-  return new URL(name, VECTORS).pathname;
+  return fileURLToPath(new URL(name, VECTORS));
 }
 
 const FILES: TlsFiles = {

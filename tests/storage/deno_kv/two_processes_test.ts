@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { denoKvLogStore } from "../../../src/storage/deno_kv/deno_kv_log_store.ts";
 import type { LogStore, RecoveredLog } from "../../../src/storage/log_store.ts";
 import { type BoundedRun, ENTRY_BYTES } from "../bounded_writer.ts";
@@ -6,7 +7,7 @@ import { batchOf, entriesOf } from "../../../src/storage/conformance/fixtures.ts
 import { sleep } from "../../support/sleep.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 
-const WRITER = new URL("../bounded_writer.ts", import.meta.url).pathname;
+const WRITER = fileURLToPath(new URL("../bounded_writer.ts", import.meta.url));
 const ROUNDS = 3;
 const POLL_INTERVAL_MS = 10;
 const ATTEMPTS_MAX = 6_000;

@@ -1,11 +1,15 @@
 import { assertEquals } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { wranglerDev } from "../../../host/cloudflare/wrangler.ts";
 import { bundleForAll, runtimesIgnored } from "../../../runtimes/runtimes.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";
 
 Deno.test("a store in R2, in workerd", { ignore: runtimesIgnored }, async (t) => {
   const project = tempDirectory();
-  await bundleForAll(new URL("r2_worker.ts", import.meta.url).pathname, `${project}/worker.js`);
+  await bundleForAll(
+    fileURLToPath(new URL("r2_worker.ts", import.meta.url)),
+    `${project}/worker.js`,
+  );
   const config = {
     name: "bucket",
     main: "worker.js",

@@ -1,12 +1,13 @@
 /** A SQLite file after a crash, without space, and truncated. */
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { FileDriver } from "../../../../src/backend/serverless/adapters/sqlite/file_driver.ts";
 import * as files from "../../../../src/backend/serverless/adapters/sqlite/files.ts";
 import { sqliteDatabase } from "../../../../src/backend/serverless/adapters/sqlite/mod.ts";
 import { openStore, StoreDataError } from "../../../../src/host/serverless/mod.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";
 
-const PROGRAM = new URL("fault_program.ts", import.meta.url).pathname;
+const PROGRAM = fileURLToPath(new URL("fault_program.ts", import.meta.url));
 
 function open(path: string) {
   return openStore({ database: sqliteDatabase(path), onEvent: () => {} });

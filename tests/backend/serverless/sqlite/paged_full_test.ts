@@ -1,4 +1,5 @@
 import { assertEquals, assertMatch } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { tempDirectory } from "../../../support/temp_directory.ts";
 
 async function runProgram(
@@ -7,7 +8,7 @@ async function runProgram(
   ...rest: string[]
 ): Promise<string> {
   const script = `trap '' XFSZ; ulimit -f ${limitKiB}; exec "$@"`;
-  const program = new URL(name, import.meta.url).pathname;
+  const program = fileURLToPath(new URL(name, import.meta.url));
   const deno = [Deno.execPath(), "run", "-qA", "--no-code-cache", program];
   const args = ["-c", script, "-", ...deno, ...rest];
   const { stdout, stderr } = await new Deno.Command("bash", { args }).output();

@@ -2,6 +2,7 @@ import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "
 import { existsSync } from "node:fs";
 import { relative } from "node:path";
 import { DatabaseSync } from "node:sqlite";
+import { fileURLToPath } from "node:url";
 import { openStore, StoreDataError } from "../../../../src/host/serverless/mod.ts";
 import { sqliteDatabase } from "../../../../src/backend/serverless/adapters/sqlite/mod.ts";
 import { SeededPrng } from "../../../../src/base/prng.ts";
@@ -17,7 +18,7 @@ import { until } from "../../../support/until.ts";
 import { checkDatabase } from "../database_suite.ts";
 import { serveBackend } from "../serve_backend.ts";
 
-const PROGRAM = new URL("program.ts", import.meta.url).pathname;
+const PROGRAM = fileURLToPath(new URL("program.ts", import.meta.url));
 
 function newPath(): string {
   return `${tempDirectory()}/store.db`;

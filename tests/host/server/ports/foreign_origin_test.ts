@@ -1,9 +1,10 @@
 import { assertEquals, assertMatch } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { ORIGIN_DENIED } from "../../../../src/api/cors/origin_guard.ts";
 import { freePorts } from "../../../support/free_ports.ts";
 import { LocalCluster } from "../../../support/local_cluster.ts";
 
-const VECTORS = new URL("../../../vectors/tls/", import.meta.url).pathname;
+const VECTORS = fileURLToPath(new URL("../../../vectors/tls/", import.meta.url));
 const pem = (name: string) => Deno.readTextFileSync(`${VECTORS}${name}`);
 
 const origin = "https://evil.example";
