@@ -15,6 +15,7 @@ export const RELEASES: Readonly<Record<string, string>> = {
   "0.4.0": "21d00275d110e934ccefb5110077c8446e5b32a9",
   "0.5.0": "1f6fdc42e434402fc56f94421088949c5c475aee",
   "0.6.0": "bef5929e223aff2def2d8e5d8410fb7b0c0d35f7",
+  "0.7.0": "e08aa819129c30e3f90db2a3a9a171b76a8b5375",
 };
 
 /** The release that can run in one cluster with this checkout. */
