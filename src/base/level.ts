@@ -40,7 +40,7 @@ export const COUNTERS_LEVEL = 5;
 export const JOBS_LEVEL = 6;
 
 /** The highest level that the previous release supports. Up to it, a rollback is possible. */
-export const LEVEL_BEFORE = 5;
+export const LEVEL_BEFORE = 6;
 
 /** The level that a store in memory has in place of `level`. Only paging leads to the paged level. */
 export function unpagedLevel(level: number): number {

@@ -24,6 +24,8 @@ const WAIT_MS_MAX = 60_000;
 /** Only a hang makes a step last this long. */
 const STEP_MS_MAX = 240_000;
 const COMPACTION_INTERVAL_MS = 1_500;
+/** A new store starts at level 6, unless the `kvorum` command finds this variable. */
+const LEVEL_VARIABLE = "ETCD_FEATURE_LEVEL";
 
 /** Options of {@linkcode runContract}. */
 export interface ContractOptions {
@@ -35,8 +37,8 @@ export interface ContractOptions {
   /** The workloads to run besides `keys`, if not all. */
   readonly workloads?: readonly string[];
   /**
-   * Runs every fault at this feature level. By default a store of the previous release is killed once
-   * at level 5, and then raised to 6 under its workloads.
+   * Runs every fault at this feature level. By default a store that the previous release's command
+   * creates is killed once at level 5, and then raised to 6 under its workloads.
    */
   readonly level?: 5 | 6;
   /** Receives a line for each step. */
@@ -47,10 +49,8 @@ export interface ContractOptions {
 export async function runContract(host: Host, options: ContractOptions): Promise<Findings> {
   const load = await scaled(() => import("./load.ts"), importPackedLoad)();
   const faults = faultsOf(host, options);
-  if (options.level === 5 && !faults.includes("previousRelease")) {
-    // A new store starts at level 6, unless the `kvorum` command finds this variable.
-    Deno.env.set("ETCD_FEATURE_LEVEL", "5");
-  }
+  const level = options.level ?? (faults.includes("previousRelease") ? 5 : 6);
+  if (level === 5) Deno.env.set(LEVEL_VARIABLE, "5");
   await using running = await host.start({
     withPreviousRelease: faults.includes("previousRelease"),
   });
@@ -133,12 +133,12 @@ class ContractRun {
     const scenario = async () => {
       this.#startMs = clock.nowMs();
       await this.#stage.untilWrites();
-      if (!faults.includes("previousRelease")) await this.#startCounters();
+      await this.#startCounters();
+      if (this.#options.level === undefined) await this.#raiseLevel();
       for (let round = 0; round < this.#options.rounds; round++) {
         for (const name of faults) {
           if (name === "previousRelease" && round > 0) continue;
           if (!lastFaults.includes(name)) await this.#survive(name);
-          if (name === "previousRelease") await this.#raiseLevel(faults);
         }
       }
       this.#step("final checks");
@@ -163,13 +163,12 @@ class ContractRun {
     }
   }
 
-  /** Takes a store of the previous release through level 5 to the level of this run. */
-  async #raiseLevel(faults: readonly FaultName[]): Promise<void> {
+  /** Restarts a store at level 5 without its pin, and raises it to 6. */
+  async #raiseLevel(): Promise<void> {
     const { truth, kvorum } = this.#stage;
-    const { level } = this.#options;
-    await this.#startCounters();
-    if (level === 5) return;
-    if (level === undefined && faults.includes("kill")) await this.#survive("kill");
+    Deno.env.delete(LEVEL_VARIABLE);
+    if ((await kvorum.status(truth)).level === 6) return;
+    await this.#survive("kill");
     this.#step("raising the feature level to 6");
     await until(
       "feature level 6",

@@ -1,13 +1,13 @@
 /** Stores that this release creates, beside the programs and servers of earlier releases. */
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
-import { LEVEL, LEVEL_BEFORE } from "../../src/base/level.ts";
+import { COUNTERS_LEVEL, LEVEL } from "../../src/base/level.ts";
 import { connect, KvorumError, status } from "../../src/client/mod.ts";
 import { serveBackend } from "../backend/serverless/serve_backend.ts";
 import { kvorumOutput } from "../support/kvorum_command.ts";
 import { KVORUM, LocalCluster } from "../support/local_cluster.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { until } from "../support/until.ts";
-import { cachedRelease, hasHistory, PREVIOUS, RELEASES } from "./releases.ts";
+import { cachedRelease, hasHistory, RELEASES } from "./releases.ts";
 
 const ignore = !hasHistory;
 const deadlineMs = 60_000;
@@ -45,9 +45,9 @@ Deno.test("clients and read replicas of every release work against a new cluster
   }
 });
 
-Deno.test(`a cluster that --feature-level pins rolls back to ${PREVIOUS}`, { ignore }, async () => {
-  const { program } = await cachedRelease(RELEASES[PREVIOUS]);
-  await using cluster = new LocalCluster(1, [], [...KVORUM, `--feature-level=${LEVEL_BEFORE}`]);
+Deno.test("a cluster that --feature-level pins rolls back to 0.6.0", { ignore }, async () => {
+  const { program } = await cachedRelease(RELEASES["0.6.0"]);
+  await using cluster = new LocalCluster(1, [], [...KVORUM, `--feature-level=${COUNTERS_LEVEL}`]);
   await cluster.start();
   const [member] = cluster.members;
   await using client = connect(member.clientUrl, { deadlineMs });
@@ -62,9 +62,9 @@ Deno.test(`a cluster that --feature-level pins rolls back to ${PREVIOUS}`, { ign
   await restart(program);
   assertEquals((await client.increment("n")).value, 2);
   await restart(KVORUM);
-  assertEquals((await status(client)).level, LEVEL_BEFORE);
+  assertEquals((await status(client)).level, COUNTERS_LEVEL);
   await raise(LEVEL);
-  assertStringIncludes(await raise(LEVEL_BEFORE), `The feature level is ${LEVEL}`);
+  assertStringIncludes(await raise(COUNTERS_LEVEL), `The feature level is ${LEVEL}`);
 });
 
 Deno.test("--feature-level keeps an instance and the commands from stopping 0.5.0", {

@@ -1,7 +1,7 @@
 /** A rolling upgrade from the previous release, under producers and workers of both. */
 import { assert, assertEquals } from "@std/assert";
 import { pathToFileURL } from "node:url";
-import { LEVEL, LEVEL_BEFORE } from "../../src/base/level.ts";
+import { COUNTERS_LEVEL, LEVEL } from "../../src/base/level.ts";
 import * as current from "../../src/client/mod.ts";
 import { JOBS } from "../../src/proto/jobs.ts";
 import { KEYS } from "../../src/proto/keys.ts";
@@ -10,17 +10,17 @@ import { KVORUM, LocalCluster } from "../support/local_cluster.ts";
 import { sleep } from "../support/sleep.ts";
 import { until } from "../support/until.ts";
 import { onceCapable } from "./once_capable.ts";
-import { cachedRelease, hasHistory, PREVIOUS, RELEASES } from "./releases.ts";
+import { cachedRelease, hasHistory, RELEASES } from "./releases.ts";
 
 /** Jobs that each stage of the upgrade must run. */
 const STAGE_JOBS = 100;
 /** No session ends during the test, so no job has a reason to run twice. */
 const OPTIONS = { ttlSeconds: 600, backoff: { minMs: 20 }, gracePeriodMs: 60_000, onError() {} };
 
-Deno.test(`a cluster upgrades from ${PREVIOUS} under a working queue, and runs each job once`, {
+Deno.test("a cluster upgrades from 0.6.0 under a working queue, and runs each job once", {
   ignore: !hasHistory,
 }, async () => {
-  const release = await cachedRelease(RELEASES[PREVIOUS]);
+  const release = await cachedRelease(RELEASES["0.6.0"]);
   const previous = await import(pathToFileURL(`${release.root}/src/client/mod.ts`).href);
   await using cluster = new LocalCluster(3, ["--storage", "file"], release.program);
   await cluster.start();
@@ -72,7 +72,7 @@ Deno.test(`a cluster upgrades from ${PREVIOUS} under a working queue, and runs e
   try {
     await runStage();
     for (const member of cluster.members) await restart(member);
-    assertEquals([(await current.status(admin)).level, takenByNext], [LEVEL_BEFORE, 0]);
+    assertEquals([(await current.status(admin)).level, takenByNext], [COUNTERS_LEVEL, 0]);
     await onceCapable(() => admin.call(KEYS.RaiseLevel, () => ({ level: LEVEL }), () => {}));
     // The running workers would try the new level within a minute.
     workers.push(work(current, 1), work(current, 4));
