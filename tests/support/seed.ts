@@ -5,7 +5,8 @@
  */
 import * as fc from "fast-check";
 
-const FIXED_SEED = 20_261_223;
+/** The seed of the test suite. */
+export const FIXED_SEED = 20_261_223;
 
 /** The seed of this run. */
 export const SEED = seedOf(Deno.env.get("KVORUM_SEED"));

@@ -1,20 +1,14 @@
 /** A store in a model bucket: what it costs, and what it does when the bucket misbehaves. */
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { seal } from "../../../../src/backend/serverless/entry.ts";
-import { compare, KvorumError, op } from "../../../../src/client/mod.ts";
+import { KvorumError } from "../../../../src/client/mod.ts";
+import { assertPasses } from "../../../sweep/simulator.ts";
 import { ModelBucket } from "./model_bucket.ts";
+import { BUCKET, openAll, SMALL_RING } from "./simulation.ts";
 
-const SMALL_RING = { slotCount: 64 };
-const test = (name, scenario, seed = 1) =>
-  Deno.test(`a store in a bucket ${name}`, () => new ModelBucket(seed).run(scenario));
+const test = (name, scenario) =>
+  Deno.test(`a store in a bucket ${name}`, () => new ModelBucket(1).run(scenario));
 const namesOf = (model, folder) => [...model.objects.keys()].filter((it) => it.startsWith(folder));
-
-async function openAll(model, count, options) {
-  const resources = new AsyncDisposableStack();
-  const stores = [];
-  while (stores.length < count) stores.push(resources.use(await model.openInstance(options)));
-  return Object.assign(resources, { stores });
-}
 
 test("takes one PUT to write, one GET to read, and nothing while idle", async (model) => {
   await using store = await model.openInstance();
@@ -70,32 +64,9 @@ test("serves 32 instances that each write once at the same moment", async (model
   assert(total === 32 && slowestMs <= 1_500, `${slowestMs} ms`);
 });
 
-for (const seed of [1, 2, 3]) {
-  test(`counts exactly with lost, late and repeated requests, seed ${seed}`, async (model) => {
-    model.limitsWrites = seed === 3;
-    await using all = await openAll(model, 4, SMALL_RING);
-    model.faultRate = 0.05;
-    let acknowledged = 0;
-    const wait = { deadlineMs: 120_000 };
-    await Promise.all(all.stores.map(async ({ client }) => {
-      for (let i = 0; i < 40; i++) {
-        const least = acknowledged;
-        const count = await client.get("count", wait);
-        assert((count?.version ?? 0) >= least, "A read was stale");
-        const { succeeded } = await client.txn()
-          .when(compare.version("count", "==", count?.version ?? 0))
-          .do(op.put("count", ""), op.put("writes", "")).otherwise(op.put("writes", "")).commit(
-            wait,
-          );
-        if (succeeded) acknowledged++;
-      }
-    }));
-    model.faultRate = 0;
-    await using fresh = await model.openInstance();
-    const versionOf = async (key) => (await fresh.client.get(key)).version;
-    assertEquals([await versionOf("count"), await versionOf("writes")], [acknowledged, 160]);
-  }, seed);
-}
+Deno.test("a store in a bucket counts exactly with lost, late and repeated requests", async () => {
+  await assertPasses(BUCKET, [1, 2, 3]);
+});
 
 test("catches up from a snapshot after the ring has passed it", async (model) => {
   await using all = await openAll(model, 2, SMALL_RING);
