@@ -51,7 +51,7 @@ export async function simulateJobs(seed, mode, rounds, counts) {
   let result = null;
   simulation.run(rounds).then(() => result = {}, (error) => result = { error });
   await world.runUntil(Infinity, () => result !== null);
-  if (result !== null && !("error" in result)) return;
+  if (result !== null && !("error" in result)) return simulation.trace;
   const trace = simulation.trace.slice(-30).join("\n");
   throw new Error(`Seed ${seed} failed after:\n${trace}`, { cause: result?.error });
 }
