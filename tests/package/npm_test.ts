@@ -128,5 +128,5 @@ Deno.test("package.json builds with the Deno that it installs and CI tests", () 
   const { scripts, optionalDependencies } = packageJson;
   const ci = Deno.readTextFileSync(`${ROOT}/.ci/run`);
   const pins = `${scripts.prepare} ${ci}`.match(/(?<=deno@)[\d.]+/g);
-  assertEquals([...new Set(pins)], [optionalDependencies.deno]);
+  assertEquals([...new Set(pins)], [...new Set(Object.values(optionalDependencies))]);
 });

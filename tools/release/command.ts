@@ -1,3 +1,4 @@
+import packageJson from "../../package.json" with { type: "json" };
 import { buildSite, SCRIPTS } from "../build_site.ts";
 import { type InnerPackage, packagesIn, writeLicenses } from "./inner_packages.ts";
 import { deno, esbuild, type Identity, writeJson } from "./npm_package.ts";
@@ -41,8 +42,10 @@ export async function buildCommand(root: string, directory: string): Promise<Inn
     type: "module",
     engines: { node: ">=20" },
     bin: { kvorum: "bin/kvorum.js" },
-    // Pin the tested version.
-    optionalDependencies: { deno: Deno.version.deno },
+    // Deno cannot read scripts from the archives in which Yarn keeps packages.
+    preferUnplugged: true,
+    // Deno's binaries in the tested version. The package `deno` has an install script, which pnpm rejects.
+    optionalDependencies: packageJson.optionalDependencies,
   });
   return inner;
 }
@@ -51,7 +54,7 @@ export async function buildCommand(root: string, directory: string): Promise<Inn
 export async function bundleCommand(root: string, directory: string): Promise<void> {
   const server = `${directory}/src/server`;
   const bundle = (...args: string[]) =>
-    deno(root, "bundle", "--quiet", "--no-lock", "--platform=deno", ...args);
+    deno(root, "bundle", "--quiet", "--frozen", "--platform=deno", ...args);
   await bundle(
     "--code-splitting",
     "--external=*/aws_profile.ts",

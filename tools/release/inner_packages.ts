@@ -9,6 +9,8 @@ export interface InnerPackage {
   /** An SPDX identifier. */
   readonly license: string;
   readonly licenseText: string;
+  /** Its files, if it is a package of npm. */
+  readonly directory?: string;
 }
 
 /** The parts of `deno info --json` that are read here. */
@@ -57,7 +59,7 @@ export function installedPackage(directory: string): InnerPackage {
   const { name, version, license } = JSON.parse(Deno.readTextFileSync(`${directory}/package.json`));
   const file = [...Deno.readDirSync(directory)].find((each) => /^(un)?licen[cs]e/i.test(each.name));
   const licenseText = file ? Deno.readTextFileSync(`${directory}/${file.name}`) : license;
-  return { name, version, license, licenseText };
+  return { name, version, license, licenseText, directory };
 }
 
 /** Describes a package of Deno's standard library, which has the same licence as Kvorum. */

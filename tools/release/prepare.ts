@@ -2,14 +2,15 @@
  * Builds dist/package, the contents of the package that package.json describes. npm runs this for
  * `npm pack` and for an install from git.
  */
-import { readdirSync, rmSync, statSync } from "node:fs";
-import { posix } from "node:path";
+import { cpSync, readdirSync, rmSync, statSync } from "node:fs";
+import { posix, sep } from "node:path";
 import { assert } from "../../src/base/assert.ts";
 import { installBundler } from "../bundler.ts";
 import { checkArguments } from "../program.ts";
 import { buildCommand } from "./command.ts";
+import type { InnerPackage } from "./inner_packages.ts";
 import { buildLibrary } from "./library.ts";
-import { emptyDirectory, run } from "./npm_package.ts";
+import { emptyDirectory } from "./npm_package.ts";
 
 /** Files of dependencies that no runtime loads. Their licences stay. */
 const NOT_LOADED =
@@ -29,9 +30,9 @@ const root = Deno.cwd();
 const [library, command] = ["library", "command"].map((name) => `${root}/dist/package/${name}`);
 await emptyDirectory(`${root}/dist/package`);
 await installBundler();
-await Promise.all([buildLibrary(root, library), buildCommand(root, command)]);
+const [used] = await Promise.all([buildLibrary(root, library), buildCommand(root, command)]);
 await sharePages();
-await bundleDependencies();
+await bundleDependencies(used);
 await dropInnerManifest();
 
 /** Makes the command serve the pages that the library embeds, so that they ship once. */
@@ -50,31 +51,32 @@ async function sharePages(): Promise<void> {
 }
 
 /**
- * Ships the library's dependencies in dist/package/node_modules, so that package.json need not
- * repeat those of deno.json. There the `./*` export does not expose them.
+ * Copies the library's dependencies, in the versions of deno.lock, to node_modules, where npm finds
+ * `bundleDependencies`. Yarn ignores bundled packages, and installs `dependencies` instead.
  */
-async function bundleDependencies(): Promise<void> {
-  // The negated flags override what an outer npm passes down.
-  const flags = "--no-global --no-dry-run --no-package-lock --ignore-scripts --no-bin-links";
-  await run("npm", [
-    "install",
-    "--prefix",
-    library,
-    "--no-audit",
-    "--no-fund",
-    ...flags.split(" "),
-  ]);
-  const modules = `${root}/dist/package/node_modules`;
-  await Deno.rename(`${library}/node_modules`, modules);
-  for (const path of readdirSync(modules, { recursive: true, encoding: "utf8" })) {
-    if (!NOT_LOADED.test(path) && !NOT_IMPORTED.test(path)) continue;
-    rmSync(`${modules}/${path}`, { recursive: true, force: true });
+async function bundleDependencies(packages: readonly InnerPackage[]): Promise<void> {
+  for (const { name, directory } of packages) {
+    if (directory === undefined || name === "deno-std") continue;
+    const copy = `${root}/node_modules/${name}`;
+    await emptyDirectory(copy);
+    cpSync(directory, copy, { recursive: true });
+    await prune(name, copy);
+  }
+}
+
+/** Deletes the files of a package that the library never loads. */
+async function prune(name: string, directory: string): Promise<void> {
+  const paths = (): string[] => readdirSync(directory, { recursive: true, encoding: "utf8" });
+  for (const path of paths()) {
+    const specifier = `${name}/${path.replaceAll(sep, "/")}`;
+    if (!NOT_LOADED.test(specifier) && !NOT_IMPORTED.test(specifier)) continue;
+    rmSync(`${directory}/${path}`, { recursive: true, force: true });
   }
   // Vite's development server reports each source map that a script names and the package lacks.
-  for (const path of readdirSync(modules, { recursive: true, encoding: "utf8" })) {
-    if (!/\.[cm]?js$/.test(path) || !statSync(`${modules}/${path}`).isFile()) continue;
-    const text = await Deno.readTextFile(`${modules}/${path}`);
-    await Deno.writeTextFile(`${modules}/${path}`, text.replace(SOURCE_MAP_COMMENT, ""));
+  for (const path of paths()) {
+    if (!/\.[cm]?js$/.test(path) || !statSync(`${directory}/${path}`).isFile()) continue;
+    const text = await Deno.readTextFile(`${directory}/${path}`);
+    await Deno.writeTextFile(`${directory}/${path}`, text.replace(SOURCE_MAP_COMMENT, ""));
   }
 }
 
@@ -85,7 +87,11 @@ async function dropInnerManifest(): Promise<void> {
   const inner = JSON.parse(text.replaceAll('"./', '"./dist/package/library/'));
   const outer = JSON.parse(await Deno.readTextFile(`${root}/package.json`));
   inner.sideEffects.unshift(...SOURCES);
-  for (const field of ["type", "imports", "sideEffects"]) {
+  inner.bundleDependencies = Object.keys(inner.dependencies);
+  for (const name of inner.bundleDependencies) {
+    inner.dependencies[name] = inner.dependencies[name].replace("^", "");
+  }
+  for (const field of ["type", "imports", "sideEffects", "dependencies", "bundleDependencies"]) {
     const expected = JSON.stringify(inner[field]);
     assert(JSON.stringify(outer[field]) === expected, `package.json needs "${field}": ${expected}`);
   }

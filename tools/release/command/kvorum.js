@@ -56,15 +56,18 @@ function findOnPath(name) {
   return paths.find((path) => attempt(() => isProgram(path))) ?? null;
 }
 
+/** Deno's binary for this platform: an optional dependency of this package, and of the package `deno`. */
 function findPackagedDeno() {
+  const { platform, arch } = process;
+  const name = `@deno/${platform}-${arch}${platform === "linux" ? "-glibc" : ""}`;
   const require = createRequire(import.meta.url);
-  // Safety: Bun would download a missing package from the registry and run it.
-  const hasPackage = (folder) => existsSync(join(folder, "deno", "install_api.cjs"));
-  if (LAUNCHER === "bun" && !require.resolve.paths("deno").some(hasPackage)) return null;
-  return require("deno/install_api.cjs").runInstall();
+  // Safety: Bun would download a missing package from the registry.
+  const hasPackage = (folder) => existsSync(join(folder, name));
+  if (LAUNCHER === "bun" && !require.resolve.paths(name).some(hasPackage)) return null;
+  return require.resolve(`${name}/${platform === "win32" ? "deno.exe" : "deno"}`);
 }
 
-/** The npm package `deno`, or else a Deno on PATH that is new enough. */
+/** The Deno that npm installed, or else one on PATH that is new enough. */
 function findDeno() {
   for (const path of [attempt(findPackagedDeno), findOnPath("deno")]) {
     if (path === null) continue;
