@@ -31,6 +31,10 @@ Deno.test("Member passes every check on regression seeds and new seeds", async (
   assertEquals(report, [], "replay with the commands that are given");
 });
 
+Deno.test("a feed may exceed its budget by one large record", async () => {
+  assertEquals((await simulate(optionsOf(123, { ...NO_OVERRIDES, like: 104 }))).violation, null);
+});
+
 Deno.test("simulate() is deterministic per seed and differs between seeds", async () => {
   const [a, b, c] = [await run(6), await run(6), await run(7)];
   assertEquals(a, b);

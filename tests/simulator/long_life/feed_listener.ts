@@ -1,4 +1,5 @@
 import type { Prng } from "../../../src/base/prng.ts";
+import { UNIT_BYTES } from "../../../src/base/step_budget.ts";
 import type { FeedCursor } from "../../../src/core/mvcc/feed/feed_cursor.ts";
 import { FeedHub } from "../../../src/core/mvcc/feed/feed_hub.ts";
 import { KeySet } from "../../../src/core/mvcc/key_set.ts";
@@ -11,6 +12,11 @@ import type { KvModel, ModelEvent } from "../model/kv_model.ts";
 
 /** How far a step may overrun its budget to finish the current item. */
 export const SURPLUS_UNITS = 16;
+/**
+ * A feed with any budget left reads at least one record. Starting the read and encoding an event cost
+ * under 11 units, and the largest value of a long life has 3,000 bytes.
+ */
+const FEED_SURPLUS_UNITS = 11 + 3_000 / UNIT_BYTES;
 
 /** A slow change feed consumer that disconnects and resumes. It must see every change once. */
 export class FeedListener {
@@ -101,8 +107,8 @@ export class FeedListener {
     while (count-- > 0) {
       const budget = { units };
       const response = cursor.take(budget);
-      const isTooMuch = budget.units < -SURPLUS_UNITS || this.#hub.keptBytes > this.#keptBytesMax;
-      if (isTooMuch) this.#report("reads or retains too many changes");
+      if (budget.units < -FEED_SURPLUS_UNITS) this.#report("reads too many changes");
+      if (this.#hub.keptBytes > this.#keptBytesMax) this.#report("retains too many changes");
       if (response === "compacted") {
         const isKnown = this.#revision >= this.#knownAfter;
         if (isKnown && this.#revision + 1 >= this.#model.compactRevision) {
