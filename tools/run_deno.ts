@@ -16,6 +16,8 @@ export interface RunOptions {
    * @default {180_000}
    */
   readonly limitMs?: number;
+  /** Further environment variables. */
+  readonly env?: Readonly<Record<string, string>>;
 }
 
 /** Runs `deno ...args` in `root` without standard input and collects its output. */
@@ -28,7 +30,7 @@ export async function runDeno(
   const child = new Deno.Command(Deno.execPath(), {
     args: [...args],
     cwd: root,
-    env: { NO_COLOR: "1" },
+    env: { NO_COLOR: "1", ...options.env },
     stdin: "null",
     stdout: "piped",
     stderr: "piped",

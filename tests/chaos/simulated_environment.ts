@@ -11,16 +11,23 @@ import type { CheckedNode } from "../simulator/cluster/checked_node.ts";
 import { Verdict } from "../simulator/verdict.ts";
 import { World } from "../../src/testing/simulator/world.ts";
 import { SimulatedLink } from "../../src/testing/simulated_link.ts";
+import { outcomeOf, type Simulator } from "../sweep/simulator.ts";
 import type { Environment, Findings } from "./environment.ts";
 import { chaos } from "./chaos.ts";
 import { breakWires } from "./faults.ts";
-import { probeFullStore, probeJobs } from "./job_probes.ts";
+import { PROBED, probeFullStore, probeJobs } from "./job_probes.ts";
 
 const TIMEOUTS = { connectTimeoutMs: 3_000, silenceTimeoutMs: 3_000 };
 const MEMBERS = 3;
 /** The mean time between member crashes, and the mean downtime. */
 const UP_MS = 12_000;
 const DOWN_MS = 3_000;
+
+/** Clients and their recipes, for one simulated minute per seed. */
+export const CLIENTS: Simulator = {
+  requiredEvents: PROBED,
+  run: async (seed) => outcomeOf(await simulateChaos(seed, 60_000)),
+};
 
 /** Runs chaos in simulated time against three members, which crash at random. */
 export async function simulateChaos(seed: number, durationMs: number): Promise<Findings> {

@@ -5,8 +5,7 @@
  */
 import * as fc from "fast-check";
 
-/** The seed of the test suite. */
-export const FIXED_SEED = 20_261_223;
+const FIXED_SEED = 20_261_223;
 
 /** The seed of this run. */
 export const SEED = seedOf(Deno.env.get("KVORUM_SEED"));

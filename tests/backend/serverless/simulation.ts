@@ -1,6 +1,6 @@
 /** The chaos checks of a Raft cluster, and the linearizability checker, against a shared log. */
 import { assert } from "@std/assert";
-import type { Prng } from "../../../src/base/prng.ts";
+import { type Prng, SeededPrng } from "../../../src/base/prng.ts";
 import { connect } from "../../../src/client/mod.ts";
 import { DatabaseUnavailableError } from "../../../src/backend/serverless/errors.ts";
 import { SimulatedLink } from "../../../src/testing/simulated_link.ts";
@@ -8,13 +8,13 @@ import { chaos, historyOf } from "../../chaos/chaos.ts";
 import { breakWires } from "../../chaos/faults.ts";
 import { PROBED, probeFullStore, probeJobs } from "../../chaos/job_probes.ts";
 import type { Environment, Findings } from "../../chaos/environment.ts";
-import { FIXED_SEED } from "../../support/seed.ts";
+import { BASIC_WORKLOADS, type Workload } from "../../chaos/workload_list.ts";
+import { SEED } from "../../support/seed.ts";
 import { outcomeOf, type Simulator } from "../../sweep/simulator.ts";
 import { Deployment, type Instance, NEAR, OrderedDeployment } from "./deployment.ts";
 import type { Fate } from "./network.ts";
 import { attempt, Registers } from "./registers.ts";
 
-const DURATION_MS = 40_000;
 const SKEW_MS = 500;
 const SETTINGS = { snapshotBytes: 20 * 2_560, retainedRevisions: Infinity };
 /** What the runs must exercise. */
@@ -37,6 +37,15 @@ const EXPECTED = [
   "snapshotLoaded",
 ];
 
+/** What one run does. Every run has all kinds of fault. */
+interface Plan {
+  /** How long the faults last. */
+  readonly durationMs: number;
+  readonly workloads: readonly Workload[];
+  /** Whether it also runs the scripted probes of jobs and of a full store. */
+  readonly isProbed: boolean;
+}
+
 function faultyFate(prng: Prng, distanceMs: number, count: (what: string) => void): Fate {
   const oneWay = () => prng.chance(0.002) ? prng.next() * 6_000 : distanceMs * (0.5 + prng.next());
   const fate = { requestMs: oneWay(), responseMs: oneWay() };
@@ -53,7 +62,7 @@ function faultyFate(prng: Prng, distanceMs: number, count: (what: string) => voi
 async function simulate(
   deployment: Deployment,
   hasClock: boolean,
-  isProbed: boolean,
+  { durationMs, workloads, isProbed }: Plan,
 ): Promise<Findings> {
   const { clock, world: { prng } } = deployment;
   const counted: string[] = [];
@@ -146,10 +155,11 @@ async function simulate(
   const truth = connect(() => steady.stack.sockets.connect(), { clock, prng });
   const findings = await chaos(ground, {
     truth,
+    workloads,
     async scenario(ground, findings) {
       const end = new AbortController();
       await Promise.all([
-        breakWires(DURATION_MS)(ground, findings).then(() => end.abort()),
+        breakWires(durationMs)(ground, findings).then(() => end.abort()),
         disturb(end.signal),
         isProbed && probeJobs(ground, truth, findings),
         probeLeases(findings, end.signal),
@@ -180,24 +190,37 @@ async function simulate(
   return findings;
 }
 
-/** One seed in this many also runs the scripted probes of jobs and of a full store. */
+/** One seed in this many is probed, starting with the first of the test suite. */
 const PROBE_INTERVAL = 10;
 
-function simulatorOf(Kind: typeof Deployment, hasClock: boolean): Simulator {
-  return {
-    requiredEvents: [...EXPECTED, ...PROBED],
-    async run(seed) {
-      const isProbed = seed % PROBE_INTERVAL === FIXED_SEED % PROBE_INTERVAL;
-      return outcomeOf(
-        await new Kind(seed, hasClock).run((it) => simulate(it, hasClock, isProbed)),
-      );
-    },
-  };
+/**
+ * Six instances apply every write, so the workloads decide a run's cost. A "full" run has all of them.
+ * A "sample" is shorter and has a random third, which lets a sweep try more sequences of faults.
+ */
+type Form = "full" | "sample";
+
+function planOf(form: Form, seed: number): Plan {
+  const isProbed = (seed - SEED) % PROBE_INTERVAL === 0;
+  if (form === "full") return { durationMs: 40_000, workloads: BASIC_WORKLOADS, isProbed };
+  const prng = new SeededPrng(seed).fork("plan");
+  // The mirror follows the keys of the first workload.
+  const [keys, mirror, ...recipes] = BASIC_WORKLOADS;
+  const workloads = [[keys, mirror], ...recipes].filter(() => prng.chance(1 / 3)).flat();
+  return { durationMs: 25_000, workloads, isProbed };
 }
 
 /** The simulation on each kind of database. */
-export const SHARED_LOGS: Readonly<Record<string, Simulator>> = {
-  "skewed instance clocks": simulatorOf(Deployment, false),
-  "a database clock": simulatorOf(Deployment, true),
-  "ordered appends": simulatorOf(OrderedDeployment, true),
-};
+export function sharedLogs(form: Form): Record<string, Simulator> {
+  const simulatorOf = (Kind: typeof Deployment, hasClock: boolean): Simulator => ({
+    requiredEvents: [...EXPECTED, ...PROBED],
+    async run(seed) {
+      const plan = planOf(form, seed);
+      return outcomeOf(await new Kind(seed, hasClock).run((it) => simulate(it, hasClock, plan)));
+    },
+  });
+  return {
+    "skewed instance clocks": simulatorOf(Deployment, false),
+    "a database clock": simulatorOf(Deployment, true),
+    "ordered appends": simulatorOf(OrderedDeployment, true),
+  };
+}

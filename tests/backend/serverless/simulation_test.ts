@@ -1,8 +1,8 @@
 import { scaled } from "../../support/soak.ts";
 import { assertPasses, suiteSeeds } from "../../sweep/simulator.ts";
-import { SHARED_LOGS } from "./simulation.ts";
+import { sharedLogs } from "./simulation.ts";
 
-for (const [feature, simulator] of Object.entries(SHARED_LOGS)) {
+for (const [feature, simulator] of Object.entries(sharedLogs("full"))) {
   Deno.test(`a shared log with ${feature} keeps every guarantee under faults`, async () => {
     await assertPasses(simulator, suiteSeeds(scaled(1, 10)));
   });

@@ -1,0 +1,47 @@
+/** Counters and key leases in a cluster under faults. The oracle predicts every result and every lease. */
+import { MemberError } from "../../src/backend/errors.ts";
+import { outcomeOf, type Simulator } from "../sweep/simulator.ts";
+import { NO_OVERRIDES, optionsOf } from "./overrides.ts";
+import type { CheckedCluster } from "./cluster/checked_cluster.ts";
+import { randomCounterCommand } from "../core/state_machine/random_counters.ts";
+import { simulate } from "./simulation.ts";
+
+const STORM_MS = 10_000;
+const PAUSE_MS = 40;
+
+/** Proposes random commands through random members, and sends some again through another. */
+function proposeCounters({ world, nodes, oracle, verdict }: CheckedCluster): void {
+  const prng = world.prngFor("counters");
+  const send = ({ kind, body }, identity) => {
+    const { clock, member } = nodes[prng.between(0, nodes.length)];
+    if (member === null) return;
+    clock.run(() => {
+      member.propose(kind, body, { identity }).then(
+        ({ reason }) => verdict.count(`counters: ${reason ?? "applied"}`),
+        (error) => error instanceof MemberError || verdict.report("simulator", error.stack),
+      );
+    });
+  };
+  const next = (sequence) => {
+    if (world.nowMs >= STORM_MS) return;
+    const kvs = [...oracle.model.stateAt(oracle.model.revision).values()];
+    const leases = kvs.filter(({ key }) => key[0] === 0x7e).map(({ lease }) => lease);
+    const command = randomCounterCommand(prng, leases);
+    const identity = { client: 0xc0c0n, sequence };
+    send(command, identity);
+    if (prng.chance(0.2)) world.after(100, () => send(command, { ...identity, ageMs: 100 }));
+    world.after(PAUSE_MS, () => next(sequence + 1));
+  };
+  world.after(PAUSE_MS, () => next(1));
+}
+
+/** The cluster simulator with counters. */
+export const COUNTERS: Simulator = {
+  requiredEvents: ["counters: applied"],
+  async run(seed) {
+    const options = { ...optionsOf(seed, { ...NO_OVERRIDES, stormMs: STORM_MS }), userCount: 0 };
+    const { violation, counts } = await simulate(options, false, proposeCounters);
+    const violations = violation === null ? [] : [`${violation.rule}: ${violation.text}`];
+    return outcomeOf({ violations, counts });
+  },
+};

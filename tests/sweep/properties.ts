@@ -1,0 +1,26 @@
+/** The property tests as a simulator: a seed selects one test file, and runs it with that seed. */
+import { runDeno } from "../../tools/run_deno.ts";
+import { failuresIn, tallyLine, tallyOf } from "../../tools/tally.ts";
+import { isUnitTest, testFiles, withHelpers } from "../../tools/test_plan.ts";
+import type { Simulator } from "./simulator.ts";
+
+/** Whether a unit test draws random input, and is not the test of a simulator. */
+function isPropertyTest(file: string): boolean {
+  const modules = withHelpers(file);
+  if (!isUnitTest(file) || modules.includes("tests/sweep/simulator.ts")) return false;
+  return /"fast-check"|\/seed\.ts"/.test(Deno.readTextFileSync(file));
+}
+
+const FILES = testFiles("tests").filter(isPropertyTest);
+
+/** The property tests. A run's event is its file. */
+export const PROPERTIES: Simulator = {
+  requiredEvents: FILES,
+  async run(seed) {
+    const file = FILES[seed % FILES.length];
+    const options = { env: { KVORUM_SEED: `${seed}` }, limitMs: 600_000 };
+    const { ok, output } = await runDeno(".", ["task", "test", file], options);
+    if (!ok) throw new Error(`${file}: ${failuresIn(output)}`);
+    return { digest: tallyLine(tallyOf(output, ok)), events: [file] };
+  },
+};

@@ -1,0 +1,33 @@
+/** Every simulator of `deno task sweep`. Each loads on demand, so that a narrow sweep starts quickly. */
+import type { Simulator } from "./simulator.ts";
+
+const raft = () => import("../simulator/raft_simulators.ts");
+
+/** The simulators, by the name that `--only` takes. */
+export const SIMULATORS: Readonly<Record<string, () => Promise<Simulator>>> = {
+  "raft": async () => (await raft()).RAFT,
+  "read-replicas": async () => (await raft()).READ_REPLICAS,
+  "counters": async () => (await import("../simulator/counters.ts")).COUNTERS,
+  "clients": async () => (await import("../chaos/simulated_environment.ts")).CLIENTS,
+  "jobs": async () => {
+    const jobs = await import("../client/recipes/job_simulation/simulate.ts");
+    return { run: jobs.simulateJobs, requiredEvents: jobs.REQUIRED_EVENTS };
+  },
+  "shared-log": async () =>
+    oneOf((await import("../backend/serverless/simulation.ts")).sharedLogs("sample")),
+  "ordered-appends": async () =>
+    (await import("../backend/serverless/ordered_simulation.ts")).ORDERED_APPENDS,
+  "paged": async () =>
+    oneOf((await import("../backend/serverless/paged/simulation.ts")).PAGED_STORES),
+  "bucket": async () => (await import("../backend/serverless/bucket/simulation.ts")).BUCKET,
+  "properties": async () => (await import("./properties.ts")).PROPERTIES,
+};
+
+/** A simulator whose seed also selects one of several variants. */
+function oneOf(byTitle: Readonly<Record<string, Simulator>>): Simulator {
+  const variants = Object.values(byTitle);
+  return {
+    run: (seed) => variants[seed % variants.length].run(seed),
+    requiredEvents: variants.flatMap(({ requiredEvents }) => requiredEvents),
+  };
+}
