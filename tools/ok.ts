@@ -19,7 +19,6 @@ import { runDeno, type RunOptions } from "./run_deno.ts";
 import { checkArguments } from "./program.ts";
 import { say } from "./say.ts";
 import { sourceFiles } from "./source_files.ts";
-import { failuresIn } from "./tally.ts";
 
 /** One static check. */
 export interface Step {
@@ -159,10 +158,7 @@ async function runSuite(root: string): Promise<{ ok: boolean; line: string }> {
     limitMs: TESTS_LIMIT_MS,
   });
   report("tests", ok, performance.now() - startMs);
-  // The runner ends with its slowest jobs and repeats the failures.
-  const summary = /^Slowest:$[^]*\n(?=\d+ passed)/m.exec(output)?.[0] ?? "";
-  const details = ok || summary.includes("\nFailed in ") ? summary : summary + failuresIn(output);
-  if (details !== "") say(details.trimEnd().replace(/^/gm, "    "));
+  if (!ok) say(output.trimEnd().replace(/^/gm, "    "));
   const lines = output.match(/^\d+ passed, \d+ failed.*$/gm);
   return { ok, line: lines?.at(-1) ?? "0 passed, 1 failed" };
 }

@@ -3,6 +3,7 @@
  *
  *     deno task test                the tiers unit and smoke, several processes at a time
  *     deno task test --tier=A,B     these tiers: unit, smoke, slow, soak, node, bun, or all
+ *     deno task test --verbose      also print every test and its output
  *     deno task test PATH [FLAGS]   these files or folders, with the flags of `deno test`
  *     deno task test --filter=TEXT  the tests of any tier whose names contain TEXT
  *
@@ -14,6 +15,7 @@ import { constants, getPriority, setPriority } from "node:os";
 import { pathToFileURL } from "node:url";
 import { installBundler } from "./bundler.ts";
 import { checkArguments, isHelp } from "./program.ts";
+import { replayCommands } from "./replay_commands.ts";
 import { say } from "./say.ts";
 import { isFile } from "./source_files.ts";
 import { failedIn, failuresIn, skippedIn, type Tally, tallyLine, tallyOf } from "./tally.ts";
@@ -41,31 +43,41 @@ const DRAIN_MS = 5_000;
 /** The time limit of a test in the background, which may get only a tenth of a core. */
 const BACKGROUND_ENV = { KVORUM_TEST_SECONDS: Deno.env.get("KVORUM_TEST_SECONDS") ?? "3600" };
 
-/** The number of jobs in the closing list of the slowest. */
-const SLOWEST_SHOWN = 30;
-
 let isStopping = false;
 
 /** One finished `deno test` process. */
 interface Run extends Tally {
-  readonly name: string;
+  readonly job: Job;
   readonly output: string;
   readonly seconds: number;
 }
 
+/** The variables that keep a proxy from receiving the tests' requests to their own servers. */
+function withoutLoopbackProxy(): Record<string, string> {
+  const own = Deno.env.get("no_proxy") ?? Deno.env.get("NO_PROXY") ?? "";
+  const hasProxy = Object.keys(Deno.env.toObject()).some((name) =>
+    /^(https?|all)_proxy$/i.test(name)
+  );
+  if (!hasProxy || own === "*") return {};
+  const hosts = [own, "localhost", "127.0.0.1", "::1"].filter((host) => host !== "").join();
+  return { NO_PROXY: hosts, no_proxy: hosts };
+}
+
 async function run(
-  { name, files, flags, env }: Job,
+  job: Job,
   onOutput: (text: string) => void,
   isBackground = false,
 ): Promise<Run> {
+  const { files, flags, env } = job;
   const startMs = performance.now();
   const frozen = Deno.env.has("CI") ? ["--frozen"] : [];
   const preloads = PRELOADS.filter((file) => isFile(".", file)).map((file) => `--preload=${file}`);
   const child = new Deno.Command(Deno.execPath(), {
     args: ["test", "-A", "--unstable-kv", "--no-check", ...preloads, ...frozen, ...files, ...flags],
-    env: { NO_COLOR: "1", ...isBackground && BACKGROUND_ENV, ...env },
+    env: { NO_COLOR: "1", ...withoutLoopbackProxy(), ...isBackground && BACKGROUND_ENV, ...env },
     stdin: "null",
     stdout: "piped",
+    stderr: "piped",
   }).spawn();
   if (isBackground) {
     setPriority(child.pid, Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL));
@@ -76,21 +88,23 @@ async function run(
     child.kill("SIGTERM");
   };
   Deno.addSignalListener("SIGTERM", end);
-  let output = "";
-  const reader = child.stdout.pipeThrough(new TextDecoderStream()).getReader();
-  const reading = (async () => {
+  const readers = [child.stdout, child.stderr]
+    .map((stream) => stream.pipeThrough(new TextDecoderStream()).getReader());
+  const reading = readers.map(async (reader) => {
+    let text = "";
     for (let next = await reader.read(); !next.done; next = await reader.read()) {
-      output += next.value;
+      text += next.value;
       onOutput(next.value);
     }
-  })();
+    return text;
+  });
   const { success } = await child.status;
   Deno.removeSignalListener("SIGTERM", end);
-  const drain = setTimeout(() => reader.cancel(), DRAIN_MS);
-  await reading;
+  const drain = setTimeout(() => readers.forEach((reader) => reader.cancel()), DRAIN_MS);
+  const output = (await Promise.all(reading)).join("");
   clearTimeout(drain);
   const seconds = (performance.now() - startMs) / 1000;
-  return { name, output, seconds, ...tallyOf(output, success) };
+  return { job, output, seconds, ...tallyOf(output, success) };
 }
 
 function print(text: string): void {
@@ -124,7 +138,7 @@ function writeEntry(entries: string, folder: string, files: readonly string[]): 
  * Runs one more job at a time than there are cores: tests spend much of their time waiting for a
  * server or a page. Long simulations fill the remaining gaps.
  */
-async function runAll(jobs: readonly Job[], entries: string): Promise<Run[]> {
+async function runAll(jobs: readonly Job[], entries: string, isVerbose: boolean): Promise<Run[]> {
   await installBundler();
   const runs: Run[] = [];
   const worker = async (waiting: Iterable<Job>, isBackground = false): Promise<void> => {
@@ -132,8 +146,9 @@ async function runAll(jobs: readonly Job[], entries: string): Promise<Run[]> {
       if (isStopping) return;
       const files = job.files.length > 1 ? [writeEntry(entries, job.name, job.files)] : job.files;
       const finished = await run({ ...job, files }, failureReporter(job.name), isBackground);
-      runs.push(finished);
-      say(`${finished.output.trimEnd()}\n${timeLine(finished)}\n`);
+      runs.push({ ...finished, job });
+      if (isVerbose) say(finished.output);
+      say(timeLine(finished));
     }
   };
   const pool = (waiting: Iterable<Job>) =>
@@ -143,18 +158,16 @@ async function runAll(jobs: readonly Job[], entries: string): Promise<Run[]> {
   await pool(jobs.filter((job) => !runsAlone(job) && !runsInBackground(job)).values());
   await worker(jobs.filter(runsAlone));
   await Promise.all([pool(simulations), background]);
-  say("Slowest:");
-  const slowest = runs.toSorted((a, b) => b.seconds - a.seconds).slice(0, SLOWEST_SHOWN);
-  for (const each of slowest) say(timeLine(each));
-  for (const { name, failed, output } of runs) {
-    // Repeated, because it has scrolled away by now.
-    if (failed > 0) say(`\nFailed in ${name}:\n${failuresIn(output)}`);
+  for (const { job, failed, output } of runs) {
+    if (failed === 0) continue;
+    const commands = replayCommands(job, output).map((command) => `  ${command}`);
+    say([`\nFailed in ${job.name}:`, ...commands, failuresIn(output)].join("\n"));
   }
   return runs;
 }
 
 function timeLine(run: Run): string {
-  return `${run.seconds.toFixed(0).padStart(5)} s  ${run.name.padEnd(60)} ${tallyLine(run)}`;
+  return `${run.seconds.toFixed(0).padStart(5)} s  ${run.job.name.padEnd(60)} ${tallyLine(run)}`;
 }
 
 /** Passes `args` to one `deno test` process, with an entry in place of a folder's unit tests. */
@@ -198,7 +211,8 @@ function conclude(runs: readonly Run[]): number {
   return failed === 0 ? 0 : 1;
 }
 
-async function main(args: readonly string[], entries: string): Promise<number> {
+async function main(given: readonly string[], entries: string): Promise<number> {
+  const args = given.filter((arg) => arg !== "--verbose");
   const [first = "--tier=unit,smoke", ...flags] = args;
   const wanted = /^--tier=(.*)/.exec(first)?.[1].split(",");
   if (wanted === undefined) return conclude([await runArguments(args, entries)]);
@@ -209,7 +223,7 @@ async function main(args: readonly string[], entries: string): Promise<number> {
   }
   const jobs = TIERS.filter((tier) => wanted.includes(tier) || wanted.includes("all"))
     .flatMap(jobsOf).map((job) => ({ ...job, flags: [...job.flags, ...flags] }));
-  return conclude(await runAll(jobs, entries));
+  return conclude(await runAll(jobs, entries, given.includes("--verbose")));
 }
 
 if (import.meta.main) {

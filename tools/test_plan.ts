@@ -55,7 +55,8 @@ const SLOWEST = [
 
 const SCALED_MODULE = "tests/support/soak.ts";
 const STARTS_PROGRAM = /\bDeno\.Command\b|"node:child_process"|\blacks\(/;
-const LONG_SIMULATION = /^tests\/(?:simulator|chaos)\/(?!mutants\/)|\/simulation_test\.ts$/;
+const LONG_SIMULATION =
+  /^tests\/(?:simulator|chaos)\/(?!mutants\/)|\/(?:ordered_)?simulation_test\.ts$/;
 const RELATIVE_IMPORT = /^(?:import|export)(?! type )[^;=(]*?"(\.[^"]+)";/gm;
 
 /**

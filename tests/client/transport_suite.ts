@@ -17,6 +17,9 @@ import { MemberError } from "../../src/backend/errors.ts";
 import { LocalMember } from "../support/local_member.ts";
 import { besideReadReplica, type Connect, type Connected } from "./connected_client.ts";
 
+/** On a slow machine, a burst of calls outlasts the default deadline. */
+const LONG_WAIT = { deadlineMs: 300_000 };
+
 /** Defines the suite. `connected` creates a new client and member for each test. */
 export function transportSuite(
   name: string,
@@ -351,9 +354,12 @@ export function transportSuite(
 
   test("moves large values and many calls at a time", async ({ client }) => {
     const large = new Uint8Array(1_500_000).map((_, i) => i);
-    await client.put("large", large);
-    assertEquals((await client.get("large"))?.value, large);
-    const puts = Array.from({ length: 300 }, (_, i) => client.put(`n/${i}`, "x".repeat(5 * i)));
+    await client.put("large", large, LONG_WAIT);
+    assertEquals((await client.get("large", LONG_WAIT))?.value, large);
+    const puts = Array.from(
+      { length: 300 },
+      (_, i) => client.put(`n/${i}`, "x".repeat(5 * i), LONG_WAIT),
+    );
     const revisions = (await Promise.all(puts)).map(({ revision }) => revision);
     assertEquals(new Set(revisions).size, 300);
     assertEquals((await client.range({ prefix: "n/" })).count, 300);

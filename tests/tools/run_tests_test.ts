@@ -60,6 +60,8 @@ Deno.test.ignore("is skipped", () => {});`,
   assertEquals(end, [1, "1 passed, 1 failed, 1 skipped"]);
   assertMatch(output, /^ +\d+ s {2}tests\/b +0 passed, 1 failed$[^]*^Failed in tests\/b:/m);
   assertMatch(output, /^FAILED in tests\/b: fails$/m);
+  assertStringIncludes(output, "\n  deno task test tests/b/b_test.ts --filter='fails'\n");
+  assertEquals(output.includes("passes"), false);
   assertEquals((await run(tree, {}, "--filter=passes")).end, [0, "1 passed, 0 failed"]);
 });
 
@@ -96,7 +98,7 @@ Deno.test("run_tests puts each file in the tier that its imports call for", asyn
     "tests/simulator/world_test.ts": `Deno.test("world", () => {});`,
   });
   const passed = async (...args: string[]) => {
-    const { output } = await run(tree, {}, ...args);
+    const { output } = await run(tree, {}, ...args, "--verbose");
     return [...output.matchAll(/^(.*) \.\.\. ok /gm)].map(([, name]) => name).sort().join(", ");
   };
   assertEquals(await passed(), "model short, plain");

@@ -18,7 +18,7 @@ import { sharingFirstToken } from "../../client/transport/login.ts";
 import { TokenRenewal } from "./token_renewal.ts";
 
 /** How long `open` waits for the stored copy before it also loads the keys from the cluster. */
-const LOAD_WAIT_MS = 2_000;
+export const LOAD_WAIT_MS = 2_000;
 
 /** Options of a read replica, in addition to those of `connect()`. */
 export interface ReadReplicaOptions extends Omit<ConnectOptions, "transport" | "prefer"> {

@@ -36,7 +36,7 @@ function storageOf() {
 
 function storeOf({ nextDueMs = null, watcherCount = 0, feedCount = 0, hasSockets = false } = {}) {
   const machine = { watches: { watcherCount }, store: { feedCount } };
-  return { log: { nextDueMs, machine }, hasSockets };
+  return { log: { nextDueMs, machine }, hasSockets, deleted: new AbortController().signal };
 }
 
 function setUp(declared = null, storage = storageOf()) {

@@ -1,5 +1,7 @@
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { MvccStore } from "../../../src/core/mvcc/store.ts";
+import { LOAD_WAIT_MS } from "../../../src/host/read_replica/cached_replicator.ts";
+import { PLATFORM_CLOCK } from "../../../src/platform/clock.ts";
 import { encodeToBytes } from "../../../src/proto/codec.ts";
 import { legacyOwner, scopeOf, subjectOf } from "../../../src/host/read_replica/copy_owner.ts";
 import {
@@ -46,7 +48,11 @@ async function begin(replica?: LocalMember) {
   const readOffline = async (options: Partial<ReadReplicaOptions>) => {
     cutOff();
     try {
-      await using replica = await open({ deadlineMs: 50, ...options });
+      // Hashing a password can take seconds, so the wait for storage must not expire.
+      const clock = Object.assign(Object.create(PLATFORM_CLOCK), {
+        after: (ms, fn) => PLATFORM_CLOCK.after(ms === LOAD_WAIT_MS ? 300_000 : ms, fn),
+      });
+      await using replica = await open({ deadlineMs: 50, clock, ...options });
       return (await replica.client.get("a/1", LOCAL))?.text();
     } catch (error) {
       if (error instanceof KvorumError) return "no copy";
