@@ -3,6 +3,7 @@ import { assert, assertEquals } from "@std/assert";
 import { pathToFileURL } from "node:url";
 import * as current from "../../src/client/mod.ts";
 import { LocalCluster } from "../support/local_cluster.ts";
+import { until } from "../support/until.ts";
 import { checkOut, hasHistory, PREVIOUS, RELEASES } from "./releases.ts";
 
 const JOB_COUNT = 600;
@@ -36,6 +37,35 @@ for (const server of ["current", PREVIOUS]) {
         });
       }));
       assertEquals([done.sort((a, b) => a - b), winners.size], [serials, 2]);
+    });
+
+    await t.step("each release runs the jobs that the other's crash has interrupted", async () => {
+      const names = [..."abcdefgh"];
+      for (const [i, name] of names.entries()) {
+        await ours.enqueue(name, i % 2 ? { jobId: name } : {});
+      }
+      const options = { concurrency: 3, attempts: 20, ttlSeconds: 600 };
+      const done = [];
+      for (const library of [previous, current, current, previous, previous, current]) {
+        const [client, stuck] = [connect(library), Promise.withResolvers<string>()];
+        let count = 0;
+        // Its first job succeeds, and it crashes during the next.
+        library.work(client, "q", options, ({ item, key }) => {
+          if (count++ > 0) return new Promise(() => stuck.resolve(key));
+          done.push(item.text());
+        });
+        const { lease } = await ours.client.get(await stuck.promise);
+        await until(async () => {
+          const { waiting, active } = await ours.counts();
+          return waiting + active + done.length === names.length;
+        });
+        await client.transport.close();
+        await ours.client.leases.revoke(lease);
+      }
+      await previous.work(theirs, { ...options, untilEmpty: true }, ({ item }) => {
+        done.push(item.text());
+      });
+      assertEquals(done.sort(), names);
     });
 
     await t.step("each release finds and cancels the other's delayed job", async () => {

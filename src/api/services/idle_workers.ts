@@ -11,6 +11,7 @@ import {
 import type { QueueKeys } from "../../core/state_machine/jobs/queue_keys.ts";
 import { WatchFilter } from "../../proto/watch.ts";
 import { INTERNAL_CONTEXT } from "../call_context.ts";
+import { hasHiddenInterruptedJob } from "./interrupted_jobs.ts";
 import { watchEvents, type WatchService } from "./watch_service.ts";
 
 /** A job that is still there this long after a wake-up wakes another worker. */
@@ -167,7 +168,9 @@ export class IdleWorkers {
   /** Names each job that a worker could claim, or at least `count` of them. */
   *#availableJobs(nowMs: number, count: number): Generator<string> {
     const [{ store }, keys] = [this.#backend.machine, this.#keys];
-    for (let left = abandonedCount(store, keys); left > 0; left--) yield `abandoned ${left}`;
+    const interrupted = abandonedCount(store, keys);
+    for (let left = interrupted; left > 0; left--) yield `interrupted ${left}`;
+    if (interrupted === 0 && hasHiddenInterruptedJob(store, keys)) yield "hidden";
     for (const range of [keys.ready, keys.dueBy(nowMs), keys.items]) {
       const { jobs, rest } = windowOf(store, keys, range, Math.max(WINDOW_JOBS_MIN, count));
       for (const { id, modRevision } of jobs) {

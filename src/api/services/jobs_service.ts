@@ -11,7 +11,7 @@ import { QueueKeys } from "../../core/state_machine/jobs/queue_keys.ts";
 import { TAKEN_BYTES_MAX } from "../../core/state_machine/jobs/take_jobs.ts";
 import { encodeToBytes } from "../../proto/codec.ts";
 import { CommandKind } from "../../proto/command.ts";
-import { NextRequest, type NextResponse, type WaitRequest } from "../../proto/jobs.ts";
+import { NextRequest, type NextResponse, NextStop, type WaitRequest } from "../../proto/jobs.ts";
 import type { RequestOp } from "../../proto/kv.ts";
 import type { Done } from "../../proto/rpc.ts";
 import { type CallContext, proposeOptions, requireServing } from "../call_context.ts";
@@ -19,6 +19,7 @@ import { rpcError } from "../errors.ts";
 import { responseHeader } from "./header.ts";
 import { reserveHeadroom } from "./headroom.ts";
 import { IdleWorkers, type Offer } from "./idle_workers.ts";
+import { hasHiddenInterruptedJob } from "./interrupted_jobs.ts";
 import type { KvService } from "./kv_service.ts";
 import type { WatchService } from "./watch_service.ts";
 
@@ -58,10 +59,15 @@ export class JobsService {
       await backend.linearize({ ...proposeOptions(context), ...NO_LEASES });
       if (backend.machine.level < JOBS_LEVEL) throw rpcError("level too low for jobs");
     }
-    const success = rangesToFinish(new QueueKeys(request), finished)
+    const keys = new QueueKeys(request);
+    // The command would let other jobs overtake such a job, so it then only records outcomes.
+    const needsRecovery = limit > 0 && hasHiddenInterruptedJob(backend.machine.store, keys);
+    const success = rangesToFinish(keys, finished)
       .map((range): RequestOp => ({ requestDeleteRange: { ...range, prevKv: false } }));
     if (txn !== undefined) success.push({ requestTxn: txn });
-    const body = encoded ?? encodeToBytes(NextRequest, request);
+    const body = needsRecovery
+      ? encodeToBytes(NextRequest, { ...request, limit: 0 })
+      : encoded ?? encodeToBytes(NextRequest, request);
     const known = { compare: [], success, failure: [] };
     const response = await this.#kv.writeTxn<NextResponse>(known, CommandKind.Next, body, context, {
       isPermitted: (user) => mayNext(user, request),
@@ -69,7 +75,7 @@ export class JobsService {
         reserveHeadroom(backend, costBytes + limit * CLAIM_BYTES, limit > 0 ? TAKEN_BYTES_MAX : 0),
     });
     response.wallMs = Math.floor(backend.clock.wallMs());
-    return response;
+    return needsRecovery ? { ...response, stop: NextStop.BLOCKED } : response;
   }
 
   /** Responds when the queue may have a job for this caller. */

@@ -294,3 +294,14 @@ test("Next does not give a job the tracing context of an earlier item", async ({
   const { taken: [job] } = await take();
   assertEquals([job.value, text(job.trace)], ["job", ""]);
 });
+
+Deno.test("a member catches up before it rejects a Next for its level", async () => {
+  const member = new LocalMember();
+  using server = new MultiplexServer({ backend: member });
+  await using client = connect(() => server.connect());
+  await new Queue(client, "q").enqueue("job");
+  const { id: lease } = await client.leases.grant(60);
+  // The cluster has raised its level, and this member applies that entry only when it catches up.
+  member.linearize = () => member.reachLevel(6);
+  assertEquals((await next(client, { lease })).values, ["job"]);
+});

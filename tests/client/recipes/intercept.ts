@@ -10,8 +10,19 @@ export function intercept({ transport }, onCall) {
 }
 
 /** Whether a request puts a key with this prefix, at any depth. */
-export function puts(request, prefix) {
-  const { requestPut, requestTxn, success = [], failure = [] } = request;
-  if (requestPut) return new TextDecoder().decode(requestPut.key).startsWith(prefix);
-  return (requestTxn ? [requestTxn] : [...success, ...failure]).some((each) => puts(each, prefix));
+export const puts = (request, prefix) => hasOperation(request, "requestPut", prefix);
+/** Whether a request deletes a key with this prefix, at any depth. */
+export const deletes = (request, prefix) => hasOperation(request, "requestDeleteRange", prefix);
+
+function hasOperation(request, kind, prefix) {
+  const { requestTxn, success = [], failure = [] } = request;
+  if (request[kind]) return new TextDecoder().decode(request[kind].key).startsWith(prefix);
+  const parts = requestTxn ? [requestTxn] : [...success, ...failure];
+  return parts.some((part) => hasOperation(part, kind, prefix));
+}
+
+/** How many keys the ranges of a response hold, at any depth. */
+export function keysIn(response) {
+  const parts = response?.results ?? [];
+  return parts.reduce((count, part) => count + keysIn(part), response?.kvs?.length ?? 0);
 }

@@ -159,16 +159,31 @@ for (const [kind, [value, options]] of Object.entries(RUNNING)) {
     }));
 }
 
-Deno.test("a large item that is cancelled while its worker copies it never runs", () =>
+Deno.test("a large item that is cancelled while its worker copies it runs once", () =>
   withEachClaimer(async ({ client, connect }) => {
     const queue = new Queue(client, "q");
     const job = await queue.enqueueJob("x".repeat(300_000));
-    const worker = connect();
+    const [worker, events] = [connect(), []];
     intercept(worker, async (_method, request, send) => {
-      if (puts(request, "__q/.data/")) await queue.cancel(job);
+      if (puts(request, "__q/.data/")) events.push(await queue.cancel(job));
       return send();
     });
-    assertEquals([await runAll(new Queue(worker, "q")), await leftovers(client)], [[], []]);
+    await work(worker, "q", { untilEmpty: true, onError() {} }, ({ item }) => {
+      events.push(item.value.length);
+      throw new Error("fails");
+    });
+    assertEquals([events, await leftovers(client)], [[false, 300_000], []]);
+  }));
+
+Deno.test("a cancelled job that fails on its last attempt leaves no dead letter", () =>
+  withEachClaimer(async ({ client }) => {
+    const queue = new Queue(client, "q");
+    await queue.enqueue("job", { jobId: "a" });
+    await work(queue, { attempts: 1, untilEmpty: true, onError() {} }, async () => {
+      await queue.cancel("a");
+      throw new Error("fails");
+    });
+    assertEquals(await leftovers(client), []);
   }));
 
 Deno.test("cancel(), reschedule() and purge() lose to a claim that comes before their write", async () => {

@@ -90,13 +90,13 @@ Deno.test("a worker that loses its claim while it copies a value leaves the item
     const restore = intercept(worker, async (_method, request, send) => {
       if (!puts(request, "__q/.data/")) return send();
       restore();
-      await client.delete({ prefix: keys.hands });
+      await client.delete({ prefix: keys.claims });
       const response = await send();
       seen.resolve([await countBelow(client, "q/"), await countBelow(client, "__q/.data/")]);
       return response;
     });
     const [job] = await take(worker, 1);
-    assertEquals([await seen.promise, job.attempt], [[1, 0], 2]);
+    assertEquals([await seen.promise, job.attempt], [[1, 0], 1]);
   }));
 
 // The response is lost, and the retry finds a full store, or a member with a smaller limit.
@@ -123,7 +123,7 @@ Deno.test("a worker whose copy a full store rejects does not delete the next wor
     intercept(worker, async (_method, request, send) => {
       if (!puts(request, "__q/.data/")) return send();
       // Another worker takes the job over, and stops after it has moved the value.
-      copying ??= client.delete({ prefix: keys.hands }).then(() => crash({ client, connect }));
+      copying ??= client.delete({ prefix: keys.claims }).then(() => crash({ client, connect }));
       await copying;
       throw FULL;
     });

@@ -147,7 +147,7 @@ Deno.test("a worker frees the jobs of a Next whose retry has reached an older se
     const done = take(client, 1, QUIET, (job) => void (attempt = job.attempt));
     // Less than the time after which an idle worker would end its session anyway.
     await pass(1_500);
-    assertEquals(attempt, 2);
+    assertEquals(attempt, 1);
     await done;
   }));
 

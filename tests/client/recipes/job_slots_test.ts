@@ -1,61 +1,78 @@
 /** Which jobs a worker may start after crashes. */
 import { assertEquals } from "@std/assert";
+import { afterCrash, recoveryOf } from "../../../src/client/recipes/jobs/worker/crashes.ts";
 import { JobSlots } from "../../../src/client/recipes/jobs/worker/slots.ts";
+import { turn } from "./fixture.ts";
 
-const newClient = () => ({ shutdown: {} });
-const abandoned = (record) => ({ state: "abandoned", record });
-const QUEUED = { state: "queued", record: { attempts: 0 } };
-const RERUN = abandoned({ attempts: 1 });
-const ISOLATE = abandoned({ attempts: 2, sharedCrashes: 1 });
-const EXHAUSTED = abandoned({ attempts: 5, isolatedAttempt: 5 });
+const ATTEMPTS = 5;
+const RECORDS = {
+  fresh: { attempts: 1 },
+  rerun: { attempts: 2, crashedAttempt: 1, sharedCrashes: 1 },
+  isolate: { attempts: 3, crashedAttempt: 2, sharedCrashes: 2 },
+};
+
+/** Slots that hold jobs with these records. `start` returns the jobs that are running after it. */
+function holding(ids, client = { shutdown: {} }) {
+  const slots = new JobSlots(client, 4, ATTEMPTS);
+  slots.add(ids.map((id) => ({ id, record: RECORDS[id] })));
+  const running = new Map();
+  return {
+    slots,
+    start(hasOutcomes = false) {
+      slots.start(({ id }) => new Promise((resolve) => running.set(id, resolve)), hasOutcomes);
+      return [...running.keys()];
+    },
+    async finish(id) {
+      running.get(id)();
+      running.delete(id);
+      await turn();
+    },
+  };
+}
 
 Deno.test("a job runs alone from its second crash on, and dies only of a crash in isolation", () => {
-  const slots = new JobSlots(newClient(), 4, 5);
   const cases = [
-    [{ state: "retry", record: { attempts: 4 } }, null],
-    [abandoned({ attempts: 0 }), null],
-    [abandoned({ attempts: 2, releasedAfter: 2 }), null],
-    [abandoned({ attempts: 2, releasedAfter: 1 }), "rerun"],
-    [abandoned({ attempts: 3, isolatedAttempt: 2 }), "rerun"],
-    [abandoned({ attempts: 4 }), "isolate"],
-    [abandoned({ attempts: 5 }), "isolate"],
-    [abandoned({ attempts: 4, isolatedAttempt: 4 }), "isolate"],
-    [abandoned({ attempts: 1, isolatedAttempt: 1 }), "isolate"],
-    [ISOLATE, "isolate"],
-    [EXHAUSTED, "exhausted"],
+    [{ attempts: 0 }, null],
+    [{ attempts: 2, releasedAfter: 2 }, null],
+    [{ attempts: 2, releasedAfter: 1 }, "rerun"],
+    [{ attempts: 3, isolatedAttempt: 2 }, "rerun"],
+    [{ attempts: 2, sharedCrashes: 1 }, "isolate"],
+    [{ attempts: 4 }, "isolate"],
+    [{ attempts: 5 }, "isolate"],
+    [{ attempts: 1, isolatedAttempt: 1 }, "isolate"],
+    [{ attempts: 4, isolatedAttempt: 4, startedAttempt: 4 }, "isolate"],
+    [{ attempts: 5, isolatedAttempt: 5 }, "isolate"],
+    [{ attempts: 5, isolatedAttempt: 5, startedAttempt: 5 }, "exhausted"],
+    [{ attempts: 5, isolatedAttempt: 5, error: "failed" }, "exhausted"],
   ];
-  for (const [candidate, recovery] of cases) {
-    const expected = { recovery, isIsolated: recovery === "isolate" };
-    assertEquals(slots.plan(candidate), expected, JSON.stringify(candidate));
+  for (const [interrupted, recovery] of cases) {
+    const ready = afterCrash(interrupted, ATTEMPTS);
+    const claimed = { ...ready, attempts: ready.attempts + 1 };
+    assertEquals(recoveryOf(claimed, ATTEMPTS), recovery, JSON.stringify(interrupted));
   }
 });
 
-Deno.test("an isolated job waits for the running ones, and nothing overtakes or joins it", () => {
-  const slots = new JobSlots(newClient(), 4, 5);
-  assertEquals(slots.select([RERUN, QUEUED]), [RERUN, QUEUED]);
-  assertEquals(slots.select([RERUN, ISOLATE, QUEUED]), [RERUN]);
-  assertEquals(slots.select([ISOLATE, QUEUED]), [ISOLATE]);
-  slots.running.set(Promise.resolve(), { recovery: "rerun" });
-  assertEquals([slots.select([ISOLATE, QUEUED]), slots.free], [[], 3]);
-  slots.running.clear();
-  slots.running.set(Promise.resolve(), { recovery: "isolate" });
-  assertEquals(slots.free, 0);
+Deno.test("an isolated job waits until the others are recorded, and nothing joins it", async () => {
+  const { slots, start, finish } = holding(["isolate", "rerun", "fresh"]);
+  assertEquals([start(), slots.free], [["rerun", "fresh"], 0]);
+  await finish("rerun");
+  assertEquals(start(), ["fresh"]);
+  await finish("fresh");
+  assertEquals([start(true), start(), slots.free], [[], ["isolate"], 0]);
+  await finish("isolate");
+  assertEquals(slots.free, 4);
 });
 
-Deno.test("the workers of one client claim suspects one queue at a time", async () => {
-  const client = newClient();
-  const [one, other] = [new JobSlots(client, 1, 5), new JobSlots(client, 1, 5)];
-  const candidates = [RERUN, ISOLATE, EXHAUSTED, QUEUED];
-  other.plan(RERUN);
-  other.plan(QUEUED);
-  assertEquals(one.select(candidates), [EXHAUSTED, QUEUED]);
-  assertEquals(other.select(candidates), [RERUN]);
-  assertEquals(new JobSlots(newClient(), 1, 5).select(candidates), [RERUN]);
-  other.isClaimingSuspect = false;
-  assertEquals(one.select(candidates), [RERUN]);
-  other.running.set(Promise.resolve(), { recovery: "rerun" });
-  assertEquals(one.select(candidates), [EXHAUSTED, QUEUED]);
-  assertEquals(one.plan(QUEUED).isIsolated, false);
-  await other.close();
-  assertEquals([one.select(candidates), one.plan(QUEUED).isIsolated], [[RERUN], true]);
+Deno.test("an isolated job runs beside no crashed job of the client's other queues", async () => {
+  for (
+    const [first, second] of [["rerun", "isolate"], ["isolate", "rerun"], ["isolate", "isolate"]]
+  ) {
+    const client = { shutdown: {} };
+    const [one, other] = [holding([first], client), holding([second], client)];
+    let wakes = 0;
+    other.slots.wake = () => wakes++;
+    assertEquals([one.start(), other.start(), holding([second]).start()], [[first], [], [second]]);
+    await one.finish(first);
+    assertEquals([wakes, other.start()], [1, [second]]);
+  }
 });

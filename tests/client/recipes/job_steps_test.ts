@@ -6,14 +6,13 @@ const EMPTY = {
   isScanned: true,
   hasJobs: false,
   dueMs: Infinity,
-  rescanAtMs: null,
   blockedRounds: 0,
   blockedUntilMs: -Infinity,
 };
-const QUIET = { sinceMs: Infinity, dueMs: Infinity, mustScan: false, isBroken: false };
+const QUIET = { sinceMs: Infinity, dueMs: Infinity, mustScan: false, hasEnded: false };
 
 /** The step of an idle worker that has just found its queue empty, as text. */
-function stepOf({ outlook = {}, watch = {}, ...changes }) {
+function stepOf({ status = {}, watch = {}, ...changes }) {
   const { action, state, delayMs } = nextStep({
     state: "idle",
     nowMs: 0,
@@ -21,7 +20,7 @@ function stepOf({ outlook = {}, watch = {}, ...changes }) {
     hasFreeSlot: true,
     lastRoundAtMs: 0,
     holdOffMs: 0,
-    outlook: outlook && { ...EMPTY, ...outlook },
+    status: status && { ...EMPTY, ...status },
     watch: watch && { ...QUIET, ...watch },
     ...changes,
   });
@@ -36,32 +35,31 @@ function testSteps(name, cases) {
 
 testSteps("lets a stopping worker leave only after it has recorded its jobs", [
   [{ state: "stopping", isRunning: true, hasOutcomes: true }, "stopping: claim"],
-  [{ state: "stopping", isRunning: true, outlook: { hasJobs: true } }, "stopping: sleep Infinity"],
-  [{ state: "stopping", outlook: { hasJobs: true } }, "stopping: leave"],
+  [{ state: "stopping", isRunning: true, status: { hasJobs: true } }, "stopping: sleep Infinity"],
+  [{ state: "stopping", status: { hasJobs: true } }, "stopping: leave"],
 ]);
 
 testSteps("claims while the worker has outcomes, or room for a job", [
   [{ hasOutcomes: true, hasFreeSlot: false }, "busy: claim"],
-  [{ hasFreeSlot: false, outlook: { hasJobs: true } }, "busy: sleep Infinity"],
-  [{ outlook: null }, "busy: claim"],
-  [{ outlook: { hasJobs: true } }, "busy: claim"],
-  [{ outlook: { dueMs: 0 }, holdOffMs: 50 }, "busy: claim"],
-  [{ outlook: { hasJobs: true, blockedUntilMs: 30 } }, "busy: sleep 30"],
-  [{ outlook: { hasJobs: true, rescanAtMs: 700 } }, "busy: sleep 700"],
+  [{ hasFreeSlot: false, status: { hasJobs: true } }, "busy: sleep Infinity"],
+  [{ status: null }, "busy: claim"],
+  [{ status: { hasJobs: true } }, "busy: claim"],
+  [{ status: { dueMs: 0 }, holdOffMs: 50 }, "busy: claim"],
+  [{ status: { hasJobs: true, blockedUntilMs: 30 } }, "busy: sleep 30"],
 ]);
 
 testSteps("watches only from a read that has searched for abandoned jobs", [
-  [{ state: "busy", watch: null, outlook: { isScanned: false } }, "busy: claim"],
+  [{ state: "busy", watch: null, status: { isScanned: false } }, "busy: claim"],
   [{ state: "busy", watch: null }, "idle: watch"],
-  [{ watch: { isBroken: true } }, "busy: claim"],
+  [{ watch: { hasEnded: true } }, "busy: claim"],
 ]);
 
 testSteps("holds off after a lost race, also from a job that falls due", [
   [{ watch: { sinceMs: 0 } }, "racing: claim"],
-  [{ state: "racing", outlook: { hasJobs: true } }, "racing: claim"],
+  [{ state: "racing", status: { hasJobs: true } }, "racing: claim"],
   [{ state: "racing" }, "idle: holdOff"],
   [{ watch: { sinceMs: 0 }, holdOffMs: 50 }, "idle: sleep 50"],
-  [{ outlook: { dueMs: 0 }, hasWaited: true, holdOffMs: 50 }, "idle: sleep 50"],
+  [{ status: { dueMs: 0 }, hasWaited: true, holdOffMs: 50 }, "idle: sleep 50"],
   [{ watch: { sinceMs: 0, mustScan: true } }, "busy: claim"],
 ]);
 
@@ -74,9 +72,9 @@ testSteps("leaves after two idle seconds, unless a job runs or is due within a s
 ]);
 
 testSteps("leaves at once with untilEmpty, unless a job runs or has a successor", [
-  [{ untilEmpty: true, outlook: { dueMs: 1 } }, "idle: leave"],
-  [{ untilEmpty: true, outlook: { dueMs: 1 }, awaitsSuccessor: true }, "idle: sleep 1"],
+  [{ untilEmpty: true, status: { dueMs: 1 } }, "idle: leave"],
+  [{ untilEmpty: true, status: { dueMs: 1 }, awaitsSuccessor: true }, "idle: sleep 1"],
   [{ untilEmpty: true, isRunning: true }, "idle: sleep Infinity"],
-  [{ untilEmpty: true, outlook: { hasJobs: true, blockedRounds: 3 } }, "busy: claim"],
-  [{ untilEmpty: true, outlook: { hasJobs: true, blockedRounds: 4 } }, "idle: leave"],
+  [{ untilEmpty: true, status: { hasJobs: true, blockedRounds: 3 } }, "busy: claim"],
+  [{ untilEmpty: true, status: { hasJobs: true, blockedRounds: 4 } }, "idle: leave"],
 ]);

@@ -74,7 +74,7 @@ Deno.test("only a search for abandoned jobs covers a claim that ended without it
   withClient(async ({ client }) => {
     await using state = await watchQueue(client);
     const { watch } = state;
-    for (const key of [keys.hands + ID, keys.dead + ID]) {
+    for (const key of [keys.claims + ID, keys.dead + ID]) {
       const both = [key, keys.partOf(ID, 0)];
       await client.txn().do(...both.map((key) => op.put(key, ""))).commit();
       await client.txn().do(...both.map((key) => op.delete(key))).commit();

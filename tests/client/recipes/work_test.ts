@@ -306,5 +306,5 @@ Deno.test("work() takes over a job whose worker crashed while copying it out of 
     await client.put(`__q/.active/${id}`, JSON.stringify({ attempts: 1, source }));
     for (const part of ["00000", "00001"]) await client.put(`__q/.data/${id}/${part}`, "w");
     const [{ item, attempt }] = await take(client, 1, { concurrency: 2 });
-    assertEquals([item.text(), attempt, await countBelow(client, "")], ["whole", 2, 0]);
+    assertEquals([item.text(), attempt, await countBelow(client, "")], ["whole", 1, 0]);
   }));

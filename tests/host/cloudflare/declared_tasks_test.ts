@@ -8,7 +8,7 @@ import { ScheduleTask } from "../../../src/host/cloudflare/alarm/schedule_task.t
 import { withClient } from "../../client/recipes/fixture.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 
-const CLAIM = `${new JobKeys("q").hands}1.1`;
+const CLAIM = `${new JobKeys("q").claims}1.1`;
 
 function followed({ client, member }) {
   const task = new QueueTask("q", {}, () => {});

@@ -64,6 +64,6 @@ Deno.test("UnattendedQueues is silent if the job was taken, or a worker is busy 
     const { check } = setUp(fixture);
     for (const name of ["taken", "busy"]) await new Queue(client, name).enqueue("job");
     await new Queue(client, "taken").dequeue();
-    await client.put(`${new JobKeys("busy").hands}1.1`, "");
+    await client.put(`${new JobKeys("busy").claims}1.1`, "");
     assertEquals(await check(WAIT_MS), []);
   }));

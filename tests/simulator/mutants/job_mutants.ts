@@ -32,7 +32,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   {
     name: "a worker keeps a watch that a compaction broke",
     file: "client/recipes/jobs/worker/watch.ts",
-    search: "this.isBroken = true;",
+    search: "this.hasEnded = true;",
     replace: "",
     caughtBy: [
       "client/recipes/job_races_test.ts",
@@ -61,9 +61,9 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "a dead letter keeps its jobId",
-    file: "client/recipes/jobs/worker/claims.ts",
-    search: '[ending, ...keys.freeJobIdOps(id, record, outcome.type === "dead")]',
-    replace: 'outcome.type === "dead" ? [ending] : [ending, ...keys.freeJobIdOps(id, record)]',
+    file: "client/recipes/jobs/worker/outcomes.ts",
+    search: "...keys.freeJobIdOps(id, record, true),",
+    replace: "",
     caughtBy: [
       "client/recipes/job_races_test.ts",
       "a requeued job leaves the jobId of a newer job in place",
@@ -102,7 +102,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   {
     name: "an expired claim records its outcome",
     file: "client/recipes/jobs/worker/claims.ts",
-    search: 'compare.createRevision(keys.hands + id, "==", token)',
+    search: 'compare.createRevision(keys.claims + id, "==", token)',
     replace: 'compare.missing("absent")',
     caughtBy: [
       "client/recipes/job_races_test.ts",
@@ -141,9 +141,9 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "a released job counts its attempt",
-    file: "client/recipes/jobs/worker/claims.ts",
-    search: "record.attempts - 1",
-    replace: "record.attempts",
+    file: "client/recipes/jobs/worker/crashes.ts",
+    search: "attempts: attempts - 1",
+    replace: "attempts",
     caughtBy: [
       "client/recipes/job_failures_test.ts",
       "a stop lets running jobs finish within gracePeriodMs, and returns the others uncounted",
@@ -151,9 +151,9 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "a finished job's value stays",
-    file: "client/recipes/jobs/worker/claims.ts",
-    search: "operations.push(op.delete(hasOnePart ? keys.partOf(id, 0) : keys.dataOf(id)));",
-    replace: "",
+    file: "client/recipes/jobs/worker/outcomes.ts",
+    search: ", op.delete(value)]",
+    replace: "]",
     caughtBy: [
       "client/recipes/job_options_test.ts",
       "an idle worker runs delayed jobs when they are due, and not before",
@@ -221,7 +221,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "a job that crashes its workers is retried forever",
-    file: "client/recipes/jobs/worker/slots.ts",
+    file: "client/recipes/jobs/worker/crashes.ts",
     search: '? "exhausted" : "isolate"',
     replace: '? "isolate" : "isolate"',
     caughtBy: [
@@ -287,6 +287,56 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     "caughtBy": [
       "client/recipes/job_next_test.ts",
       "a client without pings holds no timer for an idle worker",
+    ],
+  },
+  {
+    name: "a cancellation deletes a large job that is about to run",
+    file: "client/recipes/jobs/producer/changes.ts",
+    search: "JSON.stringify(asLastAttempt(job.record)))]",
+    replace: 'JSON.stringify(asLastAttempt(job.record))), op.delete(job.record.source ?? "none")]',
+    caughtBy: [
+      "client/recipes/job_changes_test.ts",
+      "a large item that is cancelled while its worker copies it runs once",
+    ],
+  },
+  {
+    name: "a lost claim makes a dead letter",
+    file: "client/recipes/jobs/worker/crashes.ts",
+    search: "return hasReachedHandler && ",
+    replace: "return ",
+    caughtBy: [
+      "client/recipes/job_recovery_test.ts",
+      "a job reaches a handler however many of its claims are lost in outages",
+    ],
+  },
+  {
+    name: "an interrupted job is requeued twice",
+    file: "client/recipes/jobs/worker/recovery.ts",
+    search: "[isStillInterrupted]",
+    replace: "[]",
+    caughtBy: [
+      "client/recipes/job_recovery_test.ts",
+      "a worker does not requeue a job that another has recovered and finished",
+    ],
+  },
+  {
+    name: "a job with a jobId overtakes those of a clock that is ahead",
+    file: "client/recipes/jobs/producer/direct_jobs.ts",
+    search: "isFirst ? rangesAfter",
+    replace: "false ? rangesAfter",
+    caughtBy: [
+      "client/recipes/job_order_test.ts",
+      "jobs keep their order although a producer's clock is ahead",
+    ],
+  },
+  {
+    name: "a member that lags rejects a Next",
+    file: "api/services/jobs_service.ts",
+    search: "await backend.linearize({ ...proposeOptions(context), ...NO_LEASES });",
+    replace: "",
+    caughtBy: [
+      "api/services/jobs_next_test.ts",
+      "a member catches up before it rejects a Next for its level",
     ],
   },
 ];

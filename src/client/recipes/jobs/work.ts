@@ -242,7 +242,15 @@ async function workOn(
   interrupt.signal.addEventListener("abort", () => graceTimer?.stop());
   const slots = new JobSlots(client, concurrency, policy.attempts);
   const fallback = { untilMs: client.knowsJobs ? -Infinity : Infinity };
-  const context = { keys, handler, slots, fallback, interrupt: interrupt.signal, untilEmpty };
+  const context = {
+    keys,
+    handler,
+    slots,
+    attemptsMax: policy.attempts,
+    fallback,
+    interrupt: interrupt.signal,
+    untilEmpty,
+  };
   const onStranded = options.reportStranded === true ? policy.onError : logFailure;
   const reporting = options.reportStranded === false
     ? null

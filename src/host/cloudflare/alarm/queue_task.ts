@@ -47,7 +47,7 @@ export class QueueTask implements DeclaredTask {
 
   /** Watches the machine directly, so that the alarm is set before the writer gets its response. */
   follow({ clock, machine }: SharedLog, onChange: () => void): number {
-    const { items, retry, hands } = this.#keys;
+    const { items, retry, claims } = this.#keys;
     const stream = machine.watches.openStream(() => clock.defer(takeEvents));
     const takeEvents = () => {
       for (let response = stream.take(); response !== null; response = stream.take()) {
@@ -56,7 +56,7 @@ export class QueueTask implements DeclaredTask {
       if (stream.ready) clock.after(0, takeEvents);
       onChange();
     };
-    const ranges = [items.range, { prefix: retry }, { prefix: hands }];
+    const ranges = [items.range, { prefix: retry }, { prefix: claims }];
     for (const range of ranges) stream.create(create(WatchCreateRequest, toInterval(range)));
     return ranges.length;
   }
@@ -68,7 +68,7 @@ export class QueueTask implements DeclaredTask {
     try {
       const [dueMs, { count: claimCount }] = await Promise.all([
         nextDueMs(client, this.#queue),
-        client.range({ prefix: this.#keys.hands }, { countOnly: true }),
+        client.range({ prefix: this.#keys.claims }, { countOnly: true }),
       ]);
       this.dueMs = Math.min(this.dueMs, Math.max(dueMs, client.clock.wallMs()));
       this.awaitsExpiry ||= claimCount > 0;
@@ -97,9 +97,9 @@ export class QueueTask implements DeclaredTask {
   #note({ type, kv: changed }: Event, nowMs: number): void {
     this.#eventCount++;
     const kv = new KeyValue(changed!);
-    const { items, retry, hands } = this.#keys;
+    const { items, retry, claims } = this.#keys;
     let dueMs = Infinity;
-    if (kv.name.startsWith(hands)) {
+    if (kv.name.startsWith(claims)) {
       if (type === EventType.DELETE) dueMs = nowMs;
       else this.awaitsExpiry = true;
     } else if (type === EventType.DELETE) return;

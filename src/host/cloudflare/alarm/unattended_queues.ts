@@ -77,7 +77,7 @@ export class UnattendedQueues implements DeclaredTask {
       if (check.key === null || check.atMs > client.clock.wallMs()) continue;
       const [job, claims] = await Promise.all([
         client.range(check.key, { countOnly: true }),
-        client.range({ prefix: new JobKeys(check.queue).hands }, { countOnly: true }),
+        client.range({ prefix: new JobKeys(check.queue).claims }, { countOnly: true }),
       ]);
       Object.assign(check, { key: null, atMs: client.clock.wallMs() + CHECK_INTERVAL_MS });
       if (job.count === 0 || claims.count > 0 || this.#context.hasHandler(check.queue)) continue;

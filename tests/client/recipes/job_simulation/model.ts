@@ -2,20 +2,25 @@
 /** A job queue as the manual describes it, in memory. Each method asserts that its event is legal. */
 import { assert, assertEquals } from "@std/assert";
 
-export const ATTEMPTS = 3;
+/** A `held` job is claimed but has not started: it must run alone, or the response was lost. */
+export const isClaimed = (job) => job?.state === "running" || job?.state === "held";
 
 export class QueueModel {
-  /** The jobs that are waiting, running or dead, by name. */
+  /** The jobs that are waiting, held, running or dead, by name. */
   jobs = new Map();
   /** The job that holds each `jobId`. */
   #holders = new Map();
+
+  constructor(attempts) {
+    this.attempts = attempts;
+  }
 
   /** @returns whether the job is added */
   enqueue({ name, priority, dueMs, jobId, replace, round }) {
     const holder = this.#holders.get(jobId);
     if (holder !== undefined && !replace) return false;
     const job = { name, priority, dueMs, jobId, round, state: "waiting", attempts: 0, shared: 0 };
-    if (holder?.state === "running") {
+    if (isClaimed(holder)) {
       holder.isLast = true;
       job.after = holder;
     } else if (holder !== undefined) {
@@ -31,9 +36,9 @@ export class QueueModel {
 
   /** @returns whether the job is removed */
   cancel(job) {
-    if (job.state === "running") job.isLast = true;
+    if (isClaimed(job)) job.isLast = true;
     if (job.state !== "waiting") return false;
-    const returnsId = this.#holders.get(job.jobId) === job && job.after?.state === "running";
+    const returnsId = this.#holders.get(job.jobId) === job && isClaimed(job.after);
     this.remove(job);
     if (returnsId) this.#holders.set(job.jobId, job.after);
     return true;
@@ -41,64 +46,96 @@ export class QueueModel {
 
   requeue(job) {
     const fresh = { attempts: 0, shared: 0, dueMs: 0, isLast: false, crash: null, round: null };
-    Object.assign(job, fresh, { state: "waiting" });
+    Object.assign(job, fresh, { state: "waiting", hasFailed: false });
     if (job.jobId !== undefined && !this.#holders.has(job.jobId)) this.#holders.set(job.jobId, job);
   }
 
+  hold(job, worker) {
+    assert(worker.isCutOff || this.mustRunAlone(job), `${worker.name} does not start ${job.name}`);
+    Object.assign(job, { state: "held", worker, after: undefined, round: null });
+  }
+
+  /** Ends the claim of a held job. @param isCopied Whether the claim has taken it out of the queue. */
+  release(job, isCopied) {
+    job.state = "waiting";
+    // The store cannot tell a lost claim from a crash, unless the start would have left a mark.
+    const isAlone = job.worker.concurrency === 1;
+    const isKnownUnstarted = this.isExhausted(job) || this.mustRunAlone(job) && !isAlone;
+    job.hasUncountedClaim = !job.worker.isCutOff || !isCopied || isKnownUnstarted;
+    if (job.hasUncountedClaim) return;
+    job.attempts++;
+    this.#crash(job, isAlone, false);
+  }
+
+  #crash(job, isAlone, isStartRecorded) {
+    job.isKnownToHaveRun = isStartRecorded || job.hasFailed;
+    job.crash = isAlone ? "alone" : "shared";
+    if (!isAlone) job.shared++;
+  }
+
   start(job, worker, attempt, atMs) {
-    assert(job.state === "waiting" && !job.isLast, `${job.name} started while ${job.state}`);
+    const isHeld = job.state === "held" && job.worker === worker;
+    assert(
+      isHeld || job.state === "waiting" && !job.isLast,
+      `${job.name} started while ${job.state}`,
+    );
     assert(atMs >= job.dueMs, `${job.name} started before it was due`);
-    assert(job.after?.state !== "running", `${job.name} started beside the job that it replaced`);
+    assert(!isClaimed(job.after), `${job.name} started beside the job that it replaced`);
     assert(!this.isExhausted(job), `${job.name} started again after its last crash`);
     assertEquals(attempt, ++job.attempts, `the attempt of ${job.name}`);
     const beside = this.runningOn(worker);
     const mustBeAlone = this.mustRunAlone(job, attempt);
     const isCrowded = beside.some((other) => mustBeAlone || other.mustBeAlone);
     assert(!isCrowded && beside.length < worker.concurrency, `${job.name} had no room`);
-    if (job.crash === "shared") job.shared++;
-    Object.assign(job, { state: "running", worker, mustBeAlone });
-    Object.assign(job, { crash: null, after: undefined, round: null });
+    Object.assign(job, { state: "running", worker, mustBeAlone, hasUncountedClaim: false });
+    Object.assign(job, { after: undefined, round: null });
   }
 
   /** Ends an attempt. @param retryMs The earliest time of a retry. */
   end(job, how, retryMs) {
     assertEquals(job.state, "running");
-    const isFinal = how === "fatal" || how === "fail" && job.attempts - job.shared >= ATTEMPTS;
-    if (isFinal) return this.remove(job, "dead");
+    const isFinal = how === "fatal" || how === "fail" && job.attempts - job.shared >= this.attempts;
     if (how === "succeed" || job.isLast && how !== "crash") return this.remove(job);
+    if (isFinal) return this.remove(job, "dead");
     job.state = "waiting";
-    if (how === "fail") job.dueMs = retryMs;
+    if (how === "fail") Object.assign(job, { dueMs: retryMs, crash: null, hasFailed: true });
     if (how === "stop") job.attempts--;
     if (how === "crash") {
-      job.crash = job.mustBeAlone || job.worker.concurrency === 1 ? "alone" : "shared";
+      this.#crash(job, job.mustBeAlone || job.worker.concurrency === 1, job.mustBeAlone);
     }
   }
 
   /** A worker has made a dead letter of a job that crashed. */
   giveUp(job) {
-    assert(this.isExhausted(job), `${job.name} died of a crash with attempts left`);
+    assert(this.isExhausted(job), `${job.name} died of a crash without having used its attempts`);
     this.remove(job, "dead");
   }
 
   remove(job, state = "gone") {
     job.state = state;
+    job.hasUncountedClaim = false;
     if (state === "gone") this.jobs.delete(job.name);
     if (this.#holders.get(job.jobId) === job) this.#holders.delete(job.jobId);
   }
 
   isExhausted(job) {
-    return job.crash === "alone" && job.attempts >= ATTEMPTS;
+    return job.crash === "alone" && job.isKnownToHaveRun && job.attempts >= this.attempts;
   }
 
   mustRunAlone({ crash, shared, attempts }, attempt = attempts + 1) {
-    return crash === "alone" || crash === "shared" && (shared > 0 || attempt >= ATTEMPTS);
+    return crash === "alone" || crash === "shared" && (shared > 1 || attempt >= this.attempts);
   }
 
   runningOn(worker) {
     return this.where((job) => job.state === "running" && job.worker === worker);
   }
 
+  heldBy(worker) {
+    return this.where((job) => job.state === "held" && job.worker === worker);
+  }
+
   hasRoom(worker) {
+    if (this.heldBy(worker).length > 0) return false;
     const running = this.runningOn(worker);
     return running.length < worker.concurrency && !running.some((job) => job.mustBeAlone);
   }
@@ -106,7 +143,7 @@ export class QueueModel {
   /** The jobs that a worker may claim. */
   ready(nowMs) {
     return this.where(({ state, dueMs, after }) =>
-      state === "waiting" && dueMs <= nowMs && after?.state !== "running"
+      state === "waiting" && dueMs <= nowMs && !isClaimed(after)
     );
   }
 

@@ -1,6 +1,6 @@
 /** One seeded run of the queue's simulation, for its test and for `deno task sweep`. */
 import { createHash } from "node:crypto";
-import { MODES, simulateJobs as runSimulation } from "./simulation.ts";
+import { MODES, runSimulation } from "./simulation.ts";
 
 const ROUNDS = 80;
 
@@ -15,6 +15,13 @@ export const REQUIRED_EVENTS: readonly string[] = [
   "attempts ended by a stop",
   "claims by Next",
   "wake-ups",
+  "cancellations of large jobs",
+  "claims lost in an outage",
+  "lost responses",
+  "workers that drain",
+  "jobs that died of crashes",
+  "foreign keys among the claims",
+  "nested backlogs",
 ];
 
 /**

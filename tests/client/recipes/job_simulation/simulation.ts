@@ -8,6 +8,7 @@
  */
 import { assert, assertEquals } from "@std/assert";
 import { MultiplexServer } from "../../../../src/api/websocket/multiplex_server.ts";
+import { JOBS_LEVEL } from "../../../../src/base/level.ts";
 import {
   connect,
   KvorumError,
@@ -16,23 +17,32 @@ import {
   Queue,
   work,
 } from "../../../../src/client/mod.ts";
+import { outcomeUnknown } from "../../../../src/client/errors.ts";
 import { JOBS } from "../../../../src/proto/jobs.ts";
 import { LEASE } from "../../../../src/proto/lease.ts";
 import { SimulatedLink } from "../../../../src/testing/simulated_link.ts";
 import { SimClock } from "../../../../src/testing/simulator/sim_clock.ts";
 import { World } from "../../../../src/testing/simulator/world.ts";
 import { LocalMember } from "../../../support/local_member.ts";
-import { intercept } from "../intercept.ts";
-import { ATTEMPTS, goesBefore, QueueModel } from "./model.ts";
+import { deletes, intercept, keysIn, puts } from "../intercept.ts";
+import { goesBefore, isClaimed, QueueModel } from "./model.ts";
 
 /** Longer than a lease's expiry, a backoff, a successor's delay and a hold-off together. */
 const ROUND_MS = 10_000;
 const EXPIRY_MS = 2_000;
+const TTL_SECONDS = 60;
 const BACKOFF_MS = 2_000;
 const WORKERS_MAX = 5;
 const JOBS_MAX = 40;
 /** Sizes that a claim by comparison, and `Next`, cannot move. */
 const LARGE_BYTES = [20_000, 270_000];
+/** More jobs than `Next` passes in a nested queue. */
+const NESTED_JOBS = 1_100;
+/** How far the second producer's clock is ahead, and how far a worker's differs at most. */
+const PRODUCER_SKEW_MS = 3_600_000;
+const WORKER_SKEW_MS = 300;
+/** The keys that all workers may read per attempt, over a run. It includes their lost races. */
+const KEYS_PER_ATTEMPT_MAX = 600;
 
 /** The store's level at the start and halfway, and the share of workers that lack the Jobs service. */
 export const MODES = {
@@ -42,8 +52,8 @@ export const MODES = {
   "while the level rises": { levels: [5, 6], oldShare: 0 },
 };
 
-/** Runs one seed, and adds how often each thing has happened to `counts`. */
-export async function simulateJobs(seed, mode, rounds, counts) {
+/** Runs one seed, and adds how often each thing has happened to `counts`. Returns its trace. */
+export async function runSimulation(seed, mode, rounds, counts) {
   const world = new World(seed);
   // A worker's chains of promises are longer than a member's.
   world.eventRounds = 60;
@@ -58,7 +68,7 @@ export async function simulateJobs(seed, mode, rounds, counts) {
 
 class Simulation {
   trace = [];
-  #model = new QueueModel();
+  #model;
   #workers = [];
   #serial = 0;
   #round = 0;
@@ -78,6 +88,7 @@ class Simulation {
   #mode;
   #counts;
   #producer;
+  #producerAhead;
 
   constructor(world, mode, counts) {
     [this.#world, this.#prng, this.#mode, this.#counts] = [world, world.prng, mode, counts];
@@ -86,13 +97,20 @@ class Simulation {
     this.#member = new LocalMember(this.#clock, world.prngFor("member"));
     this.#server = new MultiplexServer({ backend: this.#member });
     this.#producer = this.#connect("producer").client;
+    this.#producerAhead = this.#connect("producer ahead", PRODUCER_SKEW_MS).client;
+    this.#model = new QueueModel([1, 2, 3, 3][this.#prng.between(0, 4)]);
   }
 
   async run(rounds) {
     const { levels } = this.#mode;
+    await this.#fillNestedQueues();
     for (const level of levels) {
       await this.#member.reachLevel(level);
-      for (let i = 0; i < rounds / 2; i++) await this.#play(() => this.#randomActions());
+      for (let i = 0; i < rounds / 2; i++) {
+        if (this.#prng.chance(0.05)) await this.#playOutage();
+        else if (this.#prng.chance(0.05)) await this.#playLostResponses();
+        else await this.#play(() => this.#randomActions());
+      }
       assertEquals(this.#member.machine.level, level);
     }
     if (this.#workers.length === 0) await this.#play(() => [this.#startWorker()]);
@@ -104,7 +122,55 @@ class Simulation {
     await new Queue(this.#producer, "q").purge({ state: "dead" });
     // As in etcd's queue, one key per priority stays.
     const { kvs } = await this.#producer.range({ all: true });
-    assertEquals(kvs.map(({ name }) => name).filter((name) => !/^__q\/\d{5}$/.test(name)), []);
+    const mayStay = /^__q\/(hands\/)?\d{5}$|^q\/(hands|1|42)\//;
+    assertEquals(kvs.map(({ name }) => name).filter((name) => !mayStay.test(name)), []);
+    const keysPerAttempt = this.#counts["keys read"] / this.#counts.attempts;
+    assert(
+      keysPerAttempt <= KEYS_PER_ATTEMPT_MAX,
+      `Workers read ${keysPerAttempt} keys per attempt`,
+    );
+  }
+
+  /** Their keys lie among the claims of `q`, and before or after its timed items. */
+  async #fillNestedQueues() {
+    const prng = this.#prng;
+    if (prng.chance(0.3)) {
+      await new PriorityQueue(this.#producer, "q/hands").enqueue("", prng.chance(0.5) ? 1 : 60_000);
+      this.#count("foreign keys among the claims");
+    }
+    if (prng.chance(0.1)) {
+      const nested = new Queue(this.#producer, prng.chance(0.5) ? "q/1" : "q/42");
+      await Promise.all(Array.from({ length: NESTED_JOBS }, () => nested.enqueue("")));
+      this.#count("nested backlogs");
+    }
+  }
+
+  /** A worker gets no response to a round, loses its session, and then reconnects. */
+  async #playOutage() {
+    const [job] = this.#model.where(({ state }) => state === "running");
+    if (job === undefined) return;
+    const { worker } = job;
+    this.trace.push(`cut off ${worker.name}`);
+    worker.isCutOff = true;
+    await this.#play(() => [this.#finish(job, "succeed"), this.#sleep(TTL_SECONDS * 1_000)]);
+    await this.#play(() => {
+      this.#count("claims lost in an outage", this.#model.heldBy(worker).length);
+      this.#end(worker, "crash");
+      return [this.#producer.leases.revoke(worker.lease)];
+    });
+    worker.isCutOff = false;
+    worker.link.trouble = null;
+    worker.link.cut();
+    this.#workers.push(worker);
+    await this.#play(() => [this.#sleep(2 * ROUND_MS)]);
+  }
+
+  /** The next claim of each worker is applied with an unknown outcome, as after a cut on etcd. */
+  async #playLostResponses() {
+    for (const worker of this.#workers) worker.losesResponse = true;
+    const ending = this.#model.where(({ state }) => state === "running" && this.#prng.chance(0.5));
+    await this.#play(() => ending.map((job) => this.#finish(job, "fail")));
+    for (const worker of this.#workers) worker.losesResponse = false;
   }
 
   async #play(act) {
@@ -112,35 +178,51 @@ class Simulation {
     this.trace.push(`round ${++this.#round}`);
     const startMs = this.#clock.wallMs();
     const readyBefore = model.ready(startMs).map((job) => ({ ...job }));
-    // A job that crashed in its last attempt ends some time after its claim, without a handler.
-    const doomed = model.ready(startMs).filter((job) => job.isLast || model.isExhausted(job));
-    this.#touched = new Set(doomed.flatMap(({ name, jobId }) => [name, jobId ?? name]));
+    // No handler shows when a worker claims or deletes these, so a call's result could not be checked.
+    const unseen = model.ready(startMs).filter((job) => job.isLast || model.mustRunAlone(job));
+    this.#touched = new Set(unseen.flatMap(({ name, jobId }) => [name, jobId ?? name]));
     this.#hasLostClaim = false;
     const actions = act();
     const claimants = this.#workers.filter((worker) => model.hasRoom(worker));
     await Promise.all([...actions, this.#sleep(ROUND_MS)]);
     // A claim has come before a call that concerns its job, unless that call has made the job ready.
     const claims = this.#claims.splice(0);
-    const isLate = ({ name }) => model.jobs.get(name)?.state !== "waiting";
+    const isLate = ({ name }) => !["waiting", "held"].includes(model.jobs.get(name)?.state);
     const late = claims.filter(isLate);
     const started = claims.filter((claim) => !late.includes(claim)).map(({ replay }) => replay());
     for (const replay of this.#calls.splice(0)) replay();
     started.push(...late.map(({ replay }) => replay()));
+    await this.#findHeldJobs();
     await this.#compareStates();
     const ready = model.ready(this.#clock.wallMs());
     this.#checkProgress(ready);
     // Workers that race may start jobs out of order, and so may one whose first choice is gone.
     if (claimants.length > 1 || this.#hasLostClaim) return;
     for (const waiting of readyBefore.filter(({ name }) => ready.some((it) => it.name === name))) {
-      const passing = started.find((job) => goesBefore(waiting, job));
+      const passing = started.find((job) => job.state !== "held" && goesBefore(waiting, job));
       assert(passing === undefined, `${passing?.name} has passed ${waiting.name}`);
+    }
+  }
+
+  async #findHeldJobs() {
+    const { kvs } = await this.#producer.range({ prefix: "__q/hands/" });
+    for (const job of this.#model.where(({ state }) => state === "waiting")) {
+      const id = this.#ids.get(job.name);
+      const claim = kvs.find(({ name }) => name === `__q/hands/${id}`);
+      // The record counts the claim until a worker has requeued the job.
+      job.hasUncountedClaim &&= await this.#producer.get(`__q/.active/${id}`) !== null;
+      if (claim === undefined) continue;
+      this.#model.hold(job, this.#workers.find(({ lease }) => lease === claim.lease));
+      job.isCopied = (await this.#producer.get(`__q/.active/${id}`)).json().source === undefined;
+      this.trace.push(`  ${job.worker.name} holds ${job.name}`);
+      if (!job.worker.isCutOff) this.#count("workers that drain");
     }
   }
 
   async #compareStates() {
     const [queue, model] = [new Queue(this.#producer, "q"), this.#model];
     // Workers keep postponing these, so a list may miss or repeat them.
-    const isPostponed = (name) => model.jobs.get(name)?.after?.state === "running";
+    const isPostponed = (name) => isClaimed(model.jobs.get(name)?.after);
     const stored = new Map();
     for (const state of ["waiting", "delayed", "active", "dead"]) {
       for await (const { item, attempts } of queue.list(state)) {
@@ -151,8 +233,9 @@ class Simulation {
     }
     const expected = new Map();
     for (const job of model.where(({ name }) => !isPostponed(name))) {
-      const { name, attempts, isLast, dueMs } = job;
-      let state = job.state === "running" ? "active" : job.state;
+      const { name, isLast, dueMs } = job;
+      const attempts = job.attempts + (job.state === "held" || job.hasUncountedClaim ? 1 : 0);
+      let state = isClaimed(job) ? "active" : job.state;
       if (state === "waiting" && dueMs > this.#clock.wallMs()) state = "delayed";
       if (state === "waiting" && isLast && !stored.has(name)) model.remove(job);
       else expected.set(name, { state, attempts });
@@ -160,14 +243,14 @@ class Simulation {
     assertEquals(stored, expected);
   }
 
-  /** No worker rests while it could start a job. One that runs jobs may be draining for a suspect. */
+  /** No worker rests while it could start a job. Only one that holds a job may drain. */
   #checkProgress(ready) {
     const model = this.#model;
-    const hasSuspect = ready.some((job) => model.mustRunAlone(job));
-    const idle = this.#workers.find((worker) =>
-      hasSuspect ? model.runningOn(worker).length === 0 : model.hasRoom(worker)
-    );
-    assert(!idle || ready.length === 0, `${idle?.name} is idle, and ${ready[0]?.name} waits`);
+    for (const worker of this.#workers.filter(({ isCutOff }) => !isCutOff)) {
+      const held = model.runningOn(worker).length === 0 ? model.heldBy(worker) : [];
+      const [job] = model.hasRoom(worker) ? ready : held;
+      assert(job === undefined, `${worker.name} is idle, and ${job?.name} waits`);
+    }
   }
 
   #randomActions() {
@@ -183,12 +266,16 @@ class Simulation {
     if (this.#workers.length > 0 && prng.chance(0.2)) actions.push(this.#cut(pick(this.#workers)));
     for (const job of model.where(({ state }) => state === "running")) {
       const how = pick(["succeed", "succeed", "succeed", "fail", "fail", "fail", "fatal"]);
-      if (prng.chance(0.4) && this.#touch(job)) actions.push(this.#finish(job, how));
+      if (prng.chance(job.isLong ? 0.05 : 0.4) && this.#touch(job)) {
+        actions.push(this.#finish(job, how));
+      }
     }
     const burst = model.jobs.size > JOBS_MAX ? 0 : pick([0, 1, 1, 2, 2, 3, prng.between(0, 25)]);
     for (let i = 0; i < burst; i++) actions.push(this.#enqueue(pick));
-    const job = pick([...model.jobs.values()]);
-    if (job && !job.isLarge && prng.chance(0.5) && this.#touch(job)) {
+    // The claim of a large job takes several requests, between which a cancellation may arrive.
+    const large = model.ready(this.#clock.wallMs()).filter(({ isLarge }) => isLarge);
+    const job = pick(large.length > 0 && prng.chance(0.3) ? large : [...model.jobs.values()]);
+    if (job && prng.chance(0.5) && this.#touch(job)) {
       actions.push(job.state === "dead" ? this.#revive(job) : this.#cancel(job));
     }
     return actions;
@@ -215,15 +302,17 @@ class Simulation {
     await this.#jitter(`enqueue ${name} ${JSON.stringify({ priority, jobId, replace, delayMs })}`);
     const dueMs = delayMs && this.#clock.wallMs() + delayMs;
     const options = { jobId, replace, delayMs };
+    const isLong = prng.chance(0.05);
+    const producer = delayMs === 0 && prng.chance(0.3) ? this.#producerAhead : this.#producer;
     const { id, isAdded } = priority === Infinity
-      ? await new Queue(this.#producer, "q").enqueueJob(value, options)
-      : await new PriorityQueue(this.#producer, "q").enqueueJob(value, priority, options);
+      ? await new Queue(producer, "q").enqueueJob(value, options)
+      : await new PriorityQueue(producer, "q").enqueueJob(value, priority, options);
     this.#ids.set(name, id);
     this.#count(!isAdded ? "duplicates" : replace ? "replacements" : "jobs");
     const job = { name, priority, dueMs, jobId, replace, round: delayMs ? null : this.#round };
     this.#calls.push(() => {
       assertEquals(isAdded, this.#model.enqueue(job), `whether ${name} is added`);
-      if (isAdded) this.#model.jobs.get(name).isLarge = isLarge;
+      if (isAdded) Object.assign(this.#model.jobs.get(name), { isLarge, isLong });
       if (this.#model.jobs.get(name)?.after) this.#count("successors");
     });
   }
@@ -232,6 +321,7 @@ class Simulation {
     await this.#jitter(`cancel ${job.name}`);
     const isRemoved = await new Queue(this.#producer, "q").cancel({ id: this.#ids.get(job.name) });
     this.#count(isRemoved ? "cancelled jobs" : "cancelled attempts");
+    if (job.isLarge) this.#count("cancellations of large jobs");
     this.#calls.push(() => assertEquals(isRemoved, this.#model.cancel(job), `cancel ${job.name}`));
   }
 
@@ -248,7 +338,7 @@ class Simulation {
 
   async #finish(job, how) {
     const { resolve, reject } = this.#handlers.get(job.name);
-    this.#model.end(job, how, this.#clock.wallMs() + BACKOFF_MS / 2);
+    this.#model.end(job, how, job.worker.clock.wallMs() + BACKOFF_MS / 2);
     await this.#jitter(`${how} ${job.name}`);
     if (how === "succeed") resolve();
     else reject(how === "fatal" ? new NonRetryableError(how) : new Error(how));
@@ -258,12 +348,23 @@ class Simulation {
     const name = `worker${++this.#serial}`;
     const concurrency = [1, 1, 2, 4][this.#prng.between(0, 4)];
     const isOld = this.#prng.chance(this.#mode.oldShare);
-    const worker = { name, concurrency, stop: new AbortController(), ...this.#connect(name) };
+    const process = this.#connect(name, this.#prng.between(0, 2 * WORKER_SKEW_MS) - WORKER_SKEW_MS);
+    const worker = { name, concurrency, stop: new AbortController(), ...process };
     this.trace.push(`start ${name} ${JSON.stringify({ concurrency, isOld })}`);
-    intercept(worker.client, async (method, _request, send) => {
+    intercept(worker.client, async (method, request, send) => {
       const isOfJobs = method === JOBS.Next || method === JOBS.Wait;
       if (isOld && isOfJobs) throw new KvorumError("UNIMPLEMENTED", "unknown method");
+      const endsJob = request.finished?.length > 0 && this.#member.machine.level >= JOBS_LEVEL ||
+        deletes(request, "__q/hands/");
+      if (worker.isCutOff && endsJob) worker.link.trouble = "deafClient";
       const response = await send();
+      this.#count("keys read", keysIn(response));
+      if (worker.losesResponse && (method === JOBS.Next || puts(request, "__q/hands/"))) {
+        worker.losesResponse = false;
+        this.#count("lost responses");
+        this.trace.push(`  ${name} loses a response`);
+        throw outcomeUnknown(new KvorumError("UNAVAILABLE", "the response was lost"));
+      }
       if (method === LEASE.LeaseGrant) worker.lease = response.id;
       // The first operation of a worker's transaction has one nested transaction per claim.
       const choices = response?.results?.[0]?.results ?? [];
@@ -274,9 +375,9 @@ class Simulation {
     });
     const options = {
       concurrency,
-      attempts: ATTEMPTS,
+      attempts: this.#model.attempts,
       backoff: { minMs: BACKOFF_MS, maxMs: BACKOFF_MS },
-      ttlSeconds: 60,
+      ttlSeconds: TTL_SECONDS,
       reportStranded: false,
       signal: worker.stop.signal,
       onError: ({ code }, { item }) => {
@@ -286,7 +387,8 @@ class Simulation {
       },
     };
     worker.done = work(worker.client, "q", options, ({ item, attempt, signal }) => {
-      const atMs = this.#clock.wallMs();
+      // The worker whose clock is furthest ahead may have made the job ready.
+      const atMs = this.#clock.wallMs() + WORKER_SKEW_MS;
       this.#count("attempts");
       this.#noteClaim(`${name} runs`, item, (job) => this.#model.start(job, worker, attempt, atMs));
       return new Promise((resolve, reject) => {
@@ -314,6 +416,10 @@ class Simulation {
   #end(worker, how) {
     this.trace.push(`${how} ${worker.name}`);
     this.#workers.splice(this.#workers.indexOf(worker), 1);
+    for (const job of this.#model.heldBy(worker)) {
+      this.#touch(job);
+      this.#model.release(job, job.isCopied);
+    }
     for (const job of this.#model.runningOn(worker)) {
       this.#touch(job);
       this.#model.end(job, how);
@@ -345,8 +451,9 @@ class Simulation {
   }
 
   /** A client in a process of its own. */
-  #connect(name) {
+  #connect(name, skewMs = 0) {
     const clock = new SimClock(this.#world, 1);
+    clock.jump(0, skewMs);
     clock.release();
     const prng = this.#world.prngFor(name);
     let latest = null;

@@ -45,7 +45,10 @@ export const RUNNING_JOB_ID: unique symbol = /* @__PURE__ */ Symbol.for("kvorum.
 /** A serialized OpenTelemetry context, by W3C header. */
 export type TraceHeaders = Readonly<Record<string, string>>;
 
-/** The state of a job, stored as JSON. Workers of release 0.3 know only the first three fields. */
+/**
+ * The state of a job, stored as JSON. Workers of release 0.3 know only the first three fields. Every
+ * change keeps unknown fields, so that a later release can add some.
+ */
 export interface JobRecord {
   /** How many attempts have been started. */
   readonly attempts: number;
@@ -63,7 +66,13 @@ export interface JobRecord {
   readonly sharedCrashes?: number | undefined;
   /** Equals `attempts` if the current attempt runs without other jobs beside it. */
   readonly isolatedAttempt?: number | undefined;
-  /** Equals `attempts` if the last worker returned the job when it stopped, and did not crash. */
+  /** The last attempt that ended in a crash. */
+  readonly crashedAttempt?: number | undefined;
+  /** Whether that attempt ran without other jobs beside it. */
+  readonly crashedAlone?: true | undefined;
+  /** The last isolated attempt whose start a worker has confirmed. */
+  readonly startedAttempt?: number | undefined;
+  /** Equals `attempts` if a worker before release 0.8 returned the job when it stopped. */
   readonly releasedAfter?: number | undefined;
   /** Also set by `cancel`. Use {@linkcode isLastAttempt} and {@linkcode asLastAttempt}. */
   readonly isReplaced?: true | undefined;
@@ -101,7 +110,7 @@ export class JobKeys {
   readonly items: QueueItems;
   readonly prefix: string;
   readonly active: string;
-  readonly hands: string;
+  readonly claims: string;
   readonly retry: string;
   readonly dead: string;
   readonly ids: string;
@@ -116,7 +125,7 @@ export class JobKeys {
     this.items = new QueueItems(name);
     this.prefix = `__${name}/`;
     this.active = `${this.prefix}.active/`;
-    this.hands = `${this.prefix}hands/`;
+    this.claims = `${this.prefix}hands/`;
     this.retry = `${this.prefix}.retry/`;
     this.dead = `${this.prefix}.dead/`;
     this.ids = `${this.prefix}.ids/`;
@@ -180,10 +189,14 @@ export class JobKeys {
     return Math.floor(Number(name.slice(this.retry.length, this.retry.length + DUE_DIGITS)));
   }
 
+  /** The ID in a key below `active`, `retry` or `dead`. */
+  idIn(prefix: string, { name }: KeyValue): string {
+    return name.slice(prefix.length + (prefix === this.retry ? DUE_DIGITS + 1 : 0));
+  }
+
   /** The jobs among keys that were read below `active`, `retry` or `dead`. */
   jobsIn(prefix: string, kvs: readonly KeyValue[]): StoredJob[] {
-    const start = prefix.length + (prefix === this.retry ? DUE_DIGITS + 1 : 0);
-    return kvs.map((kv) => ({ id: kv.name.slice(start), kv }))
+    return kvs.map((kv) => ({ id: this.idIn(prefix, kv), kv }))
       .filter(({ id }) => isJobId(id))
       .map(({ id, kv }) => ({ id, kv, record: kv.json<JobRecord>() }));
   }
@@ -200,6 +213,12 @@ export class JobKeys {
       version: 1,
       lease: 0n,
     });
+  }
+
+  /** Deletes a claimed job's item, if that has not been copied yet. */
+  deleteSourceOps(id: string, { source }: JobRecord): Operation<unknown>[] {
+    if (source === undefined) return [];
+    return [nested([compare.modRevision(source, "==", revisionOf(id))], [op.delete(source)])];
   }
 
   /** Deletes a dead letter's record and the hint to it. */
@@ -228,6 +247,22 @@ export function isLastAttempt(record: JobRecord): boolean {
 /** The record of a claimed job that has been replaced or cancelled. */
 export function asLastAttempt(record: JobRecord): JobRecord {
   return { ...record, isReplaced: true };
+}
+
+/** The record of a requeued dead letter, without any trace of its attempts. */
+export function withoutHistory(record: JobRecord): JobRecord {
+  return {
+    ...record,
+    attempts: 0,
+    error: undefined,
+    stack: undefined,
+    cause: undefined,
+    failedAtMs: undefined,
+    sharedCrashes: undefined,
+    crashedAttempt: undefined,
+    crashedAlone: undefined,
+    startedAttempt: undefined,
+  };
 }
 
 /** Writes a hint, and deletes the others with its prefix. */

@@ -32,17 +32,17 @@ export function legacySearchEnd(itemId: string, queueLength: number): string {
 export class LegacyClaims {
   /** The prefix of the items that they have claimed. */
   readonly prefix: string;
-  readonly #hands: string;
+  readonly #claims: string;
 
   /** @param statePrefix `__name/` */
   constructor(statePrefix: string) {
     this.prefix = `${statePrefix}taken/`;
-    this.#hands = `${statePrefix}hands/`;
+    this.#claims = `${statePrefix}hands/`;
   }
 
   /** The key of a claimed item, and the key that exists while its worker holds it. */
   keysOf(itemId: string): [item: string, claim: string] {
-    return [this.prefix + itemId, this.#hands + itemId];
+    return [this.prefix + itemId, this.#claims + itemId];
   }
 
   /** The item's ID, or null if the key is not that of a claimed item. */
@@ -52,7 +52,7 @@ export class LegacyClaims {
 
   /** Holds unless such a worker is copying or running the item. */
   isUnheld(itemId: string): Comparison {
-    return compare.missing(this.#hands + itemId);
+    return compare.missing(this.#claims + itemId);
   }
 }
 

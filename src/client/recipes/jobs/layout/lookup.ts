@@ -129,7 +129,7 @@ async function findById(
 ): Promise<FoundJob | null> {
   const itemId = itemIdOf(id);
   const records = [keys.active + id, keys.readyOf(id), keys.dead + id];
-  const others = [keys.hands + id, keys.items.prefix + itemId, ...keys.legacy.keysOf(itemId)];
+  const others = [keys.claims + id, keys.items.prefix + itemId, ...keys.legacy.keysOf(itemId)];
   const read = await client.txn().do(
     op.range(keys.dataOf(id), { revision: atRevision, keysOnly: true }),
     ...records.map((key) => op.range(key, { revision: atRevision })),

@@ -11,8 +11,12 @@ import { isLegacyItem, legacySearchEnd } from "./legacy.ts";
 const ITEM_ID = /^(?:\d{19}|\d{23}|\d{5}\/\d{16})$/;
 /** The priority of items that have none: they come after all others. */
 export const NO_PRIORITY = 100_000;
-/** Keys per request while searching for items among other keys. */
+/** The most keys per request while searching for items among other keys. */
 const SEARCH_PAGE_SIZE = 1_000;
+/** After `name/`: a folder of printable ASCII that holds no item, because it is not a priority. */
+const FOREIGN_FOLDER = /^(?:\d{5}\/|(?!\d{5}\/))[ -.0-~]*(?=\/)/;
+/** After `name/`: a timed item of a nested queue whose name looks like a priority. */
+const FOREIGN_TIMED_ITEM = /^\d{5}\/1(?:\d{18}|\d{22})$/;
 
 /**
  * At least this many keys are read from the head of a queue and ordered by revision. Reading in key
@@ -100,12 +104,22 @@ export class QueueItems {
 
   /** The first items, without values, that follow a page which holds none. */
   async #beyond(client: KvorumClient, page: RangeResult, signal?: AbortSignal): Promise<Item[]> {
-    while (page.more) {
-      const range = { from: keyAfter(page.kvs[page.kvs.length - 1]), to: this.range.to };
-      page = await client.range(range, { limit: SEARCH_PAGE_SIZE, keysOnly: true, signal });
+    for (let limit = HEAD_SIZE; page.more; limit = Math.min(2 * limit, SEARCH_PAGE_SIZE)) {
+      const range = { from: this.searchAfter(page.kvs[page.kvs.length - 1]), to: this.range.to };
+      page = await client.range(range, { limit, keysOnly: true, signal });
       const items = this.among(page.kvs);
       if (items.length > 0) return items;
     }
     return [];
+  }
+
+  /** Where to continue a search after a key. It skips the whole backlog of a nested queue. */
+  searchAfter(kv: KeyValue): Data {
+    const id = this.idOf(kv);
+    // Sequence numbers start at zero in an empty priority, and stay far below such a time.
+    if (FOREIGN_TIMED_ITEM.test(id)) return `${this.prefix}${id.slice(0, 5)}/2`;
+    const folder = FOREIGN_FOLDER.exec(id);
+    // "0" is the character after "/".
+    return folder === null ? keyAfter(kv) : `${this.prefix}${folder[0]}0`;
   }
 }

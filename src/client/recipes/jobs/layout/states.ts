@@ -3,11 +3,13 @@ import { assert } from "../../../../base/assert.ts";
 import { invalidArgument, waitOf, warnOfNames } from "../../../arguments.ts";
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
 import type { Data } from "../../../data.ts";
+import { toInterval } from "../../../key_range.ts";
 import type { KeyValue } from "../../../key_value.ts";
 import type { RangeResult } from "../../../results.ts";
 import { asOperation } from "../../../trace_context.ts";
-import { op, type Operation } from "../../../txn.ts";
+import { compare, op, type Operation } from "../../../txn.ts";
 import type { JobKeys, JobRecord, StoredJob } from "./keys.ts";
+import { nested, type NestedResult } from "./nested_txn.ts";
 import { digitsAfter, isItemId, keyAfter, NO_PRIORITY, priorityOf } from "./queue_items.ts";
 
 /** Keys per request while listing. Items are read with their values. */
@@ -62,49 +64,58 @@ export interface ClaimedRecord extends StoredJob {
 
 /** The jobs that have been claimed, by whether their worker still holds them. */
 export interface ClaimedJobs {
-  readonly held: ClaimedRecord[];
+  readonly held: (ClaimedRecord & { readonly claimKey: KeyValue })[];
   readonly unheld: ClaimedRecord[];
 }
 
-/** The reads for {@linkcode claimedJobsIn}. */
-export function readClaimsOps({ active, hands, legacy }: JobKeys): Operation<RangeResult>[] {
+/** The reads for {@linkcode claimedJobsIn}. @param revision Zero for the current one. */
+export function readClaimsOps(
+  { active, claims, legacy }: JobKeys,
+  revision = 0,
+): Operation<RangeResult>[] {
   return [
-    op.range(digitsAfter(active)),
-    op.range(digitsAfter(hands), { keysOnly: true }),
-    op.range(digitsAfter(legacy.prefix), { keysOnly: true }),
+    op.range(digitsAfter(active), { revision }),
+    op.range(digitsAfter(claims), { revision, keysOnly: true }),
+    op.range(digitsAfter(legacy.prefix), { revision, keysOnly: true }),
   ];
 }
 
 /** The reads for {@linkcode mayHaveUnheldJobs}. Their size does not grow with the number of workers. */
-export function countClaimsOps({ active, hands, legacy }: JobKeys): Operation<RangeResult>[] {
-  return [active, hands, legacy.prefix]
-    .map((prefix) => op.range(digitsAfter(prefix), { keysOnly: true, limit: 1 }));
+export function countClaimsOps({ active, claims, legacy }: JobKeys): Operation<unknown>[] {
+  const { key, rangeEnd } = toInterval(digitsAfter(claims));
+  const areAllLeased = { wire: { ...compare.lease(key, "!=", 0n).wire, rangeEnd } };
+  const counts = [active, claims, legacy.prefix]
+    .map((prefix) => op.range(digitsAfter(prefix), { countOnly: true }));
+  return [...counts, nested([areAllLeased], [])];
 }
 
 /**
- * Keys of the queue `name/hands` also count as claims, so the first record must match the first claim.
+ * Whether a job may have lost its worker. The counts cannot tell if the queue `name/hands` has keys
+ * among the claims; those have no lease.
  *
  * Invariant: every claim has a record below `active`, or is a legacy one.
  */
-export function mayHaveUnheldJobs(
-  keys: JobKeys,
-  [active, hands, legacy]: readonly RangeResult[],
-): boolean {
-  return active.count !== hands.count || legacy.count > 0 ||
-    active.kvs[0]?.name.slice(keys.active.length) !== hands.kvs[0]?.name.slice(keys.hands.length);
+export function mayHaveUnheldJobs(results: readonly unknown[]): boolean {
+  const [active, claims, legacy] = results as readonly RangeResult[];
+  const areAllLeased = (results[3] as NestedResult).succeeded;
+  if (legacy.count > 0) return true;
+  return active.count > 0 && (active.count !== claims.count || !areAllLeased);
 }
 
 /** The claimed jobs, those with a legacy claim first. */
 export function claimedJobsIn(
   keys: JobKeys,
-  [active, hands, legacy]: readonly RangeResult[],
+  [active, claims, legacy]: readonly RangeResult[],
 ): ClaimedJobs {
-  const claims = new Set(hands.kvs.map(({ name }) => name.slice(keys.hands.length)));
+  const claimKeys = new Map(claims.kvs.map((kv) => [kv.name.slice(keys.claims.length), kv]));
   const jobs = keys.jobsIn(keys.active, active.kvs);
   const known = new Set(jobs.map(({ id }) => id));
   const result: ClaimedJobs = { held: [], unheld: [] };
-  const add = (claim: string, job: ClaimedRecord) =>
-    result[claims.has(claim) ? "held" : "unheld"].push(job);
+  const add = (name: string, job: ClaimedRecord) => {
+    const claimKey = claimKeys.get(name);
+    if (claimKey === undefined) result.unheld.push(job);
+    else result.held.push({ ...job, claimKey });
+  };
   for (const kv of legacy.kvs) {
     const itemId = keys.legacy.itemIdOf(kv) as string;
     const id = `${itemId}.${kv.modRevision}`;
@@ -156,12 +167,16 @@ export async function* listJobs(
   options = waitOf(options);
   const dueEnd = keys.firstDueAfter(client.clock.wallMs());
 
-  async function* pages(from: Data, to: Data): AsyncGenerator<readonly KeyValue[]> {
+  async function* pages(
+    from: Data,
+    to: Data,
+    after: (kv: KeyValue) => Data = keyAfter,
+  ): AsyncGenerator<readonly KeyValue[]> {
     for (;;) {
       const { kvs, more } = await client.range({ from, to }, { ...options, limit: PAGE_SIZE });
       yield kvs;
       if (!more) return;
-      from = keyAfter(kvs[kvs.length - 1]);
+      from = after(kvs[kvs.length - 1]);
     }
   }
 
@@ -192,7 +207,8 @@ export async function* listJobs(
   yield* withItems(unheld);
   yield* records(keys.retry, keys.ready.from, dueEnd);
   const claimed = new Set([...held, ...unheld].map(({ id }) => id));
-  for await (const kvs of pages(keys.items.range.from, keys.items.range.to)) {
+  const { from, to } = keys.items.range;
+  for await (const kvs of pages(from, to, (kv) => keys.items.searchAfter(kv))) {
     for (const { id: itemId, kv } of keys.items.among(kvs)) {
       const id = `${itemId}.${kv.modRevision}`;
       if (!claimed.has(id)) yield infoOf(id, state, kv, { attempts: 0 });

@@ -5,13 +5,7 @@
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
 import type { KeyValue } from "../../../key_value.ts";
 import { compare, type Comparison, op, type Operation } from "../../../txn.ts";
-import {
-  asLastAttempt,
-  itemIdOf,
-  type JobKeys,
-  type JobRecord,
-  revisionOf,
-} from "../layout/keys.ts";
+import { asLastAttempt, itemIdOf, type JobKeys, type JobRecord } from "../layout/keys.ts";
 import {
   despiteCompaction,
   findJob,
@@ -53,19 +47,15 @@ export function cancelOps(keys: JobKeys, job: PlacedJob): Operation<unknown>[] {
   if (jobId === undefined || after === undefined) return [...deleteOps(keys, job), ...freeOps];
   // The ID returns to a predecessor that is still running, so that no job starts beside it.
   const idKey = keys.ids + jobId;
-  const returns = [compare.value(idKey, "==", id), compare.exists(keys.hands + after)];
+  const returns = [compare.value(idKey, "==", id), compare.exists(keys.claims + after)];
   return [...deleteOps(keys, job), nested(returns, [op.put(idKey, after)], freeOps)];
 }
 
 /** Takes a job out of its place, and its value out of the queue if that is still there. */
 function unlinkOps(keys: JobKeys, job: PlacedJob): Operation<unknown>[] {
   const trace = op.delete(keys.traceOf(keys.items.prefix + itemIdOf(job.id)));
-  return [op.delete(job.kv.key), ...job.place === "item" ? [trace] : deleteSourceOps(job)];
-}
-
-function deleteSourceOps({ id, record: { source } }: PlacedJob): Operation<unknown>[] {
-  if (source === undefined) return [];
-  return [nested([compare.modRevision(source, "==", revisionOf(id))], [op.delete(source)])];
+  const others = job.place === "item" ? [trace] : keys.deleteSourceOps(job.id, job.record);
+  return [op.delete(job.kv.key), ...others];
 }
 
 /**
@@ -93,9 +83,9 @@ export function cancelJob(
   });
 }
 
-/** Makes a running attempt the job's last. A value that is still being copied never runs. */
+/** Makes a running attempt the job's last. */
 function lastAttemptOps(job: PlacedJob): Operation<unknown>[] {
-  return [op.put(job.kv.key, JSON.stringify(asLastAttempt(job.record))), ...deleteSourceOps(job)];
+  return [op.put(job.kv.key, JSON.stringify(asLastAttempt(job.record)))];
 }
 
 /**

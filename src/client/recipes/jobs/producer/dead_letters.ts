@@ -3,7 +3,7 @@ import { boundWait } from "../../../host_transaction.ts";
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
 import { compare, op, type Operation } from "../../../txn.ts";
 import type { KeyValue } from "../../../key_value.ts";
-import { isJobId, JobKeys, type JobRecord } from "../layout/keys.ts";
+import { isJobId, JobKeys, type JobRecord, withoutHistory } from "../layout/keys.ts";
 import { listJobs } from "../layout/states.ts";
 import { nested } from "../layout/nested_txn.ts";
 import { digitsAfter } from "../layout/queue_items.ts";
@@ -84,9 +84,9 @@ export class DeadLetters {
    * @returns false if there is no such dead letter
    */
   requeue(id: string, options: WaitOptions = {}): Promise<boolean> {
-    return this.#remove(id, options, ({ jobId, name, trace }) => {
-      const record: JobRecord = { attempts: 0, jobId, name, trace };
-      const ready = op.put(this.#keys.readyOf(id), JSON.stringify(record));
+    return this.#remove(id, options, (record) => {
+      const { jobId } = record;
+      const ready = op.put(this.#keys.readyOf(id), JSON.stringify(withoutHistory(record)));
       if (jobId === undefined) return [ready];
       const idKey = this.#keys.ids + jobId;
       return [ready, nested([compare.missing(idKey)], [op.put(idKey, id)])];

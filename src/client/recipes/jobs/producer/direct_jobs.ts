@@ -6,23 +6,24 @@ import { atLeast, invalidArgument, warnOfNames } from "../../../arguments.ts";
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
 import { OutcomeUnknownError } from "../../../errors.ts";
 import type { KeyValue } from "../../../key_value.ts";
+import type { RangeResult } from "../../../results.ts";
 import { compare, op, type Operation } from "../../../txn.ts";
-import { unreadItemId } from "./enqueue.ts";
+import { continueAfter, furthestItemId, LAST, unreadItemId } from "./enqueue.ts";
 import type { Batched } from "../../write_batcher.ts";
 import { replaceJob } from "./changes.ts";
 import {
   DELAY_MS_MAX,
   directIdOf,
   isValidJobId,
+  itemIdOf,
   JOB_ID_LENGTH_MAX,
   type JobKeys,
   type JobRecord,
+  type KeyInterval,
   RUNNING_JOB_ID,
 } from "../layout/keys.ts";
 import { freeStaleJobId } from "../layout/legacy.ts";
-import { nested, type NestedResult } from "../layout/nested_txn.ts";
-
-const SEQUENCE_DIGITS = 16;
+import { isEmpty, nested, type NestedResult } from "../layout/nested_txn.ts";
 
 /** When a job runs. */
 export interface JobTiming {
@@ -50,11 +51,13 @@ export interface EnqueuedJob {
   readonly isAdded: boolean;
 }
 
-type DirectCall = Batched<DirectJob, EnqueuedJob>;
+/** A call of `enqueue`. */
+export type EnqueueCall = Batched<NewJob, EnqueuedJob>;
 
 /** A job to write. */
-export interface DirectJob {
-  readonly id: string;
+export interface NewJob {
+  /** Five digits, or null for a job without a priority. */
+  readonly priority: string | null;
   readonly value: Uint8Array;
   readonly record: JobRecord;
   /** Null if it may run now. */
@@ -63,8 +66,10 @@ export interface DirectJob {
   readonly replaces?: boolean;
 }
 
-/** The last sequence number of each client's priority jobs: a time in microseconds. */
-const lastSequences = /* @__PURE__ */ new WeakMap<KvorumClient, number>();
+/** A job with its ID, which decides its place in the queue. */
+export interface DirectJob extends NewJob {
+  readonly id: string;
+}
 
 /**
  * The `jobId` of a new job. A handler may pass its own job as the options, for its `signal`. That ID
@@ -109,30 +114,23 @@ export function dueMsOf({ clock }: KvorumClient, options: JobTiming): number | n
   return dueMs > nowMs ? dueMs : null;
 }
 
-/**
- * Gives a job its ID and its record.
- * @param priority Its five digits, or null for a job without one.
- */
-export function directJob(
-  client: KvorumClient,
+/** Gives a job its first record. */
+export function newJob(
   value: Uint8Array,
   priority: string | null,
   dueMs: number | null,
   fields: Pick<JobRecord, "jobId" | "name" | "trace">,
-): DirectJob {
-  const itemId = priority === null ? unreadItemId(client) : `${priority}/${nextSequence(client)}`;
-  const id = directIdOf(itemId, client.prng.id(), dueMs);
+): NewJob {
   const record: JobRecord = { attempts: 0, ...fields, inOrder: dueMs === null || undefined };
-  return { id, value, record, dueMs };
+  return { priority, value, record, dueMs };
 }
 
-function nextSequence(client: KvorumClient): string {
-  const sequence = Math.max(
-    (lastSequences.get(client) ?? 0) + 1,
-    1_000 * Math.floor(client.clock.wallMs()),
-  );
-  lastSequences.set(client, sequence);
-  return String(sequence).padStart(SEQUENCE_DIGITS, "0");
+/** Gives a job an ID that sorts after those of the client's earlier jobs. */
+export function withId(client: KvorumClient, job: NewJob): DirectJob {
+  return {
+    ...job,
+    id: directIdOf(unreadItemId(client, job.priority), client.prng.id(), job.dueMs),
+  };
 }
 
 /** Writes a job unless it exists or its `jobId` is taken. It then reads the key of that `jobId`. */
@@ -154,20 +152,19 @@ function writeOps(keys: JobKeys, { id, value, record, dueMs }: DirectJob): Opera
 export async function writeDirectJobs(
   client: KvorumClient,
   keys: JobKeys,
-  batch: readonly DirectCall[],
+  batch: readonly EnqueueCall[],
   options: WaitOptions,
 ): Promise<void> {
   while (batch.length > 0) {
     const writes = mergeEqualIds(batch);
-    const txn = client.txn().do(...writes.map(({ job }) => storeOp(keys, job)));
-    const results = (await txn.commit(options)).results as readonly NestedResult[];
-    const resolved = new Set<DirectCall>();
+    const { jobs, results } = await append(client, keys, writes.map(({ job }) => job), options);
+    const resolved = new Set<EnqueueCall>();
     const verdicts = await Promise.allSettled(writes.map(async ({ job, calls }, i) => {
       const { succeeded, results: [holder] } = results[i];
       const idKey = succeeded ? null : holder as KeyValue | null | undefined;
-      const isAdded = idKey ? await contest(client, keys, job, idKey, options) : true;
+      const isAdded = idKey ? await contest(client, keys, jobs[i], idKey, options) : true;
       if (isAdded === null) return;
-      const id = idKey && !isAdded ? idKey.text() : job.id;
+      const id = idKey && !isAdded ? idKey.text() : jobs[i].id;
       for (const call of calls) {
         call.resolve({ id, isAdded: call.payload === job ? isAdded : !!call.payload.replaces });
         resolved.add(call);
@@ -182,18 +179,56 @@ export async function writeDirectJobs(
   }
 }
 
+/** Stores jobs under the current time, or after the last ready job if another clock is ahead. */
+async function append(
+  client: KvorumClient,
+  keys: JobKeys,
+  newJobs: readonly NewJob[],
+  options: WaitOptions,
+): Promise<{ jobs: DirectJob[]; results: readonly NestedResult[] }> {
+  // The second request has no condition: concurrent producers may be ordered either way.
+  for (let isFirst = true;; isFirst = false) {
+    const jobs = newJobs.map((job) => withId(client, job));
+    const later = isFirst ? rangesAfter(client, keys, jobs) : [];
+    const { succeeded, results } = await client.txn()
+      .when(...later.map(({ from, to }) => isEmpty(from, to)))
+      .do(...jobs.map((job) => storeOp(keys, job)))
+      .otherwise(...later.map((range) => op.range(range, LAST)))
+      .commit(options);
+    if (succeeded) return { jobs, results: results as readonly NestedResult[] };
+    for (const kv of (results as readonly RangeResult[]).flatMap(({ kvs }) => kvs)) {
+      continueAfter(client, itemIdOf(keys.idIn(keys.retry, kv)));
+    }
+  }
+}
+
+/** For each priority, the range of the ready records that these jobs would overtake. */
+function rangesAfter(
+  client: KvorumClient,
+  keys: JobKeys,
+  jobs: readonly DirectJob[],
+): KeyInterval[] {
+  const ranges = new Map<string | null, KeyInterval>();
+  for (const { id, priority, dueMs } of jobs) {
+    if (dueMs !== null || ranges.has(priority)) continue;
+    const to = keys.readyOf(furthestItemId(client, priority));
+    ranges.set(priority, { from: keys.readyOf(itemIdOf(id)), to });
+  }
+  return [...ranges.values()].filter(({ from, to }) => from < to);
+}
+
 /** A job to write, and the calls that are complete once it is written. */
 interface MergedWrite {
-  job: DirectJob;
-  readonly calls: DirectCall[];
+  job: NewJob;
+  readonly calls: EnqueueCall[];
 }
 
 /**
  * Chooses one job per `jobId`, with the same effect as the calls one after another: a replacement
  * supersedes the replacements before it, and any other call after the first is a duplicate.
  */
-function mergeEqualIds(batch: readonly DirectCall[]): MergedWrite[] {
-  const writes = new Map<string | DirectJob, MergedWrite>();
+function mergeEqualIds(batch: readonly EnqueueCall[]): MergedWrite[] {
+  const writes = new Map<string | NewJob, MergedWrite>();
   /** The writes whose further calls wait for the next request. */
   const closed = new Set<MergedWrite>();
   for (const call of batch) {

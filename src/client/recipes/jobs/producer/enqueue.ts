@@ -15,15 +15,20 @@ import { digitsAfter } from "../layout/queue_items.ts";
 /** A timed item's number is a time in milliseconds followed by ten digits. */
 const TIME_DIGITS = 23;
 const PER_MS = 10_000_000_000n;
+const TIMED_ID = /^(\d{19}|\d{23})$/;
 const SEQUENCE_DIGITS = 16;
 /** Producers whose clocks differ by less than this keep their order in a backlog of any size. */
 const SKEW_MS_MAX = 86_400_000n;
 /** Producers that collide on a number spread over this many. */
 const SPREAD = 65_536;
-const LAST = { descending: true, limit: 1, keysOnly: true } as const;
+/** Reads the last key of a range. */
+export const LAST = { descending: true, limit: 1, keysOnly: true } as const;
 
 /** The last number each client used, so that its items keep their order within a millisecond. */
 const lastNumbers = /* @__PURE__ */ new WeakMap<KvorumClient, bigint>();
+
+/** The last sequence number of each client's direct jobs with a priority: a time in microseconds. */
+const lastSequences = /* @__PURE__ */ new WeakMap<KvorumClient, number>();
 
 /** An item to write. */
 export interface NewItem {
@@ -61,8 +66,7 @@ export async function appendTimed(
     .otherwise(op.range(later, LAST))
     .commit(options);
   if (first.succeeded) return { revision: first.revision, keyAt };
-  const shape = /^(\d{19}|\d{23})$/;
-  const last = await lastId(client, prefix, later.from, shape, first.results[0], options);
+  const last = await lastId(client, prefix, later.from, TIMED_ID, first.results[0], options);
   const after = last === null ? now : BigInt(last.padEnd(TIME_DIGITS, "0"));
   for (;;) {
     number = reserveNumbers(client, after, items.length);
@@ -100,10 +104,39 @@ export async function appendNumbered(
   }
 }
 
-/** The ID of a new timed item, chosen without reading the queue. It is very likely unused. */
-export function unreadItemId(client: KvorumClient): string {
+/**
+ * The ID of a new item, chosen without reading the queue. It is very likely unused.
+ * @param priority Its five digits, or null for a timed item.
+ */
+export function unreadItemId(client: KvorumClient, priority: string | null): string {
+  if (priority !== null) {
+    const sequence = Math.max((lastSequences.get(client) ?? 0) + 1, currentSequence(client));
+    lastSequences.set(client, sequence);
+    return `${priority}/${padded(BigInt(sequence), SEQUENCE_DIGITS)}`;
+  }
   const offset = BigInt(client.prng.between(0, LEGACY_SUFFIX_END));
   return padded(reserveNumbers(client, currentNumber(client) + offset, 1), TIME_DIGITS);
+}
+
+/** The ID that a producer would choose now if its clock were as far ahead as is tolerated. */
+export function furthestItemId(client: KvorumClient, priority: string | null): string {
+  if (priority === null) return padded(currentNumber(client) + SKEW_MS_MAX * PER_MS, TIME_DIGITS);
+  const sequence = BigInt(currentSequence(client)) + SKEW_MS_MAX * 1_000n;
+  return `${priority}/${padded(sequence, SEQUENCE_DIGITS)}`;
+}
+
+/** Makes the client's next IDs sort after that of another producer's item. It ignores any other text. */
+export function continueAfter(client: KvorumClient, itemId: string): void {
+  if (/^\d{5}\/\d{16}$/.test(itemId)) {
+    const sequence = Number(itemId.slice(-SEQUENCE_DIGITS));
+    lastSequences.set(client, Math.max(sequence, lastSequences.get(client) ?? 0));
+  } else if (TIMED_ID.test(itemId)) {
+    reserveNumbers(client, BigInt(itemId.padEnd(TIME_DIGITS, "0")), 0);
+  }
+}
+
+function currentSequence({ clock }: KvorumClient): number {
+  return 1_000 * Math.floor(clock.wallMs());
 }
 
 function currentNumber({ clock }: KvorumClient): bigint {

@@ -4,24 +4,30 @@ import { type Data, toBytes } from "../../../data.ts";
 import { sharedDeadline } from "../../../deadline.ts";
 import { isRejected } from "../../../new_lease.ts";
 import { isBytes } from "../../../realms.ts";
+import type { RangeResult } from "../../../results.ts";
 import type { StandardSchema } from "../../../standard_schema.ts";
 import { asOperation } from "../../../trace_context.ts";
 import { compare, op, type Operation } from "../../../txn.ts";
 import { type Codec, encoderOf } from "../../../typed.ts";
 import {
   checkJobOptions,
-  type DirectJob,
-  directJob,
+  type EnqueueCall,
   type EnqueuedJob,
   jobIdOf,
   type JobOptions,
+  type NewJob,
+  newJob,
   storeOp,
+  withId,
   writeDirectJobs,
 } from "./direct_jobs.ts";
 import {
   type Appended,
   appendNumbered,
   appendTimed,
+  continueAfter,
+  furthestItemId,
+  LAST,
   type NewItem,
   unreadItemId,
 } from "./enqueue.ts";
@@ -34,6 +40,11 @@ import { nested } from "../layout/nested_txn.ts";
 const TRACED_ITEM_BYTES_MIN = 20_972;
 /** One in this many traced writes is followed by a sweep. */
 const WRITES_PER_SWEEP = 16;
+/**
+ * Only revisions order items against direct jobs, so each run of one kind needs a request. A batch with
+ * more runs than this is written as direct jobs, in one request.
+ */
+const RUNS_MAX = 8;
 
 /** Options of `enqueue`. */
 export interface EnqueueOptions extends JobOptions, WaitOptions {
@@ -78,23 +89,21 @@ export class Producer<T> {
       throw new TypeError("Cannot replace a job without a jobId");
     }
     const below = priority === null ? this.#name : `${this.#name}/${priority}`;
-    if (dueMs === null && jobId === undefined) {
-      return this.#enqueueItem(below, value, trace, options);
-    }
-    const payload = { ...directJob(client, value, priority, dueMs, { jobId, trace }), replaces };
-    const write: WriteBatch<DirectJob, EnqueuedJob> = (batch, wait) =>
-      asOperation(
-        "enqueue",
-        () => writeDirectJobs(client, this.#keys, batch, sharedDeadline(client, wait)),
-      );
-    const kind = `direct jobs of ${this.#name}`;
+    const payload = { ...newJob(value, priority, dueMs, { jobId, trace }), replaces };
+    const write: WriteBatch<NewJob, EnqueuedJob> = (batch, wait) =>
+      asOperation("enqueue", () => this.#write(below, batch, sharedDeadline(client, wait)));
+    const kind = `jobs of ${this.#name}`;
+    const byteLength = Math.max(
+      value.length,
+      trace && fitsItem(payload) ? TRACED_ITEM_BYTES_MIN : 0,
+    );
     // Due times order the delayed jobs, so they need not split the batches of the others. Calls that
     // replace each other must keep their order, whatever their due times and priorities, and a
     // duplicate must not overtake them.
     const { retry } = this.#keys;
     const isDuplicate = jobId !== undefined && isWriting(client, retry, jobId);
     const lane = dueMs === null && !replaces && !isDuplicate ? below : retry;
-    const call = { kind, write, payload, byteLength: value.length, subject: jobId };
+    const call = { kind, write, payload, byteLength, subject: jobId };
     return writeInOrder(client, lane, call, options);
   }
 
@@ -108,47 +117,55 @@ export class Producer<T> {
     }
     const value = toBytes(this.#encode(given), "value");
     const [jobId, trace] = [jobIdOf(options), currentTrace()];
-    const direct = storeOp(keys, directJob(client, value, priority, dueMs, { jobId, trace }));
-    if (priority !== null || dueMs !== null || jobId !== undefined) {
+    const job = newJob(value, priority, dueMs, { jobId, trace });
+    const direct = storeOp(keys, withId(client, job));
+    if (priority !== null || !fitsItem(job)) {
       return { wire: direct.wire, toResult: (response) => direct.toResult(response).succeeded };
     }
-    const key = keys.items.prefix + unreadItemId(client);
-    const writes: Operation<unknown>[] = [op.put(key, value)];
+    const key = keys.items.prefix + unreadItemId(client, null);
+    // The key is fixed before the commit, so a clock that is ahead can correct only the next ones.
+    const later = { from: key, to: keys.items.prefix + furthestItemId(client, null) };
+    const writes: Operation<unknown>[] = [op.range(later, LAST), op.put(key, value)];
     if (trace !== undefined) {
       writes.push(this.#traceOp(key, trace), sweepOldTracesOp(keys, client.clock.wallMs()));
     }
     // Safety: the operation cannot retry with another key, and must not overwrite an item.
-    const { wire } = nested([compare.missing(key)], writes, [direct]);
-    return { wire, toResult: () => true };
+    const store = nested([compare.missing(key)], writes, [direct]);
+    return {
+      wire: store.wire,
+      toResult(response) {
+        const { succeeded, results } = store.toResult(response);
+        const last = succeeded ? (results[0] as RangeResult).kvs.at(0) : undefined;
+        if (last !== undefined) continueAfter(client, keys.items.idOf(last));
+        return true;
+      },
+    };
   }
 
-  #enqueueItem(
+  async #write(below: string, batch: readonly EnqueueCall[], wait: WaitOptions): Promise<void> {
+    const runs = runsOf(batch);
+    if (runs.length > RUNS_MAX) return await writeDirectJobs(this.#client, this.#keys, batch, wait);
+    for (const run of runs) {
+      if (fitsItem(run[0].payload)) await this.#writeItems(below, run, wait);
+      else await writeDirectJobs(this.#client, this.#keys, run, wait);
+    }
+  }
+
+  async #writeItems(
     below: string,
-    value: Uint8Array,
-    trace: TraceHeaders | undefined,
-    options: WaitOptions,
-  ): Promise<EnqueuedJob> {
-    const client = this.#client;
-    const write: WriteBatch<NewItem, EnqueuedJob> = (batch, wait) =>
-      asOperation("enqueue", async () => {
-        const { revision, keyAt } = await this.#append(
-          below,
-          batch.map(({ payload }) => payload),
-          sharedDeadline(client, wait),
-        );
-        for (const [index, call] of batch.entries()) {
-          const itemId = keyAt(index).slice(this.#keys.items.prefix.length);
-          call.resolve({ id: `${itemId}.${revision}`, isAdded: true });
-        }
-      });
-    const payload = {
+    calls: readonly EnqueueCall[],
+    wait: WaitOptions,
+  ): Promise<void> {
+    const items = calls.map(({ payload: { value, record: { trace } } }) => ({
       value,
       lease: 0n,
       beside: trace && ((key: string) => this.#traceOp(key, trace)),
-    };
-    const byteLength = Math.max(value.length, trace ? TRACED_ITEM_BYTES_MIN : 0);
-    const kind = `items of ${this.#name}`;
-    return writeInOrder(client, below, { kind, write, payload, byteLength }, options);
+    }));
+    const { revision, keyAt } = await this.#append(below, items, wait);
+    for (const [index, call] of calls.entries()) {
+      const itemId = keyAt(index).slice(this.#keys.items.prefix.length);
+      call.resolve({ id: `${itemId}.${revision}`, isAdded: true });
+    }
   }
 
   async #append(below: string, items: readonly NewItem[], wait: WaitOptions): Promise<Appended> {
@@ -177,6 +194,22 @@ export class Producer<T> {
   #traceOp(itemKey: string, trace: TraceHeaders): Operation<unknown> {
     return op.put(this.#keys.traceOf(itemKey), JSON.stringify(trace));
   }
+}
+
+/** Whether a job needs neither a due time nor a `jobId`, which an item cannot carry. */
+function fitsItem({ dueMs, record }: NewJob): boolean {
+  return dueMs === null && record.jobId === undefined;
+}
+
+/** Splits calls wherever they change between items and direct jobs. */
+function runsOf(calls: readonly EnqueueCall[]): EnqueueCall[][] {
+  const runs: EnqueueCall[][] = [];
+  for (const call of calls) {
+    const run = runs.at(-1);
+    if (run !== undefined && fitsItem(run[0].payload) === fitsItem(call.payload)) run.push(call);
+    else runs.push([call]);
+  }
+  return runs;
 }
 
 function checkData(value: unknown): Data {

@@ -45,7 +45,7 @@ export async function purgeJobs(
   if (includes("waiting")) {
     await purge.records("retry", { from: scheduled.from, to: dueEnd });
     await purge.records("retry", ready);
-    await purge.abandoned();
+    await purge.interrupted();
     await purge.items();
   }
   if (includes("dead")) await purge.records("dead", digitsAfter(dead));
@@ -80,7 +80,7 @@ class Purge {
     }
   }
 
-  async abandoned(): Promise<void> {
+  async interrupted(): Promise<void> {
     const keys = this.#keys;
     const { results } = await this.#client.txn().do(...readClaimsOps(keys)).commit(this.#wait);
     await this.#remove(claimedJobsIn(keys, results).unheld);

@@ -11,7 +11,7 @@ import type { KvorumClient, WaitOptions } from "../../../client.ts";
 import { type Data, toBytes } from "../../../data.ts";
 import type { KeyValue } from "../../../key_value.ts";
 import { compare, op } from "../../../txn.ts";
-import { directJob, storeOp } from "./direct_jobs.ts";
+import { newJob, storeOp, withId } from "./direct_jobs.ts";
 import type { JobKeys } from "../layout/keys.ts";
 import { keyAfter } from "../layout/queue_items.ts";
 
@@ -113,7 +113,7 @@ export async function adoptStranded(
         .when(compare.modRevision(kv.key, "==", kv.modRevision), keys.legacy.isUnheld(name))
         .do(
           op.delete(kv.key),
-          storeOp(keys, directJob(client, kv.value, null, null, { name })),
+          storeOp(keys, withId(client, newJob(kv.value, null, null, { name }))),
         )
         .commit(wait);
       if (succeeded) adopted++;

@@ -1,6 +1,7 @@
 /** What a worker needs from a way of claiming jobs. */
 import type { KeyValue } from "../../../key_value.ts";
-import type { Claim, Outcome } from "./claims.ts";
+import type { Claim } from "./claims.ts";
+import type { Outcome } from "./outcomes.ts";
 
 /** The requests of one worker in one session. Only one is in flight at a time. */
 export interface Claimer {
@@ -9,11 +10,13 @@ export interface Claimer {
   /** Does the work that the next round needs, once the claimed jobs have started. */
   prepare(): Promise<void>;
   /** What the last round has shown of the queue. Null if it has shown nothing. */
-  outlook(): Outlook | null;
+  status(): QueueStatus | null;
+  /** Forgets what it has seen of the queue, because the worker has requeued jobs. */
+  reset(): void;
   /** Whether a job that has replaced this one may still be postponed for it. */
   mayHaveSuccessor(id: string): boolean;
-  /** Starts to wait for jobs that the outlook does not show. The caller must close the result. */
-  watch(outlook: Outlook): IdleWatch;
+  /** Starts to wait for jobs that the status does not show. The caller must close the result. */
+  watch(status: QueueStatus): IdleWatch;
   /** Notes the size of a job, as a forecast for the next ones. */
   sawItem(item: KeyValue): void;
 }
@@ -26,7 +29,7 @@ export interface Round {
   readonly free: number;
   /** Whether the worker has waited since the previous round. */
   readonly hasWaited: boolean;
-  /** Whether to search for abandoned jobs. Undefined if the worker has no watch that could tell. */
+  /** Whether to search for interrupted jobs. Undefined if the worker has no watch that could tell. */
   readonly mustScan: boolean | undefined;
   /** Whether the worker will call `mayHaveSuccessor` after the round. */
   readonly findsSuccessors: boolean;
@@ -35,21 +38,24 @@ export interface Round {
 }
 
 /** The queue as a worker has last seen it. */
-export interface Outlook {
+export interface QueueStatus {
   readonly revision: number;
-  /** Whether the round has searched for abandoned jobs. */
+  /** Whether the round has searched for interrupted jobs. */
   readonly isScanned: boolean;
-  /** Whether it has left items or abandoned jobs to claim. */
+  /** Whether that search suggests that there are some. */
+  readonly needsRecovery: boolean;
+  /** Whether it has left jobs to claim. */
   readonly hasJobs: boolean;
   /** When the first retry or delayed job is due, by the wall clock. Infinity if there is none. */
   readonly dueMs: number;
-  /** Set while the next jobs must wait for a suspect (see `slots.ts`): when to look again. */
-  readonly rescanAtMs: number | null;
   /** Consecutive rounds in which every candidate was being copied by another worker. */
   readonly blockedRounds: number;
   /** The end of the backoff after such a round. */
   readonly blockedUntilMs: number;
-  /** Whether a new watch would be exclusive. */
+  /**
+   * Whether the worker can call `Wait`, which wakes one worker per job. Otherwise each job wakes every
+   * idle worker.
+   */
   readonly canWait: boolean;
 }
 
@@ -64,13 +70,13 @@ export interface IdleWatch {
   readonly sinceMs: number;
   /** When the first job that was scheduled since the last read is due. Infinity if there is none. */
   readonly dueMs: number;
-  /** Whether a job may have been abandoned, postponed or requeued. */
+  /** Whether a job may have been interrupted, postponed or requeued. */
   readonly mustScan: boolean;
-  /** Whether it has ended or lost events. The worker must read the queue and open a new watch. */
-  readonly isBroken: boolean;
+  /** Whether it has delivered its one wake-up, or lost events. The worker then needs a new watch. */
+  readonly hasEnded: boolean;
   /** The error that has ended the watch for good. */
   readonly failure: { readonly error: unknown } | null;
-  /** Called when there is a first reason for a request, a sooner due time, a break or a failure. */
+  /** Called when there is a first reason for a request, a sooner due time, its end or a failure. */
   wake: () => void;
   /** Drops the reasons that a read at this revision has covered. */
   read(revision: number, isScanned: boolean): void;

@@ -6,24 +6,22 @@ import { assert } from "../../../../base/assert.ts";
 import { backoffMs } from "../../../../base/backoff.ts";
 import type { KeyValue } from "../../../key_value.ts";
 import { RETRY } from "../../../limits.ts";
-import type { Claimer, IdleWatch, Outlook, Round } from "./claimer.ts";
+import type { Claimer, IdleWatch, QueueStatus, Round } from "./claimer.ts";
 import { JobWatch } from "./watch.ts";
 import type { DeleteResult, RangeResult } from "../../../results.ts";
 import {
   BATCH_BYTES_MAX,
   BATCH_MAX,
-  beforeRepeatedJobId,
   type Candidate,
   type Claim,
   type ClaimChoice,
   claimChoice,
   hasSuccessor,
   INLINE_BYTES_MAX,
-  type Outcome,
-  outcomeOps,
   successorChoices,
 } from "./claims.ts";
-import { HEAD_SIZE_MAX, type HeadRead, JobHead, SCAN_INTERVAL_MS, type View } from "./head.ts";
+import { beforeRepeatedJobId, type Outcome, outcomeOps } from "./outcomes.ts";
+import { HEAD_SIZE_MAX, type HeadRead, JobHead, type View } from "./head.ts";
 import type { JobKeys } from "../layout/keys.ts";
 import { type Chosen, firstChoice, nested, type NestedResult } from "../layout/nested_txn.ts";
 import { priorityOf } from "../layout/queue_items.ts";
@@ -37,13 +35,13 @@ import { isTracing, traceOf } from "../layout/traces.ts";
 const ALTERNATIVES = 3;
 
 /**
- * How a round's worst claim changes the spread. Losing every choice wastes a request, while a spread
+ * How a round's worst claim changes the lookahead. Losing every choice wastes a request, while a lookahead
  * that is too wide only reads more items, so it grows fast and shrinks slowly.
  */
-const SPREAD_FACTORS = {
-  /** No competitor was seen: the spread halves in about seven such rounds. */
+const LOOKAHEAD_FACTORS = {
+  /** No competitor was seen: the lookahead halves in about seven such rounds. */
   firstChoice: 0.9,
-  /** A competitor is there but did no harm: the spread halves in about 35. */
+  /** A competitor is there but did no harm: the lookahead halves in about 35. */
   secondChoice: 0.98,
   laterChoice: 1,
   noChoice: 2,
@@ -63,7 +61,7 @@ export class CompareClaimer implements Claimer {
   /** The jobs that this session has claimed and not yet settled. */
   readonly #held = new Set<string>();
   /** Candidates per wanted job. It follows the number of workers that race for the same ones. */
-  #spread = 1;
+  #lookahead = 1;
   /** Whether a claim of the last round lost every choice. */
   #hasLost = false;
   /** Divides the size of requests, for servers with lower limits than the default. */
@@ -121,27 +119,29 @@ export class CompareClaimer implements Claimer {
       if (!isTooLarge(error) || limit === 1) throw error;
       this.#divisor *= 2;
     }
-    const read = this.#head.read(this.#slots.count * this.#spread, true);
+    const read = this.#head.read(this.#slots.count * this.#lookahead, true);
     const { revision, results } = await client.txn().do(...read.operations).commit(wait);
     await read.apply(revision, results, this.#held);
   }
 
-  outlook(): Outlook | null {
+  status(): QueueStatus | null {
     const { view } = this.#head;
     if (view === null) return null;
-    const { revision, isScanned, atMs, queued, abandoned, retries: [retry] } = view;
-    const isSuspectWaiting = abandoned.length > 0 &&
-      this.#slots.select(this.#head.candidates()).length === 0;
+    const { revision, isScanned, needsRecovery, queued, retries: [retry] } = view;
     return {
       revision,
       isScanned,
-      hasJobs: queued.length + abandoned.length > 0,
+      needsRecovery,
+      hasJobs: queued.length > 0,
       dueMs: retry === undefined ? Infinity : this.#keys.dueMsOf(retry.kv),
-      rescanAtMs: isSuspectWaiting ? atMs + SCAN_INTERVAL_MS : null,
       blockedRounds: this.#blockedRounds,
       blockedUntilMs: this.#blockedUntilMs,
       canWait: false,
     };
+  }
+
+  reset(): void {
+    this.#head.forget();
   }
 
   mayHaveSuccessor(id: string): boolean {
@@ -149,7 +149,7 @@ export class CompareClaimer implements Claimer {
     return view === null || hasSuccessor(view.retries, id);
   }
 
-  watch({ revision }: Outlook): IdleWatch {
+  watch({ revision }: QueueStatus): IdleWatch {
     return new JobWatch(this.#session.client, this.#keys, revision + 1);
   }
 
@@ -176,14 +176,14 @@ export class CompareClaimer implements Claimer {
     const ending = beforeRepeatedJobId(outcomes.slice(0, batchMax));
     const settled = ending.map((outcome) => outcomeOps(this.#keys, outcome));
     const guard = head.guard(hasWaited);
-    const candidates = guard === null ? [] : this.#slots.select(head.candidates());
+    const candidates = guard === null ? [] : head.candidates();
     const chains = this.#chains(candidates, Math.min(free, batchMax), ending);
     const claims = chains.length === 0
       ? []
       : [nested(guard ?? [], chains.map((chain) => firstChoice(chain)))];
     const isScanned = (mustScan ?? head.view?.queued.length === 0) || head.isScanDue;
     // Without competitors, one read of the head lasts for several rounds.
-    const isUncontested = this.#spread === 1 && chains.length > 0;
+    const isUncontested = this.#lookahead === 1 && chains.length > 0;
     const returnsNoJob = outcomes.every(({ type }) => type === "done");
     const coversNextRound = head.covers(chains.length + Math.min(this.#slots.count, batchMax));
     const keepsView = isUncontested && returnsNoJob && coversNextRound && !isScanned;
@@ -202,7 +202,7 @@ export class CompareClaimer implements Claimer {
     assert(won.length <= free, "A round claims no more jobs than the worker has room for");
     this.#noteClaims(won);
     if (chosen.length > 0) this.#adapt(chosen, revision - (head.view as View).revision);
-    const pages = results.slice(claims.length + settled.length) as RangeResult[];
+    const pages = results.slice(claims.length + settled.length);
     if (read !== null) await read.apply(revision, pages, this.#held);
     else if (won.length === chains.length) head.advance(won.length);
     // A lost claim or a failed guard shows that the view is out of date.
@@ -235,7 +235,7 @@ export class CompareClaimer implements Claimer {
         candidate,
         this.#session.lease,
         movesValue,
-        this.#slots.plan(candidate),
+        this.#slots.runsOneAtATime,
       );
       (chains[i % first.length] ??= []).push(...this.#choicesFor(candidate, choice, ending));
     });
@@ -264,9 +264,9 @@ export class CompareClaimer implements Claimer {
    * items. A lower priority is included only if the higher one has too few.
    */
   #alternatives(candidates: readonly Candidate[], wanted: number): Candidate[] {
-    if (this.#spread === 1 || wanted === 0) return [];
+    if (this.#lookahead === 1 || wanted === 0) return [];
     const count = Math.min(wanted * Math.floor(ALTERNATIVES / this.#divisor), BATCH_MAX);
-    const pool = candidates.slice(wanted, Math.ceil(wanted * this.#spread));
+    const pool = candidates.slice(wanted, Math.ceil(wanted * this.#lookahead));
     if (pool.length <= count) return pool;
     const priority = priorityOf(pool[Math.max(0, count - 1)].id);
     const higher = pool.filter(({ id }) => priorityOf(id) < priority);
@@ -285,13 +285,17 @@ export class CompareClaimer implements Claimer {
    */
   #readHead(isScanned: boolean): HeadRead {
     const { count } = this.#slots;
-    if (this.#spread === 1) return this.#head.read(count, isScanned);
+    if (this.#lookahead === 1) return this.#head.read(count, isScanned);
     const { prng } = this.#session.client;
-    return this.#head.read(2 ** Math.ceil(Math.log2(count * this.#spread)), isScanned, (limit) => {
-      const first = Array.from({ length: Math.min(count, BATCH_MAX, limit - 1) }, (_, i) => i);
-      const between = this.#hasLost ? first.map(() => prng.between(first.length, limit)) : [];
-      return [...first, ...between, ...first.map((i) => limit - 1 - i)];
-    });
+    return this.#head.read(
+      2 ** Math.ceil(Math.log2(count * this.#lookahead)),
+      isScanned,
+      (limit) => {
+        const first = Array.from({ length: Math.min(count, BATCH_MAX, limit - 1) }, (_, i) => i);
+        const between = this.#hasLost ? first.map(() => prng.between(first.length, limit)) : [];
+        return [...first, ...between, ...first.map((i) => limit - 1 - i)];
+      },
+    );
   }
 
   /** @param writes Since the view was read. It bounds how many workers have raced this one. */
@@ -299,8 +303,8 @@ export class CompareClaimer implements Claimer {
     const worstIndex = Math.max(...chosen.map((choice) => choice?.index ?? Infinity));
     this.#hasLost = worstIndex === Infinity;
     const least = worstIndex === Infinity ? Math.max(1, CANDIDATES_PER_RIVAL * writes) : 1;
-    const scaled = this.#spread * spreadFactorOf(worstIndex);
-    this.#spread = Math.min(HEAD_SIZE_MAX, Math.max(least, scaled));
+    const scaled = this.#lookahead * lookaheadFactorOf(worstIndex);
+    this.#lookahead = Math.min(HEAD_SIZE_MAX, Math.max(least, scaled));
   }
 }
 
@@ -317,10 +321,10 @@ function claimOf(
 }
 
 /** @param index Of the choice that a claim got; Infinity for none. */
-function spreadFactorOf(index: number): number {
-  if (index === 0) return SPREAD_FACTORS.firstChoice;
-  if (index === 1) return SPREAD_FACTORS.secondChoice;
-  return index === Infinity ? SPREAD_FACTORS.noChoice : SPREAD_FACTORS.laterChoice;
+function lookaheadFactorOf(index: number): number {
+  if (index === 0) return LOOKAHEAD_FACTORS.firstChoice;
+  if (index === 1) return LOOKAHEAD_FACTORS.secondChoice;
+  return index === Infinity ? LOOKAHEAD_FACTORS.noChoice : LOOKAHEAD_FACTORS.laterChoice;
 }
 
 function isSameJob(now: Candidate | undefined, before: Candidate): boolean {

@@ -9,12 +9,15 @@ import { op } from "../../../txn.ts";
 import { aborted } from "../../wait.ts";
 import { JobKeys } from "../layout/keys.ts";
 import { claimedJobsIn, readClaimsOps } from "../layout/states.ts";
-import type { IdleState } from "./claimer.ts";
+import type { IdleState, IdleWatch } from "./claimer.ts";
+import { JobWait } from "./wait.ts";
 import { JobWatch } from "./watch.ts";
 import { digitsAfter, HEAD_SIZE } from "../layout/queue_items.ts";
 
 /** The wall clock, by which jobs are due, is consulted at least this often. */
 export const SLEEP_MS_MAX = 60_000;
+/** After so many wake-ups without a job, a worker opens a session, which measures its skew anew. */
+const VAIN_WAKE_UPS_MAX = 16;
 
 /**
  * When the queue's next job is due, in ms since 1970: in the past if one may run now, and Infinity if
@@ -41,9 +44,19 @@ export async function untilDue(
   signal: AbortSignal,
 ): Promise<void> {
   const { clock } = client;
-  if (known !== null) await untilChanged(clock, known, holdOffMs, signal);
-  // The server has chosen this worker for a job.
-  if (known?.watch.isExclusive && known.watch.sinceMs < Infinity) return;
+  for (let wakeUps = 1; known !== null; wakeUps++) {
+    await untilChanged(clock, known, holdOffMs, signal);
+    const watch: IdleWatch = known.watch;
+    if (!(watch instanceof JobWait) || watch.sinceMs === Infinity) break;
+    // The server has chosen this worker for a job.
+    if (holdOffMs === 0 || wakeUps > VAIN_WAKE_UPS_MAX) return;
+    // Every instance of a store wakes a worker of its own, and this one has lost the last such race.
+    // It reads first, because a session costs three writes.
+    await pause(clock, holdOffMs, signal);
+    const { dueMs } = await readNextDue(client, keys, { signal, deadlineMs: Infinity });
+    if (dueMs <= clock.wallMs()) return;
+    known = { dueMs, watch: watch.repeat() };
+  }
   while (!signal.aborted) {
     const { dueMs, revision } = await readNextDue(client, keys, { signal, deadlineMs: Infinity });
     if (dueMs <= clock.wallMs()) return;
@@ -59,7 +72,7 @@ async function untilChanged(
   holdOffMs: number,
   signal: AbortSignal,
 ): Promise<void> {
-  while (!signal.aborted && !watch.isBroken && watch.failure === null) {
+  while (!signal.aborted && !watch.hasEnded && watch.failure === null) {
     const dueInMs = Math.min(dueMs, watch.dueMs) - clock.wallMs();
     const delayMs = watch.isExclusive
       ? Infinity

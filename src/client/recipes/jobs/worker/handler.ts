@@ -3,7 +3,9 @@ import type { KvorumClient } from "../../../client.ts";
 import { KvorumError } from "../../../errors.ts";
 import type { KeyValue } from "../../../key_value.ts";
 import type { Held } from "../../hold.ts";
-import type { Claim, Outcome } from "./claims.ts";
+import type { Claim } from "./claims.ts";
+import type { Outcome } from "./outcomes.ts";
+import { recoveryOf } from "./crashes.ts";
 import { describe, detailsOf } from "./errors.ts";
 import { RUNNING_JOB_ID } from "../layout/keys.ts";
 import { inJobSpan } from "../layout/traces.ts";
@@ -119,8 +121,8 @@ export class JobHandler {
     if (isInterrupted()) return { type: "released", claim };
     const { clock, prng } = this.#client;
     const { attempts, backoff } = this.#policy;
-    const { id, item, token, record: { jobId, name, sharedCrashes, trace } } = claim;
-    const isExhausted = claim.recovery === "exhausted";
+    const { id, item, token, record: { jobId, sharedCrashes, trace } } = claim;
+    const isExhausted = recoveryOf(claim.record, attempts) === "exhausted";
     const attempt = claim.record.attempts - (isExhausted ? 1 : 0);
     const linked = linkSignals(...interrupts);
     if (jobId !== undefined) Object.defineProperty(item, RUNNING_JOB_ID, { value: jobId });
@@ -135,7 +137,7 @@ export class JobHandler {
       // Libraries wrap an abort in errors of their own, so any error after it is taken for the abort.
       if (isInterrupted()) return { type: "released", claim };
       await this.#report(error, job);
-      const kept = { jobId, name, sharedCrashes, trace };
+      const kept = { ...claim.record, isolatedAttempt: undefined };
       const record = { ...kept, attempts: attempt, error: describe(error) };
       const counted = attempt - (sharedCrashes ?? 0);
       if (isExhausted || counted >= attempts || error instanceof NonRetryableError) {

@@ -14,18 +14,13 @@ import {
   NO_PRIORITY,
   priorityOf,
 } from "../layout/queue_items.ts";
-import { type Session, untilLost } from "../../session.ts";
-import {
-  claimedJobsIn,
-  countClaimsOps,
-  mayHaveUnheldJobs,
-  readClaimsOps,
-} from "../layout/states.ts";
+import type { Session } from "../../session.ts";
+import { countClaimsOps, mayHaveUnheldJobs } from "../layout/states.ts";
 
 /** Items that one request reads. Competing workers may start jobs out of order by this many. */
 export const HEAD_SIZE_MAX = 128;
-/** A busy worker searches for abandoned jobs this often. */
-export const SCAN_INTERVAL_MS = 1_000;
+/** A busy worker searches for interrupted jobs this often. */
+const SCAN_INTERVAL_MS = 1_000;
 /** An older view is read again before anything in it is claimed. */
 const VIEW_AGE_MS_MAX = 1_000;
 /** An older view is not kept for another round, so that the worker sees new retries. */
@@ -40,13 +35,14 @@ const HEAD_BYTES_MAX = 524_288;
 export interface View {
   readonly revision: number;
   readonly atMs: number;
-  /** Whether it includes a search for abandoned jobs. */
+  /** Whether it includes a search for interrupted jobs. */
   readonly isScanned: boolean;
+  /** Whether that search suggests that there are some. */
+  readonly needsRecovery: boolean;
   /** Whether it was kept from an earlier round. */
   readonly isReused: boolean;
   /** Whether `queued` has gaps: it holds the first items, and a few of those behind them. */
   readonly isSample: boolean;
-  readonly abandoned: readonly Candidate[];
   /** The first ready jobs by priority, then the first scheduled ones by due time. */
   readonly retries: readonly StoredJob[];
   /** Whether further scheduled jobs follow `retries`. */
@@ -58,9 +54,9 @@ export interface View {
 
 /** Reads to send with a request. */
 export interface HeadRead {
-  readonly operations: readonly Operation<RangeResult>[];
+  readonly operations: readonly Operation<unknown>[];
   /** Replaces the view. @param held The ids of the worker's own jobs. */
-  apply(revision: number, pages: readonly RangeResult[], held: ReadonlySet<string>): Promise<void>;
+  apply(revision: number, results: readonly unknown[], held: ReadonlySet<string>): Promise<void>;
 }
 
 /** One worker's view of its queue. */
@@ -81,10 +77,9 @@ export class JobHead {
     this.#keys = keys;
   }
 
-  /** Whether the next read must search for abandoned jobs. */
+  /** Whether the next read must search for interrupted jobs. */
   get isScanDue(): boolean {
-    return (this.view?.abandoned.length ?? 0) > 0 ||
-      this.#msSince(this.#scannedMs) >= SCAN_INTERVAL_MS;
+    return this.#msSince(this.#scannedMs) >= SCAN_INTERVAL_MS;
   }
 
   /**
@@ -93,15 +88,13 @@ export class JobHead {
    */
   candidates(): readonly Candidate[] {
     if (this.view === null) return [];
-    const { abandoned, retries, queued } = this.view;
+    const { retries, queued } = this.view;
     const due = retries.filter((job) => this.#isDue(job))
       .map((job): Candidate => ({ ...job, state: "retry", hasValue: false }));
-    if (abandoned.length + due.length === 0) return queued;
-    // A job that was abandoned before its value was moved is still in the queue as well.
-    const ids = new Set(abandoned.map(({ id }) => id));
+    if (due.length === 0) return queued;
     const arrivalOf = ({ state, record, kv }: Candidate) =>
       state === "queued" || record.inOrder ? kv.modRevision : 0;
-    return [...abandoned, ...due, ...queued.filter(({ id }) => !ids.has(id))].sort((a, b) =>
+    return [...due, ...queued].sort((a, b) =>
       priorityOf(a.id) - priorityOf(b.id) || arrivalOf(a) - arrivalOf(b)
     );
   }
@@ -115,7 +108,7 @@ export class JobHead {
     return this.candidates().some(({ id }) => priorityOf(id) !== NO_PRIORITY);
   }
 
-  /** Drops the view, and makes the next read search for abandoned jobs. */
+  /** Drops the view, and makes the next read search for interrupted jobs. */
   forget(): void {
     this.view = null;
     this.#scannedMs = -Infinity;
@@ -154,7 +147,7 @@ export class JobHead {
   advance(count: number): void {
     const { view } = this;
     assert(view !== null && count <= view.queued.length, "Claimed items come from the view");
-    this.view = { ...view, queued: view.queued.slice(count), isReused: true };
+    this.view = { ...view, queued: view.queued.slice(count), isReused: true, needsRecovery: false };
   }
 
   /**
@@ -178,15 +171,12 @@ export class JobHead {
         ),
         ...isScanned ? countClaimsOps(this.#keys) : [],
       ],
-      apply: (revision, [head, ...rest], held) =>
-        this.#replace(
-          revision,
-          head,
-          rest.slice(0, ranges.length),
-          rest.slice(ranges.length),
-          held,
-          { hasValues, isSample: head.kvs.length < Math.min(limit, head.count) },
-        ),
+      apply: (revision, results, held) => {
+        const [head, ...retries] = results.slice(0, 1 + ranges.length) as RangeResult[];
+        const scan = results.slice(1 + ranges.length);
+        const isSample = head.kvs.length < Math.min(limit, head.count);
+        return this.#replace(revision, head, retries, scan, held, { hasValues, isSample });
+      },
     };
   }
 
@@ -194,7 +184,7 @@ export class JobHead {
     revision: number,
     head: RangeResult,
     retries: readonly RangeResult[],
-    scan: readonly RangeResult[],
+    scan: readonly unknown[],
     held: ReadonlySet<string>,
     { hasValues, isSample }: { readonly hasValues: boolean; readonly isSample: boolean },
   ): Promise<void> {
@@ -205,9 +195,6 @@ export class JobHead {
     // The gaps may hide items that go before the others in the sample.
     if (isSample && !this.#isUniform) return void (this.view = null);
     const isScanned = scan.length > 0;
-    const abandoned = isScanned && mayHaveUnheldJobs(this.#keys, scan)
-      ? await this.#readAbandoned()
-      : [];
     if (isScanned) this.#scannedMs = atMs;
     const headBytes = head.kvs.reduce((sum, { value }) => sum + value.length, 0);
     if (headBytes > HEAD_BYTES_MAX) this.#keysOnlyReads = head.kvs.length;
@@ -229,18 +216,11 @@ export class JobHead {
       isReused: false,
       isSample,
       isCurrent,
-      abandoned: abandoned.filter(isFree),
+      needsRecovery: isScanned && mayHaveUnheldJobs(scan),
       retries: this.#keys.jobsIn(retry, retries.flatMap(({ kvs }) => kvs)),
       hasMoreScheduled: retries[retries.length - 1].more,
       queued: found.map(({ id, kv }) => queuedCandidate(id, kv, hasValue)).filter(isFree),
     };
-  }
-
-  async #readAbandoned(): Promise<Candidate[]> {
-    const read = this.#session.client.txn().do(...readClaimsOps(this.#keys));
-    const { results } = await read.commit(untilLost(this.#session));
-    return claimedJobsIn(this.#keys, results).unheld
-      .map((job) => ({ ...job, state: "abandoned", hasValue: false }));
   }
 
   #isDue({ kv }: StoredJob): boolean {

@@ -23,15 +23,9 @@ import { isTooLarge } from "../../server_errors.ts";
 import { type Session, untilLost, withSessionLease } from "../../session.ts";
 import type { JobKeys, JobRecord, StoredJob } from "../layout/keys.ts";
 import { HEAD_SIZE } from "../layout/queue_items.ts";
-import type { Claimer, IdleWatch, Outlook, Round } from "./claimer.ts";
-import {
-  BATCH_MAX,
-  beforeRepeatedJobId,
-  type Claim,
-  hasSuccessor,
-  type Outcome,
-  outcomeOps,
-} from "./claims.ts";
+import type { Claimer, IdleWatch, QueueStatus, Round } from "./claimer.ts";
+import { BATCH_MAX, type Claim, hasSuccessor } from "./claims.ts";
+import { beforeRepeatedJobId, type Outcome, outcomeOps } from "./outcomes.ts";
 import { CompareClaimer } from "./compare_claimer.ts";
 import type { JobSlots } from "./slots.ts";
 import { HOLD_OFF } from "./steps.ts";
@@ -59,7 +53,7 @@ export class NextClaimer implements Claimer {
   readonly #queue: Uint8Array;
   readonly #compare: CompareClaimer;
   /** Null unless the last round was a `Next` that was not blocked. */
-  #outlook: Outlook | null = null;
+  #status: QueueStatus | null = null;
   /** The first scheduled jobs, if that round has read them. */
   #scheduled: readonly StoredJob[] = [];
   /** The worker's wall clock less the server's. */
@@ -79,17 +73,15 @@ export class NextClaimer implements Claimer {
   }
 
   async send(round: Round): Promise<Claim[]> {
-    this.#outlook = null;
+    this.#status = null;
     const isAvailable = this.#session.client.clock.nowMs() >= this.#fallback.untilMs;
     if (isAvailable && this.#compareRoundsLeft === 0) {
       try {
         return await this.#next(round);
       } catch (error) {
         this.#fallBack(error);
-        // Safety: an earlier attempt may have claimed jobs. Only the end of the session frees those.
-        if (error instanceof OutcomeUnknownError && round.free > 0) {
-          throw new KvorumError("UNAVAILABLE", "a claim may have been applied", { cause: error });
-        }
+        // Safety: an earlier attempt may have claimed jobs, which the worker must look for.
+        if (error instanceof OutcomeUnknownError && round.free > 0) throw error;
       }
     } else if (this.#compareRoundsLeft > 0) this.#compareRoundsLeft--;
     const won = await this.#compare.send(round);
@@ -101,17 +93,23 @@ export class NextClaimer implements Claimer {
     return this.#compare.prepare();
   }
 
-  outlook(): Outlook | null {
-    return this.#outlook ?? this.#compare.outlook();
+  status(): QueueStatus | null {
+    return this.#status ?? this.#compare.status();
+  }
+
+  reset(): void {
+    this.#status = null;
+    this.#compareRoundsLeft = 0;
+    this.#compare.reset();
   }
 
   mayHaveSuccessor(id: string): boolean {
-    if (this.#outlook === null) return this.#compare.mayHaveSuccessor(id);
+    if (this.#status === null) return this.#compare.mayHaveSuccessor(id);
     return hasSuccessor(this.#scheduled, id);
   }
 
-  watch(outlook: Outlook): IdleWatch {
-    if (!outlook.canWait) return this.#compare.watch(outlook);
+  watch(status: QueueStatus): IdleWatch {
+    if (!status.canWait) return this.#compare.watch(status);
     const { client } = this.#session;
     const excess = this.#waitsSinceClaim++ - VAIN_WAITS_MAX;
     const delayMs = excess < 0 ? 0 : backoffMs(HOLD_OFF, excess, client.prng);
@@ -141,7 +139,7 @@ export class NextClaimer implements Claimer {
     if (won.length > 0) this.#waitsSinceClaim = 0;
     if (won.length > 0 || stop === NextStop.EMPTY) this.#compareRounds = COMPARE_ROUNDS_MIN;
     if (stop === NextStop.BLOCKED) this.#compareForAWhile();
-    else this.#noteOutlook(response);
+    else this.#noteStatus(response);
     return won;
   }
 
@@ -158,21 +156,21 @@ export class NextClaimer implements Claimer {
       limit: Math.min(free, NEXT_JOBS_MAX),
       lease,
       nowMs: Math.floor(client.clock.wallMs()),
-      isIsolated: this.#slots.isSolitary,
+      isIsolated: this.#slots.runsOneAtATime,
     };
     return operations.length === 0 ? request : { ...request, txn: txnRequest([], operations) };
   }
 
-  #noteOutlook({ header, stop, dueMs, wallMs }: NextResponse): void {
+  #noteStatus({ header, stop, dueMs, wallMs }: NextResponse): void {
     // Why not from the time of the request: its retries may have outlasted an outage.
     this.#skewMs = Math.floor(this.#session.client.clock.wallMs()) - wallMs;
-    this.#outlook = {
+    this.#status = {
       revision: header!.revision,
-      // An abandoned job would have blocked it.
+      // An interrupted job would have blocked it.
       isScanned: true,
+      needsRecovery: false,
       hasJobs: stop !== NextStop.EMPTY,
       dueMs: dueMs || Infinity,
-      rescanAtMs: null,
       blockedRounds: 0,
       blockedUntilMs: -Infinity,
       canWait: this.#canWait,
@@ -214,5 +212,5 @@ function claimOf(keys: JobKeys, job: TakenJob, token: number): Claim {
   if (trace.length > 0) record = { ...record, trace: JSON.parse(decodeUtf8(trace)) };
   let item = kv === undefined ? null : new KeyValue(kv);
   if (item !== null && !isItem) item = keys.itemOf(id, record, [item]);
-  return { id, token, record, recovery: null, item, hasOnePart };
+  return { id, token, record, item, hasOnePart };
 }

@@ -1,26 +1,23 @@
-/**
- * Which jobs a worker may start beside those it is running.
- *
- * A job that crashes its process takes the jobs beside it down too, and all of them become suspects.
- * A suspect runs alone from its second crash on, and on its last attempt. Only a crash in isolation
- * can make a dead letter.
- */
+/** Which jobs a worker may start beside those it is running. `crashes.ts` says why some run alone. */
 import type { KvorumClient } from "../../../client.ts";
-import type { Candidate, Claim, ClaimPlan, Recovery } from "./claims.ts";
+import type { Claim } from "./claims.ts";
+import { type Recovery, recoveryOf } from "./crashes.ts";
 
 /** The workers of each client and its wrappers, which share a process. */
 const groups = /* @__PURE__ */ new WeakMap<object, Set<JobSlots>>();
 
-/** The running handlers of one call of `work`. They may outlive the session that started them. */
+/** The claimed jobs of one call of `work`. Running ones may outlive the session that started them. */
 export class JobSlots {
   readonly count: number;
-  readonly running = new Map<Promise<void>, Claim>();
   /** Wakes the current worker. */
   wake: () => void = () => {};
-  /** Whether a request that claims a suspect is in flight. */
-  isClaimingSuspect = false;
   readonly #attemptsMax: number;
   readonly #group: Set<JobSlots>;
+  readonly #running = new Set<Promise<void>>();
+  /** How many of the running jobs follow a crash. */
+  readonly #recovering = { rerun: 0, isolate: 0, exhausted: 0 };
+  /** Claimed jobs that wait for others to end. */
+  #waiting: Claim[] = [];
 
   constructor({ shutdown }: KvorumClient, count: number, attemptsMax: number) {
     this.count = count;
@@ -29,61 +26,68 @@ export class JobSlots {
     groups.set(shutdown, this.#group);
   }
 
-  /** How many more jobs may start. */
+  /** How many more jobs the worker may claim. None while it holds a job that must run alone. */
   get free(): number {
-    // An isolated job is the only one.
-    const [first] = this.running.values();
-    return first?.recovery === "isolate" ? 0 : this.count - this.running.size;
+    const isDraining = this.#waiting.some((claim) => this.#recoveryOf(claim) === "isolate");
+    if (isDraining || this.#recovering.isolate > 0) return 0;
+    return this.count - this.#running.size - this.#waiting.length;
   }
 
   /** Whether no job ever runs beside one of this worker's. */
-  get isSolitary(): boolean {
+  get runsOneAtATime(): boolean {
     return this.count === 1 && this.#group.size === 1;
   }
 
-  /** The candidates that may be claimed now, in order. */
-  select(candidates: readonly Candidate[]): readonly Candidate[] {
-    if (!candidates.some(({ state }) => state === "abandoned")) return candidates;
-    // Suspects of different queues must not run side by side either.
-    if ([...this.#group].some((other) => other !== this && other.#hasSuspect)) {
-      return candidates.filter((candidate) => !isSuspect(this.#recoveryOf(candidate)));
-    }
-    const index = candidates.findIndex((candidate) => this.#recoveryOf(candidate) === "isolate");
-    if (index < 0) return candidates;
-    const mayRunAlone = index === 0 && this.running.size === 0;
-    return candidates.slice(0, mayRunAlone ? 1 : index);
+  /** Takes claimed jobs, which wait until {@linkcode JobSlots.start} can run them. */
+  add(claims: readonly Claim[]): void {
+    this.#waiting.push(...claims);
   }
 
-  /** Prepares the claim of a selected candidate. */
-  plan(candidate: Candidate): ClaimPlan {
-    const recovery = this.#recoveryOf(candidate);
-    this.isClaimingSuspect ||= isSuspect(recovery);
-    return { recovery, isIsolated: this.isSolitary || recovery === "isolate" };
+  /** Removes and returns the jobs that have not started. */
+  takeWaiting(): Claim[] {
+    return this.#waiting.splice(0);
+  }
+
+  /**
+   * Starts the waiting jobs that may run now.
+   * @param run Must not reject.
+   * @param hasOutcomes Whether finished jobs are unrecorded. A crash would count against those too.
+   */
+  start(run: (claim: Claim) => Promise<void>, hasOutcomes: boolean): void {
+    if (this.#waiting.length === 0) return;
+    const group = [...this.#group];
+    // An isolated job must not be blamed for a crashed job of another queue in this process either.
+    const isRunning = (recovery: Recovery) => group.some((it) => it.#recovering[recovery] > 0);
+    for (const claim of this.takeWaiting()) {
+      const recovery = this.#recoveryOf(claim);
+      const mustWait = recovery === "isolate" || recovery === "rerun" && isRunning("isolate");
+      if (mustWait) this.#waiting.push(claim);
+      else this.#occupy(run(claim), recovery);
+    }
+    if (hasOutcomes || this.#running.size > 0 || isRunning("isolate") || isRunning("rerun")) return;
+    const isolated = this.#waiting.shift();
+    if (isolated !== undefined) this.#occupy(run(isolated), "isolate");
   }
 
   /** Waits for the running handlers, and leaves the client's group. */
   async close(): Promise<void> {
-    await Promise.all(this.running.keys());
+    await Promise.all(this.#running);
     this.#group.delete(this);
   }
 
-  get #hasSuspect(): boolean {
-    return this.isClaimingSuspect ||
-      [...this.running.values()].some(({ recovery }) => isSuspect(recovery));
+  #occupy(attempt: Promise<void>, recovery: Recovery | null): void {
+    if (recovery !== null) this.#recovering[recovery]++;
+    const running: Promise<void> = attempt.then(() => {
+      this.#running.delete(running);
+      this.wake();
+      if (recovery === null) return;
+      this.#recovering[recovery]--;
+      for (const other of this.#group) if (other.#waiting.length > 0) other.wake();
+    });
+    this.#running.add(running);
   }
 
-  #recoveryOf({ state, record }: Candidate): Recovery | null {
-    const { attempts, releasedAfter, isolatedAttempt, sharedCrashes = 0 } = record;
-    const hasCrashed = state === "abandoned" && attempts > 0 && releasedAfter !== attempts;
-    if (!hasCrashed) return null;
-    if (isolatedAttempt === attempts) {
-      return attempts >= this.#attemptsMax ? "exhausted" : "isolate";
-    }
-    const isNextAttemptLast = attempts + 1 >= this.#attemptsMax;
-    return sharedCrashes > 0 || isNextAttemptLast ? "isolate" : "rerun";
+  #recoveryOf({ record }: Claim): Recovery | null {
+    return recoveryOf(record, this.#attemptsMax);
   }
-}
-
-function isSuspect(recovery: Recovery | null): boolean {
-  return recovery === "rerun" || recovery === "isolate";
 }

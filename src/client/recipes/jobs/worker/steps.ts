@@ -1,5 +1,5 @@
 /** Chooses what a worker does next. It only computes; `worker.ts` carries out the steps. */
-import type { IdleWatch, Outlook } from "./claimer.ts";
+import type { IdleWatch, QueueStatus } from "./claimer.ts";
 
 /**
  * How long an idle worker leaves a new item to others after it has lost races for earlier ones.
@@ -39,7 +39,7 @@ export interface Situation {
   readonly wallMs: number;
   /** Whether finished jobs are still to be recorded. */
   readonly hasOutcomes: boolean;
-  /** Whether jobs of this session are running. */
+  /** Whether this session has jobs that are running or about to. */
   readonly isRunning: boolean;
   readonly hasFreeSlot: boolean;
   /** Whether the worker has slept since its last request. */
@@ -49,13 +49,13 @@ export interface Situation {
   readonly untilEmpty: boolean;
   /** Whether a job that has replaced one of this worker's is still postponed. */
   readonly awaitsSuccessor: boolean;
-  readonly outlook: Outlook | null;
+  readonly status: QueueStatus | null;
   readonly watch: Omit<IdleWatch, "failure" | "wake" | "read" | "close"> | null;
 }
 
 /** The worker's next step. */
 export function nextStep(situation: Situation): Step {
-  const { state, nowMs, hasOutcomes, isRunning, hasFreeSlot, outlook, watch } = situation;
+  const { state, nowMs, hasOutcomes, isRunning, hasFreeSlot, status, watch } = situation;
   if (state === "stopping") {
     if (hasOutcomes) return { action: "claim", state };
     return isRunning ? claimAfter(Infinity, state) : { action: "leave", state };
@@ -64,20 +64,18 @@ export function nextStep(situation: Situation): Step {
   const active = state === "racing" ? "racing" : "busy";
   if (hasOutcomes) return claimAfter(0, active);
   if (!hasFreeSlot) return claimAfter(Infinity, active);
-  if (outlook === null) return claimAfter(0, active);
-  // Another worker may claim the suspect while this one finishes its other jobs.
-  if (outlook.rescanAtMs !== null) return claimAfter(outlook.rescanAtMs - nowMs, active);
+  if (status === null) return claimAfter(0, active);
 
-  const dueInMs = Math.min(outlook.dueMs, watch?.dueMs ?? Infinity) - situation.wallMs;
+  const dueInMs = Math.min(status.dueMs, watch?.dueMs ?? Infinity) - situation.wallMs;
   const mayLeave = situation.untilEmpty && !isRunning;
-  if (mayLeave && outlook.blockedRounds >= BLOCKED_ROUNDS_MAX) return { action: "leave", state };
+  if (mayLeave && status.blockedRounds >= BLOCKED_ROUNDS_MAX) return { action: "leave", state };
   // A job that became due during a wait is subject to the hold-off.
   const hasDueJob = dueInMs <= 0 && !situation.hasWaited;
-  if (outlook.hasJobs || hasDueJob) return claimAfter(outlook.blockedUntilMs - nowMs, active);
+  if (status.hasJobs || hasDueJob) return claimAfter(status.blockedUntilMs - nowMs, active);
   if (mayLeave && dueInMs > 0 && !situation.awaitsSuccessor) return { action: "leave", state };
 
   // Safety: a new watch would miss a claim that has expired since the last scan.
-  if (watch === null ? !outlook.isScanned : watch.isBroken) return claimAfter(0, active);
+  if (watch === null ? !status.isScanned : watch.hasEnded) return claimAfter(0, active);
   if (state === "racing") return { action: "holdOff", state: "idle" };
   if (state === "busy" || watch === null) return { action: "watch", state: "idle" };
   if (watch.isExclusive) return idleStep(Infinity, situation);

@@ -2,8 +2,9 @@
 import { isRejectedAsFull, isTooLarge } from "../../server_errors.ts";
 import type { KeyValue } from "../../../key_value.ts";
 import { compare, op } from "../../../txn.ts";
-import { type Claim, isHeld } from "./claims.ts";
-import { itemIdOf, type JobKeys, revisionOf } from "../layout/keys.ts";
+import { type Claim, isHeld, isRecordUnchanged } from "./claims.ts";
+import { asLastAttempt, itemIdOf, type JobKeys, revisionOf } from "../layout/keys.ts";
+import { nested, type NestedResult } from "../layout/nested_txn.ts";
 import { type Session, untilLost } from "../../session.ts";
 
 /** A value is copied in parts of this size, or smaller ones if the server rejects those. */
@@ -31,8 +32,8 @@ export async function withItem(
   const moved = { ...claim, record, item: keys.itemOf(id, record, [kv]) };
   for (let partBytes = PART_BYTES_MAX;; partBytes /= 2) {
     try {
-      const copiedAt = await move(session, keys, moved, kv, partBytes);
-      return copiedAt === null ? null : { ...moved, copiedAt };
+      const copied = await move(session, keys, moved, kv, partBytes);
+      return copied && { ...copied, item: moved.item };
     } catch (error) {
       if (!isTooLarge(error) || partBytes <= PART_BYTES_MIN) throw error;
     }
@@ -41,7 +42,7 @@ export async function withItem(
 
 /**
  * Copies the value part by part. The last request also deletes the original.
- * @returns the revision of that request, or null if the claim or the original is gone
+ * @returns the claim with its new record, or null if the claim or the original is gone
  */
 async function move(
   session: Session,
@@ -49,7 +50,7 @@ async function move(
   claim: Claim,
   { key, value, modRevision }: KeyValue,
   partBytes: number,
-): Promise<number | null> {
+): Promise<Claim | null> {
   const { id, record } = claim;
   const held = session.client.txn().when(
     isHeld(keys, claim),
@@ -66,13 +67,20 @@ async function move(
         if (!(await copy.commit(untilLost(session))).succeeded) return null;
         continue;
       }
-      const { succeeded, revision } = await copy.do(
+      const cancelled = asLastAttempt(record);
+      const { succeeded, revision, results } = await copy.do(
         // An interrupted copy may have used smaller parts, and so more of them.
         deleteFrom(part + 1),
-        op.put(keys.active + id, JSON.stringify(record)),
         op.delete(key),
+        nested(
+          [isRecordUnchanged(keys, claim)],
+          [op.put(keys.active + id, JSON.stringify(record))],
+          [op.put(keys.active + id, JSON.stringify(cancelled))],
+        ),
       ).commit(untilLost(session));
-      return succeeded ? revision : null;
+      if (!succeeded) return null;
+      const wasUnchanged = (results.at(-1) as NestedResult).succeeded;
+      return { ...claim, record: wasUnchanged ? record : cancelled, rewrittenAt: revision };
     }
   } catch (error) {
     // Unfinished copies could fill the headroom for good. Safety: `held` proves that the original exists.

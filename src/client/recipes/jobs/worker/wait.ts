@@ -13,9 +13,11 @@ export class JobWait implements IdleWatch {
   readonly dueMs = Infinity;
   readonly mustScan = false;
   sinceMs = Infinity;
-  isBroken = false;
+  hasEnded = false;
   failure: { readonly error: unknown } | null = null;
   wake: () => void = () => {};
+  /** Makes the same call again. */
+  readonly repeat: () => JobWait;
   readonly #closed = new AbortController();
   readonly #ended: Promise<void>;
 
@@ -26,6 +28,7 @@ export class JobWait implements IdleWatch {
     delayMs: number,
     onRejected: () => void,
   ) {
+    this.repeat = () => new JobWait(client, request, 0, onRejected);
     const { signal } = this.#closed;
     this.#ended = (async () => {
       try {
@@ -38,7 +41,7 @@ export class JobWait implements IdleWatch {
         if (error instanceof KvorumError) onRejected();
         else this.failure = { error };
       }
-      this.isBroken = true;
+      this.hasEnded = true;
       this.wake();
     })();
   }

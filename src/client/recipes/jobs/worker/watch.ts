@@ -18,7 +18,7 @@ const JOB_RETURNED = "returned";
  */
 export class JobWatch implements IdleWatch {
   readonly isExclusive = false;
-  isBroken = false;
+  hasEnded = false;
   failure: { readonly error: unknown } | null = null;
   wake: () => void = () => {};
   readonly #client: KvorumClient;
@@ -82,7 +82,7 @@ export class JobWatch implements IdleWatch {
       for await (const batch of watch) onBatch(batch);
     } catch (error) {
       if (!(error instanceof CompactedError || error instanceof HistoryChangedError)) throw error;
-      this.isBroken = true;
+      this.hasEnded = true;
       this.wake();
     }
   }
@@ -113,7 +113,7 @@ export class JobWatch implements IdleWatch {
     const deleted = new Set(events.map(({ kv }) => kv.name));
     for (const name of deleted) {
       this.#reasons.delete(name);
-      const prefix = [keys.hands, keys.dead].find((prefix) => name.startsWith(prefix));
+      const prefix = [keys.claims, keys.dead].find((prefix) => name.startsWith(prefix));
       if (prefix === undefined) continue;
       const id = name.slice(prefix.length);
       const isGone = deleted.has(keys.partOf(id, 0));

@@ -1,26 +1,47 @@
+/**
+ * How a job travels:
+ *
+ * 1. A producer stores it as an item, or as a record that is ready or has a due time.
+ * 2. A worker claims it (`next_claimer.ts`, or `compare_claimer.ts` where the store lacks `Next`). That
+ *    counts an attempt, moves the record to `.active/`, and writes a claim on the session's lease.
+ * 3. The job gets a slot (`slots.ts`) and its value (`value.ts`), and the handler runs (`handler.ts`).
+ * 4. The worker records the outcome (`outcomes.ts`). The job is deleted, waits for a retry, becomes a
+ *    dead letter, or is ready again if the worker was stopped.
+ * 5. If the lease expires first, the job is _interrupted_. The first worker that notices makes it ready
+ *    again (`recovery.ts`), and it continues at step 2. `crashes.ts` decides whether it then runs alone.
+ */
 import { assert } from "../../../../base/assert.ts";
 import { backoffMs } from "../../../../base/backoff.ts";
+import { OutcomeUnknownError } from "../../../errors.ts";
 import { asOperation } from "../../../trace_context.ts";
 import { isRejectedAsFull, isStoreFull } from "../../server_errors.ts";
 import { type Session, SessionLostError } from "../../session.ts";
 import { isLastAttempt, type JobKeys } from "../layout/keys.ts";
-import type { Claimer, IdleState, IdleWatch, Outlook } from "./claimer.ts";
-import type { Claim, Outcome } from "./claims.ts";
+import type { Claimer, IdleState, IdleWatch, QueueStatus } from "./claimer.ts";
+import type { Claim } from "./claims.ts";
+import type { Outcome } from "./outcomes.ts";
+import { recoveryOf } from "./crashes.ts";
 import { SLEEP_MS_MAX } from "./due.ts";
 import type { JobHandler } from "./handler.ts";
 import { NextClaimer, type NextFallback } from "./next_claimer.ts";
+import { recordIsolatedStart, requeueInterrupted } from "./recovery.ts";
 import type { JobSlots } from "./slots.ts";
 import { HOLD_OFF, nextStep, type Situation, type WorkerState } from "./steps.ts";
 import { withItem } from "./value.ts";
 
 /** A worker that stays busy for this many rounds closes its watches, which deliver every item. */
 const WATCHED_ROUNDS_MAX = 16;
+/** After this many rounds in a row with an unknown outcome, the worker ends its session. */
+const UNKNOWN_ROUNDS_MAX = 3;
+/** Such a round may still be applied later, so the session looks for its claims again this often. */
+const LOST_CLAIMS_INTERVAL_MS = 10_000;
 
 /** What the workers of one call of `work` share across sessions. */
 export interface WorkerContext {
   readonly keys: JobKeys;
   readonly handler: JobHandler;
   readonly slots: JobSlots;
+  readonly attemptsMax: number;
   readonly fallback: NextFallback;
   /** Aborts the running handlers when the grace period of a shutdown has passed. */
   readonly interrupt: AbortSignal;
@@ -28,7 +49,10 @@ export interface WorkerContext {
   readonly untilEmpty: boolean;
 }
 
-/** Claims and runs jobs for the duration of one session. */
+/**
+ * Claims and runs jobs for the duration of one session. Each request, a round, records finished jobs and
+ * claims one job per free slot. Claims share the session's lease, so a crashed worker's jobs return.
+ */
 export class JobWorker {
   /** Whether it has claimed any job. */
   hasClaimed = false;
@@ -40,7 +64,11 @@ export class JobWorker {
   readonly #claimer: Claimer;
   #state: WorkerState = "busy";
   #outcomes: Outcome[] = [];
-  #runningCount = 0;
+  /** The claimed jobs that have no outcome yet. */
+  readonly #unfinished = new Set<Claim>();
+  #unknownRounds = 0;
+  /** When to look for claims whose response was lost, by the monotonic clock. */
+  #findLostClaimsAtMs = Infinity;
   #failure: { readonly error: unknown } | null = null;
   #watch: IdleWatch | null = null;
   #lastRetry: Promise<unknown> = Promise.resolve();
@@ -77,8 +105,9 @@ export class JobWorker {
       while (!lost.aborted) {
         this.#failure ??= this.#watch?.failure ?? null;
         if (this.#signal.aborted || this.#failure !== null) this.#state = "stopping";
-        const outlook = this.#claimer.outlook();
-        const step = nextStep(this.#situation(outlook));
+        this.#startOrRelease();
+        const status = this.#claimer.status();
+        const step = nextStep(this.#situation(status));
         this.#state = step.state;
         if (step.state === "idle") this.#busyRounds = 0;
         switch (step.action) {
@@ -89,7 +118,7 @@ export class JobWorker {
             await this.#sleep(step.delayMs);
             break;
           case "watch":
-            this.#watch ??= this.#claimer.watch(outlook as Outlook);
+            this.#watch ??= this.#claimer.watch(status as QueueStatus);
             this.#watch.wake = wake;
             break;
           case "holdOff":
@@ -97,35 +126,37 @@ export class JobWorker {
             break;
           case "leave":
             if (this.#failure !== null) throw this.#failure.error;
-            return step.state === "stopping" ? null : this.#handOver(outlook as Outlook);
+            return step.state === "stopping" ? null : this.#handOver(status as QueueStatus);
         }
       }
     } finally {
+      // Their claims end with the session.
+      this.#slots.takeWaiting();
       await this.#closeWatch();
     }
     throw this.#failure === null ? lost.reason : this.#failure.error;
   }
 
-  #situation(outlook: Outlook | null): Situation {
+  #situation(status: QueueStatus | null): Situation {
     const { clock } = this.#session.client;
     return {
       state: this.#state,
       nowMs: clock.nowMs(),
       wallMs: clock.wallMs(),
       hasOutcomes: this.#outcomes.length > 0,
-      isRunning: this.#runningCount > 0,
+      isRunning: this.#unfinished.size > 0,
       hasFreeSlot: this.#slots.free > 0,
       hasWaited: this.#hasWaited,
       lastRoundAtMs: this.#lastRoundAtMs,
       holdOffMs: this.#holdOffMs,
       untilEmpty: this.#context.untilEmpty,
       awaitsSuccessor: this.#predecessors.length > 0,
-      outlook,
+      status,
       watch: this.#watch,
     };
   }
 
-  #handOver({ dueMs }: Outlook): IdleState | null {
+  #handOver({ dueMs }: QueueStatus): IdleState | null {
     const watch = this.#watch;
     if (watch === null || this.#context.untilEmpty) return null;
     this.#watch = null;
@@ -151,13 +182,15 @@ export class JobWorker {
 
   async #round(): Promise<void> {
     const isUnwanted = ++this.#busyRounds > WATCHED_ROUNDS_MAX;
-    if (this.#watch !== null && (this.#watch.isBroken || isUnwanted)) await this.#closeWatch();
+    if (this.#watch !== null && (this.#watch.hasEnded || isUnwanted)) await this.#closeWatch();
     const claimer = this.#claimer;
     const isEnding = this.#state === "stopping";
+    // Jobs that a failed round may have claimed go first, so they are requeued before the next claim.
+    const mayClaim = !isEnding && this.#unknownRounds === 0;
     const ended = this.#possiblePredecessors();
     const round = {
       outcomes: this.#outcomes,
-      free: isEnding ? 0 : this.#slots.free,
+      free: mayClaim ? this.#slots.free : 0,
       hasWaited: this.#hasWaited,
       mustScan: this.#watch?.mustScan,
       findsSuccessors: ended.length > 0,
@@ -165,26 +198,59 @@ export class JobWorker {
     };
     try {
       const claims = await asOperation("claim jobs", () => claimer.send(round));
-      for (const claim of claims) this.#start(claim);
-      if (!isEnding) await asOperation("promote jobs", () => claimer.prepare());
+      this.#accept(claims);
+      if (!isEnding) {
+        await asOperation("promote jobs", () => claimer.prepare());
+        if (this.#needsRecovery()) await asOperation("recover jobs", () => this.#recover());
+      }
     } catch (error) {
-      if (error instanceof SessionLostError) throw error;
-      // Safety: the session must outlast the running handlers, or their jobs would run twice at once.
-      if (this.#failure === null) this.#failure = { error };
-      else this.#outcomes = worthRetrying(this.#outcomes, error);
-      return;
-    } finally {
-      this.#slots.isClaimingSuspect = false;
+      return this.#onFailedRound(error);
     }
+    this.#unknownRounds = 0;
     this.#hasWaited = false;
     this.#lastRoundAtMs = this.#session.client.clock.nowMs();
     this.#predecessors = ended.filter((id) => claimer.mayHaveSuccessor(id));
-    const outlook = claimer.outlook();
+    const status = claimer.status();
     if (this.#watch === null) return;
-    if (outlook !== null) this.#watch.read(outlook.revision, outlook.isScanned);
+    if (status !== null) this.#watch.read(status.revision, status.isScanned);
     // An exclusive watch must not take a wake-up that the worker cannot use, and replaces any other.
     const isFull = isEnding || this.#slots.free === 0;
-    if (this.#watch.isExclusive ? isFull : outlook?.canWait) await this.#closeWatch();
+    if (this.#watch.isExclusive ? isFull : status?.canWait) await this.#closeWatch();
+  }
+
+  #onFailedRound(error: unknown): void {
+    if (error instanceof SessionLostError) throw error;
+    if (error instanceof OutcomeUnknownError && ++this.#unknownRounds < UNKNOWN_ROUNDS_MAX) {
+      // Outcomes can be sent again, because each is recorded only while its claim exists.
+      this.#findLostClaimsAtMs = -Infinity;
+      this.#claimer.reset();
+    } else if (this.#failure === null) {
+      // Safety: the session must outlast the running handlers, or their jobs would run twice at once.
+      this.#failure = { error };
+    } else this.#outcomes = worthRetrying(this.#outcomes, error);
+  }
+
+  #needsRecovery(): boolean {
+    const mayHaveLostClaims = this.#session.client.clock.nowMs() >= this.#findLostClaimsAtMs;
+    return mayHaveLostClaims || this.#claimer.status()?.needsRecovery === true;
+  }
+
+  async #recover(): Promise<void> {
+    const claims = [...this.#unfinished, ...this.#outcomes.map(({ claim }) => claim)];
+    const known = new Set(claims.map(({ id }) => id));
+    const { attemptsMax } = this.#context;
+    const status = this.#claimer.status();
+    const revision = status?.needsRecovery ? status.revision : 0;
+    const hasFound = await requeueInterrupted(
+      this.#session,
+      this.#keys,
+      revision,
+      known,
+      attemptsMax,
+    );
+    if (hasFound) this.#claimer.reset();
+    if (this.#findLostClaimsAtMs === Infinity) return;
+    this.#findLostClaimsAtMs = this.#session.client.clock.nowMs() + LOST_CLAIMS_INTERVAL_MS;
   }
 
   /** The ended jobs whose successors the worker would wait for. Only a `jobId` can be replaced. */
@@ -194,38 +260,53 @@ export class JobWorker {
     return [...this.#predecessors, ...named.map(({ claim }) => claim.id)];
   }
 
-  #start(claim: Claim): void {
+  #accept(claims: readonly Claim[]): void {
+    if (claims.length === 0) return;
     this.hasClaimed = true;
     this.#state = "busy";
     this.#lostRaces = this.#holdOffMs = 0;
-    this.#runningCount++;
-    const slots = this.#slots;
-    const running: Promise<void> = this.#attempt(claim).catch(this.#fail).then((outcome) => {
-      if (outcome !== undefined) this.#outcomes.push(outcome);
-      assert(this.#runningCount > 0, "Every job that ends was counted as running");
-      this.#runningCount--;
-      slots.running.delete(running);
-      slots.wake();
-    });
-    slots.running.set(running, claim);
+    for (const claim of claims) this.#unfinished.add(claim);
+    this.#slots.add(claims);
+    this.#startOrRelease();
+  }
+
+  /** Starts the claimed jobs that may run now. A worker that is stopping returns them instead. */
+  #startOrRelease(): void {
+    if (this.#state !== "stopping") {
+      return this.#slots.start(this.#runJob, this.#outcomes.length > 0);
+    }
+    for (const claim of this.#slots.takeWaiting()) this.#finish(claim, { type: "released", claim });
+  }
+
+  readonly #runJob = (claim: Claim): Promise<void> =>
+    this.#attempt(claim).catch(this.#fail).then((outcome) => this.#finish(claim, outcome));
+
+  /** @param outcome Undefined if the worker has failed. The job then returns when the session ends. */
+  #finish(claim: Claim, outcome: Outcome | undefined): void {
+    const wasUnfinished = this.#unfinished.delete(claim);
+    assert(wasUnfinished, "Every claim ends once");
+    if (outcome !== undefined) this.#outcomes.push(outcome);
   }
 
   async #attempt(claim: Claim): Promise<Outcome> {
     // Its worker has crashed or stopped, and it was cancelled or has a successor.
     if (isLastAttempt(claim.record)) return { type: "done", claim };
-    const loaded = await this.#load(claim).catch((error) => {
+    let loaded = await this.#load(claim).catch((error) => {
       // Safety: if the copy may be complete, a release would restore a record that names the original.
       if (!isRejectedAsFull(error)) throw error;
       return this.#fail(error);
     });
     if (loaded === undefined) return { type: "released", claim };
     if (loaded === null) return { type: "done", claim };
+    if (recoveryOf(claim.record, this.#context.attemptsMax) === "isolate") {
+      loaded = await recordIsolatedStart(this.#session, this.#keys, loaded);
+    }
     // Safety: the process may have been suspended while the response was on its way.
     if (!this.#session.isLive || this.#signal.aborted) return { type: "released", claim: loaded };
     this.#claimer.sawItem(loaded.item);
     const { handler, interrupt } = this.#context;
     const interrupts = [this.#session.retain(), interrupt];
-    return await handler.attempt(loaded, this.#keys.hands + claim.id, interrupts);
+    return await handler.attempt(loaded, this.#keys.claims + claim.id, interrupts);
   }
 
   /** A full store may have room to copy only one large value at a time, so retries take turns. */

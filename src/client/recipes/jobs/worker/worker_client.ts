@@ -27,7 +27,7 @@ export function workerClient(client: KvorumClient, keys: JobKeys): KvorumClient 
     status,
     call: (method, request, toResult, options) =>
       inner.call(method, request, toResult, options).catch((error) => {
-        // Safety: an earlier attempt may have claimed jobs. Only the end of the session frees those.
+        // Safety: an earlier attempt may have claimed jobs, which the worker must look for.
         const retry = isRejectedAsFull(error) ? marked(method, request) : null;
         if (retry === null) throw error;
         return inner.call(method, retry, toResult, options);

@@ -1,0 +1,123 @@
+/** Returns interrupted jobs to the queue, where workers claim them like any other. */
+import { CompactedError, OutcomeUnknownError } from "../../../errors.ts";
+import type { KeyValue } from "../../../key_value.ts";
+import { compare, op, type Operation } from "../../../txn.ts";
+import { isTooLarge } from "../../server_errors.ts";
+import { type Session, SessionLostError, untilLost, withSessionLease } from "../../session.ts";
+import type { JobKeys, JobRecord, StoredJob } from "../layout/keys.ts";
+import { nested } from "../layout/nested_txn.ts";
+import { claimedJobsIn, readClaimsOps } from "../layout/states.ts";
+import { BATCH_MAX, type Claim, claimChoice, isHeld, isRecordUnchanged } from "./claims.ts";
+import { afterCrash } from "./crashes.ts";
+import { outcomeOps, requeueOps } from "./outcomes.ts";
+import { withItem } from "./value.ts";
+
+/** How often a worker sends the start of an isolated attempt while the outcome stays unknown. */
+const START_REQUESTS_MAX = 3;
+
+/**
+ * Requeues the jobs whose claims have expired, and those that this session has claimed with a request
+ * whose response was lost. If several workers do this at once, each job still moves only once.
+ *
+ * Safety: the session must have no claiming request in flight.
+ *
+ * @param revision That of the worker's last round, or zero. If another worker has requeued jobs since,
+ * they still count as found, because that round has not seen them as ready.
+ * @param known The IDs of the jobs that the worker knows it has claimed.
+ * @returns whether it has found any
+ */
+export async function requeueInterrupted(
+  session: Session,
+  keys: JobKeys,
+  revision: number,
+  known: ReadonlySet<string>,
+  attemptsMax: number,
+): Promise<boolean> {
+  const read = (at: number) =>
+    session.client.txn().do(...readClaimsOps(keys, at)).commit(untilLost(session));
+  const { results } = await read(revision).catch((error) => {
+    if (error instanceof CompactedError) return read(0);
+    throw error;
+  });
+  const { held, unheld } = claimedJobsIn(keys, results);
+  const moves: Operation<unknown>[] = [];
+  for (const { id, record, kv, claimKey } of held) {
+    if (claimKey.lease !== session.lease || known.has(id)) continue;
+    const revisions = { token: claimKey.createRevision, rewrittenAt: kv.modRevision };
+    const claim = { id, record, ...revisions, item: null, hasOnePart: false };
+    moves.push(outcomeOps(keys, { type: "released", claim }));
+  }
+  for (const job of unheld) {
+    if (job.place === "item") moves.push(...await convertLegacyJob(session, keys, job));
+    else moves.push(requeueOp(keys, job, attemptsMax));
+  }
+  await commitInBatches(session, moves);
+  return moves.length + unheld.length > 0;
+}
+
+function requeueOp(keys: JobKeys, job: StoredJob, attemptsMax: number): Operation<unknown> {
+  const { id, kv, record } = job;
+  // Safety: every claim, cancellation and recovery rewrites or deletes the record.
+  const isStillInterrupted = compare.modRevision(kv.key, "==", kv.modRevision);
+  return nested([isStillInterrupted], [
+    op.delete(kv.key),
+    ...requeueOps(keys, id, afterCrash(record, attemptsMax)),
+  ]);
+}
+
+/** Claims an item that a worker of release 0.2 has left, and copies it. Returns its release. */
+async function convertLegacyJob(
+  session: Session,
+  keys: JobKeys,
+  job: StoredJob,
+): Promise<Operation<unknown>[]> {
+  const candidate = { ...job, state: "queued", hasValue: false } as const;
+  const choice = claimChoice(keys, candidate, session.lease, false, false);
+  const txn = session.client.txn().when(...choice.conditions).do(...choice.operations);
+  const { succeeded, revision } = await withSessionLease(txn.commit(untilLost(session)));
+  if (!succeeded) return [];
+  const claim = { ...choice.claim!, token: revision };
+  const copied = await withItem(session, keys, claim);
+  return [outcomeOps(keys, { type: "released", claim: copied ?? claim })];
+}
+
+async function commitInBatches(session: Session, moves: Operation<unknown>[]): Promise<void> {
+  for (let start = 0, size = BATCH_MAX; start < moves.length;) {
+    try {
+      await session.client.txn().do(...moves.slice(start, start + size)).commit(untilLost(session));
+      start += size;
+    } catch (error) {
+      if (!isTooLarge(error) || size === 1) throw error;
+      size /= 2;
+    }
+  }
+}
+
+/** Records that a job is about to run alone, so that a crash from now on counts against it. */
+export async function recordIsolatedStart<T extends Claim>(
+  session: Session,
+  keys: JobKeys,
+  claim: T,
+): Promise<T> {
+  const key = keys.active + claim.id;
+  const { attempts } = claim.record;
+  const record: JobRecord = {
+    ...claim.record,
+    isolatedAttempt: attempts,
+    startedAttempt: attempts,
+  };
+  const txn = session.client.txn().when(isHeld(keys, claim)).do(
+    nested([isRecordUnchanged(keys, claim)], [op.put(key, JSON.stringify(record))]),
+    op.get(key),
+  );
+  for (let requests = 1;; requests++) {
+    try {
+      const { succeeded, results } = await txn.commit(untilLost(session));
+      if (!succeeded) throw new SessionLostError();
+      const stored = results[1] as KeyValue;
+      return { ...claim, record: stored.json<JobRecord>(), rewrittenAt: stored.modRevision };
+    } catch (error) {
+      if (!(error instanceof OutcomeUnknownError) || requests === START_REQUESTS_MAX) throw error;
+    }
+  }
+}
