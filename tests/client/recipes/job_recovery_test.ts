@@ -120,6 +120,24 @@ Deno.test("a worker does not requeue a job that another has recovered and finish
     assertEquals(left, 0);
   }));
 
+Deno.test("an interrupted job goes first although another worker has just requeued it", () =>
+  withEachClaimer(async (fixture) => {
+    const { client, connect } = fixture;
+    const queue = new PriorityQueue(client, "q");
+    await times(2, () => queue.enqueue("urgent", 0));
+    await crash(fixture, undefined, { ...QUIET, concurrency: 2 });
+    await queue.enqueue("ordinary", 1);
+    const slow = connect();
+    const restore = intercept(slow, async (_method, _request, send) => {
+      const response = await send();
+      if (keysIn(response) === 0) return response;
+      restore();
+      await take(client, 1, QUIET);
+      return response;
+    });
+    assertEquals(texts(await take(slow, 2, QUIET)), ["urgent", "ordinary"]);
+  }));
+
 for (const priority of [0, 60_000]) {
   Deno.test(`priority ${priority} of q/hands hides no interrupted job behind a running one`, () =>
     withEachClaimer(async (fixture) => {

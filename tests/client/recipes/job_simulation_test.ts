@@ -2,33 +2,19 @@
 import { assertEquals } from "@std/assert";
 import { SEED } from "../../support/seed.ts";
 import { scaled } from "../../support/soak.ts";
-import { MODES, simulateJobs } from "./job_simulation/simulation.ts";
+import { REQUIRED_EVENTS, simulateJobs } from "./job_simulation/simulate.ts";
 
-const SEEDS = scaled(3, 8);
-/** A few random seeds can miss a rare event, such as a wake-up, so further ones run until it occurs. */
-const SEEDS_MAX = 30;
-const ROUNDS = 80;
-/** What the seeds of each mode must have exercised. */
-const EVENTS = [
-  "duplicates",
-  "successors",
-  "cancelled jobs",
-  "cancelled attempts",
-  "requeued dead letters",
-  "attempts ended by a crash",
-  "attempts ended by a stop",
-];
+/** Four consecutive seeds cover each way of claiming. */
+const SEED_COUNT = scaled(4, 40);
+/** Each reaches a past fault. The faults also have direct tests, since a seed changes with the code. */
+const REGRESSION_SEEDS = [1, 2, 3, 4];
 
-for (const [name, mode] of Object.entries(MODES)) {
-  Deno.test(`a queue follows its model when workers claim ${name}`, async () => {
-    const counts = {};
-    const hasNext = mode.levels[1] >= 6;
-    const expected = hasNext ? [...EVENTS, "claims by Next", "wake-ups"] : EVENTS;
-    const missing = () => expected.filter((event) => !counts[event]);
-    for (let i = 0; i < SEEDS || i < SEEDS_MAX && missing().length > 0; i++) {
-      await simulateJobs(SEED + i, mode, ROUNDS, counts);
-    }
-    assertEquals(missing(), [], `from seed ${SEED}`);
-    if (!hasNext) assertEquals(counts["claims by Next"] ?? 0, 0);
-  });
-}
+Deno.test("a queue follows its model", async () => {
+  for (let i = 0; i < SEED_COUNT; i++) await simulateJobs(SEED + i);
+});
+
+Deno.test("a queue follows its model on the regression seeds, which reach every event", async () => {
+  const events: string[] = [];
+  for (const seed of REGRESSION_SEEDS) events.push(...(await simulateJobs(seed)).events);
+  assertEquals(REQUIRED_EVENTS.filter((event) => !events.includes(event)), []);
+});

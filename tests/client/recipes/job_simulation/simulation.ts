@@ -291,13 +291,13 @@ class Simulation {
   async #enqueue(pick) {
     const prng = this.#prng;
     const name = `job${++this.#serial}`;
-    const jobId = prng.chance(0.4) ? pick(["a", "b", "c", "d"]) : undefined;
+    const jobId = prng.chance(0.6) ? pick(["a", "b", "c", "d", name, name, name]) : undefined;
     if (!this.#touch({ name, jobId })) return;
     const replace = jobId !== undefined && prng.chance(0.6);
     const priority = pick([0, 1, 2, Infinity, Infinity]);
     // Due early in a round, so that the queue is at rest by its end.
     const delayMs = prng.chance(0.3) ? 1_000 + ROUND_MS * prng.between(0, 3) : 0;
-    const isLarge = jobId === undefined && prng.chance(0.04);
+    const isLarge = jobId === undefined && prng.chance(0.08);
     const value = name.padEnd(isLarge ? pick(LARGE_BYTES) : 0);
     await this.#jitter(`enqueue ${name} ${JSON.stringify({ priority, jobId, replace, delayMs })}`);
     const dueMs = delayMs && this.#clock.wallMs() + delayMs;
