@@ -3,16 +3,17 @@ import type { Prng } from "../../base/prng.ts";
 import type { Channel } from "../../net/channel/channel.ts";
 import { WebSocketChannel, webSocketUrl } from "../../net/channel/web_socket_channel.ts";
 import { MULTIPLEX_PATH } from "../../proto/multiplex/numbers.ts";
+import { absoluteEndpoint } from "./absolute_endpoint.ts";
 import { type ConnectionStatus, describeFailure } from "./connection_status.ts";
 import { keepsAbandonedHandshakes, probedDial } from "./probed_dial.ts";
 import { FAILOVER_INTERVAL_MS, REDIAL } from "../limits.ts";
 
 /** A server's URL, or a function that dials a server in this process or in a worker. */
-export type Endpoint = string | (() => Channel);
+export type Endpoint = string | URL | (() => Channel);
 
 /** The WebSocket URL of an endpoint. @throws {TypeError} if the endpoint is not a valid address */
-export function endpointUrl(endpoint: string): string {
-  return webSocketUrl(endpoint, MULTIPLEX_PATH);
+export function endpointUrl(endpoint: string | URL): string {
+  return webSocketUrl(absoluteEndpoint(endpoint), MULTIPLEX_PATH);
 }
 
 /** One endpoint. */

@@ -13,6 +13,7 @@ import { atLeast } from "../arguments.ts";
 import { ConnectionStatus, describeFailure } from "./connection_status.ts";
 import { closedError, isBusy, isLoginExpired, KvorumError } from "../errors.ts";
 import { errorFromJson, type JsonError, JsonLineStream } from "./json_line_stream.ts";
+import { absoluteEndpoint } from "./absolute_endpoint.ts";
 import { bearerOf, type Credentials, LOGIN, loginOf } from "./login.ts";
 import { awaitsEvent } from "./pending_call.ts";
 import type { Relayed } from "../../proto/multiplex/frame.ts";
@@ -129,11 +130,12 @@ export class FetchTransport implements ClientTransport {
   #deduplicates = false;
 
   /** Creates a transport. Throws a `TypeError` if the list is empty or a URL is invalid. */
-  constructor(endpoints: readonly string[], options: FetchTransportOptions = {}) {
+  constructor(endpoints: readonly (string | URL)[], options: FetchTransportOptions = {}) {
     if (endpoints.length === 0) {
       throw new TypeError("Cannot connect: the list of endpoints is empty");
     }
-    const toBase = (endpoint: string) => new URL(endpoint).href.replace(/\/$/, "");
+    const toBase = (endpoint: string | URL) =>
+      new URL(absoluteEndpoint(endpoint)).href.replace(/\/$/, "");
     this.#bases = [...new Set(endpoints.map(toBase))];
     this.#fetch = options.fetch ?? ((request) => fetch(request));
     this.#attemptMs = atLeast(0, options.attemptTimeoutMs ?? ATTEMPT_MS, "attemptTimeoutMs");

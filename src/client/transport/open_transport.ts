@@ -95,9 +95,8 @@ export function openTransport(
   atLeast(0, deadlineMs, "deadlineMs");
   atLeast(0, connectTimeoutMs, "connectTimeoutMs");
   atLeast(0, silenceTimeoutMs, "silenceTimeoutMs");
-  const list = typeof endpoints === "string" || typeof endpoints === "function"
-    ? [endpoints]
-    : endpoints;
+  const isSingle = typeof endpoints !== "object" || endpoints instanceof URL;
+  const list = isSingle ? [endpoints] : endpoints;
   const transport = options.transport ?? new MultiplexTransport({
     endpoints: new Endpoints(list, prng, new ConnectionStatus(clock), options.webSocket),
     clock,

@@ -5,6 +5,7 @@ import type { KvorumClient } from "../../client/client.ts";
 import { connect } from "../../client/connect.ts";
 import { KvorumError } from "../../client/errors.ts";
 import { pause } from "../../client/pause.ts";
+import { abortable } from "../../platform/abortable.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import * as ChannelCode from "../../proto/multiplex/channel_code.ts";
 import { forgetLearners } from "./forget.ts";
@@ -18,14 +19,21 @@ import {
 } from "./options.ts";
 import { RESTART, TabElection } from "./tab_election.ts";
 import { joinSession } from "./session.ts";
-import { eraseAfterSignOut, signOutBrowserReplica } from "./sign_out.ts";
+import { recordSignIn } from "./recent_owners.ts";
+import {
+  eraseAfterSignOut,
+  isStillSignedIn,
+  signOutBrowserReplica,
+  untilSignOutIsDurable,
+} from "./sign_out.ts";
 import {
   type BrowserReplicaStatus,
   emptyStatus,
   laterStatus,
   type WorkerStatus,
 } from "./status.ts";
-import { identify, type OwnerChange } from "./tab_user.ts";
+import { identify, type OwnerChange, tryStorage } from "./tab_user.ts";
+import { WorkerScript } from "./worker_script.ts";
 
 const SIGNED_OUT = "the user has signed out";
 
@@ -49,11 +57,16 @@ export class BrowserReplica implements AsyncDisposable {
    */
   readonly client: KvorumClient;
   readonly #options: TabOptions;
+  readonly #script: WorkerScript;
   readonly #opened = Promise.withResolvers<void>();
   readonly #closing = new AbortController();
   readonly #closed: Promise<void>;
   #isOpen = false;
   #isSignedOut = false;
+  /** Resolves when the listeners have been told of the sign-out. */
+  #signOutReported: Promise<void> | null = null;
+  /** The record that lets the replica resume after a suspension. */
+  #signIn: string | null = null;
   #election: TabElection | null = null;
   /** The database of the last election's user. */
   #database: string | null = null;
@@ -69,6 +82,7 @@ export class BrowserReplica implements AsyncDisposable {
 
   private constructor(options: TabOptions) {
     this.#options = options;
+    this.#script = new WorkerScript(options.worker, this.#closing.signal);
     this.client = connect(() => this.#dial());
     this.#closed = this.#run();
   }
@@ -106,8 +120,9 @@ export class BrowserReplica implements AsyncDisposable {
 
   /** Closes the replica in all tabs and deletes its stored copies: see {@linkcode signOutBrowserReplica}. */
   async signOut(): Promise<void> {
+    const signingOut = signOutBrowserReplica(this.#options.name);
     this.#onSignOut();
-    await signOutBrowserReplica(this.#options.name).finally(() => this.#closed);
+    await signingOut.finally(() => this.#closed);
   }
 
   /** Calls {@linkcode BrowserReplica.close}, for `await using`. */
@@ -123,6 +138,7 @@ export class BrowserReplica implements AsyncDisposable {
       work: (signal, hasLocks) => this.#runElections(signal, hasLocks),
     }).catch(this.#opened.reject);
     this.#status = emptyStatus("closed", this.#isSignedOut ? SIGNED_OUT : "the replica is closed");
+    await this.#signOutReported;
     if (this.#isSignedOut) await eraseAfterSignOut(name, this.#database).catch(onError);
   }
 
@@ -145,9 +161,17 @@ export class BrowserReplica implements AsyncDisposable {
 
   /** Uses one user's worker until the user changes or the signal aborts. */
   async #runElection(signal: AbortSignal, hasLocks: boolean): Promise<void> {
+    const { name } = this.#options;
+    const isResuming = this.#wasSuspended && this.#isOpen;
+    if (isResuming && !await abortable(isStillSignedIn(name, this.#signIn), signal)) {
+      return this.#onSignOut();
+    }
     const user = await identify(this.#options, signal);
+    await tryStorage(this.#options, signal, async () => {
+      this.#signIn ??= await recordSignIn(name);
+    });
     if (signal.aborted) return;
-    const database = databaseOf(this.#options.name, user.owner);
+    const database = databaseOf(name, user.owner);
     // Safety: another user may have signed in meanwhile.
     if (this.#wasSuspended && database !== this.#database) this.client.status.userChanged();
     this.#wasSuspended = false;
@@ -166,7 +190,7 @@ export class BrowserReplica implements AsyncDisposable {
       over.resolve();
     };
     user.lateChange?.then(onOwnerChange);
-    const election = this.#election = new TabElection(this.#options, user, hasLocks, {
+    const election = this.#election = new TabElection(this.#options, this.#script, user, hasLocks, {
       onStatus: (status, holder) => {
         if (isOver || signal.aborted) return;
         afterOpen?.(true);
@@ -203,11 +227,24 @@ export class BrowserReplica implements AsyncDisposable {
   }
 
   #onSignOut(): void {
-    this.client.status.userChanged();
+    if (this.#isSignedOut) return;
     // Safety: a tab that is already closing may store its copy after the sign-out has erased it.
     this.#isSignedOut = true;
-    if (this.#closing.signal.aborted) return;
+    const wasClosing = this.#closing.signal.aborted;
     this.#closing.abort();
+    this.#status = emptyStatus("closed", SIGNED_OUT);
+    this.#signOutReported = this.#reportSignOut(wasClosing);
+  }
+
+  /** Ends the client's calls and views and calls `onStatus`, all of which run the application's code. */
+  async #reportSignOut(wasClosing: boolean): Promise<void> {
+    try {
+      await untilSignOutIsDurable(this.#options.name, this.#database);
+    } catch (error) {
+      this.#options.onError(error as Error);
+    }
+    this.client.status.userChanged();
+    if (wasClosing) return;
     this.#opened.reject(new KvorumError("CANCELLED", SIGNED_OUT));
     // Unlike `client.close()`, this does not wait to revoke leases. They expire by their TTL.
     this.client.transport.close();

@@ -5,7 +5,7 @@
  * Why a database: sites commonly clear localStorage at sign-out and the Cache API at an update.
  */
 import { heldLocks } from "../../platform/page.ts";
-import { StorageLockedError } from "../../storage/errors.ts";
+import { StorageError, StorageLockedError } from "../../storage/errors.ts";
 import {
   completesSoon,
   databaseNames,
@@ -13,7 +13,8 @@ import {
   eraseDatabase,
   openDatabase,
 } from "./databases.ts";
-import { isDatabaseOf, legacyDatabaseOf, nameOf } from "./names.ts";
+import { isDatabaseOf, legacyDatabaseOf, nameOf, ownersDatabaseOf } from "./names.ts";
+import { hasSignOutNote, removeSignOutNote } from "./sign_out_note.ts";
 
 const MARKER_SUFFIX = " to erase";
 
@@ -22,15 +23,10 @@ const MARKER_SUFFIX = " to erase";
  * @throws {StorageLockedError} if another tab keeps one from being erased
  */
 export async function eraseCopies(name: string): Promise<void> {
-  const names = (await databaseNames()).map(withoutMarkerSuffix);
-  const copies = new Set(names.filter((each) => isDatabaseOf(name, each)));
-  const hasLegacyTab = await isOpenInLegacyTab(name);
-  if (hasLegacyTab) copies.add(legacyDatabaseOf(name));
-  // A full disk must not prevent the erasure, which frees space.
-  await Promise.allSettled([...copies].map((copy) => completesSoon(mark(copy))));
-  const erased = await Promise.all([...copies].map((copy) => erase(name, copy)));
-  if (!erased.includes(false)) return;
-  const cause = hasLegacyTab
+  const copies = await markCopies(name);
+  const erased = await Promise.all(copies.map((copy) => erase(name, copy)));
+  if (!erased.includes(false)) return removeSignOutNote(name);
+  const cause = await isOpenInLegacyTab(name)
     ? "a tab that runs Kvorum 0.2.0 or earlier still has it open and stays signed in"
     : "a frozen tab is blocking its storage";
   throw new StorageLockedError(
@@ -39,8 +35,38 @@ export async function eraseCopies(name: string): Promise<void> {
   );
 }
 
+/** Marks all stored copies of a replica for erasure, and returns their names. */
+export async function markCopies(name: string): Promise<string[]> {
+  const names = (await databaseNames()).map(withoutMarkerSuffix);
+  const copies = new Set(names.filter((each) => isDatabaseOf(name, each)));
+  if (await isOpenInLegacyTab(name)) copies.add(legacyDatabaseOf(name));
+  const marked = await Promise.all([...copies].map(markCopy));
+  if (!marked.includes(false)) removeSignOutNote(name);
+  return [...copies];
+}
+
+/** Marks one copy for erasure. Returns whether the marker is stored. */
+export async function markCopy(copy: string): Promise<boolean> {
+  try {
+    return await completesSoon(openDatabase(copy + MARKER_SUFFIX).then((it) => it.close()));
+  } catch (error) {
+    // A full disk must not prevent the erasure, which frees space.
+    if (error instanceof StorageError || error instanceof DOMException) return false;
+    throw error;
+  }
+}
+
+/** Whether a sign-out has yet to erase a copy. */
+export async function awaitsErasure(name: string, copy: string): Promise<boolean> {
+  return hasSignOutNote(name) || (await databaseNames()).includes(copy + MARKER_SUFFIX);
+}
+
 /** Completes the erasures that earlier sign-outs left unfinished, as far as that is possible now. */
 export async function resumeErasure(name: string): Promise<void> {
+  if (hasSignOutNote(name)) {
+    await Promise.all([deleteDatabase(ownersDatabaseOf(name)), eraseCopies(name)]);
+    return;
+  }
   const copies = (await databaseNames())
     .filter((each) => each.endsWith(MARKER_SUFFIX))
     .map(withoutMarkerSuffix)
@@ -50,10 +76,6 @@ export async function resumeErasure(name: string): Promise<void> {
 
 function withoutMarkerSuffix(database: string): string {
   return database.endsWith(MARKER_SUFFIX) ? database.slice(0, -MARKER_SUFFIX.length) : database;
-}
-
-async function mark(copy: string): Promise<void> {
-  (await openDatabase(copy + MARKER_SUFFIX)).close();
 }
 
 /** Erases a copy and then its marker. Returns whether the copy is gone for good. */

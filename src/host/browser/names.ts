@@ -20,6 +20,11 @@ export function signOutRecordOf(name: string, id: string): string {
   return `${nameOf(name)} signed out ${id}`;
 }
 
+/** The localStorage key of a sign-out that has not yet marked the copies for erasure. */
+export function signOutNoteOf(name: string): string {
+  return `${nameOf(name)} signing out`;
+}
+
 /** The lock and the channel of the tabs that share one worker. */
 export function electionOf(name: string, group: string): string {
   return `${nameOf(name)} seat ${group}`;

@@ -2,6 +2,7 @@ import { atLeast } from "../../client/arguments.ts";
 import { KvorumError } from "../../client/errors.ts";
 import type { KeyRange } from "../../client/key_range.ts";
 import { isBytes } from "../../client/realms.ts";
+import { absoluteEndpoint } from "../../client/transport/absolute_endpoint.ts";
 import type { Credentials } from "../../client/transport/login.ts";
 import { DEFAULT_NAME } from "./names.ts";
 import type { BrowserReplicaStatus } from "./status.ts";
@@ -11,7 +12,7 @@ export interface BrowserReplicaOptions extends Credentials {
   /** The URL of the bundled `browser/worker` entry point, on the page's own origin. */
   readonly worker: string | URL;
   /** Client URLs of the cluster. The servers must allow this page's origin with `--cors`. */
-  readonly endpoints: readonly string[];
+  readonly endpoints: readonly (string | URL)[];
   /**
    * The key ranges to replicate, in the form that `client.range()` takes. Keys that the user may not read
    * are left out.
@@ -41,7 +42,8 @@ export interface BrowserReplicaOptions extends Credentials {
 
 /** The options with their defaults. */
 export type TabOptions =
-  & BrowserReplicaOptions
+  & Omit<BrowserReplicaOptions, "endpoints">
+  & { readonly endpoints: readonly string[] }
   & Required<Pick<BrowserReplicaOptions, "name" | "select" | "maxAgeMs" | "onError">>;
 
 /**
@@ -54,7 +56,7 @@ export function withDefaults(options: BrowserReplicaOptions): TabOptions {
   const { endpoints, select = [] } = options;
   return {
     ...options,
-    endpoints: [endpoints].flat(),
+    endpoints: [endpoints].flat().map(absoluteEndpoint),
     select: [select].flat().map((it) => typeof it !== "object" || isBytes(it) ? it : { ...it }),
     name: options.name ?? DEFAULT_NAME,
     maxAgeMs: atLeast(0, options.maxAgeMs ?? Infinity, "maxAgeMs"),

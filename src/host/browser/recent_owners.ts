@@ -1,14 +1,18 @@
-/** The list of owners whose copies this browser stores, the most recent first. */
-import { get, set } from "idb-keyval";
+/**
+ * The database that every sign-out deletes. It holds the list of owners whose copies this browser
+ * stores, the most recent first, and the sign-in records.
+ */
+import { get, keys, set } from "idb-keyval";
 import { databaseNames, deleteDatabase, eraseDatabase, openDatabase } from "./databases.ts";
 import { databaseOf, ownersDatabaseOf } from "./names.ts";
 
 /** Copies per replica name. Opening another one deletes the least recently opened. */
 const COPIES_MAX = 8;
 const KEY = "owners";
+const SIGN_IN_PREFIX = "signed in ";
 
 /** This tab's running updates. They continue after a sign-out. */
-const updates = new Set<Promise<void>>();
+const updates = new Set<Promise<unknown>>();
 
 /** An entry of the list. */
 export interface RecentOwner {
@@ -31,7 +35,34 @@ export function rememberOwner(
   entry: RecentOwner,
   outdated: (entry: RecentOwner) => boolean,
 ): Promise<void> {
-  const update = putFirst(name, entry, outdated).finally(() => updates.delete(update));
+  return tracked(putFirst(name, entry, outdated));
+}
+
+/** Returns a sign-in record, which exists until the next sign-out. Tabs reuse an existing one. */
+export function recordSignIn(name: string): Promise<string> {
+  return tracked(findOrAddSignIn(name));
+}
+
+/** Returns the sign-in records. Tabs that open at the same time may each have added one. */
+export async function signInRecords(name: string): Promise<string[]> {
+  const database = ownersDatabaseOf(name);
+  if (!(await databaseNames()).includes(database)) return [];
+  const store = await openDatabase(database);
+  const all = await keys<string>(store.use).finally(() => store.close());
+  return all.filter((key) => key.startsWith(SIGN_IN_PREFIX));
+}
+
+async function findOrAddSignIn(name: string): Promise<string> {
+  const [existing] = await signInRecords(name);
+  if (existing !== undefined) return existing;
+  const record = SIGN_IN_PREFIX + crypto.randomUUID();
+  const store = await openDatabase(ownersDatabaseOf(name));
+  await set(record, true, store.use).finally(() => store.close());
+  return record;
+}
+
+function tracked<T>(work: Promise<T>): Promise<T> {
+  const update = work.finally(() => updates.delete(update));
   updates.add(update);
   return update;
 }

@@ -5,7 +5,8 @@
  *   tabs waiting until the copies are deleted, and is all that 0.6.0 and earlier releases do.
  * - It posts a message, for tabs that have no Web Locks or other ones.
  * - It leaves a record, for pages in the back/forward cache, which hold no lock. The record is an empty
- *   cache with a unique name, so that no database remains and no frozen tab can block it.
+ *   cache with a unique name, so that no database remains and no frozen tab can block it. Sites
+ *   delete caches, so a replica that was open also needs its sign-in record: see `sign_out.ts`.
  */
 import { holdLock, isStorageBlocked, openChannel } from "../../platform/page.ts";
 import { sessionOf, signOutRecordOf } from "./names.ts";
@@ -57,12 +58,16 @@ export async function joinSession(name: string, member: SessionMember): Promise<
   }
 }
 
-/** Tells the tabs that the theft of the session's lock does not reach. */
-export async function announceSignOut(name: string): Promise<void> {
+/** Tells the running tabs that the theft of the session's lock does not reach. */
+export function announceSignOut(name: string): void {
   localSignOuts.dispatchEvent(new Event(name));
   const channel = openChannel(sessionOf(name));
   channel.postMessage("sign out");
   channel.close();
+}
+
+/** Leaves the record for pages in the back/forward cache. */
+export async function recordSignOut(name: string): Promise<void> {
   await withCaches(async () => {
     const earlier = await signOutRecords(name) ?? [];
     await caches.open(signOutRecordOf(name, crypto.randomUUID()));

@@ -1,13 +1,34 @@
+/**
+ * Invariant: once a sign-out has been called, no later page opens a copy from before it, and no replica
+ * that was open resumes. That holds wherever the calling page leaves, because of this order:
+ *
+ * 1. Before the call returns, it writes a note, requests the deletion of the sign-in records, and tells
+ *    the other tabs (`session.ts`). They stop their workers.
+ * 2. It marks each copy for erasure (`erasure.ts`), and removes the note.
+ * 3. It erases each copy, and then that copy's marker.
+ *
+ * An open that finds the note or a marker completes the erasure first. The application's listeners may
+ * clear localStorage and leave, so none runs before its tab's copy is marked. A page that returns from
+ * the back/forward cache resumes only if it finds its sign-in record.
+ */
+import { waitAtMost } from "../../client/pause.ts";
+import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { holdLock, isStorageBlocked } from "../../platform/page.ts";
-import { completesSoon, databaseNames, eraseDatabase } from "./databases.ts";
+import { completesSoon, databaseNames, deleteDatabase, eraseDatabase } from "./databases.ts";
 import { deleteStoredData, workersStopped } from "./forget.ts";
-import { DEFAULT_NAME, sessionOf } from "./names.ts";
+import { DEFAULT_NAME, ownersDatabaseOf, sessionOf } from "./names.ts";
 import { checkEnvironment } from "./options.ts";
-import { deleteUnusedOwners } from "./recent_owners.ts";
-import { resumeErasure } from "./erasure.ts";
-import { announceSignOut } from "./session.ts";
+import { deleteUnusedOwners, signInRecords } from "./recent_owners.ts";
+import { markCopies, markCopy, resumeErasure } from "./erasure.ts";
+import { announceSignOut, recordSignOut } from "./session.ts";
+import { hasSignOutNote, writeSignOutNote } from "./sign_out_note.ts";
 
 const SHARED = { mode: "shared" } as const;
+/** How long the calling page's listeners wait for the erasure, which a frozen tab can delay. */
+const ERASURE_WAIT_MS = 1_000;
+
+/** For each sign-out that this page is running, by name: resolves when the page's listeners may run. */
+const running = /* @__PURE__ */ new Map<string, Promise<void>>();
 
 /**
  * Closes a browser replica in every tab of this origin and deletes its stored copies, those of earlier users
@@ -31,20 +52,58 @@ const SHARED = { mode: "shared" } as const;
  */
 export async function signOutBrowserReplica(name: string = DEFAULT_NAME): Promise<void> {
   checkEnvironment("sign out of a browser replica");
+  writeSignOutNote(name);
+  const marked = Promise.withResolvers<void>();
+  const steps = Promise.allSettled([
+    stopTabsAndErase(name, marked.resolve).finally(marked.resolve),
+    deleteDatabase(ownersDatabaseOf(name)),
+  ]);
+  const mayNotify = marked.promise.then(() => waitAtMost(PLATFORM_CLOCK, ERASURE_WAIT_MS, steps));
+  running.set(name, mayNotify);
+  announceSignOut(name);
+  await mayNotify;
+  if (running.get(name) === mayNotify) running.delete(name);
+  for (const step of await steps) {
+    if (step.status === "rejected" && !isStorageBlocked(step.reason)) throw step.reason;
+  }
+}
+
+async function stopTabsAndErase(name: string, onMarked: () => void): Promise<void> {
+  const isInterrupted = await holdLock(sessionOf(name), { steal: true }, async (lost) => {
+    await Promise.all([markCopies(name), recordSignOut(name)]);
+    onMarked();
+    // A frozen tab does not stop in time. It deletes its copy again when it resumes.
+    await workersStopped(name);
+    if (!lost.aborted) await deleteStoredData(name);
+    return lost.aborted;
+  });
+  // Another sign-out has taken over: wait for it, then check that nothing is left.
+  if (isInterrupted) await holdLock(sessionOf(name), SHARED, () => deleteStoredData(name));
+}
+
+/**
+ * Resolves when this page can leave without undoing the sign-out that it has just learned of.
+ * @param database The worker's copy, or null if the tab had not started one.
+ */
+export function untilSignOutIsDurable(name: string, database: string | null): Promise<void> {
+  return running.get(name) ?? markIfStored(database);
+}
+
+async function markIfStored(database: string | null): Promise<void> {
   try {
-    const isInterrupted = await holdLock(sessionOf(name), { steal: true }, async (lost) => {
-      await announceSignOut(name);
-      // A frozen tab does not stop in time. It deletes its copy again when it resumes.
-      await workersStopped(name);
-      if (!lost.aborted) await deleteStoredData(name);
-      return lost.aborted;
-    });
-    // Another sign-out has taken over: wait for it, then check that nothing is left.
-    if (isInterrupted) await holdLock(sessionOf(name), SHARED, () => deleteStoredData(name));
+    if (database && (await databaseNames()).includes(database)) await markCopy(database);
   } catch (error) {
     if (!isStorageBlocked(error)) throw error;
-    await announceSignOut(name);
   }
+}
+
+/**
+ * Whether storage proves that no sign-out has begun since a replica got its sign-in record.
+ * @param record Null if the replica could not store one.
+ */
+export async function isStillSignedIn(name: string, record: string | null): Promise<boolean> {
+  if (record === null || hasSignOutNote(name)) return false;
+  return (await signInRecords(name)).includes(record);
 }
 
 /**

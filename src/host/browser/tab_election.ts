@@ -12,7 +12,10 @@ import { WorkerWatchdog } from "./worker_watchdog.ts";
 import type { WorkerStatus } from "./status.ts";
 import type { OwnerChange, TabUser } from "./tab_user.ts";
 import { handshake, outdatedWorkerError } from "./worker_handshake.ts";
+import type { WorkerScript } from "./worker_script.ts";
 
+/** How long a worker that is not live waits for its token before the other tabs try theirs. */
+const TOKEN_WAIT_MS = 3_000;
 /** How long a worker may take to close its replica. */
 const CLOSE_MS_MAX = 5_000;
 /** How long after its `open` a worker's first status may arrive. */
@@ -21,6 +24,9 @@ const FIRST_STATUS_WAIT_MS = 3_000;
 export const RESTART = { minMs: 500, maxMs: 10_000 };
 /** Delays before a tab whose token was rejected takes over from another rejected worker. */
 const RETAKE = { minMs: 4_000, maxMs: 60_000 };
+
+/** The worker's script could not be loaded or run. */
+class WorkerStartError extends Error {}
 
 /** The events of a {@linkcode TabElection}. */
 export interface TabElectionListener {
@@ -40,6 +46,7 @@ export interface TabElectionListener {
  */
 export class TabElection {
   readonly #options: TabOptions;
+  readonly #script: WorkerScript;
   readonly #user: TabUser;
   readonly #listener: TabElectionListener;
   readonly #hasLocks: boolean;
@@ -67,18 +74,24 @@ export class TabElection {
   /** Aborts at the first status of this tab's worker. */
   #reported = new AbortController();
   #failures = 0;
+  /** Whether the last status of any worker was `live`. */
+  #isLive = false;
+  /** The token with which this tab is taking over, for its worker's first login. */
+  #takeoverToken: string | null = null;
   /** This tab's worker, while the tab holds the lock. */
   #remote: Remote<ReplicaWorker> | null = null;
 
   /** @param hasLocks False if this tab shares no Web Locks with the others. The tab then runs its own worker. */
   constructor(
     options: TabOptions,
+    script: WorkerScript,
     user: TabUser,
     hasLocks: boolean,
     listener: TabElectionListener,
   ) {
     const { name, maxAgeMs } = options;
     this.#options = options;
+    this.#script = script;
     this.#user = user;
     this.#listener = listener;
     this.#hasLocks = hasLocks;
@@ -135,7 +148,8 @@ export class TabElection {
     if (notice.type === "status" || notice.type === "opening") this.#watchdog.reset();
     if (notice.type !== "status" || notice.holder === this.#rejectedHolder) return;
     const { status, holder } = notice;
-    if (status.state === "live") [this.#retakeAtMs, this.#retakes] = [-Infinity, 0];
+    this.#isLive = status.state === "live";
+    if (this.#isLive) [this.#retakeAtMs, this.#retakes] = [-Infinity, 0];
     const isRefused = status.state === "refused";
     if (isRefused && holder === this.#ownHolder) this.#postponeRetake();
     if (isRefused && this.#remote === null && PLATFORM_CLOCK.nowMs() >= this.#retakeAtMs) {
@@ -158,9 +172,11 @@ export class TabElection {
     if (this.#remote !== null || PLATFORM_CLOCK.nowMs() < this.#retakeAtMs) return;
     this.#postponeRetake();
     this.#retakes++;
-    const [own] = await Promise.allSettled([this.#user.nextToken?.()]);
-    const hasToken = own.status === "fulfilled" && typeof own.value === "string";
-    if (hasToken && this.#remote === null) this.#takeOver();
+    // deno-lint-ignore kvorum/no-silent-catch -- the worker's status already reports the missing token
+    const token = await this.#user.nextToken?.().catch(() => null);
+    if (typeof token !== "string" || this.#remote !== null) return;
+    this.#takeoverToken = token;
+    this.#takeOver();
   }
 
   /** Delays this tab's next takeover. Only a token function can yield other credentials. */
@@ -213,11 +229,21 @@ export class TabElection {
     this.#turn.abort();
   }
 
-  async #token(): Promise<string> {
-    const token = await this.#user.nextToken?.().catch((error) => {
-      if (!this.#isClosing) this.#post({ type: "noToken" });
-      throw error;
+  /** Returns a token for this tab's worker. If there is none, it tells the other tabs. */
+  async #token(signal: AbortSignal): Promise<string> {
+    const ready = this.#takeoverToken;
+    this.#takeoverToken = null;
+    if (ready !== null) return ready;
+    const postNoToken = () => {
+      if (!signal.aborted) this.#post({ type: "noToken" });
+    };
+    const timer = PLATFORM_CLOCK.after(TOKEN_WAIT_MS, () => {
+      if (!this.#isLive) postNoToken();
     });
+    const token = await this.#user.nextToken?.().catch((error) => {
+      postNoToken();
+      throw error;
+    }).finally(() => timer.stop());
     if (typeof token === "string") return token;
     if (token !== undefined) this.#listener.onOwnerChange(token);
     throw new Error("the token has another user or other permissions");
@@ -225,17 +251,31 @@ export class TabElection {
 
   /** Runs the worker until the signal aborts. */
   async #run(signal: AbortSignal): Promise<void> {
+    try {
+      await this.#runScript(this.#options.worker, signal);
+    } catch (error) {
+      const { savedUrl } = this.#script;
+      if (!(error instanceof WorkerStartError) || savedUrl === null) throw error;
+      await this.#runScript(savedUrl, signal);
+    } finally {
+      this.#takeoverToken = null;
+    }
+  }
+
+  async #runScript(source: string | URL, signal: AbortSignal): Promise<void> {
     if (signal.aborted) return;
     const { name, endpoints, worker: url, maxAgeMs, onError } = this.#options;
     const { select, user = "", password = "" } = this.#options;
-    const worker = new Worker(url, { type: "module", name: nameOf(name) });
+    const worker = new Worker(source, { type: "module", name: nameOf(name) });
     const remote = this.#remote = wrap<ReplicaWorker>(worker);
     const over = new Promise<null>((resolve) => signal.onabort = () => resolve(null));
+    let hasStarted = false;
     const broken = new Promise<never>((_, reject) => {
       worker.onerror = ({ message }) => {
         const cause = message ||
           "check that this URL serves the bundled browser/worker as JavaScript";
-        reject(new Error(`The worker ${url} failed: ${cause}`));
+        const problem = `The worker ${url} failed: ${cause}`;
+        reject(hasStarted ? new Error(problem) : new WorkerStartError(problem));
       };
     });
     this.#post({ type: "opening" });
@@ -243,13 +283,14 @@ export class TabElection {
       // Reading a missing property is a call that every release since 0.3.0 responds to.
       const ping = Reflect.get(remote, "ping") as PromiseLike<unknown>;
       await Promise.race([handshake(worker, url, ping, signal), broken]);
+      hasStarted = true;
       if (signal.aborted) return;
       const { owner, predecessor, nextToken } = this.#user;
       this.#reported = new AbortController();
       const holder = this.#ownHolder = crypto.randomUUID();
       const opening = remote.open(
         { name, channel: this.#name, holder, owner, endpoints, select, maxAgeMs, user, password },
-        nextToken === undefined ? null : proxy(() => this.#token()),
+        nextToken === undefined ? null : proxy(() => this.#token(signal)),
         proxy((error: Error) => onError(error)),
         predecessor,
         this.#hasLocks ? null : proxy((notice: Notice) => this.#onNotice(notice)),

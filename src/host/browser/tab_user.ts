@@ -15,7 +15,8 @@ import {
 import { StorageError } from "../../storage/errors.ts";
 import type { TabOptions } from "./options.ts";
 import { type RecentOwner, recentOwners, rememberOwner } from "./recent_owners.ts";
-import { resumeErasure } from "./erasure.ts";
+import { awaitsErasure, resumeErasure } from "./erasure.ts";
+import { databaseOf } from "./names.ts";
 import { isNetworkSilent } from "./silent_network.ts";
 
 /** How long to wait for the token function, and then for the cluster, before starting the worker. */
@@ -81,10 +82,9 @@ export async function identify(options: TabOptions, signal: AbortSignal): Promis
   // function has failed, or hangs on a network on which the cluster is silent too.
   const isOffline = result.status === "rejected" || probe.status === "fulfilled" && probe.value;
   const scope = scopeOf(options);
-  const recent = isOffline
-    ? await tryStorage(options, signal, () => recentOwners(options.name))
-    : [];
-  const last = recent?.find(({ owner }) => owner.startsWith(`${scope}.`));
+  const last = isOffline
+    ? await tryStorage(options, signal, () => lastOwner(options.name, scope))
+    : undefined;
   const entry = last ?? { owner: tokenOwner(scope, crypto.randomUUID()), user: "" };
   const check = ownerCheck(scope, entry, last !== undefined);
   const lateChange = new Promise<OwnerChange>((resolve) => {
@@ -101,6 +101,12 @@ export async function identify(options: TabOptions, signal: AbortSignal): Promis
     nextToken: () => request().then(check),
     lateChange,
   };
+}
+
+/** The most recent owner within a scope, unless that user has signed out. */
+async function lastOwner(name: string, scope: string): Promise<RecentOwner | undefined> {
+  const last = (await recentOwners(name)).find(({ owner }) => owner.startsWith(`${scope}.`));
+  return last && !await awaitsErasure(name, databaseOf(name, last.owner)) ? last : undefined;
 }
 
 async function passwordUser(options: TabOptions, signal: AbortSignal): Promise<TabUser> {
@@ -190,12 +196,12 @@ function ownerCheck(
 }
 
 /** A tab opens even if storage fails or hangs. The worker reports failing storage in its status. */
-function tryStorage<T>(
+export function tryStorage<T>(
   { onError }: TabOptions,
   signal: AbortSignal,
   use: () => Promise<T>,
-): Promise<T | void> {
-  return within(STORAGE_WAIT_MS, signal, use).catch((error) => {
+): Promise<T | undefined> {
+  return within(STORAGE_WAIT_MS, signal, use).catch((error): undefined => {
     if (signal.aborted || error instanceof StorageError || isStorageBlocked(error)) return;
     onError(error);
   });

@@ -36,7 +36,7 @@ export function selectionOf({ select = [] }: Pick<OwnerOptions, "select">): KeyS
 /** Returns the first part of an owner. The order of endpoints and of ranges does not matter. */
 export function scopeOf(options: OwnerOptions): string {
   const urls = [options.endpoints].flat().map((endpoint) =>
-    typeof endpoint === "string" ? endpointUrl(endpoint) : ""
+    typeof endpoint === "function" ? "" : endpointUrl(endpoint)
   );
   const spans = selectionOf(options).map(({ key, rangeEnd }) => `${key}-${rangeEnd}`);
   const kind = options.token ? "token" : options.user ? "password" : "anonymous";

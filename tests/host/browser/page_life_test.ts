@@ -2,10 +2,8 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { authEnable, connect, issueToken, lock, Users } from "../../../src/client/mod.ts";
 import { inPage } from "../../backend/serverless/indexeddb/site.ts";
-import { bundleProgram } from "../../support/bundle_program.ts";
 import { ChromiumPage } from "../../support/chromium.ts";
 import { Firefox } from "../../support/firefox.ts";
-import { LocalCluster } from "../../support/local_cluster.ts";
 import { lacks } from "../../support/programs.ts";
 import { sleep } from "../../support/sleep.ts";
 import { TcpProxy } from "../../support/tcp_proxy.ts";
@@ -14,48 +12,7 @@ import { until } from "../../support/until.ts";
 import { WebKit } from "../../support/webkit.ts";
 import type { Tab } from "./driven_page.ts";
 import { checkFailedRequests, checkOfflineUserChange } from "./failure_steps.ts";
-
-const PAGE = `<!doctype html><script type="module" src="/page.js"></script>`;
-
-/** A cluster, and a site on which a page's query parameters become headers of its response. */
-async function startSite() {
-  await using resources = new AsyncDisposableStack();
-  const cluster = resources.use(new LocalCluster(1, ["--storage", "memory", "--cors", "*"]));
-  const [page, worker, busy] = await Promise.all([
-    bundleProgram(new URL("life_page.ts", import.meta.url)),
-    bundleProgram(new URL("../../chaos/hosts/replica_worker.ts", import.meta.url)),
-    bundleProgram(new URL("busy_worker.ts", import.meta.url)),
-    cluster.start(),
-  ]);
-  const server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, ({ url }) => {
-    const { pathname, searchParams } = new URL(url);
-    const script = { "/page.js": page, "/worker.js": worker, "/busy.js": busy }[pathname];
-    const headers = new Headers([...searchParams]);
-    headers.set("content-type", script === undefined ? "text/html" : "text/javascript");
-    headers.set("access-control-allow-origin", "*");
-    return new Response(script ?? PAGE, { headers });
-  });
-  resources.use(server);
-  const [{ clientUrl }] = cluster.members;
-  const client = resources.use(connect(clientUrl, { deadlineMs: 60_000 }));
-  const url = `http://127.0.0.1:${server.addr.port}/`;
-  return Object.assign(resources.move(), { url, clientUrl, client });
-}
-
-/** A script that sets the globals `replica`, and `view` with the names of the keys under `prefix`. */
-function openReplica(endpoint: string, prefix: string, options = ""): string {
-  return `globalThis.replica = await kvorum.openBrowserReplica(
-      { worker: "/worker.js", endpoints: ["${endpoint}"], ${options} });
-    globalThis.view = await kvorum.Live.follow(
-      replica.client, { prefix: "${prefix}" }, (keys) => [...keys.keys()].join());`;
-}
-
-function untilEquals(tab: Tab, expression: string, expected: unknown): Promise<void> {
-  return until(async () => await inPage(tab, `return ${expression};`) === expected);
-}
-
-const COPY_COUNT =
-  `(await indexedDB.databases()).filter(({ name }) => name.includes("-copy-")).length`;
+import { COPY_COUNT, openReplica, startSite, untilEquals } from "./life_site.ts";
 
 /** Checks a browser that denies a site all storage. */
 async function checkBlockedStorage(t: Deno.TestContext, site, tab: Tab, worker = '"/worker.js"') {
@@ -129,6 +86,17 @@ Deno.test("a page's life in WebKit", { ignore: lacks("webkit", "xvfb") }, async 
 
   await t.step("Back does not undo a sign-out on the next page", async () => {
     await leave(() => inPage(tab, "await kvorum.signOutBrowserReplica();"));
+    await untilEquals(tab, "replica.status.state + view.value", "closed");
+    await untilEquals(tab, COPY_COUNT, 0);
+  });
+
+  await t.step("emptied caches neither cause nor undo a sign-out after Back", async () => {
+    const clear = `localStorage.clear();
+      for (const name of await caches.keys()) await caches.delete(name);`;
+    await inPage(tab, openReplica(site.clientUrl, "cart/"));
+    await leave(() => inPage(tab, clear));
+    await untilEquals(tab, "replica.status.state + view.value", "livecart/1");
+    await leave(() => inPage(tab, `await kvorum.signOutBrowserReplica(); ${clear}`));
     await untilEquals(tab, "replica.status.state + view.value", "closed");
     await untilEquals(tab, COPY_COUNT, 0);
   });

@@ -13,7 +13,7 @@ import { messageOf } from "../../../../base/error_message.ts";
 import type { LeaseId } from "../../../../base/ids.ts";
 import { PLATFORM_CLOCK } from "../../../../platform/clock.ts";
 import { hasCurrentLocks, heldLocks, holdLock, type LockLoss } from "../../../../platform/page.ts";
-import { onResume } from "../../../../platform/page_events.ts";
+import { isPrerendering, onResume } from "../../../../platform/page_events.ts";
 import { StoreDataError } from "../../errors.ts";
 import type { Tabs } from "../../tabs.ts";
 import type { Connection, Requests } from "./connection.ts";
@@ -136,7 +136,7 @@ export class TabLeases implements Tabs {
 
   /** Selects the leases whose lock no tab holds, and remembers the others. */
   async #unlocked(leases: readonly LeaseId[]): Promise<Set<LeaseId>> {
-    const isKnown = leases.length > 0 && await this.#checkUsable();
+    const isKnown = leases.length > 0 && !isPrerendering() && await this.#checkUsable();
     const locks = isKnown ? await heldLocks().catch(this.#warn) : undefined;
     // Waiting tabs take the lock in shared mode.
     const owners = locks?.filter(({ mode }) => mode === "exclusive");

@@ -1,0 +1,124 @@
+/** A page that leaves during a sign-out, and tabs that outlast the worker's tab, in each engine. */
+import { assertEquals } from "@std/assert";
+import { authEnable, connect, issueToken, Users } from "../../../src/client/mod.ts";
+import { inPage } from "../../backend/serverless/indexeddb/site.ts";
+import { ChromiumPage } from "../../support/chromium.ts";
+import { Firefox } from "../../support/firefox.ts";
+import { lacks } from "../../support/programs.ts";
+import { TcpProxy } from "../../support/tcp_proxy.ts";
+import { tempDirectory } from "../../support/temp_directory.ts";
+import { until } from "../../support/until.ts";
+import { WebKit } from "../../support/webkit.ts";
+import type { Tab } from "./driven_page.ts";
+import { COPY_COUNT, type LifeSite, openReplica, startSite, untilEquals } from "./life_site.ts";
+
+/** Defines `leave()`. No later storage request of the page runs, however slowly it unloads. */
+const LEAVE = `const leave = () => {
+    IDBFactory.prototype.open = IDBFactory.prototype.deleteDatabase = () => new EventTarget();
+    IDBFactory.prototype.databases = () => new Promise(() => {});
+    location.replace("/login?" + crypto.randomUUID());
+  };
+  const clearAndLeave = () => leave(localStorage.clear());
+  const leaveBefore = (method, pattern) => {
+    const original = IDBFactory.prototype[method];
+    IDBFactory.prototype[method] = function (name, ...rest) {
+      if (!pattern.test(name)) return original.call(this, name, ...rest);
+      leave();
+      return new EventTarget();
+    };
+  };`;
+
+/** Scripts that sign out and leave, by the moment at which they leave. */
+const EXITS = {
+  "before the first request": 'leaveBefore("deleteDatabase", /-owners$/); replica.signOut();',
+  "right after the call": "replica.signOut(); leave();",
+  "before the copy is marked": 'leaveBefore("open", / to erase$/); replica.signOut();',
+  "before the copy is emptied": 'leaveBefore("open", /-copy-[^ ]+$/); replica.signOut();',
+  "before the copy is deleted": 'leaveBefore("deleteDatabase", /-copy-/); replica.signOut();',
+  "before the marker is deleted": 'leaveBefore("deleteDatabase", / to erase$/); replica.signOut();',
+  "in onStatus": "globalThis.onClosed = clearAndLeave; replica.signOut();",
+  "in a view's subscriber": "view.subscribe(clearAndLeave); kvorum.signOutBrowserReplica();",
+};
+
+/** Enables authentication, and returns a token for the key `mail/1`. */
+async function signIn({ client, clientUrl }: LifeSite): Promise<string> {
+  await client.put("mail/1", "private");
+  await new Users(client).add("root", "password");
+  await new Users(client).grant("root", "root");
+  await authEnable(client);
+  await using root = connect(clientUrl, { user: "root", password: "password", deadlineMs: 60_000 });
+  const permissions = [{ access: "readwrite", range: { prefix: "mail/" } }] as const;
+  return (await issueToken(root, { subject: "ann", ttlSeconds: 3600, permissions })).token;
+}
+
+async function checkLeaving(t: Deno.TestContext, site: LifeSite, tab: Tab): Promise<void> {
+  const token = await signIn(site);
+  const options = `token: "${token}",
+    onStatus: ({ state }) => state === "closed" && globalThis.onClosed?.()`;
+  for (const [moment, script] of Object.entries(EXITS)) {
+    await t.step(`a sign-out holds if the page leaves ${moment}`, async () => {
+      await inPage(tab, openReplica(site.clientUrl, "mail/", options));
+      await untilEquals(tab, COPY_COUNT, 1);
+      await inPage(tab, `${LEAVE} globalThis.signOut = () => { ${script} };`);
+      // A script fails if its page is replaced before the driver has the result.
+      await inPage(tab, "setTimeout(signOut);").catch(String);
+      const hasLeft = "return !!globalThis.kvorum && !globalThis.replica;";
+      await until(() => inPage<boolean>(tab, hasLeft).catch(() => false));
+      const visit = openReplica(site.clientUrl, "mail/", "token: () => Promise.reject('down')");
+      const seen = await inPage(tab, `try { ${visit} return view.value; } catch { return null; }`);
+      assertEquals(seen, null);
+      await untilEquals(tab, COPY_COUNT, 0);
+    });
+  }
+
+  await t.step("an endpoint may be a path or a URL object", async () => {
+    const script = `const dialled = [];
+      const webSocket = (url) => new WebSocket(dialled[0] = url);
+      await kvorum.connect("/kv", { webSocket }).close();
+      const options = { token: "${token}", deadlineMs: 60000 };
+      const client = kvorum.connect(new URL("${site.clientUrl}"), options);
+      const kv = await client.get("mail/1").finally(() => client.close());
+      return [dialled[0].startsWith("ws://" + location.host + "/kv/"), kv.text()];`;
+    assertEquals(await inPage(tab, script), [true, "private"]);
+  });
+
+  // Two replicas of one page elect a worker as two tabs do.
+  await using wire = new TcpProxy(Number(new URL(site.clientUrl).port));
+  const open = (token: string) =>
+    `await kvorum.openBrowserReplica(
+      { worker: "/worker.js", endpoints: [new URL("${wire.url}")], token: ${token} })`;
+
+  await t.step("a replica takes over from one whose token function hangs", async () => {
+    const hanging = `() => globalThis.hangs ? new Promise(() => {}) : "${token}"`;
+    await inPage(tab, `globalThis.first = ${open(hanging)};`);
+    await inPage(tab, `globalThis.second = ${open(`() => "${token}"`)}; globalThis.hangs = true;`);
+    wire.cut();
+    await untilEquals(tab, "second.isHolder && second.status.state", "live");
+  });
+
+  await t.step("a replica takes over after a deployment has removed the script", async () => {
+    site.routes.set("/worker.js", () => new Response(null, { status: 404 }));
+    await inPage(tab, "globalThis.hangs = false; await second.close();");
+    await untilEquals(tab, "first.isHolder && first.status.state", "live");
+    assertEquals(await inPage(tab, 'return (await first.client.get("mail/1")).text();'), "private");
+    await inPage(tab, "await first.close();");
+  });
+}
+
+Deno.test("pages that leave in Chromium", { ignore: lacks("chromium") }, async (t) => {
+  await using site = await startSite();
+  await using chromium = await ChromiumPage.open(tempDirectory(), site.url);
+  await checkLeaving(t, site, chromium.page);
+});
+
+Deno.test("pages that leave in Firefox", { ignore: lacks("firefox") }, async (t) => {
+  await using site = await startSite();
+  await using firefox = await Firefox.start();
+  await checkLeaving(t, site, await firefox.open(site.url));
+});
+
+Deno.test("pages that leave in WebKit", { ignore: lacks("webkit", "xvfb") }, async (t) => {
+  await using site = await startSite();
+  await using webKit = await WebKit.start();
+  await checkLeaving(t, site, await webKit.open(site.url));
+});

@@ -1,0 +1,63 @@
+/** A site whose pages run the scripts that a test sends them. */
+import { connect, type KvorumClient } from "../../../src/client/mod.ts";
+import { inPage } from "../../backend/serverless/indexeddb/site.ts";
+import { bundleProgram } from "../../support/bundle_program.ts";
+import { LocalCluster } from "../../support/local_cluster.ts";
+import { until } from "../../support/until.ts";
+import type { Tab } from "./driven_page.ts";
+
+/** A running site and its cluster. */
+export interface LifeSite extends AsyncDisposable {
+  readonly url: string;
+  readonly clientUrl: string;
+  readonly client: KvorumClient;
+  /** Responses that replace the usual ones, by path. */
+  readonly routes: Map<string, (url: URL) => Response>;
+}
+
+const PAGE = `<!doctype html><script type="module" src="/page.js"></script>`;
+
+/** A cluster, and a site on which a page's query parameters become headers of its response. */
+export async function startSite(): Promise<LifeSite> {
+  await using resources = new AsyncDisposableStack();
+  const cluster = resources.use(new LocalCluster(1, ["--storage", "memory", "--cors", "*"]));
+  const [page, worker, busy] = await Promise.all([
+    bundleProgram(new URL("life_page.ts", import.meta.url)),
+    bundleProgram(new URL("../../chaos/hosts/replica_worker.ts", import.meta.url)),
+    bundleProgram(new URL("busy_worker.ts", import.meta.url)),
+    cluster.start(),
+  ]);
+  const routes: LifeSite["routes"] = new Map();
+  const server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, ({ url }) => {
+    const { pathname, searchParams } = new URL(url);
+    const route = routes.get(pathname);
+    if (route !== undefined) return route(new URL(url));
+    const script = { "/page.js": page, "/worker.js": worker, "/busy.js": busy }[pathname];
+    const headers = new Headers([...searchParams]);
+    headers.set("content-type", script === undefined ? "text/html" : "text/javascript");
+    headers.set("access-control-allow-origin", "*");
+    return new Response(script ?? PAGE, { headers });
+  });
+  resources.use(server);
+  const [{ clientUrl }] = cluster.members;
+  const client = resources.use(connect(clientUrl, { deadlineMs: 60_000 }));
+  const url = `http://127.0.0.1:${server.addr.port}/`;
+  return Object.assign(resources.move(), { url, clientUrl, client, routes });
+}
+
+/** A script that sets the globals `replica`, and `view` with the names of the keys under `prefix`. */
+export function openReplica(endpoint: string, prefix: string, options = ""): string {
+  return `globalThis.replica = await kvorum.openBrowserReplica(
+      { worker: "/worker.js", endpoints: ["${endpoint}"], ${options} });
+    globalThis.view = await kvorum.Live.follow(
+      replica.client, { prefix: "${prefix}" }, (keys) => [...keys.keys()].join());`;
+}
+
+/** Waits until an expression in a tab has a value. */
+export function untilEquals(tab: Tab, expression: string, expected: unknown): Promise<void> {
+  return until(async () => await inPage(tab, `return ${expression};`) === expected);
+}
+
+/** An expression that counts the stored copies and their markers. */
+export const COPY_COUNT =
+  `(await indexedDB.databases()).filter(({ name }) => name.includes("-copy-")).length`;
