@@ -79,9 +79,20 @@ export interface Wait {
 
 /** Validates `signal` and `deadlineMs`. @throws {TypeError} with the argument's name */
 export function checkWait({ signal, deadlineMs = 0 }: Wait): void {
-  atLeast(0, deadlineMs, "deadlineMs");
+  checkDeadline(deadlineMs);
   if (signal !== undefined && typeof signal?.addEventListener !== "function") {
     throw invalidArgument("signal", signal, "an AbortSignal");
+  }
+}
+
+/** Unix times (ms) from 2001 to 2100. A larger deadline is a way to write "never". */
+const TIMESTAMPS = { minMs: 1e12, maxMs: 4.1e12 };
+
+/** Warns of a deadline that looks like `Date.now() + …`. @throws {TypeError} if it is invalid */
+export function checkDeadline(deadlineMs: number): void {
+  atLeast(0, deadlineMs, "deadlineMs");
+  if (deadlineMs > TIMESTAMPS.minMs && deadlineMs < TIMESTAMPS.maxMs) {
+    warnOnce("deadlineMs looks like a timestamp: pass a duration, such as 5000 for five seconds");
   }
 }
 

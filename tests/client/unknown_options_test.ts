@@ -3,7 +3,7 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import * as K from "../../src/client/mod.ts";
 import { warnOfMistakes } from "../../src/platform/unknown_options.ts";
-import { withClient } from "./recipes/fixture.ts";
+import { until, withClient } from "./recipes/fixture.ts";
 import { take, texts } from "./recipes/job_fixture.ts";
 
 async function warningsOf(run) {
@@ -81,3 +81,27 @@ Deno.test("warnOfMistakes() tells misspellings from unrelated names", async () =
   const warnings = await warningsOf(() => warnOfMistakes(options, names));
   assertEquals(warnings.map((text) => text.split(" ")[2]), mistakes);
 });
+
+Deno.test("deadlineMs warns of a timestamp, but not of a long duration", () =>
+  withClient(async ({ client }) => {
+    const warningsFor = (deadlineMs) => warningsOf(() => client.get("a", { deadlineMs }));
+    for (const long of [2 ** 32, Number.MAX_SAFE_INTEGER, Infinity]) {
+      assertEquals(await warningsFor(long), []);
+    }
+    assertStringIncludes(`${await warningsFor(Date.UTC(2027))}`, "looks like a timestamp");
+  }));
+
+Deno.test("lock() warns at once inside a scheduled job of the same name", () =>
+  withClient(async ({ client, pass }) => {
+    const stop = new AbortController();
+    const warnings = await warningsOf(async () => {
+      let locking;
+      const running = K.schedule(client, "l", { everySeconds: 1, signal: stop.signal }, () => {
+        locking = K.lock(client, "l", () => {});
+        stop.abort();
+      });
+      await until(() => pass(100).then(() => stop.signal.aborted));
+      await Promise.all([running, locking]);
+    });
+    assertStringIncludes(`${warnings}`, "a scheduled job of the same name");
+  }));

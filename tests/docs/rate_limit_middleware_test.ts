@@ -39,8 +39,10 @@ Deno.test("rate_limits.md: the Hono middleware sets the standard headers", { ign
   await using cluster = await TestCluster.start({ members: 1 });
   const { Hono } = await loadPackage("hono", "5.0.6");
   const { limit } = await importBlock(HONO);
+  const limitOf = (name, count) =>
+    limit(() => cluster.client, (c) => c.req.query("user"), { name, count, perSeconds: 600 });
   const app = new Hono()
-    .use(limit(() => cluster.client, (c) => c.req.query("user"), { count: 2, perSeconds: 600 }))
+    .use(limitOf("login", 2), limitOf("pages", 100))
     .get("/", () => new Response("hello"));
   await checkResponses(() => app.request("/?user=ann"));
   assertEquals((await app.request("/?user=bob")).status, 200);
@@ -50,11 +52,17 @@ Deno.test("rate_limits.md: the store works in express-rate-limit", { ignore }, a
   await using cluster = await TestCluster.start({ members: 1 });
   const express = await loadPackage("express", "5.3.0");
   globalThis.limiter = (await loadPackage("express-rate-limit", "8.7.6")).rateLimit;
-  const middleware = (await importBlock(EXPRESS)).limit(cluster.client, {
+  const { limit } = await importBlock(EXPRESS);
+  const pages = limit(cluster.client, { name: "pages", count: 100, perSeconds: 600 });
+  const middleware = limit(cluster.client, {
+    name: "login",
     count: 2,
     perSeconds: 600,
   });
-  const server = express().use(middleware).get("/", (_request, response) => response.send("hello"))
+  const server = express().use(pages, middleware).get(
+    "/",
+    (_request, response) => response.send("hello"),
+  )
     .listen(0, "127.0.0.1");
   await once(server, "listening");
   try {

@@ -128,6 +128,21 @@ export class ChromiumPage implements AsyncDisposable {
   }
 }
 
+/** Opens `url` in a Chromium that no driver is attached to, since a driver turns prerendering off. */
+export function openUndriven(profile: string, url: string): AsyncDisposable {
+  const process = new Deno.Command(programPath("chromium"), {
+    args: [...ARGUMENTS, `--user-data-dir=${profile}`, url],
+    stdout: "null",
+    stderr: "piped",
+  }).spawn();
+  const allExited = process.stderr.pipeTo(new WritableStream());
+  return {
+    async [Symbol.asyncDispose]() {
+      await Promise.all([end(process), allExited]);
+    },
+  };
+}
+
 /** Starts Chromium. Retries, because on a busy machine it can exit before the first connection. */
 async function startBrowser(
   profile: string,

@@ -46,12 +46,16 @@ export function cleanUp(
   const done = withSignals([signal, status.ended], async (over) => {
     for (let request = first;; request = send()) {
       const isLast = shutdown.signal.aborted;
-      const [result] = await Promise.allSettled([request]);
-      if (result.status === "fulfilled" || over.aborted || isLast) return;
-      if (!isOutage(result.reason) && !(result.reason instanceof OutcomeUnknownError)) {
-        // The caller handles the failure of the first request. A missing lease needs no clean-up.
-        if (request === first || result.reason?.code === "NOT_FOUND") return;
-        return warnOnce(`cannot release a lock or registration: ${result.reason?.message}`);
+      try {
+        await request;
+        return;
+      } catch (error) {
+        if (over.aborted || isLast) return;
+        if (!isOutage(error) && !(error instanceof OutcomeUnknownError)) {
+          // The caller handles the failure of the first request. A missing lease needs no clean-up.
+          if (request === first || Object(error).code === "NOT_FOUND") return;
+          return warnOnce(`cannot release a lock or registration: ${Object(error).message}`);
+        }
       }
       await withSignals([over, shutdown.signal], (ended) => pause(clock, SESSION_RETRY_MS, ended));
       if (over.aborted || clock.nowMs() >= endMs) return;

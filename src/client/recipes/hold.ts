@@ -14,7 +14,8 @@ import { writeBehindGrants } from "../new_lease.ts";
 import { cleanUp } from "./clean_up.ts";
 import { putEntry, type QueueEntry, singleQueue } from "./key_queue.ts";
 import { endSession, Session, SessionLostError, withSessionLease } from "./session.ts";
-import { type RecipeOptions, withWaitLimits } from "./wait.ts";
+import { outlastOverload, type RecipeOptions, withWaitLimits } from "./wait.ts";
+import { throughWaitingRoom } from "./waiting_room.ts";
 import { CLEANUP_MS, SESSION_RETRY_MS, TTL_SECONDS } from "../limits.ts";
 import { isAbortOf, linkSignals, withSignals } from "../signals.ts";
 
@@ -53,57 +54,27 @@ export function optionsAndRun<O extends object, F>(given: MaybeOptions<O, F>): [
   throw invalidArgument("last argument", run, "a function");
 }
 
-/**
- * Acquires a lock or permit in a session of its own, runs a function, and ends the session.
- * @param acquire Waits until the session's entry in the queue `name` is the holder.
- */
+/** How a recipe gets from an entry in a queue to holding it. */
+interface Acquisition {
+  /** Whether the caller waits for other holders. */
+  readonly waits: boolean;
+  /** Resolves when the function may run. */
+  acquire(session: Session, entry: QueueEntry, signal: AbortSignal): Promise<void>;
+}
+
+/** Acquires a lock or permit in a session of its own, runs a function, and ends the session. */
 export async function runWhileHeld<T>(
   client: KvorumClient,
   name: string,
-  { ttlSeconds: givenSeconds, ...options }: HoldOptions,
-  acquire: (session: Session, entry: QueueEntry, signal: AbortSignal) => Promise<void>,
+  options: HoldOptions,
+  { waits, acquire }: Acquisition,
   run: (held: Held) => T | Promise<T>,
 ): Promise<T> {
   checkString(name);
-  const ttlSeconds = givenSeconds ?? TTL_SECONDS;
-  const [session, { token, key }] = await withWaitLimits(client, options, null, async (signal) => {
-    for (;;) {
-      const proposed = client.prng.id(63);
-      const opening = Session.openAs(client, proposed, ttlSeconds, { ...options, signal });
-      const interrupted = linkSignals(signal);
-      const entering = withSessionLease(writeBehindGrants(
-        client,
-        [proposed],
-        opening.then(({ lease }) => [lease]),
-        ([lease]) =>
-          putEntry({ client, lease }, singleQueue({ client, lease }, name), "", interrupted.signal),
-      )).finally(interrupted.release);
-      // Its failure is handled below, or follows from that of the grant.
-      Promise.allSettled([entering]);
-      const session = await opening.catch((error) => {
-        interrupted.abort(error);
-        // The grant may have arrived, and an entry on its lease would block the queue.
-        cleanUp(client, () => client.leases.revoke(proposed), { ttlMs: 1_000 * ttlSeconds });
-        throw error;
-      });
-      try {
-        const entry = await withSignals([session.retain(), signal], async (linked) => {
-          linked.addEventListener("abort", () => interrupted.abort(linked.reason));
-          linked.throwIfAborted();
-          const entry = await entering;
-          await acquire(session, entry, linked);
-          return entry;
-        });
-        session.retain().throwIfAborted();
-        // Safety: the process may have been suspended while the response was on its way.
-        if (!session.isLive) throw new SessionLostError();
-        return [session, entry] as const;
-      } catch (error) {
-        await waitAtMost(client.clock, CLEANUP_MS, endSession(session));
-        // A session lost during an outage has only cost the position in the queue: enter it again.
-        if (!(error instanceof SessionLostError) || isClosing(client)) throw error;
-      }
-    }
+  const [session, { token, key }] = await withWaitLimits(client, options, null, (signal) => {
+    const enter = () => enterAndAcquire(client, name, options, acquire, signal);
+    if (!waits) return enter();
+    return throughWaitingRoom(client, name, signal, () => outlastOverload(client, signal, enter));
   });
   const held = linkSignals(session.retain(), options.signal);
   let result: T;
@@ -118,6 +89,54 @@ export async function runWhileHeld<T>(
   // Safety: a Worker's clock stands still while it computes, so `isLive` can miss an expiry.
   if (session.hadEnded && isOnWorkers()) throw new SessionLostError();
   return result;
+}
+
+/** Opens a session, enters the queue `name` and calls `acquire`. A failure ends the session. */
+async function enterAndAcquire(
+  client: KvorumClient,
+  name: string,
+  { ttlSeconds: givenSeconds, ...options }: HoldOptions,
+  acquire: Acquisition["acquire"],
+  signal: AbortSignal,
+): Promise<readonly [Session, QueueEntry]> {
+  const ttlSeconds = givenSeconds ?? TTL_SECONDS;
+  for (;;) {
+    const proposed = client.prng.id(63);
+    const opening = Session.openAs(client, proposed, ttlSeconds, { ...options, signal });
+    const interrupted = linkSignals(signal);
+    const entering = withSessionLease(writeBehindGrants(
+      client,
+      [proposed],
+      opening.then(({ lease }) => [lease]),
+      ([lease]) =>
+        putEntry({ client, lease }, singleQueue({ client, lease }, name), "", interrupted.signal),
+    )).finally(interrupted.release);
+    // deno-lint-ignore kvorum/no-silent-catch -- handled below, or it follows from the failed grant
+    entering.catch(() => {});
+    const session = await opening.catch((error) => {
+      interrupted.abort(error);
+      // The grant may have arrived, and an entry on its lease would block the queue.
+      cleanUp(client, () => client.leases.revoke(proposed), { ttlMs: 1_000 * ttlSeconds });
+      throw error;
+    });
+    try {
+      const entry = await withSignals([session.retain(), signal], async (linked) => {
+        linked.addEventListener("abort", () => interrupted.abort(linked.reason));
+        linked.throwIfAborted();
+        const entry = await entering;
+        await acquire(session, entry, linked);
+        return entry;
+      });
+      session.retain().throwIfAborted();
+      // Safety: the process may have been suspended while the response was on its way.
+      if (!session.isLive) throw new SessionLostError();
+      return [session, entry] as const;
+    } catch (error) {
+      await waitAtMost(client.clock, CLEANUP_MS, endSession(session));
+      // A session lost during an outage has only cost the position in the queue: enter it again.
+      if (!(error instanceof SessionLostError) || isClosing(client)) throw error;
+    }
+  }
 }
 
 /**

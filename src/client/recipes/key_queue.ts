@@ -20,6 +20,7 @@ import {
   busyIfTimedOut,
   firstOf,
   nextChange,
+  outlastOverload,
   type RecipeOptions,
   uniqueName,
   withWaitLimits,
@@ -83,6 +84,7 @@ export async function inQueue<T>(
   value: Data,
   options: RecipeOptions,
   run: (entry: QueueEntry, signal: AbortSignal) => Promise<T>,
+  enter: typeof putEntry = putEntry,
 ): Promise<T> {
   checkSession(session);
   checkNames(options, []);
@@ -90,7 +92,7 @@ export async function inQueue<T>(
   return await withWaitLimits(session.client, options, session.lost, async (signal) => {
     await afterDeletes(session, queue.key, signal);
     try {
-      const entry = await withSessionLease(putEntry(session, queue, value, signal));
+      const entry = await withSessionLease(enter(session, queue, value, signal));
       const result = await run(entry, signal);
       // Safety: the process may have been suspended while the response was on its way.
       if (!session.isLive) throw new SessionLostError();
@@ -111,7 +113,16 @@ export function waitForFront(
   return inQueue(session, toQueue, value, options, async (entry, signal) => {
     await untilFront(session, entry, signal);
     return entry;
-  });
+  }, putEntryDespiteOverload);
+}
+
+function putEntryDespiteOverload(
+  entrant: Entrant,
+  queue: KeyQueue,
+  value: Data,
+  signal: AbortSignal,
+): Promise<QueueEntry> {
+  return outlastOverload(entrant.client, signal, () => putEntry(entrant, queue, value, signal));
 }
 
 /**
@@ -153,7 +164,9 @@ export async function untilFront(
   entry: QueueEntry,
   signal: AbortSignal,
 ): Promise<void> {
-  let { blocker, revision } = await lookAhead(session, entry, signal);
+  const look = (from: QueueEntry) =>
+    outlastOverload(session.client, signal, () => lookAhead(session, from, signal));
+  let { blocker, revision } = await look(entry);
   try {
     while (blocker !== undefined) {
       const options = { without: "puts", startRevision: revision + 1 } as const;
@@ -163,7 +176,7 @@ export async function untilFront(
           nextChange(session.client, key, { ...options, signal })
         ),
       );
-      ({ blocker, revision } = await lookAhead(session, { ...entry, ahead: null }, signal));
+      ({ blocker, revision } = await look({ ...entry, ahead: null }));
     }
   } catch (error) {
     throw busyIfTimedOut(session.client, error);

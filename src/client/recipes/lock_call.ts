@@ -9,6 +9,7 @@ import {
   runWhileHeld,
 } from "./hold.ts";
 import { isQueueEntry, lookAhead, untilFront } from "./key_queue.ts";
+import { warnIfScheduleRuns } from "./running_schedules.ts";
 
 /**
  * Runs a function under a distributed lock and returns its result. It is the lock of `Lock` and
@@ -38,7 +39,8 @@ export async function lock<T>(
 ): Promise<T> {
   const [options, run] = optionsAndRun(rest);
   checkNames(options, ["ttlSeconds"]);
-  return await runWhileHeld(client, name, options, untilFront, run);
+  warnIfScheduleRuns(client, name);
+  return await runWhileHeld(client, name, options, { waits: true, acquire: untilFront }, run);
 }
 
 /** The result of {@linkcode tryLock}. */
@@ -81,7 +83,10 @@ export async function tryLock<T>(
   const { deadlineMs } = wait;
   const limited = options.deadlineMs === undefined ? options : { ...options, deadlineMs };
   let isBusy = false;
-  return await runWhileHeld(client, name, limited, async (session, entry, signal) => {
-    isBusy = (await lookAhead(session, entry, signal)).blocker !== undefined;
+  return await runWhileHeld(client, name, limited, {
+    waits: false,
+    async acquire(session, entry, signal) {
+      isBusy = (await lookAhead(session, entry, signal)).blocker !== undefined;
+    },
   }, async (held) => isBusy ? { isAcquired: false } : { isAcquired: true, value: await run(held) });
 }

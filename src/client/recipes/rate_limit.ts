@@ -14,22 +14,18 @@ import {
   countEarlyCall,
   endWindow,
   markLasting,
+  ownKeySuffix,
   type Window,
   windowAfter,
   windowOf,
 } from "./rate_window.ts";
-import { leaseAgeMs } from "./server_clock.ts";
+import { wasOutlasted, windowClock } from "./rate_clock.ts";
 import { type Batched, writeInOrder } from "./write_batcher.ts";
 
 /** The pause after callers with a cost have raced for the key. */
 const CONFLICT = { minMs: 2, maxMs: 200 };
-/** How many windows a client remembers. Forgetting one costs a round trip. */
-const KNOWN_WINDOWS_MAX = 4_096;
 
-/** The lease of each lasting window that a client has seen, by key, oldest first. */
-const knownLeases = /* @__PURE__ */ new WeakMap<KvorumClient, Map<string, bigint>>();
-
-/** Options of {@linkcode rateLimit}. All callers of one name must pass the same limit. */
+/** Options of {@linkcode rateLimit}. Give each limit a name of its own. */
 export interface RateOptions extends WaitOptions {
   /** The total cost allowed per window. */
   readonly count: number;
@@ -183,7 +179,7 @@ async function decide(
   const { count } = limit;
   const onlyReads = peek || cost > count;
   const { isAllowed, used, leftMs } = await decideInOwner(client, limit, cost, onlyReads, wait) ??
-    await (onlyReads ? inspect : charge)(client, limit, cost, wait);
+    await decideInClient(client, limit, cost, onlyReads, wait);
   return {
     isAllowed,
     remaining: Math.max(0, count - used),
@@ -212,27 +208,50 @@ async function decideInOwner(
   }
 }
 
-/** Decides without counting. */
+/** Decides in the limit's usual key, or in its own if that holds a longer limit's window. */
+async function decideInClient(
+  client: KvorumClient,
+  limit: Limit,
+  cost: number,
+  onlyReads: boolean,
+  wait: SharedDeadline,
+): Promise<Decision> {
+  // `charge` writes before it reads, which would use up the longer limit's count.
+  const isOutlasted = wasOutlasted(client, limit) &&
+    await inspect(client, limit, cost, wait) === null;
+  if (!isOutlasted) {
+    const decision = await (onlyReads ? inspect : charge)(client, limit, cost, wait);
+    if (decision !== null) return decision;
+  }
+  const key = limit.key + ownKeySuffix(limit.perSeconds);
+  return await decideInClient(client, { ...limit, key }, cost, onlyReads, wait);
+}
+
+/** Decides without counting. @returns null if the key holds a longer limit's window */
 async function inspect(
   client: KvorumClient,
   limit: Limit,
   cost: number,
   wait: SharedDeadline,
-): Promise<Decision> {
-  const timeLeftMs = windowClock(client, limit, wait);
+): Promise<Decision | null> {
+  const timingOf = windowClock(client, limit, wait);
   const window = windowOf(await client.get(limit.key, wait));
-  const leftMs = await timeLeftMs(window);
+  const { leftMs, isOutlasting } = await timingOf(window);
+  if (isOutlasting) return null;
   const used = leftMs > 0 ? window?.used ?? 0 : 0;
   return { isAllowed: used + cost <= limit.count, used, leftMs };
 }
 
-/** Decides, and counts the call if it is allowed. */
+/**
+ * Decides, and counts the call if it is allowed.
+ * @returns null if the key holds a longer limit's window
+ */
 async function charge(
   client: KvorumClient,
   limit: Limit,
   cost: number,
   wait: SharedDeadline,
-): Promise<Decision> {
+): Promise<Decision | null> {
   const { key, count, perSeconds } = limit;
   // The first request assumes a lasting window without extra cost, which is the usual case.
   for (let extra = 0, conflicts = 0;; conflicts++) {
@@ -247,13 +266,16 @@ async function charge(
       }
       await sleep(client.clock, pauseMs);
     }
-    const timeLeftMs = windowClock(client, limit, wait);
+    const timingOf = windowClock(client, limit, wait);
     const response = await commit(client, countCall(key, count, extra, cost), wait);
     const window = windowAfter(response);
     extra = window?.extra ?? 0;
     if (window !== null && (response.succeeded || window.used + cost > count)) {
-      const leftMs = await timeLeftMs(window);
-      if (leftMs > 0) return { isAllowed: response.succeeded, used: window.used, leftMs };
+      const { leftMs, isTooShort, isOutlasting } = await timingOf(window);
+      if (isOutlasting) return null;
+      const isAllowed = response.succeeded;
+      const isForgottenEarly = isAllowed && isTooShort;
+      if (leftMs > 0 && !isForgottenEarly) return { isAllowed, used: window.used, leftMs };
       await commit(client, endWindow(window), wait);
     } else if (!window?.isLasting && await chargeEarly(client, limit, window, cost, wait)) {
       const used = (window?.used ?? 0) + cost;
@@ -287,9 +309,11 @@ async function chargeEarly(
     return false;
   }
   // Part of the lease's time has passed already. If all of it has, the count went with the key.
-  if (await client.leases.renew(lease, wait) <= 0) return false;
+  const ttlSeconds = await client.leases.renew(lease, wait);
+  if (ttlSeconds <= 0) return false;
   await commit(client, markLasting(key, lease, (window?.extra ?? 0) + cost - 1), wait);
-  return true;
+  // The retry replaces a window that a shorter limit has begun.
+  return ttlSeconds >= perSeconds;
 }
 
 function commit(
@@ -298,34 +322,4 @@ function commit(
   wait: SharedDeadline,
 ): Promise<TxnResponse> {
   return client.call(KV.Txn, () => request, (response) => response, wait);
-}
-
-/**
- * Returns a function that gives the time left of a window, or 0 if it is over. The age of the window
- * that the client saw last is requested at once, so that it shares the caller's next round trip.
- */
-function windowClock(
-  client: KvorumClient,
-  { key, perSeconds }: Limit,
-  wait: SharedDeadline,
-): (window: Window | null) => Promise<number> {
-  const windowMs = 1_000 * perSeconds;
-  const leases = knownLeases.get(client) ?? new Map<string, bigint>();
-  knownLeases.set(client, leases);
-  const known = leases.get(key);
-  const knownAge = known === undefined ? null : leaseAgeMs(client, known, wait);
-  // Its failure matters only if it is awaited below.
-  Promise.allSettled([knownAge]);
-  return async (window) => {
-    leases.delete(key);
-    if (window === null) return 0;
-    // A window that is not lasting has only just begun.
-    if (!window.isLasting) return Math.ceil(windowMs);
-    const { lease } = window.kv;
-    const ageMs = await (lease === known ? knownAge : leaseAgeMs(client, lease, wait));
-    if (ageMs === null || ageMs >= windowMs) return 0;
-    if (leases.size >= KNOWN_WINDOWS_MAX) leases.delete(leases.keys().next().value!);
-    leases.set(key, lease);
-    return Math.ceil(windowMs - ageMs);
-  };
 }

@@ -6,6 +6,9 @@
  *   whole window. Until then, every caller renews the lease. Adding it is a write that counts no call.
  * - `EXTRA` is the sum of what calls have cost beyond 1 each.
  *
+ * Invariant: if limits of different lengths share a name, the longest keeps the key. It replaces a
+ * shorter limit's window, and a shorter limit counts in a key of its own instead of ending its window.
+ *
  * This file builds the transactions on that key, for the client and for a Durable Object.
  */
 import type { TxnRequest, TxnResponse } from "../../proto/kv.ts";
@@ -83,6 +86,11 @@ export function endWindow({ kv: { key, createRevision, lease } }: Window): TxnRe
     [compare.createRevision(key, "==", createRevision), compare.lease(key, "==", lease)],
     [op.delete(key)],
   );
+}
+
+/** Follows the name in the key of a limit whose usual key holds a longer limit's window. */
+export function ownKeySuffix(perSeconds: number): string {
+  return `/.${Math.ceil(perSeconds)}s`;
 }
 
 /** The window after a transaction that counts a call. */

@@ -14,6 +14,7 @@ import {
   untilEnded,
 } from "./hold.ts";
 import { Lock } from "./lock.ts";
+import { runScheduledJob } from "./running_schedules.ts";
 import { type MissedRuns, Timetable } from "./timetable.ts";
 
 /** A waiting schedule reads its own clock at least this often, since timers stop while a host sleeps. */
@@ -107,16 +108,29 @@ export async function schedule(
       const round = linkSignals(over);
       await runInSessions(client, { ...options, signal: round.signal }, async (session, signal) => {
         const { key, token } = await Lock.acquire(session, name, { signal });
-        const handle = (due: Run) => callHandler(session, signal, () => run(due));
+        const handle = (due: Run) =>
+          callHandler(session, signal, () => runScheduledJob(client, name, () => run(due)));
         for (;;) {
           const waitMs = await timetable.runNext(session, { signal, key, token }, handle);
           if (waitMs > keepMs) return round.abort();
+          const hasRun = waitMs === 0;
+          if (hasRun && await isAwaited(client, name, signal)) return round.abort();
           await sleepThroughSuspension(clock, waitMs, signal);
           signal.throwIfAborted();
         }
       }).finally(round.release);
     }
   });
+}
+
+/** Whether another caller may be waiting for the lock that this schedule holds. */
+async function isAwaited(
+  client: KvorumClient,
+  name: string,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const { count } = await client.range({ prefix: `${name}/` }, { countOnly: true, signal });
+  return count > 1;
 }
 
 /** Like `pause`, but also counts the time for which the host is suspended. */

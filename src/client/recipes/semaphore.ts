@@ -4,7 +4,7 @@ import { CompactedError } from "../errors.ts";
 import { type Held, type HoldOptions, runWhileHeld } from "./hold.ts";
 import { queueEntries, type QueueEntry } from "./key_queue.ts";
 import { type Session, SessionLostError } from "./session.ts";
-import { busyIfTimedOut } from "./wait.ts";
+import { busyIfTimedOut, outlastOverload } from "./wait.ts";
 
 /** Options of {@linkcode semaphore}. */
 export interface SemaphoreOptions extends HoldOptions {
@@ -43,9 +43,12 @@ export async function semaphore<T>(
     throw new TypeError("Cannot use both permits and places: use permits");
   }
   const count = atLeast(1, permits as number, places === undefined ? "permits" : "places");
-  return await runWhileHeld(client, name, rest, async (session, entry, signal) => {
-    const isFront = entry.ahead !== null && entry.ahead.blocker === undefined;
-    if (!isFront) await untilPermitted(count, session, entry, signal);
+  return await runWhileHeld(client, name, rest, {
+    waits: true,
+    async acquire(session, entry, signal) {
+      const isFront = entry.ahead !== null && entry.ahead.blocker === undefined;
+      if (!isFront) await untilPermitted(count, session, entry, signal);
+    },
   }, run);
 }
 
@@ -60,8 +63,9 @@ async function untilPermitted(
   signal: AbortSignal,
 ): Promise<void> {
   const range = { prefix };
+  const read = () => queueEntries(client, prefix, prefix, { maxCreateRevision: token, signal });
   for (;;) {
-    const seen = await queueEntries(client, prefix, prefix, { maxCreateRevision: token, signal });
+    const seen = await outlastOverload(client, signal, read);
     const ahead = new Set(seen.kvs.map(({ name }) => name));
     // Safety: the queue may be short because this session's key has expired too.
     if (!ahead.delete(key)) throw new SessionLostError();

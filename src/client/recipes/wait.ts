@@ -1,11 +1,13 @@
 import { checkWait } from "../arguments.ts";
 import { boundWait } from "../host_transaction.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
-import { CompactedError, KvorumError } from "../errors.ts";
+import { CompactedError, failedWith, KvorumError } from "../errors.ts";
 import type { KeyRange } from "../key_range.ts";
 import type { KeyValue } from "../key_value.ts";
 import type { WatchOptions } from "../watch.ts";
 import { linkSignals } from "../signals.ts";
+import { SESSION_RETRY_MS } from "../limits.ts";
+import { pause } from "../pause.ts";
 import { brand } from "../realms.ts";
 
 /** Limits on how long a recipe waits. */
@@ -91,6 +93,23 @@ export async function withWaitLimits<T>(
   } finally {
     timer?.stop();
     linked.release();
+  }
+}
+
+/** Repeats an idempotent step of a wait for as long as the server is overloaded, until the signal aborts. */
+export async function outlastOverload<T>(
+  { clock }: KvorumClient,
+  signal: AbortSignal,
+  step: () => Promise<T>,
+): Promise<T> {
+  for (;;) {
+    try {
+      return await step();
+    } catch (error) {
+      if (!failedWith(error, "busy")) throw error;
+    }
+    await pause(clock, SESSION_RETRY_MS, signal);
+    signal.throwIfAborted();
   }
 }
 

@@ -14,7 +14,8 @@ import { ConnectionStatus, describeFailure } from "./connection_status.ts";
 import { closedError, isBusy, isLoginExpired, KvorumError } from "../errors.ts";
 import { errorFromJson, type JsonError, JsonLineStream } from "./json_line_stream.ts";
 import { absoluteEndpoint } from "./absolute_endpoint.ts";
-import { bearerOf, type Credentials, LOGIN, loginOf } from "./login.ts";
+import { bearerIdOf } from "./token_bearer.ts";
+import { type Credentials, LOGIN, loginOf } from "./login.ts";
 import { awaitsEvent } from "./pending_call.ts";
 import type { Relayed } from "../../proto/multiplex/frame.ts";
 import { KV } from "../../proto/kv.ts";
@@ -286,7 +287,7 @@ export class FetchTransport implements ClientTransport {
     const query = ageMs === 0 ? "" : `?${REQUEST_AGE_PARAMETER}=${ageMs}`;
     const headers = { [REQUEST_IDENTITY_HEADER]: formatRequestIdentity(identity) };
     return this.#send(path + query, body, headers, signal, (token) => {
-      const isOther = bearerOf(token) !== bearerOf(request.token ?? token);
+      const isOther = bearerIdOf(token) !== bearerIdOf(request.token ?? token);
       if (isOther && request.mayBeApplied) throw userChangedError();
       request.token = token;
     });

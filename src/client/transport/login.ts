@@ -67,14 +67,6 @@ export function sharingFirstToken(token: () => string | Promise<string>): () => 
   };
 }
 
-/**
- * The part of a scoped token that names its bearer. Safety: the cluster deduplicates a write only for the
- * bearer that first sent it, so no other may retry it. It recognizes the retries of other users itself.
- */
-export function bearerOf(token: string): string | undefined {
-  return /kvs1\.[^.]*/.exec(token)?.[0];
-}
-
 /** Creates the login for credentials, or returns null if they are empty. */
 export function loginOf(
   { user: name = "", password = "", token = "" }: Credentials,

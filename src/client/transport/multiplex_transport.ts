@@ -14,7 +14,8 @@ import type { ConnectionStatus } from "./connection_status.ts";
 import type { Endpoints } from "./endpoints.ts";
 import { errorFromStatus, isAuthDisabled, isLoginExpired, KvorumError } from "../errors.ts";
 import type { LeaderSearch } from "./leader_search.ts";
-import { bearerOf, LOGIN, type Login, loginOf, LoginRenewedError } from "./login.ts";
+import { bearerIdOf } from "./token_bearer.ts";
+import { LOGIN, type Login, loginOf, LoginRenewedError } from "./login.ts";
 import { awaitsEvent, hasCall, PendingCall } from "./pending_call.ts";
 import { isDenial, noResponseError, RetryPolicy, userChangedError } from "./retry_policy.ts";
 import { ServerStream } from "./server_stream.ts";
@@ -225,7 +226,7 @@ export class MultiplexTransport implements ClientTransport {
     );
     try {
       const request = await login();
-      const bearer = bearerOf(request.token);
+      const bearer = bearerIdOf(request.token);
       if (bearer !== this.#bearer) this.#abandonWrites(userChangedError());
       this.#bearer = bearer;
       await new Promise((resolve, reject) => {

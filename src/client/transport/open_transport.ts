@@ -2,7 +2,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { Prng } from "../../base/prng.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { PLATFORM_PRNG } from "../../platform/prng.ts";
-import { atLeast, checkNames } from "../arguments.ts";
+import { atLeast, checkDeadline, checkNames } from "../arguments.ts";
 import type { ClientSettings } from "../client.ts";
 import { ConnectionStatus } from "./connection_status.ts";
 import { type Endpoint, Endpoints } from "./endpoints.ts";
@@ -92,7 +92,7 @@ export function openTransport(
   const { clock = PLATFORM_CLOCK, prng = PLATFORM_PRNG, deadlineMs = DEADLINE_MS } = options;
   const { connectTimeoutMs = RESPONSE_TIMEOUT_MS, silenceTimeoutMs = RESPONSE_TIMEOUT_MS } =
     options;
-  atLeast(0, deadlineMs, "deadlineMs");
+  checkDeadline(deadlineMs);
   atLeast(0, connectTimeoutMs, "connectTimeoutMs");
   atLeast(0, silenceTimeoutMs, "silenceTimeoutMs");
   const isSingle = typeof endpoints !== "object" || endpoints instanceof URL;

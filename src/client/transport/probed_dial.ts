@@ -22,10 +22,9 @@ export function probedDial(url: string, dial: () => Channel): () => Channel {
       },
       async start(handler) {
         const { signal } = closed;
-        // A failure is no silence, and may come from a rule of the page that spares WebSockets.
-        await Promise.allSettled([
-          fetch(url, { method: "HEAD", mode: "no-cors", cache: "no-store", signal }),
-        ]);
+        const probe = fetch(url, { method: "HEAD", mode: "no-cors", cache: "no-store", signal });
+        // deno-lint-ignore kvorum/no-silent-catch -- a failure is no silence, and may spare WebSockets
+        await probe.catch(() => {});
         if (signal.aborted) return;
         // On a slow link the probe may have used up this attempt's time, so the next goes without.
         needsProbe = false;

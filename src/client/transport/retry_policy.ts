@@ -26,8 +26,14 @@ export interface Attempts {
   failures: number;
 }
 
-/** The error for a call that ends without a response: a write that was sent may have been applied. */
+/**
+ * The error for a call that ends without a response. A write that was sent may have been applied, and a
+ * call that timed out before it was sent had no effect.
+ */
 export function noResponseError({ wasSent, method }: Attempts, error: KvorumError): KvorumError {
+  if (!wasSent && error.code === "DEADLINE_EXCEEDED") {
+    return new KvorumError(error.code, error.message, { retryable: true });
+  }
   return wasSent && method.retry !== "always" ? outcomeUnknown(error) : error;
 }
 

@@ -46,11 +46,16 @@ export async function eraseDatabase(name: string): Promise<Erasure> {
  * Ref: WebKit bug 324094.
  */
 async function emptyAndDelete(name: string): Promise<Erasure> {
-  // A full disk or a corrupt database fails only this step, and the deletion may still succeed.
-  const [emptying] = await Promise.allSettled([completesSoon(clearDatabase(name))]);
+  let isEmptied: boolean;
+  try {
+    isEmptied = await completesSoon(clearDatabase(name));
+  } catch (error) {
+    // A full disk or a corrupt database fails only this step, and the deletion may still succeed.
+    if (await deleteDatabase(name)) return "deleted";
+    throw error;
+  }
   if (await deleteDatabase(name)) return "deleted";
-  if (emptying.status === "rejected") throw emptying.reason;
-  return emptying.value ? "emptied" : "blocked";
+  return isEmptied ? "emptied" : "blocked";
 }
 
 async function clearDatabase(name: string): Promise<void> {

@@ -1,17 +1,12 @@
 /** Determines who a tab's credentials stand for, and so which worker and stored copy it may use. */
 import { KvorumError } from "../../client/errors.ts";
 import { openTransport } from "../../client/transport/open_transport.ts";
+import { bearerOf } from "../../client/transport/token_bearer.ts";
 import { pause } from "../../client/pause.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { isStorageBlocked } from "../../platform/page.ts";
 import { FEED } from "../../proto/feed.ts";
-import {
-  bearerOf,
-  passwordOwner,
-  scopeOf,
-  subjectOf,
-  tokenOwner,
-} from "../read_replica/copy_owner.ts";
+import { passwordOwner, scopeOf, subjectOf, tokenOwner } from "../read_replica/copy_owner.ts";
 import { StorageError } from "../../storage/errors.ts";
 import type { TabOptions } from "./options.ts";
 import { type RecentOwner, recentOwners, rememberOwner } from "./recent_owners.ts";
@@ -65,22 +60,21 @@ export async function identify(options: TabOptions, signal: AbortSignal): Promis
   await tryStorage(options, signal, () => resumeErasure(options.name));
   if (!token) return await passwordUser(options, signal);
   const request = async () => String(typeof token === "string" ? token : await token());
-  const first = request();
+  // deno-lint-ignore kvorum/no-silent-catch -- the worker's login calls the function again, and reports it
+  const first = request().catch(() => null);
   const probing = new AbortController();
   const isSilent = pause(PLATFORM_CLOCK, PROBE_DELAY_MS, probing.signal).then(() =>
     isNetworkSilent(endpoints, RESPONSE_WAIT_MS - PROBE_DELAY_MS, probing.signal)
   );
-  // A failure is reported by the worker's login, which calls the function again.
-  const [result] = await Promise.allSettled([within(RESPONSE_WAIT_MS, signal, () => first)]);
-  if (result.status === "rejected" || result.value !== undefined || signal.aborted) probing.abort();
-  // An endpoint that cannot even be dialled is reported by the worker too.
-  const [probe] = await Promise.allSettled([isSilent]);
-  if (result.status === "fulfilled" && result.value !== undefined) {
-    return await tokenUser(options, signal, result.value, request);
-  }
+  // Null if the function has failed, and undefined if it is still running.
+  const result = signal.aborted ? null : await within(RESPONSE_WAIT_MS, signal, () => first);
+  if (result !== undefined || signal.aborted) probing.abort();
+  // deno-lint-ignore kvorum/no-silent-catch -- the worker reports an endpoint that cannot be dialled
+  const isClusterSilent = await isSilent.catch(() => false);
+  if (typeof result === "string") return await tokenUser(options, signal, result, request);
   // Safety: a slow function may yet name another user, so the last user's copy opens only if the
   // function has failed, or hangs on a network on which the cluster is silent too.
-  const isOffline = result.status === "rejected" || probe.status === "fulfilled" && probe.value;
+  const isOffline = result === null || isClusterSilent;
   const scope = scopeOf(options);
   const last = isOffline
     ? await tryStorage(options, signal, () => lastOwner(options.name, scope))
@@ -88,10 +82,10 @@ export async function identify(options: TabOptions, signal: AbortSignal): Promis
   const entry = last ?? { owner: tokenOwner(scope, crypto.randomUUID()), user: "" };
   const check = ownerCheck(scope, entry, last !== undefined);
   const lateChange = new Promise<OwnerChange>((resolve) => {
-    Promise.allSettled([first]).then(([late]) => {
-      if (late.status === "rejected" || last === undefined) return;
+    first.then((late) => {
+      if (late === null || last === undefined) return;
       // Empty text means that the user is signed out, which would have opened no copy.
-      const checked = late.value === "" ? { isSameUser: false } : check(late.value);
+      const checked = late === "" ? { isSameUser: false } : check(late);
       if (typeof checked !== "string") resolve(checked);
     });
   });

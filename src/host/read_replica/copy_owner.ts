@@ -3,24 +3,20 @@
  * selection and the kind of credentials, and the user part is derived from the credentials without a
  * request to the cluster, so that it is also known offline.
  */
-import { latin1Bytes } from "../../base/bytes.ts";
 import { sha256 } from "../../base/sha256.ts";
 import { encodeUtf8 } from "../../base/utf8.ts";
 import { type Endpoint, endpointUrl } from "../../client/transport/endpoints.ts";
 import { type KeyRange, toInterval } from "../../client/key_range.ts";
 import type { Credentials } from "../../client/transport/login.ts";
-import { decode, encodeToBytes } from "../../proto/codec.ts";
+import { decodeBase64Url, encodedScopeOf } from "../../client/transport/token_bearer.ts";
+import { encodeToBytes } from "../../proto/codec.ts";
 import { FeedOpened, type KeySpan } from "../../proto/feed.ts";
 import { toHex } from "../../base/hex.ts";
-import { TokenScope } from "../../proto/tokens.ts";
-import { MalformedBytesError } from "../../base/byte_reader.ts";
 
 /** The cost of the cluster's own password hashes, so that a stored owner is no easier to attack. */
 const PBKDF2_ITERATIONS = 210_000;
 /** The cluster's own token: signature, login number, issue time. */
 const SIGNED_TOKEN = /^[a-zA-Z]{16}\.(\d{1,16})\d{10}$/;
-/** A token of `issueToken`. Its second part encodes the issuer, the subject and the permissions. */
-const SCOPED_TOKEN = /^kvs1\.([\w-]+)\./;
 
 /** The options of a replica that determine its owner. */
 export interface OwnerOptions extends Credentials {
@@ -68,7 +64,7 @@ export function tokenOwner(scope: string, token: string): string {
  */
 export function subjectOf(token: string): string | null {
   const bare = token.replace(/^Bearer /, "");
-  const scope = SCOPED_TOKEN.exec(bare)?.[1];
+  const scope = encodedScopeOf(token);
   if (scope !== undefined) return `scope ${scope}`;
   const login = SIGNED_TOKEN.exec(bare)?.[1];
   if (login !== undefined) return `login ${login}`;
@@ -76,26 +72,10 @@ export function subjectOf(token: string): string | null {
   return typeof username === "string" ? `user ${username}` : null;
 }
 
-/** The issuer and subject of a scoped token, or null for any other text. Not verified. */
-export function bearerOf(token: string): Pick<TokenScope, "user" | "subject"> | null {
-  const scope = SCOPED_TOKEN.exec(token.replace(/^Bearer /, ""))?.[1];
-  if (scope === undefined) return null;
-  try {
-    return decode(TokenScope, decodeBase64Url(scope));
-  } catch (error) {
-    if (error instanceof MalformedBytesError || error instanceof DOMException) return null;
-    throw error;
-  }
-}
-
 /** When a JSON Web Token expires, in Unix time (ms), or infinity for any other text. */
 export function expiryClaimOf(token: string): number {
   const { exp } = claimsOf(token.replace(/^Bearer /, ""));
   return typeof exp === "number" ? exp * 1_000 : Infinity;
-}
-
-function decodeBase64Url(text: string): Uint8Array {
-  return latin1Bytes(atob(text.replaceAll("-", "+").replaceAll("_", "/")));
 }
 
 /** Returns the claims of a JSON Web Token, or none for any other text. */

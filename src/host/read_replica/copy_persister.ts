@@ -156,7 +156,8 @@ export class CopyPersister {
 
   /** Waits for the running load or save. */
   async settled(): Promise<void> {
-    await Promise.allSettled([this.#task]);
+    // deno-lint-ignore kvorum/no-silent-catch -- the code that started the task handles its error
+    await this.#task?.catch(() => {});
   }
 
   /** Saves the copy and releases the storage. */

@@ -39,8 +39,8 @@ export class ReplicaUser {
         return text;
       };
       this.#firstToken = request();
-      // The first login reports a failure.
-      this.#isKnown = Promise.allSettled([this.#firstToken]);
+      // deno-lint-ignore kvorum/no-silent-catch -- the first login reports a failure
+      this.#isKnown = this.#firstToken.catch(() => {});
       this.token = () => {
         const first = this.#firstToken;
         this.#firstToken = null;

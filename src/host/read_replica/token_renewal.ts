@@ -87,8 +87,8 @@ export class TokenRenewal {
     const timer = clock.after(waitMs, giveUp);
     signal.addEventListener("abort", giveUp);
     // A failure, or text such as an error page, must not end a login that is still valid.
-    Promise.allSettled([request()]).then(([settled]) => {
-      const next = settled.status === "fulfilled" ? String(settled.value) : "";
+    // deno-lint-ignore kvorum/no-silent-catch -- the login after the expiry reports a lasting failure
+    Promise.resolve(request()).then(String, () => "").then((next) => {
       if (next !== current && subjectOf(next) !== null) result.resolve(next);
     });
     return await result.promise.finally(() => {

@@ -376,13 +376,14 @@ for (const [name, open] of Object.entries(LOSSY_CLIENTS)) {
   for (const next of ["ann", "bob"]) {
     Deno.test(`ann's write is applied once if ${next}'s token would retry it over ${name}`, async () => {
       await using site = await setUp();
-      const permissions = cartOf("shared");
+      const permissions = [...cartOf("shared"), ...cartOf("other")];
       let subject = "ann";
       let losesNext = false;
       const token = async () => (await issueToken(site.own, { subject, permissions })).token;
       await using client = open(site, token, () => {
         if (!losesNext) return false;
         [losesNext, subject] = [false, next];
+        permissions.reverse();
         // The first token has expired.
         site.time.laterMs += 86_400_000;
         return true;

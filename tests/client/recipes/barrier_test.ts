@@ -36,9 +36,14 @@ testOnBoth(
     const { lease } = session;
     await Barrier.hold(client, "gate", { lease });
     const passing = passBarrier(client, "gate");
+    const state = watched(passing);
+    await client.put("other", "");
+    assertEquals((await client.get("gate"))?.lease, lease);
     await turn();
+    assertEquals(state.isSettled, false);
     await session.close();
     await passing;
+    assertEquals(await client.get("gate"), null);
   },
 );
 

@@ -120,3 +120,44 @@ Deno.test("rateLimit() counts for itself only if a Durable Object has certainly 
     error = unimplemented;
     assertEquals([brief(await charge(client)), grants], [[true, 9], 1]);
   }));
+
+/** How many of eight calls a limit allows. */
+async function allowedOf(client, name, limit) {
+  let count = 0;
+  for (let i = 0; i < 8; i++) if ((await rateLimit(client, name, limit)).isAllowed) count++;
+  return count;
+}
+
+Deno.test("rateLimit() keeps two limits of one name, whichever begins", () =>
+  withClient(async ({ client, pass }) => {
+    const [page, login] = [{ count: 3, perSeconds: 1 }, { count: 5, perSeconds: 900 }];
+    for (const name of ["login first", "page first"]) {
+      if (name === "page first") await rateLimit(client, name, page);
+      const allowed = [];
+      for (let round = 0; round < 3; round++) {
+        allowed.push(await allowedOf(client, name, login));
+        await pass(1_200);
+        allowed.push(await allowedOf(client, name, page));
+      }
+      assertEquals(allowed, [5, 3, 0, 3, 0, 3], name);
+    }
+  }));
+
+Deno.test("rateLimit() applies a shortened limit, and leaves the longer one's count to it", () =>
+  withClient(async ({ client, pass }) => {
+    const long = { count: 100, perSeconds: 900 };
+    await rateLimit(client, "r", long);
+    await pass(3_000);
+    assertEquals(await allowedOf(client, "r", { count: 6, perSeconds: 3 }), 6);
+    // The first of those calls found the longer window by counting in it.
+    assertEquals((await rateLimit(client, "r", long)).remaining, 97);
+  }));
+
+Deno.test("rateLimit() does not take the store's minimum TTL for a longer limit", () =>
+  withClient(async ({ client, member, pass }) => {
+    Object.assign(member, { leaseSecondsMin: 8 });
+    await charge(client, { perSeconds: 1 });
+    await pass(1_000);
+    assertEquals(brief(await charge(client, { perSeconds: 1 })), [true, 9]);
+    assertEquals((await client.range({ prefix: "r" })).count, 1);
+  }));

@@ -57,7 +57,7 @@ Deno.test("A lease grant shares the round trip of its write", () =>
       [() => semaphore(client, "l", { permits: 2 }, () => {}), held],
       [() => tryLock(client, "l", () => {}), ["Range", ...held]],
       [limit, ["Txn", "LeaseGrant+Txn", "LeaseKeepAlive", "Txn"]],
-      [limit, ["Txn", "Now"]],
+      [limit, ["Txn", "Now+LeaseTimeToLive"]],
       [limit, ["Now+Txn"]],
       [limit, ["Now+Txn"]],
     ];

@@ -64,10 +64,17 @@ async function checkLeaving(t: Deno.TestContext, site: LifeSite, tab: Tab): Prom
       await inPage(tab, "setTimeout(signOut);").catch(String);
       const hasLeft = "return !!globalThis.kvorum && !globalThis.replica;";
       await until(() => inPage<boolean>(tab, hasLeft).catch(() => false));
-      const visit = openReplica(site.clientUrl, "mail/", "token: () => Promise.reject('down')");
-      const seen = await inPage(tab, `try { ${visit} return view.value; } catch { return null; }`);
-      assertEquals(seen, null);
+      // A visitor whose token function fails opens the last user's copy, if there is one.
+      const visit = openReplica(site.clientUrl, "mail/", "token: () => Promise.reject(++calls)");
+      await inPage(
+        tab,
+        `globalThis.calls = 0;
+        globalThis.seen = (async () => { ${visit} return view.value; })().catch(() => null);`,
+      );
+      // The second call comes from the worker.
+      await untilEquals(tab, "calls > 1", true);
       await untilEquals(tab, COPY_COUNT, 0);
+      assertEquals(await inPage(tab, "await kvorum.signOutBrowserReplica(); return seen;"), null);
     });
   }
 

@@ -86,6 +86,18 @@ Deno.test("OwnerService.charge() keeps a window for its exact length, whatever i
     assertEquals([await call(fields), await call(fields)], [[true, 1], [false, 1]]);
   }));
 
+Deno.test("OwnerService.charge() keeps two limits of one name", () =>
+  withOwner(async ({ deployment, call }) => {
+    const [page, login] = [{ count: 1, windowMs: 1_000 }, { count: 2 }];
+    await call(page);
+    assertEquals([await call(login), await call(login)], [[true, 1], [true, 2]]);
+    for (let round = 0; round < 3; round++) {
+      await deployment.sleep(1_200);
+      assertEquals([await call(page), await call(page)], [[true, 1], [false, 1]]);
+      assertEquals(await call(login), [false, 2]);
+    }
+  }));
+
 Deno.test("OwnerService.charge() leaves other data, and a window that a client is beginning, to the client", () =>
   withOwner(async ({ instance, call }) => {
     await instance.put("limit", "other");

@@ -42,10 +42,20 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: "a shorter rate limit ends a longer one's window",
+    file: "client/recipes/rate_clock.ts",
+    search: "return ttlSeconds > smallest;",
+    replace: "return false;",
+    caughtBy: [
+      "client/recipes/rate_window_test.ts",
+      "rateLimit() keeps two limits of one name, whichever begins",
+    ],
+  },
+  {
     name: "a rate limit window starts when its lease is requested",
     file: "client/recipes/rate_limit.ts",
-    search: "if (await client.leases.renew(lease, wait) <= 0) return false;",
-    replace: "",
+    search: "const ttlSeconds = await client.leases.renew(lease, wait);",
+    replace: "const ttlSeconds = perSeconds;",
     caughtBy: [
       "client/recipes/rate_limit_test.ts",
       "rateLimit() starts the window at the first call, however long the lease grant took",

@@ -3,7 +3,7 @@ import type { Services } from "../../../api/services/services.ts";
 import type { Backend } from "../../../backend/backend.ts";
 import { RetryScreen } from "../../../backend/retry_screen.ts";
 import { assert } from "../../../base/assert.ts";
-import { latin1 } from "../../../base/bytes.ts";
+import { concatBytes, latin1, latin1Bytes } from "../../../base/bytes.ts";
 import { GrpcCode, RpcError } from "../../../base/rpc_error.ts";
 import { KvorumError } from "../../../client/errors.ts";
 import { optionalKeyValue } from "../../../client/key_value.ts";
@@ -13,6 +13,7 @@ import {
   countEarlyCall,
   endWindow,
   markLasting,
+  ownKeySuffix,
   type Window,
   windowAfter,
   windowOf,
@@ -73,15 +74,22 @@ export class OwnerService {
   }
 
   async #charge(request: ChargeRequest, context: CallContext): Promise<ChargeResponse> {
-    const { key, count, cost, peek } = request;
-    const name = latin1(key);
+    const { count, cost, peek, windowMs } = request;
     const attempt = peek ? undefined : context.requestIdentity;
     const arrived = attempt && this.#retries.arrive(attempt);
     // A read commits the expiries that are due. A write takes them along, so it must not read first.
-    for (let hasRead = false;; hasRead = true) {
+    for (let hasRead = false;;) {
+      const { key } = request;
+      const name = latin1(key);
       while (this.#changing.has(name)) await this.#changing.get(name);
       const window = this.#windowAt(key);
       const leftMs = window === null ? 0 : this.#leftMs(window, request);
+      const openedBy = window && this.#openerOf(window, request);
+      if (leftMs === 0 && openedBy === "longer limit") {
+        const suffix = latin1Bytes(ownKeySuffix(windowMs / 1_000));
+        request = { ...request, key: concatBytes([key, suffix]) };
+        continue;
+      }
       const used = leftMs > 0 ? window!.used : 0;
       const isAllowed = used + cost <= count;
       // Safety: an earlier attempt may have filled the window. A transaction with its identity gets that
@@ -89,7 +97,7 @@ export class OwnerService {
       const isRetry = arrived !== undefined && this.#retries.mayBeApplied(arrived);
       if (isRetry || isAllowed && !peek) {
         if (leftMs > 0 && !window!.isLasting && !isRetry) return UNDECIDED;
-        const isNew = leftMs === 0 && !isRetry;
+        const isNew = (leftMs === 0 || openedBy === "shorter limit") && !isRetry;
         const counting = isNew
           ? this.#begin(request, window, context)
           : this.#services.kv.txn(countCall(key, count, window?.extra ?? 0, cost), context);
@@ -102,6 +110,7 @@ export class OwnerService {
       }
       if (hasRead) return { isDecided: true, isAllowed, used, leftMs };
       await this.#services.kv.range(getRequest(key), INTERNAL_CONTEXT);
+      hasRead = true;
     }
   }
 
@@ -144,6 +153,17 @@ export class OwnerService {
     return windowOf(
       typeof result === "string" ? null : optionalKeyValue(rangeResponse(result).kvs[0]),
     );
+  }
+
+  /** Returns null if a limit of the request's length began the window, or a longer one's is over. */
+  #openerOf({ kv }: Window, { windowMs }: ChargeRequest): "shorter limit" | "longer limit" | null {
+    const { machine, leaseClockMs, leaseSecondsMin } = this.#backend;
+    const lease = machine.leases.get(kv.lease);
+    if (lease === null) return null;
+    const seconds = Math.ceil(windowMs / 1_000);
+    if (lease.ttlSeconds < seconds) return "shorter limit";
+    const isLonger = lease.ttlSeconds > Math.max(seconds, leaseSecondsMin);
+    return isLonger && lease.endsMs > leaseClockMs ? "longer limit" : null;
   }
 
   #leftMs({ kv, isLasting }: Window, { windowMs }: ChargeRequest): number {
