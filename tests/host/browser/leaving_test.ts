@@ -7,10 +7,18 @@ import { Firefox } from "../../support/firefox.ts";
 import { lacks } from "../../support/programs.ts";
 import { TcpProxy } from "../../support/tcp_proxy.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
-import { until } from "../../support/until.ts";
 import { WebKit } from "../../support/webkit.ts";
 import type { Tab } from "./driven_page.ts";
-import { COPY_COUNT, type LifeSite, openReplica, startSite, untilEquals } from "./life_site.ts";
+import {
+  COPY_COUNT,
+  type LifeSite,
+  navigate,
+  openReplica,
+  startSite,
+  untilEquals,
+} from "./life_site.ts";
+
+const LOGIN = `<!doctype html><script type="module">import "/page.js"; fetch("/arrived");</script>`;
 
 /** Defines `leave()`. No later storage request of the page runs, however slowly it unloads. */
 const LEAVE = `const leave = () => {
@@ -53,17 +61,17 @@ async function signIn({ client, clientUrl }: LifeSite): Promise<string> {
 
 async function checkLeaving(t: Deno.TestContext, site: LifeSite, tab: Tab): Promise<void> {
   const token = await signIn(site);
+  site.routes.set(
+    "/login",
+    () => new Response(LOGIN, { headers: { "content-type": "text/html" } }),
+  );
   const options = `token: "${token}",
     onStatus: ({ state }) => state === "closed" && globalThis.onClosed?.()`;
   for (const [moment, script] of Object.entries(EXITS)) {
     await t.step(`a sign-out holds if the page leaves ${moment}`, async () => {
       await inPage(tab, openReplica(site.clientUrl, "mail/", options));
       await untilEquals(tab, COPY_COUNT, 1);
-      await inPage(tab, `${LEAVE} globalThis.signOut = () => { ${script} };`);
-      // A script fails if its page is replaced before the driver has the result.
-      await inPage(tab, "setTimeout(signOut);").catch(String);
-      const hasLeft = "return !!globalThis.kvorum && !globalThis.replica;";
-      await until(() => inPage<boolean>(tab, hasLeft).catch(() => false));
+      await navigate(site, tab, LEAVE + script);
       // A visitor whose token function fails opens the last user's copy, if there is one.
       const visit = openReplica(site.clientUrl, "mail/", "token: () => Promise.reject(++calls)");
       await inPage(

@@ -12,7 +12,7 @@ export interface LifeSite extends AsyncDisposable {
   readonly clientUrl: string;
   readonly client: KvorumClient;
   /** Responses that replace the usual ones, by path. */
-  readonly routes: Map<string, (url: URL) => Response>;
+  readonly routes: Map<string, (url: URL) => Response | Promise<Response>>;
 }
 
 const PAGE = `<!doctype html><script type="module" src="/page.js"></script>`;
@@ -61,3 +61,21 @@ export function untilEquals(tab: Tab, expression: string, expected: unknown): Pr
 /** An expression that counts the stored copies and their markers. */
 export const COPY_COUNT =
   `(await indexedDB.databases()).filter(({ name }) => name.includes("-copy-")).length`;
+
+/**
+ * Runs a script that leaves the page, and waits until the next page requests `/arrived`.
+ *
+ * Why: a driver may never respond to a call during which the page leaves, so none is made meanwhile.
+ */
+export async function navigate({ routes }: LifeSite, tab: Tab, script: string): Promise<void> {
+  const go = Promise.withResolvers<Response>();
+  let hasArrived = false;
+  routes.set("/go", () => go.promise);
+  routes.set("/arrived", () => {
+    hasArrived = true;
+    return new Response();
+  });
+  await inPage(tab, `fetch("/go").then(() => { ${script} });`)
+    .finally(() => go.resolve(new Response()));
+  await until(() => hasArrived);
+}

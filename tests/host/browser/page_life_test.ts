@@ -12,7 +12,7 @@ import { until } from "../../support/until.ts";
 import { WebKit } from "../../support/webkit.ts";
 import type { Tab } from "./driven_page.ts";
 import { checkFailedRequests, checkOfflineUserChange } from "./failure_steps.ts";
-import { COPY_COUNT, openReplica, startSite, untilEquals } from "./life_site.ts";
+import { COPY_COUNT, navigate, openReplica, startSite, untilEquals } from "./life_site.ts";
 
 /** Checks a browser that denies a site all storage. */
 async function checkBlockedStorage(t: Deno.TestContext, site, tab: Tab, worker = '"/worker.js"') {
@@ -40,11 +40,10 @@ Deno.test("a page's life in WebKit", { ignore: lacks("webkit", "xvfb") }, async 
   await using tab = await WebKit.start();
   /** Follows a link, runs `meanwhile`, and returns to the same page. */
   const leave = async (meanwhile: () => Promise<unknown>) => {
-    await inPage(tab, "globalThis.hasLeft = true;");
+    await inPage(tab, 'onpageshow = () => fetch("/arrived");');
     await tab.open(`${site.url}away`);
     await meanwhile();
-    await inPage(tab, "setTimeout(() => history.back());");
-    await until(() => inPage<boolean>(tab, "return !!globalThis.hasLeft;").catch(() => false));
+    await navigate(site, tab, "history.back();");
   };
   /** A script that takes a lock, and sets `wasLost` to what its holder knows when the page returns. */
   const hold = (ttlSeconds: number) =>
