@@ -93,7 +93,7 @@ export class Presence extends Live<readonly ServiceEndpoint[]> {
 
   /** Writes one update at a time: of two in flight, the older could be applied last. */
   async #publishNext(): Promise<void> {
-    // deno-lint-ignore kvorum/no-silent-catch -- the caller of that update gets its error
+    // The caller of that update gets its error.
     await this.#publishing?.catch(() => {});
     this.#next = null;
     await (this.#publishing = this.#publish());

@@ -57,7 +57,7 @@ export function windowClock(
   knownWindows.set(client, windows);
   const known = windows.get(id);
   const knownAge = known === undefined ? null : leaseAgeMs(client, known.lease, wait);
-  // deno-lint-ignore kvorum/no-silent-catch -- a failure matters only if the age is awaited below
+  // A failure matters only if the age is awaited below.
   knownAge?.catch(() => {});
   return async (window) => {
     if (window?.kv.lease !== known?.lease) windows.delete(id);

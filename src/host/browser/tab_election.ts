@@ -172,7 +172,7 @@ export class TabElection {
     if (this.#remote !== null || PLATFORM_CLOCK.nowMs() < this.#retakeAtMs) return;
     this.#postponeRetake();
     this.#retakes++;
-    // deno-lint-ignore kvorum/no-silent-catch -- the worker's status already reports the missing token
+    // The worker's status already reports the missing token.
     const token = await this.#user.nextToken?.().catch(() => null);
     if (typeof token !== "string" || this.#remote !== null) return;
     this.#takeoverToken = token;

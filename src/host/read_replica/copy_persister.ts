@@ -156,7 +156,7 @@ export class CopyPersister {
 
   /** Waits for the running load or save. */
   async settled(): Promise<void> {
-    // deno-lint-ignore kvorum/no-silent-catch -- the code that started the task handles its error
+    // The code that started the task handles its error.
     await this.#task?.catch(() => {});
   }
 

@@ -35,7 +35,7 @@ for (const [name, hold] of Object.entries(RECIPES)) {
     }));
 
   Deno.test(`${name}() outlasts an overloaded server`, () =>
-    withClient(async ({ client, connect, sessions, pass }) => {
+    withClient(async ({ connect, sessions, pass }) => {
       const holder = await Lock.acquire((await sessions(1))[0], "l");
       const waiter = connect();
       let requestCount = 0;
