@@ -21,7 +21,7 @@ import { type ConnectOptions, openTransport } from "./transport/open_transport.t
  * ```
  */
 export function connect(
-  endpoints: Endpoint | readonly Endpoint[],
+  endpoints: Endpoint | URL | readonly (Endpoint | URL)[],
   options: ConnectOptions = {},
 ): KvorumClient {
   const { transport, ...settings } = openTransport(endpoints, options, LeaderSearch);

@@ -9,7 +9,7 @@ import { keepsAbandonedHandshakes, probedDial } from "./probed_dial.ts";
 import { FAILOVER_INTERVAL_MS, REDIAL } from "../limits.ts";
 
 /** A server's URL, or a function that dials a server in this process or in a worker. */
-export type Endpoint = string | URL | (() => Channel);
+export type Endpoint = string | (() => Channel);
 
 /** The WebSocket URL of an endpoint. @throws {TypeError} if the endpoint is not a valid address */
 export function endpointUrl(endpoint: string | URL): string {
@@ -46,7 +46,7 @@ export class Endpoints {
    * @throws {TypeError} if the list is empty, a URL is invalid, or the runtime has no WebSocket
    */
   constructor(
-    endpoints: readonly Endpoint[],
+    endpoints: readonly (Endpoint | URL)[],
     prng: Prng,
     status: ConnectionStatus,
     webSocket?: (url: string) => WebSocket,

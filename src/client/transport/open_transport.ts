@@ -84,7 +84,7 @@ export interface OpenTransport extends ClientSettings {
  * @throws {TypeError} if there is no endpoint, or a URL is invalid
  */
 export function openTransport(
-  endpoints: Endpoint | readonly Endpoint[],
+  endpoints: Endpoint | URL | readonly (Endpoint | URL)[],
   options: ConnectOptions,
   leaderSearch: MultiplexTransportOptions["leaderSearch"] = null,
 ): OpenTransport {
