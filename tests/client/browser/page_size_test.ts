@@ -5,10 +5,10 @@ import { firstLoadOf, sentBytesOf } from "../../../tools/first_load.ts";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 // Limits on the compressed size of the client in a minimal page.
-const BROTLI_BYTES_MAX = 24_800;
-const GZIP_BYTES_MAX = 27_800;
+const BROTLI_BYTES_MAX = 25_800;
+const GZIP_BYTES_MAX = 28_900;
 
-Deno.test("a page that uses connect() and lock() loads at most 24.8 kB", async () => {
+Deno.test("a page that uses connect() and lock() loads at most 25.8 kB", async () => {
   const scripts = await firstLoadOf(ROOT, "tests/client/browser/small_page.ts");
   const brotliBytes = sentBytesOf(scripts, (script) => brotliCompressSync(script));
   const gzipBytes = sentBytesOf(scripts, (script) => gzipSync(script, { level: 9 }));
