@@ -7,7 +7,12 @@ import { REQUIRED_EVENTS, simulateJobs } from "./job_simulation/simulate.ts";
 /** Four consecutive seeds cover each way of claiming. */
 const SEED_COUNT = scaled(4, 40);
 /** Each reaches a past fault. The faults also have direct tests, since a seed changes with the code. */
-const REGRESSION_SEEDS = [1, 2, 3, 4];
+const REGRESSION_SEEDS = [
+  1, // Claims whose responses are lost.
+  6, // Workers read the backlog of a nested queue.
+  12, // A job with a `jobId` overtakes one from a clock that is ahead.
+  17, // The queue `q/hands` hides an interrupted job.
+];
 
 Deno.test("a queue follows its model", async () => {
   for (let i = 0; i < SEED_COUNT; i++) await simulateJobs(SEED + i);
