@@ -10,7 +10,9 @@ Deno.test("each mutant's search string occurs exactly once in its file", () => {
 
 Deno.test("each mutant names an existing test", () => {
   const read = (path: string) => Deno.readTextFileSync(new URL(path, ROOT));
-  const suite = read("src/storage/conformance/log_store_suite.ts");
+  // These files hold the titles of tests that other files register.
+  const suite = read("src/storage/conformance/log_store_suite.ts") +
+    read("tests/backend/serverless/paged/simulation.ts");
   const stale = MUTANTS.filter(({ caughtBy: [file, title] }) =>
     !read(`tests/${file}`).includes(title) && !suite.includes(title)
   );

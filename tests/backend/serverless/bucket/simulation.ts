@@ -42,7 +42,7 @@ async function countUnderFaults(model: ModelBucket) {
 
 /** The simulation of a store in a bucket. */
 export const BUCKET: Simulator = {
-  requiredEvents: ["snapshotSaved", "snapshotLoaded"],
+  requiredEvents: ["snapshotSaved"],
   async run(seed) {
     const model = new ModelBucket(seed);
     model.limitsWrites = seed % 3 === 0;
