@@ -1,5 +1,6 @@
 /** The application server: the page's files, sessions, and a scoped token for each user's cart. */
 import type { KvorumClient } from "@kvorum/kvorum";
+import { bundleForBrowser } from "../bundle.ts";
 import { serveSession } from "./sessions.ts";
 
 /**
@@ -12,6 +13,7 @@ export async function cartApp(
   endpoints: readonly string[],
 ): Promise<(request: Request) => Promise<Response>> {
   const read = (name: string) => Deno.readTextFile(new URL(name, import.meta.url));
+  const bundle = (name: string) => bundleForBrowser(new URL(name, import.meta.url));
   const files = new Map([
     ["/", ["text/html", await read("index.html")]],
     ["/offline.js", ["text/javascript", await read("offline.js")]],
@@ -26,14 +28,4 @@ export async function cartApp(
     if (type === undefined) return new Response("Not found", { status: 404 });
     return new Response(body, { headers: { "content-type": `${type}; charset=utf-8` } });
   };
-}
-
-async function bundle(name: string): Promise<string> {
-  const { success, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
-    args: ["bundle", "--quiet", "--minify", "--platform", "browser", name],
-    cwd: new URL(".", import.meta.url),
-  }).output();
-  const decoder = new TextDecoder();
-  if (!success) throw new Error(`Cannot bundle ${name}: ${decoder.decode(stderr)}`);
-  return decoder.decode(stdout);
 }

@@ -103,7 +103,7 @@ export class PortLink {
   /** The fraction of messages lost, or null for the network's default. */
   lossRate: number | null = null;
   readonly #host: LinkHost;
-  readonly #directions: readonly [Direction, Direction];
+  #directions: readonly [Direction, Direction];
   #cable: Cable | null = null;
   #reconnecting: Stoppable | null = null;
 
@@ -153,9 +153,11 @@ export class PortLink {
     try {
       await dialler.connectPeer(port, peer);
     } catch {
-      // The peer was removed or is not a member yet. Retry later.
+      // The peer was removed or is not a member yet. Retry later from the other end, because a
+      // joining member knows the names of its peers before they know its own.
       port.close();
       if (this.#cable !== cable) return;
+      this.#directions = [this.#directions[1], this.#directions[0]];
       this.close();
       this.#reconnectLater();
     }

@@ -1,5 +1,12 @@
 /** The part of `docs/reference/contract.md` that follows from the suite's definitions. */
-import { COMMON_FAULTS, ERASURES, type FaultName, type Host, PAGE_FAULTS } from "./host.ts";
+import {
+  COMMON_FAULTS,
+  ERASURES,
+  type FaultName,
+  type Host,
+  MEMBERSHIP_FAULTS,
+  PAGE_FAULTS,
+} from "./host.ts";
 import type { Workload } from "./workload_list.ts";
 
 /** Returns the Markdown: the guarantees of each workload, the table by host, and its notes. */
@@ -24,6 +31,8 @@ export function contractTables(hosts: readonly Host[], workloads: readonly Workl
   const hostRows = hosts.map((
     host,
   ) => [host.title, guaranteesOf(host), ...cellsOf(host, COMMON_FAULTS)]);
+  const clusterRows = hosts.filter(({ faults }) => "growth" in faults)
+    .map((host) => [host.title, ...cellsOf(host, MEMBERSHIP_FAULTS)]);
   const pageRows = hosts.filter(({ faults }) => "backAndForward" in faults)
     .map((host) => [host.title, ...cellsOf(host, PAGE_FAULTS)]);
   const workloadRows = workloads.flatMap(({ name, guarantees }) =>
@@ -35,6 +44,7 @@ export function contractTables(hosts: readonly Host[], workloads: readonly Workl
     "## By host",
     "A number refers to the reason below why the suite leaves that combination out.",
     table(["Host", "Guarantees", ...Object.values(COMMON_FAULTS)], hostRows),
+    table(["Host", ...Object.values(MEMBERSHIP_FAULTS)], clusterRows),
     table(["Host", ...Object.values(PAGE_FAULTS)], pageRows),
     notes.map((note, i) => `${i + 1}. ${note}`).join("\n"),
   ].join("\n\n");

@@ -13,6 +13,12 @@ export const PAGE_FAULTS = {
   siteDataCleared: "Site data cleared",
 } as const;
 
+/** The faults that only a cluster has. */
+export const MEMBERSHIP_FAULTS = {
+  growth: "Growth from one member",
+  twoDisksLost: "Two of three disks lost",
+} as const;
+
 /** The faults that every host must define or omit. */
 export const COMMON_FAULTS = {
   previousRelease: "Previous release",
@@ -26,7 +32,7 @@ export const COMMON_FAULTS = {
 } as const;
 
 /** All faults, in the order of a run. */
-export const FAULTS = { ...COMMON_FAULTS, ...PAGE_FAULTS } as const;
+export const FAULTS = { ...COMMON_FAULTS, ...MEMBERSHIP_FAULTS, ...PAGE_FAULTS } as const;
 
 /** The name of a fault. */
 export type FaultName = keyof typeof FAULTS;
@@ -95,7 +101,7 @@ export interface Host<R extends RunningHost = any> {
   start(options: StartOptions): Promise<R>;
   readonly faults:
     & Readonly<Record<keyof typeof COMMON_FAULTS, Fault<R> | Omission>>
-    & Readonly<Partial<Record<keyof typeof PAGE_FAULTS, Fault<R> | Omission>>>;
+    & Readonly<Partial<Record<FaultName, Fault<R> | Omission>>>;
   /**
    * Whether an erasure takes one of several copies, so that nothing may be lost. Otherwise it
    * follows the final checks, and only writes that are acknowledged afterwards must survive.

@@ -1,7 +1,7 @@
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { connect, FetchTransport, KvorumError } from "../../src/client/mod.ts";
-import { PeerSecret } from "../../src/host/embedded/peer_secret.ts";
+import { PeerSecret } from "../../src/host/membership/peer_secret.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { bun, bundleForAll, node, runtimesIgnored } from "./runtimes.ts";
 

@@ -8,6 +8,7 @@ export const SIMULATORS: Readonly<Record<string, () => Promise<Simulator>>> = {
   "raft": async () => (await raft()).RAFT,
   "read-replicas": async () => (await raft()).READ_REPLICAS,
   "counters": async () => (await import("../simulator/counters.ts")).COUNTERS,
+  "embedded": async () => (await import("../host/embedded/simulation/simulation.ts")).EMBEDDED,
   "clients": async () => (await import("../chaos/simulated_environment.ts")).CLIENTS,
   "jobs": async () => {
     const jobs = await import("../client/recipes/job_simulation/simulate.ts");

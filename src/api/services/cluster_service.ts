@@ -27,12 +27,15 @@ export interface ClusterOptions {
   readonly learnersMax: number;
   /** Rejects changes that could lose the quorum: etcd's `--strict-reconfig-check`. */
   readonly isStrict: boolean;
+  /** Whether a member may have these peer URLs. */
+  readonly acceptsPeerUrls: (urls: readonly string[]) => boolean;
 }
 
 /** etcd's defaults. */
 const DEFAULT_CLUSTER_OPTIONS: ClusterOptions = {
   learnersMax: 1,
   isStrict: true,
+  acceptsPeerUrls: (urls) => urls.length > 0 && urls.every(isEtcdPeerUrl),
 };
 
 /** etcd's Cluster service: membership. Its response headers carry no revision. */
@@ -57,9 +60,11 @@ export class ClusterService {
   /** Adds a member, which the operator starts afterwards. */
   async memberAdd(request: MemberAddRequest, context: CallContext): Promise<MemberAddResponse> {
     requireServing(this.#backend, context, { allowLearner: false });
-    const peerUrls = checkPeerUrls(request.peerUrls);
+    const peerUrls = this.#checkPeerUrls(request.peerUrls);
     const { learnersMax } = this.#options;
-    const id = await this.#unusedId(peerUrls);
+    // A voter without a URL could never start, because `join` finds an added member by its URLs.
+    if (peerUrls.length === 0 && !request.isLearner) throw rpcError("bad member urls");
+    const id = peerUrls.length === 0 ? this.#backend.prng.id() : await this.#unusedId(peerUrls);
     const what = { id, peerUrls, instanceId: NO_STORAGE_ID };
     await this.#change(
       request.isLearner ? { kind: "addLearner", ...what, learnersMax } : { kind: "add", ...what },
@@ -85,7 +90,7 @@ export class ClusterService {
     context: CallContext,
   ): Promise<MemberListResponse> {
     requireServing(this.#backend, context, { allowLearner: false });
-    await this.#change({ kind: "update", id, peerUrls: checkPeerUrls(peerUrls) }, context);
+    await this.#change({ kind: "update", id, peerUrls: this.#checkPeerUrls(peerUrls) }, context);
     return this.#members();
   }
 
@@ -97,6 +102,13 @@ export class ClusterService {
     requireServing(this.#backend, context, { allowLearner: false });
     await this.#change({ kind: "promote", id }, context);
     return this.#members();
+  }
+
+  /** Validates and sorts peer URLs. @throws {RpcError} if they are invalid */
+  #checkPeerUrls(urls: readonly string[]): string[] {
+    const checked = urls.map((url) => url.trim()).sort();
+    if (!this.#options.acceptsPeerUrls(checked)) throw rpcError("bad member urls");
+    return checked;
   }
 
   /** A member that was added and removed within this second has used up the ID for its URLs. */
@@ -132,18 +144,8 @@ function toMessage({ id, name, peerUrls, clientUrls, isLearner }: KnownMember): 
   return { id, name, peerUrls: [...peerUrls], clientUrls: [...clientUrls], isLearner };
 }
 
-/**
- * Validates and sorts peer URLs. Each is an HTTP origin with a port, or a Unix socket.
- * @throws {RpcError} if one is invalid, or there is none
- */
-function checkPeerUrls(urls: readonly string[]): string[] {
-  const checked = urls.map((url) => url.trim()).sort();
-  if (checked.length === 0 || !checked.every(isPeerUrl)) throw rpcError("bad member urls");
-  return checked;
-}
-
-/** Ref: etcd client/pkg/types/urls.go. The port must be explicit. */
-function isPeerUrl(text: string): boolean {
+/** Whether a URL is an HTTP origin with a port, or a Unix socket. Ref: etcd client/pkg/types/urls.go. */
+export function isEtcdPeerUrl(text: string): boolean {
   if (/^unix:\/\/.+/.test(text)) return true;
   const match = /^https?:\/\/(\[[0-9A-Fa-f:.]+\]|[^/:?#@[\]]+):(\d{1,5})$/.exec(text);
   return match !== null && Number(match[2]) <= 65_535;

@@ -2,6 +2,7 @@ import type { Machine } from "../../core/state_machine/machine.ts";
 import type { MemberRecord } from "../../core/state_machine/member.ts";
 import { configurationOf, sortedIds } from "../../core/raft/configuration.ts";
 import type { Segment, SnapshotManifest } from "../../core/raft/snapshot.ts";
+import { StorageError } from "../../storage/errors.ts";
 import type { LogStore } from "../../storage/log_store.ts";
 import { encodeIdentity, type InitialMember, type MemberIdentity } from "./membership/identity.ts";
 import { manifestOf } from "./snapshots/snapshot_keeper.ts";
@@ -50,11 +51,15 @@ export async function bootstrapFromSnapshot(
   machine: Machine,
   onProgress: (doneBytes: number, totalBytes: number) => void = () => {},
 ): Promise<void> {
-  await storage.open();
+  const recovered = await storage.open();
   try {
+    if (recovered.identity !== null || recovered.snapshot !== null) {
+      throw new StorageError(
+        "Cannot restore the backup: the storage holds data. Use empty storage",
+      );
+    }
     machine.resetMembership(initialMemberRecords(identity.initialMembers));
     const { manifest, segments } = bootstrapSnapshot(machine, identity.initialMembers);
-    await storage.saveIdentity(encodeIdentity(identity));
     const totalBytes = segments.reduce((sum, { byteLength }) => sum + byteLength, 0);
     let doneBytes = 0;
     const counted = segments.values().map((segment) => {
@@ -63,6 +68,8 @@ export async function bootstrapFromSnapshot(
       return segment;
     });
     await storage.saveSnapshot(manifest, counted);
+    // Safety: last, because a member with an identity and no snapshot would bootstrap an empty store.
+    await storage.saveIdentity(encodeIdentity(identity));
   } finally {
     await storage.close();
   }

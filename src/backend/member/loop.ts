@@ -20,7 +20,7 @@ import { LeaseKeeper } from "./leases/lease_keeper.ts";
 import { Levels } from "./membership/levels.ts";
 import { MachineEvents } from "./machine_events.ts";
 import { MemberChanges } from "./membership/member_changes.ts";
-import type { OpenedParts } from "./open.ts";
+import { campaignIfAlone, type OpenedParts } from "./open.ts";
 import { TICKS_PER_HEARTBEAT } from "./options.ts";
 import { Outbox } from "./outbox.ts";
 import { Ownership } from "./ownership.ts";
@@ -82,6 +82,8 @@ export class Loop {
   #defragmentCount = 0;
   #turnScheduled = false;
   #isWriting = false;
+  /** See `MemberOptions.holdFirstStart`. */
+  #isHeld: boolean;
   #stopped = false;
   #failure: Error | null = null;
   readonly #waits = new Waits();
@@ -185,6 +187,11 @@ export class Loop {
     });
     this.#tickMs = timing.heartbeatIntervalMs / TICKS_PER_HEARTBEAT;
     this.#ticker = clock.every(this.#tickMs, () => this.#tick());
+    this.#isHeld = parts.hold !== null;
+    parts.hold?.then(() => {
+      this.#isHeld = false;
+      if (!this.#stopped) campaignIfAlone(raft);
+    }).catch((error) => this.fail(error));
     this.#updatePeers();
     transport.start({
       onMessages: (from, messages) => this.#receive(from, messages),
@@ -296,7 +303,7 @@ export class Loop {
     barriers.expire(nowMs);
     this.#snapshots.tick(nowMs);
     this.calls.tick();
-    raft.tick();
+    if (!this.#isHeld) raft.tick();
     this.leases.follow();
     this.leases.tick();
     this.maintenance.tick();
@@ -454,7 +461,7 @@ export class Loop {
   }
 
   #receive(from: MemberId, messages: readonly PeerMessage[]): string | null {
-    if (this.#stopped) return null;
+    if (this.#stopped || this.#isHeld) return null;
     this.schedule();
     try {
       return this.#inbox.receive(from, messages);

@@ -421,6 +421,11 @@ export class Member implements Backend, AsyncDisposable {
     return this.#closing;
   }
 
+  /** Stops the member at once, with a failure that `closed` reports. */
+  fail(error: unknown): void {
+    this.#loop.fail(error);
+  }
+
   /** The same as {@linkcode Member.close}, for `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();

@@ -9,7 +9,7 @@ import { configurationOf, votersOf } from "../../core/raft/configuration.ts";
 import type { Entry } from "../../core/raft/entry.ts";
 import { RaftNode } from "../../core/raft/node.ts";
 import type { SnapshotMeta } from "../../core/raft/snapshot.ts";
-import { StorageVersionError } from "../../storage/errors.ts";
+import { StorageError, StorageVersionError } from "../../storage/errors.ts";
 import type { LogStore, RecoveredLog, StoredSnapshot } from "../../storage/log_store.ts";
 import type { PeerTransport } from "../../net/peer/peer_transport.ts";
 import { generateStorageIdentity } from "./membership/generate_storage_identity.ts";
@@ -42,6 +42,8 @@ export interface OpenedParts {
   readonly levelMax: number;
   /** Whether this start wrote the cluster's first snapshot to empty storage. */
   readonly hasBootstrapped: boolean;
+  /** Resolves when the member may take part in Raft; null if it may at once. */
+  readonly hold: Promise<void> | null;
   /**
    * Identifies this start. It increases with each one, and is at least the Unix time in
    * milliseconds.
@@ -71,6 +73,9 @@ export async function openParts(options: MemberOptions): Promise<OpenedParts> {
     roster.recover(recovered.entries, snapshot?.index ?? 0);
     const raft = raftOf(options, timing, identity.memberId, snapshot, recovered);
     const transport = options.connect(identity, roster);
+    const isFirstStart = snapshot !== null && recovered.hardState.term === 0;
+    const hold = isFirstStart ? options.holdFirstStart?.() ?? null : null;
+    if (hold === null) campaignIfAlone(raft);
     options.onEvent?.({
       type: "recovered",
       index: recovered.entries.at(-1)?.index ?? snapshot?.index ?? 0,
@@ -102,6 +107,7 @@ export async function openParts(options: MemberOptions): Promise<OpenedParts> {
       ),
       levelMax,
       hasBootstrapped: recovered.snapshot === null && snapshot !== null,
+      hold,
       incarnation: recovered.incarnation,
       snapshot: snapshot ?? { index: 0, term: 0 },
     };
@@ -123,10 +129,12 @@ async function identify(
     if (publicKey.length > 0) return known;
     identity = { ...known, storageIdentity: await generateStorageIdentity(id) };
   } else {
-    assert(
-      recovered.entries.length === 0 && recovered.snapshot === null,
-      "Storage has data but no identity",
-    );
+    assert(recovered.entries.length === 0, "Storage has entries but no identity");
+    if (recovered.snapshot !== null) {
+      throw new StorageError(
+        "The storage holds an interrupted restore: delete it and restore again",
+      );
+    }
     const initial = typeof bootstrap === "function" ? await bootstrap() : bootstrap;
     const storageIdentity = initial.storageIdentity ?? await generateStorageIdentity();
     identity = { ...initial, storageIdentity };
@@ -229,7 +237,7 @@ function raftOf(
   const tickMs = timing.heartbeatIntervalMs / TICKS_PER_HEARTBEAT;
   const configuration = snapshot?.configuration ?? configurationOf([]);
   const { makeRaft = (raftOptions) => new RaftNode(raftOptions) } = options;
-  const raft = makeRaft({
+  return makeRaft({
     id: memberId,
     electionTicks: Math.ceil(timing.electionTimeoutMs / tickMs),
     heartbeatTicks: TICKS_PER_HEARTBEAT,
@@ -244,8 +252,10 @@ function raftOf(
       configuration,
     },
   });
-  // A sole voter need not wait for an election timeout. Ref: etcd server.go, adjustTicks.
+}
+
+/** A sole voter need not wait for an election timeout. Ref: etcd server.go, adjustTicks. */
+export function campaignIfAlone(raft: RaftNode): void {
   const voters = votersOf(raft.configuration);
-  if (voters.length === 1 && voters[0] === memberId) raft.campaign();
-  return raft;
+  if (voters.length === 1 && voters[0] === raft.id) raft.campaign();
 }

@@ -52,7 +52,12 @@ export interface MemberOptions {
    * Called before the first start of an initial member that already has a snapshot, as after a
    * restore. It throws to prevent the start.
    */
-  readonly checkBootstrap?: (identity: MemberIdentity) => Promise<void>;
+  readonly checkBootstrap?: (identity: MemberIdentity) => void | Promise<void>;
+  /**
+   * Called after `connect` for an initial member that has never taken part in an election. Until the
+   * promise resolves, the member connects to its peers but ignores their messages and starts no election.
+   */
+  readonly holdFirstStart?: () => Promise<void> | null;
   readonly attributes: Attributes;
   readonly timing?: Partial<Timing>;
   /**

@@ -1,19 +1,17 @@
-import { ByteWriter } from "../../base/byte_writer.ts";
 import type { Prng } from "../../base/prng.ts";
 import { type Freezer, memoryFreezer } from "../../core/state_machine/freezer.ts";
 import { Machine } from "../../core/state_machine/machine.ts";
 import { isCheckpoint } from "../../core/state_machine/machine_snapshot.ts";
 import type { CommandResult } from "../../core/state_machine/result.ts";
-import { decodeSnapshotFile } from "../../core/state_machine/snapshot_file.ts";
 import type { Command } from "../../proto/command.ts";
 import { NO_DATA_LIMITS } from "../backend.ts";
 import type { SharedDatabase } from "./database.ts";
 import type * as engine from "./engine.ts";
 import { StoreDataError, unloadableSnapshot } from "./errors.ts";
 import { EXPIRIES_PER_ENTRY_MAX } from "./log/lease_expiry.ts";
-import { chunksOf, unreadableBackup, verified } from "./snapshots/backup_source.ts";
 import { builderOf, loadOrCreate } from "./snapshots/bootstrap.ts";
 import { type Position, saveSnapshot, type Snapshot } from "./snapshots/snapshots.ts";
+import { readWholeBackup } from "./snapshots/whole_backup.ts";
 
 /** Holds the whole store in memory. Any number of instances may do so at once. */
 export class MemoryEngine implements engine.Engine {
@@ -111,17 +109,7 @@ export const MEMORY_LOADER: engine.EngineLoader = {
   },
 
   async readBackup(backup) {
-    // The machine takes ownership of the bytes.
-    const bytes = new ByteWriter(backup instanceof Uint8Array ? backup.length + 1 : undefined);
-    for await (const chunk of verified(chunksOf(backup))) bytes.raw(chunk);
-    try {
-      const { header, segments } = decodeSnapshotFile(bytes.view());
-      const machine = new Machine();
-      machine.restore(header, segments);
-      return builderOf(machine);
-    } catch (cause) {
-      throw unreadableBackup(cause);
-    }
+    return builderOf((await readWholeBackup(backup)).machine);
   },
 };
 

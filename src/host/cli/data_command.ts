@@ -5,12 +5,8 @@ import { EntryKind } from "../../core/raft/entry.ts";
 import { cutLog } from "../../storage/journal/cut_log.ts";
 import { CommandError } from "../../base/command_error.ts";
 import { copyData, type DataLocation, findData } from "../server/data/data_directory.ts";
-import {
-  type LogFault,
-  type StoredMember,
-  summarize,
-  withStoredMember,
-} from "../server/data/stored_member.ts";
+import { type StoredMember, summarize, withStoredMember } from "../server/data/stored_member.ts";
+import type { LogFault } from "../membership/stored_state.ts";
 import { booleanFlag, numberFlag, textFlag } from "../flags/flags.ts";
 import type { Command, Invocation } from "./command.ts";
 import type { Json } from "./output.ts";

@@ -1,7 +1,6 @@
 import { resolve } from "node:path";
-import { generateStorageIdentity } from "../../backend/member/membership/generate_storage_identity.ts";
 import { bootstrapFromSnapshot } from "../../backend/member/bootstrap.ts";
-import { clusterIdOf } from "../../backend/member/membership/member_id.ts";
+import { BUMP_REVISION_MAX, bumpRevision, restoredIdentity } from "../membership/restore.ts";
 import { createStorage } from "../server/data/data_directory.ts";
 import { checkRestoreTarget, restoreInto } from "../server/data/restore_directory.ts";
 import { isPlainSnapshotFile, snapshotChunks } from "../server/data/snapshot_stream.ts";
@@ -25,8 +24,6 @@ import { type Authority, generateAuthority, SecureFolder } from "../server/secur
 import type { Command, Invocation } from "./command.ts";
 import { byteProgress } from "./progress.ts";
 
-/** Revisions are safe integers, and enough of them must be left for later writes. */
-const BUMP_REVISION_MAX = 2 ** 52;
 const PEER_URLS = "initial-advertise-peer-urls";
 
 /** The flags of `serve` that define the restored member. */
@@ -71,15 +68,7 @@ async function restore(invocation: Invocation): Promise<number> {
   const { machine, digest, isBareDatabase } = await readBumped(invocation, bump);
   const usedTls = machine.members.list().some(({ peerUrls }) => peerUrls.some(isHttps));
   const { revision } = machine.store;
-  // Several members must derive the same ID. Separate one-member restores of a file must not share one.
-  const origin = initialMembers.length > 1 ? `${digest} ${revision}` : crypto.randomUUID();
-  const clusterId = await clusterIdOf(initialMembers.map(({ id }) => id), origin);
-  const identity = {
-    clusterId,
-    memberId,
-    storageIdentity: await generateStorageIdentity(),
-    initialMembers,
-  };
+  const identity = await restoredIdentity({ memberId, initialMembers }, digest, revision);
   try {
     await restoreInto(dataDir, async () => {
       const onProgress = byteProgress(invocation, "Writing");
@@ -190,13 +179,7 @@ function bumpOf(flags: FlagValues): number {
 async function readBumped(invocation: Invocation, bump: number): Promise<ReadSnapshot> {
   const onProgress = byteProgress(invocation, "Reading");
   const read = await readSnapshotFile(invocation.args[0], onProgress, invocation.terminal.signal);
-  const { store } = read.machine;
-  if (bump > 0) {
-    store.skipRevisions(bump);
-    store.compact(store.revision);
-    // Finish now, so that the compacted history takes no space in the new directory.
-    while (store.compacting) store.compactStep(Infinity);
-  }
+  bumpRevision(read.machine, bump);
   return read;
 }
 

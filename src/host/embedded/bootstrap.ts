@@ -11,7 +11,8 @@ const CLUSTER_TOKEN = "kvorum";
  * @throws {TypeError} if this member is not in the list, or a name is repeated
  */
 export async function embeddedBootstrap(
-  { name = "default", members = [{ name }], clusterToken = CLUSTER_TOKEN }: EmbeddedOptions,
+  { name = "default", peerUrls = [], members = [{ name, peerUrls }], clusterToken = CLUSTER_TOKEN }:
+    EmbeddedOptions,
 ): Promise<Bootstrap> {
   if (new Set(members.map((member) => member.name)).size < members.length) {
     throw new TypeError("Cannot bootstrap a cluster: two members have the same name");

@@ -2,28 +2,29 @@ import { dataRoutes, probeRoutes, socketRoutes } from "../../api/http_protocols.
 import { requestOrigin } from "../../api/cors/request_origin.ts";
 import { guardOrigins } from "../../api/cors/origin_guard.ts";
 import { OriginPolicy } from "../../api/cors/origin_policy.ts";
+import { isEtcdPeerUrl } from "../../api/services/cluster_service.ts";
 import { createServices, type Services } from "../../api/services/services.ts";
 import { type FetchHandler, ServingStack } from "../../api/serving_stack.ts";
-import { assert } from "../../base/assert.ts";
 import type { KvorumClient } from "../../client/client.ts";
 import { connect } from "../../client/connect.ts";
 import type { ConnectOptions } from "../../client/transport/open_transport.ts";
-import { PLATFORM_CLOCK } from "../../platform/clock.ts";
-import { PLATFORM_PRNG } from "../../platform/prng.ts";
 import { upgradeToWebSocket } from "../../net/channel/web_socket_upgrade.ts";
 import type { Channel } from "../../net/channel/channel.ts";
 import { PortChannel } from "../../net/channel/port_channel.ts";
-import { AcceptedWebSocket, dialWebSocket } from "../../net/channel/web_socket_channel.ts";
+import { AcceptedWebSocket } from "../../net/channel/web_socket_channel.ts";
 import { MemberError } from "../../backend/errors.ts";
-import { Member } from "../../backend/member/member.ts";
+import type { Member } from "../../backend/member/member.ts";
 import type { MemberStatus } from "../../backend/status.ts";
-import { asLogStore } from "../../storage/older_log_store.ts";
 import { PEER_PATH } from "../../net/peer/hello.ts";
-import { PeerMesh } from "../../net/peer/peer_mesh.ts";
-import { Admission } from "./admission.ts";
-import { embeddedBootstrap } from "./bootstrap.ts";
+import { MEMBERS_PATH } from "../membership/member_list.ts";
+import { isPeerUrl } from "./cluster/peer_urls.ts";
+import type { Peers } from "./cluster/peers.ts";
+import { type OpenedMember, openMember } from "./open_member.ts";
 import { checkOptions, type EmbeddedOptions } from "./options.ts";
-import { PEER_REFUSAL, PeerSecret } from "./peer_secret.ts";
+import { credentialOf, PEER_REFUSAL, PeerSecret } from "../membership/peer_secret.ts";
+
+/** Members may join at the same time, and a join that was abandoned must not block the next. */
+const LEARNERS_MAX = 8;
 
 /** The position of a log entry. Two entries at the same position are identical. */
 export interface LogPosition {
@@ -60,12 +61,11 @@ export class InProcessMember implements AsyncDisposable {
   readonly #stack: ServingStack<Services>;
   readonly #origins: OriginPolicy;
   readonly #fetch: FetchHandler;
-  readonly #peers: PeerMesh;
+  readonly #peers: Peers;
   readonly #secret: PeerSecret | null;
 
   private constructor(
-    member: Member,
-    peers: PeerMesh,
+    { member, peers }: OpenedMember,
     secret: PeerSecret | null,
     origins: readonly string[],
     onError: (error: Error) => void,
@@ -74,6 +74,8 @@ export class InProcessMember implements AsyncDisposable {
     this.#peers = peers;
     this.#secret = secret;
     const services = createServices(member, {
+      learnersMax: LEARNERS_MAX,
+      acceptsPeerUrls: (urls) => urls.every((url) => isPeerUrl(url) || isEtcdPeerUrl(url)),
       onInternalError: ({ cause }, operation) =>
         onError(new Error(`Internal error in ${operation}: ${cause}`, { cause })),
     });
@@ -81,11 +83,14 @@ export class InProcessMember implements AsyncDisposable {
       dataRoutes,
       socketRoutes(upgradeToWebSocket),
       probeRoutes,
-      () => (path, request) => path === PEER_PATH && secret ? this.#upgradePeer(request) : null,
+      () => (path, request) => this.#servePeer(path, request),
     ]);
     this.#origins = new OriginPolicy({ origins });
     this.#fetch = guardOrigins(this.#stack.fetch, origins);
+    // Lets a server take the method alone, as in `Deno.serve(member.fetch)`.
+    this.fetch = this.fetch.bind(this);
     member.closed.then((failure) => {
+      peers.stop();
       this.#stack.close();
       const isRemoved = failure instanceof MemberError && failure.reason === "removed";
       if (failure !== undefined && !isRemoved) onError(failure);
@@ -93,50 +98,21 @@ export class InProcessMember implements AsyncDisposable {
   }
 
   /**
-   * Opens the storage and joins the cluster. It does not wait for a leader; the first call does.
+   * Opens the storage and starts the member. It does not wait for a leader; the first call does. With
+   * `join` and empty storage, it waits until the cluster has added the member.
    *
    * @throws {StorageError} if the storage cannot be opened; the message names the fix
    * @throws {TypeError} if an option or the member list is invalid
+   * @throws {Error} if the member cannot join; the message names the fix
    */
   static async open(options: EmbeddedOptions): Promise<InProcessMember> {
     checkOptions(options);
-    const { storage, name = "default", clientUrls = [], cors = [], timing, onEvent } = options;
-    const { clock = PLATFORM_CLOCK, prng = PLATFORM_PRNG } = options;
-    const { peerSecret, maintenance = options.upkeep } = options;
+    const { clientUrls = [], cors = [], peerSecret } = options;
+    const onError = options.onError ?? logError;
     const secret = peerSecret === undefined ? null : new PeerSecret([peerSecret].flat());
-    const bootstrap = options.members === undefined ? null : await embeddedBootstrap(options);
-    let peers: PeerMesh | null = null;
-    const opened = await Member.open({
-      storage: asLogStore(storage),
-      clock,
-      prng,
-      bootstrap: () => bootstrap === null ? embeddedBootstrap(options) : Promise.resolve(bootstrap),
-      attributes: { name, clientUrls },
-      featureLevel: options.featureLevel,
-      startsAtNewestLevel: true,
-      connect(identity, roster) {
-        const admission = new Admission(roster);
-        return peers = new PeerMesh({
-          identity,
-          clock,
-          prng: prng.fork("peers"),
-          dial: (url) => dialWebSocket(url, PEER_PATH, secret ? [secret.credential] : []),
-          admit: (hello, isDialled) => admission.check(hello, isDialled),
-        });
-      },
-      ...(timing === undefined ? {} : { timing }),
-      maintenance: { compactsNearQuota: maintenance?.compaction === undefined, ...maintenance },
-      ...(onEvent === undefined ? {} : { onEvent }),
-    });
-    assert(peers !== null, "Member.open() did not create a transport");
     const own = clientUrls.flatMap((url) => URL.parse(url)?.origin ?? []);
-    return new InProcessMember(
-      opened,
-      peers,
-      secret,
-      [...cors, ...own],
-      options.onError ?? logError,
-    );
+    const opened = await openMember(options, secret, onError);
+    return new InProcessMember(opened, secret, [...cors, ...own], onError);
   }
 
   /** The member's current view of itself and its cluster. */
@@ -206,7 +182,13 @@ export class InProcessMember implements AsyncDisposable {
    * @param protocol The request's `Sec-WebSocket-Protocol` header.
    */
   isPeer(protocol: string | null | undefined): boolean {
-    return this.#secret?.accepts(protocol) ?? false;
+    if (this.#secret?.accepts(protocol)) return true;
+    this.#peers.problems.report(
+      this.#secret === null
+        ? "This member refused a peer, because the option peerSecret is not set. Give every member the same one"
+        : "This member refused a peer whose secret is missing or wrong. Give every member the same peerSecret",
+    );
+    return false;
   }
 
   /**
@@ -216,33 +198,44 @@ export class InProcessMember implements AsyncDisposable {
    * private.
    */
   acceptPeer(peer: WebSocket | MessagePort): void {
-    this.#peers.accept(accepted(peer));
+    this.#peers.mesh.accept(accepted(peer));
   }
 
   /**
    * Connects to the named member over a message port. That member calls `acceptPeer` with the other end.
+   * A member that joins must make this call, because the others learn its name only afterwards.
    *
    * @throws {TypeError} if there is no such member
    */
   connectPeer(port: MessagePort, name: string): void {
-    const member = this.#member.machine.members.list().find((each) => each.name === name);
-    if (member === undefined) throw new TypeError(`Cannot connect to "${name}": no such member`);
-    this.#peers.connect(new PortChannel(port, false), member.id);
+    const id = this.#peers.idOf(name);
+    if (id === undefined) throw new TypeError(`Cannot connect to "${name}": no such member`);
+    this.#peers.mesh.connect(new PortChannel(port, false), id);
   }
 
   /** Transfers leadership if it leads, then closes all connections and the storage. Idempotent. */
   async close(): Promise<void> {
     this.#stack.close();
     await this.#member.close();
+    await this.#peers.stop();
+  }
+
+  #servePeer(path: string, request: Request): Response | Promise<Response> | null {
+    if (path !== PEER_PATH && path !== MEMBERS_PATH) return null;
+    // A program without a secret may accept its peers itself, and they then request the list here.
+    if (path === MEMBERS_PATH && this.#secret === null) return null;
+    if (!this.isPeer(credentialOf(request))) {
+      return this.#secret === null ? null : new Response(PEER_REFUSAL, { status: 403 });
+    }
+    return path === PEER_PATH ? this.#upgradePeer(request) : this.#peers.listResponse();
   }
 
   #upgradePeer(request: Request): Response {
     const protocol = request.headers.get("sec-websocket-protocol") ?? "";
-    if (!this.isPeer(protocol)) return new Response(PEER_REFUSAL, { status: 403 });
-    if (this.#peers.isFull) return new Response("Not accepting peers.\n", { status: 503 });
+    if (this.#peers.mesh.isFull) return new Response("Not accepting peers.\n", { status: 503 });
     const upgraded = upgradeToWebSocket(request, protocol);
     if (upgraded === null) return new Response("Peers connect by WebSocket.\n", { status: 426 });
-    if ("channel" in upgraded) this.#peers.accept(upgraded.channel);
+    if ("channel" in upgraded) this.#peers.mesh.accept(upgraded.channel);
     else this.acceptPeer(upgraded.socket);
     return upgraded.response;
   }

@@ -2,11 +2,14 @@ import type { Clock } from "../../base/clock.ts";
 import { LEVEL, LEVEL_FIRST } from "../../base/level.ts";
 import type { Prng } from "../../base/prng.ts";
 import { atLeast, checkString } from "../../client/arguments.ts";
+import type { Endpoint } from "../../client/transport/endpoints.ts";
+import type { Credentials } from "../../client/transport/login.ts";
 import type { Timing } from "../../backend/member/options.ts";
 import type { MemberEvent } from "../../backend/status.ts";
 import type { MaintenanceOptions } from "../../backend/member/maintenance/maintenance.ts";
 import type { LogStore } from "../../storage/log_store.ts";
 import type { OlderLogStore } from "../../storage/older_log_store.ts";
+import { isPeerUrl } from "./cluster/peer_urls.ts";
 
 /** An initial member of a cluster. */
 export interface EmbeddedMember {
@@ -17,6 +20,18 @@ export interface EmbeddedMember {
    * Omit them for a member that the program connects over message ports.
    */
   readonly peerUrls?: readonly string[];
+}
+
+/** The running cluster that a new member joins. With authentication, the credentials need the role root. */
+export interface JoinOptions extends Credentials {
+  /** The client endpoints of one or more members, as `connect` takes them. */
+  readonly endpoints: Endpoint | readonly Endpoint[];
+  /**
+   * How long `open` tries to have the member added.
+   *
+   * @default {60_000}
+   */
+  readonly timeoutMs?: number;
 }
 
 /** Options of {@linkcode InProcessMember.open}. */
@@ -30,8 +45,22 @@ export interface EmbeddedOptions {
    */
   readonly name?: string;
   /**
+   * Where peers dial this member, such as `https://a.example`. If the cluster has other URLs for it, the
+   * member replaces them. Clients can read these URLs, so put no secret in them.
+   *
+   * @default {those in its entry of `members`}
+   */
+  readonly peerUrls?: readonly string[];
+  /**
+   * On empty storage, joins this cluster and becomes a voter, instead of starting a new cluster. A member
+   * that has joined ignores it, so the same program can restart.
+   *
+   * @default {none}
+   */
+  readonly join?: JoinOptions | undefined;
+  /**
    * The initial members, including this one. All must pass the same list. It is used only to bootstrap
-   * an empty storage.
+   * an empty storage: a longer list does not grow a cluster, but `join` does.
    *
    * @default {this member alone}
    */
@@ -99,8 +128,8 @@ export interface EmbeddedOptions {
   /** Receives operational events, such as leader changes and alarms. Must not throw. */
   readonly onEvent?: (event: MemberEvent) => void;
   /**
-   * Receives unexpected errors, which clients see only as "internal error", and the failure that stops
-   * the member. Must not throw.
+   * Receives unexpected errors, which clients see only as "internal error", problems with peers, and the
+   * failure that stops the member. Must not throw.
    *
    * @default {console.error}
    */
@@ -112,7 +141,10 @@ export interface EmbeddedOptions {
 /** Validates the options. @throws {TypeError} naming the invalid option */
 export function checkOptions(options: EmbeddedOptions): void {
   const { name, members = [], timing, maintenance = options.upkeep } = options;
+  checkStorage(options.storage);
   if (name !== undefined) checkString(name);
+  checkPeerUrls(options.peerUrls ?? []);
+  checkJoin(options);
   const level = options.featureLevel ?? LEVEL;
   if (!Number.isInteger(level) || level < LEVEL_FIRST || level > LEVEL) {
     throw new TypeError(
@@ -127,5 +159,45 @@ export function checkOptions(options: EmbeddedOptions): void {
   if (compaction?.mode === "periodic") atLeast(1, compaction.retentionMs, "retentionMs");
   if (compaction?.mode === "revision") {
     atLeast(0, compaction.retainedRevisions, "retainedRevisions");
+  }
+}
+
+/** The peer URLs that the options give this member, if any. */
+export function ownPeerUrls(
+  { name = "default", peerUrls, members }: EmbeddedOptions,
+): readonly string[] | undefined {
+  return peerUrls ?? members?.find((member) => member.name === name)?.peerUrls;
+}
+
+function checkStorage(storage: EmbeddedOptions["storage"]): void {
+  if (storage instanceof Promise) {
+    throw new TypeError(
+      "Invalid option storage: it is a promise. Put await before the call that opens it",
+    );
+  }
+  if (typeof storage?.open !== "function") {
+    throw new TypeError(
+      "Invalid option storage: must be a LogStore, such as fileLogStore(directory)",
+    );
+  }
+}
+
+function checkPeerUrls(urls: readonly string[]): void {
+  if (Array.isArray(urls) && urls.every((url) => typeof url === "string" && isPeerUrl(url))) return;
+  throw new TypeError("Invalid option peerUrls: must be an array of http, https, ws or wss URLs");
+}
+
+function checkJoin(options: EmbeddedOptions): void {
+  const { join, name } = options;
+  if (join === undefined) return;
+  const endpoints = [join?.endpoints ?? []].flat();
+  if (endpoints.length === 0) {
+    throw new TypeError("Invalid option join: its endpoints must name at least one running member");
+  }
+  if (join.timeoutMs !== undefined) atLeast(1, join.timeoutMs, "join.timeoutMs");
+  if (!name) throw new TypeError("The option join requires a name that no other member has");
+  const usesNetwork = endpoints.some((endpoint) => typeof endpoint !== "function");
+  if (usesNetwork && ownPeerUrls(options) === undefined) {
+    throw new TypeError("The option join requires peerUrls, where the other members dial this one");
   }
 }

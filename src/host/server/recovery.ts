@@ -4,9 +4,10 @@
 import { existsSync } from "node:fs";
 import type { MemberIdentity } from "../../backend/member/membership/identity.ts";
 import { holdsData, openStorage } from "./data/data_directory.ts";
-import { forceNewCluster } from "./data/force_new_cluster.ts";
+import { dropOtherMembers } from "../membership/force_new_cluster.ts";
 import { CommandError } from "../../base/command_error.ts";
 import type { ServeOptions } from "../flags/serve_flags.ts";
+import { watchedMachine } from "./memory_limits.ts";
 import type { Logger } from "./monitoring/log.ts";
 
 /** Makes sure that a member with data, such as a restored one, never gets a new CA unnoticed. */
@@ -58,9 +59,10 @@ export async function applyForceNewCluster(options: ServeOptions, logger: Logger
     );
   }
   const storage = await openStorage(options.storage, options.dataDir);
-  const dropped = await forceNewCluster(
+  const dropped = await dropOtherMembers(
     storage,
     options.namesMembers ? options.advertisePeerUrls : null,
+    watchedMachine(),
   );
   logger.log("warn", "server/storage", "forced a new one-member cluster", {
     "dropped-members": dropped,

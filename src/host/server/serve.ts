@@ -7,6 +7,7 @@ import type { Bootstrap, MemberOptions } from "../../backend/member/options.ts";
 import type { MaintenanceOptions } from "../../backend/member/maintenance/maintenance.ts";
 import { Member } from "../../backend/member/member.ts";
 import { VERSION } from "../../version.ts";
+import { respondWithoutData } from "../membership/member_list.ts";
 import { clientHandlers, withoutCalls } from "./ports/client_handler.ts";
 import { tokenMaker } from "./ports/json_web_tokens.ts";
 import { ClientPorts } from "./ports/client_ports.ts";
@@ -15,7 +16,6 @@ import {
   refreshMembersUntilReady,
   rejectBootstrapIfDialled,
   rejectBootstrapIfKnown,
-  respondWithoutData,
 } from "./peers/join.ts";
 import { HttpPort } from "./ports/http_port.ts";
 import { reasonOf } from "../../base/command_error.ts";

@@ -1,3 +1,4 @@
+import { StorageError } from "../errors.ts";
 import { JournalLogStore } from "../journal/journal_log_store.ts";
 import type { LogStore } from "../log_store.ts";
 import { retryWhileLocked } from "../sqlite_retry.ts";
@@ -81,6 +82,11 @@ export function denoKvLogStore(kv: Deno.Kv, options: DenoKvLogStoreOptions = {})
  * ```
  */
 export async function openDenoKvLogStore(path?: string): Promise<LogStore> {
+  if (typeof globalThis.Deno?.openKv !== "function") {
+    throw new StorageError(
+      'Cannot open Deno KV: run Deno with --unstable-kv, or add "unstable": ["kv"] to deno.json',
+    );
+  }
   const isLocalFile = path !== undefined && path !== ":memory:" && !/^https?:/.test(path);
   if (isLocalFile) return new JournalLogStore(await openLocalDatabase(path, "serve"));
   const description = path ?? "the Deno KV database";

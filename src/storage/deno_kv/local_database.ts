@@ -1,4 +1,5 @@
 /** Opens a Deno KV database in a local file, and checks what Deno and SQLite do not. */
+import { existsSync, statSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import { StorageError } from "../errors.ts";
 import { DiskFileSystem } from "../file/disk_file_system.ts";
@@ -25,6 +26,11 @@ export type Purpose = "serve" | "inspect" | "repair";
 
 /** Locks and opens the database at `path`, creating it if necessary. @throws {StorageError} */
 export async function openLocalDatabase(path: string, purpose: Purpose): Promise<DenoKvMedium> {
+  if (existsSync(path) && statSync(path).isDirectory()) {
+    throw new StorageError(
+      `Cannot open ${path}: it is a directory. Pass the path of a file, such as ${path}/replica.kv`,
+    );
+  }
   const lockFile = new LockFile(`${path}.lock`);
   await lockFile.lock(path);
   try {

@@ -1,3 +1,5 @@
+import { existsSync } from "node:fs";
+import { StorageError } from "../errors.ts";
 import { JournalLogStore } from "../journal/journal_log_store.ts";
 import type { LogStore } from "../log_store.ts";
 import { DiskFileSystem } from "./disk_file_system.ts";
@@ -36,7 +38,21 @@ export interface FileLogStoreOptions {
  * ```
  */
 export function fileLogStore(directory: string, options: FileLogStoreOptions = {}): LogStore {
+  rejectServerDirectory(directory);
   return new JournalLogStore(directoryMedium(directory, options));
+}
+
+/** The command keeps a member's data one level down, so a store here would silently start empty. */
+function rejectServerDirectory(directory: string): void {
+  if (existsSync(`${directory}/meta.obj`)) return;
+  const reject = (open: string, name: string): never => {
+    throw new StorageError(
+      `${directory} is a data directory of the kvorum command: open its data with ` +
+        `${open}(${JSON.stringify(`${directory}/${name}`)})`,
+    );
+  };
+  if (existsSync(`${directory}/log/meta.obj`)) reject("fileLogStore", "log");
+  if (existsSync(`${directory}/replica.kv`)) reject("openDenoKvLogStore", "replica.kv");
 }
 
 /** The medium of {@linkcode fileLogStore}. */

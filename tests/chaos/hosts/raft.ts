@@ -1,10 +1,10 @@
 /** Raft clusters of three members, reached directly or through a read replica. */
 import { dirname } from "node:path";
 import { LocalCluster } from "../../support/local_cluster.ts";
-import { sleep } from "../../support/sleep.ts";
-import type { Host, Stage, StartOptions } from "../host.ts";
+import type { Host, StartOptions } from "../host.ts";
 import { Disk } from "./disk.ts";
 import { lostReplies, silence } from "./links.ts";
+import { growth, loseOneDisk, loseTwoDisks } from "./membership.ts";
 import { fillDisk, FREEZE_MS, Server, Servers, started, upgrade } from "./servers.ts";
 
 /** Low enough that a member that was away needs a snapshot. */
@@ -12,6 +12,8 @@ const FLAGS = ["--snapshot-count", "300"];
 
 /** The members of a cluster on one disk. */
 export class Cluster extends Servers {
+  /** Whether the members are embedded, and so join without an operator. */
+  isEmbedded = false;
   readonly #local: LocalCluster;
 
   private constructor(local: LocalCluster, disk: Disk) {
@@ -23,9 +25,12 @@ export class Cluster extends Servers {
     size: number,
     flags: readonly string[],
     options: StartOptions,
+    embedded?: Server["commandOf"],
   ): Promise<Cluster> {
     const local = new LocalCluster(size, [...FLAGS, ...flags]);
     const cluster = new Cluster(local, await Disk.mount(dirname(local.dataDir(local.members[0]))));
+    cluster.isEmbedded = embedded !== undefined;
+    for (const server of cluster.stores) server.commandOf = embedded ?? server.commandOf;
     cluster.stores[0].isPrevious = options.withPreviousRelease;
     return await started(cluster, () => cluster.reopen());
   }
@@ -35,33 +40,8 @@ export class Cluster extends Servers {
     return this.stores.find(({ process }) => process === leader)!;
   }
 
-  /** Erases the leader's data. It starts again as if new, and is then replaced as the manual says. */
-  async eraseLeader({ kvorum, truth, until, untilWrites }: Stage): Promise<void> {
-    const server = await this.leader();
-    const { name } = server.process;
-    const erase = async () => {
-      await server.kill();
-      await this.disk!.shell(`rm -rf ${name}`);
-    };
-    await erase();
-    await server.spawn();
-    await Promise.all([untilWrites(), sleep(1_500)]);
-    await erase();
-    // The member was right to stop.
-    server.takeProblems();
-    const { id, peerUrls } = (await kvorum.memberList(truth)).find((it) => it.name === name)!;
-    const countMembers = async () => (await kvorum.memberList(truth)).length;
-    // The cluster rejects a change until its members have been connected for some seconds.
-    await until("the removal of a member", async () => {
-      await Promise.allSettled([kvorum.memberRemove(truth, id)]);
-      return await countMembers() < this.stores.length;
-    });
-    await until("the addition of a member", async () => {
-      await Promise.allSettled([kvorum.memberAdd(truth, peerUrls)]);
-      return await countMembers() === this.stores.length;
-    });
-    server.flags = ["--initial-cluster-state", "existing"];
-    await server.restart();
+  peerUrlOf(server: Server): string {
+    return this.#local.peerUrls[this.stores.indexOf(server)];
   }
 }
 
@@ -78,7 +58,14 @@ const MEMBER_FAULTS: Host<Cluster>["faults"] = {
   silence,
   storageFull: fillDisk,
   undoneWrite: { omitted: "Only a Durable Object lets other code roll back the store's writes." },
-  storageErased: (cluster, stage) => cluster.eraseLeader(stage),
+  storageErased: loseOneDisk,
+};
+
+/** The faults of a cluster that clients reach directly. */
+export const CLUSTER_FAULTS: Host<Cluster>["faults"] = {
+  ...MEMBER_FAULTS,
+  growth,
+  twoDisksLost: loseTwoDisks,
 };
 
 function raftHost(storage: string, title: string): Host<Cluster> {
@@ -86,7 +73,7 @@ function raftHost(storage: string, title: string): Host<Cluster> {
     name: `raft-${storage}`,
     title,
     start: (options) => Cluster.start(3, ["--storage", storage], options),
-    faults: MEMBER_FAULTS,
+    faults: CLUSTER_FAULTS,
     survivesErasure: true,
   };
 }

@@ -12,7 +12,7 @@ import { previousCommand } from "./previous_release.ts";
 export const FREEZE_MS = 3_500;
 /** Long enough for every workload to attempt a write. */
 export const FULL_MS = 2_500;
-const PROBLEM = /"msg":"(internal error|instance failed)"|AssertionError|Uncaught/;
+const PROBLEM = /"msg":"(internal error|instance failed)"|^Internal error|AssertionError|Uncaught/;
 
 /** A running server, which restarts with the same arguments. */
 export class Server {
@@ -23,6 +23,9 @@ export class Server {
   flags: readonly string[] = [];
   /** A module that runs before the command. */
   preload: URL | null = null;
+  /** The program that it runs. */
+  commandOf = (isPrevious: boolean): Promise<Program> =>
+    isPrevious ? previousCommand() : kvorumCommand(SERVER_RUNTIME);
   readonly #subcommand: string;
   readonly #disk: Disk | null;
   #problems: string[] = [];
@@ -53,7 +56,7 @@ export class Server {
 
   /** Starts the process, without waiting for it. */
   async spawn(): Promise<void> {
-    const command = await (this.isPrevious ? previousCommand() : kvorumCommand(SERVER_RUNTIME));
+    const command = await this.commandOf(this.isPrevious);
     if (this.preload !== null) command.splice(-1, 0, `--import=${this.preload.href}`);
     const program: Program = [...command, this.#subcommand, ...this.flags];
     this.process.start(this.#disk?.enter(program) ?? program);

@@ -1,7 +1,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { connect, memberList } from "../../../src/client/mod.ts";
 import { InProcessMember } from "../../../src/host/embedded/mod.ts";
-import { PeerSecret } from "../../../src/host/embedded/peer_secret.ts";
+import { PeerSecret } from "../../../src/host/membership/peer_secret.ts";
 import { memoryLogStore } from "../../../src/storage/memory/memory_log_store.ts";
 
 const [OLD, NEW] = ["o", "n"].map((letter) => letter.repeat(32));

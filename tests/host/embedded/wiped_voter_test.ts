@@ -1,5 +1,10 @@
-import { assert, assertEquals, assertRejects } from "@std/assert";
-import { InProcessMember, KvorumError, memberList } from "../../../src/host/embedded/mod.ts";
+import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import {
+  InProcessMember,
+  KvorumError,
+  memberList,
+  memberRemove,
+} from "../../../src/host/embedded/mod.ts";
 import { MemoryDisk } from "../../../src/storage/memory/memory_disk.ts";
 import { memoryLogStore } from "../../../src/storage/memory/memory_log_store.ts";
 import { PortNetwork } from "../../../src/testing/mod.ts";
@@ -14,13 +19,15 @@ class Voters implements AsyncDisposable {
   readonly #disks = new Map(NAMES.map((name) => [name, new MemoryDisk()]));
   readonly running = new Map<string, InProcessMember>();
 
-  async start(name: string): Promise<InProcessMember> {
+  async start(name: string, options = {}): Promise<InProcessMember> {
     const member = await InProcessMember.open({
       storage: memoryLogStore(this.#disks.get(name)!),
       name,
       members: NAMES.map((name) => ({ name })),
       clientUrls: [`http://${name}`],
       timing,
+      onError() {},
+      ...options,
     });
     this.running.set(name, member);
     this.#network.join(name, member);
@@ -33,10 +40,10 @@ class Voters implements AsyncDisposable {
   }
 
   /** Restarts a voter without its data, as after a user clears the site's storage. */
-  async wipe(name: string): Promise<InProcessMember> {
+  async wipe(name: string, options = {}): Promise<InProcessMember> {
     await this.stop(name);
     this.#disks.set(name, new MemoryDisk());
-    return await this.start(name);
+    return await this.start(name, options);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -77,15 +84,28 @@ Deno.test("a voter that lost its data does not count toward the quorum", async (
   assertEquals(wiped.status.leader, 0n);
 });
 
-Deno.test("a majority that loses its data at once starts a new, empty history", async () => {
+Deno.test("a majority that loses its data at once stops", async () => {
   await using voters = new Voters();
   const [a] = await Promise.all(NAMES.map((name) => voters.start(name)));
   await put(a, "before");
   await untilStarted(voters);
   const wiped = await Promise.all(["b", "c"].map((name) => voters.wipe(name)));
-  await put(wiped[0], "after");
-  await using client = wiped[1].connect();
-  assertEquals((await client.range({ all: true })).kvs.map(({ name }) => name), ["after"]);
-  await until(() => a.status.leader === 0n);
+  for (const { closed } of wiped) assertStringIncludes(`${await closed}`, "has lost its data");
   assert(a.status.revision > 1);
+});
+
+Deno.test("a voter on message ports joins again after its removal", async () => {
+  await using voters = new Voters();
+  const [a, _b, c] = await Promise.all(NAMES.map((name) => voters.start(name)));
+  await untilStarted(voters);
+  await voters.stop("c");
+  await using client = a.connect();
+  await until(() =>
+    memberRemove(client, c.status.memberId).then(() => true, ({ code }) => code === "NOT_FOUND")
+  );
+  const joined = await voters.wipe("c", { join: { endpoints: () => a.dial() } });
+  await until(() => joined.status.configuration.voters.length === 3);
+  await voters.stop("b");
+  await put(joined, "after", 60_000);
+  assertEquals((await client.get("after"))?.text(), "1");
 });

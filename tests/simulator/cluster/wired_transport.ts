@@ -1,7 +1,7 @@
 import { type MemberId, NO_MEMBER } from "../../../src/base/ids.ts";
 import type { Prng } from "../../../src/base/prng.ts";
 import type { Channel } from "../../../src/net/channel/channel.ts";
-import { Admission } from "../../../src/host/embedded/admission.ts";
+import { Admission } from "../../../src/host/membership/admission.ts";
 import type { MemberRecord } from "../../../src/core/state_machine/member.ts";
 import type { Roster } from "../../../src/backend/member/membership/roster.ts";
 import { KeyProofs } from "../../../src/net/peer/handshake.ts";

@@ -24,11 +24,11 @@ export const MEMBER_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "a member that lost its data is admitted",
-    file: "host/embedded/admission.ts",
+    file: "host/membership/admission.ts",
     search: "!equalBytes(known, formerId)) return otherStorage(from);",
     replace: "!equalBytes(known, formerId)) return null;",
     caughtBy: [
-      "host/embedded/admission_test.ts",
+      "host/membership/admission_test.ts",
       "Admission admits a member only with its published storage ID",
     ],
   },

@@ -1,7 +1,7 @@
 /**
  * A member's data directory: which storage backend it holds, and how it is created, protected and
- * located. The other files of this module work on a stopped member's data (`stored_member.ts`,
- * `force_new_cluster.ts`) and on snapshot files (saving, restoring, importing and retention).
+ * located. The other files of this module work on a stopped member's data (`stored_member.ts`)
+ * and on snapshot files (saving, restoring, importing and retention).
  */
 import type { Stats } from "node:fs";
 import { readdir, rm, stat } from "node:fs/promises";

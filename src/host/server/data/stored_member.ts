@@ -1,12 +1,10 @@
 import { operationOf } from "../../../core/state_machine/footprint.ts";
+import { applyAll, loadSnapshot, type LogFault } from "../../membership/stored_state.ts";
 import { watchedMachine } from "../memory_limits.ts";
 import type { Machine } from "../../../core/state_machine/machine.ts";
-import { decodeMembershipChanges } from "../../../core/state_machine/membership_change.ts";
 import { type Command, CommandKind, decodeEntry } from "../../../proto/command.ts";
 import { operationsOf } from "../../../proto/keys.ts";
-import { decodeConfigurationChange } from "../../../core/raft/configuration_change.ts";
 import { type Entry, EntryKind } from "../../../core/raft/entry.ts";
-import type { SegmentRef, SnapshotManifest } from "../../../core/raft/snapshot.ts";
 import { whyUnreadable } from "../../../backend/member/validation/entry_check.ts";
 import {
   decodeIdentity,
@@ -21,17 +19,8 @@ import {
   salvageLog,
   type StoredLog,
 } from "../../../storage/journal/stored_log.ts";
-import { CommandError, reasonOf } from "../../../base/command_error.ts";
+import { CommandError } from "../../../base/command_error.ts";
 import { type DataLocation, mediumAt } from "./data_directory.ts";
-
-/** Why a log cannot be read to its end. */
-export interface LogFault {
-  /** The first entry that cannot be read. */
-  readonly index: number;
-  /** True for corruption; false for an intact entry that this release does not support. */
-  readonly isCorruption: boolean;
-  readonly reason: string;
-}
 
 /** The state of a stopped member, read from its storage. */
 export interface StoredMember {
@@ -66,8 +55,8 @@ export async function withStoredMember<T>(
 /**
  * Reads a member's data without changing it.
  * @param medium Must be locked.
- * @throws {CommandError} if it holds no member data or an unusable snapshot.
- * @throws {StorageError} for corruption outside the journal.
+ * @throws {CommandError} if it holds no member data or lacks a part of its snapshot.
+ * @throws {StorageError} for corruption outside the journal, or a snapshot of a newer release.
  */
 async function readStoredMember(medium: Medium): Promise<StoredMember> {
   const stored = await readStoredLog(medium);
@@ -76,7 +65,8 @@ async function readStoredMember(medium: Medium): Promise<StoredMember> {
     throw new CommandError(`${medium.description} holds no member data`);
   }
   const identity = decodeIdentity(identityBytes);
-  const machine = await machineOf(stored.manifest, async (segment) => {
+  const machine = watchedMachine();
+  await loadSnapshot(machine, stored.manifest, async (segment) => {
     const bytes = await readStoredSegment(medium, segment);
     if (bytes !== null) return bytes;
     throw new CommandError(
@@ -93,47 +83,6 @@ async function readStoredMember(medium: Medium): Promise<StoredMember> {
   const fault = applyAll(machine, entries) ?? (corruption &&
     { index: log.shape.next, isCorruption: true, reason: withoutRecoverySteps(corruption) });
   return { stored, log, isSalvaged: salvaged !== null, identity, machine, entries, fault };
-}
-
-/** Restores a state machine from a stored snapshot. */
-export async function machineOf(
-  manifest: SnapshotManifest | null,
-  readSegment: (segment: SegmentRef) => Promise<Uint8Array>,
-): Promise<Machine> {
-  const machine = watchedMachine();
-  if (manifest === null) return machine;
-  const segments = [];
-  for (const segment of manifest.segments) segments.push({ bytes: await readSegment(segment) });
-  try {
-    machine.restore(manifest.header, segments);
-  } catch (error) {
-    throw new CommandError(`This release cannot read the snapshot: ${reasonOf(error)}`);
-  }
-  return machine;
-}
-
-/** Applies entries in order, and returns the fault that stopped it, if any. */
-export function applyAll(machine: Machine, entries: readonly Entry[]): LogFault | null {
-  for (const entry of entries) {
-    const reason = whyUnreadable(entry) ?? apply(machine, entry);
-    if (reason !== null) return { index: entry.index, isCorruption: false, reason };
-  }
-  return null;
-}
-
-/** Applies an entry. Returns why that failed, or null. */
-function apply(machine: Machine, { kind, data }: Entry): string | null {
-  try {
-    if (kind === EntryKind.Command) machine.apply(data);
-    else if (kind === EntryKind.Configuration) {
-      const { context } = decodeConfigurationChange(data);
-      const changes = context.length === 0 ? [] : decodeMembershipChanges(context);
-      for (const change of changes) machine.applyMembershipChange(change);
-    }
-    return null;
-  } catch (error) {
-    return reasonOf(error);
-  }
 }
 
 /** A summary of log entries that reveals no keys or values. */

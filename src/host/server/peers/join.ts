@@ -1,4 +1,4 @@
-/** The checks that a member without data runs before it joins or bootstraps a cluster. */
+/** Fetches the member lists by which `membership/first_start.ts` lets a server join or bootstrap. */
 import type { FetchHandler } from "../../../api/serving_stack.ts";
 import { PLATFORM_CLOCK } from "../../../platform/clock.ts";
 import { messageOf } from "../../../base/error_message.ts";
@@ -7,22 +7,32 @@ import { pathOf } from "../../../api/request_url.ts";
 import type { Clock } from "../../../base/clock.ts";
 import { type ClusterId, formatId, type MemberId } from "../../../base/ids.ts";
 import { LEVEL } from "../../../base/level.ts";
-import { PEER_REFUSAL } from "../../embedded/peer_secret.ts";
+import {
+  type Conflict,
+  conflictWith,
+  DIAL_WAIT_MS,
+  expectedAt,
+} from "../../membership/first_start.ts";
+import { PEER_REFUSAL } from "../../membership/peer_secret.ts";
 import type { Bootstrap } from "../../../backend/member/options.ts";
 import type { Member } from "../../../backend/member/member.ts";
 import { PEER_PATH } from "../../../net/peer/hello.ts";
 import { CommandError } from "../../../base/command_error.ts";
 import { peerConnector } from "./connect_peer.ts";
 import { hostsOf, LOOPBACK_HOSTS, unixPath } from "../../flags/listen_url.ts";
-import { type MemberList, MEMBERS_PATH, parseMemberList } from "./member_list.ts";
+import {
+  LIST_TIMEOUT_MS,
+  type MemberList,
+  MEMBERS_PATH,
+  parseMemberList,
+  WITHOUT_DATA,
+} from "../../membership/member_list.ts";
 import type { PeerPort } from "./peer_port.ts";
 import type { ServeOptions } from "../../flags/serve_flags.ts";
 import type { TlsFiles } from "../../../net/tls/settings.ts";
 import { NETWORK } from "../../../net/sockets/network.ts";
 import { requestOver } from "../../../net/tls/https_request.ts";
 
-/** The timeout of one request for the member list. */
-const REQUEST_TIMEOUT_MS = 3_000;
 /** Joining is retried, because a member may not have applied the addition of this one yet. */
 const ATTEMPTS = 6;
 const ATTEMPT_MS = 500;
@@ -34,8 +44,6 @@ export const JOINING = "--initial-cluster-state existing";
 
 /** A port's response until its member has opened its data; see `ports/starting.ts`. */
 const STARTING = "starting\n";
-/** A port's response while its member has no data. */
-const WITHOUT_DATA = "Not now: no data.\n";
 /** A member that is opening its data is polled at this interval. A large store can take minutes. */
 const POLL_MS = 100;
 const OPENING_TIMEOUT_MS = 120_000;
@@ -48,9 +56,6 @@ const UNREACHABLE_TIMEOUT_MS = 30_000;
  * The same for a loopback address, where members start almost together and a developer is waiting.
  */
 const UNREACHABLE_LOOPBACK_TIMEOUT_MS = 3_000;
-
-/** How long to listen for peers. They redial a missing member at least every 1.5 s. */
-const DIAL_WAIT_MS = 1_600;
 
 /** A member's identity in the cluster that it joins. */
 export interface Membership {
@@ -92,10 +97,10 @@ export async function findMembership(
         continue;
       }
       lastList = response;
-      const own = response.members.find(({ peerUrls }) => sameUrls(peerUrls, advertisePeerUrls));
-      if (own === undefined) continue;
+      const own = expectedAt(response, advertisePeerUrls);
+      if (own === null) continue;
       // The responder may not know yet that the member at this address was replaced.
-      if (response.startedIds.includes(own.id)) {
+      if (own.hasStarted) {
         lostId = own.id;
         continue;
       }
@@ -119,11 +124,8 @@ export async function findMembership(
 }
 
 /**
- * Rejects a bootstrap, empty or from a backup, if the cluster already exists and this member has
- * lost its data or was removed.
- *
- * Safety: two such members could form a majority with an empty or old state, and exclude the member
- * that has all the data. Ref: etcd server/etcdserver/cluster_util.go, isMemberBootstrapped.
+ * Rejects a bootstrap, empty or from a backup, if the list of another initial member shows a
+ * {@linkcode Conflict}.
  *
  * @param bootstrap The identity that this member would take.
  * @param onAbsent Called once for each initial member that is unreachable at first.
@@ -138,7 +140,6 @@ export async function rejectBootstrapIfKnown(
   signal: AbortSignal,
   credential = "",
 ): Promise<void> {
-  const { clusterId, memberId } = bootstrap;
   const poll = (url: string) =>
     pollInitialMember(url, peerTls, clock, onAbsent, signal, credential);
   const requests = urlsOfOthers(bootstrap).map(poll);
@@ -149,16 +150,22 @@ export async function rejectBootstrapIfKnown(
       );
     }
     if (typeof response === "string") continue;
-    if (response.startedIds.includes(memberId)) throw lostData(memberId);
-    const { members } = response;
-    // A member that has just joined has an empty member list.
-    const isKnown = members.length === 0 || members.some(({ id }) => id === memberId);
-    if (response.clusterId !== clusterId || isKnown) continue;
-    throw new CommandError(
-      "Cannot bootstrap: the cluster exists and this member was removed. Run kvorum member add, then start it " +
-        `with ${JOINING}`,
-    );
+    const conflict = conflictWith(response, bootstrap);
+    // An operator may restore one member at a time under a new token, beside the rest of the old cluster.
+    const isRestored = bootstrap.storageIdentity !== undefined;
+    if (conflict === "other cluster" && isRestored) continue;
+    if (conflict !== null) throw conflictError(conflict, bootstrap.memberId);
   }
+}
+
+function conflictError(conflict: Conflict, memberId: MemberId): CommandError {
+  if (conflict === "lost data") return lostData(memberId);
+  const cause = conflict === "removed"
+    ? "the cluster exists and this member was removed"
+    : "a member in --initial-cluster already runs in a cluster without this one";
+  return new CommandError(
+    `Cannot bootstrap: ${cause}. Run kvorum member add, then start it with ${JOINING}`,
+  );
 }
 
 /**
@@ -193,14 +200,6 @@ async function pollInitialMember(
 /** Whether any of the URLs is not a loopback address. */
 function hasRoutableHost(urls: readonly string[]): boolean {
   return hostsOf(urls).some((host) => !LOOPBACK_HOSTS.includes(host));
-}
-
-/**
- * The peer port's handler while the member has no data, so that other initial members do not wait
- * for it.
- */
-export function respondWithoutData(): Promise<Response> {
-  return Promise.resolve(new Response(WITHOUT_DATA, { status: 503 }));
 }
 
 function lostData(memberId: MemberId): CommandError {
@@ -304,15 +303,11 @@ function wrongSecret(url: string): string {
 
 async function getText(url: string, tls: TlsFiles | null, credential: string): Promise<string> {
   const headers = credential === "" ? {} : { authorization: `Bearer ${credential}` };
-  const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
+  const signal = AbortSignal.timeout(LIST_TIMEOUT_MS);
   const path = unixPath(url);
   const address = new URL(MEMBERS_PATH, path === null ? url : "http://localhost");
   const socket = path === null
     ? await peerConnector(tls)(new URL(address.href.replace(/^http/, "ws")), signal)
     : await NETWORK.connect({ path }, signal);
   return (await requestOver(socket, address, signal, "", headers)).text;
-}
-
-function sameUrls(some: readonly string[], others: readonly string[]): boolean {
-  return [...some].sort().join() === [...others].sort().join();
 }

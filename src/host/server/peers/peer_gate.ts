@@ -1,8 +1,8 @@
 import type { FetchHandler } from "../../../api/serving_stack.ts";
-import { PEER_REFUSAL, PeerSecret } from "../../embedded/peer_secret.ts";
+import { credentialOf, PEER_REFUSAL, PeerSecret } from "../../membership/peer_secret.ts";
 import { PEER_PATH } from "../../../net/peer/hello.ts";
 import { CommandError, reasonOf } from "../../../base/command_error.ts";
-import { MEMBERS_PATH } from "./member_list.ts";
+import { MEMBERS_PATH } from "../../membership/member_list.ts";
 
 /** The paths that peers request. */
 export const PEER_PATHS: readonly string[] = [PEER_PATH, MEMBERS_PATH];
@@ -20,10 +20,7 @@ export function peerSecretOf(secrets: readonly string[]): PeerSecret | null {
 export function requirePeerSecret(secret: PeerSecret | null, rest: FetchHandler): FetchHandler {
   if (secret === null) return rest;
   return (request) => {
-    const { headers } = request;
-    const credential = headers.get("sec-websocket-protocol") ??
-      headers.get("authorization")?.replace(/^Bearer /, "");
-    if (secret.accepts(credential)) return rest(request);
+    if (secret.accepts(credentialOf(request))) return rest(request);
     return Promise.resolve(new Response(PEER_REFUSAL, { status: 403 }));
   };
 }

@@ -1,9 +1,11 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import type { FetchHandler } from "../../../../src/api/serving_stack.ts";
+import { generateStorageIdentity } from "../../../../src/backend/member/membership/generate_storage_identity.ts";
 import { formatId } from "../../../../src/base/ids.ts";
 import { LEVEL } from "../../../../src/base/level.ts";
 import { CommandError } from "../../../../src/base/command_error.ts";
-import { PEER_REFUSAL } from "../../../../src/host/embedded/peer_secret.ts";
+import { respondWithoutData } from "../../../../src/host/membership/member_list.ts";
+import { PEER_REFUSAL } from "../../../../src/host/membership/peer_secret.ts";
 import { PLATFORM_CLOCK } from "../../../../src/platform/clock.ts";
 import { until } from "../../../support/until.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";
@@ -12,7 +14,6 @@ import {
   findMembership,
   rejectBootstrapIfDialled,
   rejectBootstrapIfKnown,
-  respondWithoutData,
 } from "../../../../src/host/server/peers/join.ts";
 
 Deno.test("findMembership() rejects a cluster whose feature level this release does not support", async () => {
@@ -99,14 +100,26 @@ Deno.test("rejectBootstrapIfKnown() rejects a member that has run in the cluster
   );
 });
 
+Deno.test("rejectBootstrapIfKnown() rejects an empty start beside another running cluster", async () => {
+  const members = [{ id: "2", name: "b", peer_urls: [], is_learner: false, has_started: true }];
+  const at = { hostname: "127.0.0.1", port: 0, onListen: () => {} };
+  await using other = Deno.serve(at, () => Response.json({ cluster_id: "ff", index: 7, members }));
+  const initialMembers = [{ id: 2n, peerUrls: [`http://127.0.0.1:${other.addr.port}`] }];
+  const empty = { clusterId: 1n, memberId: 1n, initialMembers };
+  const check = (own) =>
+    rejectBootstrapIfKnown(own, null, PLATFORM_CLOCK, () => {}, new AbortController().signal);
+  await assertRejects(() => check(empty), CommandError, "a cluster without this one");
+  await check({ ...empty, storageIdentity: await generateStorageIdentity() });
+});
+
 Deno.test("rejectBootstrapIfKnown() waits a bounded time for an unreachable member", async () => {
-  // 127.0.0.2 is local too, but is treated as another machine.
   await assertWaits("127.0.0.1", 3_000);
-  await assertWaits("127.0.0.2", 30_000);
+  // This is 127.0.0.1 in IPv6 notation, which counts as another machine.
+  await assertWaits("[::ffff:127.0.0.1]", 30_000);
 });
 
 async function assertWaits(hostname: string, waitMsMax: number): Promise<void> {
-  const at = { hostname, port: 0, onListen: () => {} };
+  const at = { hostname: "127.0.0.1", port: 0, onListen: () => {} };
   const probe = Deno.serve(at, () => new Response());
   const { port } = probe.addr;
   await probe.shutdown();

@@ -1,16 +1,17 @@
-import { formatId, NO_MEMBER } from "../../../base/ids.ts";
-import { configurationOf } from "../../../core/raft/configuration.ts";
-import { EntryKind } from "../../../core/raft/entry.ts";
-import { initialMemberRecords } from "../../../backend/member/bootstrap.ts";
-import { decodeIdentity, encodeIdentity } from "../../../backend/member/membership/identity.ts";
-import { clusterIdOf } from "../../../backend/member/membership/member_id.ts";
-import { manifestOf } from "../../../backend/member/snapshots/snapshot_keeper.ts";
-import type { LogStore } from "../../../storage/log_store.ts";
-import { CommandError } from "../../../base/command_error.ts";
-import { applyAll, machineOf } from "./stored_member.ts";
+import { formatId, NO_MEMBER } from "../../base/ids.ts";
+import { configurationOf } from "../../core/raft/configuration.ts";
+import { EntryKind } from "../../core/raft/entry.ts";
+import type { Machine } from "../../core/state_machine/machine.ts";
+import { initialMemberRecords } from "../../backend/member/bootstrap.ts";
+import { decodeIdentity, encodeIdentity } from "../../backend/member/membership/identity.ts";
+import { clusterIdOf } from "../../backend/member/membership/member_id.ts";
+import { manifestOf } from "../../backend/member/snapshots/snapshot_keeper.ts";
+import { StorageError } from "../../storage/errors.ts";
+import type { LogStore } from "../../storage/log_store.ts";
+import { applyAll, loadSnapshot } from "./stored_state.ts";
 
 const NOT_A_MEMBER =
-  "--force-new-cluster requires the data of a current member, but this one was " +
+  "Forcing a new cluster requires the data of a current member, but this one was " +
   "removed or has not received any: use another member, or restore a backup";
 
 /**
@@ -19,17 +20,20 @@ const NOT_A_MEMBER =
  *
  * @param storage Not yet opened; closed on return.
  * @param newPeerUrls Where later members reach this one, or null to keep the stored URLs.
+ * @param machine An empty state machine to work in.
  * @returns the names of the members that were dropped.
  */
-export async function forceNewCluster(
+export async function dropOtherMembers(
   storage: LogStore,
   newPeerUrls: readonly string[] | null,
+  machine: Machine,
 ): Promise<string[]> {
   const { identity: identityBytes, snapshot, entries: kept, hardState } = await storage.open();
   try {
-    if (identityBytes === null) throw new CommandError(NOT_A_MEMBER);
+    if (identityBytes === null) throw new StorageError(NOT_A_MEMBER);
     const identity = decodeIdentity(identityBytes);
-    const machine = await machineOf(
+    await loadSnapshot(
+      machine,
       snapshot?.manifest ?? null,
       ({ id }) => snapshot!.readSegment(id),
     );
@@ -42,13 +46,13 @@ export async function forceNewCluster(
     if (isSettled && isAlone && keepsUrls) return [];
     const fault = applyAll(machine, entries);
     if (fault !== null) {
-      throw new CommandError(
-        `--force-new-cluster cannot read entry ${fault.index}: ${fault.reason}`,
+      throw new StorageError(
+        `Cannot force a new cluster: entry ${fault.index} is unreadable: ${fault.reason}`,
       );
     }
     const self = machine.members.get(identity.memberId);
     if (snapshot === null || self === undefined) {
-      throw new CommandError(NOT_A_MEMBER);
+      throw new StorageError(NOT_A_MEMBER);
     }
     const dropped = machine.members.list().filter(({ id }) => id !== self.id);
     const { id, name } = self;

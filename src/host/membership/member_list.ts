@@ -1,12 +1,23 @@
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { type ClusterId, formatId, type MemberId } from "../../../base/ids.ts";
-import { LEVEL_FIRST } from "../../../base/level.ts";
-import type { MemberRecord } from "../../../core/state_machine/member.ts";
-import type { Member } from "../../../backend/member/member.ts";
-import type { Roster } from "../../../backend/member/membership/roster.ts";
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { type ClusterId, formatId, type MemberId } from "../../base/ids.ts";
+import { LEVEL_FIRST } from "../../base/level.ts";
+import type { MemberRecord } from "../../core/state_machine/member.ts";
+import type { Member } from "../../backend/member/member.ts";
+import type { Roster } from "../../backend/member/membership/roster.ts";
 
-/** The path at which the peer port serves the member list to joining members. */
+/** The path at which a member serves the member list to peers without data. */
 export const MEMBERS_PATH = "/kvorum/members";
+
+/** The timeout of one request for the member list. */
+export const LIST_TIMEOUT_MS = 3_000;
+
+/** The body of {@linkcode respondWithoutData}. */
+export const WITHOUT_DATA = "Not now: no data.\n";
+
+/** The response to peers while a member has no data, so that other initial members do not wait for it. */
+export function respondWithoutData(): Promise<Response> {
+  return Promise.resolve(new Response(WITHOUT_DATA, { status: 503 }));
+}
 
 /** A cluster as one of its members sees it. */
 export interface MemberList {

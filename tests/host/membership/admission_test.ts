@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { EMPTY_BYTES } from "../../../src/base/bytes.ts";
-import { Admission } from "../../../src/host/embedded/admission.ts";
+import { Admission } from "../../../src/host/membership/admission.ts";
 import { MembersTable } from "../../../src/core/state_machine/members.ts";
 import { Roster } from "../../../src/backend/member/membership/roster.ts";
 import { CloseCode } from "../../../src/net/peer/close_code.ts";

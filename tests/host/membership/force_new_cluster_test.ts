@@ -1,9 +1,8 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import { decodeIdentity } from "../../../../src/backend/member/membership/identity.ts";
-import { InProcessMember } from "../../../../src/host/embedded/mod.ts";
-import { forceNewCluster } from "../../../../src/host/server/data/force_new_cluster.ts";
-import { MemoryDisk } from "../../../../src/storage/memory/memory_disk.ts";
-import { memoryLogStore } from "../../../../src/storage/memory/memory_log_store.ts";
+import { decodeIdentity } from "../../../src/backend/member/membership/identity.ts";
+import { forceNewCluster, InProcessMember } from "../../../src/host/embedded/mod.ts";
+import { MemoryDisk } from "../../../src/storage/memory/memory_disk.ts";
+import { memoryLogStore } from "../../../src/storage/memory/memory_log_store.ts";
 
 async function stateOf(disk: MemoryDisk) {
   const storage = memoryLogStore(disk);
@@ -24,7 +23,11 @@ Deno.test("an interrupted forceNewCluster() leaves no new history under the old 
     const before = await stateOf(disk);
     const storage = memoryLogStore(disk);
     storage[step] = () => Promise.reject(new Error("killed"));
-    await assertRejects(() => forceNewCluster(storage, ["http://127.0.0.1:2390"]), Error, "killed");
+    await assertRejects(
+      () => forceNewCluster({ storage, peerUrls: ["http://127.0.0.1:2390"] }),
+      Error,
+      "killed",
+    );
     const after = await stateOf(disk);
     if (after.clusterId === before.clusterId) assertEquals(after.history, before.history, step);
   }

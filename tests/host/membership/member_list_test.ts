@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { parseMemberList } from "../../../../src/host/server/peers/member_list.ts";
+import { parseMemberList } from "../../../src/host/membership/member_list.ts";
 
 Deno.test("parseMemberList() parses a list and rejects malformed input", () => {
   const member = { id: "a8f3458387986d", name: "", peer_urls: ["http://h:1"], is_learner: true };

@@ -42,6 +42,12 @@ export class PeerSecret {
   }
 }
 
+/** The credential in a peer's WebSocket upgrade or plain request. */
+export function credentialOf({ headers }: Request): string | undefined {
+  return headers.get("sec-websocket-protocol") ??
+    headers.get("authorization")?.replace(/^Bearer /, "");
+}
+
 function digestOf(text: string): Uint8Array {
   return sha256(encodeUtf8(text));
 }

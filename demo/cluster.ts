@@ -1,0 +1,46 @@
+/**
+ * One member of a Raft cluster on Deno KV files, with a page that holds a browser replica. Start it
+ * three times with the same PEER_SECRET; docs/hosts/embedding.md has the steps.
+ *
+ *     deno run -A demo/cluster.ts a 127.0.0.1:8001
+ *     deno run -A demo/cluster.ts b 127.0.0.1:8002 --join 127.0.0.1:8001
+ *     deno run -A demo/cluster.ts c 127.0.0.1:8003 --join 127.0.0.1:8001
+ */
+import { InProcessMember, restoreMember } from "@kvorum/kvorum/embedded";
+import { openDenoKvLogStore } from "@kvorum/kvorum/storage/deno-kv";
+import { parseArgs } from "node:util";
+import { servePage } from "./cluster_page/serve.ts";
+
+const { positionals: [name, address], values: { join, restore } } = parseArgs({
+  options: { join: { type: "string" }, restore: { type: "string" } },
+  allowPositionals: true,
+});
+const peerSecret = Deno.env.get("PEER_SECRET");
+if (address === undefined || peerSecret === undefined) {
+  throw new Error(
+    "Usage: PEER_SECRET=… cluster.ts NAME HOST:PORT [--join HOST:PORT] [--restore FILE]",
+  );
+}
+const { origin, hostname, port } = new URL(`http://${address}`);
+const self = { name, peerUrls: [origin], clientUrls: [origin] };
+const path = `cluster-data/${name}/member.kv`;
+await Deno.mkdir(`cluster-data/${name}`, { recursive: true });
+
+if (restore !== undefined) {
+  const backup = await Deno.readFile(restore);
+  const storage = await openDenoKvLogStore(path);
+  await restoreMember(backup, { ...self, storage, bumpRevision: 1_000_000 });
+}
+
+const member = await InProcessMember.open({
+  ...self,
+  storage: await openDenoKvLogStore(path),
+  peerSecret,
+  join: join === undefined ? undefined : { endpoints: join },
+});
+Deno.serve(
+  { hostname, port: Number(port) },
+  (request) => servePage(request) ?? member.fetch(request),
+);
+Deno.addSignalListener("SIGINT", () => member.close());
+Deno.exit(await member.closed === undefined ? 0 : 1);

@@ -1,0 +1,2 @@
+/** The replica's worker. It is bundled separately from the page. */
+import "@kvorum/kvorum/browser/worker";

@@ -1,0 +1,76 @@
+import type { InitialMember } from "../../../backend/member/membership/identity.ts";
+import type { MemberId } from "../../../base/ids.ts";
+import { pause } from "../../../client/pause.ts";
+import { CloseCode } from "../../../net/peer/close_code.ts";
+import type { TransportEvent } from "../../../net/peer/transport_event.ts";
+import { warnOnce } from "../../../platform/warnings.ts";
+import type { ClusterContext } from "./context.ts";
+
+/** How often the extra members are asked for their cluster. */
+const POLL_MS = 1_000;
+
+/**
+ * Watches the entries of the option `members` that the stored cluster has never had.
+ *
+ * Safety: the program takes them for members of this cluster. If they run as another one, its clients
+ * use two stores, and a lock can have a holder in each.
+ */
+export class ExtraMembers {
+  readonly #context: ClusterContext;
+  readonly #listed: readonly InitialMember[];
+  /** The listed members that have connected as another cluster since they were last asked. */
+  readonly #foreign = new Set<MemberId>();
+
+  constructor(context: ClusterContext, listed: readonly InitialMember[]) {
+    this.#context = context;
+    this.#listed = listed;
+  }
+
+  /** Notes the refusals of listed members, which are the only evidence if they serve no list. */
+  onEvent(event: TransportEvent): void {
+    if (event.type !== "refused" || event.code !== CloseCode.WrongCluster) return;
+    if (this.#listed.some(({ id }) => id === event.peer)) this.#foreign.add(event.peer);
+  }
+
+  /** Resolves once none is left or the member stops. @throws {Error} if one runs as another cluster */
+  async watch(): Promise<void> {
+    const { clock, signal } = this.#context;
+    for (const { name } of this.#extra()) {
+      warnOnce(
+        `The option members lists ${
+          JSON.stringify(name)
+        }, but the stored cluster has no such member. ` +
+          "The list only starts a cluster: open a new member with the option join",
+      );
+    }
+    while (!signal.aborted && this.#extra().length > 0) {
+      await Promise.all(this.#extra().map((member) => this.#check(member)));
+      await pause(clock, POLL_MS, signal);
+    }
+  }
+
+  #extra(): InitialMember[] {
+    const { roster } = this.#context;
+    const known = roster.list();
+    return this.#listed.filter(({ id, name }) =>
+      !roster.wasRemoved(id) && !known.some((member) => member.id === id || member.name === name)
+    );
+  }
+
+  async #check({ id, name, peerUrls }: InitialMember): Promise<void> {
+    const { identity, requestList } = this.#context;
+    const wasRefused = this.#foreign.delete(id);
+    const response = await requestList(peerUrls);
+    const isOtherCluster = typeof response === "string"
+      ? response === "not served" && wasRefused
+      : response.clusterId !== identity.clusterId;
+    if (!isOtherCluster) return;
+    throw new Error(
+      `The option members lists ${
+        JSON.stringify(name)
+      }, which runs as another cluster. Choose the ` +
+        "cluster whose data to keep. Stop the other one's members, delete their storage, and open " +
+        "them with the option join",
+    );
+  }
+}

@@ -1,0 +1,61 @@
+/**
+ * How a member enters a cluster, for `kvorum serve` and for embedded members. This file decides whether
+ * a member without data may bootstrap or join. `admission.ts` decides which peers may connect, and
+ * `restore.ts` and `force_new_cluster.ts` start a new cluster from old data. Each host fetches the
+ * member lists, and words its errors for its own flags or options.
+ */
+import type { Bootstrap } from "../../backend/member/options.ts";
+import type { MemberId } from "../../base/ids.ts";
+import type { MemberList } from "./member_list.ts";
+
+/** How long a member listens for peers that expect it. They redial at least every 1.5 s. */
+export const DIAL_WAIT_MS = 1_600;
+
+/** Why a member must not bootstrap. */
+export type Conflict =
+  /** The cluster knows this member with other storage. */
+  | "lost data"
+  /** The cluster has removed this member. */
+  | "removed"
+  /** Another initial member already runs in a cluster that started without this one. */
+  | "other cluster";
+
+/**
+ * What the member list of another initial member says against a bootstrap, empty or from a backup.
+ *
+ * Safety: two members with a conflict could form a majority with an empty or old state, and exclude the
+ * member that has all the data. Ref: etcd server/etcdserver/cluster_util.go, isMemberBootstrapped.
+ */
+export function conflictWith(list: MemberList, own: Bootstrap): Conflict | null {
+  const { members, startedIds } = list;
+  if (startedIds.includes(own.memberId)) return "lost data";
+  // A peer whose cluster has never had a leader is only misconfigured.
+  if (list.clusterId !== own.clusterId) {
+    return startedIds.length > 0 ? "other cluster" : null;
+  }
+  // A member that has just joined has an empty member list.
+  const isKnown = members.length === 0 || members.some(({ id }) => id === own.memberId);
+  return isKnown ? null : "removed";
+}
+
+/** The member that a cluster expects at an address. */
+export interface ExpectedMember {
+  readonly id: MemberId;
+  /** Safety: if so, its votes and entries are lost, and empty storage must not take its ID. */
+  readonly hasStarted: boolean;
+}
+
+/** Finds a joining member in a member list by its peer URLs. Returns null if it was not added. */
+export function expectedAt(
+  { members, startedIds }: Pick<MemberList, "members" | "startedIds">,
+  peerUrls: readonly string[],
+): ExpectedMember | null {
+  const own = members.find((member) => sameUrls(member.peerUrls, peerUrls));
+  if (own === undefined || peerUrls.length === 0) return null;
+  return { id: own.id, hasStarted: startedIds.includes(own.id) };
+}
+
+/** Whether two lists have the same URLs, in any order. */
+export function sameUrls(some: readonly string[], others: readonly string[]): boolean {
+  return some.toSorted().join() === others.toSorted().join();
+}

@@ -1,0 +1,32 @@
+/** What every restore of a member decides: its revision, and the identity of its new cluster. */
+import { generateStorageIdentity } from "../../backend/member/membership/generate_storage_identity.ts";
+import type { MemberIdentity } from "../../backend/member/membership/identity.ts";
+import { clusterIdOf } from "../../backend/member/membership/member_id.ts";
+import type { Machine } from "../../core/state_machine/machine.ts";
+
+/** Revisions are safe integers, and enough of them must be left for later writes. */
+export const BUMP_REVISION_MAX: number = 2 ** 52;
+
+/** Skips `count` revisions and compacts all history, unless `count` is 0. */
+export function bumpRevision({ store }: Machine, count: number): void {
+  if (count === 0) return;
+  store.skipRevisions(count);
+  store.compact(store.revision);
+  // Finish now, so that the compacted history takes no space in the new storage.
+  while (store.compacting) store.compactStep(Infinity);
+}
+
+/**
+ * The identity of an initial member whose cluster starts from a backup.
+ * @param digest The backup's SHA-256, in hexadecimal.
+ */
+export async function restoredIdentity(
+  { memberId, initialMembers }: Pick<MemberIdentity, "memberId" | "initialMembers">,
+  digest: string,
+  revision: number,
+): Promise<MemberIdentity> {
+  // Several members must derive the same ID. Separate one-member restores of a file must not share one.
+  const origin = initialMembers.length > 1 ? `${digest} ${revision}` : crypto.randomUUID();
+  const clusterId = await clusterIdOf(initialMembers.map(({ id }) => id), origin);
+  return { clusterId, memberId, storageIdentity: await generateStorageIdentity(), initialMembers };
+}

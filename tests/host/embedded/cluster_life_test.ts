@@ -1,0 +1,221 @@
+/** Growth, lost disks, moves and restores of embedded clusters, in virtual time. */
+import { assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
+import * as kvorum from "../../../src/host/embedded/mod.ts";
+import { membersOf, Programs } from "./simulation/programs.ts";
+
+function test(name, scenario) {
+  Deno.test(name, () => new Programs().run((all) => scenario(all, ...all.list)));
+}
+
+/** Starts a cluster from a member list, with the key k. */
+async function bootstrap(all, ...programs) {
+  const members = membersOf(...programs);
+  for (const program of programs) await program.start({ members });
+  await all.connect(...programs).put("k", "v");
+  await all.sleep(2_000);
+  return members;
+}
+
+/** The value of k as one member reads it. */
+function read(all, program) {
+  return all.connect(program).get("k").then((kv) => kv?.text() ?? "missing", () => "unavailable");
+}
+
+async function backupOf(client) {
+  const chunks = await Array.fromAsync(kvorum.snapshot(client));
+  return Uint8Array.from(chunks.flatMap((chunk) => [...chunk]));
+}
+
+test(
+  "embedded members join at once, restart unchanged and report nothing",
+  async (all, a, b, c) => {
+    await bootstrap(all, a);
+    await Promise.all([b, c].map((it) => it.start({ joins: [a] })));
+    await all.untilVoters(a, b, c);
+    assertEquals([a, b, c].flatMap(({ reports }) => reports), []);
+    a.kill();
+    await b.start({ joins: [a] });
+    assertEquals([await read(all, b), b.reports], ["v", []]);
+  },
+);
+
+test("join takes the place of a voter that an operator has added", async (all, a, b) => {
+  await bootstrap(all, a);
+  const { id } = await kvorum.memberAdd(all.connect(a), ["wss://b.test/"]);
+  await b.start({ joins: [a] });
+  assertEquals([await read(all, b), b.member.status.memberId], ["v", id]);
+});
+
+test("a member with join never starts a cluster of its own", async (_all, a, b) => {
+  await b.start({ joins: [a] });
+  assertMatch(b.failure, /^Cannot join the cluster: .* Check join.endpoints/);
+});
+
+test("two of three embedded members start within a call's deadline", async (all, a, b, c) => {
+  for (const program of [a, b]) await program.start({ members: membersOf(a, b, c) });
+  assertEquals(await read(all, a), "missing");
+});
+
+for (const servesList of [true, false]) {
+  const peers = servesList ? "peers" : "peers without a member list";
+
+  test(`a longer member list starts no second cluster beside ${peers}`, async (all, a, b, c) => {
+    await bootstrap(all, a);
+    a.servesList = servesList;
+    for (const program of [a, b, c]) await program.start({ members: membersOf(a, b, c) });
+    assertEquals([await read(all, b), await read(all, a)], ["unavailable", "v"]);
+    for (const { failure } of [b, c]) assertStringIncludes(failure, "with the option join");
+  });
+
+  test(`a stored member stops if listed ${peers} are another cluster`, async (all, a, b, c) => {
+    await bootstrap(all, a);
+    a.kill();
+    const members = membersOf(a, b, c);
+    for (const program of [b, c]) await program.start({ members });
+    assertEquals(await read(all, b), "missing");
+    a.servesList = false;
+    b.servesList = c.servesList = servesList;
+    await a.start({ members });
+    assertStringIncludes(await a.stopped(), "runs as another cluster");
+  });
+}
+
+test("two members on empty disks stop beside the one with the data", async (all, a, b, c) => {
+  const members = await bootstrap(all, a, b, c);
+  const { memberId } = b.member.status;
+  for (const program of [b, c]) program.loseDisk();
+  // They would elect a leader before the survivor responds.
+  a.clock.pause(1_200);
+  const timing = { heartbeatIntervalMs: 20, electionTimeoutMs: 100 };
+  await Promise.all([b, c].map((program) => program.start({ members, timing })));
+  assertEquals([await read(all, b), a.failure], ["unavailable", null]);
+  assertStringIncludes(b.failure, `memberRemove(client, 0x${memberId.toString(16)}n)`);
+});
+
+test("members on empty disks stop when the one with the data returns", async (all, a, b, c) => {
+  const members = await bootstrap(all, a, b, c);
+  a.kill();
+  for (const program of [b, c]) program.loseDisk();
+  for (const program of [b, c]) await program.start({ members });
+  await read(all, b);
+  await a.start({ members });
+  assertStringIncludes(await b.stopped(), "has lost its data");
+  await b.start({ members });
+  assertStringIncludes(await b.stopped(), "has lost its data");
+  assertEquals(a.failure, null);
+});
+
+for (const isForced of [false, true]) {
+  test(
+    `members on empty disks stop for a survivor that joined a ${
+      isForced ? "forced" : "first"
+    } cluster`,
+    async (all, a, b, c) => {
+      const members = await bootstrap(all, a, b, c);
+      await kvorum.memberRemove(all.connect(a), c.member.status.memberId);
+      c.loseDisk();
+      await c.start({ joins: [a] });
+      await all.untilVoters(a, b, c);
+      c.kill();
+      if (isForced) await kvorum.forceNewCluster({ storage: c.storage });
+      for (const program of [a, b]) program.loseDisk();
+      for (const program of [a, b]) await program.start({ members });
+      await read(all, a);
+      await c.start();
+      for (const program of [a, b]) assertStringIncludes(await program.stopped(), "option join");
+      assertEquals(c.failure, null);
+    },
+  );
+}
+
+test("the first member of a grown cluster stops on an empty disk", async (all, a, b, c) => {
+  await bootstrap(all, a);
+  for (const program of [b, c]) await program.start({ joins: [a] });
+  await all.untilVoters(a, b, c);
+  a.loseDisk();
+  await all.sleep(20_000);
+  await a.start();
+  assertEquals([await read(all, a), await read(all, b)], ["unavailable", "v"]);
+  assertStringIncludes(a.failure, "has lost its data");
+});
+
+test("a member of another token stops no running member", async (all, a, b, c) => {
+  const members = membersOf(a, b, c);
+  for (const program of [a, b]) await program.start({ members });
+  await all.connect(a).put("k", "v");
+  await c.start({ members, clusterToken: "other" });
+  assertEquals([await read(all, c), await read(all, a)], ["unavailable", "v"]);
+  assertStringIncludes(c.reports[0], "the same members and clusterToken");
+});
+
+test("a member that has lost its disk joins again after its removal", async (all, a, b, c) => {
+  const members = await bootstrap(all, a, b, c);
+  c.loseDisk();
+  await c.start({ members, joins: [a] });
+  const [id] = /0x[0-9a-f]+/.exec(c.failure);
+  await kvorum.memberRemove(all.connect(a), BigInt(id));
+  await c.start({ members });
+  assertStringIncludes(await c.stopped(), "was removed");
+  c.loseDisk();
+  await c.start({ members, joins: [a] });
+  await all.untilVoters(a, b, c);
+  a.kill();
+  assertEquals(await read(all, c), "v");
+});
+
+test("a member tells the cluster its new peerUrls", async (all, a, b, c) => {
+  await bootstrap(all, a, b, c);
+  for (const program of [b, c]) {
+    program.url = `https://moved.${program.name}.test/store`;
+    await program.start();
+    await all.sleep(10_000);
+  }
+  a.kill();
+  await b.start();
+  assertEquals(await read(all, b), "v");
+});
+
+test("a wrong secret is reported on both sides, once a minute", async (all, a, b) => {
+  await bootstrap(all, a, b);
+  for (const program of [a, b]) await program.start({ peerSecret: program.name.repeat(32) });
+  await all.sleep(50_000);
+  for (const { reports } of [a, b]) {
+    assertEquals(reports.map((report) => report.includes("the same peerSecret")), [true, true]);
+  }
+  b.loseDisk();
+  await b.start({ members: membersOf(a, b), peerSecret: "b".repeat(32) });
+  assertStringIncludes(await b.stopped(), "rejects its secret");
+});
+
+test("restoreMember() restores several members into one cluster", async (all, a, b, c, d) => {
+  await bootstrap(all, d);
+  const backup = await backupOf(all.connect(d));
+  const members = membersOf(a, b, c);
+  for (const program of [a, b, c]) {
+    const { storage, name } = program;
+    await kvorum.restoreMember(backup, { storage, name, members, bumpRevision: 1_000 });
+    await program.start({ members });
+  }
+  assertEquals(await read(all, c), "v");
+  assertEquals((await all.connect(a).put("k", "w")).revision, 1_003);
+  assertEquals(await read(all, b), "w");
+});
+
+test("restoreMember() never leads to an empty or a second store", async (all, a, b) => {
+  await bootstrap(all, a);
+  const backup = await backupOf(all.connect(a));
+  const restore = ({ storage, name }, bytes = backup) =>
+    kvorum.restoreMember(bytes, { storage, name });
+  a.kill();
+  await assertRejects(() => restore(a), kvorum.StorageError, "holds data");
+  await assertRejects(() => restore(b, backup.subarray(1)), Error, "checksum mismatch");
+  await restore(b);
+  await b.start({ members: membersOf(a, b) });
+  assertStringIncludes(b.failure, "prepared for a cluster of one");
+
+  b.loseDisk();
+  const storage = Object.assign(b.storage, { saveIdentity: () => Promise.reject(new Error()) });
+  await assertRejects(() => restore({ storage, name: "b" }));
+  await b.start();
+  assertStringIncludes(b.failure, "interrupted restore");
+});
