@@ -138,7 +138,7 @@ class ContractRun {
       for (let round = 0; round < this.#options.rounds; round++) {
         for (const name of faults) {
           if (name === "previousRelease" && round > 0) continue;
-          if (!lastFaults.includes(name)) await this.#survive(name);
+          if (!lastFaults.includes(name) && name !== "twoDisksLost") await this.#survive(name);
         }
       }
       this.#step("final checks");
@@ -155,6 +155,7 @@ class ContractRun {
         scenario: () => scenario().catch((error) => findings.report(error.stack)),
       });
       await this.#checkServersAgree();
+      if (faults.includes("twoDisksLost")) await this.#checkLostMajority();
       for (const name of lastFaults) {
         if (findings.violations.length === 0) await this.#checkErasure(name);
       }
@@ -271,6 +272,18 @@ class ContractRun {
     if (results.some((result) => differs(result, results[0]))) {
       findings.report(`the servers differ: ${JSON.stringify(results)}`);
     }
+  }
+
+  /** The recovery starts a new cluster, which ends every watch, so it follows the workloads. */
+  async #checkLostMajority(): Promise<void> {
+    const { truth, kvorum, findings } = this.#stage;
+    this.#step("twoDisksLost");
+    const { revision } = await truth.put("before the loss", "");
+    const before = await kvorum.hashKv(truth, revision);
+    await (this.#host.faults.twoDisksLost as Fault)(this.#running, this.#stage);
+    await this.#checkServersAgree();
+    const after = await kvorum.hashKv(truth, revision);
+    if (after.hash !== before.hash) findings.report("the recovered cluster has other data");
   }
 
   /** Erases the only copy under running instances. They must not acknowledge a write that is lost. */

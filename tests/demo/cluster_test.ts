@@ -126,7 +126,7 @@ Deno.test("the embedding guide's cluster keeps its writes and its lock through e
   assertEquals(acknowledged.filter((key) => !stored.includes(key)), []);
   assertEquals(await Lock.tryAcquire(rival, "report"), null);
   console.log(await terminals.type("kvorum doctor; echo $?; kvorum verify --duration=5s; echo $?"));
-  await using browser = await ChromiumPage.open(terminals.urls[2]);
+  await using browser = await ChromiumPage.open({ url: terminals.urls[2] });
   await browser.page.getByRole("heading", { name: "hello" }).waitFor({ timeout: 120_000 });
   await browser.page.getByLabel("Greeting").fill("from a page");
   await browser.page.getByRole("button").click();

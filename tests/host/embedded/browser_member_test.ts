@@ -23,7 +23,7 @@ Deno.test("a member on IndexedDB is replaced after its site data is cleared", {
   const b = await serveMember(stack, { name: "b", join: { endpoints: a.url }, cors: [a.url] });
   await b.client.put("k", "v");
 
-  await using browser = await ChromiumPage.open(a.url);
+  await using browser = await ChromiumPage.open(a);
   const join = () =>
     browser.page.evaluate(`import("/page.js").then((it) => it.join("${PEER_SECRET}"))`);
   assertEquals(await join(), "v");

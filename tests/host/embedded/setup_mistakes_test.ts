@@ -27,8 +27,9 @@ Deno.test("InProcessMember.open() names a mistake in storage, join or peerUrls",
 Deno.test("openDenoKvLogStore() names a directory and a missing --unstable-kv", async () => {
   await assertRejects(() => openDenoKvLogStore(tempDirectory()), StorageError, "is a directory");
   using restore = new DisposableStack();
-  restore.adopt(Deno.openKv, (openKv) => Deno.openKv = openKv);
-  Deno.openKv = undefined;
+  const real = Object.getOwnPropertyDescriptor(Deno, "openKv");
+  restore.defer(() => Object.defineProperty(Deno, "openKv", real));
+  delete Deno.openKv;
   await assertRejects(() => openDenoKvLogStore(":memory:"), StorageError, "--unstable-kv");
 });
 
