@@ -124,9 +124,16 @@ Deno.test("the embedding guide's cluster keeps its writes and its lock through e
   const stored = (await client.range({ prefix: "load/" })).kvs.map(({ name }) => name);
   assert(acknowledged.length > 0);
   assertEquals(acknowledged.filter((key) => !stored.includes(key)), []);
-  assertEquals(await Lock.tryAcquire(rival, "report"), null);
-  console.log(await terminals.type("kvorum doctor; echo $?; kvorum verify --duration=5s; echo $?"));
-  await using browser = await ChromiumPage.open({ url: terminals.urls[2] });
+  // A restore ends every session, but the backup's lock stays taken until its lease expires.
+  await using later = await Session.open(client);
+  assertEquals(await Lock.tryAcquire(later, "report"), null);
+  assertStringIncludes(await terminals.type("kvorum doctor"), "checked 3 members");
+  assertStringIncludes(
+    await terminals.type("kvorum verify --duration=10s"),
+    "Every guarantee held",
+  );
+
+  await using browser = await ChromiumPage.open(tempDirectory(), terminals.urls[2]);
   await browser.page.getByRole("heading", { name: "hello" }).waitFor({ timeout: 120_000 });
   await browser.page.getByLabel("Greeting").fill("from a page");
   await browser.page.getByRole("button").click();

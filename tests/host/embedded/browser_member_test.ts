@@ -3,6 +3,7 @@ import { memberRemove } from "../../../src/host/embedded/mod.ts";
 import { bundleProgram } from "../../support/bundle_program.ts";
 import { ChromiumPage } from "../../support/chromium.ts";
 import { lacks } from "../../support/programs.ts";
+import { tempDirectory } from "../../support/temp_directory.ts";
 import { PEER_SECRET, serveMember } from "./served_member.ts";
 
 Deno.test("a member on IndexedDB is replaced after its site data is cleared", {
@@ -23,7 +24,7 @@ Deno.test("a member on IndexedDB is replaced after its site data is cleared", {
   const b = await serveMember(stack, { name: "b", join: { endpoints: a.url }, cors: [a.url] });
   await b.client.put("k", "v");
 
-  await using browser = await ChromiumPage.open(a);
+  await using browser = await ChromiumPage.open(tempDirectory(), a.url);
   const join = () =>
     browser.page.evaluate(`import("/page.js").then((it) => it.join("${PEER_SECRET}"))`);
   assertEquals(await join(), "v");
