@@ -4,11 +4,16 @@ import { TXN_OPERATIONS_MAX } from "../../base/limits.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import { isTooMuchData, KvorumError } from "../errors.ts";
 import type { KeyRange } from "../key_range.ts";
+import type { KeyValue } from "../key_value.ts";
 import { isTooLarge } from "../recipes/server_errors.ts";
 import { streamRange } from "../stream_range.ts";
 import { compare, op } from "../txn.ts";
 import type { KeyFile, KeyFileEntry } from "./key_file.ts";
 
+/** The TTLs that an export requests at once, well below a connection's limit of pending calls. */
+const PAGE_KEYS_MAX = 512;
+/** The keys and values that an export holds meanwhile. */
+const PAGE_BYTES_MAX = 8_388_608;
 /** The size of one import transaction, well below the default request limit. */
 const BATCH_BYTES_MAX = 524_288;
 /** Attempts to write a batch whose keys other clients keep changing. */
@@ -20,7 +25,7 @@ const TTL_SECONDS_MIN = 1;
 
 /**
  * Yields every key of ascending ranges at one revision. Leases have no history, so a TTL is the time
- * that is left when its key is yielded.
+ * that is left when its key is read.
  */
 export async function* exportKeys(
   client: KvorumClient,
@@ -29,16 +34,33 @@ export async function* exportKeys(
 ): AsyncGenerator<KeyFileEntry> {
   if (ranges.length === 0) return;
   const { revision } = await client.range(ranges[0], { ...options, countOnly: true });
-  const ttls = new Map<bigint, number | null>();
+  const ttls = new Map<bigint, Promise<number | null>>();
+  const entryOf = async ({ key, value, lease }: KeyValue): Promise<KeyFileEntry> => {
+    if (!ttls.has(lease)) ttls.set(lease, ttlOfLease(client, lease, options));
+    // Safety: the end of a lease is not the end of its key. Each expiring put replaces the lease.
+    const ttlSeconds = await ttls.get(lease) ?? await ttlOfKey(client, key, options);
+    return { key, value, ttlSeconds };
+  };
   for (const range of ranges) {
-    for await (
-      const { key, value, lease } of streamRange(client, range, { ...options, revision })
-    ) {
-      if (!ttls.has(lease)) ttls.set(lease, await ttlOfLease(client, lease, options));
-      // Safety: the end of a lease is not the end of its key. Each expiring put replaces the lease.
-      yield { key, value, ttlSeconds: ttls.get(lease) ?? await ttlOfKey(client, key, options) };
+    for await (const page of pagesOf(streamRange(client, range, { ...options, revision }))) {
+      yield* await Promise.all(page.map(entryOf));
     }
   }
+}
+
+/** Groups keys, so that the requests for their TTLs share a round trip. */
+async function* pagesOf(kvs: AsyncIterable<KeyValue>): AsyncGenerator<KeyValue[]> {
+  let page: KeyValue[] = [];
+  let byteLength = 0;
+  for await (const kv of kvs) {
+    page.push(kv);
+    byteLength += kv.key.length + kv.value.length;
+    if (page.length < PAGE_KEYS_MAX && byteLength < PAGE_BYTES_MAX) continue;
+    yield page;
+    page = [];
+    byteLength = 0;
+  }
+  yield page;
 }
 
 /** A lease's TTL as a file states it, where 0 means "no lease". Null if the lease has ended. */
