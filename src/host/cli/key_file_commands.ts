@@ -1,4 +1,5 @@
 /** `kvorum export` and `kvorum import`: the keys under a prefix as a JSON file. */
+import { existsSync } from "node:fs";
 import { open, rename, rm } from "node:fs/promises";
 import { messageOf } from "../../base/error_message.ts";
 import { encodeUtf8 } from "../../base/utf8.ts";
@@ -14,6 +15,7 @@ import { checkKeyFile, piecesOf } from "./key_file_reader.ts";
 import { explain } from "./output.ts";
 import { outputOf, writeInPlace } from "./output_file.ts";
 import { openRereadable } from "./rereadable_input.ts";
+import { retryWhileInUse } from "../../storage/file/windows_sharing.ts";
 
 /** Output is collected into writes of about this many characters. */
 const CHUNK_LENGTH = 65_536;
@@ -62,9 +64,9 @@ async function writeAtomically(path: string, chunks: AsyncIterable<Uint8Array>):
     } finally {
       await file.close();
     }
-    await rename(partial, path);
+    await retryWhileInUse(() => rename(partial, path));
   } catch (error) {
-    await Promise.allSettled([rm(partial, { force: true })]);
+    if (existsSync(partial)) await retryWhileInUse(() => rm(partial));
     if (error instanceof KvorumError) throw error;
     throw new CommandError(`Cannot write ${path}: ${messageOf(error)}`);
   }

@@ -1,9 +1,9 @@
-import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { CommandError } from "../../base/command_error.ts";
 import { booleanFlag, type FlagSpec, type FlagValues, textFlag } from "./flags.ts";
 import { LEVEL_FLAG, parseFeatureLevel } from "./level_flag.ts";
 import { parseInteger } from "./values.ts";
+import { pathAfterScheme } from "../runtime/system_syntax.ts";
 
 /** The flags that name a serverless store. */
 const LOCATION_FLAGS: readonly FlagSpec[] = [
@@ -56,10 +56,10 @@ export function backendTarget(value: string): BackendTarget | null {
   if (value.startsWith("s3://")) return { kind: "bucket", location: value };
   if (/^https?:\/\//.test(value) && URL.canParse(value)) return { kind: "remote", location: value };
   if (/^sqlite:(?!\/\/[^/]|:memory:$)./.test(value)) {
-    return { kind: "sqlite", location: resolve(value.slice("sqlite:".length)) };
+    return { kind: "sqlite", location: pathAfterScheme(value) };
   }
   if (value.startsWith("file:///")) return { kind: "file", location: fileURLToPath(value) };
-  return /^file:(?!\/\/)./.test(value) ? { kind: "file", location: resolve(value.slice(5)) } : null;
+  return /^file:(?!\/\/)./.test(value) ? { kind: "file", location: pathAfterScheme(value) } : null;
 }
 
 /**

@@ -75,16 +75,27 @@ function ofOwnDescriptor(descriptor: number): OutputFile {
 }
 
 function ofDescriptor(descriptor: number): OutputFile {
-  const stats = fs.fstatSync(descriptor);
+  const { isFile, size } = statOfDescriptor(descriptor);
   const write = async (part: Uint8Array) =>
     (await promisify(fs.write)(descriptor, part)).bytesWritten;
   return {
-    isRegular: stats.isFile(),
-    byteLength: stats.size,
+    isRegular: isFile,
+    byteLength: size,
     write: (bytes) => writeAll(write, bytes),
     writeSync: (bytes) => writeAllSync(descriptor, bytes),
     close: () => fs.closeSync(descriptor),
   };
+}
+
+function statOfDescriptor(descriptor: number): Pick<Deno.FileInfo, "isFile" | "size"> {
+  try {
+    const stats = fs.fstatSync(descriptor);
+    return { isFile: stats.isFile(), size: stats.size };
+  } catch (error) {
+    // On Windows, Deno requests file information, which a console and NUL do not have.
+    if (process.platform === "win32") return { isFile: false, size: 0 };
+    throw error;
+  }
 }
 
 function ofDenoFile(file: Deno.FsFile): OutputFile {

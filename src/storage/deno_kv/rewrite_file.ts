@@ -9,6 +9,7 @@ import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { StorageError } from "../errors.ts";
 import { PRIVATE_FILE_MODE } from "../file/private_files.ts";
 import { layOutNewFile } from "./new_file.ts";
+import { retryWhileInUse } from "../file/windows_sharing.ts";
 
 /** The event loop runs after this many milliseconds of copying. */
 const STEP_MS = 10;
@@ -46,7 +47,7 @@ export async function rewriteFile(path: string): Promise<void> {
       await copyTables(source, target);
       target.exec("COMMIT");
     }
-    await Deno.rename(draft, path);
+    await retryWhileInUse(() => Deno.rename(draft, path));
   } finally {
     await removeDraft(path);
   }
@@ -55,7 +56,7 @@ export async function rewriteFile(path: string): Promise<void> {
 /** Removes what an interrupted rewrite left. */
 export async function removeDraft(path: string): Promise<void> {
   for (const end of ["-wal", "-shm", "-journal", ""]) {
-    await rm(`${path}.defrag${end}`, { force: true });
+    await retryWhileInUse(() => rm(`${path}.defrag${end}`, { force: true }));
   }
 }
 

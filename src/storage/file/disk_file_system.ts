@@ -8,6 +8,7 @@ import { codeOf, explainFileError } from "./file_error.ts";
 import type { HeldLock } from "./held_lock.ts";
 import { lockDirectory, LockFile } from "./lock_file.ts";
 import { PRIVATE_FILE_MODE, restrictToOwner } from "./private_files.ts";
+import { retryWhileInUse } from "./windows_sharing.ts";
 
 const LOCK_NAME = "lock";
 
@@ -108,7 +109,7 @@ export class DiskFileSystem implements FileSystem {
 
   async #explained<T>(call: () => Promise<T>): Promise<T> {
     try {
-      return await call();
+      return await retryWhileInUse(call);
     } catch (error) {
       throw explainFileError(error, this.description);
     }

@@ -3,11 +3,12 @@
  * persist a file's name long before its content.
  */
 import fs from "node:fs";
-import { dirname, resolve } from "node:path";
+import { dirname, resolve, toNamespacedPath } from "node:path";
 import process from "node:process";
 import { promisify } from "node:util";
 import { codeOf } from "./file_error.ts";
 import { PRIVATE_DIRECTORY_MODE, PRIVATE_FILE_MODE } from "./private_files.ts";
+import { retryWhileInUse } from "./windows_sharing.ts";
 
 /** Creates a private directory unless it exists. Its parent must exist. */
 export async function makeDirectory(path: string): Promise<void> {
@@ -25,9 +26,11 @@ export async function makeDirectories(path: string): Promise<void> {
   const options = { recursive: true, mode: PRIVATE_DIRECTORY_MODE } as const;
   const first = await fs.promises.mkdir(path, options);
   if (first === undefined) return;
-  for (let made = resolve(path);; made = dirname(made)) {
+  // On Windows, `mkdir` returns a path with the prefix `\\?\`.
+  const topLength = toNamespacedPath(resolve(first)).length;
+  for (let made = resolve(path); made !== dirname(made); made = dirname(made)) {
     await syncDirectory(dirname(made));
-    if (made === resolve(first)) return;
+    if (toNamespacedPath(made).length <= topLength) return;
   }
 }
 
@@ -41,7 +44,7 @@ export async function writeAtomically(path: string, content: string | Uint8Array
     await syncFile(draft);
     await renameDurably(draft, path);
   } catch (error) {
-    await fs.promises.rm(draft, { force: true });
+    await retryWhileInUse(() => fs.promises.rm(draft, { force: true }));
     throw error;
   }
 }
@@ -55,7 +58,7 @@ export async function copyDurably(from: string, to: string): Promise<void> {
 
 /** Renames a file or directory durably, replacing any existing target. */
 export async function renameDurably(from: string, to: string): Promise<void> {
-  await fs.promises.rename(from, to);
+  await retryWhileInUse(() => fs.promises.rename(from, to));
   await syncDirectory(dirname(to));
 }
 

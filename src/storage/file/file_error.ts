@@ -7,6 +7,7 @@ const ADVICE: Readonly<Record<string, string>> = {
   ENOTDIR: "part of the path is a file, not a directory. Choose another path",
   EACCES: "permission denied. Give this user write access, or choose another directory",
   EPERM: "permission denied. Give this user write access, or choose another directory",
+  EBUSY: "another program has a file open. Exclude the directory from virus scans and file backups",
   EROFS: "the file system is read-only. Mount it writable, or choose another directory",
   ENOSPC:
     "the disk is full. Free some space and restart; no acknowledged write is lost. If the member's " +

@@ -2,6 +2,7 @@ import fs from "node:fs";
 import process from "node:process";
 import { StorageError } from "../errors.ts";
 import { codeOf } from "./file_error.ts";
+import { openUnsharedInBun } from "./windows_sharing.ts";
 
 /** An operating system lock, held until it is closed or its process exits. */
 export interface HeldLock {
@@ -24,25 +25,61 @@ const LOCKING_OPEN: Readonly<Record<string, Record<LockMode, number>>> = {
 /** The error codes of such an `open` when the lock is held. */
 const TAKEN: readonly string[] = ["EAGAIN", "EBUSY"];
 
+/** Whether a lock denies all other opens, and so keeps even its holder from deleting the file. */
+export const LOCK_PREVENTS_DELETION: boolean = process.platform === "win32" &&
+  process.versions.deno === undefined;
+
 /**
  * Locks an existing file, or a directory with access `r`. All runtimes take the same lock, so they
  * exclude each other.
  * @returns null if it is already locked.
+ * @throws {StorageError} if an exclusive lock does not exclude a second one.
  */
 export async function tryLock(
   path: string,
   access: "r" | "r+",
   mode: LockMode = "exclusive",
 ): Promise<HeldLock | null> {
-  if (process.versions.deno !== undefined) return await tryLockInDeno(path, access, mode);
-  const flags = access === "r" ? fs.constants.O_RDONLY : fs.constants.O_RDWR;
-  let descriptor: number;
+  const lock = await requestLock(path, access, mode);
+  if (lock === null || mode === "shared") return lock;
   try {
-    descriptor = fs.openSync(path, flags | (LOCKING_OPEN[process.platform]?.[mode] ?? 0));
+    // Safety: a runtime or a file system may grant a lock that it does not enforce.
+    const second = await requestLock(path, access, mode);
+    if (second === null) return lock;
+    second.close();
+    throw new StorageError(
+      `Cannot lock ${path}: the lock was granted twice, so it would not exclude another process. ` +
+        "Choose another file system or runtime",
+    );
+  } catch (error) {
+    lock.close();
+    throw error;
+  }
+}
+
+async function requestLock(
+  path: string,
+  access: "r" | "r+",
+  mode: LockMode,
+): Promise<HeldLock | null> {
+  const isBunOnWindows = process.versions.bun !== undefined && process.platform === "win32";
+  try {
+    if (process.versions.deno !== undefined) return await tryLockInDeno(path, access, mode);
+    if (isBunOnWindows && mode === "exclusive") return openUnsharedInBun(path);
+    return await tryLockInNode(path, access, mode);
   } catch (error) {
     if (TAKEN.includes(codeOf(error))) return null;
     throw error;
   }
+}
+
+async function tryLockInNode(
+  path: string,
+  access: "r" | "r+",
+  mode: LockMode,
+): Promise<HeldLock | null> {
+  const flags = access === "r" ? fs.constants.O_RDONLY : fs.constants.O_RDWR;
+  const descriptor = fs.openSync(path, flags | (LOCKING_OPEN[process.platform]?.[mode] ?? 0));
   let isOurs = process.platform in LOCKING_OPEN;
   try {
     isOurs ||= await tryFlock(descriptor, path, mode);

@@ -2,8 +2,9 @@ import fs from "node:fs";
 import process from "node:process";
 import { StorageLockedError } from "../errors.ts";
 import { codeOf, explainFileError } from "./file_error.ts";
-import { type HeldLock, tryLock } from "./held_lock.ts";
+import { type HeldLock, LOCK_PREVENTS_DELETION, tryLock } from "./held_lock.ts";
 import { PRIVATE_FILE_MODE } from "./private_files.ts";
+import { retryWhileInUse } from "./windows_sharing.ts";
 
 /**
  * An inter-process lock on a file. The operating system releases it when the process exits for any
@@ -49,6 +50,14 @@ export class LockFile {
     // lock.
     await fs.promises.appendFile(this.#path, "", { mode: PRIVATE_FILE_MODE });
     return await tryLock(this.#path, "r+");
+  }
+
+  /** Deletes the locked file, and releases the lock. */
+  async remove(): Promise<void> {
+    // Safety: if another process takes the lock in between, its lock makes the deletion fail.
+    if (LOCK_PREVENTS_DELETION) this.unlock();
+    await retryWhileInUse(() => fs.promises.unlink(this.#path));
+    this.unlock();
   }
 
   /** Releases the lock if it is held. */

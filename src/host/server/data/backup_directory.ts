@@ -5,6 +5,7 @@ import { makeDirectories, renameDurably } from "../../../storage/file/durable_fi
 import { namesIn } from "./data_directory.ts";
 import { removeAbandonedDrafts } from "./draft_files.ts";
 import { type OnProgress, readSnapshotFile, withDraft } from "./snapshot_files.ts";
+import { retryWhileInUse } from "../../../storage/file/windows_sharing.ts";
 
 const BACKUP = /^kvorum-(\d{8}T\d{9}Z)-([0-9a-f]+)-r(\d+)\.snapshot$/;
 /** A backup that is being written or verified, or whose process died. */
@@ -48,7 +49,7 @@ export async function addBackup(
     verifyAndRename,
   );
   const deleted = expired(await namesIn(directory), name, keep);
-  for (const old of deleted) await unlink(`${directory}/${old}`);
+  for (const old of deleted) await retryWhileInUse(() => unlink(`${directory}/${old}`));
   const path = `${directory}/${name}`;
   return {
     path,

@@ -29,6 +29,7 @@ import { memoryLogStore } from "../../../storage/memory/memory_log_store.ts";
 import { CommandError, reasonOf } from "../../../base/command_error.ts";
 import type { StorageKind } from "../../flags/storage_flags.ts";
 import { DENO_KV_PROBLEM } from "../../runtime/deno_kv.ts";
+import { retryWhileInUse } from "../../../storage/file/windows_sharing.ts";
 
 /** Where each backend keeps its data, a file that always exists, and one whose inode never changes. */
 const KINDS = {
@@ -283,7 +284,9 @@ export async function copyData({ storage, path }: DataLocation): Promise<string>
     }
     return copy;
   } catch (error) {
-    for (const end of DATA_SUFFIXES) await rm(copy + end, { recursive: true, force: true });
+    for (const end of DATA_SUFFIXES) {
+      await retryWhileInUse(() => rm(copy + end, { recursive: true, force: true }));
+    }
     throw new CommandError(`Nothing was changed. Cannot copy to ${copy}: ${reasonOf(error)}`);
   }
 }

@@ -1,9 +1,10 @@
 /** Fills a data directory in place, so that it may be a mount point, a link, or in a read-only parent. */
-import { rm, unlink } from "node:fs/promises";
+import { rm } from "node:fs/promises";
 import { makeDirectories, syncDirectory } from "../../../storage/file/durable_files.ts";
 import { LockFile } from "../../../storage/file/lock_file.ts";
 import { CommandError } from "../../../base/command_error.ts";
 import { namesIn, RESTORE_MARKER } from "./data_directory.ts";
+import { retryWhileInUse } from "../../../storage/file/windows_sharing.ts";
 
 /** What may be in a directory that counts as empty. */
 const HARMLESS_NAMES: readonly string[] = ["lost+found", "secure", RESTORE_MARKER];
@@ -35,7 +36,7 @@ export async function restoreInto(dataDir: string, fill: () => Promise<void>): P
   const lock = new LockFile(marker);
   await lock.lock(dataDir);
   const unmark = async () => {
-    await unlink(marker);
+    await lock.remove();
     await syncDirectory(dataDir);
   };
   try {
@@ -56,7 +57,9 @@ export async function restoreInto(dataDir: string, fill: () => Promise<void>): P
 
 async function removeStorage(dataDir: string): Promise<void> {
   for (const name of await namesIn(dataDir)) {
-    if (STORAGE_NAMES.test(name)) await rm(`${dataDir}/${name}`, { recursive: true, force: true });
+    if (STORAGE_NAMES.test(name)) {
+      await retryWhileInUse(() => rm(`${dataDir}/${name}`, { recursive: true, force: true }));
+    }
   }
   await syncDirectory(dataDir);
 }

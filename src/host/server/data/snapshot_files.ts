@@ -19,6 +19,7 @@ import { standardInput, STDIN_NAMES, writeAllSync } from "../../runtime/stdio.ts
 import { decompress, isTarArchive } from "./compression.ts";
 import { holdDraft, removeAbandonedDrafts } from "./draft_files.ts";
 import { importEtcdBytes, readEtcdSnapshot } from "./etcd_snapshot.ts";
+import { retryWhileInUse } from "../../../storage/file/windows_sharing.ts";
 
 /** Receives the bytes processed so far, and the total if it is known. */
 export type OnProgress = (doneBytes: number, totalBytes?: number) => void;
@@ -64,7 +65,7 @@ export async function withDraft<T>(
     using _held = await holdDraft(draft);
     return await publish(draft, await write(draft, content, onProgress));
   } catch (error) {
-    if (existsSync(draft)) await unlink(draft);
+    if (existsSync(draft)) await retryWhileInUse(() => unlink(draft));
     if (error instanceof CommandError || error instanceof KvorumError) throw error;
     throw new CommandError(`Cannot save the snapshot to ${path}: ${reasonOf(error)}`);
   }

@@ -3,6 +3,7 @@ import { PRIVATE_FILE_MODE } from "../../../storage/file/private_files.ts";
 import type { AuditSettings } from "../../flags/audit_flags.ts";
 import { CommandError, reasonOf } from "../../../base/command_error.ts";
 import { openOutput, openOutputSync, type OutputFile } from "../../runtime/output_file.ts";
+import { retryWhileInUse } from "../../../storage/file/windows_sharing.ts";
 
 /** Lines are batched, and written this long after the first one. */
 const WRITE_AFTER_MS = 100;
@@ -114,9 +115,11 @@ export class AuditLog implements AsyncDisposable {
     const { path, filesMax } = this.#settings;
     this.#closeFile();
     for (let i = filesMax; i > 0; i--) {
-      await ignoreMissing(rename(i === 1 ? path : `${path}.${i - 1}`, `${path}.${i}`));
+      await ignoreMissing(
+        retryWhileInUse(() => rename(i === 1 ? path : `${path}.${i - 1}`, `${path}.${i}`)),
+      );
     }
-    if (filesMax === 0) await ignoreMissing(unlink(path));
+    if (filesMax === 0) await ignoreMissing(retryWhileInUse(() => unlink(path)));
     this.#byteLength = 0;
   }
 

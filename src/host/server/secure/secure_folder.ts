@@ -10,6 +10,7 @@ import {
 import { CommandError, reasonOf } from "../../../base/command_error.ts";
 import { isFor, isWithinValidity, namesOf } from "../../../net/tls/certificate_rules.ts";
 import { DAY_MS, issueCertificate, readIssuer } from "../../../net/tls/certificate.ts";
+import { retryWhileInUse } from "../../../storage/file/windows_sharing.ts";
 
 /**
  * The CA is valid for all time. A machine that has just booted may have a wrong date, and a CA
@@ -84,7 +85,7 @@ export class SecureFolder {
       }
       await renameDurably(draft, this.path);
     } catch (error) {
-      if (existsSync(draft)) await rm(draft, { recursive: true });
+      if (existsSync(draft)) await retryWhileInUse(() => rm(draft, { recursive: true }));
       if (await this.authority() !== null) return;
       throw new CommandError(`Cannot create ${this.path}: ${reasonOf(error)}`);
     }
@@ -149,7 +150,7 @@ export class SecureFolder {
 
   /** Removes a file, if there is one. @throws {CommandError} */
   async remove(name: string): Promise<void> {
-    await this.#ifPresent("remove", name, unlink);
+    await this.#ifPresent("remove", name, (path) => retryWhileInUse(() => unlink(path)));
   }
 
   /** Calls `use` with a file's path. Returns null if the file does not exist. */

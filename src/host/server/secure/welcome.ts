@@ -1,6 +1,7 @@
 import { realpath } from "node:fs/promises";
 import { writeInvitation } from "./invitation.ts";
 import { ADDRESS_FILE, type Authority, type SecureFolder } from "./secure_folder.ts";
+import { variableAssignment } from "../../runtime/system_syntax.ts";
 
 /** The facts that are printed when a secure cluster starts. */
 export interface Welcome {
@@ -40,8 +41,8 @@ Data directory: ${await realpath(dataDir)}
 ${login}
 Use it in this shell, with kvorum or etcdctl:
 
-  export ETCDCTL_ENDPOINTS=${clientUrls.join()}
-  export ETCDCTL_CACERT=${authorityFile}
+  ${variableAssignment("ETCDCTL_ENDPOINTS", clientUrls.join())}
+  ${variableAssignment("ETCDCTL_CACERT", authorityFile)}
   kvorum --user root put greeting hello
 ${more}
 `;
