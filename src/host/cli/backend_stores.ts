@@ -8,12 +8,17 @@ import { DatabaseRejectedError } from "../../backend/serverless/errors.ts";
 import type { StoreEvent } from "../../backend/serverless/events.ts";
 import type { StoreOptions } from "../../backend/serverless/options.ts";
 import { CommandError, reasonOf } from "../../base/command_error.ts";
-import { type KvorumClient, KvorumError } from "../../client/mod.ts";
+import { type KvorumClient, KvorumError, status } from "../../client/mod.ts";
 import type { BackendSettings } from "../flags/backend_flags.ts";
 import { asCommandError, openBackendDatabase } from "../server/data/backend_database.ts";
 import { openExistingStore } from "../serverless/existing_store.ts";
 import { openStore, type Store } from "../serverless/store.ts";
 import type { Invocation } from "./command.ts";
+import {
+  IGNORED_LEVEL_VARIABLE,
+  LEVEL_VARIABLE_IGNORED,
+  PIN_TOO_LOW,
+} from "../flags/level_flag.ts";
 
 /**
  * Calls `run` with a client of the store that `open` returns. If it fails after the database has, its
@@ -35,7 +40,9 @@ export async function withStore<T>(
   const leastMs = invocation.flags.isGiven("command-timeout") ? 0 : store.client.deadlineMs;
   const deadlineMs = Math.max(leastMs, invocation.wait.deadlineMs!);
   try {
-    return await run(resources.use(store.connect({ deadlineMs })));
+    const client = resources.use(store.connect({ deadlineMs }));
+    await warnOfIneffectivePin(invocation, backend, client);
+    return await run(client);
   } catch (error) {
     if (!(error instanceof KvorumError || error instanceof CommandError)) throw error;
     if (!error.message.includes(cause)) {
@@ -44,6 +51,19 @@ export async function withStore<T>(
     if (!error.message.includes("before the deadline")) throw error;
     throw new CommandError(`${error.message}. Raise --command-timeout`);
   }
+}
+
+async function warnOfIneffectivePin(
+  { terminal }: Invocation,
+  { featureLevel }: BackendSettings,
+  client: KvorumClient,
+): Promise<void> {
+  if (terminal.env(IGNORED_LEVEL_VARIABLE)) {
+    terminal.printError(`Warning: ${LEVEL_VARIABLE_IGNORED}`);
+  }
+  if (featureLevel === undefined) return;
+  const { level } = await status(client);
+  if (level > featureLevel) terminal.printError(`Warning: ${PIN_TOO_LOW}. Its level is ${level}`);
 }
 
 /** Safety: a mistyped name or path must not create a store, whose empty backup would look valid. */

@@ -20,3 +20,12 @@ export function parseFeatureLevel(flags: FlagValues): number | undefined {
     `--feature-level must be an integer from ${LEVEL_FIRST} to ${LEVEL}: it is "${text}"`,
   );
 }
+
+/** The warning for a pin that comes too late, because the level never decreases. */
+export const PIN_TOO_LOW =
+  "the store's feature level is already above --feature-level, so older releases may not open it";
+
+/** Users expect this variable, because the client's flags have such names. No command reads it. */
+export const IGNORED_LEVEL_VARIABLE = "KVORUM_FEATURE_LEVEL";
+/** The warning for that variable. */
+export const LEVEL_VARIABLE_IGNORED = `${IGNORED_LEVEL_VARIABLE} is ignored: pass --feature-level`;

@@ -31,7 +31,12 @@ import {
 } from "./flags.ts";
 import type { FlagNote } from "../../net/tls/settings.ts";
 import type { FlagSections } from "./help_page.ts";
-import { LEVEL_FLAG, parseFeatureLevel } from "./level_flag.ts";
+import {
+  IGNORED_LEVEL_VARIABLE,
+  LEVEL_FLAG,
+  LEVEL_VARIABLE_IGNORED,
+  parseFeatureLevel,
+} from "./level_flag.ts";
 import { isHttps, isWildcard } from "./listen_url.ts";
 import { LOG_FLAGS, type LogLevel, parseLogLevel, parseLogOutputs } from "./log_flags.ts";
 import { parseSecure, SECURE_FLAGS, secureDefaults, type SecureSettings } from "./secure_flags.ts";
@@ -195,7 +200,8 @@ function noteConfigFile(
 
 /** Warns of `ETCD_*` variables that name no flag. Their values are not logged. */
 function noteUnknownVariables({ names = [] }: Environment, specs: readonly FlagSpec[]): FlagNote[] {
-  return names.flatMap((variable) => {
+  return names.flatMap((variable): FlagNote[] => {
+    if (variable === IGNORED_LEVEL_VARIABLE) return [{ msg: LEVEL_VARIABLE_IGNORED }];
     const name = variable.slice("ETCD_".length).toLowerCase().replaceAll("_", "-");
     if (environmentName(name) === variable && specOf(name, specs) !== undefined) return [];
     const near = nearestFlag(name, SERVE_FLAGS);

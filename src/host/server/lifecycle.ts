@@ -1,12 +1,13 @@
 /** Startup and shutdown steps that members and serverless instances share. */
 import process from "node:process";
-import type { Host } from "../../backend/backend.ts";
+import type { Backend, Host } from "../../backend/backend.ts";
 import { reasonOf } from "../../base/command_error.ts";
 import type { FlagNote } from "../../net/tls/settings.ts";
 import type { ServeOptions } from "../flags/serve_flags.ts";
 import type { Logger } from "./monitoring/log.ts";
 import { notifyReady } from "../runtime/service_manager.ts";
 import type { ClientPorts } from "./ports/client_ports.ts";
+import { PIN_TOO_LOW } from "../flags/level_flag.ts";
 
 /** Logs warnings about the flags. */
 export function logNotes(logger: Logger, notes: readonly FlagNote[]): void {
@@ -37,12 +38,16 @@ export async function untilShutdown(
  */
 export async function openWhenReady(
   clients: ClientPorts,
-  backend: Host,
+  backend: Host & Pick<Backend, "machine">,
   options: ServeOptions,
   logger: Logger,
   prepare: () => void | Promise<void>,
 ): Promise<boolean> {
   if (!await backend.ready) return false;
+  const { level } = backend.machine;
+  if (level > (options.featureLevel ?? level)) {
+    logger.log("warn", "server/flags", PIN_TOO_LOW, { "store-level": level });
+  }
   await prepare();
   clients.open();
   for (const address of options.clientPort.listenUrls) {

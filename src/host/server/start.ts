@@ -26,6 +26,11 @@ import { generateAuthority, PASSWORD_FILE, SecureFolder } from "./secure/secure_
 import { LOOPBACK_HOSTS } from "../flags/listen_url.ts";
 import { welcome } from "./secure/welcome.ts";
 import { type PlannedMember, planStart, withOwnFlags } from "../flags/start_flags.ts";
+import {
+  IGNORED_LEVEL_VARIABLE,
+  LEVEL_VARIABLE_IGNORED,
+  PIN_TOO_LOW,
+} from "../flags/level_flag.ts";
 
 /** A member that died is restarted after this delay, so that the failover can be observed. */
 const RESTART_DELAY_MS = 2_000;
@@ -57,6 +62,7 @@ const REPLACE_RETRY_MS = 500;
 export async function start(args: readonly string[], signal: AbortSignal): Promise<number> {
   prepareRuntime();
   const { dataDir, fixedFlags, members, secureDir } = planStart(args);
+  if (env[IGNORED_LEVEL_VARIABLE]) printError(LEVEL_VARIABLE_IGNORED);
   if (fixedFlags !== null) await checkClusterLayout(dataDir, fixedFlags);
   const folder = secureDir === null ? null : new SecureFolder(secureDir);
   await folder?.create(await generateAuthority());
@@ -142,6 +148,8 @@ class LocalCluster {
         }
         this.#leader = plan.name;
         return;
+      case PIN_TOO_LOW:
+        return printError(`${plan.name}: ${line.msg}`);
       case DATA_GONE:
         return print(`${plan.name}: ${line.msg}; ${line["error"]}`);
       case "rejected peer":

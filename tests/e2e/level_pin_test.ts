@@ -1,0 +1,39 @@
+import { assertEquals, assertStringIncludes } from "@std/assert";
+import { LEVEL } from "../../src/base/level.ts";
+import { processEnvironment } from "../../src/host/flags/environment.ts";
+import { parseServeOptions } from "../../src/host/flags/serve_flags.ts";
+import { kvorumOutput, runKvorum } from "../support/kvorum_command.ts";
+import { LocalCluster } from "../support/local_cluster.ts";
+import { kvorumCommand, SERVER_RUNTIME } from "../support/server_runtime.ts";
+import { tempDirectory } from "../support/temp_directory.ts";
+
+const TOO_LOW = "the store's feature level is already above --feature-level";
+const IGNORED = "KVORUM_FEATURE_LEVEL is ignored: pass --feature-level";
+
+Deno.test("a member warns if its data is above --feature-level", async () => {
+  await using cluster = new LocalCluster(1);
+  await cluster.start();
+  const [member] = cluster.members;
+  await kvorumOutput(SERVER_RUNTIME, "--endpoints", member.clientUrl, "level", "raise", `${LEVEL}`);
+  await member.end("SIGTERM");
+  member.start([...await kvorumCommand(SERVER_RUNTIME), "serve", "--feature-level=5"]);
+  await member.line(TOO_LOW);
+});
+
+Deno.test("a command warns of a pin that has no effect", async () => {
+  const backend = `--backend=sqlite:${tempDirectory()}/store.db`;
+  const warnings = async (flags: string[], env = {}) =>
+    (await runKvorum("deno", ["lock", backend, ...flags, "job", "true"], env)).stderr;
+  assertStringIncludes(await warnings([], { KVORUM_FEATURE_LEVEL: "5" }), IGNORED);
+  assertStringIncludes(await warnings(["--feature-level=5"]), TOO_LOW);
+  assertEquals(await warnings([`--feature-level=${LEVEL}`]), "");
+});
+
+Deno.test("parseServeOptions() warns of KVORUM_FEATURE_LEVEL", async () => {
+  Deno.env.set("KVORUM_FEATURE_LEVEL", "5");
+  try {
+    assertEquals((await parseServeOptions([], processEnvironment())).notes, [{ msg: IGNORED }]);
+  } finally {
+    Deno.env.delete("KVORUM_FEATURE_LEVEL");
+  }
+});
