@@ -15,6 +15,7 @@ import {
   rangeOf,
   rangeOptionsOf,
 } from "./key_flags.ts";
+import { readInput } from "./bounded_input.ts";
 
 /** Reads keys. Unsorted text output is fetched in pages, all at one revision. */
 async function get(invocation: Invocation): Promise<number> {
@@ -54,7 +55,7 @@ export function rangeToJson({ revision, count, more, kvs }: RangeResult): Json {
 
 async function put(invocation: Invocation): Promise<number> {
   const { args: [key, text], flags, wait, terminal } = invocation;
-  const value = text ?? await new Response(terminal.input).bytes();
+  const value = text ?? await readInput(terminal.input);
   const lease = flags.get("lease");
   if (flags.get("ttl") !== "" && (lease !== "" || flags.boolean("ignore-lease"))) {
     throw new CommandError("--ttl cannot be combined with --lease or --ignore-lease");

@@ -17,6 +17,11 @@ import {
   rangeOf,
   rangeOptionsOf,
 } from "./key_flags.ts";
+import { REQUEST_BYTES_LIMIT, REQUEST_MESSAGES_MAX } from "../../base/limits.ts";
+import { boundedInput } from "./bounded_input.ts";
+
+/** The text of the largest request, in which an escape such as `\xff` stands for each byte. */
+const TEXT_BYTES_MAX = 4 * REQUEST_BYTES_LIMIT;
 
 const ESCAPED: Readonly<Record<string, number>> = {
   a: 7,
@@ -163,9 +168,10 @@ export async function* paragraphs(
 ): AsyncGenerator<string[], void, undefined> {
   let rest = "";
   let lines: string[] = [];
-  for await (const bytes of input) {
+  for await (const bytes of boundedInput(input, TEXT_BYTES_MAX)) {
     // One character per byte, because a chunk may end within a UTF-8 sequence.
-    const parts = (rest + Buffer.from(bytes).toString("latin1")).split("\n");
+    const parts = Buffer.from(bytes).toString("latin1").split("\n");
+    parts[0] = rest + parts[0];
     rest = parts.pop() ?? "";
     for (const part of parts.map(decodeLine)) {
       if (part.startsWith("#")) continue;
@@ -174,6 +180,11 @@ export async function* paragraphs(
         yield lines;
         lines = [];
       }
+    }
+    if (lines.length > REQUEST_MESSAGES_MAX) {
+      throw new CommandError(
+        `A section of the transaction exceeds the limit of ${REQUEST_MESSAGES_MAX} lines`,
+      );
     }
   }
   const last = decodeLine(rest);

@@ -4,6 +4,7 @@ import { booleanFlag, type FlagSpec, textFlag } from "../flags/flags.ts";
 import type { Command, Invocation } from "./command.ts";
 import { parseUserPassword, promptNewPassword } from "./credentials.ts";
 import { roleToJson, roleToText } from "./role_commands.ts";
+import { readInput } from "./bounded_input.ts";
 
 const INTERACTIVE: FlagSpec = booleanFlag(
   "interactive",
@@ -69,7 +70,7 @@ async function revokeRole(invocation: Invocation): Promise<number> {
 /** Reads a new password from a prompt or from standard input. */
 async function newPassword({ flags, terminal }: Invocation, user: string): Promise<string> {
   if (flags.boolean("interactive")) return await promptNewPassword(user, terminal);
-  const [line] = (await new Response(terminal.input).text()).split(/\r?\n/);
+  const [line] = new TextDecoder().decode(await readInput(terminal.input)).split(/\r?\n/);
   if (line === "") {
     throw new CommandError("The first line of standard input is empty: expected the password");
   }

@@ -1,5 +1,5 @@
 /** etcd's YAML configuration file. Ref: etcd server/embed/config.go. */
-import { readFileSync } from "node:fs";
+import { closeSync, openSync, readSync } from "node:fs";
 import { CommandError, reasonOf } from "../../base/command_error.ts";
 import { environmentName, type FlagSpec } from "./flags.ts";
 import { parseInteger } from "./values.ts";
@@ -35,6 +35,8 @@ const CONTENT_VARIABLE = "ETCD__CONFIG_CONTENT_";
 const CONTENT_PARTS = /.{1,100000}/g;
 /** macOS limits the whole environment to 1 MiB. */
 const CONTENT_BYTES_MAX = 524_288;
+/** Far above any configuration, so that only a wrong path or an endless pipe reaches it. */
+const FILE_BYTES_MAX = 16 * 1_048_576;
 const DESCRIPTOR_PATH = /^\/(dev\/stdin|(dev|proc\/self)\/fd\/\d+)$/;
 
 /** A configuration file as command-line flags. */
@@ -112,9 +114,24 @@ function bytesOf(path: string, environment: Environment): Uint8Array {
     parts.push(part);
   }
   try {
-    return parts.length === 0 ? readFileSync(path) : Uint8Array.fromBase64(parts.join(""));
+    return parts.length === 0 ? readBounded(path) : Uint8Array.fromBase64(parts.join(""));
   } catch (error) {
     throw unreadable(path, error);
+  }
+}
+
+function readBounded(path: string): Uint8Array {
+  const bytes = new Uint8Array(FILE_BYTES_MAX + 1);
+  const descriptor = openSync(path, "r");
+  try {
+    for (let length = 0; length < bytes.length;) {
+      const count = readSync(descriptor, bytes, length, bytes.length - length, null);
+      if (count === 0) return bytes.slice(0, length);
+      length += count;
+    }
+    throw new RangeError(`it exceeds the limit of ${FILE_BYTES_MAX / 1_048_576} MiB`);
+  } finally {
+    closeSync(descriptor);
   }
 }
 
