@@ -2,7 +2,7 @@ import { formatId } from "../../base/ids.ts";
 import { JOBS_LEVEL } from "../../base/level.ts";
 import { localMemberList } from "../../client/admin/cluster.ts";
 import { diagnoseCluster, type MemberReport } from "../../client/admin/diagnosis.ts";
-import { KvorumError, type Problem, type Status, status } from "../../client/mod.ts";
+import { KvorumError, type Member, type Problem, type Status, status } from "../../client/mod.ts";
 import { httpsRequest } from "../../net/tls/https_request.ts";
 import { reportsCondition } from "../../proto/conditions.ts";
 import type { Command, Invocation } from "./command.ts";
@@ -35,13 +35,29 @@ async function lacksLeader(invocation: Invocation, endpoint: string): Promise<bo
   const tls = tlsOf(invocation.flags);
   const url = new URL("/readyz/linearizable_read", httpUrlOf(endpointOf(endpoint, tls !== null)));
   const signal = AbortSignal.any([invocation.terminal.signal, AbortSignal.timeout(PROBE_MS)]);
-  // Why settled: if the probe fails too, the status request's error is the one to report.
-  const [probe] = await Promise.allSettled([
-    tls !== null && url.protocol === "https:"
-      ? httpsRequest(url, tls, signal).then(({ text }) => text)
-      : fetch(url, { signal }).then((response) => response.text()),
-  ]);
-  return probe.status === "fulfilled" && reportsCondition(probe.value, "no leader");
+  try {
+    const text = tls !== null && url.protocol === "https:"
+      ? (await httpsRequest(url, tls, signal)).text
+      : await (await fetch(url, { signal })).text();
+    return reportsCondition(text, "no leader");
+  } catch {
+    // If the probe fails too, the status request's error is the one to report.
+    return false;
+  }
+}
+
+/** The members that the endpoints list, or none if they cannot. */
+async function listedMembers(
+  invocation: Invocation,
+  endpoints: readonly string[],
+): Promise<Member[]> {
+  try {
+    return await localMemberList(invocation.client(endpoints), invocation.wait);
+  } catch (error) {
+    // A learner rejects the listing, and the status request reports any other failure.
+    if (error instanceof KvorumError) return [];
+    throw error;
+  }
 }
 
 /** A problem with its member ID in hexadecimal. */
@@ -51,12 +67,10 @@ export function problemToJson(problem: Problem): Json {
 
 /** Adds how the member lists itself, which tells apart two processes that have the same IDs. */
 async function reportWithListing(invocation: Invocation, url: string): Promise<MemberReport> {
-  // Why settled: a learner rejects the listing, and the status request reports any other failure.
-  const [report, [listed]] = await Promise.all([
+  const [report, members] = await Promise.all([
     reportOf(invocation, url),
-    Promise.allSettled([localMemberList(invocation.client([url]), invocation.wait)]),
+    listedMembers(invocation, [url]),
   ]);
-  const members = listed.status === "fulfilled" ? listed.value : [];
   const self = members.find(({ id }) => id === report.memberId);
   // The instances of a serverless store have no peer URLs, and share one member ID by design.
   if (self === undefined || self.peerUrls.length === 0) return report;
@@ -65,13 +79,10 @@ async function reportWithListing(invocation: Invocation, url: string): Promise<M
 
 /** Requests the status of the given endpoints, and of every other member that they list. */
 async function reportCluster(invocation: Invocation): Promise<MemberReport[]> {
-  const listing = localMemberList(invocation.client(), invocation.wait);
-  // Why settled: if no endpoint lists the members, their own reports say why.
-  const [[listed], ...given] = await Promise.all([
-    Promise.allSettled([listing]),
+  const [members, ...given] = await Promise.all([
+    listedMembers(invocation, invocation.endpoints),
     ...invocation.endpoints.map((url) => reportWithListing(invocation, url)),
   ]);
-  const members = listed.status === "fulfilled" ? listed.value : [];
   const reports = given.map((report) => {
     const member = members.find(({ clientUrls }) =>
       clientUrls.some((url) => isSame(url, report.url))

@@ -3,6 +3,7 @@ import {
   type JobInfo,
   type JobState,
   type JobTiming,
+  KvorumError,
   Queue,
   status as statusOf,
 } from "../../client/mod.ts";
@@ -35,9 +36,12 @@ function onQueue(run: (invocation: Invocation, queue: Queue) => Promise<number>)
 function status(invocation: Invocation): Promise<number> {
   return withClient(invocation, async (client) => {
     invocation.printFields(await new Queue(client, invocation.args[0]).counts(invocation.wait));
-    // Why settled: the counts are the result, and a proxy or a role may not allow this request.
-    const [store] = await Promise.allSettled([statusOf(client, invocation.wait)]);
-    if (store.status === "fulfilled") suggestJobsLevel(invocation, [store.value]);
+    try {
+      suggestJobsLevel(invocation, [await statusOf(client, invocation.wait)]);
+    } catch (error) {
+      // The counts are the result, and a proxy or a role may not allow this request.
+      if (!(error instanceof KvorumError)) throw error;
+    }
     return 0;
   });
 }

@@ -66,7 +66,12 @@ async function verify(invocation: Invocation): Promise<number> {
 async function isEtcd(invocation: Invocation): Promise<boolean> {
   const wait = { ...invocation.wait, deadlineMs: WEB_SOCKET_PROBE_MS };
   await using overWebSocket = invocation.client();
-  await Promise.allSettled([status(overWebSocket, wait)]);
+  try {
+    await status(overWebSocket, wait);
+  } catch (error) {
+    // Only the connection matters here: the server may reject the request.
+    if (!(error instanceof KvorumError)) throw error;
+  }
   if (overWebSocket.status.state === "connected") return false;
   await using overHttp = invocation.httpClient();
   try {
