@@ -123,6 +123,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   },
   "src/host": { platform: "server" },
   "src/host/browser": { platform: "web", packages: ["comlink", "idb-keyval"] },
+  "src/host/cli": { platform: "server", packages: ["cross-spawn"] },
   "src/host/cloudflare": { platform: "web", packages: ["cloudflare:workers", "@noble/hashes"] },
   "src/host/embedded": { platform: "web", isSimulated: true },
   "src/host/flags": { platform: "server", packages: ["yaml"] },

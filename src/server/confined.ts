@@ -16,12 +16,13 @@ import { configVariables } from "../host/flags/config_file.ts";
 import { NAMES_VARIABLE, processEnvironment } from "../host/flags/environment.ts";
 import { denoProgram } from "../host/installation.ts";
 import { kvorum } from "../host/kvorum.ts";
-import { exitOf } from "../host/runtime/child_process.ts";
+import { CAN_SIGNAL, exitOf } from "../host/runtime/child_process.ts";
 import { controlGroupLimit, MEMORY_LIMIT_VARIABLE } from "../host/runtime/control_group.ts";
 import { lacksKvFlag } from "../host/runtime/deno_kv.ts";
 import { RUNTIME } from "../host/runtime/runtime.ts";
 import { runProgram, untilSignal } from "../host/server/program.ts";
 import { serveProcess } from "../host/server/serve_process.ts";
+import { startingEnvironment } from "../host/runtime/caller_environment.ts";
 
 /** Runs a member in the sandbox and returns its exit code. */
 async function serveConfined(flags: readonly string[]): Promise<number> {
@@ -46,8 +47,9 @@ function runWithKv(args: readonly string[]): Promise<number> {
     `--allow-${kind}`
   );
   const run = ["run", "--quiet", "--no-prompt", ...permissions, ...denoProgram()];
+  const options: SpawnOptions = { env: startingEnvironment(), stdio: "inherit" };
   // The command exits at a second signal, and `lock` kills its program first.
-  return runChild(process.execPath, [...run, ...args], { stdio: "inherit" }, "SIGTERM");
+  return runChild(process.execPath, [...run, ...args], options, "SIGTERM");
 }
 
 /**
@@ -64,13 +66,15 @@ async function runChild(
   return await untilSignal(async (signal) => {
     // After `child.kill`, Deno reports that signal even if the child handles it and exits with 0.
     const forward = () => {
-      if (child.pid !== undefined && child.exitCode === null) {
+      if (CAN_SIGNAL && child.pid !== undefined && child.exitCode === null) {
         process.kill(child.pid, signal.reason);
       }
     };
     signal.addEventListener("abort", forward, { once: true });
     return (await exitOf(child)).code;
-  }, () => child.kill(onRepeat));
+  }, () => {
+    if (CAN_SIGNAL || onRepeat === "SIGKILL") child.kill(onRepeat);
+  });
 }
 
 const args = process.argv.slice(2);

@@ -5,8 +5,11 @@ import { LocalCluster } from "../support/local_cluster.ts";
 import { kvorumCommand } from "../support/server_runtime.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { bun, node, runtimesIgnored } from "./runtimes.ts";
+import { LocalMember } from "../support/local_member.ts";
+import { ServedMember } from "../support/served_member.ts";
 
 const LAUNCHER = new URL("../../tools/release/command/kvorum.js", import.meta.url);
+const PATH_WITH_DENO = `${dirname(Deno.execPath())}:${Deno.env.get("PATH")}`;
 const ignore = runtimesIgnored;
 
 /** Lays out an unpacked package with no `node_modules`, and returns the path of its command. */
@@ -104,3 +107,42 @@ for (const [launcher, runtime] of [[node, "node"], [node, "bun"], [bun, "deno"]]
     assertFalse(member.lines.some((line) => line.includes("Debugger")));
   });
 }
+
+Deno.test("the command refuses endless input within 2 GB of memory", { ignore }, async () => {
+  const command = [await node(), await unpackedCommand()];
+  const cases = [
+    ['"$@" put key < /dev/zero', "32 MiB"],
+    ['"$@" user add ann --interactive=false < /dev/zero', "32 MiB"],
+    ['"$@" txn < /dev/zero', "128 MiB"],
+    ['yes | "$@" txn', "200000 lines"],
+    ['"$@" serve --config-file /dev/zero', "16 MiB"],
+    ['yes | "$@" serve --config-file /dev/stdin', "512 KiB"],
+  ];
+  await using served = new ServedMember(new LocalMember());
+  for (const runtime of ["node", "deno"]) {
+    for (const [script, limit] of cases) {
+      const { code, stderr } = await new Deno.Command("sh", {
+        args: ["-c", `ulimit -d 2000000 && ${script}`, "sh", ...command],
+        cwd: tempDirectory(),
+        env: { PATH: PATH_WITH_DENO, KVORUM_RUNTIME: runtime, KVORUM_ENDPOINTS: served.url },
+      }).output();
+      assertStringIncludes(new TextDecoder().decode(stderr), limit);
+      assertEquals(code, 1);
+    }
+  }
+});
+
+Deno.test("the command adds only the lock's variables to a program's", { ignore }, async () => {
+  for (const runtime of ["node", "deno"]) {
+    const env = { PATH: PATH_WITH_DENO, HOME: tempDirectory(), KVORUM_RUNTIME: runtime };
+    const { stdout } = await new Deno.Command(await node(), {
+      args: [await unpackedCommand(), "lock", `--backend=sqlite:${env.HOME}/a.db`, "job", "env"],
+      clearEnv: true,
+      env,
+    }).output();
+    assertEquals(
+      new Set(new TextDecoder().decode(stdout).match(/^\w+/gm)),
+      new Set([...Object.keys(env), "ETCD_LOCK_KEY", "ETCD_LOCK_REV", "KVORUM_LOCK_RUN"]),
+    );
+  }
+});

@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertFalse, assertStringIncludes } from "@std/assert";
 import { spawn } from "node:child_process";
 import { existsSync } from "node:fs";
-import { connect } from "../../src/client/mod.ts";
+import { connect, lock } from "../../src/client/mod.ts";
 import { ProcessTree } from "../../src/host/cli/process_tree.ts";
 import { listFromPs, listProcesses } from "../../src/host/runtime/process_table.ts";
 import { LocalMember } from "../support/local_member.ts";
@@ -11,6 +11,8 @@ import { ServedMember } from "../support/served_member.ts";
 import { kvorumCommand, SERVER_RUNTIME } from "../support/server_runtime.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { until } from "../support/until.ts";
+import { TcpProxy } from "../support/tcp_proxy.ts";
+import { LocalCluster } from "../support/local_cluster.ts";
 
 const COMMAND = await kvorumCommand(SERVER_RUNTIME);
 
@@ -43,23 +45,28 @@ async function untilChildExits(pid: number): Promise<void> {
 }
 
 /** Runs a script under the lock `job`, in a process group of its own or on a pseudo-terminal. */
-function startJob(script: string, { hasTerminal = false, flags = [] as string[] } = {}) {
+function startJob(
+  script: string,
+  { hasTerminal = false, flags = [] as string[], env = {}, serverUrl = "" } = {},
+) {
   const served = new ServedMember(new LocalMember());
-  const client = connect(served.url);
+  const link = new TcpProxy(Number(new URL(serverUrl || served.url).port));
+  const client = connect(serverUrl || served.url);
   const cwd = tempDirectory();
   Deno.writeTextFileSync(`${cwd}/tool.sh`, TOOL);
   Deno.writeTextFileSync(`${cwd}/tool.cjs`, NODE_TOOL);
   Deno.writeTextFileSync(`${cwd}/job.sh`, script);
-  const line = [...COMMAND, "lock", `--endpoints=${served.url}`, ...flags, "job", "sh", "job.sh"];
+  const line = [...COMMAND, "lock", `--endpoints=${link.url}`, ...flags, "job", "sh", "job.sh"];
   const [file, ...args] = hasTerminal
     ? ["script", "-qec", `exec ${line.map((word) => `'${word}'`).join(" ")}`, "/dev/null"]
     : line;
-  const child = spawn(file, args, { cwd, detached: true });
+  const child = spawn(file, args, { cwd, detached: true, env: { ...Deno.env.toObject(), ...env } });
   const read = (name: string) =>
     existsSync(`${cwd}/${name}`) ? Deno.readTextFileSync(`${cwd}/${name}`) : "";
   let stopped: Promise<void> | undefined;
   const job = {
     client,
+    link,
     read,
     pid: child.pid!,
     output: "",
@@ -88,6 +95,7 @@ function startJob(script: string, { hasTerminal = false, flags = [] as string[] 
       child.stdin.destroy();
       await closed;
       await client.close();
+      await link[Symbol.asyncDispose]();
       await job.stopServer();
     },
   };
@@ -200,15 +208,58 @@ Deno.test("ProcessTree finds a process whose parent starts it and exits during a
 Deno.test("a lost lock, or the death of a script, stops the script's children", async () => {
   await Promise.all(["lost", "killed"].map(async (cause) => {
     const script = "trap : TERM; echo $$ > job.pid; sh tool.sh child; true";
-    await using job = startJob(script, { flags: ["--ttl=9"] });
+    await using job = startJob(script, { flags: ["--ttl=36"] });
     await job.pidOf("child");
     if (cause === "lost") await job.client.leases.revoke((await job.holder())!.lease!);
     else Deno.kill(await job.pidOf("job"), "SIGKILL");
-    await job.untilWaiting();
-    await until(() => job.read("child.signals") === "TERM\n");
-    job.finish();
+    assertEquals(await job.signalsOf("child"), "TERM\n");
+    // Without the lock, the command kills the tool. With it, the command waits.
+    if (cause === "killed") await job.untilWaiting().then(job.finish);
     assertEquals(await job.code, cause === "lost" ? 1 : 137);
   }));
+});
+
+Deno.test("a program that survives SIGTERM has ended when the next holder starts", async () => {
+  // A `LocalMember` expires no lease.
+  await using cluster = new LocalCluster(1);
+  await cluster.start();
+  await using job = startJob("trap : TERM; sh tool.sh child; true", {
+    serverUrl: cluster.members[0].clientUrl,
+    flags: ["--ttl=15", "--command-timeout=3s"],
+  });
+  const pid = await job.pidOf("child");
+  job.link.passesRequests = false;
+  assertFalse(await lock(job.client, "job", () => isRunning(pid)));
+  assertEquals(await job.code, 1);
+});
+
+Deno.test("SIGKILL to a lock's group kills a new tool in another group, but no daemon", {
+  ignore: lacks("setsid"),
+}, async () => {
+  await using job = startJob(`
+    (setsid sh tool.sh daemon > /dev/null 2>&1 &)
+    timeout 1h sh tool.sh child; true
+  `);
+  const [daemon, child] = [await job.pidOf("daemon"), await job.pidOf("child")];
+  Deno.kill(-job.pid, "SIGKILL");
+  await until(async () => !await isRunning(child));
+  assert(await isRunning(daemon));
+});
+
+Deno.test("a lock's program that runs under nohup keeps the lock after a hang-up", async () => {
+  await using job = startJob("exec nohup sh tool.sh child");
+  const pid = await job.pidOf("child");
+  Deno.kill(-job.pid, "SIGHUP");
+  for (let i = 0; i < 2; i++) await untilChildExits(job.pid);
+  assert(await isRunning(pid) && await job.holder() !== null);
+  job.finish();
+  assertEquals(await job.code, 0);
+});
+
+Deno.test("a lock's program gets the caller's proxy exceptions", async () => {
+  const env = { no_proxy: "*", NO_PROXY: "" };
+  await using job = startJob('echo "$no_proxy|$NO_PROXY" > seen', { env });
+  assertEquals([await job.code, job.read("seen")], [0, "*|\n"]);
 });
 
 Deno.test("a second interrupt kills the processes of a lock's program", async () => {

@@ -177,7 +177,12 @@ export class Session implements AsyncDisposable {
    * false before {@linkcode Session.lost} aborts. A deployed Worker's clock advances only with I/O.
    */
   get isLive(): boolean {
-    return !this.lost.aborted && msSince(this.#requestedAt, this.client.clock) < this.#ttlMs;
+    return !this.lost.aborted && this.remainingMs > 0;
+  }
+
+  /** @internal The time until the lease may expire, unless it is renewed. */
+  get remainingMs(): number {
+    return this.#ttlMs - msSince(this.#requestedAt, this.client.clock);
   }
 
   /**

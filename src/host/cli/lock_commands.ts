@@ -16,6 +16,7 @@ import type { Command, Invocation } from "./command.ts";
 import { explain, keyLines, keyValueToJson } from "./output.ts";
 import { runProgram } from "./program.ts";
 import { withClientOfAnyStore } from "./store_client.ts";
+import { LeaseCountdown } from "./lease_countdown.ts";
 
 const TTL_FLAG = numberFlag(
   "ttl",
@@ -31,11 +32,12 @@ async function lock(invocation: Invocation, client: KvorumClient): Promise<numbe
   try {
     invocation.progress(`Waiting for ${name} …`);
     const held = await Lock.acquire(session, name, { signal });
-    const loss = `The lock ${name} was lost: its lease expired or was revoked`;
+    const loss = `The lock ${name} was lost: its lease was revoked or could not be renewed`;
     if (program.length > 0) {
       const env = { ETCD_LOCK_KEY: held.key, ETCD_LOCK_REV: String(held.token) };
-      const code = await runProgram(program, env, terminal, held.lost);
-      if (held.lost.aborted) throw new CommandError(loss);
+      using countdown = new LeaseCountdown(session, flags.number("ttl"));
+      const code = await runProgram(program, env, terminal, countdown);
+      if (countdown.stop.aborted) throw new CommandError(loss);
       return code;
     }
     invocation.done(held.key, { key: held.key, token: held.token });
@@ -111,9 +113,10 @@ export const LOCK_COMMANDS: readonly Command[] = [
     help: "Acquire a distributed lock",
     description: "Holds the lock while PROGRAM runs and exits with its exit code, or without " +
       "PROGRAM until interrupted. PROGRAM gets the lock key in ETCD_LOCK_KEY and a " +
-      "fencing token in ETCD_LOCK_REV. If the command is interrupted or the lock is lost, " +
+      "fencing token in ETCD_LOCK_REV. If the command is interrupted or cannot renew the lock, " +
       "PROGRAM receives SIGTERM, as do the processes that it leaves behind, and the command waits " +
-      "for all of them.",
+      "for all of them. Any that remain are killed before the lock expires. To survive a hang-up, " +
+      "start the command with setsid, not with nohup.",
     examples: [["Run a script on one machine at a time", "kvorum lock migration -- ./migrate.sh"], [
       "Hold the lock until Ctrl-C",
       "kvorum lock migration",

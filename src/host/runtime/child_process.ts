@@ -1,5 +1,12 @@
 import type { ChildProcess } from "node:child_process";
 import { constants } from "node:os";
+import process from "node:process";
+
+/**
+ * Whether a child can handle a signal from this process. On Windows any signal kills it outright,
+ * and it receives Ctrl-C from the console. Ref: libuv src/win/process.c, `uv__kill`.
+ */
+export const CAN_SIGNAL: boolean = process.platform !== "win32";
 
 /** How a process ended. */
 export interface ExitStatus {

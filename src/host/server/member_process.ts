@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { messageOf } from "../../base/error_message.ts";
-import { exitOf, type ExitStatus } from "../runtime/child_process.ts";
+import { CAN_SIGNAL, exitOf, type ExitStatus } from "../runtime/child_process.ts";
 import type { ProcessCommand } from "./serve_process.ts";
 
 /** One JSON line of a member's log. */
@@ -33,7 +33,8 @@ export class MemberProcess {
 
   /** Requests a graceful shutdown. */
   stop(): void {
-    this.#child.kill("SIGTERM");
+    if (CAN_SIGNAL) this.#child.kill("SIGTERM");
+    else this.#child.stdin!.destroy();
   }
 
   async #follow(listener: ProcessListener): Promise<void> {

@@ -11,6 +11,7 @@ import { runtimeProblem } from "../runtime/runtime.ts";
 import { mayUseEnvironment } from "../runtime/sandbox.ts";
 import { installStandardApis } from "../runtime/standard_apis.ts";
 import { CommandError } from "../../base/command_error.ts";
+import { overrideVariables } from "../runtime/caller_environment.ts";
 
 /** The signals that request a shutdown. */
 const SIGNALS = ["SIGINT", "SIGTERM"] as const;
@@ -93,7 +94,7 @@ function bypassProxyForLoopback(): void {
   const names = ["NO_PROXY", "no_proxy"];
   if (!names.every((name) => mayUseEnvironment(name))) return;
   const hosts = [...names.map((name) => process.env[name]), "localhost,127.0.0.1,127.0.0.0/8,::1"];
-  for (const name of names) process.env[name] = hosts.filter(Boolean).join();
+  overrideVariables(names, hosts.filter(Boolean).join());
 }
 
 /**

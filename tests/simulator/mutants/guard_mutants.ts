@@ -173,6 +173,27 @@ export const GUARD_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: "a lock's program is killed after its lease expires",
+    file: "host/cli/lease_countdown.ts",
+    search: "this.#step(0.2)",
+    replace: "this.#step(-9)",
+    caughtBy: ["runtimes/lock_command_test.ts", "a program that survives SIGTERM has ended"],
+  },
+  {
+    name: "a lock's watchdog dies with the process group",
+    file: "host/cli/program_guard.ts",
+    search: "detached: true",
+    replace: "detached: false",
+    caughtBy: ["runtimes/lock_command_test.ts", "SIGKILL to a lock's group kills a new tool"],
+  },
+  {
+    name: "a file lock is trusted without proof",
+    file: "storage/file/held_lock.ts",
+    search: "if (second === null) return lock;",
+    replace: "if (lock) return lock;",
+    caughtBy: ["storage/file/held_lock_test.ts", "refuses a lock that excludes nothing"],
+  },
+  {
     name: "a replaced Deno KV file goes unnoticed",
     file: "host/server/data/deno_kv_file.ts",
     search: "inodeOf(this.#path) === this.#inode",

@@ -2,9 +2,19 @@
 // The `kvorum` command of the npm packages. It runs the program on the runtime that KVORUM_RUNTIME
 // names, or else on Deno if that is installed, or else on the runtime that launched this script.
 // It must load on Node.js 20.
-import { isUtf8 } from "node:buffer";
+import { Buffer, isUtf8 } from "node:buffer";
 import { execFileSync, spawn } from "node:child_process";
-import { accessSync, constants, existsSync, fstatSync, readFileSync, statSync } from "node:fs";
+import {
+  accessSync,
+  closeSync,
+  constants,
+  existsSync,
+  fstatSync,
+  openSync,
+  readFileSync,
+  readSync,
+  statSync,
+} from "node:fs";
 import { createRequire } from "node:module";
 import { cpus } from "node:os";
 import { delimiter, isAbsolute, join } from "node:path";
@@ -122,6 +132,20 @@ function namedDescriptors() {
     );
 }
 
+/** Reads at most `byteLength` bytes of a file, which may be a pipe that never ends. */
+function readStart(path, byteLength) {
+  const bytes = Buffer.allocUnsafe(byteLength);
+  const descriptor = openSync(path, "r");
+  let length = 0;
+  while (length < byteLength) {
+    const count = readSync(descriptor, bytes, length, byteLength - length, null);
+    if (count === 0) break;
+    length += count;
+  }
+  closeSync(descriptor);
+  return bytes.subarray(0, length);
+}
+
 /**
  * Reads a configuration file that is given as a descriptor, which Deno's sandbox could not open. See
  * src/host/flags/config_file.ts.
@@ -135,7 +159,7 @@ function passConfigFile(bytesMax) {
   try {
     const stats = statSync(path);
     if (!stats.isFile() && !stats.isFIFO()) return;
-    const bytes = readFileSync(path);
+    const bytes = readStart(path, bytesMax + 1);
     if (bytes.length > bytesMax) {
       throw new Error("a descriptor may hold 512 KiB; pass the path of a regular file");
     }
@@ -168,7 +192,9 @@ function runAsChild(path, args, descriptors) {
   const ignored = ["SIGUSR1", "SIGUSR2", "SIGALRM", "SIGVTALRM", "SIGXCPU", "SIGXFSZ", "SIGIO"];
   if (process.platform !== "win32") { for (const signal of ignored) process.on(signal, () => {}); }
   const signals = ["SIGINT", "SIGTERM", "SIGHUP"];
-  for (const signal of signals) process.on(signal, () => child.kill(signal));
+  // On Windows the child receives Ctrl-C from the console, and a signal would kill it outright.
+  const forward = process.platform === "win32" ? () => {} : (signal) => child.kill(signal);
+  for (const signal of signals) process.on(signal, () => forward(signal));
   child.on("error", (error) => fail(`cannot run ${path}: ${error.message}`));
   child.on("exit", (code, signal) => {
     for (const each of signals) process.removeAllListeners(each);
@@ -178,7 +204,11 @@ function runAsChild(path, args, descriptors) {
 }
 
 // Deno would otherwise ask its own servers for a newer release.
-process.env.DENO_NO_UPDATE_CHECK ||= "1";
+if (!process.env.DENO_NO_UPDATE_CHECK) {
+  process.env.DENO_NO_UPDATE_CHECK = "1";
+  // See src/host/runtime/caller_environment.ts.
+  process.env.KVORUM_LAUNCHER_ADDED = "DENO_NO_UPDATE_CHECK";
+}
 vouchForArguments();
 const { name, path } = chooseRuntime();
 const isOwnRuntime = name === LAUNCHER;
@@ -194,7 +224,7 @@ const args = [...FLAGS[name], fileURLToPath(SCRIPT), ...process.argv.slice(2)];
 const isServer = /^(serve|replica|grpc-proxy)$/.test(process.argv[2] ?? "");
 const addsThreads = name === "bun" && (isServer || process.argv[2] === "start") && addBunThreads();
 const needsExec = !isOwnRuntime || name === "node" && isServer || addsThreads;
-passConfigFile(needsExec ? 524_288 : Infinity);
+passConfigFile(needsExec ? 524_288 : 16 * 1_048_576);
 const canExec = process.platform !== "win32" && (LAUNCHER === "node" || isOwnRuntime);
 // `execve` would close these, and the program would find a file of its runtime under the same number.
 const descriptors = namedDescriptors();

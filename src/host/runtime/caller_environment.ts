@@ -1,0 +1,31 @@
+/** Keeps the command's changes to its own environment from the user's programs. */
+import process from "node:process";
+import { UTF8_VARIABLE } from "./arguments.ts";
+
+type Variables = Record<string, string | undefined>;
+
+/** The npm launcher sets this to the name of a variable that it has added for the runtime. */
+const ADDED_VARIABLE = "KVORUM_LAUNCHER_ADDED";
+
+const originals: Variables = {};
+
+/** Gives variables a value for this process only. */
+export function overrideVariables(names: readonly string[], value: string): void {
+  // All are read first, because Windows ignores the case of a name.
+  for (const name of names) originals[name] = process.env[name];
+  for (const name of names) process.env[name] = value;
+}
+
+/** The environment with which this process started. */
+export function startingEnvironment(): Variables {
+  const entries = Object.entries({ ...process.env, ...originals });
+  return Object.fromEntries(entries.filter(([, value]) => value !== undefined));
+}
+
+/** The environment with which the user ran the command. */
+export function callerEnvironment(): Variables {
+  // `UTF8_VARIABLE` vouches for this command line, not for those that a program runs.
+  const { [UTF8_VARIABLE]: _vouched, [ADDED_VARIABLE]: added, ...rest } = startingEnvironment();
+  if (added !== undefined) delete rest[added];
+  return rest;
+}

@@ -1,0 +1,37 @@
+import { assertEquals } from "@std/assert";
+import { sleep } from "../../../src/base/sleep.ts";
+import { KvorumError, Session } from "../../../src/client/mod.ts";
+import { LeaseCountdown } from "../../../src/host/cli/lease_countdown.ts";
+import { LEASE } from "../../../src/proto/lease.ts";
+import { Deployment } from "../../backend/serverless/deployment.ts";
+import { intercept } from "../../client/recipes/intercept.ts";
+
+const CASES = [
+  { title: "kills before the lease expires", failures: Infinity, seconds: [50, 54, 58] },
+  { title: "outlasts a failed renewal", failures: 1, seconds: [] },
+  { title: "starts when it finds the lease revoked", isRevoked: true, seconds: [20, 24, 28] },
+];
+
+for (const { title, failures = 0, isRevoked, seconds } of CASES) {
+  Deno.test(`LeaseCountdown ${title}`, () =>
+    new Deployment().run(async (it) => {
+      const { store } = await it.open();
+      await using client = store.connect();
+      let renewals = 0;
+      intercept(client, async (method, _request, send) => {
+        const fails = method === LEASE.LeaseKeepAlive && renewals++ < failures;
+        if (fails) throw new KvorumError("UNAVAILABLE", "the link is down");
+        return await send();
+      });
+      const startMs = client.clock.nowMs();
+      await using session = await Session.open(client, { ttlSeconds: 60 });
+      using countdown = new LeaseCountdown(session, 60);
+      const times: number[] = [];
+      for (const step of [countdown.stop, countdown.stopAll, countdown.kill]) {
+        step.onabort = () => times.push(Math.round((client.clock.nowMs() - startMs) / 1_000));
+      }
+      if (isRevoked) await client.leases.revoke(session.lease);
+      await sleep(client.clock, 130_000);
+      assertEquals(times, seconds);
+    }));
+}
