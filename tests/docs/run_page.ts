@@ -1,4 +1,5 @@
 /** Runs the examples of one page in order, as a reader who has just started a cluster would. */
+import { delimiter } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { Site, WORKER } from "../host/browser/site.ts";
 import { freePorts } from "../support/free_ports.ts";
@@ -7,6 +8,7 @@ import { ChromiumPage } from "../support/chromium.ts";
 import { until } from "../support/until.ts";
 import { type Example, examplesOf, isShown } from "./examples.ts";
 import { lacks } from "../support/programs.ts";
+import { IS_WINDOWS } from "../support/system.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const LIMIT_MS = 60_000;
@@ -133,7 +135,7 @@ class Shell {
   private constructor(directory: string, url: string) {
     this.directory = directory;
     this.#env = {
-      PATH: `${directory}/.bin:${Deno.env.get("PATH")}`,
+      PATH: `${directory}/.bin${delimiter}${Deno.env.get("PATH")}`,
       KVORUM_ENDPOINTS: url,
       ETCDCTL_ENDPOINTS: url,
       // The defaults of 5 s and 2 s can expire on a busy machine.
@@ -166,8 +168,11 @@ class Shell {
       : isInterrupted
       ? `exec ${text}`
       : `${text}\nstatus=$?; export -p >.variables; exit $status`;
-    const child = new Deno.Command("sh", {
-      args: ["-c", `exec 2>&1; . ./.variables; set -a\n${line}`, "example", ...args],
+    const [file, ...words] = IS_WINDOWS
+      ? withoutShell(example, args)
+      : ["sh", "-c", `exec 2>&1; . ./.variables; set -a\n${line}`, "example", ...args];
+    const child = new Deno.Command(file, {
+      args: words,
       cwd: this.directory,
       env: this.#env,
       stdin: "null",
@@ -197,6 +202,13 @@ class Shell {
     // A transcript may show an error message; a command that fails silently is a mistake.
     return { ok: success || hasShownAll || kind === "command" && shown !== "", output };
   }
+}
+
+/** The command line of a program, or of a plain `kvorum` command, for a system without `sh`. */
+function withoutShell({ kind, text }: Example, program: string[]): string[] {
+  if (kind === "program") return program;
+  if (!/^kvorum [\w /-]+$/.test(text)) throw new Error(`Cannot run without a POSIX shell: ${text}`);
+  return [...KVORUM.slice(0, -1), ...text.split(" ").slice(1)];
 }
 
 /** Runs a program as a page's script. Every other script that it names is the page's worker. */

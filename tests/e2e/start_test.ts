@@ -5,6 +5,7 @@ import { until } from "../support/until.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { lacks } from "../support/programs.ts";
 import { kvorumCommand } from "../support/server_runtime.ts";
+import { IS_WINDOWS } from "../support/system.ts";
 
 const [PROGRAM, ...PROGRAM_ARGS] = await kvorumCommand("deno");
 
@@ -48,10 +49,11 @@ async function whileStarted(args: readonly string[], body: () => Promise<void>):
   try {
     await body();
   } finally {
-    child.kill("SIGINT");
+    // On Windows, only a console can interrupt a process. The members exit with it.
+    child.kill(IS_WINDOWS ? "SIGKILL" : "SIGINT");
     const { code } = await child.status;
     await reading;
-    assertEquals(code, 0);
+    assertEquals(code, IS_WINDOWS ? 1 : 0);
     assertEquals(await errors, "");
   }
   return output;

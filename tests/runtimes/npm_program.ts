@@ -2,26 +2,36 @@ import { assert } from "@std/assert";
 
 /** The directory that caches installed programs between runs. */
 export const CACHE = `${
-  Deno.env.get("XDG_CACHE_HOME") ?? `${Deno.env.get("HOME") ?? "/tmp"}/.cache`
+  Deno.env.get("XDG_CACHE_HOME") ??
+    `${Deno.env.get("HOME") ?? Deno.env.get("USERPROFILE") ?? "/tmp"}/.cache`
 }/kvorum-tests`;
 
 /**
  * Installs an npm package into the cache if necessary, and returns its directory.
  *
  * It is not imported, because every user who starts a server would download what `deno.lock` lists.
+ *
+ * @param flags For `npm install`, such as `--force` for a package of another operating system.
  */
-export async function npmPackage(name: string, version: string): Promise<string> {
+export async function npmPackage(
+  name: string,
+  version: string,
+  flags: readonly string[] = [],
+): Promise<string> {
   const directory = `${CACHE}/${name.replace("/", "+")}-${version}`;
-  await exclusively(`${directory}.lock`, () => install(directory, `${name}@${version}`));
+  await exclusively(
+    `${directory}.lock`,
+    () => install(directory, [...flags, `${name}@${version}`]),
+  );
   return `${directory}/node_modules/${name}`;
 }
 
-async function install(directory: string, specifier: string): Promise<void> {
+async function install(directory: string, args: readonly string[]): Promise<void> {
   if (await Deno.stat(`${directory}/installed`).catch(() => null) !== null) return;
   await Deno.mkdir(directory, { recursive: true });
   const flags = ["--no-save", "--no-audit", "--no-fund", "--ignore-scripts"];
   const { success, stderr } = await new Deno.Command("npm", {
-    args: ["install", "--prefix", directory, ...flags, specifier],
+    args: ["install", "--prefix", directory, ...flags, ...args],
     stdin: "null",
   }).output();
   assert(success, new TextDecoder().decode(stderr));

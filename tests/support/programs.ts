@@ -36,6 +36,7 @@ export const PROGRAMS = {
   "systemd-notify": ["systemd-notify"],
   webkit: ["WebKitWebDriver"],
   weed: ["weed"],
+  wine: ["wine"],
   xvfb: ["Xvfb"],
 } as const;
 

@@ -1,3 +1,4 @@
+import { relative, sep } from "node:path";
 import packageJson from "../../package.json" with { type: "json" };
 import { buildSite, SCRIPTS } from "../build_site.ts";
 import { type InnerPackage, packagesIn, writeLicenses } from "./inner_packages.ts";
@@ -68,7 +69,8 @@ export async function bundleCommand(root: string, directory: string): Promise<vo
 /** Removes the build machine's paths, which `deno bundle` leaves in comments and module names. */
 async function stripLocalPaths(root: string, directory: string): Promise<void> {
   const { npmCache } = JSON.parse(await deno(root, "info", "--json"));
-  const inCache = new RegExp(`"(?:\\.\\./)+${npmCache.slice(1)}/[^/]+/`, "g");
+  const cachePath = relative(root, npmCache).replaceAll(sep, "/").replace(/^(\.\.\/)+/, "");
+  const inCache = new RegExp(`"(?:\\.\\./)*${RegExp.escape(cachePath)}/[^/]+/`, "g");
   const scripts = [...Deno.readDirSync(directory)].map(({ name }) => name);
   for (const script of scripts) {
     const text = await Deno.readTextFile(`${directory}/${script}`);

@@ -69,7 +69,8 @@ export async function buildLibrary(root: string, directory: string): Promise<Inn
   if (!ok || /^error\[/m.test(output)) {
     throw new Error(`deno pack failed:\n${output.replace(/^Could not generate .*\n/gm, "")}`);
   }
-  await run("tar", ["xzf", tarball, "--strip-components=1", "-C", modules]);
+  // GNU tar would take the drive of a Windows path for a host.
+  await run("tar", ["xzf", "modules.tgz", "--strip-components=1"], { cwd: modules });
   await Deno.copyFile(`${modules}/${SITE_MODULE}.js`, `${modules}/no_site.js`);
   await Deno.writeTextFile(`${modules}/${AWS_PROFILE_MODULE}.js`, NO_AWS_PROFILE);
   await embedSite(root, `${modules}/${SITE_MODULE}.js`);

@@ -1,11 +1,15 @@
+import { join } from "node:path";
 import { assertEquals, assertThrows } from "@std/assert";
 import fs from "node:fs";
 import { CommandError } from "../../../src/base/command_error.ts";
 import { encodeUtf8 } from "../../../src/base/utf8.ts";
 import { outputOf, writeInPlace } from "../../../src/host/cli/output_file.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
+import { IS_WINDOWS, lacksSymlinks } from "../../support/system.ts";
 
-Deno.test("writeInPlace() appends to a descriptor that the shell opened with >>", async () => {
+Deno.test("writeInPlace() appends to a descriptor that the shell opened with >>", {
+  ignore: IS_WINDOWS,
+}, async () => {
   const path = `${tempDirectory()}/exports`;
   fs.writeFileSync(path, "first\n");
   const descriptor = fs.openSync(path, "a");
@@ -19,11 +23,13 @@ Deno.test("writeInPlace() appends to a descriptor that the shell opened with >>"
   assertEquals(fs.readFileSync(path, "utf8"), "first\nsecond\n");
 });
 
-Deno.test("outputOf() does not resolve a link that the system forbids following", () => {
+Deno.test("outputOf() does not resolve a link that the system forbids following", {
+  ignore: lacksSymlinks(),
+}, () => {
   const directory = fs.realpathSync(tempDirectory());
   const link = `${directory}/link`;
   fs.symlinkSync("target", link);
-  assertEquals(outputOf(link), { kind: "file", path: `${directory}/target` });
+  assertEquals(outputOf(link), { kind: "file", path: join(directory, "target") });
   // Linux does this for another user's link in /tmp, if fs.protected_symlinks is set.
   const { statSync } = fs;
   const denial = Object.assign(new Error("permission denied"), { code: "EACCES" });

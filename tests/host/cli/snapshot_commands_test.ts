@@ -9,6 +9,7 @@ import { applyAll, contents, putText } from "../../core/state_machine/batches.ts
 import { ctl } from "../../../src/host/cli/ctl.ts";
 import { CliRunner } from "./fake_terminal.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
+import { lacksSymlinks } from "../../support/system.ts";
 
 async function writeSnapshot(path: string, last = "3"): Promise<void> {
   const machine = new Machine();
@@ -111,7 +112,9 @@ Deno.test("kvorum snapshot restore accepts an empty or new directory, as etcd do
   assertEquals([...Deno.readDirSync(dir)].map(({ name }) => name).sort(), ["copy", "empty", "new"]);
 });
 
-Deno.test("kvorum snapshot restore fills a symlinked directory or a volume in place", async () => {
+Deno.test("kvorum snapshot restore fills a symlinked directory or a volume in place", {
+  ignore: lacksSymlinks(),
+}, async () => {
   const dir = tempDirectory();
   await writeSnapshot(`${dir}/copy`);
   await Deno.mkdir(`${dir}/volume/lost+found`, { recursive: true });

@@ -70,7 +70,7 @@ async function hibernate(workerd: Workerd, object: string): Promise<void> {
   assertEquals(await workerd.run("hibernate", object), null);
 }
 
-Deno.test("connectObject() reaches the store through the binding", { ignore }, async (t) => {
+Deno.test("connectObject() reaches the store through the binding", async (t) => {
   await using workerd = await Workerd.start();
 
   await t.step("concurrent requests take a lock in turn", async () => {

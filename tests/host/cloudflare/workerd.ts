@@ -1,4 +1,5 @@
 /** Runs a Worker with Durable Objects in Cloudflare's runtime, from npm. */
+import { join } from "node:path";
 import { assert } from "@std/assert";
 import { npmProgram } from "../../runtimes/npm_program.ts";
 import { bundleProgram } from "../../support/bundle_program.ts";
@@ -66,9 +67,9 @@ export class Workerd implements AsyncDisposable {
   /** Kills the process if it runs, and starts it again. */
   async restart(): Promise<void> {
     await this.kill();
-    const path = await npmProgram("@cloudflare/workerd-linux-64", this.version, "bin/workerd");
+    const path = await installWorkerd(this.version);
     const child = this.#child = new Deno.Command(path, {
-      args: ["serve", "--experimental", ...this.flags, `${this.directory}/config.capnp`],
+      args: ["serve", "--experimental", ...this.flags, join(this.directory, "config.capnp")],
       stdin: "null",
       stdout: "piped",
       stderr: "piped",
@@ -112,6 +113,12 @@ export class Workerd implements AsyncDisposable {
   }
 }
 
+function installWorkerd(version: string): Promise<string> {
+  const { os, arch } = Deno.build;
+  const name = `@cloudflare/workerd-${os}-${arch === "aarch64" ? "arm64" : "64"}`;
+  return npmProgram(name, version, os === "windows" ? "bin/workerd.exe" : "bin/workerd");
+}
+
 function configOf(
   directory: string,
   port: number,
@@ -134,7 +141,7 @@ const config :Workerd.Config = (
   services = [
     (name = "main", worker = .worker),
     (name = "internet", network = (allow = [])),
-    (name = "disk", disk = (path = "${directory}/data", writable = true)),
+    (name = "disk", disk = (path = ${JSON.stringify(join(directory, "data"))}, writable = true)),
   ],
   sockets = [(name = "http", address = "127.0.0.1:${port}", http = (), service = "main")]
 );
