@@ -1,6 +1,7 @@
 import { AUTH_MUTANTS } from "./auth_mutants.ts";
 import { CLIENT_MUTANTS } from "./client_mutants.ts";
 import { CLOUDFLARE_MUTANTS } from "./cloudflare_mutants.ts";
+import { EMBEDDED_MUTANTS } from "./embedded_mutants.ts";
 import { GUARD_MUTANTS } from "./guard_mutants.ts";
 import { JOB_MUTANTS } from "./job_mutants.ts";
 import { MACHINE_MUTANTS } from "./machine_mutants.ts";
@@ -18,6 +19,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...RAFT_MUTANTS,
   ...STORAGE_MUTANTS,
   ...MEMBER_MUTANTS,
+  ...EMBEDDED_MUTANTS,
   ...MACHINE_MUTANTS,
   ...AUTH_MUTANTS,
   ...READ_REPLICA_MUTANTS,

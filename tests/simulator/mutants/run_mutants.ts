@@ -34,7 +34,7 @@ async function deno(
     args,
     cwd: folder,
     ...options,
-    // CI fixes the seed of randomized tests. A bundle of the command per mutant would be wasted.
+    // A bundle of the command per mutant would be wasted.
     env: { CI: "1", NO_COLOR: "1", KVORUM_TEST_SOURCE: "1", ...options.env },
   }).output();
   const output = [stdout, stderr].map((bytes) => new TextDecoder().decode(bytes)).join("");

@@ -1,0 +1,49 @@
+import type { Mutant } from "./mutant_source.ts";
+
+const LIFE = "host/embedded/cluster_life_test.ts";
+
+/** Bugs that give embedded members a second or an empty cluster. */
+export const EMBEDDED_MUTANTS: readonly Mutant[] = [
+  {
+    name: "embedded members on empty disks vote before their peers respond",
+    file: "host/embedded/open_member.ts",
+    search: "peers?.guard.hold() ?? null",
+    replace: "null",
+    caughtBy: [LIFE, "two members on empty disks stop beside the one with the data"],
+  },
+  {
+    name: "an embedded member ignores that a peer knows it with other storage",
+    file: "host/embedded/cluster/bootstrap_guard.ts",
+    search: 'if (isOtherStorage) return "lost data";',
+    replace: "",
+    caughtBy: [LIFE, "members on empty disks stop when the one with the data returns"],
+  },
+  {
+    name: "embedded members bootstrap beside a listed member's cluster",
+    file: "host/membership/first_start.ts",
+    search: 'startedIds.length > 0 ? "other cluster" : null',
+    replace: "null",
+    caughtBy: [LIFE, "a longer member list starts no second cluster"],
+  },
+  {
+    name: "a stored embedded cluster runs beside the cluster of its extra members",
+    file: "host/embedded/cluster/extra_members.ts",
+    search: "if (!isOtherCluster) return;",
+    replace: "return;",
+    caughtBy: [LIFE, "a stored member stops if listed"],
+  },
+  {
+    name: "an embedded member joins under the ID of its lost storage",
+    file: "host/embedded/cluster/joiner.ts",
+    search: "if (!hasStarted) return",
+    replace: "return",
+    caughtBy: [LIFE, "a member that has lost its disk joins again after its removal"],
+  },
+  {
+    name: "an embedded member starts empty in a restored data directory",
+    file: "storage/file/file_log_store.ts",
+    search: "  rejectServerDirectory(directory);",
+    replace: "",
+    caughtBy: ["host/embedded/setup_mistakes_test.ts", "does not start an empty store"],
+  },
+];
