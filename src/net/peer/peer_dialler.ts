@@ -62,6 +62,18 @@ export class PeerDialler {
     this.#refusedCount = 0;
   }
 
+  /**
+   * Call when a connection that the peer dialled has ended. A stable one ends the backoff from the peer's
+   * last downtime, which would delay the refused dial that starts a fast failover.
+   */
+  onInboundEnd(openForMs: number): void {
+    if (openForMs < STABLE_MS) return;
+    this.#failures = 0;
+    if (this.#timer === null) return;
+    this.#timer.stop();
+    this.#timer = this.#clock.after(0, () => this.#dialNext());
+  }
+
   /** Replaces the URLs for later attempts. */
   setUrls(urls: readonly string[]): void {
     this.#urls = urls;

@@ -291,9 +291,10 @@ export class PeerMesh implements PeerTransport, ConnectionOwner {
     if (end.byPeer && end.code === CloseCode.RemovedMember && connection.isAuthenticated) {
       this.#notify((listener) => listener.onExpelled(end.reason));
     }
+    const openForMs = openedAtMs === null ? null : this.clock.nowMs() - openedAtMs;
+    if (!dialled && openForMs !== null) peer?.dialler?.onInboundEnd(openForMs);
     if (dialled && peer?.dialled === connection) {
       peer.dialled = null;
-      const openForMs = openedAtMs === null ? null : this.clock.nowMs() - openedAtMs;
       const isConnectionRefused = end.code === CONNECTION_REFUSED;
       peer.dialler?.onEnd({
         openForMs,

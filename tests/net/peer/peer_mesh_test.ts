@@ -143,6 +143,30 @@ Deno.test("PeerMesh reports a peer as gone when all its URLs refuse connections"
   assertEquals(node.gone, [2n]);
 });
 
+Deno.test("PeerMesh notices at once that a peer is gone which had just returned", async () => {
+  const clock = new ManualClock();
+  const { node, dials } = dialler(clock);
+  node.transport.setPeers([{ ...PEER, urls: ["http://a"] }]);
+  const refuse = () => dials.at(-1).channel.breakOff(CONNECTION_REFUSED, "refused");
+  for (let i = 0; i < 10; i++) {
+    refuse();
+    clock.advance(2_000);
+  }
+  const [atA, atB] = MemoryChannel.pair(clock);
+  node.transport.accept(atA);
+  accepter(clock).transport.connect(atB, 1n);
+  await clock.settleUntil(() => node.connected.length > 0);
+  // The next dial is at least 500 ms away.
+  refuse();
+  clock.advance(300);
+  node.gone.length = 0;
+  atA.breakOff();
+  clock.advance(0);
+  refuse();
+  clock.advance(0);
+  assertEquals(node.gone, [2n]);
+});
+
 Deno.test("PeerMesh backs off further after a rejection or an invalid URL", () => {
   const clock = new ManualClock();
   const { node, dials } = dialler(clock);
