@@ -1,24 +1,32 @@
 /**
- * The time from the leader's SIGKILL until a write through a surviving member succeeds, in ten
- * rounds.
+ * The time from the leader's SIGKILL until a write through a surviving member succeeds.
  *
- * deno task bench failover [--storage deno-kv|file]
+ * deno task bench failover [--storage deno-kv|file] [--rounds N] [--etcd PATH]
+ *
+ * The default is 40 rounds. With a path, it measures that etcd instead.
  */
 import { flag } from "../tools/program.ts";
 import { say } from "../tools/say.ts";
-import { LocalCluster } from "../tests/support/local_cluster.ts";
+import { ETCD, LocalCluster } from "../tests/support/local_cluster.ts";
+import { median } from "./support/median.ts";
 
-const ROUNDS = 10;
-await using cluster = new LocalCluster(3, ["--storage", flag("storage", "file")]);
+/** A server may forward a write to the dead leader, so the client retries. */
+const ATTEMPT_MS = 250;
+
+const rounds = Number(flag("rounds", "40"));
+const etcd = flag("etcd", "");
+await using cluster = etcd === ""
+  ? new LocalCluster(3, ["--storage", flag("storage", "file")])
+  : new LocalCluster(3, [], [etcd, ...ETCD.slice(1)]);
 await cluster.start();
 
 const times: number[] = [];
-for (let round = 0; round < ROUNDS; round++) {
+for (let round = 0; round < rounds; round++) {
   const leader = await cluster.leader();
   const survivor = cluster.members.find((member) => member !== leader) ?? leader;
   const put = () =>
-    survivor.call("/v3/kv/put", { key: btoa(`failover/${round}`), value: btoa("x") }, 20_000);
-  await put();
+    survivor.call("/v3/kv/put", { key: btoa(`failover/${round}`), value: btoa("x") }, ATTEMPT_MS);
+  while (await put() === null) continue;
   const seen = leader.lines.length;
   const startMs = performance.now();
   await leader.end("SIGKILL");
@@ -28,8 +36,11 @@ for (let round = 0; round < ROUNDS; round++) {
   await leader.line("ready to serve", seen);
 }
 times.sort((a, b) => a - b);
-say(
-  `time to the next write after the leader is killed: median ${
-    ((times[4] + times[5]) / 2).toFixed(0)
-  } ms, fastest ${times[0].toFixed(0)} ms, slowest ${times[9].toFixed(0)} ms`,
-);
+const figures = {
+  median: median(times),
+  "95th percentile": times[Math.ceil(0.95 * rounds) - 1],
+  fastest: times[0],
+  slowest: times[rounds - 1],
+};
+say("Time to the next write after the leader is killed");
+for (const [name, ms] of Object.entries(figures)) say(`${name.padEnd(16)} ${ms.toFixed(0)} ms`);

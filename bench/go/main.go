@@ -32,7 +32,7 @@ const (
 
 var (
 	endpoints   = flag.String("endpoints", "", "comma-separated client URLs, used round-robin")
-	method      = flag.String("method", "put", "put, or get for a linearizable read of one key")
+	method      = flag.String("method", "put", "put, get for a linearizable read of one key, or local-get")
 	clients     = flag.Int("clients", 1, "requests in flight")
 	connections = flag.Int("connections", 1, "connections to each endpoint")
 	warmUp      = flag.Int("warm-up", 0, "requests before the measurement")
@@ -80,18 +80,22 @@ func request(ctx context.Context, first *clientv3.Client) func(*clientv3.Client,
 			_, err := client.Put(ctx, fmt.Sprintf("bench/%08d", i%keyCount), value)
 			return err
 		}
-	case "get":
+	case "get", "local-get":
+		var options []clientv3.OpOption
+		if *method == "local-get" {
+			options = append(options, clientv3.WithSerializable())
+		}
 		_, err := first.Put(ctx, "bench", value)
 		check(err)
 		return func(client *clientv3.Client, _ int) error {
-			response, err := client.Get(ctx, "bench")
+			response, err := client.Get(ctx, "bench", options...)
 			if err == nil && (len(response.Kvs) != 1 || string(response.Kvs[0].Value) != value) {
 				return fmt.Errorf("get returned the wrong value at revision %d", response.Header.Revision)
 			}
 			return err
 		}
 	}
-	log.Fatalf("unknown method %q: use put or get", *method)
+	log.Fatalf("unknown method %q: use put, get or local-get", *method)
 	return nil
 }
 

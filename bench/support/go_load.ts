@@ -7,7 +7,7 @@ const CONNECTIONS_MAX = 64;
 
 /** A closed-loop load. */
 export interface Workload {
-  readonly method: "put" | "get";
+  readonly method: "put" | "get" | "local-get";
   readonly clients: number;
   /** Requests sent before the measurement starts. */
   readonly warmUp: number;
