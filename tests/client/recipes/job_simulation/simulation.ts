@@ -34,6 +34,9 @@ const TTL_SECONDS = 60;
 const BACKOFF_MS = 2_000;
 const WORKERS_MAX = 5;
 const JOBS_MAX = 40;
+/** The shares of rounds with these faults. */
+const OUTAGE_SHARE = 0.05;
+const LOST_RESPONSE_SHARE = 0.05;
 /** Sizes that a claim by comparison, and `Next`, cannot move. */
 const LARGE_BYTES = [20_000, 270_000];
 /** More jobs than `Next` passes in a nested queue. */
@@ -107,8 +110,8 @@ class Simulation {
     for (const level of levels) {
       await this.#member.reachLevel(level);
       for (let i = 0; i < rounds / 2; i++) {
-        if (this.#prng.chance(0.05)) await this.#playOutage();
-        else if (this.#prng.chance(0.05)) await this.#playLostResponses();
+        if (this.#prng.chance(OUTAGE_SHARE)) await this.#playOutage();
+        else if (this.#prng.chance(LOST_RESPONSE_SHARE)) await this.#playLostResponses();
         else await this.#play(() => this.#randomActions());
       }
       assertEquals(this.#member.machine.level, level);
