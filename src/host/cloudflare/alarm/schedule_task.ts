@@ -52,7 +52,7 @@ export class ScheduleTask implements DeclaredTask {
       if ((await lookAhead(session, entry, signal)).blocker === undefined) holder = session;
     };
     const options = ttlSeconds === undefined ? {} : { ttlSeconds };
-    await runWhileHeld(client, this.#key, options, acquire, async (held) => {
+    await runWhileHeld(client, this.#key, options, { waits: false, acquire }, async (held) => {
       while (holder !== null) {
         const limited = linkSignals(held.signal);
         const timer = clock.after(HANDLER_MS_MAX, () => limited.abort());
