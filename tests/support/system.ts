@@ -1,7 +1,10 @@
 /** The features of an operating system that a test may need, for its `ignore` option. */
 import { lstatSync, symlinkSync } from "node:fs";
 
-/** Windows has no file modes, Unix sockets, `/dev` or signals that a process can handle. */
+/**
+ * Windows has no file modes, advisory locks, Unix sockets, `/dev` or signals that a process can
+ * handle. It can neither sync a directory nor replace an open file.
+ */
 export const IS_WINDOWS: boolean = Deno.build.os === "windows";
 
 /** Windows allows symbolic links only to administrators, or in developer mode. */

@@ -118,7 +118,7 @@ Deno.test("kvorum snapshot restore fills a symlinked directory or a volume in pl
   const dir = tempDirectory();
   await writeSnapshot(`${dir}/copy`);
   await Deno.mkdir(`${dir}/volume/lost+found`, { recursive: true });
-  await Deno.symlink("volume", `${dir}/link`);
+  await Deno.symlink("volume", `${dir}/link`, { type: "dir" });
   const before = [Deno.statSync(`${dir}/volume`).ino, Deno.statSync(dir).mtime];
   await new CliRunner("").succeeds(`snapshot restore ${dir}/copy --data-dir ${dir}/link`);
   assertEquals((await restoredMachine(`${dir}/volume`)).store.revision, 4);

@@ -9,7 +9,7 @@ Deno.test("the client ports open only after a ready backend has been prepared", 
     track(
       openWhenReady(
         { open: () => openCount++ } as never,
-        { ready: Promise.resolve(isReady) } as never,
+        { ready: Promise.resolve(isReady), machine: { level: 2 } } as never,
         { clientPort: { listenUrls: [] } } as never,
         { log() {} },
         () => prepared.promise,

@@ -7,6 +7,7 @@ import {
 } from "../../../src/storage/conformance/fixtures.ts";
 import { openDenoKvLogStore } from "../../../src/storage/deno_kv/mod.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
+import { IS_WINDOWS } from "../../support/system.ts";
 
 /**
  * Returns a store in a file with Deno's default schema, mostly free pages, and some application
@@ -35,7 +36,7 @@ Deno.test("defragment() shrinks a Deno KV file, and keeps all keys and concurren
   while (!isDone) await store.append(batchOf(entriesOf(++last, 1)));
   await Promise.all([defragmenting, store.close()]);
   assert(Deno.statSync(`${dir}/db`).size < 1e6);
-  assertEquals(Deno.statSync(`${dir}/db`).mode & 0o777, 0o600);
+  if (!IS_WINDOWS) assertEquals(Deno.statSync(`${dir}/db`).mode & 0o777, 0o600);
   assertEquals([...Deno.readDirSync(dir)].filter(({ name }) => name.includes("defrag")), []);
 
   const again = await openDenoKvLogStore(`${dir}/db`);

@@ -7,6 +7,7 @@ import { batchOf, entriesOf } from "../../../src/storage/conformance/fixtures.ts
 import { logStoreSuite } from "../../../src/storage/conformance/log_store_suite.ts";
 import { DirectoryPlace, SEGMENT_BYTES } from "./directory_place.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
+import { IS_WINDOWS } from "../../support/system.ts";
 
 logStoreSuite("file", () => new DirectoryPlace(), Deno.test);
 
@@ -34,7 +35,7 @@ Deno.test("fileLogStore() refuses a directory that is in use and names it", asyn
 
 Deno.test({
   name: "fileLogStore() keeps the directory locked after the lock file is deleted",
-  ignore: Deno.build.os === "windows",
+  ignore: IS_WINDOWS,
   fn: async () => {
     const directory = tempDirectory();
     const options = { segmentBytes: SEGMENT_BYTES };
@@ -68,7 +69,7 @@ Deno.test("fileLogStore() syncs once per batch, and syncs the directory after a 
     for (let i = 1; i <= 3; i++) await store.append(batchOf(entriesOf(i, 1)));
     assertEquals(calls.splice(0), ["fdatasync", "fdatasync", "fdatasync"]);
     await store.saveIdentity(new Uint8Array(4));
-    assertEquals(calls.splice(0), ["fdatasync", "fsync"]);
+    assertEquals(calls.splice(0), IS_WINDOWS ? ["fdatasync"] : ["fdatasync", "fsync"]);
   } finally {
     Object.assign(fs, { fsync, fdatasync });
     await store.close();

@@ -11,6 +11,7 @@ import {
   writeSnapshotFile,
 } from "../../../../src/host/server/data/snapshot_files.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";
+import { IS_WINDOWS } from "../../../support/system.ts";
 
 const BODY = concatBytes([
   ...encodeSnapshotFile({ clusterId: 7n, index: 1, term: 1, ...new Machine().snapshot() }),
@@ -19,7 +20,9 @@ const PIECES = [BODY, new Uint8Array(createHash("sha256").update(BODY).digest())
 const content = () => ReadableStream.from(PIECES);
 const noProgress = () => () => {};
 
-Deno.test("addBackup() deletes the drafts of killed jobs, and not that of a running one", async () => {
+Deno.test("addBackup() deletes the drafts of killed jobs, and not that of a running one", {
+  ignore: IS_WINDOWS,
+}, async () => {
   const dir = tempDirectory();
   const [started, resume] = [Promise.withResolvers(), Promise.withResolvers()];
   async function* slowContent() {
@@ -38,7 +41,9 @@ Deno.test("addBackup() deletes the drafts of killed jobs, and not that of a runn
   assertEquals(fs.statSync((await running).path).size, BODY.length + 32);
 });
 
-Deno.test("writeSnapshotFile() deletes only the drafts that killed saves left for its path", async () => {
+Deno.test("writeSnapshotFile() deletes only the drafts that killed saves left for its path", {
+  ignore: IS_WINDOWS,
+}, async () => {
   const dir = tempDirectory();
   const kept = [`other.${crypto.randomUUID()}`, "saved.1"];
   for (const name of [...kept, `saved.${crypto.randomUUID()}`]) {

@@ -3,8 +3,11 @@ import { EMPTY_TIP } from "../../../../src/backend/serverless/database.ts";
 import { StoreDataError } from "../../../../src/backend/serverless/errors.ts";
 import { DenoKvFile } from "../../../../src/host/server/data/deno_kv_file.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";
+import { IS_WINDOWS } from "../../../support/system.ts";
 
-Deno.test("DenoKvFile serves no read and acknowledges no write after its file is replaced", async () => {
+Deno.test("DenoKvFile serves no read and acknowledges no write after its file is replaced", {
+  ignore: IS_WINDOWS,
+}, async () => {
   const path = `${tempDirectory()}/store.kv`;
   using kv = await Deno.openKv(path);
   const database = new DenoKvFile(kv, "default", path);

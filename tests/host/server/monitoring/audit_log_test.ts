@@ -2,6 +2,7 @@ import { sleep } from "../../../support/sleep.ts";
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { AuditLog } from "../../../../src/host/server/monitoring/audit_log.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";
+import { IS_WINDOWS } from "../../../support/system.ts";
 
 Deno.test("AuditLog rotates, keeps at most filesMax old files, and appends after a restart", async () => {
   const dir = tempDirectory();
@@ -14,7 +15,7 @@ Deno.test("AuditLog rotates, keeps at most filesMax old files, and appends after
   const read = (suffix: string) => Deno.readTextFileSync(path + suffix);
   assertEquals([read(""), read(".1"), read(".2")], ["six\n", "four\nfive\n", "three\n"]);
   assertEquals([...Deno.readDirSync(dir)].length, 3);
-  assertEquals(Deno.statSync(path).mode! & 0o777, 0o600);
+  if (!IS_WINDOWS) assertEquals(Deno.statSync(path).mode! & 0o777, 0o600);
 });
 
 Deno.test({
