@@ -44,15 +44,24 @@ export function fileLogStore(directory: string, options: FileLogStoreOptions = {
 
 /** The command keeps a member's data one level down, so a store here would silently start empty. */
 function rejectServerDirectory(directory: string): void {
-  if (existsSync(`${directory}/meta.obj`)) return;
+  if (isVisible(`${directory}/meta.obj`)) return;
   const reject = (open: string, name: string): never => {
     throw new StorageError(
       `${directory} is a data directory of the kvorum command: open its data with ` +
         `${open}(${JSON.stringify(`${directory}/${name}`)})`,
     );
   };
-  if (existsSync(`${directory}/log/meta.obj`)) reject("fileLogStore", "log");
-  if (existsSync(`${directory}/replica.kv`)) reject("openDenoKvLogStore", "replica.kv");
+  if (isVisible(`${directory}/log/meta.obj`)) reject("fileLogStore", "log");
+  if (isVisible(`${directory}/replica.kv`)) reject("openDenoKvLogStore", "replica.kv");
+}
+
+function isVisible(path: string): boolean {
+  try {
+    return existsSync(path);
+  } catch {
+    // Deno denied access. `open` reports that, and names the permissions to grant.
+    return false;
+  }
 }
 
 /** The medium of {@linkcode fileLogStore}. */

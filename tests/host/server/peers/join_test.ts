@@ -15,6 +15,7 @@ import {
   rejectBootstrapIfDialled,
   rejectBootstrapIfKnown,
 } from "../../../../src/host/server/peers/join.ts";
+import { IS_WINDOWS } from "../../../support/system.ts";
 
 Deno.test("findMembership() rejects a cluster whose feature level this release does not support", async () => {
   const own = { id: "2", name: "", peer_urls: ["http://127.0.0.1:1"], is_learner: false };
@@ -114,8 +115,9 @@ Deno.test("rejectBootstrapIfKnown() rejects an empty start beside another runnin
 
 Deno.test("rejectBootstrapIfKnown() waits a bounded time for an unreachable member", async () => {
   await assertWaits("127.0.0.1", 3_000);
-  // This is 127.0.0.1 in IPv6 notation, which counts as another machine.
-  await assertWaits("[::ffff:127.0.0.1]", 30_000);
+  // This is 127.0.0.1 in IPv6 notation, which counts as another machine. A Windows socket cannot
+  // reach it by default.
+  if (!IS_WINDOWS) await assertWaits("[::ffff:127.0.0.1]", 30_000);
 });
 
 async function assertWaits(hostname: string, waitMsMax: number): Promise<void> {
