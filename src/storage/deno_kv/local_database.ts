@@ -1,5 +1,5 @@
 /** Opens a Deno KV database in a local file, and checks what Deno and SQLite do not. */
-import { existsSync, statSync } from "node:fs";
+import { statSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import { StorageError } from "../errors.ts";
 import { DiskFileSystem } from "../file/disk_file_system.ts";
@@ -12,6 +12,7 @@ import { DenoKvMedium, PREFIX } from "./kv_medium.ts";
 import { layOutNewFile } from "./new_file.ts";
 import { removeDraft } from "./rewrite_file.ts";
 import { findWalCorruption } from "./wal_check.ts";
+import { isVisible } from "../file/file_error.ts";
 
 /** The suffixes of the files that hold a database's data. */
 export const DATA_SUFFIXES: readonly string[] = ["", "-wal", `.${WATERMARK}`];
@@ -26,7 +27,7 @@ export type Purpose = "serve" | "inspect" | "repair";
 
 /** Locks and opens the database at `path`, creating it if necessary. @throws {StorageError} */
 export async function openLocalDatabase(path: string, purpose: Purpose): Promise<DenoKvMedium> {
-  if (existsSync(path) && statSync(path).isDirectory()) {
+  if (isVisible(path) && statSync(path).isDirectory()) {
     throw new StorageError(
       `Cannot open ${path}: it is a directory. Pass the path of a file, such as ${path}/replica.kv`,
     );

@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { messageOf } from "../../base/error_message.ts";
 import { StorageError } from "../errors.ts";
 
@@ -28,4 +29,14 @@ export function explainFileError(error: unknown, what: string): StorageError {
 /** The system error code, such as `ENOENT`, or "" if there is none. */
 export function codeOf(error: unknown): string {
   return error instanceof Error && "code" in error ? String(error.code) : "";
+}
+
+/** Whether a path exists, for a check that precedes its use and leaves errors to that. */
+export function isVisible(path: string): boolean {
+  try {
+    return existsSync(path);
+  } catch {
+    // Deno denied access. Opening the path reports that, and names the permissions to grant.
+    return false;
+  }
 }

@@ -1,10 +1,10 @@
-import { existsSync } from "node:fs";
 import { StorageError } from "../errors.ts";
 import { JournalLogStore } from "../journal/journal_log_store.ts";
 import type { LogStore } from "../log_store.ts";
 import { DiskFileSystem } from "./disk_file_system.ts";
 import { FileMedium } from "../file_log/file_medium.ts";
 import { WatermarkFile } from "../file_log/watermark_file.ts";
+import { isVisible } from "./file_error.ts";
 
 /** Options for {@linkcode fileLogStore}. */
 export interface FileLogStoreOptions {
@@ -53,15 +53,6 @@ function rejectServerDirectory(directory: string): void {
   };
   if (isVisible(`${directory}/log/meta.obj`)) reject("fileLogStore", "log");
   if (isVisible(`${directory}/replica.kv`)) reject("openDenoKvLogStore", "replica.kv");
-}
-
-function isVisible(path: string): boolean {
-  try {
-    return existsSync(path);
-  } catch {
-    // Deno denied access. `open` reports that, and names the permissions to grant.
-    return false;
-  }
 }
 
 /** The medium of {@linkcode fileLogStore}. */

@@ -8,12 +8,13 @@ import { freePorts } from "../../support/free_ports.ts";
 import { sleep } from "../../support/sleep.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 import { checkSockets, SOCKET_CHECKS } from "./network_suite.ts";
+import { IS_WINDOWS } from "../../support/system.ts";
 
 for (const [name, network] of Object.entries({ DENO_NETWORK, NODE_NETWORK })) {
   for (const title of Object.keys(SOCKET_CHECKS)) {
     Deno.test(`${name} ${title}`, async () => {
       await checkSockets(title, network, { hostname: "127.0.0.1", port: freePorts(1)[0] });
-      await checkSockets(title, network, { path: `${tempDirectory()}/socket` });
+      if (!IS_WINDOWS) await checkSockets(title, network, { path: `${tempDirectory()}/socket` });
       // `node:net` closes its handles in a later turn.
       await sleep(1);
     });

@@ -11,6 +11,7 @@ import { Authority, validity } from "../../support/certificate_authority.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 import { until } from "../../support/until.ts";
 import { listenTls } from "./bare_listener.ts";
+import { IS_WINDOWS } from "../../support/system.ts";
 
 const VECTORS = new URL("../../vectors/tls/", import.meta.url);
 
@@ -219,7 +220,8 @@ Deno.test("noteTlsFiles() warns of readable keys and of expired or expiring cert
   assertMatch(expired.msg, /^the certificate expired on .*; replace it$/);
   assertEquals(others, []);
   await Deno.chmod(files.keyFile, 0o644);
-  assertEquals(notesOf(null).map(({ path }) => path), [files.keyFile, files.certFile]);
+  const readable = IS_WINDOWS ? [] : [files.keyFile];
+  assertEquals(notesOf(null).map(({ path }) => path), [...readable, files.certFile]);
   assertEquals(notesOf(365), [], "generated files are not checked");
 
   const issue = async (fromDays: number, toDays: number) =>
@@ -228,7 +230,9 @@ Deno.test("noteTlsFiles() warns of readable keys and of expired or expiring cert
   const notesWith = async (own: string, trusted: string) => {
     await Deno.writeTextFile(files.certFile, own);
     await Deno.writeTextFile(files.trustedCaFile, trusted);
-    return notesOf(null).slice(1).map(({ msg, path }) => [msg.split(" on ")[0], path]);
+    return notesOf(null).slice(readable.length).map((
+      { msg, path },
+    ) => [msg.split(" on ")[0], path]);
   };
   const ends = "the certificate expires";
   assertEquals(await notesWith(good, ending), [[ends, files.trustedCaFile]]);
