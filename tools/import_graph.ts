@@ -64,7 +64,8 @@ async function describeModules(root: string, urls: readonly string[]): Promise<M
   const entry = await Deno.makeTempFile({ prefix: "kvorum_imports_", suffix: ".ts" });
   try {
     await Deno.writeTextFile(entry, urls.map((url) => `import "${url}";\n`).join(""));
-    const args = ["info", "--json", "--quiet", "--no-lock", "--config", `${root}/deno.json`, entry];
+    const { href } = pathToFileURL(entry);
+    const args = ["info", "--json", "--quiet", "--no-lock", "--config", `${root}/deno.json`, href];
     const { ok, stdout, output } = await runDeno(root, args);
     if (!ok) throw new Error(`Cannot read the imports: deno info failed\n${output}`);
     return JSON.parse(stdout).modules;

@@ -48,7 +48,9 @@ async function graphOf(root: string, modules: readonly string[]): Promise<Module
   try {
     const imports = modules.map((module) => `import "${pathToFileURL(`${root}/${module}`)}";`);
     await Deno.writeTextFile(entry, imports.join("\n"));
-    return JSON.parse(await deno(root, "info", "--json", "--config=deno.json", entry));
+    // `deno info` would take the drive of a Windows path for a URL's scheme.
+    const { href } = pathToFileURL(entry);
+    return JSON.parse(await deno(root, "info", "--json", "--config=deno.json", href));
   } finally {
     await Deno.remove(entry);
   }
