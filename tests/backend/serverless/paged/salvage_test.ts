@@ -24,6 +24,7 @@ import {
 } from "../../../../src/host/serverless/mod.ts";
 import { CliRunner } from "../../../host/cli/fake_terminal.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";
+import { lacksSymlinks } from "../../../support/system.ts";
 
 /** Large enough to have a page of its own. */
 const MARKED = "MARKED".repeat(2_000);
@@ -324,7 +325,9 @@ Deno.test("salvageStore() keeps a store from opening the file until its backup h
   other.exec("BEGIN EXCLUSIVE");
 });
 
-Deno.test("the snapshot commands explain a wrong name or target, and change no file", async () => {
+Deno.test("the snapshot commands explain a wrong name or target, and change no file", {
+  ignore: lacksSymlinks(),
+}, async () => {
   const cli = new CliRunner("http://127.0.0.1:1");
   const path = await intactFile({ a: "1" });
   Deno.symlinkSync(path, `${path}.link`);

@@ -8,6 +8,7 @@ import {
   tlsOptionsOf,
 } from "../../../../src/backend/serverless/adapters/postgres/tls.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";
+import { IS_WINDOWS } from "../../../support/system.ts";
 
 const parse = (query: string, environment = {}) =>
   parseConnectionString(`postgres://h?${query}`, environment);
@@ -72,13 +73,16 @@ Deno.test("an unsupported value of a protective parameter is rejected", () => {
 Deno.test("the host name goes unchecked only under a CA that the user has chosen", () => {
   const HOME = tempDirectory();
   const checksOf = (query) => {
-    const { rejectUnauthorized, checkServerIdentity } = tlsOptionsOf(parse(query, { HOME }));
+    const { rejectUnauthorized, checkServerIdentity } = tlsOptionsOf(
+      parse(query, { HOME, APPDATA: HOME }),
+    );
     return !rejectUnauthorized ? "none" : checkServerIdentity ? "chain" : "host";
   };
   const queries = ["sslmode=require", "sslmode=verify-ca", "sslmode=verify-full"];
   assertEquals(queries.map(checksOf), ["none", "host", "host"]);
-  Deno.mkdirSync(`${HOME}/.postgresql`);
-  const write = (name, text) => Deno.writeTextFileSync(`${HOME}/.postgresql/${name}`, text);
+  const defaults = `${HOME}/${IS_WINDOWS ? "postgresql" : ".postgresql"}`;
+  Deno.mkdirSync(defaults);
+  const write = (name, text) => Deno.writeTextFileSync(`${defaults}/${name}`, text);
   write("root.crt", "");
   assertThrows(() => checksOf(""), TlsFileError, "empty");
   write("root.crt", "CA");

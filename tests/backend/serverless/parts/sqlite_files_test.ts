@@ -14,6 +14,7 @@ import {
   takeOwnership,
 } from "../../../../src/backend/serverless/adapters/sqlite/sole_owner.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";
+import { IS_WINDOWS, lacksSymlinks } from "../../../support/system.ts";
 
 Deno.test("truncationOf() tells the remains of a database from an unfinished new one", () => {
   const path = `${tempDirectory()}/db`;
@@ -32,7 +33,9 @@ Deno.test("truncationOf() tells the remains of a database from an unfinished new
   ]);
 });
 
-Deno.test("only a file that a group shares gets its journal in advance, with its mode", () => {
+Deno.test("only a file that a group shares gets its journal in advance, with its mode", {
+  ignore: IS_WINDOWS,
+}, () => {
   const path = `${tempDirectory()}/db`;
   createPrivateFile(path);
   shareJournal(path);
@@ -44,9 +47,9 @@ Deno.test("only a file that a group shares gets its journal in advance, with its
   assertEquals(Deno.readTextFileSync(prepareJournal(path)), "hot");
 });
 
-Deno.test("createPrivateFile() names a link to a missing file", () => {
+Deno.test("createPrivateFile() names a link to a missing file", { ignore: lacksSymlinks() }, () => {
   const directory = tempDirectory();
-  Deno.symlinkSync(`${directory}/missing`, `${directory}/db`);
+  Deno.symlinkSync(`${directory}/missing`, `${directory}/db`, { type: "file" });
   assertThrows(
     () => createPrivateFile(`${directory}/db`),
     DatabaseRejectedError,
@@ -80,5 +83,6 @@ Deno.test("an owner keeps a private reserve of 4 MiB, which explains its lock to
   assertEquals(ownershipError(path, false) instanceof DatabaseRejectedError, true);
   takeOwnership(connection, path);
   const { size, mode } = Deno.statSync(`${path}-reserve`);
-  assertEquals([size, mode! & 0o777], [4 * 2 ** 20, 0o600]);
+  assertEquals(size, 4 * 2 ** 20);
+  if (!IS_WINDOWS) assertEquals(mode! & 0o777, 0o600);
 });
