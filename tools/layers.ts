@@ -127,7 +127,8 @@ export const MODULES: Readonly<Record<string, Module>> = {
   "src/host/cloudflare": { platform: "web", packages: ["cloudflare:workers", "@noble/hashes"] },
   "src/host/embedded": { platform: "web", isSimulated: true },
   "src/host/flags": { platform: "server", packages: ["yaml"] },
-  "src/host/membership": { platform: "web", isSimulated: true },
+  "src/host/membership": { platform: "web" },
+  "src/host/membership/admission.ts": { platform: "web", isSimulated: true },
   "src/host/read_replica": { platform: "web", isSimulated: true },
   "src/host/server/data/aws_profile.ts": {
     platform: "server",

@@ -1,6 +1,7 @@
 /** Four instances count in a model bucket that loses, delays and repeats their requests. */
 import { assert, assertEquals } from "@std/assert";
 import { compare, op } from "../../../../src/client/mod.ts";
+import type { Store } from "../../../../src/host/serverless/mod.ts";
 import { Findings } from "../../../chaos/environment.ts";
 import { outcomeOf, type Simulator } from "../../../sweep/simulator.ts";
 import { ModelBucket } from "./model_bucket.ts";
@@ -9,7 +10,11 @@ import { ModelBucket } from "./model_bucket.ts";
 export const SMALL_RING = { slotCount: 64 };
 
 /** Opens `count` instances, which close together. */
-export async function openAll(model, count, options) {
+export async function openAll(
+  model: ModelBucket,
+  count: number,
+  options?: object,
+): Promise<AsyncDisposable & { stores: Store[] }> {
   const resources = new AsyncDisposableStack();
   const stores = [];
   while (stores.length < count) stores.push(resources.use(await model.openInstance(options)));

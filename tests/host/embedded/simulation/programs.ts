@@ -1,6 +1,14 @@
 /** Programs with an embedded member each, on simulated disks and sockets, in virtual time. */
 import { sleep } from "../../../../src/base/sleep.ts";
-import { connect, InProcessMember, memberList } from "../../../../src/host/embedded/mod.ts";
+import {
+  connect,
+  type EmbeddedMember,
+  type Endpoint,
+  InProcessMember,
+  type KvorumClient,
+  type LogStore,
+  memberList,
+} from "../../../../src/host/embedded/mod.ts";
 import { PeerSecret } from "../../../../src/host/membership/peer_secret.ts";
 import { memoryLogStore } from "../../../../src/storage/memory/memory_log_store.ts";
 import { SimulatedLink } from "../../../../src/testing/simulated_link.ts";
@@ -43,7 +51,7 @@ export class Program {
     this.loseDisk();
   }
 
-  get storage() {
+  get storage(): LogStore {
     return memoryLogStore(this.disk.memory, { segmentBytes: 65_536 });
   }
 
@@ -113,7 +121,7 @@ export class Programs {
     return clock;
   }
 
-  endpoints(programs: readonly Program[], clock = this.clock) {
+  endpoints(programs: readonly Program[], clock = this.clock): Endpoint[] {
     return programs.map((program) => {
       const link = new SimulatedLink(clock, this.prng, () => {
         program.clock.onKilled.add(() => clock.run(() => link.cut()));
@@ -124,7 +132,7 @@ export class Programs {
     });
   }
 
-  connect(...programs: readonly Program[]) {
+  connect(...programs: readonly Program[]): KvorumClient {
     return connect(this.endpoints(programs), { clock: this.clock, prng: this.prng });
   }
 
@@ -205,6 +213,6 @@ export class Programs {
 }
 
 /** The option `members` for these programs. */
-export function membersOf(...programs: readonly Program[]) {
+export function membersOf(...programs: readonly Program[]): EmbeddedMember[] {
   return programs.map(({ name, url }) => ({ name, peerUrls: [url] }));
 }

@@ -3,7 +3,7 @@ import { sha256 } from "../../../../src/base/sha256.ts";
 import { SIM_SIGNING } from "../../../simulator/cluster/sim_signing.ts";
 
 /** A substitute for Web Crypto, whose real calls finish in real time and with random keys. */
-export function simulatedCrypto(prng: Prng) {
+export function simulatedCrypto(prng: Prng): object {
   return {
     getRandomValues: crypto.getRandomValues.bind(crypto),
     randomUUID: () => `${prng.id()}`,
