@@ -15,7 +15,6 @@ import { cleanUp } from "./clean_up.ts";
 import { putEntry, type QueueEntry, singleQueue } from "./key_queue.ts";
 import { endSession, Session, SessionLostError, withSessionLease } from "./session.ts";
 import { outlastOverload, type RecipeOptions, withWaitLimits } from "./wait.ts";
-import { throughWaitingRoom } from "./waiting_room.ts";
 import { CLEANUP_MS, SESSION_RETRY_MS, TTL_SECONDS } from "../limits.ts";
 import { isAbortOf, linkSignals, withSignals } from "../signals.ts";
 
@@ -73,8 +72,7 @@ export async function runWhileHeld<T>(
   checkString(name);
   const [session, { token, key }] = await withWaitLimits(client, options, null, (signal) => {
     const enter = () => enterAndAcquire(client, name, options, acquire, signal);
-    if (!waits) return enter();
-    return throughWaitingRoom(client, name, signal, () => outlastOverload(client, signal, enter));
+    return waits ? outlastOverload(client, signal, enter) : enter();
   });
   const held = linkSignals(session.retain(), options.signal);
   let result: T;

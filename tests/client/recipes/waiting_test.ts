@@ -18,20 +18,22 @@ const RECIPES = {
 };
 
 for (const [name, hold] of Object.entries(RECIPES)) {
-  Deno.test(`${name}() stores 32 of a client's waiters, and serves all in order`, () =>
-    withClient(async ({ client, sessions, pass }) => {
+  Deno.test(`${name}() serves a long line in arrival order, across clients`, () =>
+    withClient(async ({ client, connect, sessions, pass }) => {
       const holder = await Lock.acquire((await sessions(1))[0], "l");
       const callers = Array.from({ length: 80 }, (_, i) => i);
       const served = [];
       const calls = callers.map((i) => hold(client, {}, () => served.push(i)));
       const late = assertRejects(() => hold(client, { deadlineMs: 300 }, () => {}), LockBusyError);
-      await until(async () => await countBelow(client, "l/") > 32);
+      await until(async () => await countBelow(client, "l/") > 81);
       await pass(400);
       await late;
-      assertEquals(await countBelow(client, "l/"), 33);
+      assertEquals(await countBelow(client, "l/"), 81);
+      calls.push(hold(connect(), {}, () => served.push("last")));
+      await until(async () => await countBelow(client, "l/") === 82);
       await holder.release();
       await Promise.all(calls);
-      assertEquals(served, callers);
+      assertEquals(served, [...callers, "last"]);
     }));
 
   Deno.test(`${name}() outlasts an overloaded server`, () =>
@@ -51,17 +53,6 @@ for (const [name, hold] of Object.entries(RECIPES)) {
       assertEquals(result, "ran");
     }));
 }
-
-Deno.test("semaphore() runs more holders at a time than it stores waiters", () =>
-  withClient(async ({ client }) => {
-    const full = Promise.withResolvers<void>();
-    let holderCount = 0;
-    const run = () => ++holderCount === 40 ? full.resolve() : full.promise;
-    await Promise.all(
-      Array.from({ length: 40 }, () => semaphore(client, "s", { permits: 40 }, run)),
-    );
-    assertEquals(holderCount, 40);
-  }));
 
 Deno.test("lock() gets its turn between the runs of a frequent schedule with its name", () =>
   withClient(async ({ client, pass }) => {
