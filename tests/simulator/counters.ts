@@ -1,5 +1,6 @@
 /** Counters and key leases in a cluster under faults. The oracle predicts every result and every lease. */
 import { MemberError } from "../../src/backend/errors.ts";
+import { Login } from "../../src/proto/login.ts";
 import { outcomeOf, type Simulator } from "../sweep/simulator.ts";
 import { NO_OVERRIDES, optionsOf } from "./overrides.ts";
 import type { CheckedCluster } from "./cluster/checked_cluster.ts";
@@ -16,7 +17,8 @@ function proposeCounters({ world, nodes, oracle, verdict }: CheckedCluster): voi
     const { clock, member } = nodes[prng.between(0, nodes.length)];
     if (member === null) return;
     clock.run(() => {
-      member.propose(kind, body, { identity }).then(
+      // These commands bypass the services and their quota, as internal ones do.
+      member.propose(kind, body, { identity, login: Login.Internal }).then(
         ({ reason }) => verdict.count(`counters: ${reason ?? "applied"}`),
         (error) => error instanceof MemberError || verdict.report("simulator", error.stack),
       );
