@@ -82,7 +82,7 @@ export class Loop {
   #defragmentCount = 0;
   #turnScheduled = false;
   #isWriting = false;
-  /** See `MemberOptions.holdFirstStart`. */
+  /** See `MemberOptions.holdStart`. */
   #isHeld: boolean;
   #stopped = false;
   #failure: Error | null = null;

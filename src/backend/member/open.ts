@@ -74,7 +74,7 @@ export async function openParts(options: MemberOptions): Promise<OpenedParts> {
     const raft = raftOf(options, timing, identity.memberId, snapshot, recovered);
     const transport = options.connect(identity, roster);
     const isFirstStart = snapshot !== null && recovered.hardState.term === 0;
-    const hold = isFirstStart ? options.holdFirstStart?.() ?? null : null;
+    const hold = options.holdStart?.(isFirstStart) ?? null;
     if (hold === null) campaignIfAlone(raft);
     options.onEvent?.({
       type: "recovered",

@@ -54,10 +54,11 @@ export interface MemberOptions {
    */
   readonly checkBootstrap?: (identity: MemberIdentity) => void | Promise<void>;
   /**
-   * Called after `connect` for an initial member that has never taken part in an election. Until the
-   * promise resolves, the member connects to its peers but ignores their messages and starts no election.
+   * Called after `connect`. Until the promise resolves, the member connects to its peers but ignores
+   * their messages and starts no election.
+   * @param isFirst Whether this is an initial member that has never taken part in an election.
    */
-  readonly holdFirstStart?: () => Promise<void> | null;
+  readonly holdStart?: (isFirst: boolean) => Promise<void> | null;
   readonly attributes: Attributes;
   readonly timing?: Partial<Timing>;
   /**

@@ -16,7 +16,7 @@ import { MemberError } from "../../backend/errors.ts";
 import type { Member } from "../../backend/member/member.ts";
 import type { MemberStatus } from "../../backend/status.ts";
 import { PEER_PATH } from "../../net/peer/hello.ts";
-import { MEMBERS_PATH } from "../membership/member_list.ts";
+import { MEMBERS_PATH, respondWithoutData } from "../membership/member_list.ts";
 import { isPeerUrl } from "./cluster/peer_urls.ts";
 import type { Peers } from "./cluster/peers.ts";
 import { type OpenedMember, openMember } from "./open_member.ts";
@@ -225,7 +225,10 @@ export class InProcessMember implements AsyncDisposable {
     // A program without a secret may accept its peers itself, and they then request the list here.
     if (path === MEMBERS_PATH && this.#secret === null) return null;
     if (!this.isPeer(credentialOf(request))) {
-      return this.#secret === null ? null : new Response(PEER_REFUSAL, { status: 403 });
+      if (this.#secret === null) return null;
+      // A member that has never had a leader must not keep the others from starting their cluster.
+      if (path === MEMBERS_PATH && this.#member.term === 0) return respondWithoutData();
+      return new Response(PEER_REFUSAL, { status: 403 });
     }
     return path === PEER_PATH ? this.#upgradePeer(request) : this.#peers.listResponse();
   }

@@ -37,7 +37,7 @@ export async function openMember(
     prng,
     bootstrap: () => joiner === null ? embeddedBootstrap(options) : joiner.add(),
     checkBootstrap: (identity) => rejectLongerList(identity, joiner === null ? listed : []),
-    holdFirstStart: () => peers?.guard.hold() ?? null,
+    holdStart: (isFirst) => peers?.guard.hold(isFirst) ?? null,
     attributes: { name, clientUrls },
     featureLevel: options.featureLevel,
     startsAtNewestLevel: true,

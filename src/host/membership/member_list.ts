@@ -1,5 +1,5 @@
 import { EMPTY_BYTES } from "../../base/bytes.ts";
-import { type ClusterId, formatId, type MemberId } from "../../base/ids.ts";
+import { type ClusterId, formatId, type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import { LEVEL_FIRST } from "../../base/level.ts";
 import type { MemberRecord } from "../../core/state_machine/member.ts";
 import type { Member } from "../../backend/member/member.ts";
@@ -26,6 +26,8 @@ export interface MemberList {
   readonly index: number;
   /** The cluster's feature level; the lowest if the responder predates feature levels. */
   readonly level: number;
+  /** Whether the responder knows a leader. Releases before 0.8.0 do not say. */
+  readonly hasLeader?: boolean;
   readonly members: readonly MemberRecord[];
   /** The members that have had data. */
   readonly startedIds: readonly MemberId[];
@@ -43,6 +45,7 @@ export function memberListResponse(self: Member, roster: Roster | null): Respons
     cluster_id: formatId(clusterId),
     index: self.status().appliedIndex,
     level: machine.level,
+    has_leader: self.leader !== NO_MEMBER,
     members: machine.members.list().map(({ id, name, peerUrls, isLearner, instanceId }) => ({
       id: formatId(id),
       name,
@@ -55,10 +58,11 @@ export function memberListResponse(self: Member, roster: Roster | null): Respons
 
 /** Parses the body of a {@linkcode memberListResponse}. Returns null for anything else. */
 export function parseMemberList(json: unknown): MemberList | null {
-  const { cluster_id: clusterId, index, level = LEVEL_FIRST, members } = Object(json) as Record<
-    string,
-    unknown
-  >;
+  const { cluster_id: clusterId, index, level = LEVEL_FIRST, has_leader: hasLeader, members } =
+    Object(json) as Record<
+      string,
+      unknown
+    >;
   if (!isId(clusterId) || ![index, level].every(Number.isSafeInteger) || !Array.isArray(members)) {
     return null;
   }
@@ -68,6 +72,7 @@ export function parseMemberList(json: unknown): MemberList | null {
     clusterId: BigInt(`0x${clusterId}`),
     index: Number(index),
     level: Number(level),
+    ...typeof hasLeader === "boolean" && { hasLeader },
     members: parsed,
     startedIds: parsed.map(({ id }) => id).filter((_, i) => members[i].has_started === true),
   };

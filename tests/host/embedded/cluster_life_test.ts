@@ -139,6 +139,62 @@ test("the first member of a grown cluster stops on an empty disk", async (all, a
   assertStringIncludes(a.failure, "has lost its data");
 });
 
+test("the member with the data outlasts a longer list's empty cluster", async (all, a, b, c) => {
+  await bootstrap(all, a);
+  a.kill();
+  const members = membersOf(a, b, c);
+  for (const program of [b, c]) await program.start({ members });
+  await read(all, b);
+  await a.start({ members, peerUrls: undefined });
+  await all.sleep(10_000);
+  assertEquals([await read(all, a), await read(all, b)], ["v", "unavailable"]);
+});
+
+test(
+  "a single member that a peer has stopped serves nothing after a restart",
+  async (all, a, b) => {
+    await bootstrap(all, a);
+    await b.start({ joins: [a] });
+    await all.untilVoters(a, b);
+    b.kill();
+    a.loseDisk();
+    await a.start();
+    assertEquals(await read(all, a), "missing");
+    await b.start();
+    await a.stopped();
+    await a.start();
+    assertEquals(await read(all, a), "unavailable");
+  },
+);
+
+test(
+  "a member that was restored without URLs stops beside the live cluster",
+  async (all, a, b, c) => {
+    await bootstrap(all, a, b, c);
+    const backup = await backupOf(all.connect(a));
+    a.loseDisk();
+    await kvorum.restoreMember(backup, { storage: a.storage, name: "a" });
+    await a.start();
+    assertEquals(await read(all, a), "unavailable");
+  },
+);
+
+test("a dropped member that returns does not stop a forced cluster", async (all, a, b, c) => {
+  const members = await bootstrap(all, a, b, c);
+  for (const program of [a, b, c]) program.kill();
+  assertEquals((await kvorum.forceNewCluster({ storage: a.storage })).sort(), ["b", "c"]);
+  for (const program of [a, c]) await program.start({ members });
+  await all.sleep(20_000);
+  assertEquals(await read(all, a), "v");
+});
+
+test("a new member with a wrong secret does not stop the other two", async (all, a, b, c) => {
+  const members = membersOf(a, b, c);
+  await c.start({ members, peerSecret: "c".repeat(32) });
+  for (const program of [a, b]) await program.start({ members });
+  assertEquals(await read(all, a), "missing");
+});
+
 test("a member of another token stops no running member", async (all, a, b, c) => {
   const members = membersOf(a, b, c);
   for (const program of [a, b]) await program.start({ members });

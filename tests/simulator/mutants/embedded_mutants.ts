@@ -7,7 +7,7 @@ export const EMBEDDED_MUTANTS: readonly Mutant[] = [
   {
     name: "embedded members on empty disks vote before their peers respond",
     file: "host/embedded/open_member.ts",
-    search: "peers?.guard.hold() ?? null",
+    search: "peers?.guard.hold(isFirst) ?? null",
     replace: "null",
     caughtBy: [LIFE, "two members on empty disks stop beside the one with the data"],
   },
@@ -28,7 +28,7 @@ export const EMBEDDED_MUTANTS: readonly Mutant[] = [
   {
     name: "a stored embedded cluster runs beside the cluster of its extra members",
     file: "host/embedded/cluster/extra_members.ts",
-    search: "if (!isOtherCluster) return;",
+    search: "if (!await isOtherCluster()) return;",
     replace: "return;",
     caughtBy: [LIFE, "a stored member stops if listed"],
   },

@@ -26,9 +26,9 @@ export function stopError(reason: StopReason, ownId: MemberId, peer: string): Er
       return new Error(`This member was removed from the cluster of ${peer}: ${REJOIN}`);
     case "other cluster":
       return new Error(
-        `This member cannot start a cluster with ${peer}, which already runs in another one. A longer ` +
-          `list in the option members does not grow a cluster. To add this member, ${REJOIN}. For a ` +
-          "new cluster, stop the old one, and give all the same members and clusterToken",
+        `This member cannot form a cluster with ${peer}, which runs in another one. Initial members need ` +
+          "the same members and clusterToken, and a longer list does not grow a cluster. Choose the cluster " +
+          `whose data to keep. For each member of the other, ${REJOIN}`,
       );
     case "expected":
       return new Error(
@@ -68,6 +68,7 @@ export function explainRefusal(code: RefusalCode, refusedId: MemberId): string {
     case CloseCode.WrongStorage:
       return `the refused one has lost its data. To replace it, ${replacement(refusedId)}`;
     case CloseCode.NotDialledYet:
-      return "the refused one is new, and cannot be reached at its peerUrls. Serve member.fetch there";
+      return "the refused one is new, and cannot be reached at its peerUrls. Serve member.fetch " +
+        `there. If it began to join with a wrong URL, ${replacement(refusedId)}`;
   }
 }

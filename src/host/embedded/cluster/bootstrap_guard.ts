@@ -18,6 +18,7 @@ import { type ClusterContext, describePeer } from "./context.ts";
  */
 export class BootstrapGuard {
   readonly #context: ClusterContext;
+  readonly #hasPeerUrls: boolean;
   /** The initial members that have not admitted this one yet. */
   readonly #awaited: Set<MemberId>;
   readonly #admitted = new AbortController();
@@ -25,21 +26,28 @@ export class BootstrapGuard {
   readonly #checks = new Set<Promise<unknown>>();
   #isHolding = false;
 
-  constructor(context: ClusterContext) {
+  /** @param peerUrls The option of that name. */
+  constructor(context: ClusterContext, peerUrls: readonly string[]) {
     const { initialMembers, memberId } = context.identity;
     this.#context = context;
+    this.#hasPeerUrls = peerUrls.length > 0;
     this.#awaited = new Set(initialMembers.map(({ id }) => id).filter((id) => id !== memberId));
   }
 
-  /** Whether the member has not been allowed to take part yet. */
+  /** Whether the member is new, and has not been allowed to take part yet. */
   get isHolding(): boolean {
     return this.#isHolding;
   }
 
-  /** Resolves when a new member may take part in Raft, or returns null if no peer could object. */
-  hold(): Promise<void> | null {
-    const [first, ...others] = this.#context.identity.initialMembers;
-    return others.length === 0 && !first?.peerUrls.length ? null : this.#waitForPeers();
+  /** Resolves when the member may take part in Raft, or returns null if no peer could object. */
+  hold(isFirstStart: boolean): Promise<void> | null {
+    const members = this.#context.roster.list();
+    // Safety: a single member needs no vote. If a peer stopped it, each restart would acknowledge writes
+    // until that peer dials again.
+    const mayBeExpected = members.length === 1 && this.#hasPeerUrls;
+    this.#isHolding = isFirstStart &&
+      (mayBeExpected || members.length > 1 || members[0].peerUrls.length > 0);
+    return this.#isHolding || mayBeExpected ? this.#waitForPeers() : null;
   }
 
   /** Stops the member if a peer's refusal shows a conflict. */
@@ -59,7 +67,6 @@ export class BootstrapGuard {
 
   async #waitForPeers(): Promise<void> {
     const { clock, signal } = this.#context;
-    this.#isHolding = true;
     await pause(clock, DIAL_WAIT_MS, AbortSignal.any([signal, this.#admitted.signal]));
     await Promise.all(this.#checks);
     this.#isHolding = false;

@@ -4,6 +4,7 @@ import { pause } from "../../../client/pause.ts";
 import { CloseCode } from "../../../net/peer/close_code.ts";
 import type { TransportEvent } from "../../../net/peer/transport_event.ts";
 import { warnOnce } from "../../../platform/warnings.ts";
+import { DIAL_WAIT_MS } from "../../membership/first_start.ts";
 import type { ClusterContext } from "./context.ts";
 
 /** How often the extra members are asked for their cluster. */
@@ -58,13 +59,18 @@ export class ExtraMembers {
   }
 
   async #check({ id, name, peerUrls }: InitialMember): Promise<void> {
-    const { identity, requestList } = this.#context;
+    const { identity, requestList, clock, signal } = this.#context;
     const wasRefused = this.#foreign.delete(id);
-    const response = await requestList(peerUrls);
-    const isOtherCluster = typeof response === "string"
-      ? response === "not served" && wasRefused
-      : response.clusterId !== identity.clusterId;
-    if (!isOtherCluster) return;
+    const isOtherCluster = async (): Promise<boolean> => {
+      const response = await requestList(peerUrls);
+      if (typeof response === "string") return response === "not served" && wasRefused;
+      // A member that `forceNewCluster` has dropped may return, but it has no quorum.
+      return response.clusterId !== identity.clusterId && response.hasLeader !== false;
+    };
+    if (!await isOtherCluster()) return;
+    // Members that started without this one stop once they reach it. The older data should keep serving.
+    await pause(clock, 2 * DIAL_WAIT_MS, signal);
+    if (signal.aborted || !await isOtherCluster()) return;
     throw new Error(
       `The option members lists ${
         JSON.stringify(name)

@@ -67,10 +67,13 @@ export class Joiner {
    * @throws {KvorumError} if the cluster rejects the calls, or does not add it before the timeout
    * @throws {Error} if the cluster knows this member with other storage
    */
-  async add(): Promise<Bootstrap> {
+  add(): Promise<Bootstrap> {
+    return this.#withClient((client) => this.#add(client));
+  }
+
+  async #add(client: KvorumClient): Promise<Bootstrap> {
     const { clock } = this.#self;
     const endMs = clock.nowMs() + (this.#options.timeoutMs ?? TIMEOUT_MS);
-    await using client = this.#connect();
     for (let lostDataCount = 0;; await sleep(clock, RETRY_MS)) {
       try {
         const list = await this.#list(client);
@@ -94,7 +97,7 @@ export class Joiner {
     member: Member,
     signal: AbortSignal,
     onMembers: () => void,
-    report: (problem: string) => void,
+    report: (problem: string, kind?: string) => void,
   ): Promise<void> {
     const { clock } = this.#self;
     const { memberId: id, machine: { members } } = member;
@@ -103,31 +106,37 @@ export class Joiner {
     if (members.size > 0) await member.ready;
     const isJoining = (): boolean => !signal.aborted && (members.size === 0 || member.isLearner);
     if (!isJoining()) return;
-    await using client = this.#connect();
-    for (; isJoining(); await pause(clock, RETRY_MS, signal)) {
-      try {
-        if (members.size === 0) {
-          const { clusterId } = await this.#list(client, signal);
-          if (clusterId === member.clusterId) onMembers();
-          else report("Cannot join: this storage began to join another cluster. Delete it");
-        } else if (members.get(id)?.instanceId.length) {
-          // Safety: the cluster must know a voter's storage, or empty storage could take its ID.
-          await client.call(CLUSTER.MemberPromote, () => ({ id }), () => {}, { signal });
+    await this.#withClient(async (client) => {
+      for (; isJoining(); await pause(clock, RETRY_MS, signal)) {
+        try {
+          if (members.size === 0) {
+            const { clusterId } = await this.#list(client, signal);
+            if (clusterId === member.clusterId) onMembers();
+            else report("Cannot join: this storage began to join another cluster. Delete it");
+          } else if (members.get(id)?.instanceId.length) {
+            // Safety: the cluster must know a voter's storage, or empty storage could take its ID.
+            await client.call(CLUSTER.MemberPromote, () => ({ id }), () => {}, { signal });
+          }
+        } catch (error) {
+          if (!isJoining()) return;
+          if (!(error instanceof KvorumError)) throw error;
+          const isLate = clock.nowMs() - startMs >= PROMOTION_MS;
+          if (isLate || PERMANENT_CODES.includes(error.code)) report(explain(error), error.code);
         }
-      } catch (error) {
-        if (!isJoining()) return;
-        if (!(error instanceof KvorumError)) throw error;
-        const isLate = clock.nowMs() - startMs >= PROMOTION_MS;
-        if (isLate || PERMANENT_CODES.includes(error.code)) report(explain(error));
       }
-    }
+    });
   }
 
-  #connect(): KvorumClient {
+  async #withClient<T>(use: (client: KvorumClient) => Promise<T>): Promise<T> {
     const { endpoints, timeoutMs = TIMEOUT_MS, ...credentials } = this.#options;
     const { clock, prng } = this.#self;
     const deadlineMs = Math.min(timeoutMs, CALL_MS);
-    return connect(endpoints, { ...credentials, clock, prng, deadlineMs });
+    const client = connect(endpoints, { ...credentials, clock, prng, deadlineMs });
+    try {
+      return await use(client);
+    } finally {
+      await client.close();
+    }
   }
 
   /** The list is not linearizable, because a cluster that awaits its second voter has no quorum. */

@@ -36,14 +36,14 @@ export class PeerProblems {
     this.#onError = onError;
   }
 
-  /** Reports a problem, unless it was reported recently. */
-  report(problem: string): void {
+  /** Reports a problem, unless one of its kind was reported recently. */
+  report(problem: string, kind: string = problem): void {
     const nowMs = this.#context.clock.nowMs();
     for (const [earlier, atMs] of this.#reportedAtMs) {
       if (nowMs - atMs >= REPEAT_MS) this.#reportedAtMs.delete(earlier);
     }
-    if (this.#reportedAtMs.has(problem) || this.#reportedAtMs.size >= REPORTS_MAX) return;
-    this.#reportedAtMs.set(problem, nowMs);
+    if (this.#reportedAtMs.has(kind) || this.#reportedAtMs.size >= REPORTS_MAX) return;
+    this.#reportedAtMs.set(kind, nowMs);
     this.#onError(new Error(problem));
   }
 

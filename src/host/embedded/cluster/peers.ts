@@ -64,7 +64,7 @@ export class Peers {
     };
     this.#settings = settings;
     this.#roster = roster;
-    this.guard = new BootstrapGuard(context);
+    this.guard = new BootstrapGuard(context, settings.peerUrls ?? []);
     this.problems = new PeerProblems(context, settings.onError);
     this.#extraMembers = new ExtraMembers(context, settings.listed);
     const admission = new Admission(roster);
@@ -84,7 +84,7 @@ export class Peers {
   start(member: Member): void {
     const { joiner, peerUrls } = this.#settings;
     const { signal } = this.#stopped;
-    const report = (problem: string): void => this.problems.report(problem);
+    const report = this.problems.report.bind(this.problems);
     this.#member.resolve(member);
     this.#run(() => this.problems.watch(() => member.leader !== NO_MEMBER));
     this.#run(async () => {
