@@ -77,7 +77,7 @@ async function write(directory: string, name: string, text: string): Promise<voi
 }
 
 async function bundle(root: string, entry: string): Promise<string> {
-  const flags = ["--quiet", "--frozen", "--minify", "--platform", "browser"];
+  const flags = ["--quiet", "--minify", "--platform", "browser"];
   const result = await runDeno(root, ["bundle", ...flags, entry]);
   if (!result.ok) throw new Error(`Cannot bundle ${entry}:\n${result.output.trim()}`);
   return result.stdout;

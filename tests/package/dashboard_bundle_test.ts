@@ -37,7 +37,7 @@ Deno.test("no script of the package names a source map that is missing", {
   ignore: runtimesIgnored,
 }, async () => {
   const { project } = await installedTarball();
-  const scripts = globSync(`${project}/node_modules/@kvorum/kvorum/dist/**/*.{js,mjs}`);
+  const scripts = globSync(`${project}/node_modules/@kvorum/kvorum/**/*.{js,mjs}`);
   assert(scripts.some((path) => path.endsWith("/comlink.mjs")));
   const broken = scripts.filter((path) => {
     const map = /^\/\/# sourceMappingURL=(.*\.map)$/m.exec(Deno.readTextFileSync(path))?.[1];

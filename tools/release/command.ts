@@ -54,8 +54,7 @@ export async function buildCommand(root: string, directory: string): Promise<Inn
 /** Writes the command's scripts, which run on Deno, Node.js and Bun, to `directory`/src/server. */
 export async function bundleCommand(root: string, directory: string): Promise<void> {
   const server = `${directory}/src/server`;
-  const bundle = (...args: string[]) =>
-    deno(root, "bundle", "--quiet", "--frozen", "--platform=deno", ...args);
+  const bundle = (...args: string[]) => deno(root, "bundle", "--quiet", "--platform=deno", ...args);
   await bundle(
     "--code-splitting",
     "--external=*/aws_profile.ts",
