@@ -113,7 +113,8 @@ export async function buildLibrary(root: string, directory: string): Promise<Inn
   }
   await Deno.remove(modules, { recursive: true });
 
-  const used = await packagesIn(root, names.map((name) => config.exports[name]), AWS_PACKAGE);
+  const sources = [...names.map((name) => config.exports[name]), "src/server/main.ts"];
+  const used = await packagesIn(root, sources, AWS_PACKAGE);
   const needed = used.filter(({ name }) => Object.hasOwn(config.imports, name));
   await writeLicenses(directory, used.filter(({ name }) => /^(@jsr\/std__|deno-std$)/.test(name)));
   await writeJson(`${directory}/package.json`, {

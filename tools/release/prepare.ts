@@ -17,7 +17,7 @@ const NOT_LOADED =
   /(?<!licen[cs]e)\.md$|\.(map|html|yml|[cm]?ts|test\.js)$|\/(tests?|docs)$|^yaml\/browser$/i;
 /** Builds for `require` and script tags, where the library imports the ES module, and other hashes. */
 const NOT_IMPORTED =
-  /^(aws4fetch|croner)\/dist\/.*\.(cjs|umd)\b|^bcryptjs\/umd$|^@noble\/hashes\/(argon2|_?blake|sha3)/;
+  /^(aws4fetch|croner)\/dist\/.*\.(cjs|umd)\b|^bcryptjs\/umd$|^comlink\/.*\.min\.|^@noble\/hashes\/(argon2|_?blake|sha3|scrypt|eskdf|webcrypto)/;
 /** The last line of a script that has a source map. */
 const SOURCE_MAP_COMMENT = /^\/\/# sourceMappingURL=.*\.map$/m;
 /** The declaration in `src/api/site/embedded_site.ts`, as a bundler writes it. */
