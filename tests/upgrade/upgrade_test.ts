@@ -129,6 +129,7 @@ const EXPECTED_COUNTERS = new Set([
   "watched revisions",
   "writes",
   "reads",
+  "increments",
   "elections won",
   "expired keys",
   "mirror updates",
