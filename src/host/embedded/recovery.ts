@@ -30,16 +30,18 @@ export interface RestoreMemberOptions
  * @throws {StorageError} if the storage holds data or cannot be written
  * @throws {Error} if the backup is corrupt
  *
- * @example Restore a member from a file
+ * @example Copy a cluster into a new member
  * ```ts
- * import { readFile } from "node:fs/promises";
- * import { InProcessMember, restoreMember } from "@kvorum/kvorum/embedded";
+ * import { InProcessMember, restoreMember, snapshot } from "@kvorum/kvorum/embedded";
  * import { fileLogStore } from "@kvorum/kvorum/storage/file";
+ * import { TestCluster } from "@kvorum/kvorum/testing";
  *
- * export async function openRestored() {
- *   await restoreMember(await readFile("backup.db"), { storage: fileLogStore("restored") });
- *   return await InProcessMember.open({ storage: fileLogStore("restored") });
- * }
+ * await using cluster = await TestCluster.start({ members: 1 });
+ * const directory = await Deno.makeTempDir();
+ * await restoreMember(snapshot(cluster.client), { storage: fileLogStore(directory) });
+ * const member = await InProcessMember.open({ storage: fileLogStore(directory) });
+ * await member.close();
+ * await Deno.remove(directory, { recursive: true });
  * ```
  */
 export async function restoreMember(
@@ -73,6 +75,21 @@ export async function restoreMember(
  *
  * @returns The names of the members that were dropped.
  * @throws {StorageError} if the storage holds no data of a current member
+ *
+ * @example Continue without two of three members
+ * ```ts
+ * import { forceNewCluster, InProcessMember } from "@kvorum/kvorum/embedded";
+ * import { fileLogStore } from "@kvorum/kvorum/storage/file";
+ *
+ * const directory = await Deno.makeTempDir();
+ * const members = [{ name: "a" }, { name: "b" }, { name: "c" }];
+ * const survivor = await InProcessMember.open({ storage: fileLogStore(directory), name: "a", members });
+ * await survivor.close();
+ *
+ * const dropped = await forceNewCluster({ storage: fileLogStore(directory) });
+ * console.log(dropped.length); // 2
+ * await Deno.remove(directory, { recursive: true });
+ * ```
  */
 export async function forceNewCluster(
   options: Pick<EmbeddedOptions, "storage" | "peerUrls">,
