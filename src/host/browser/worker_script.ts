@@ -7,6 +7,8 @@ export class WorkerScript {
 
   /** @param closed Frees the script. */
   constructor(url: string | URL, closed: AbortSignal) {
+    // No deployment removes such a script, and a Content-Security-Policy may forbid fetching it.
+    if (/^(blob|data):/.test(String(url))) return;
     // deno-lint-ignore kvorum/no-silent-catch -- the worker reports a script that it cannot load
     this.#save(url, closed).catch(() => {});
   }
