@@ -49,7 +49,9 @@ export interface ContractOptions {
 export async function runContract(host: Host, options: ContractOptions): Promise<Findings> {
   const load = await scaled(() => import("./load.ts"), importPackedLoad)();
   const faults = faultsOf(host, options);
-  const level = options.level ?? (faults.includes("previousRelease") ? 5 : 6);
+  // A browser host reopens only its tabs, so its server would never lose the pin.
+  const isBrowser = "backAndForward" in host.faults;
+  const level = options.level ?? (faults.includes("previousRelease") && !isBrowser ? 5 : 6);
   if (level === 5) Deno.env.set(LEVEL_VARIABLE, "5");
   await using running = await host.start({
     withPreviousRelease: faults.includes("previousRelease"),
