@@ -14,19 +14,20 @@ import type { Wait } from "./arguments.ts";
 import { failedWith, KvorumError, OutcomeUnknownError } from "./errors.ts";
 import type { LeaseCaller } from "./leases.ts";
 import { isTimedPut } from "./operation.ts";
+import type { KeysFallback } from "./transport/client_context.ts";
 import type { ConnectionStatus } from "./transport/connection_status.ts";
 
 /** How long a client sends expiring puts as etcd's calls before it tries a single request again. */
 const FALLBACK_MS = 60_000;
 
-/** How many stores `shareKeysFallback` remembers before it starts afresh. */
+/** How many stores `sharedKeysFallback` remembers before it starts afresh. */
 const SHARED_STORES_MAX = 10_000;
 
 const LevelStatus = new MessageSchema<{ level: number }>({ level: uint32(102) });
 /** Maintenance.Status, declared here so that a bundle need not include the whole service. */
 const LEVEL_STATUS = unary(40, "/v3/maintenance/status", "always", Empty, LevelStatus);
 
-const fallbackByStore = /* @__PURE__ */ new Map<string, ConnectionStatus["keysFallback"]>();
+const fallbackByStore = /* @__PURE__ */ new Map<string, KeysFallback>();
 
 /** The part of the client that this needs. */
 export interface KeysCaller extends LeaseCaller<Wait> {
@@ -66,10 +67,11 @@ export async function extendedTxn(
 }
 
 /** Lets the short-lived clients of a store share its rejection, so that not each pays a request for it. */
-export function shareKeysFallback(status: ConnectionStatus, storeId: string): void {
+export function sharedKeysFallback(storeId: string): KeysFallback {
   if (fallbackByStore.size >= SHARED_STORES_MAX) fallbackByStore.clear();
-  status.keysFallback = fallbackByStore.get(storeId) ?? { untilMs: -Infinity };
-  fallbackByStore.set(storeId, status.keysFallback);
+  const fallback = fallbackByStore.get(storeId) ?? { untilMs: -Infinity };
+  fallbackByStore.set(storeId, fallback);
+  return fallback;
 }
 
 /** Whether expiring puts may take one request. If not, the server has recently rejected that. */

@@ -3,9 +3,12 @@ import { reportsCondition } from "../../proto/conditions.ts";
 import type { HostTransaction } from "../host_transaction.ts";
 import { closedError, type KvorumError } from "../errors.ts";
 import { DIAGNOSIS_INTERVAL_MS } from "../limits.ts";
+import type { ClientContext, KeysFallback } from "./client_context.ts";
 
 /** Bounds the stores whose cluster a client remembers. It forgets the oldest first. */
 const STORES_MAX = 10_000;
+
+const CLUSTER_ADVICE = "check that a majority of members is running and connected";
 
 /** The state of a client's connection to its cluster. */
 export type ConnectionState = "connecting" | "connected" | "lost" | "closed";
@@ -29,6 +32,7 @@ export type ConnectionState = "connecting" | "connected" | "lost" | "closed";
  */
 export class ConnectionStatus extends EventTarget {
   readonly #clock: Clock;
+  readonly #context: ClientContext;
   readonly #closing = new AbortController();
   #state: ConnectionState = "connecting";
   #address = "";
@@ -46,52 +50,14 @@ export class ConnectionStatus extends EventTarget {
    * @internal
    */
   connectionCount = 0;
-  /**
-   * Why the connected server cannot reach the cluster, if a browser replica has reported that.
-   * @internal
-   */
-  upstreamProblem = "";
-  /**
-   * What to check when a connected server does not respond.
-   * @internal
-   */
-  advice = "check that a majority of members is running and connected";
-
-  /**
-   * Until when expiring puts use etcd's calls, because the store has rejected Kvorum's. Short-lived
-   * clients of one store may share it.
-   * @internal
-   */
-  keysFallback: { untilMs: number } = { untilMs: -Infinity };
-
-  /**
-   * Why the client has ended, if its store has stopped permanently.
-   * @internal
-   */
-  failure: KvorumError | null = null;
-
-  /**
-   * If the running code's calls must stay apart from others, returns each client's scope for them. See `scopeOf`.
-   * @internal
-   */
-  scopes: () => WeakMap<object, object> | null = () => null;
-
-  /**
-   * Set by a host that has transactions. Returns the one that the running code is in.
-   * @internal
-   */
-  transaction?: () => HostTransaction | null;
-
-  /**
-   * Set by a client whose requests may reach different stores. Names that of the running code.
-   * @internal
-   */
-  storeId?: () => string | undefined;
+  readonly #keysFallback: KeysFallback = { untilMs: -Infinity };
+  #failure: KvorumError | null = null;
 
   /** @internal */
-  constructor(clock: Clock) {
+  constructor(clock: Clock, context: ClientContext = {}) {
     super();
     this.#clock = clock;
+    this.#context = context;
     this.#sinceMs = clock.wallMs();
   }
 
@@ -123,7 +89,7 @@ export class ConnectionStatus extends EventTarget {
    * @internal
    */
   get storeEvents(): EventTarget {
-    return this.#stores.get(this.storeId?.())?.events ?? this;
+    return this.#stores.get(this.#context.storeId?.())?.events ?? this;
   }
 
   /** Aborts when the client is closed, or with the cause when its in-process store has stopped. */
@@ -134,14 +100,49 @@ export class ConnectionStatus extends EventTarget {
   /** A readable diagnosis of the current failure: the cause at each address, and what to check. */
   get reason(): string {
     if (this.failure !== null) return this.failure.message;
-    if (this.upstreamProblem !== "") return this.upstreamProblem;
+    const upstreamProblem = this.#context.upstreamProblem?.();
+    if (upstreamProblem) return upstreamProblem;
     const problems = Array.from(this.#problems, ([address, what]) => `${address} ${what}`);
     if (this.#state === "connected") {
       return problems[0] ??
-        `${this.#address} is connected; ${this.advice}`;
+        `${this.#address} is connected; ${this.#context.advice?.() ?? CLUSTER_ADVICE}`;
     }
     const seconds = Math.round((this.#clock.wallMs() - this.#sinceMs) / 1_000);
     return `${problems.join("; ") || "no server has responded yet"} (for ${seconds} s)`;
+  }
+
+  /**
+   * Why the client has ended, if its store has stopped permanently.
+   * @internal
+   */
+  get failure(): KvorumError | null {
+    return this.#failure;
+  }
+
+  /**
+   * See `ClientContext`. Another copy of the library, of any release, may read this and the next two.
+   * @internal
+   */
+  get keysFallback(): KeysFallback {
+    return this.#context.keysFallback?.() ?? this.#keysFallback;
+  }
+
+  /** @internal */
+  scopes(): WeakMap<object, object> | null {
+    return this.#context.scopes?.() ?? null;
+  }
+
+  /** @internal */
+  transaction(): HostTransaction | null {
+    return this.#context.transaction?.() ?? null;
+  }
+
+  /**
+   * Records that the store has stopped permanently. The caller then closes the transport.
+   * @internal
+   */
+  failed(failure: KvorumError): void {
+    this.#failure = failure;
   }
 
   /**
@@ -254,5 +255,5 @@ export function describeFailure(reason: string): string {
     return "is not responding; check the network and that the cluster has quorum";
   }
   if (!reportsCondition(reason, "no leader")) return `failed: ${reason}`;
-  return "has no leader; check that a majority of members is running and connected";
+  return `has no leader; ${CLUSTER_ADVICE}`;
 }

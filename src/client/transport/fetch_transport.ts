@@ -145,7 +145,9 @@ export class FetchTransport implements ClientTransport {
     this.#policy = new RetryPolicy(this.#clock, this.#bases.length);
     this.#token = login &&
       new SharedToken(this.#clock, this.#policy, login, (request) => this.#logIn(request));
-    this.status = new ConnectionStatus(this.#clock);
+    this.status = new ConnectionStatus(this.#clock, {
+      advice: () => this.#mayLackConnections ? CONNECTIONS_ADVICE : undefined,
+    });
     this.#prng = options.prng ?? PLATFORM_PRNG;
     this.#loop = new RetryLoop(this.#clock, this.#policy, {
       keepsOrder: false,
@@ -201,7 +203,6 @@ export class FetchTransport implements ClientTransport {
   ): ClientStream<A> {
     const body = toJson(method.request, request);
     this.#mayLackConnections = "XMLHttpRequest" in globalThis;
-    if (this.#mayLackConnections) this.status.advice = CONNECTIONS_ADVICE;
     const isWatch = method.path === WATCH.Watch.path;
     const path = isWatch ? `${method.path}?${WATCH_HEARTBEAT_PARAMETER}` : method.path;
     const limits = {

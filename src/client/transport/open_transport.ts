@@ -4,6 +4,7 @@ import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { PLATFORM_PRNG } from "../../platform/prng.ts";
 import { atLeast, checkDeadline, checkNames } from "../arguments.ts";
 import type { ClientSettings } from "../client.ts";
+import type { ClientContext } from "./client_context.ts";
 import { ConnectionStatus } from "./connection_status.ts";
 import { type Endpoint, Endpoints } from "./endpoints.ts";
 import { type Credentials, loginOf } from "./login.ts";
@@ -87,6 +88,7 @@ export function openTransport(
   endpoints: Endpoint | URL | readonly (Endpoint | URL)[],
   options: ConnectOptions,
   leaderSearch: MultiplexTransportOptions["leaderSearch"] = null,
+  context: ClientContext = {},
 ): OpenTransport {
   checkNames(options, OPTIONS);
   const { clock = PLATFORM_CLOCK, prng = PLATFORM_PRNG, deadlineMs = DEADLINE_MS } = options;
@@ -98,7 +100,7 @@ export function openTransport(
   const isSingle = typeof endpoints !== "object" || endpoints instanceof URL;
   const list = isSingle ? [endpoints] : endpoints;
   const transport = options.transport ?? new MultiplexTransport({
-    endpoints: new Endpoints(list, prng, new ConnectionStatus(clock), options.webSocket),
+    endpoints: new Endpoints(list, prng, new ConnectionStatus(clock, context), options.webSocket),
     clock,
     connectTimeoutMs,
     silenceTimeoutMs,

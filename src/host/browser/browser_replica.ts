@@ -1,8 +1,8 @@
 import { backoffMs } from "../../base/backoff.ts";
+import { openTransport } from "../../client/transport/open_transport.ts";
 import type { Channel } from "../../net/channel/channel.ts";
 import { PortChannel } from "../../net/channel/port_channel.ts";
-import type { KvorumClient } from "../../client/client.ts";
-import { connect } from "../../client/connect.ts";
+import { KvorumClient } from "../../client/client.ts";
 import { KvorumError } from "../../client/errors.ts";
 import { pause } from "../../client/pause.ts";
 import { abortable } from "../../platform/abortable.ts";
@@ -77,13 +77,16 @@ export class BrowserReplica implements AsyncDisposable {
   /** The client's current connection, and the worker at its other end. */
   #link: Channel | null = null;
   #holder = "";
+  #upstreamProblem = "";
   #status: WorkerStatus = emptyStatus("catching up", "the replica is opening");
   #statusAtMs = 0;
 
   private constructor(options: TabOptions) {
     this.#options = options;
     this.#script = new WorkerScript(options.worker, this.#closing.signal);
-    this.client = connect(() => this.#dial());
+    const context = { upstreamProblem: () => this.#upstreamProblem };
+    const { transport, ...settings } = openTransport(() => this.#dial(), {}, null, context);
+    this.client = new KvorumClient(transport, settings);
     this.#closed = this.#run();
   }
 
@@ -262,8 +265,7 @@ export class BrowserReplica implements AsyncDisposable {
         status.reason || "the worker has moved to another tab",
       );
     }
-    this.client.status.upstreamProblem = status.reason &&
-      `the replica is offline: ${status.reason}`;
+    this.#upstreamProblem = status.reason && `the replica is offline: ${status.reason}`;
     this.client.status.servedBy(status.clusterId);
     try {
       if (this.#isOpen) this.#options.onStatus?.(this.status);

@@ -2,6 +2,8 @@
 import { KvorumClient } from "../../client/client.ts";
 import { connect } from "../../client/connect.ts";
 import { errorFromStatus, KvorumError } from "../../client/errors.ts";
+import type { ClientContext } from "../../client/transport/client_context.ts";
+import { ConnectionStatus } from "../../client/transport/connection_status.ts";
 import type { ClientTransport } from "../../client/transport/transport.ts";
 import { isReadOnlyTxn } from "../../core/mvcc/txn.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
@@ -14,7 +16,7 @@ import { MAINTENANCE } from "../../proto/maintenance.ts";
 import { type ChargeRequest, OWNER } from "../../proto/owner.ts";
 import type { Rpc } from "../../proto/rpc.ts";
 import type { BindingError } from "./binding_protocol.ts";
-import { BindingTransport } from "./client/binding_transport.ts";
+import { BindingTransport, OBJECT_CONTEXT } from "./client/binding_transport.ts";
 import { readResults } from "./client/object_link.ts";
 import type { CriticalSections } from "./store/critical_sections.ts";
 import { GuestStore } from "./store/guest_store.ts";
@@ -25,7 +27,10 @@ import type { ObjectContext } from "./store/store_instance.ts";
 const AWAITS_CHECKPOINT = [KV.Compact.name, MAINTENANCE.Defragment.name];
 
 /** Creates a client with full access to the store that `open` returns. */
-export function directClient(open: () => Promise<ObjectStore | BindingError>): KvorumClient {
+export function directClient(
+  open: () => Promise<ObjectStore | BindingError>,
+  context: ClientContext = {},
+): KvorumClient {
   const link = {
     // A channel in memory cannot break silently, and a timer would prevent hibernation.
     silenceTimeoutMs: Infinity,
@@ -39,7 +44,9 @@ export function directClient(open: () => Promise<ObjectStore | BindingError>): K
       throw errorFromStatus(store.code, store.message);
     },
   };
-  return connect([], { transport: new BindingTransport(link, PLATFORM_CLOCK, PLATFORM_PRNG) });
+  const status = new ConnectionStatus(PLATFORM_CLOCK, { ...OBJECT_CONTEXT, ...context });
+  const transport = new BindingTransport(link, PLATFORM_CLOCK, PLATFORM_PRNG, status);
+  return connect([], { transport });
 }
 
 /**
@@ -85,8 +92,6 @@ export function subclassClient(
     },
     close: () => Promise.resolve(),
   };
-  status.scopes = () => sections.scopes;
-  status.transaction = () => sections.transaction;
   return new KvorumClient(transport, direct);
 }
 

@@ -63,7 +63,10 @@ export class ObjectHost {
       openGuest: () => this.#openGuest(),
       onEnded: (hasWritten) => this.#afterSection(hasWritten).catch((it) => this.#warn(it)),
     });
-    const direct = directClient(() => this.open());
+    const direct = directClient(() => this.open(), {
+      scopes: () => this.#sections.scopes,
+      transaction: () => this.#sections.transaction,
+    });
     this.client = subclassClient(direct, this.#sections, context, () => this.#exists);
     overrideState(state, this.#sections, this.tasks, () => this.#stopForDeletion());
   }

@@ -33,7 +33,7 @@ export class InsideClients {
   close(): void {
     this.#isClosed = true;
     for (const transport of this.#transports) {
-      if (transport.status) transport.status.failure = this.#failure;
+      if (this.#failure !== null) transport.status?.failed(this.#failure);
       transport.close();
     }
   }

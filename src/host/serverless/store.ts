@@ -127,8 +127,9 @@ function serveStore(
     const { transport, ...settings } = openTransport(
       () => inside.sockets.connect(caller),
       { clock, prng, silenceTimeoutMs: Infinity, ...given },
+      null,
+      { advice: () => "check that the store's database responds" },
     );
-    if (transport.status) transport.status.advice = "check that the store's database responds";
     const scoped = checkScope === null ? transport : scopedTransport(transport, checkScope);
     const client = new KvorumClient(scoped, settings);
     // A transport from the options leads to another store.

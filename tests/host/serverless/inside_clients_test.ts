@@ -5,18 +5,17 @@ import {
   RequestRejectedError,
 } from "../../../src/backend/serverless/errors.ts";
 import { KvorumError } from "../../../src/client/errors.ts";
+import { ConnectionStatus } from "../../../src/client/transport/connection_status.ts";
 import { forCaller } from "../../../src/host/serverless/caller_error.ts";
 import { InsideClients } from "../../../src/host/serverless/inside_clients.ts";
 import { scopedTransport } from "../../../src/host/serverless/request_scope.ts";
+import { PLATFORM_CLOCK } from "../../../src/platform/clock.ts";
 
 Deno.test("InsideClients fails open and later clients, and forgets those that have closed", () => {
   const clients = new InsideClients();
   const add = () => {
-    const ended = new AbortController();
-    const transport = {
-      status: { ended: ended.signal, failure: null },
-      close: () => ended.abort(),
-    };
+    const status = new ConnectionStatus(PLATFORM_CLOCK);
+    const transport = { status, close: () => status.closed() };
     clients.add(transport as never);
     return transport;
   };

@@ -12,6 +12,7 @@ import type { ClientTransport } from "../../../client/transport/transport.ts";
 import { JOBS } from "../../../proto/jobs.ts";
 import { KV } from "../../../proto/kv.ts";
 import { LEASE, type LeaseGrantRequest } from "../../../proto/lease.ts";
+import { OBJECT_CONTEXT } from "../client/binding_transport.ts";
 import type { ObjectStorage } from "../platform.ts";
 import { ObjectNote } from "../store/object_notes.ts";
 import type { Budget } from "./budget.ts";
@@ -74,9 +75,8 @@ export class TaskSessions implements AlarmTask {
   /** Calls `run` with a client whose transactions, and so whose claims, wait while the budget is spent. */
   async withClient<T>(budget: Budget, run: (client: KvorumClient) => Promise<T>): Promise<T> {
     const { transport: inner, clock, prng } = this.#client;
-    const status = new ConnectionStatus(clock);
+    const status = new ConnectionStatus(clock, OBJECT_CONTEXT);
     status.connected("the Durable Object");
-    status.advice = this.#client.status.advice;
     const granted = new Set<bigint>();
     const transport: ClientTransport = {
       status,

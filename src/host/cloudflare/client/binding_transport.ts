@@ -4,6 +4,7 @@ import { REQUEST_BYTES_MAX } from "../../../base/limits.ts";
 import type { Prng } from "../../../base/prng.ts";
 import { closedError, errorFromStatus, KvorumError } from "../../../client/errors.ts";
 import { RESPONSE_TIMEOUT_MS } from "../../../client/limits.ts";
+import type { ClientContext } from "../../../client/transport/client_context.ts";
 import { ConnectionStatus } from "../../../client/transport/connection_status.ts";
 import { Endpoints } from "../../../client/transport/endpoints.ts";
 import { MultiplexTransport } from "../../../client/transport/multiplex_transport.ts";
@@ -21,6 +22,11 @@ import { failedStream } from "../../serverless/request_scope.ts";
 import { BindingChannel } from "./binding_channel.ts";
 import type { BindingCall } from "../binding_protocol.ts";
 import type { ObjectLink } from "./object_link.ts";
+
+/** What all clients of a Durable Object have in common. */
+export const OBJECT_CONTEXT: ClientContext = {
+  advice: () => "check the Durable Object's log, and whether a handler computes for long",
+};
 
 /** What the client's status calls the object. It is the name that `Endpoints` gives to a channel. */
 const ADDRESS = "endpoint 1";
@@ -55,10 +61,9 @@ export class BindingTransport implements ClientTransport {
     link: ObjectLink,
     clock: Clock,
     prng: Prng,
-    status: ConnectionStatus = new ConnectionStatus(clock),
+    status: ConnectionStatus = new ConnectionStatus(clock, OBJECT_CONTEXT),
   ) {
     this.status = status;
-    this.status.advice = "check the Durable Object's log, and whether a handler computes for long";
     this.#link = link;
     this.#clock = clock;
     this.#prng = prng;

@@ -1,6 +1,7 @@
 import { messageOf } from "../../../base/error_message.ts";
 import { sleep } from "../../../base/sleep.ts";
-import { shareKeysFallback } from "../../../client/extended_txn.ts";
+import { sharedKeysFallback } from "../../../client/extended_txn.ts";
+import type { KeysFallback } from "../../../client/transport/client_context.ts";
 import { ConnectionStatus } from "../../../client/transport/connection_status.ts";
 import type {
   CallOptions,
@@ -12,7 +13,7 @@ import { PLATFORM_PRNG } from "../../../platform/prng.ts";
 import { KEYS } from "../../../proto/keys.ts";
 import type { Rpc } from "../../../proto/rpc.ts";
 import { currentRequestScope, failedStream } from "../../serverless/request_scope.ts";
-import { BindingTransport } from "./binding_transport.ts";
+import { BindingTransport, OBJECT_CONTEXT } from "./binding_transport.ts";
 import { stubLink } from "./object_link.ts";
 import { misuseError, type ObjectStub, RenewableStub } from "./object_stub.ts";
 import { activeSpan, keepAliveFor } from "./workers_module.ts";
@@ -29,7 +30,7 @@ interface RequestPart {
   isCurrent(): boolean;
   readonly stub: RenewableStub;
   readonly transport: BindingTransport;
-  /** See `ConnectionStatus.scopes`. */
+  /** See `ClientContext.scopes`. */
   readonly scopes: WeakMap<object, object>;
   /** The calls in progress that the client repeats as other calls if the store's level is too low. */
   readonly attempts: Set<Promise<unknown>>;
@@ -40,19 +41,23 @@ interface RequestPart {
  * Stubs, sockets and timers work only in the request that made them, which may be cancelled at any time.
  */
 export class RequestTransport implements ClientTransport {
-  readonly status: ConnectionStatus = new ConnectionStatus(PLATFORM_CLOCK);
+  readonly status: ConnectionStatus = new ConnectionStatus(PLATFORM_CLOCK, {
+    ...OBJECT_CONTEXT,
+    scopes: () => this.#currentPart()?.scopes ?? null,
+    storeId: () => this.#currentPart()?.stub.objectId,
+    keysFallback: () => this.#keysFallback,
+  });
   readonly reachesOwner = true;
   readonly #source: ObjectStub | (() => ObjectStub);
   /** The latest request comes first. */
   readonly #parts: RequestPart[] = [];
   /** Finds a request of any age, in a span in which it has used the client before. */
   readonly #partsBySpan = new WeakMap<object, RequestPart>();
+  #keysFallback: KeysFallback | undefined;
 
   /** @throws {TypeError} if `source` is neither a stub nor a function that returns one */
   constructor(source: ObjectStub | (() => ObjectStub)) {
     this.#source = source;
-    this.status.scopes = () => this.#currentPart()?.scopes ?? null;
-    this.status.storeId = () => this.#currentPart()?.stub.objectId;
     // A function selects its object now. If it fails, as in a framework's build, the first call retries it.
     if (typeof source === "function") Promise.allSettled([new Promise(() => this.#currentPart())]);
     else if (this.#currentPart() === null) new RenewableStub(source);
@@ -123,7 +128,7 @@ export class RequestTransport implements ClientTransport {
     const older = this.#parts.slice(RECENT_REQUESTS_MAX);
     const known = this.#findPart(older.filter((it) => it.stub.objectId !== stub.objectId));
     if (known !== undefined) return known;
-    shareKeysFallback(this.status, stub.objectId);
+    this.#keysFallback = sharedKeysFallback(stub.objectId);
     const link = stubLink(stub);
     const transport = new BindingTransport(link, PLATFORM_CLOCK, PLATFORM_PRNG, this.status);
     this.#parts.unshift({ isCurrent, stub, transport, scopes: new WeakMap(), attempts: new Set() });
