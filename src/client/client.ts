@@ -2,15 +2,22 @@ import { keyAfter } from "../base/bytes.ts";
 import type { Clock } from "../base/clock.ts";
 import { PageSizes } from "../base/page_sizes.ts";
 import type { Prng } from "../base/prng.ts";
-import { atLeast, checkNames, checkRequest, checkWait, waitOf, warnOfNames } from "./arguments.ts";
-import { boundWait } from "./host_transaction.ts";
+import {
+  atLeast,
+  checkNames,
+  checkRequest,
+  checkWait,
+  waitOf,
+  warnOfNames,
+} from "./calls/arguments.ts";
+import { boundWait } from "./calls/host_transaction.ts";
 import { ConnectionStatus } from "./transport/connection_status.ts";
 import { type Data, toBytes } from "./data.ts";
 import { closedError, isTooMuchData } from "./errors.ts";
-import { callKeys, extendedTxn } from "./extended_txn.ts";
-import type { KeyRange } from "./key_range.ts";
-import { KeyValue } from "./key_value.ts";
-import { Leases } from "./leases.ts";
+import { callKeys, extendedTxn } from "./kv/extended_txn.ts";
+import type { KeyRange } from "./kv/key_range.ts";
+import { KeyValue } from "./kv/key_value.ts";
+import { Leases } from "./leases/leases.ts";
 import { PAGE_SIZE } from "./limits.ts";
 import { countsOrTouches, KEYS } from "../proto/keys.ts";
 import { KV } from "../proto/kv.ts";
@@ -33,7 +40,7 @@ import {
   type SortBy,
   type TimedPutRequest,
   type TouchOptions,
-} from "./operation.ts";
+} from "./kv/operation.ts";
 import {
   type DeleteResult,
   type IncrementResult,
@@ -44,13 +51,13 @@ import {
   toOnlyKeyValue,
   toPutResult,
   toRangeResult,
-} from "./results.ts";
+} from "./kv/results.ts";
 import { Shutdown } from "./shutdown.ts";
-import { hasTimedPut, timedPut, timedTxn } from "./timed_put.ts";
-import { traced } from "./traces.ts";
+import { hasTimedPut, timedPut, timedTxn } from "./leases/timed_put.ts";
+import { traced } from "./tracing/traces.ts";
 import type { ClientTransport } from "./transport/transport.ts";
-import { type CommitTxn, op, Txn } from "./txn.ts";
-import { Watch, type WatchOptions } from "./watch.ts";
+import { type CommitTxn, op, Txn } from "./kv/txn.ts";
+import { Watch, type WatchOptions } from "./watch/watch.ts";
 import { brand } from "./realms.ts";
 
 /** Timeout and cancellation options, accepted by every call. */

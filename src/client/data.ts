@@ -1,7 +1,7 @@
 /** Converts keys and values between strings and bytes. */
 
 import { encodeUtf8 } from "../base/utf8.ts";
-import { invalidArgument } from "./arguments.ts";
+import { invalidArgument } from "./calls/arguments.ts";
 import { isBytes } from "./realms.ts";
 
 /** A key or a value. Strings are encoded as UTF-8. */

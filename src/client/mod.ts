@@ -26,7 +26,7 @@ export {
 export { connect } from "./connect.ts";
 export type { ConnectOptions } from "./transport/open_transport.ts";
 export { type ConnectionState, ConnectionStatus } from "./transport/connection_status.ts";
-export type { Id } from "./arguments.ts";
+export type { Id } from "./calls/arguments.ts";
 export type { Data } from "./data.ts";
 export {
   databaseCreate,
@@ -48,9 +48,9 @@ export {
   OutcomeUnknownError,
 } from "./errors.ts";
 export { FetchTransport, type FetchTransportOptions } from "./transport/fetch_transport.ts";
-export type { KeyRange } from "./key_range.ts";
-export { KeyValue } from "./key_value.ts";
-export { type LeaseGrant, Leases, type LeaseState } from "./leases.ts";
+export type { KeyRange } from "./kv/key_range.ts";
+export { KeyValue } from "./kv/key_value.ts";
+export { type LeaseGrant, Leases, type LeaseState } from "./leases/leases.ts";
 export { leasing, type LeasingOptions } from "./cache/leasing.ts";
 export {
   type Alarm,
@@ -66,8 +66,8 @@ export {
   status,
 } from "./admin/maintenance.ts";
 export type { Credentials } from "./transport/login.ts";
-export { mirror, type MirrorOptions, type MirrorProgress } from "./mirror.ts";
-export { namespaced } from "./namespace.ts";
+export { mirror, type MirrorOptions, type MirrorProgress } from "./watch/mirror.ts";
+export { namespaced } from "./wrappers/namespace.ts";
 export type {
   DeleteOptions,
   GetOptions,
@@ -76,7 +76,7 @@ export type {
   RangeOptions,
   SortBy,
   TouchOptions,
-} from "./operation.ts";
+} from "./kv/operation.ts";
 export { portChannel } from "../net/channel/port_channel.ts";
 export { Barrier, type BarrierOptions, passBarrier } from "./recipes/barrier.ts";
 export { DoubleBarrier } from "./recipes/double_barrier.ts";
@@ -134,10 +134,10 @@ export type {
   KeyWithTtl,
   PutResult,
   RangeResult,
-} from "./results.ts";
-export { type StateChange, type StateSnapshot, watchState } from "./state_watch.ts";
-export { deleteAll } from "./large_ranges.ts";
-export { streamRange, type StreamRangeOptions } from "./stream_range.ts";
+} from "./kv/results.ts";
+export { type StateChange, type StateSnapshot, watchState } from "./watch/state_watch.ts";
+export { deleteAll } from "./kv/large_ranges.ts";
+export { streamRange, type StreamRangeOptions } from "./kv/stream_range.ts";
 export type { ClientTransport } from "./transport/transport.ts";
 export {
   compare,
@@ -151,8 +151,8 @@ export {
   type ResultsOf,
   Txn,
   type TxnResult,
-} from "./txn.ts";
-export type { StandardSchema, Validation, ValidationIssue } from "./standard_schema.ts";
+} from "./kv/txn.ts";
+export type { StandardSchema, Validation, ValidationIssue } from "./wrappers/standard_schema.ts";
 export {
   bytesCodec,
   type Codec,
@@ -164,7 +164,7 @@ export {
   type TypedKeyValue,
   type TypedOptions,
   type Untyped,
-} from "./typed.ts";
+} from "./wrappers/typed.ts";
 export {
   type Access,
   authDisable,
@@ -176,6 +176,6 @@ export {
   Roles,
   Users,
 } from "./admin/users.ts";
-export { HistoryChangedError } from "./watch_history.ts";
-export { Watch, type WatchBatch, type WatchEvent, type WatchOptions } from "./watch.ts";
+export { HistoryChangedError } from "./watch/watch_history.ts";
+export { Watch, type WatchBatch, type WatchEvent, type WatchOptions } from "./watch/watch.ts";
 export { issueToken, type IssueTokenOptions, type ScopedToken } from "./admin/scoped_tokens.ts";

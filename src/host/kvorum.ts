@@ -52,7 +52,7 @@ export async function kvorum(args: readonly string[]): Promise<number> {
   }
   const { ctl, isCtl } = await import("./cli/ctl.ts");
   if (!isCtl(args)) throw new CommandError(`Unknown command "${command}": see kvorum help`);
-  const { processTerminal } = await import("./cli/terminal.ts");
+  const { processTerminal } = await import("./cli/io/terminal.ts");
   return await untilSignal((signal) => ctl(args, processTerminal(signal)));
 }
 

@@ -1,4 +1,4 @@
-import { atLeast } from "../client/arguments.ts";
+import { atLeast } from "../client/calls/arguments.ts";
 import { PLATFORM_PRNG } from "../platform/prng.ts";
 import type { Delivery } from "./delivery.ts";
 import { type LinkHost, PortLink, type PortMember } from "./port_link.ts";

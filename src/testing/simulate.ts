@@ -1,6 +1,6 @@
 import { messageOf } from "../base/error_message.ts";
 import { SeededPrng } from "../base/prng.ts";
-import { atLeast } from "../client/arguments.ts";
+import { atLeast } from "../client/calls/arguments.ts";
 import type { Simulated, SimulatedFault, SimulateOptions } from "./simulated.ts";
 import { type Failure, SimulatedRun } from "./simulated_run.ts";
 

@@ -1,5 +1,5 @@
 import type { Prng } from "../base/prng.ts";
-import { atLeast } from "../client/arguments.ts";
+import { atLeast } from "../client/calls/arguments.ts";
 import { KvorumError } from "../client/errors.ts";
 import { BASIC_FAULTS, Faults } from "./simulator/faults.ts";
 import { SimCluster } from "./simulator/sim_cluster.ts";

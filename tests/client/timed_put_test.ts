@@ -1,9 +1,9 @@
 /** What becomes of the leases of an expiring put when its requests fail. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { KvorumError, outcomeUnknown } from "../../src/client/errors.ts";
-import { writeBehindGrants } from "../../src/client/new_lease.ts";
-import { isLeaseOfPut } from "../../src/client/timed_put.ts";
-import { compare, op } from "../../src/client/txn.ts";
+import { writeBehindGrants } from "../../src/client/leases/new_lease.ts";
+import { isLeaseOfPut } from "../../src/client/leases/timed_put.ts";
+import { compare, op } from "../../src/client/kv/txn.ts";
 import { KV } from "../../src/proto/kv.ts";
 import { LEASE } from "../../src/proto/lease.ts";
 import { OWNER } from "../../src/proto/owner.ts";

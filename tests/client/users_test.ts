@@ -12,7 +12,7 @@ import {
   Roles,
   Users,
 } from "../../src/client/mod.ts";
-import { toInterval } from "../../src/client/key_range.ts";
+import { toInterval } from "../../src/client/kv/key_range.ts";
 import { LocalMember } from "../support/local_member.ts";
 import { channelPair } from "../../src/net/channel/channel.ts";
 import { Login } from "../../src/proto/login.ts";

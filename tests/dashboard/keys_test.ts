@@ -14,7 +14,7 @@ import {
   Session,
   WriteLock,
 } from "../../src/client/mod.ts";
-import { Txn } from "../../src/client/txn.ts";
+import { Txn } from "../../src/client/kv/txn.ts";
 import { findQueues } from "../../src/dashboard/jobs/find_queues.ts";
 import { changesOf } from "../../src/dashboard/keys/key_history.ts";
 import { listFolder, searchKeys } from "../../src/dashboard/keys/key_listing.ts";

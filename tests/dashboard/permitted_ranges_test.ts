@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import type { KeyRange, Permission } from "../../src/client/mod.ts";
-import { toInterval } from "../../src/client/key_range.ts";
+import { toInterval } from "../../src/client/kv/key_range.ts";
 import { toText } from "../../src/client/data.ts";
 import { rangeText, readableRanges } from "../../src/dashboard/session/permitted_ranges.ts";
 

@@ -3,7 +3,7 @@ import { assert, assertEquals, assertFalse, assertStringIncludes } from "@std/as
 import { spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { connect, lock } from "../../src/client/mod.ts";
-import { ProcessTree } from "../../src/host/cli/process_tree.ts";
+import { ProcessTree } from "../../src/host/cli/programs/process_tree.ts";
 import { listFromPs, listProcesses } from "../../src/host/runtime/process_table.ts";
 import { LocalMember } from "../support/local_member.ts";
 import { lacks } from "../support/programs.ts";

@@ -2,7 +2,7 @@
  * Membership: lists, adds, removes, updates and promotes members. The files in this folder wrap the
  * administrative RPCs as functions that take a client, so a bundle includes only those it uses.
  */
-import type { Id } from "../arguments.ts";
+import type { Id } from "../calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import { CLUSTER } from "../../proto/cluster.ts";
 import { KvorumError } from "../errors.ts";

@@ -3,11 +3,11 @@ import { concatBytes, equalBytes } from "../../base/bytes.ts";
 import { TXN_OPERATIONS_MAX } from "../../base/limits.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import { isTooMuchData, KvorumError } from "../errors.ts";
-import type { KeyRange } from "../key_range.ts";
-import type { KeyValue } from "../key_value.ts";
+import type { KeyRange } from "../kv/key_range.ts";
+import type { KeyValue } from "../kv/key_value.ts";
 import { isTooLarge } from "../recipes/server_errors.ts";
-import { streamRange } from "../stream_range.ts";
-import { compare, op } from "../txn.ts";
+import { streamRange } from "../kv/stream_range.ts";
+import { compare, op } from "../kv/txn.ts";
 import type { KeyFile, KeyFileEntry } from "./key_file.ts";
 
 /** The TTLs that an export requests at once, well below a connection's limit of pending calls. */

@@ -7,8 +7,8 @@ import {
   MAINTENANCE,
   type StatusResponse,
 } from "../../proto/maintenance.ts";
-import { checkWait } from "../arguments.ts";
-import type { Id } from "../arguments.ts";
+import { checkWait } from "../calls/arguments.ts";
+import type { Id } from "../calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import { KvorumError } from "../errors.ts";
 import { withHexIds } from "../hex_ids.ts";

@@ -1,5 +1,5 @@
 import { TOKENS } from "../../proto/tokens.ts";
-import { atLeast, checkNames, invalidArgument } from "../arguments.ts";
+import { atLeast, checkNames, invalidArgument } from "../calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import { type Permission, storedPermission } from "./users.ts";
 

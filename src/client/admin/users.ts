@@ -1,12 +1,12 @@
 /** Authentication and role-based access control: users, roles and logins. */
 import { equalBytes, prefixEnd } from "../../base/bytes.ts";
 import { AUTH, type Permission as StoredPermission } from "../../proto/auth.ts";
-import { invalidArgument } from "../arguments.ts";
+import { invalidArgument } from "../calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import { connect } from "../connect.ts";
 import type { Endpoint } from "../transport/endpoints.ts";
 import { KvorumError } from "../errors.ts";
-import { type KeyRange, toInterval } from "../key_range.ts";
+import { type KeyRange, toInterval } from "../kv/key_range.ts";
 import { type Credentials, loginOf } from "../transport/login.ts";
 
 /** An access level. */

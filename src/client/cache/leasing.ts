@@ -1,4 +1,4 @@
-import { atLeast, warnOfNames } from "../arguments.ts";
+import { atLeast, warnOfNames } from "../calls/arguments.ts";
 import { KvorumClient } from "../client.ts";
 import type { ConnectionStatus } from "../transport/connection_status.ts";
 import { type Data, toBytes } from "../data.ts";
@@ -20,15 +20,15 @@ import { KEYS, operationsOf, outlineOfTxn, txnOf } from "../../proto/keys.ts";
 import { isOnWorkers } from "../../platform/workers.ts";
 import type { Rpc } from "../../proto/rpc.ts";
 import { KvorumError, OutcomeUnknownError } from "../errors.ts";
-import type { Interval } from "../key_range.ts";
-import { isRejected } from "../new_lease.ts";
-import { rangeRequest } from "../operation.ts";
+import type { Interval } from "../kv/key_range.ts";
+import { isRejected } from "../leases/new_lease.ts";
+import { rangeRequest } from "../kv/operation.ts";
 import { type OwnedKey, OwnedKeys, type OwnedKeysOptions, REVOKE } from "./owned_keys.ts";
 import { isStoreFull } from "../recipes/server_errors.ts";
 import type { Session } from "../recipes/session.ts";
 import { nextChange, withWaitLimits } from "../recipes/wait.ts";
 import type { CallOptions, ClientStream, ClientTransport } from "../transport/transport.ts";
-import { compare, op } from "../txn.ts";
+import { compare, op } from "../kv/txn.ts";
 
 /** etcd's transaction call, or the extended one. */
 type TxnCall = Rpc<TxnRequest, TxnResponse>;

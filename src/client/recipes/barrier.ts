@@ -1,7 +1,7 @@
-import { type Id, warnOfNames } from "../arguments.ts";
+import { type Id, warnOfNames } from "../calls/arguments.ts";
 import type { KvorumClient } from "../client.ts";
 import { KvorumError } from "../errors.ts";
-import { compare, op } from "../txn.ts";
+import { compare, op } from "../kv/txn.ts";
 import { cleanUp } from "./clean_up.ts";
 import { nextChange, type RecipeOptions, withWaitLimits } from "./wait.ts";
 

@@ -6,9 +6,9 @@ import { warnOnce } from "../../platform/warnings.ts";
 import type { KvorumClient } from "../client.ts";
 import { isOutage, OutcomeUnknownError } from "../errors.ts";
 import { SESSION_RETRY_MS } from "../limits.ts";
-import { pause } from "../pause.ts";
-import { withSignals } from "../signals.ts";
-import { type Comparison, op } from "../txn.ts";
+import { pause } from "../calls/pause.ts";
+import { withSignals } from "../calls/signals.ts";
+import { type Comparison, op } from "../kv/txn.ts";
 import { aborted } from "./wait.ts";
 
 /** How long a clean-up continues beyond a TTL, since leases do not age while there is no leader. */

@@ -1,6 +1,6 @@
 // deno-lint-ignore no-import-prefix -- the client must load without an import map
 import { Cron } from "npm:croner@11.0.1";
-import { checkString } from "../arguments.ts";
+import { checkString } from "../calls/arguments.ts";
 
 /** The least and the greatest value of each field. */
 const FIELDS = [[0, 59], [0, 23], [1, 31], [1, 12], [0, 7]] as const;

@@ -1,8 +1,8 @@
 import { assert } from "../../base/assert.ts";
-import { checkString } from "../arguments.ts";
+import { checkString } from "../calls/arguments.ts";
 import { KvorumError } from "../errors.ts";
-import type { KeyValue } from "../key_value.ts";
-import { compare, op } from "../txn.ts";
+import type { KeyValue } from "../kv/key_value.ts";
+import { compare, op } from "../kv/txn.ts";
 import { inQueue, isSharedId, leaveAndRethrow, type QueueEntry, sharedQueue } from "./key_queue.ts";
 import { type Session, SessionLostError } from "./session.ts";
 import { firstOf, nextChange, type RecipeOptions, withWaitLimits } from "./wait.ts";

@@ -1,10 +1,10 @@
-import { checkString } from "../arguments.ts";
+import { checkString } from "../calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import type { Data } from "../data.ts";
 import { KvorumError } from "../errors.ts";
-import type { KeyValue } from "../key_value.ts";
-import { compare, op } from "../txn.ts";
-import { abortOnReturn } from "../abort_on_return.ts";
+import type { KeyValue } from "../kv/key_value.ts";
+import { compare, op } from "../kv/txn.ts";
+import { abortOnReturn } from "../watch/abort_on_return.ts";
 import {
   isQueueEntry,
   leaveQueue,

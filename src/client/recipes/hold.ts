@@ -6,17 +6,17 @@
  */
 import { warnOnce } from "../../platform/warnings.ts";
 import { isOnWorkers } from "../../platform/workers.ts";
-import { checkString, invalidArgument } from "../arguments.ts";
+import { checkString, invalidArgument } from "../calls/arguments.ts";
 import type { KvorumClient } from "../client.ts";
-import { pause, waitAtMost } from "../pause.ts";
+import { pause, waitAtMost } from "../calls/pause.ts";
 import { isIdentityExpired, KvorumError } from "../errors.ts";
-import { writeBehindGrants } from "../new_lease.ts";
+import { writeBehindGrants } from "../leases/new_lease.ts";
 import { cleanUp } from "./clean_up.ts";
 import { putEntry, type QueueEntry, singleQueue } from "./key_queue.ts";
 import { endSession, Session, SessionLostError, withSessionLease } from "./session.ts";
 import { outlastOverload, type RecipeOptions, withWaitLimits } from "./wait.ts";
 import { CLEANUP_MS, SESSION_RETRY_MS, TTL_SECONDS } from "../limits.ts";
-import { isAbortOf, linkSignals, withSignals } from "../signals.ts";
+import { isAbortOf, linkSignals, withSignals } from "../calls/signals.ts";
 
 /** The cluster counts as unreachable if it does not respond within this time. */
 const PROBE_MS = 1_000;

@@ -5,15 +5,15 @@
  *
  * Ref: etcd client/v3/concurrency, client/v3/experimental/recipes/rwmutex.go.
  */
-import { checkNames, checkString } from "../arguments.ts";
+import { checkNames, checkString } from "../calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import type { Data } from "../data.ts";
 import { KvorumError } from "../errors.ts";
-import { toInterval } from "../key_range.ts";
-import type { KeyValue } from "../key_value.ts";
-import { wholeRange } from "../large_ranges.ts";
-import type { RangeResult } from "../results.ts";
-import { compare, op } from "../txn.ts";
+import { toInterval } from "../kv/key_range.ts";
+import type { KeyValue } from "../kv/key_value.ts";
+import { wholeRange } from "../kv/large_ranges.ts";
+import type { RangeResult } from "../kv/results.ts";
+import { compare, op } from "../kv/txn.ts";
 import { afterDeletes, deleteOwnKey } from "./clean_up.ts";
 import { checkSession, type Session, SessionLostError, withSessionLease } from "./session.ts";
 import {

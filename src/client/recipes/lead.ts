@@ -1,4 +1,4 @@
-import { checkNames } from "../arguments.ts";
+import { checkNames } from "../calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import type { Data } from "../data.ts";
 import { KvorumError } from "../errors.ts";

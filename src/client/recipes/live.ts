@@ -1,10 +1,10 @@
 import { backoffMs } from "../../base/backoff.ts";
 import type { KvorumClient } from "../client.ts";
-import { pause } from "../pause.ts";
-import type { KeyRange } from "../key_range.ts";
-import type { KeyValue } from "../key_value.ts";
-import { type LinkedSignal, linkSignals } from "../signals.ts";
-import { applyUpdate, watchState } from "../state_watch.ts";
+import { pause } from "../calls/pause.ts";
+import type { KeyRange } from "../kv/key_range.ts";
+import type { KeyValue } from "../kv/key_value.ts";
+import { type LinkedSignal, linkSignals } from "../calls/signals.ts";
+import { applyUpdate, watchState } from "../watch/state_watch.ts";
 import { isTransient } from "./hold.ts";
 import { RETRY } from "../limits.ts";
 import { KvorumError } from "../errors.ts";

@@ -1,6 +1,6 @@
-import { checkString } from "../arguments.ts";
+import { checkString } from "../calls/arguments.ts";
 import type { KvorumClient } from "../client.ts";
-import type { KeyValue } from "../key_value.ts";
+import type { KeyValue } from "../kv/key_value.ts";
 import { Live } from "./live.ts";
 
 /**

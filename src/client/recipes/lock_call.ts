@@ -1,6 +1,6 @@
-import { checkNames, checkString } from "../arguments.ts";
+import { checkNames, checkString } from "../calls/arguments.ts";
 import type { KvorumClient } from "../client.ts";
-import { sharedDeadline } from "../deadline.ts";
+import { sharedDeadline } from "../calls/deadline.ts";
 import {
   type Held,
   type HoldOptions,

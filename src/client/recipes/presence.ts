@@ -1,4 +1,4 @@
-import { checkNames, checkString } from "../arguments.ts";
+import { checkNames, checkString } from "../calls/arguments.ts";
 import type { KvorumClient } from "../client.ts";
 import { isTransient, runInSessions } from "./hold.ts";
 import { Live } from "./live.ts";

@@ -3,12 +3,12 @@ import { sleep } from "../../base/sleep.ts";
 import { KV, type TxnRequest, type TxnResponse } from "../../proto/kv.ts";
 import { LEASE } from "../../proto/lease.ts";
 import { OWNER } from "../../proto/owner.ts";
-import { atLeast, checkNames, checkString, invalidArgument } from "../arguments.ts";
+import { atLeast, checkNames, checkString, invalidArgument } from "../calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import { toBytes } from "../data.ts";
-import { type SharedDeadline, sharedDeadline } from "../deadline.ts";
+import { type SharedDeadline, sharedDeadline } from "../calls/deadline.ts";
 import { KvorumError } from "../errors.ts";
-import { isRejected, writeBehindGrants } from "../new_lease.ts";
+import { isRejected, writeBehindGrants } from "../leases/new_lease.ts";
 import {
   countCall,
   countEarlyCall,

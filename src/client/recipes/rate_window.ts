@@ -14,8 +14,8 @@
 import type { TxnRequest, TxnResponse } from "../../proto/kv.ts";
 import type { Data } from "../data.ts";
 import { KvorumError } from "../errors.ts";
-import { type KeyValue, optionalKeyValue } from "../key_value.ts";
-import { compare, op, txnRequest } from "../txn.ts";
+import { type KeyValue, optionalKeyValue } from "../kv/key_value.ts";
+import { compare, op, txnRequest } from "../kv/txn.ts";
 
 const VALUE = /^(lasting)?(?:\+(\d+))?$/;
 const LASTING = "lasting";

@@ -1,10 +1,10 @@
 import type { Clock } from "../../base/clock.ts";
 import { msSince, readClocks } from "../../base/clock_reading.ts";
-import { checkWait } from "../arguments.ts";
+import { checkWait } from "../calls/arguments.ts";
 import type { KvorumClient } from "../client.ts";
 import { RENEWALS_PER_TTL, SESSION_RETRY_MS, TTL_SECONDS } from "../limits.ts";
-import { pause } from "../pause.ts";
-import { linkSignals } from "../signals.ts";
+import { pause } from "../calls/pause.ts";
+import { linkSignals } from "../calls/signals.ts";
 import {
   callHandler,
   type Held,

@@ -1,5 +1,5 @@
 /** The times at which a schedule runs. All times are in milliseconds since 1970. */
-import { atLeast } from "../arguments.ts";
+import { atLeast } from "../calls/arguments.ts";
 import { cronTimes } from "./cron.ts";
 
 /** The search for a time that two rules share gives up after this many of their runs. */

@@ -1,4 +1,4 @@
-import { atLeast, checkNames } from "../arguments.ts";
+import { atLeast, checkNames } from "../calls/arguments.ts";
 import type { KvorumClient } from "../client.ts";
 import { CompactedError } from "../errors.ts";
 import { type Held, type HoldOptions, runWhileHeld } from "./hold.ts";

@@ -1,11 +1,11 @@
-import { checkString } from "../arguments.ts";
+import { checkString } from "../calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import { KvorumError } from "../errors.ts";
-import type { KeyValue } from "../key_value.ts";
-import { wholeRange } from "../large_ranges.ts";
-import { applyUpdate, watchState } from "../state_watch.ts";
-import { compare, op } from "../txn.ts";
-import { abortOnReturn } from "../abort_on_return.ts";
+import type { KeyValue } from "../kv/key_value.ts";
+import { wholeRange } from "../kv/large_ranges.ts";
+import { applyUpdate, watchState } from "../watch/state_watch.ts";
+import { compare, op } from "../kv/txn.ts";
+import { abortOnReturn } from "../watch/abort_on_return.ts";
 import { afterDeletes, deleteOwnKey } from "./clean_up.ts";
 import { checkSession, type Session, withSessionLease } from "./session.ts";
 import { withWaitLimits } from "./wait.ts";

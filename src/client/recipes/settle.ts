@@ -1,6 +1,6 @@
 import type { WaitOptions } from "../client.ts";
 import { KvorumError } from "../errors.ts";
-import type { Operation, Txn } from "../txn.ts";
+import type { Operation, Txn } from "../kv/txn.ts";
 import { type Session, SessionLostError } from "./session.ts";
 
 /**

@@ -2,16 +2,16 @@ import { abortable } from "../../platform/abortable.ts";
 import type { KvorumClient } from "../client.ts";
 import { Turn } from "./stm_turns.ts";
 import { type RecipeOptions, withWaitLimits } from "./wait.ts";
-import { idOf, warnOfNames } from "../arguments.ts";
+import { idOf, warnOfNames } from "../calls/arguments.ts";
 import { type Data, toBytes } from "../data.ts";
-import { KeyValue } from "../key_value.ts";
-import type { PutOptions } from "../operation.ts";
+import { KeyValue } from "../kv/key_value.ts";
+import type { PutOptions } from "../kv/operation.ts";
 import { assert } from "../../base/assert.ts";
 import { backoffMs } from "../../base/backoff.ts";
 import { CompactedError, KvorumError } from "../errors.ts";
-import { pause } from "../pause.ts";
-import { asOperation } from "../trace_context.ts";
-import { compare, type Comparison, op, type Operation } from "../txn.ts";
+import { pause } from "../calls/pause.ts";
+import { asOperation } from "../tracing/trace_context.ts";
+import { compare, type Comparison, op, type Operation } from "../kv/txn.ts";
 
 /** Options of {@linkcode transact}. */
 export interface TransactOptions extends RecipeOptions {

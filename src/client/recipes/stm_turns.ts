@@ -3,9 +3,9 @@
  * that keep winning leave no gap for those that pause.
  */
 import type { Stoppable } from "../../base/clock.ts";
-import { scopeOf } from "../call_scope.ts";
+import { scopeOf } from "../calls/call_scope.ts";
 import type { KvorumClient } from "../client.ts";
-import { withSignals } from "../signals.ts";
+import { withSignals } from "../calls/signals.ts";
 import { aborted } from "./wait.ts";
 
 /**

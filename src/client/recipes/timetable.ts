@@ -6,11 +6,11 @@
  *     __name/.rule    the rule in force since that time; releases before 0.6 do not write it
  */
 import { warnOnce } from "../../platform/warnings.ts";
-import { checkNames, checkString, invalidArgument } from "../arguments.ts";
+import { checkNames, checkString, invalidArgument } from "../calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import { KvorumError } from "../errors.ts";
-import type { KeyValue } from "../key_value.ts";
-import { compare, op } from "../txn.ts";
+import type { KeyValue } from "../kv/key_value.ts";
+import { compare, op } from "../kv/txn.ts";
 import type { Held } from "./hold.ts";
 import { type RuleOptions, ScheduleRule } from "./schedule_rule.ts";
 import { serverWallMs } from "./server_clock.ts";

@@ -1,13 +1,13 @@
-import { checkWait } from "../arguments.ts";
-import { boundWait } from "../host_transaction.ts";
+import { checkWait } from "../calls/arguments.ts";
+import { boundWait } from "../calls/host_transaction.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import { CompactedError, failedWith, KvorumError } from "../errors.ts";
-import type { KeyRange } from "../key_range.ts";
-import type { KeyValue } from "../key_value.ts";
-import type { WatchOptions } from "../watch.ts";
-import { linkSignals } from "../signals.ts";
+import type { KeyRange } from "../kv/key_range.ts";
+import type { KeyValue } from "../kv/key_value.ts";
+import type { WatchOptions } from "../watch/watch.ts";
+import { linkSignals } from "../calls/signals.ts";
 import { SESSION_RETRY_MS } from "../limits.ts";
-import { pause } from "../pause.ts";
+import { pause } from "../calls/pause.ts";
 import { brand } from "../realms.ts";
 
 /** Limits on how long a recipe waits. */

@@ -4,13 +4,13 @@
  * that have accumulated, as in group commit.
  */
 import type { Stoppable } from "../../base/clock.ts";
-import { checkWait } from "../arguments.ts";
-import { scopeOf } from "../call_scope.ts";
+import { checkWait } from "../calls/arguments.ts";
+import { scopeOf } from "../calls/call_scope.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import { KvorumError, outcomeUnknown } from "../errors.ts";
-import { boundWait } from "../host_transaction.ts";
-import { isRejected } from "../new_lease.ts";
-import { linkSignals } from "../signals.ts";
+import { boundWait } from "../calls/host_transaction.ts";
+import { isRejected } from "../leases/new_lease.ts";
+import { linkSignals } from "../calls/signals.ts";
 
 /** Calls per write. This leaves some of the server's 128 operations for nested ones. */
 const BATCH_MAX = 100;

@@ -1,4 +1,4 @@
-import type { HostTransaction } from "../host_transaction.ts";
+import type { HostTransaction } from "../calls/host_transaction.ts";
 
 /** Until when expiring puts use etcd's calls, because the store has rejected Kvorum's. */
 export interface KeysFallback {

@@ -1,6 +1,6 @@
 import type { Clock } from "../../base/clock.ts";
 import { reportsCondition } from "../../proto/conditions.ts";
-import type { HostTransaction } from "../host_transaction.ts";
+import type { HostTransaction } from "../calls/host_transaction.ts";
 import { closedError, type KvorumError } from "../errors.ts";
 import { DIAGNOSIS_INTERVAL_MS } from "../limits.ts";
 import type { ClientContext, KeysFallback } from "./client_context.ts";

@@ -9,7 +9,7 @@ import {
   REQUEST_AGE_PARAMETER,
   REQUEST_IDENTITY_HEADER,
 } from "../../proto/request_identity.ts";
-import { atLeast } from "../arguments.ts";
+import { atLeast } from "../calls/arguments.ts";
 import { ConnectionStatus, describeFailure } from "./connection_status.ts";
 import { closedError, isBusy, isLoginExpired, KvorumError } from "../errors.ts";
 import { errorFromJson, type JsonError, JsonLineStream } from "./json_line_stream.ts";
@@ -23,7 +23,7 @@ import type { Rpc } from "../../proto/rpc.ts";
 import { WATCH, WATCH_HEARTBEAT_MS, WATCH_HEARTBEAT_PARAMETER } from "../../proto/watch.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { PLATFORM_PRNG } from "../../platform/prng.ts";
-import { linkSignals, withSignals } from "../signals.ts";
+import { linkSignals, withSignals } from "../calls/signals.ts";
 import { abandon, type Call, RetryLoop } from "./retry_loop.ts";
 import { RetryPolicy, userChangedError } from "./retry_policy.ts";
 import { SharedToken } from "./shared_token.ts";

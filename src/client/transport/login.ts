@@ -1,4 +1,4 @@
-import { checkRequest } from "../arguments.ts";
+import { checkRequest } from "../calls/arguments.ts";
 import { KvorumError } from "../errors.ts";
 import { AuthenticateRequest } from "../../proto/auth.ts";
 import { Done, type Rpc, unary } from "../../proto/rpc.ts";

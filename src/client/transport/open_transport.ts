@@ -2,7 +2,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { Prng } from "../../base/prng.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { PLATFORM_PRNG } from "../../platform/prng.ts";
-import { atLeast, checkDeadline, checkNames } from "../arguments.ts";
+import { atLeast, checkDeadline, checkNames } from "../calls/arguments.ts";
 import type { ClientSettings } from "../client.ts";
 import type { ClientContext } from "./client_context.ts";
 import { ConnectionStatus } from "./connection_status.ts";

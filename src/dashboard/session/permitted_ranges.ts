@@ -3,7 +3,7 @@
  * part of its range is not permitted, so the pages clip each range to these first.
  */
 import { compareBytes, EMPTY_BYTES, equalBytes, keyAfter, prefixEnd } from "../../base/bytes.ts";
-import { toInterval } from "../../client/key_range.ts";
+import { toInterval } from "../../client/kv/key_range.ts";
 import type { Access, KeyRange } from "../../client/mod.ts";
 import { DATABASE_KEYS } from "../../core/state_machine/databases/layout.ts";
 import { keyToText } from "../keys/key_text.ts";

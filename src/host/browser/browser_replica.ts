@@ -4,7 +4,7 @@ import type { Channel } from "../../net/channel/channel.ts";
 import { PortChannel } from "../../net/channel/port_channel.ts";
 import { KvorumClient } from "../../client/client.ts";
 import { KvorumError } from "../../client/errors.ts";
-import { pause } from "../../client/pause.ts";
+import { pause } from "../../client/calls/pause.ts";
 import { abortable } from "../../platform/abortable.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import * as ChannelCode from "../../proto/multiplex/channel_code.ts";

@@ -1,6 +1,6 @@
 import { type Data, toBytes } from "../../client/data.ts";
 import { KvorumError } from "../../client/errors.ts";
-import { KeyValue } from "../../client/key_value.ts";
+import { KeyValue } from "../../client/kv/key_value.ts";
 import type { Channel } from "../../net/channel/channel.ts";
 import type { SharedReplica } from "./shared_replica.ts";
 

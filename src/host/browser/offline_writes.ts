@@ -1,6 +1,6 @@
 import type { Clock } from "../../base/clock.ts";
 import { offlineError } from "../../client/errors.ts";
-import { linkSignals } from "../../client/signals.ts";
+import { linkSignals } from "../../client/calls/signals.ts";
 import type { ConnectionStatus } from "../../client/transport/connection_status.ts";
 import type { ClientTransport } from "../../client/transport/transport.ts";
 

@@ -1,6 +1,6 @@
-import { atLeast } from "../../client/arguments.ts";
+import { atLeast } from "../../client/calls/arguments.ts";
 import { KvorumError } from "../../client/errors.ts";
-import type { KeyRange } from "../../client/key_range.ts";
+import type { KeyRange } from "../../client/kv/key_range.ts";
 import { isBytes } from "../../client/realms.ts";
 import { absoluteEndpoint } from "../../client/transport/absolute_endpoint.ts";
 import type { Credentials } from "../../client/transport/login.ts";

@@ -2,7 +2,7 @@ import { expose } from "comlink";
 import type { Stoppable } from "../../base/clock.ts";
 import { PortChannel } from "../../net/channel/port_channel.ts";
 import { type ErrorCode, KvorumError } from "../../client/errors.ts";
-import type { KeyRange } from "../../client/key_range.ts";
+import type { KeyRange } from "../../client/kv/key_range.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { openChannel, type TabChannel } from "../../platform/page.ts";
 import { CopyDatabase } from "./copy_database.ts";

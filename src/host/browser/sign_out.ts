@@ -11,7 +11,7 @@
  * clear localStorage and leave, so none runs before its tab's copy is marked. A page that returns from
  * the back/forward cache resumes only if it finds its sign-in record.
  */
-import { waitAtMost } from "../../client/pause.ts";
+import { waitAtMost } from "../../client/calls/pause.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { holdLock, isStorageBlocked } from "../../platform/page.ts";
 import { completesSoon, databaseNames, deleteDatabase, eraseDatabase } from "./databases.ts";

@@ -1,5 +1,5 @@
-import { pause } from "../../client/pause.ts";
-import { linkSignals } from "../../client/signals.ts";
+import { pause } from "../../client/calls/pause.ts";
+import { linkSignals } from "../../client/calls/signals.ts";
 import { endpointUrl } from "../../client/transport/endpoints.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 

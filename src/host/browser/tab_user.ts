@@ -2,7 +2,7 @@
 import { KvorumError } from "../../client/errors.ts";
 import { openTransport } from "../../client/transport/open_transport.ts";
 import { bearerOf } from "../../client/transport/token_bearer.ts";
-import { pause } from "../../client/pause.ts";
+import { pause } from "../../client/calls/pause.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { isStorageBlocked } from "../../platform/page.ts";
 import { FEED } from "../../proto/feed.ts";

@@ -8,7 +8,7 @@ import { LocalReplica } from "./local_replica.ts";
 import { serveReplica } from "./replica_worker.ts";
 
 export type { Data } from "../../client/data.ts";
-export type { KeyValue } from "../../client/key_value.ts";
+export type { KeyValue } from "../../client/kv/key_value.ts";
 export type { Channel, ChannelHandler } from "../../net/channel/channel.ts";
 export { LocalReplica };
 

@@ -16,10 +16,10 @@ import {
 } from "../flags/flags.ts";
 import type { CommandHelp } from "../flags/help_page.ts";
 import type { CommandLine } from "./command_line.ts";
-import { CREDENTIAL_FLAGS } from "./credentials.ts";
-import { endpointOf, fetchOf, httpUrlOf, tlsOf, webSocketsOf } from "./endpoint.ts";
-import { type Cell, formatTable, type Json, type Style, styled } from "./output.ts";
-import type { Terminal } from "./terminal.ts";
+import { CREDENTIAL_FLAGS } from "./connection/credentials.ts";
+import { endpointOf, fetchOf, httpUrlOf, tlsOf, webSocketsOf } from "./connection/endpoint.ts";
+import { type Cell, formatTable, type Json, type Style, styled } from "./io/output.ts";
+import type { Terminal } from "./io/terminal.ts";
 
 /** One command, such as `get` or `member add`. */
 export interface Command extends CommandHelp {

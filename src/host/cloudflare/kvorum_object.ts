@@ -1,6 +1,6 @@
 // @ts-types="./workers.d.ts"
 import { DurableObject } from "cloudflare:workers";
-import { invalidArgument } from "../../client/arguments.ts";
+import { invalidArgument } from "../../client/calls/arguments.ts";
 import type { KvorumClient } from "../../client/client.ts";
 import type { ClaimedJob, TypedJob } from "../../client/recipes/jobs/worker/handler.ts";
 import type { TypedWorkOptions, WorkOptions } from "../../client/recipes/jobs/work.ts";

@@ -1,7 +1,7 @@
 import type { Clock } from "../../base/clock.ts";
 import { LEVEL, LEVEL_FIRST } from "../../base/level.ts";
 import type { Prng } from "../../base/prng.ts";
-import { atLeast, checkString } from "../../client/arguments.ts";
+import { atLeast, checkString } from "../../client/calls/arguments.ts";
 import type { Endpoint } from "../../client/transport/endpoints.ts";
 import type { Credentials } from "../../client/transport/login.ts";
 import type { Timing } from "../../backend/member/options.ts";

@@ -1,13 +1,13 @@
 import { msSince } from "../../base/clock_reading.ts";
 import { SliceScheduler } from "../../base/slice_scheduler.ts";
-import { atLeast } from "../../client/arguments.ts";
+import { atLeast } from "../../client/calls/arguments.ts";
 import {
   type ConnectOptions,
   type OpenTransport,
   openTransport,
 } from "../../client/transport/open_transport.ts";
 import type { Endpoint } from "../../client/transport/endpoints.ts";
-import type { KeyRange } from "../../client/key_range.ts";
+import type { KeyRange } from "../../client/kv/key_range.ts";
 import type { Copy } from "./copy.ts";
 import type { StorageSource } from "./copy_cache.ts";
 import { CopyPersister } from "./copy_persister.ts";

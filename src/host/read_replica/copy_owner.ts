@@ -6,7 +6,7 @@
 import { sha256 } from "../../base/sha256.ts";
 import { encodeUtf8 } from "../../base/utf8.ts";
 import { type Endpoint, endpointUrl } from "../../client/transport/endpoints.ts";
-import { type KeyRange, toInterval } from "../../client/key_range.ts";
+import { type KeyRange, toInterval } from "../../client/kv/key_range.ts";
 import type { Credentials } from "../../client/transport/login.ts";
 import { decodeBase64Url, encodedScopeOf } from "../../client/transport/token_bearer.ts";
 import { encodeToBytes } from "../../proto/codec.ts";

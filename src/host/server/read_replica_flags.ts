@@ -1,7 +1,7 @@
-import type { KeyRange } from "../../client/key_range.ts";
+import type { KeyRange } from "../../client/kv/key_range.ts";
 import type { ConnectOptions } from "../../client/transport/open_transport.ts";
-import { parseUserPassword } from "../cli/credentials.ts";
-import { endpointOf, tlsOf, webSocketsOf } from "../cli/endpoint.ts";
+import { parseUserPassword } from "../cli/connection/credentials.ts";
+import { endpointOf, tlsOf, webSocketsOf } from "../cli/connection/endpoint.ts";
 import { AUDIT_FLAGS, type AuditSettings, parseAudit } from "../flags/audit_flags.ts";
 import { BROWSER_FLAGS, type PageSettings, parsePages } from "../flags/browser_flags.ts";
 import { HTTP2_FLAGS, parseHttp2 } from "../flags/client_port_flags.ts";

@@ -1,7 +1,7 @@
 /** The lock workload: clients take turns at a lock and at an election, and make fenced writes. */
 import { compare, type Held, lead, lock, op } from "../../client/mod.ts";
-import { pause } from "../../client/pause.ts";
-import { linkSignals } from "../../client/signals.ts";
+import { pause } from "../../client/calls/pause.ts";
+import { linkSignals } from "../../client/calls/signals.ts";
 import { type Context, type Participant, tolerate } from "./context.ts";
 import type { Tally } from "./guarantees.ts";
 import { describeKey, type History, type Version } from "./history.ts";

@@ -1,7 +1,7 @@
 import { ANONYMOUS_CONTEXT } from "../../../src/api/call_context.ts";
 import { createServices, type Services } from "../../../src/api/services/services.ts";
 import { ServingStack } from "../../../src/api/serving_stack.ts";
-import { getRequest, putRequest } from "../../../src/client/operation.ts";
+import { getRequest, putRequest } from "../../../src/client/kv/operation.ts";
 import { toBytes } from "../../../src/client/data.ts";
 import type { SharedDatabase } from "../../../src/backend/serverless/database.ts";
 import type { StoreEvent } from "../../../src/backend/serverless/events.ts";

@@ -6,7 +6,7 @@ import { assert, assertEquals } from "@std/assert";
 import { ANONYMOUS_CONTEXT } from "../../../src/api/call_context.ts";
 import { DatabaseUnavailableError } from "../../../src/backend/serverless/errors.ts";
 import { toBytes } from "../../../src/client/data.ts";
-import { getRequest, putRequest } from "../../../src/client/operation.ts";
+import { getRequest, putRequest } from "../../../src/client/kv/operation.ts";
 import { encodeToBytes } from "../../../src/proto/codec.ts";
 import { CommandKind } from "../../../src/proto/command.ts";
 import { PutRequest } from "../../../src/proto/kv.ts";

@@ -1,7 +1,7 @@
 /** A request is applied once, although the retry table evicts it. */
 import { assertEquals } from "@std/assert";
 import { toBytes } from "../../../src/client/data.ts";
-import { putRequest } from "../../../src/client/operation.ts";
+import { putRequest } from "../../../src/client/kv/operation.ts";
 import { encodeToBytes } from "../../../src/proto/codec.ts";
 import { CommandKind, type RequestAttempt } from "../../../src/proto/command.ts";
 import { PutRequest } from "../../../src/proto/kv.ts";

@@ -6,7 +6,7 @@ import { nextDueMs, untilDue } from "../../../src/client/recipes/jobs/worker/due
 import { JobKeys } from "../../../src/client/recipes/jobs/layout/keys.ts";
 import { JobWatch } from "../../../src/client/recipes/jobs/worker/watch.ts";
 import { workerClient } from "../../../src/client/recipes/jobs/worker/worker_client.ts";
-import { op } from "../../../src/client/txn.ts";
+import { op } from "../../../src/client/kv/txn.ts";
 import { countBelow, turn, until, watched, withClient } from "./fixture.ts";
 import { intercept, puts } from "./intercept.ts";
 import { crash, take, texts, withEachClaimer } from "./job_fixture.ts";

@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertMatch, assertStringIncludes, assertThrows } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { ctl } from "../../../src/host/cli/ctl.ts";
-import { readSecret } from "../../../src/host/cli/password_prompt.ts";
+import { readSecret } from "../../../src/host/cli/io/password_prompt.ts";
 import { CommandError } from "../../../src/base/command_error.ts";
 import { GuardedMember, PASSWORD } from "../../api/users.ts";
 import { lacks } from "../../support/programs.ts";

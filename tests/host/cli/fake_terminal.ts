@@ -3,7 +3,7 @@ import { assert } from "@std/assert";
 import { ctl } from "../../../src/host/cli/ctl.ts";
 import { concatBytes } from "../../../src/base/bytes.ts";
 import { CommandError } from "../../../src/base/command_error.ts";
-import type { Terminal } from "../../../src/host/cli/terminal.ts";
+import type { Terminal } from "../../../src/host/cli/io/terminal.ts";
 
 /** A terminal that records output and supplies scripted input. */
 export class FakeTerminal implements Terminal {

@@ -2,7 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import { SeededPrng } from "../../../src/base/prng.ts";
 import { encodeUtf8 } from "../../../src/base/utf8.ts";
 import { KeyFileError, parseKeyFile } from "../../../src/client/admin/key_file.ts";
-import { checkKeyFile, piecesOf } from "../../../src/host/cli/key_file_reader.ts";
+import { checkKeyFile, piecesOf } from "../../../src/host/cli/keys/key_file_reader.ts";
 import { SEED } from "../../support/seed.ts";
 
 const keys = [

@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { MemberError } from "../../../src/backend/errors.ts";
 import { connect } from "../../../src/client/mod.ts";
-import { formatTable } from "../../../src/host/cli/output.ts";
+import { formatTable } from "../../../src/host/cli/io/output.ts";
 import { PLATFORM_CLOCK } from "../../../src/platform/clock.ts";
 import { LEASE } from "../../../src/proto/lease.ts";
 import { LocalMember } from "../../support/local_member.ts";

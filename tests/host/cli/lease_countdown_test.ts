@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { sleep } from "../../../src/base/sleep.ts";
 import { KvorumError, Session } from "../../../src/client/mod.ts";
-import { LeaseCountdown } from "../../../src/host/cli/lease_countdown.ts";
+import { LeaseCountdown } from "../../../src/host/cli/locks/lease_countdown.ts";
 import { LEASE } from "../../../src/proto/lease.ts";
 import { Deployment } from "../../backend/serverless/deployment.ts";
 import { intercept } from "../../client/recipes/intercept.ts";

@@ -3,7 +3,7 @@ import { assertEquals, assertThrows } from "@std/assert";
 import fs from "node:fs";
 import { CommandError } from "../../../src/base/command_error.ts";
 import { encodeUtf8 } from "../../../src/base/utf8.ts";
-import { outputOf, writeInPlace } from "../../../src/host/cli/output_file.ts";
+import { outputOf, writeInPlace } from "../../../src/host/cli/io/output_file.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 import { IS_WINDOWS, lacksSymlinks } from "../../support/system.ts";
 

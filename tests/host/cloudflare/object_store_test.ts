@@ -3,7 +3,7 @@ import { assertEquals } from "@std/assert";
 import { DatabaseSync } from "node:sqlite";
 import { SqlDatabase } from "../../../src/backend/serverless/adapters/sql_database.ts";
 import { connect, snapshot } from "../../../src/client/mod.ts";
-import { putRequest } from "../../../src/client/operation.ts";
+import { putRequest } from "../../../src/client/kv/operation.ts";
 import { ObjectHost } from "../../../src/host/cloudflare/object_host.ts";
 import { GuestStore } from "../../../src/host/cloudflare/store/guest_store.ts";
 import { ObjectStore } from "../../../src/host/cloudflare/store/object_store.ts";

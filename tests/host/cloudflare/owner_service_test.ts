@@ -2,7 +2,7 @@ import { assertEquals, assertRejects } from "@std/assert";
 import { INTERNAL_CONTEXT } from "../../../src/api/call_context.ts";
 import { RpcError } from "../../../src/base/rpc_error.ts";
 import { toBytes } from "../../../src/client/data.ts";
-import { putRequest } from "../../../src/client/operation.ts";
+import { putRequest } from "../../../src/client/kv/operation.ts";
 import { OwnerService } from "../../../src/host/cloudflare/store/owner_service.ts";
 import type { RequestAttempt } from "../../../src/proto/command.ts";
 import { Deployment, type Instance } from "../../backend/serverless/deployment.ts";

@@ -1,7 +1,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { sqliteDatabase } from "../../../src/backend/serverless/adapters/sqlite/mod.ts";
 import { LEVEL } from "../../../src/base/level.ts";
-import { callKeys } from "../../../src/client/extended_txn.ts";
+import { callKeys } from "../../../src/client/kv/extended_txn.ts";
 import * as serverless from "../../../src/host/serverless/mod.ts";
 import { KEYS } from "../../../src/proto/keys.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";

@@ -9,7 +9,7 @@ import { LEVEL } from "../../../src/base/level.ts";
 import { Invocation, SHARED_FLAGS } from "../../../src/host/cli/command.ts";
 import { splitCommandLine } from "../../../src/host/cli/command_line.ts";
 import { ctl } from "../../../src/host/cli/ctl.ts";
-import { VERIFY_COMMAND, verifyWith } from "../../../src/host/cli/verify_command.ts";
+import { VERIFY_COMMAND, verifyWith } from "../../../src/host/cli/cluster/verify_command.ts";
 import { EventType } from "../../../src/proto/key_value.ts";
 import { Deployment } from "../../backend/serverless/deployment.ts";
 import { FakeTerminal } from "../cli/fake_terminal.ts";

@@ -2,7 +2,7 @@ import type { Prng } from "../../../src/base/prng.ts";
 import type { KvorumClient } from "../../../src/client/client.ts";
 import { KvorumError, OutcomeUnknownError } from "../../../src/client/errors.ts";
 import { leasing } from "../../../src/client/cache/leasing.ts";
-import { op } from "../../../src/client/txn.ts";
+import { op } from "../../../src/client/kv/txn.ts";
 import { KV } from "../../../src/proto/kv.ts";
 import { OWNERSHIP_PREFIX } from "../checks/key_ownership.ts";
 import type { CheckedCluster } from "../cluster/checked_cluster.ts";

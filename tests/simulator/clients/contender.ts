@@ -6,7 +6,7 @@ import { Lock } from "../../../src/client/recipes/lock.ts";
 import { semaphore } from "../../../src/client/recipes/semaphore.ts";
 import { Session } from "../../../src/client/recipes/session.ts";
 import { transact } from "../../../src/client/recipes/stm.ts";
-import { compare, op } from "../../../src/client/txn.ts";
+import { compare, op } from "../../../src/client/kv/txn.ts";
 import { text } from "../model/kv_model.ts";
 import type { CheckedCluster } from "../cluster/checked_cluster.ts";
 import { Actor } from "./actor.ts";

@@ -2,10 +2,10 @@ import type { KvorumClient } from "../../../src/client/client.ts";
 import { connect } from "../../../src/client/connect.ts";
 import { FetchTransport } from "../../../src/client/transport/fetch_transport.ts";
 import { leasing } from "../../../src/client/cache/leasing.ts";
-import { mirror } from "../../../src/client/mirror.ts";
-import { namespaced } from "../../../src/client/namespace.ts";
-import { streamRange } from "../../../src/client/stream_range.ts";
-import { jsonCodec, typed } from "../../../src/client/typed.ts";
+import { mirror } from "../../../src/client/watch/mirror.ts";
+import { namespaced } from "../../../src/client/wrappers/namespace.ts";
+import { streamRange } from "../../../src/client/kv/stream_range.ts";
+import { jsonCodec, typed } from "../../../src/client/wrappers/typed.ts";
 import { Roles } from "../../../src/client/admin/users.ts";
 
 const INVALID_ARGUMENT = {} as never;

@@ -1,12 +1,12 @@
 import type { Prng } from "../../../src/base/prng.ts";
 import type { KvorumClient } from "../../../src/client/client.ts";
 import { KvorumError } from "../../../src/client/errors.ts";
-import type { KeyRange } from "../../../src/client/key_range.ts";
-import type { KeyValue } from "../../../src/client/key_value.ts";
-import type { RangeOptions, SortBy } from "../../../src/client/operation.ts";
-import { watchState } from "../../../src/client/state_watch.ts";
-import { op } from "../../../src/client/txn.ts";
-import { type Codec, typed } from "../../../src/client/typed.ts";
+import type { KeyRange } from "../../../src/client/kv/key_range.ts";
+import type { KeyValue } from "../../../src/client/kv/key_value.ts";
+import type { RangeOptions, SortBy } from "../../../src/client/kv/operation.ts";
+import { watchState } from "../../../src/client/watch/state_watch.ts";
+import { op } from "../../../src/client/kv/txn.ts";
+import { type Codec, typed } from "../../../src/client/wrappers/typed.ts";
 import { create } from "../../../src/proto/codec.ts";
 import { RangeRequest } from "../../../src/proto/kv.ts";
 import { matchesExpected } from "../model/responses.ts";

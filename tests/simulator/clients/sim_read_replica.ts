@@ -1,7 +1,7 @@
 import type { Prng } from "../../../src/base/prng.ts";
 import type { Channel } from "../../../src/net/channel/channel.ts";
 import { CompactedError, KvorumError } from "../../../src/client/errors.ts";
-import { type KeyRange, toInterval } from "../../../src/client/key_range.ts";
+import { type KeyRange, toInterval } from "../../../src/client/kv/key_range.ts";
 import type { ReadReplicaOptions } from "../../../src/host/read_replica/cached_replicator.ts";
 import { ReadReplica } from "../../../src/host/read_replica/read_replica.ts";
 import { Login } from "../../../src/proto/login.ts";

@@ -174,14 +174,14 @@ export const GUARD_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "a lock's program is killed after its lease expires",
-    file: "host/cli/lease_countdown.ts",
+    file: "host/cli/locks/lease_countdown.ts",
     search: "this.#step(0.2)",
     replace: "this.#step(-9)",
     caughtBy: ["runtimes/lock_command_test.ts", "a program that survives SIGTERM has ended"],
   },
   {
     name: "a lock's watchdog dies with the process group",
-    file: "host/cli/program_guard.ts",
+    file: "host/cli/programs/program_guard.ts",
     search: "detached: true",
     replace: "detached: false",
     caughtBy: ["runtimes/lock_command_test.ts", "SIGKILL to a lock's group kills a new tool"],

@@ -10,15 +10,15 @@
  */
 import type { Stoppable } from "../../../base/clock.ts";
 import { messageOf } from "../../../base/error_message.ts";
-import { atLeast, checkNames, checkWait, invalidArgument } from "../../arguments.ts";
+import { atLeast, checkNames, checkWait, invalidArgument } from "../../calls/arguments.ts";
 import type { KvorumClient } from "../../client.ts";
 import { KvorumError } from "../../errors.ts";
-import type { KeyValue } from "../../key_value.ts";
-import { pause } from "../../pause.ts";
-import { linkSignals } from "../../signals.ts";
-import type { StandardSchema } from "../../standard_schema.ts";
-import { asOperation } from "../../trace_context.ts";
-import { bytesCodec, type Codec, codecOf } from "../../typed.ts";
+import type { KeyValue } from "../../kv/key_value.ts";
+import { pause } from "../../calls/pause.ts";
+import { linkSignals } from "../../calls/signals.ts";
+import type { StandardSchema } from "../../wrappers/standard_schema.ts";
+import { asOperation } from "../../tracing/trace_context.ts";
+import { bytesCodec, type Codec, codecOf } from "../../wrappers/typed.ts";
 import { type HoldOptions, type MaybeOptions, optionsAndRun } from "../hold.ts";
 import { nextChange } from "../wait.ts";
 import {

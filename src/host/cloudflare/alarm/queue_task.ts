@@ -1,7 +1,7 @@
 import type { SharedLog } from "../../../backend/serverless/shared_log.ts";
 import type { KvorumClient } from "../../../client/client.ts";
-import { toInterval } from "../../../client/key_range.ts";
-import { KeyValue } from "../../../client/key_value.ts";
+import { toInterval } from "../../../client/kv/key_range.ts";
+import { KeyValue } from "../../../client/kv/key_value.ts";
 import type { ClaimedJob } from "../../../client/recipes/jobs/worker/handler.ts";
 import { JobKeys } from "../../../client/recipes/jobs/layout/keys.ts";
 import { nextDueMs } from "../../../client/recipes/jobs/worker/due.ts";

@@ -4,7 +4,7 @@ import { lookAhead, type QueueEntry } from "../../../client/recipes/key_queue.ts
 import type { Run, ScheduleOptions } from "../../../client/recipes/schedule.ts";
 import type { Session } from "../../../client/recipes/session.ts";
 import { Timetable } from "../../../client/recipes/timetable.ts";
-import { linkSignals } from "../../../client/signals.ts";
+import { linkSignals } from "../../../client/calls/signals.ts";
 import { type Budget, HANDLER_MS_MAX, unlessHung } from "./budget.ts";
 import type { DeclaredTask } from "./object_tasks.ts";
 

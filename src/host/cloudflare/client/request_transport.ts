@@ -1,6 +1,6 @@
 import { messageOf } from "../../../base/error_message.ts";
 import { sleep } from "../../../base/sleep.ts";
-import { sharedKeysFallback } from "../../../client/extended_txn.ts";
+import { sharedKeysFallback } from "../../../client/kv/extended_txn.ts";
 import type { KeysFallback } from "../../../client/transport/client_context.ts";
 import { ConnectionStatus } from "../../../client/transport/connection_status.ts";
 import type {

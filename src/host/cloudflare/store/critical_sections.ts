@@ -7,7 +7,7 @@
  * the section has ended. It then reads the log, which holds the guest's entries unless they were undone.
  */
 import { assert } from "../../../base/assert.ts";
-import type { HostTransaction } from "../../../client/host_transaction.ts";
+import type { HostTransaction } from "../../../client/calls/host_transaction.ts";
 import { KvorumError } from "../../../client/errors.ts";
 import type { ObjectState, ObjectStorage, ObjectTransaction } from "../platform.ts";
 import type { GuestStore } from "./guest_store.ts";

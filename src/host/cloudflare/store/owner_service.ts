@@ -6,8 +6,8 @@ import { assert } from "../../../base/assert.ts";
 import { concatBytes, latin1, latin1Bytes } from "../../../base/bytes.ts";
 import { GrpcCode, RpcError } from "../../../base/rpc_error.ts";
 import { KvorumError } from "../../../client/errors.ts";
-import { optionalKeyValue } from "../../../client/key_value.ts";
-import { getRequest } from "../../../client/operation.ts";
+import { optionalKeyValue } from "../../../client/kv/key_value.ts";
+import { getRequest } from "../../../client/kv/operation.ts";
 import {
   countCall,
   countEarlyCall,
@@ -18,7 +18,7 @@ import {
   windowAfter,
   windowOf,
 } from "../../../client/recipes/rate_window.ts";
-import { isLeaseOfPut } from "../../../client/timed_put.ts";
+import { isLeaseOfPut } from "../../../client/leases/timed_put.ts";
 import { rangeResponse } from "../../../core/state_machine/kv_response.ts";
 import { create } from "../../../proto/codec.ts";
 import { PutRequest, type PutResponse, type TxnResponse } from "../../../proto/kv.ts";

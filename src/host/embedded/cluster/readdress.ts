@@ -1,6 +1,6 @@
 import { MemberError } from "../../../backend/errors.ts";
 import type { Member } from "../../../backend/member/member.ts";
-import { pause } from "../../../client/pause.ts";
+import { pause } from "../../../client/calls/pause.ts";
 import { sameUrls } from "../../membership/first_start.ts";
 import { canonicalUrl } from "./peer_urls.ts";
 

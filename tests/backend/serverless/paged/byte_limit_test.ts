@@ -8,7 +8,7 @@ import { sqliteDatabase } from "../../../../src/backend/serverless/adapters/sqli
 import { settingsOf } from "../../../../src/backend/serverless/options.ts";
 import { SharedLog } from "../../../../src/backend/serverless/shared_log.ts";
 import { openKv } from "../../../../src/client/deno_kv/mod.ts";
-import { rangeRequest } from "../../../../src/client/operation.ts";
+import { rangeRequest } from "../../../../src/client/kv/operation.ts";
 import * as kvorum from "../../../../src/host/serverless/mod.ts";
 import { CliRunner } from "../../../host/cli/fake_terminal.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";

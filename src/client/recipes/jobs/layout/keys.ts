@@ -27,8 +27,8 @@
 import { assert } from "../../../../base/assert.ts";
 import { concatBytes } from "../../../../base/bytes.ts";
 import { toBytes } from "../../../data.ts";
-import { KeyValue } from "../../../key_value.ts";
-import { compare, op, type Operation } from "../../../txn.ts";
+import { KeyValue } from "../../../kv/key_value.ts";
+import { compare, op, type Operation } from "../../../kv/txn.ts";
 import { LegacyClaims } from "./legacy.ts";
 import { nested } from "./nested_txn.ts";
 import { isItemId, priorityOf, QueueItems } from "./queue_items.ts";

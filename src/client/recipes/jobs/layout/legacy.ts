@@ -9,8 +9,8 @@
  * Release 0.2 also ran keys that are not items; see `producer/stranded_jobs.ts`.
  */
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
-import type { KeyValue } from "../../../key_value.ts";
-import { compare, type Comparison, op } from "../../../txn.ts";
+import type { KeyValue } from "../../../kv/key_value.ts";
+import { compare, type Comparison, op } from "../../../kv/txn.ts";
 
 /** The last ten digits of a timed item's key are below this if release 0.2 or 0.3 wrote it. */
 export const LEGACY_SUFFIX_END = 0x1_0000_0000;

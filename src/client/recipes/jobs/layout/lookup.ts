@@ -1,11 +1,11 @@
 /** Finds one job, at a cost that does not grow with the backlog. */
-import { invalidArgument } from "../../../arguments.ts";
+import { invalidArgument } from "../../../calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
 import type { Data } from "../../../data.ts";
 import { CompactedError } from "../../../errors.ts";
-import type { KeyValue } from "../../../key_value.ts";
-import type { RangeResult } from "../../../results.ts";
-import { op } from "../../../txn.ts";
+import type { KeyValue } from "../../../kv/key_value.ts";
+import type { RangeResult } from "../../../kv/results.ts";
+import { op } from "../../../kv/txn.ts";
 import {
   firstDueOf,
   isJobId,

@@ -1,7 +1,7 @@
 /** Transactions inside a transaction. All their conditions see the store before any write. */
 import type { TxnResponse } from "../../../../proto/kv.ts";
 import { toBytes } from "../../../data.ts";
-import { compare, type Comparison, type Operation, txnRequest } from "../../../txn.ts";
+import { compare, type Comparison, type Operation, txnRequest } from "../../../kv/txn.ts";
 
 /** Holds if the interval has no key. */
 export function isEmpty(from: string, to: string): Comparison {

@@ -1,10 +1,10 @@
 /** Which keys are the items of a queue, and in which order they are delivered. */
 import { concatBytes } from "../../../../base/bytes.ts";
-import { checkString } from "../../../arguments.ts";
+import { checkString } from "../../../calls/arguments.ts";
 import type { KvorumClient } from "../../../client.ts";
 import type { Data } from "../../../data.ts";
-import type { KeyValue } from "../../../key_value.ts";
-import type { RangeResult } from "../../../results.ts";
+import type { KeyValue } from "../../../kv/key_value.ts";
+import type { RangeResult } from "../../../kv/results.ts";
 import { isLegacyItem, legacySearchEnd } from "./legacy.ts";
 
 /** After `name/`: a timestamp of etcd's queue or of ours, or a priority and a sequence number. */

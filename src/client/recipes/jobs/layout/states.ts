@@ -1,13 +1,13 @@
 /** Counts and lists the jobs of a queue by state. */
 import { assert } from "../../../../base/assert.ts";
-import { invalidArgument, waitOf, warnOfNames } from "../../../arguments.ts";
+import { invalidArgument, waitOf, warnOfNames } from "../../../calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
 import type { Data } from "../../../data.ts";
-import { toInterval } from "../../../key_range.ts";
-import type { KeyValue } from "../../../key_value.ts";
-import type { RangeResult } from "../../../results.ts";
-import { asOperation } from "../../../trace_context.ts";
-import { compare, op, type Operation } from "../../../txn.ts";
+import { toInterval } from "../../../kv/key_range.ts";
+import type { KeyValue } from "../../../kv/key_value.ts";
+import type { RangeResult } from "../../../kv/results.ts";
+import { asOperation } from "../../../tracing/trace_context.ts";
+import { compare, op, type Operation } from "../../../kv/txn.ts";
 import type { JobKeys, JobRecord, StoredJob } from "./keys.ts";
 import { nested, type NestedResult } from "./nested_txn.ts";
 import { digitsAfter, isItemId, keyAfter, NO_PRIORITY, priorityOf } from "./queue_items.ts";

@@ -6,10 +6,10 @@
  * Ref: https://opentelemetry.io/docs/specs/semconv/messaging/messaging-spans/
  */
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
-import type { KeyValue } from "../../../key_value.ts";
-import type { RangeResult } from "../../../results.ts";
-import { openTelemetry } from "../../../trace_context.ts";
-import { op, type Operation } from "../../../txn.ts";
+import type { KeyValue } from "../../../kv/key_value.ts";
+import type { RangeResult } from "../../../kv/results.ts";
+import { openTelemetry } from "../../../tracing/trace_context.ts";
+import { op, type Operation } from "../../../kv/txn.ts";
 import type { JobKeys, TraceHeaders } from "./keys.ts";
 import { isEmpty, nested } from "./nested_txn.ts";
 import { digitsAfter, keyAfter } from "./queue_items.ts";

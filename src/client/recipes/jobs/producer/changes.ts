@@ -3,8 +3,8 @@
  * that fails if a worker has claimed or moved it meanwhile; it then starts over.
  */
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
-import type { KeyValue } from "../../../key_value.ts";
-import { compare, type Comparison, op, type Operation } from "../../../txn.ts";
+import type { KeyValue } from "../../../kv/key_value.ts";
+import { compare, type Comparison, op, type Operation } from "../../../kv/txn.ts";
 import { asLastAttempt, itemIdOf, type JobKeys, type JobRecord } from "../layout/keys.ts";
 import {
   despiteCompaction,

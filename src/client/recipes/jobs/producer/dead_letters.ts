@@ -1,8 +1,8 @@
-import { invalidArgument, waitOf } from "../../../arguments.ts";
-import { boundWait } from "../../../host_transaction.ts";
+import { invalidArgument, waitOf } from "../../../calls/arguments.ts";
+import { boundWait } from "../../../calls/host_transaction.ts";
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
-import { compare, op, type Operation } from "../../../txn.ts";
-import type { KeyValue } from "../../../key_value.ts";
+import { compare, op, type Operation } from "../../../kv/txn.ts";
+import type { KeyValue } from "../../../kv/key_value.ts";
 import { isJobId, JobKeys, type JobRecord, withoutHistory } from "../layout/keys.ts";
 import { listJobs } from "../layout/states.ts";
 import { nested } from "../layout/nested_txn.ts";

@@ -2,12 +2,12 @@
  * Jobs that are written as a record and a value instead of an item, because an item cannot carry a due
  * time or a `jobId`, or because its key cannot be chosen without reading the queue.
  */
-import { atLeast, invalidArgument, warnOfNames } from "../../../arguments.ts";
+import { atLeast, invalidArgument, warnOfNames } from "../../../calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
 import { OutcomeUnknownError } from "../../../errors.ts";
-import type { KeyValue } from "../../../key_value.ts";
-import type { RangeResult } from "../../../results.ts";
-import { compare, op, type Operation } from "../../../txn.ts";
+import type { KeyValue } from "../../../kv/key_value.ts";
+import type { RangeResult } from "../../../kv/results.ts";
+import { compare, op, type Operation } from "../../../kv/txn.ts";
 import { continueAfter, furthestItemId, LAST, unreadItemId } from "./enqueue.ts";
 import type { Batched } from "../../write_batcher.ts";
 import { replaceJob } from "./changes.ts";

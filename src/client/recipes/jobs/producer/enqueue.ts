@@ -6,8 +6,8 @@
  */
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
 import { KvorumError } from "../../../errors.ts";
-import type { RangeResult } from "../../../results.ts";
-import { op, type Operation } from "../../../txn.ts";
+import type { RangeResult } from "../../../kv/results.ts";
+import { op, type Operation } from "../../../kv/txn.ts";
 import { isEmpty } from "../layout/nested_txn.ts";
 import { LEGACY_SUFFIX_END } from "../layout/legacy.ts";
 import { digitsAfter } from "../layout/queue_items.ts";

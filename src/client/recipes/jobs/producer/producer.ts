@@ -1,14 +1,14 @@
-import { invalidArgument } from "../../../arguments.ts";
+import { invalidArgument } from "../../../calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
 import { type Data, toBytes } from "../../../data.ts";
-import { sharedDeadline } from "../../../deadline.ts";
-import { isRejected } from "../../../new_lease.ts";
+import { sharedDeadline } from "../../../calls/deadline.ts";
+import { isRejected } from "../../../leases/new_lease.ts";
 import { isBytes } from "../../../realms.ts";
-import type { RangeResult } from "../../../results.ts";
-import type { StandardSchema } from "../../../standard_schema.ts";
-import { asOperation } from "../../../trace_context.ts";
-import { compare, op, type Operation } from "../../../txn.ts";
-import { type Codec, encoderOf } from "../../../typed.ts";
+import type { RangeResult } from "../../../kv/results.ts";
+import type { StandardSchema } from "../../../wrappers/standard_schema.ts";
+import { asOperation } from "../../../tracing/trace_context.ts";
+import { compare, op, type Operation } from "../../../kv/txn.ts";
+import { type Codec, encoderOf } from "../../../wrappers/typed.ts";
 import {
   checkJobOptions,
   type EnqueueCall,

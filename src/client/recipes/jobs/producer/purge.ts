@@ -1,9 +1,9 @@
 /** Empties a queue, one page of jobs per transaction. */
-import { invalidArgument, waitOf, warnOfNames } from "../../../arguments.ts";
-import { boundWait } from "../../../host_transaction.ts";
+import { invalidArgument, waitOf, warnOfNames } from "../../../calls/arguments.ts";
+import { boundWait } from "../../../calls/host_transaction.ts";
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
 import type { Data } from "../../../data.ts";
-import type { KeyValue } from "../../../key_value.ts";
+import type { KeyValue } from "../../../kv/key_value.ts";
 import { isTooLarge } from "../../server_errors.ts";
 import { cancelOps, isUnclaimed, type PlacedJob } from "./changes.ts";
 import type { JobKeys } from "../layout/keys.ts";

@@ -5,12 +5,12 @@
  */
 import { assert } from "../../../../base/assert.ts";
 import { prefixEnd } from "../../../../base/bytes.ts";
-import { waitOf, warnOfNames } from "../../../arguments.ts";
-import { boundWait } from "../../../host_transaction.ts";
+import { waitOf, warnOfNames } from "../../../calls/arguments.ts";
+import { boundWait } from "../../../calls/host_transaction.ts";
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
 import { type Data, toBytes } from "../../../data.ts";
-import type { KeyValue } from "../../../key_value.ts";
-import { compare, op } from "../../../txn.ts";
+import type { KeyValue } from "../../../kv/key_value.ts";
+import { compare, op } from "../../../kv/txn.ts";
 import { newJob, storeOp, withId } from "./direct_jobs.ts";
 import type { JobKeys } from "../layout/keys.ts";
 import { keyAfter } from "../layout/queue_items.ts";

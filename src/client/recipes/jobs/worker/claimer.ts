@@ -1,5 +1,5 @@
 /** What a worker needs from a way of claiming jobs. */
-import type { KeyValue } from "../../../key_value.ts";
+import type { KeyValue } from "../../../kv/key_value.ts";
 import type { Claim } from "./claims.ts";
 import type { Outcome } from "./outcomes.ts";
 

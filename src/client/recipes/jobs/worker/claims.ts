@@ -1,8 +1,8 @@
 /** The claim of one job, as operations of a transaction. `layout/keys.ts` has the layout. */
 import { assert } from "../../../../base/assert.ts";
 import { backoffMs } from "../../../../base/backoff.ts";
-import type { KeyValue } from "../../../key_value.ts";
-import { compare, type Comparison, op, type Operation } from "../../../txn.ts";
+import type { KeyValue } from "../../../kv/key_value.ts";
+import { compare, type Comparison, op, type Operation } from "../../../kv/txn.ts";
 import type { JobKeys, JobRecord, StoredJob } from "../layout/keys.ts";
 import type { Choice } from "../layout/nested_txn.ts";
 

@@ -4,11 +4,11 @@
  */
 import { assert } from "../../../../base/assert.ts";
 import { backoffMs } from "../../../../base/backoff.ts";
-import type { KeyValue } from "../../../key_value.ts";
+import type { KeyValue } from "../../../kv/key_value.ts";
 import { RETRY } from "../../../limits.ts";
 import type { Claimer, IdleWatch, QueueStatus, Round } from "./claimer.ts";
 import { JobWatch } from "./watch.ts";
-import type { DeleteResult, RangeResult } from "../../../results.ts";
+import type { DeleteResult, RangeResult } from "../../../kv/results.ts";
 import {
   BATCH_BYTES_MAX,
   BATCH_MAX,
@@ -27,7 +27,7 @@ import { type Chosen, firstChoice, nested, type NestedResult } from "../layout/n
 import { priorityOf } from "../layout/queue_items.ts";
 import { isTooLarge } from "../../server_errors.ts";
 import { type Session, untilLost, withSessionLease } from "../../session.ts";
-import { compare, op, type Operation } from "../../../txn.ts";
+import { compare, op, type Operation } from "../../../kv/txn.ts";
 import type { JobSlots } from "./slots.ts";
 import { isTracing, traceOf } from "../layout/traces.ts";
 

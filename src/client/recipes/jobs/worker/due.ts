@@ -1,11 +1,11 @@
 /** When a queue next has work, and how a worker without a session waits for that. */
 import type { Clock } from "../../../../base/clock.ts";
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
-import type { RangeResult } from "../../../results.ts";
-import { pause } from "../../../pause.ts";
-import { linkSignals } from "../../../signals.ts";
-import { asOperation } from "../../../trace_context.ts";
-import { op } from "../../../txn.ts";
+import type { RangeResult } from "../../../kv/results.ts";
+import { pause } from "../../../calls/pause.ts";
+import { linkSignals } from "../../../calls/signals.ts";
+import { asOperation } from "../../../tracing/trace_context.ts";
+import { op } from "../../../kv/txn.ts";
 import { aborted } from "../../wait.ts";
 import { JobKeys } from "../layout/keys.ts";
 import { claimedJobsIn, readClaimsOps } from "../layout/states.ts";

@@ -1,7 +1,7 @@
 import { type Backoff, backoffMs } from "../../../../base/backoff.ts";
 import type { KvorumClient } from "../../../client.ts";
 import { KvorumError } from "../../../errors.ts";
-import type { KeyValue } from "../../../key_value.ts";
+import type { KeyValue } from "../../../kv/key_value.ts";
 import type { Held } from "../../hold.ts";
 import type { Claim } from "./claims.ts";
 import type { Outcome } from "./outcomes.ts";
@@ -9,7 +9,7 @@ import { recoveryOf } from "./crashes.ts";
 import { describe, detailsOf } from "./errors.ts";
 import { RUNNING_JOB_ID } from "../layout/keys.ts";
 import { inJobSpan } from "../layout/traces.ts";
-import { linkSignals } from "../../../signals.ts";
+import { linkSignals } from "../../../calls/signals.ts";
 import { brand } from "../../../realms.ts";
 
 /** One attempt at a job. */

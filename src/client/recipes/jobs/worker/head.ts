@@ -1,9 +1,9 @@
 /** A worker's cached view of the head of its queue, and the reads that refresh it. */
 import { assert } from "../../../../base/assert.ts";
-import { toInterval } from "../../../key_range.ts";
-import type { KeyValue } from "../../../key_value.ts";
-import type { RangeResult } from "../../../results.ts";
-import { compare, type Comparison, op, type Operation } from "../../../txn.ts";
+import { toInterval } from "../../../kv/key_range.ts";
+import type { KeyValue } from "../../../kv/key_value.ts";
+import type { RangeResult } from "../../../kv/results.ts";
+import { compare, type Comparison, op, type Operation } from "../../../kv/txn.ts";
 import { BATCH_BYTES_MAX, type Candidate, INLINE_BYTES_MAX } from "./claims.ts";
 import type { JobKeys, StoredJob } from "../layout/keys.ts";
 import {

@@ -17,8 +17,8 @@ import {
 } from "../../../../proto/jobs.ts";
 import { toBytes } from "../../../data.ts";
 import { failedWith, KvorumError, OutcomeUnknownError } from "../../../errors.ts";
-import { KeyValue } from "../../../key_value.ts";
-import { op, type Operation, txnRequest } from "../../../txn.ts";
+import { KeyValue } from "../../../kv/key_value.ts";
+import { op, type Operation, txnRequest } from "../../../kv/txn.ts";
 import { isTooLarge } from "../../server_errors.ts";
 import { type Session, untilLost, withSessionLease } from "../../session.ts";
 import type { JobKeys, JobRecord, StoredJob } from "../layout/keys.ts";

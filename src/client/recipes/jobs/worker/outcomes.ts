@@ -1,5 +1,5 @@
 /** How a claim ends: its job is deleted, waits again or becomes a dead letter. */
-import { op, type Operation } from "../../../txn.ts";
+import { op, type Operation } from "../../../kv/txn.ts";
 import { isLastAttempt, type JobKeys, type JobRecord } from "../layout/keys.ts";
 import { nested } from "../layout/nested_txn.ts";
 import { type Claim, isHeld, isRecordUnchanged } from "./claims.ts";

@@ -1,7 +1,7 @@
 /** Returns interrupted jobs to the queue, where workers claim them like any other. */
 import { CompactedError, OutcomeUnknownError } from "../../../errors.ts";
-import type { KeyValue } from "../../../key_value.ts";
-import { compare, op, type Operation } from "../../../txn.ts";
+import type { KeyValue } from "../../../kv/key_value.ts";
+import { compare, op, type Operation } from "../../../kv/txn.ts";
 import { isTooLarge } from "../../server_errors.ts";
 import { type Session, SessionLostError, untilLost, withSessionLease } from "../../session.ts";
 import type { JobKeys, JobRecord, StoredJob } from "../layout/keys.ts";

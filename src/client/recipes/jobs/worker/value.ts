@@ -1,7 +1,7 @@
 /** Fetches the value of a claimed job. */
 import { isRejectedAsFull, isTooLarge } from "../../server_errors.ts";
-import type { KeyValue } from "../../../key_value.ts";
-import { compare, op } from "../../../txn.ts";
+import type { KeyValue } from "../../../kv/key_value.ts";
+import { compare, op } from "../../../kv/txn.ts";
 import { type Claim, isHeld, isRecordUnchanged } from "./claims.ts";
 import { asLastAttempt, itemIdOf, type JobKeys, revisionOf } from "../layout/keys.ts";
 import { nested, type NestedResult } from "../layout/nested_txn.ts";

@@ -1,7 +1,7 @@
 import type { KvorumClient } from "../../../client.ts";
 import { CompactedError } from "../../../errors.ts";
-import { HistoryChangedError } from "../../../watch_history.ts";
-import type { Watch, WatchBatch } from "../../../watch.ts";
+import { HistoryChangedError } from "../../../watch/watch_history.ts";
+import type { Watch, WatchBatch } from "../../../watch/watch.ts";
 import { itemIdOf, type JobKeys } from "../layout/keys.ts";
 import { isItemId } from "../layout/queue_items.ts";
 import type { IdleWatch } from "./claimer.ts";

@@ -13,7 +13,7 @@
 import { assert } from "../../../../base/assert.ts";
 import { backoffMs } from "../../../../base/backoff.ts";
 import { OutcomeUnknownError } from "../../../errors.ts";
-import { asOperation } from "../../../trace_context.ts";
+import { asOperation } from "../../../tracing/trace_context.ts";
 import { isRejectedAsFull, isStoreFull } from "../../server_errors.ts";
 import { type Session, SessionLostError } from "../../session.ts";
 import { isLastAttempt, type JobKeys } from "../layout/keys.ts";

@@ -5,7 +5,7 @@ import { LEASE, type LeaseGrantRequest } from "../../../../proto/lease.ts";
 import type { Rpc } from "../../../../proto/rpc.ts";
 import { KvorumClient } from "../../../client.ts";
 import type { ClientTransport } from "../../../transport/transport.ts";
-import { compare } from "../../../txn.ts";
+import { compare } from "../../../kv/txn.ts";
 import { isRejectedAsFull } from "../../server_errors.ts";
 import type { JobKeys } from "../layout/keys.ts";
 

@@ -1,0 +1,116 @@
+/** Sends transactions with increments, touches or expiring puts, and copes with servers that lack them. */
+import type { Clock } from "../../base/clock.ts";
+import { COUNTERS_LEVEL } from "../../base/level.ts";
+import {
+  type ExtendedOp,
+  type ExtendedTxnRequest,
+  type ExtendedTxnResponse,
+  KEYS,
+  mapOperations,
+} from "../../proto/keys.ts";
+import { Empty, type Rpc, unary } from "../../proto/rpc.ts";
+import { MessageSchema, uint32 } from "../../proto/schema.ts";
+import type { Wait } from "../calls/arguments.ts";
+import { failedWith, KvorumError, OutcomeUnknownError } from "../errors.ts";
+import type { LeaseCaller } from "../leases/leases.ts";
+import { isTimedPut } from "./operation.ts";
+import type { KeysFallback } from "../transport/client_context.ts";
+import type { ConnectionStatus } from "../transport/connection_status.ts";
+
+/** How long a client sends expiring puts as etcd's calls before it tries a single request again. */
+const FALLBACK_MS = 60_000;
+
+/** How many stores `sharedKeysFallback` remembers before it starts afresh. */
+const SHARED_STORES_MAX = 10_000;
+
+const LevelStatus = new MessageSchema<{ level: number }>({ level: uint32(102) });
+/** Maintenance.Status, declared here so that a bundle need not include the whole service. */
+const LEVEL_STATUS = unary(40, "/v3/maintenance/status", "always", Empty, LevelStatus);
+
+const fallbackByStore = /* @__PURE__ */ new Map<string, KeysFallback>();
+
+/** The part of the client that this needs. */
+export interface KeysCaller extends LeaseCaller<Wait> {
+  readonly clock: Clock;
+  readonly status: ConnectionStatus;
+}
+
+/** Calls the Keys service. @throws {KvorumError} `UNIMPLEMENTED` if the server lacks it */
+export async function callKeys<Q extends object, A extends object>(
+  client: KeysCaller,
+  method: Rpc<Q, A>,
+  request: Q,
+  wait: Wait | undefined,
+): Promise<A> {
+  try {
+    // Safety: a namespace of an earlier release would not add its prefix to these calls.
+    if (client.status.keysFallback === undefined) {
+      throw new KvorumError("UNIMPLEMENTED", "the wrapped client is of an earlier release");
+    }
+    return await client.call(method, () => request, (response) => response, wait);
+  } catch (cause) {
+    if (!isUnimplemented(cause) || cause instanceof OutcomeUnknownError) throw cause;
+    const message = `this call requires Kvorum 0.6.0 or later: ${cause.message}`;
+    throw new KvorumError("UNIMPLEMENTED", message, { cause });
+  }
+}
+
+/** Runs an extended transaction. */
+export async function extendedTxn(
+  client: KeysCaller,
+  request: ExtendedTxnRequest,
+  wait: Wait | undefined,
+): Promise<ExtendedTxnResponse> {
+  const response = await callKeys(client, KEYS.Txn, mapOperations(request, toExpiringPut), wait);
+  client.status.keysFallback.untilMs = -Infinity;
+  return response;
+}
+
+/** Lets the short-lived clients of a store share its rejection, so that not each pays a request for it. */
+export function sharedKeysFallback(storeId: string): KeysFallback {
+  if (fallbackByStore.size >= SHARED_STORES_MAX) fallbackByStore.clear();
+  const fallback = fallbackByStore.get(storeId) ?? { untilMs: -Infinity };
+  fallbackByStore.set(storeId, fallback);
+  return fallback;
+}
+
+/** Whether expiring puts may take one request. If not, the server has recently rejected that. */
+export function mayExtend({ status, clock }: KeysCaller): boolean {
+  return clock.nowMs() >= (status.keysFallback?.untilMs ?? Infinity);
+}
+
+/**
+ * Runs a transaction whose only added operations are expiring puts, which never raises the level.
+ * @returns null if the server is too old or the level too low, so that nothing was written
+ */
+export async function tryExtendedTxn(
+  client: KeysCaller,
+  request: ExtendedTxnRequest,
+  wait: Wait,
+): Promise<ExtendedTxnResponse | null> {
+  try {
+    return await extendedTxn(client, request, wait);
+  } catch (error) {
+    if (!isUnimplemented(error) && !failedWith(error, "level too low")) throw error;
+    if (error instanceof OutcomeUnknownError) {
+      // An earlier attempt may have reached a newer server, which applied it if the level allowed.
+      const level = await client.call(LEVEL_STATUS, () => ({}), ({ level }) => level, wait)
+        .catch(() => Promise.reject(error));
+      if (level >= COUNTERS_LEVEL) throw error;
+    }
+    client.status.keysFallback.untilMs = client.clock.nowMs() + FALLBACK_MS;
+    return null;
+  }
+}
+
+function isUnimplemented(error: unknown): error is KvorumError {
+  return error instanceof KvorumError && error.code === "UNIMPLEMENTED";
+}
+
+function toExpiringPut(operation: ExtendedOp): ExtendedOp {
+  const { requestPut } = operation;
+  if (requestPut === undefined || !isTimedPut(requestPut)) return operation;
+  const { key, value, prevKv, ttlSeconds } = requestPut;
+  // As for a lease, the server raises a TTL below its minimum.
+  return { requestExpiringPut: { key, value, prevKv, ttl: Math.max(1, ttlSeconds) } };
+}

@@ -1,0 +1,240 @@
+/** Builds the requests for single operations, which are sent alone or inside a transaction. */
+import { create } from "../../proto/codec.ts";
+import {
+  type DeleteRangeRequest,
+  PutRequest,
+  RangeRequest,
+  SortOrder,
+  SortTarget,
+} from "../../proto/kv.ts";
+import type { IncrementRequest, TouchRequest } from "../../proto/keys.ts";
+import { type Id, invalidArgument, isBlankTtl, roundedTtl } from "../calls/arguments.ts";
+import { type Data, toBytes } from "../data.ts";
+import { type KeyRange, toInterval } from "./key_range.ts";
+
+/** Options of a put. */
+export interface PutOptions {
+  /** Attaches the key to this lease, which deletes it on expiry. */
+  readonly lease?: Id;
+  /**
+   * Returns the key's previous value.
+   *
+   * @default {false}
+   */
+  readonly previous?: boolean;
+  /**
+   * Keeps the key's current lease.
+   *
+   * @default {false}
+   */
+  readonly keepLease?: boolean;
+  /**
+   * Deletes the key after this many seconds, unless it is overwritten. Null means no expiry.
+   * @default {never}
+   */
+  readonly ttlSeconds?: number;
+}
+
+/** Options of an increment. */
+export interface IncrementOptions {
+  /**
+   * The integer to add, which may be negative.
+   *
+   * @default {1}
+   */
+  readonly by?: number | undefined;
+  /**
+   * If the increment creates the key, deletes it after this many seconds. An existing key keeps its
+   * expiry.
+   *
+   * @default {never}
+   */
+  readonly ttlSeconds?: number | undefined;
+}
+
+/** Options of a touch. */
+export interface TouchOptions {
+  /** Deletes the key this many seconds from now, rounded up to whole seconds. */
+  readonly ttlSeconds: number;
+}
+
+/** Options of a delete. */
+export interface DeleteOptions {
+  /**
+   * Returns the deleted keys and values.
+   *
+   * @default {false}
+   */
+  readonly previous?: boolean;
+}
+
+/** Options of a single-key read. */
+export interface GetOptions {
+  /**
+   * The revision to read at.
+   *
+   * @default {the current revision}
+   */
+  readonly revision?: number;
+  /**
+   * Reads the server's local state, which needs no quorum and may be stale.
+   * @default {false}
+   */
+  readonly serializable?: boolean;
+}
+
+/** A field by which a range can be sorted. */
+export type SortBy = "key" | "version" | "create" | "mod" | "value";
+
+/** Options of a range read. */
+export interface RangeOptions extends GetOptions {
+  /**
+   * The maximum number of keys; 0 is unlimited.
+   *
+   * @default {0}
+   */
+  readonly limit?: number;
+  /**
+   * The field to sort by.
+   *
+   * @default {"key"}
+   */
+  readonly sortBy?: SortBy;
+  /**
+   * Sorts in descending order.
+   *
+   * @default {false}
+   */
+  readonly descending?: boolean;
+  /**
+   * Returns keys without their values.
+   *
+   * @default {false}
+   */
+  readonly keysOnly?: boolean;
+  /**
+   * Returns only the number of keys.
+   *
+   * @default {false}
+   */
+  readonly countOnly?: boolean;
+  /** Only keys that were last modified at this revision or later. */
+  readonly minModRevision?: number;
+  /** Only keys that were last modified at this revision or earlier. */
+  readonly maxModRevision?: number;
+  /** Only keys that were created at this revision or later. */
+  readonly minCreateRevision?: number;
+  /** Only keys that were created at this revision or earlier. */
+  readonly maxCreateRevision?: number;
+}
+
+/** The option names of a single-key read. */
+export const GET_OPTIONS: readonly string[] = ["revision", "serializable"];
+/** The option names of a put. */
+export const PUT_OPTIONS: readonly string[] = ["lease", "previous", "keepLease", "ttlSeconds"];
+/** The option names of an increment. */
+export const INCREMENT_OPTIONS: readonly string[] = ["by", "ttlSeconds"];
+/** The range options that are copied to the request under the same name. */
+const PLAIN_NAMES: readonly string[] = [
+  "revision",
+  "serializable",
+  "limit",
+  "keysOnly",
+  "countOnly",
+  "minModRevision",
+  "maxModRevision",
+  "minCreateRevision",
+  "maxCreateRevision",
+];
+/** The option names of a range read. */
+export const RANGE_OPTIONS: readonly string[] = [...PLAIN_NAMES, "sortBy", "descending"];
+
+/** A put whose lease the client has yet to grant. */
+export interface TimedPutRequest extends PutRequest {
+  readonly ttlSeconds: number;
+}
+
+/** Safety: a client of release 0.4 would drop the TTL of an operation. This lease makes it fail. */
+const LEASE_TO_GRANT = -1n;
+
+/** Builds a put request. */
+export function putRequest(key: Data, value: Data, options: PutOptions = {}): PutRequest {
+  const request = create(PutRequest, {
+    key: toBytes(key),
+    value: toBytes(value, "value"),
+    lease: (options.lease ?? 0n) as bigint,
+    prevKv: !!options.previous,
+    ignoreLease: !!options.keepLease,
+  });
+  if (!hasTtl(options)) return request;
+  if (options.lease !== undefined || options.keepLease === true) {
+    throw new TypeError("Cannot combine ttlSeconds with lease or keepLease");
+  }
+  const ttlSeconds = roundedTtl(options.ttlSeconds);
+  const timed: TimedPutRequest = { ...request, lease: LEASE_TO_GRANT, ttlSeconds };
+  return timed;
+}
+
+/** Whether options set an expiry. Null sets none: `getWithTtl` returns it for a permanent key. */
+export function hasTtl<O extends { readonly ttlSeconds?: number | undefined }>(
+  options: O | undefined,
+): options is O & { readonly ttlSeconds: number } {
+  return !isBlankTtl(options?.ttlSeconds);
+}
+
+/** Whether a put has `ttlSeconds`. */
+export function isTimedPut(request: PutRequest): request is TimedPutRequest {
+  return "ttlSeconds" in request;
+}
+
+/** Builds an increment request. */
+export function incrementRequest(key: Data, options: IncrementOptions = {}): IncrementRequest {
+  // Why: `increment(key, 5)`, as in Redis clients, would otherwise add 1.
+  if (typeof options !== "object") throw invalidArgument("options", options, "an object with by");
+  const { by = 1 } = options;
+  if (!Number.isSafeInteger(by)) throw invalidArgument("by", by, "an integer");
+  return { key: toBytes(key), by, ttl: hasTtl(options) ? wholeSeconds(options.ttlSeconds) : 0 };
+}
+
+/** Builds a touch request. */
+export function touchRequest(key: Data, options: TouchOptions): TouchRequest {
+  return { key: toBytes(key), ttl: wholeSeconds(options?.ttlSeconds) };
+}
+
+function wholeSeconds(ttlSeconds: number): number {
+  if (Number.isFinite(ttlSeconds) && ttlSeconds > 0) return Math.ceil(ttlSeconds);
+  throw invalidArgument("ttlSeconds", ttlSeconds, "a positive number");
+}
+
+/** Builds a delete request. */
+export function deleteRequest(range: KeyRange, options: DeleteOptions = {}): DeleteRangeRequest {
+  return { ...toInterval(range), prevKv: !!options.previous };
+}
+
+/** Builds a request that reads one key. */
+export function getRequest(key: Data, options: GetOptions = {}): RangeRequest {
+  return create(RangeRequest, {
+    key: toBytes(key),
+    revision: options.revision ?? 0,
+    serializable: !!options.serializable,
+  });
+}
+
+/** Whether a range returns its keys in ascending order, so that a caller can continue after the last. */
+export function isInKeyOrder({ sortBy = "key", descending }: RangeOptions): boolean {
+  return sortBy === "key" && !descending;
+}
+
+/** Builds a range request. */
+export function rangeRequest(range: KeyRange, options: RangeOptions = {}): RangeRequest {
+  const request: object = create(RangeRequest, toInterval(range));
+  for (const name of PLAIN_NAMES) {
+    const value = Reflect.get(options, name);
+    if (value !== undefined) Reflect.set(request, name, value);
+  }
+  const { sortBy, descending } = options;
+  if (sortBy === undefined && !descending) return request as RangeRequest;
+  const sortTarget = SortTarget[`${sortBy ?? "key"}`.toUpperCase() as keyof typeof SortTarget];
+  const sortOrder = descending ? SortOrder.DESCEND : SortOrder.ASCEND;
+  return { ...request as RangeRequest, sortTarget, sortOrder };
+}

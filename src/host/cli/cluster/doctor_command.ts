@@ -1,0 +1,164 @@
+import { formatId } from "../../../base/ids.ts";
+import { JOBS_LEVEL } from "../../../base/level.ts";
+import { localMemberList } from "../../../client/admin/cluster.ts";
+import { diagnoseCluster, type MemberReport } from "../../../client/admin/diagnosis.ts";
+import {
+  KvorumError,
+  type Member,
+  type Problem,
+  type Status,
+  status,
+} from "../../../client/mod.ts";
+import { httpsRequest } from "../../../net/tls/https_request.ts";
+import { reportsCondition } from "../../../proto/conditions.ts";
+import type { Command, Invocation } from "../command.ts";
+import { endpointOf, httpUrlOf, tlsOf } from "../connection/endpoint.ts";
+import type { Json } from "../io/output.ts";
+
+const PROBE_MS = 2_500;
+
+/** Requests one endpoint's status. A failure is part of the report. */
+export async function reportOf(
+  invocation: Invocation,
+  url: string,
+  memberId = 0n,
+): Promise<MemberReport> {
+  try {
+    const found = await status(invocation.client([url]), invocation.wait);
+    return { url, memberId: found.memberId, status: found, error: "" };
+  } catch (error) {
+    if (!(error instanceof KvorumError)) throw error;
+    const reason = error.message.replace(/^no response before the deadline: /, "");
+    const isLeaderless = error.code === "DEADLINE_EXCEEDED" || error.code === "UNAVAILABLE"
+      ? await lacksLeader(invocation, url)
+      : false;
+    return { url, memberId, status: null, error: isLeaderless ? "no leader" : reason };
+  }
+}
+
+/** Without a leader a member cannot check a password or finish starting, but it serves its probes. */
+async function lacksLeader(invocation: Invocation, endpoint: string): Promise<boolean> {
+  const tls = tlsOf(invocation.flags);
+  const url = new URL("/readyz/linearizable_read", httpUrlOf(endpointOf(endpoint, tls !== null)));
+  const signal = AbortSignal.any([invocation.terminal.signal, AbortSignal.timeout(PROBE_MS)]);
+  try {
+    const text = tls !== null && url.protocol === "https:"
+      ? (await httpsRequest(url, tls, signal)).text
+      : await (await fetch(url, { signal })).text();
+    return reportsCondition(text, "no leader");
+  } catch {
+    // If the probe fails too, the status request's error is the one to report.
+    return false;
+  }
+}
+
+/** The members that the endpoints list, or none if they cannot. */
+async function listedMembers(
+  invocation: Invocation,
+  endpoints: readonly string[],
+): Promise<Member[]> {
+  try {
+    return await localMemberList(invocation.client(endpoints), invocation.wait);
+  } catch (error) {
+    // A learner rejects the listing, and the status request reports any other failure.
+    if (error instanceof KvorumError) return [];
+    throw error;
+  }
+}
+
+/** A problem with its member ID in hexadecimal. */
+export function problemToJson(problem: Problem): Json {
+  return { ...problem, memberId: formatId(problem.memberId) };
+}
+
+/** Adds how the member lists itself, which tells apart two processes that have the same IDs. */
+async function reportWithListing(invocation: Invocation, url: string): Promise<MemberReport> {
+  const [report, members] = await Promise.all([
+    reportOf(invocation, url),
+    listedMembers(invocation, [url]),
+  ]);
+  const self = members.find(({ id }) => id === report.memberId);
+  // The instances of a serverless store have no peer URLs, and share one member ID by design.
+  if (self === undefined || self.peerUrls.length === 0) return report;
+  return { ...report, listedAs: `${self.name} (${self.clientUrls.join()})` };
+}
+
+/** Requests the status of the given endpoints, and of every other member that they list. */
+async function reportCluster(invocation: Invocation): Promise<MemberReport[]> {
+  const [members, ...given] = await Promise.all([
+    listedMembers(invocation, invocation.endpoints),
+    ...invocation.endpoints.map((url) => reportWithListing(invocation, url)),
+  ]);
+  const reports = given.map((report) => {
+    const member = members.find(({ clientUrls }) =>
+      clientUrls.some((url) => isSame(url, report.url))
+    );
+    return { ...report, memberId: report.memberId || (member?.id ?? 0n) };
+  });
+  const others = members.filter(({ id, clientUrls }) =>
+    clientUrls.length > 0 && !reports.some(({ memberId }) => memberId === id)
+  ).map(async ({ id, clientUrls }) => {
+    const all = await Promise.all(clientUrls.map((url) => reportOf(invocation, url, id)));
+    return all.find(({ status }) => status !== null) ?? all[0];
+  });
+  return [...reports, ...await Promise.all(others)];
+}
+
+/** An endpoint may omit the scheme. */
+function isSame(url: string, endpoint: string): boolean {
+  return url === endpoint || url.endsWith(`://${endpoint}`);
+}
+
+/** Notes if workers would be faster at a level that these members support. It is not a problem. */
+export function suggestJobsLevel(
+  invocation: Invocation,
+  members: readonly (Status | null)[],
+): void {
+  const mayRise = (it: Status | null) => it && it.level < JOBS_LEVEL && it.levelMax >= JOBS_LEVEL;
+  if (!members.every(mayRise)) return;
+  invocation.terminal.printError(
+    `kvorum: Job workers are faster at feature level ${JOBS_LEVEL}. Once every server runs 0.7 or ` +
+      `later and none pins a lower level, raise it with "kvorum level raise ${JOBS_LEVEL}"; ` +
+      "that rules out a rollback to 0.6",
+  );
+}
+
+async function doctor(invocation: Invocation): Promise<number> {
+  const reports = await reportCluster(invocation);
+  const problems = diagnoseCluster(reports);
+  const count = new Set(reports.map(({ memberId }) => memberId)).size;
+  if (invocation.isJson) {
+    invocation.printJson({ healthy: problems.length === 0, problems: problems.map(problemToJson) });
+  } else if (problems.length === 0) {
+    const members = `${count} ${count === 1 ? "member" : "members"}`;
+    invocation.print(
+      `${invocation.styled("Healthy", "green")}: checked ${members}, found no problems`,
+    );
+  } else {
+    for (const { severity, kind, message, advice } of problems) {
+      invocation.print(`${invocation.styled(severity.toUpperCase(), "red")} [${kind}] ${message}`);
+      invocation.print(`  Next step: ${advice}`);
+    }
+  }
+  suggestJobsLevel(invocation, reports.map(({ status }) => status));
+  return problems.length === 0 ? 0 : 1;
+}
+
+/** `kvorum doctor`. */
+export const DOCTOR_COMMAND: Command = {
+  name: "doctor",
+  usage: "",
+  help: "Diagnose the cluster and print the next step for each problem",
+  description: "Checks every member for lost quorum, unreachable or lagging peers, a full quota, " +
+    "a full, slow or hung disk, corruption, expiring certificates, and endpoints that are " +
+    "separate clusters. Works without a quorum. " +
+    "Exits with 1 if it finds a problem.",
+  examples: [
+    [
+      "Check the whole cluster through one member",
+      "kvorum doctor --endpoints http://10.0.0.1:2379",
+    ],
+    ["Feed a monitoring script", "kvorum doctor --json"],
+  ],
+  run: doctor,
+};

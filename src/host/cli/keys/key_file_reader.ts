@@ -1,0 +1,150 @@
+/** Reads a key file in pieces, so that memory does not grow with the file. */
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { crc32 } from "../../../base/crc32.ts";
+import {
+  advance,
+  positionOf,
+  TEXT_START,
+  type TextPosition,
+} from "../../../client/admin/json_syntax.ts";
+import {
+  checkKeyFileSize,
+  encodingError,
+  encodingOf,
+  KeyChecker,
+  type KeyFile,
+  parseKeyText,
+} from "../../../client/admin/key_file.ts";
+
+/** The bits of the filter for repeated keys: 16 MiB, which clears 99% of a million keys. */
+const FILTER_BITS = 2 ** 27;
+
+/** Returns a file's bytes from the start, on every call. */
+export type Rereadable = () => AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+
+/**
+ * Checks a whole file in two passes. The first finds the prefix, which may follow the keys, and the
+ * keys that may be repeated. The second compares only those.
+ *
+ * @throws {KeyFileError}
+ */
+export async function checkKeyFile(
+  read: Rereadable,
+): Promise<{ prefix: Uint8Array; count: number }> {
+  const filter = new Uint8Array(FILTER_BITS / 8);
+  const suspects = new Set<number>();
+  const bitOf = (key: Uint8Array) => crc32(key) % FILTER_BITS;
+  let prefix: Uint8Array = EMPTY_BYTES;
+  for await (const piece of piecesOf(read)) {
+    prefix = piece.prefix;
+    for (const { key } of piece.entries) {
+      const bit = bitOf(key);
+      if (filter[bit >> 3] & 1 << bit % 8) suspects.add(bit);
+      filter[bit >> 3] |= 1 << bit % 8;
+    }
+  }
+  const checker = new KeyChecker(prefix, (key) => suspects.has(bitOf(key)));
+  for await (const { entries } of piecesOf(read)) checker.check(entries);
+  return { prefix, count: checker.count };
+}
+
+/**
+ * Yields a file as smaller ones, each with some of its entries. Only the last is sure to have the
+ * prefix.
+ *
+ * @throws {KeyFileError}
+ */
+export async function* piecesOf(read: Rereadable): AsyncGenerator<KeyFile> {
+  const scanner = new EntryScanner();
+  /** The file's text before its first entry, with which every later piece starts. */
+  let head = "";
+  /** The text that no piece has had yet, and its place in the file. */
+  let rest = "";
+  let origin: TextPosition = TEXT_START;
+  let entriesBefore = 0;
+  const locate = (offset: number) => positionOf(rest, offset - head.length, origin);
+  let decoders: { strict: TextDecoder; lenient: TextDecoder } | undefined;
+  const decode = (bytes: Uint8Array, stream: boolean): string => {
+    decoders ??= {
+      strict: new TextDecoder(encodingOf(bytes), { fatal: true }),
+      lenient: new TextDecoder(encodingOf(bytes)),
+    };
+    const text = decoders.lenient.decode(bytes, { stream });
+    const offset = head.length + rest.length;
+    rest += text;
+    try {
+      return decoders.strict.decode(bytes, { stream });
+    } catch {
+      throw encodingError(decoders.strict.encoding, locate(offset + text.indexOf("\uFFFD")));
+    }
+  };
+  for await (const chunk of read()) {
+    const cut = scanner.scan(decode(chunk, true));
+    if (cut === null) {
+      checkKeyFileSize(
+        rest.length,
+        "an entry is larger than 256 MiB, or lacks its closing quote or brace",
+      );
+      continue;
+    }
+    const piece = parseKeyText(`${head}${rest.slice(0, cut.end)}]}`, locate, entriesBefore);
+    entriesBefore += piece.entries.length;
+    head ||= rest.slice(0, scanner.headLength);
+    origin = advance(origin, rest.slice(0, cut.start));
+    rest = rest.slice(cut.start);
+    yield piece;
+  }
+  decode(EMPTY_BYTES, false);
+  yield parseKeyText(head + rest, locate, entriesBefore);
+}
+
+/** Finds the gaps between the entries of a file. It leaves every syntax error to the parser. */
+class EntryScanner {
+  /** The length of the text through the bracket that opens the entries. */
+  headLength = 0;
+  #offset = 0;
+  #depth = 0;
+  #isInString = false;
+  #isEscaped = false;
+  /** The last two characters outside strings, other than white space. */
+  #previous = "";
+  #entryEnd = 0;
+  #hasLeftArray = false;
+
+  /** Returns the last gap in `text`, if any. Offsets count from the `start` of the previous gap. */
+  scan(text: string): { end: number; start: number } | null {
+    let cut = null;
+    const stringStop = /["\\]|$/g;
+    for (let i = 0; i < text.length; i++) {
+      if (this.#isEscaped) {
+        this.#isEscaped = false;
+        continue;
+      }
+      if (this.#isInString) {
+        stringStop.lastIndex = i;
+        i = stringStop.exec(text)!.index;
+        this.#isInString = text[i] !== '"';
+        this.#isEscaped = text[i] === "\\";
+        continue;
+      }
+      const char = text[i];
+      const offset = this.#offset + i;
+      if (" \t\r\n".includes(char)) continue;
+      if (char === '"') this.#isInString = true;
+      else if (char === "{" || char === "[") {
+        const isInArray = this.#depth === 2 && this.headLength > 0 && !this.#hasLeftArray;
+        if (isInArray && this.#previous === "}," && char === "{") {
+          cut = { end: this.#entryEnd, start: offset };
+        }
+        if (++this.#depth === 2 && char === "[") this.headLength ||= offset + 1;
+      } else if (char === "}" || char === "]") {
+        if (--this.#depth === 2) this.#entryEnd = offset + 1;
+        this.#hasLeftArray ||= this.#depth < 2 && this.headLength > 0;
+      }
+      this.#previous = this.#previous.slice(-1) + char;
+    }
+    this.#offset += text.length - (cut?.start ?? 0);
+    this.#entryEnd -= cut?.start ?? 0;
+    return cut;
+  }
+}

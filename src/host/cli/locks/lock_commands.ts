@@ -1,0 +1,148 @@
+import { once } from "node:events";
+import {
+  type KeyValue,
+  type KvorumClient,
+  KvorumError,
+  leaderOf,
+  Leadership,
+  Lock,
+  observeLeader,
+  Session,
+} from "../../../client/mod.ts";
+import { CommandError } from "../../../base/command_error.ts";
+import { STORE_FLAGS } from "../../flags/backend_flags.ts";
+import { booleanFlag, numberFlag } from "../../flags/flags.ts";
+import type { Command, Invocation } from "../command.ts";
+import { explain, keyLines, keyValueToJson } from "../io/output.ts";
+import { runProgram } from "../programs/program.ts";
+import { withClientOfAnyStore } from "../connection/store_client.ts";
+import { LeaseCountdown } from "./lease_countdown.ts";
+
+const TTL_FLAG = numberFlag(
+  "ttl",
+  "Session TTL (seconds): the delay before takeover if this process crashes.",
+  60,
+);
+
+async function lock(invocation: Invocation, client: KvorumClient): Promise<number> {
+  const { args: [name, ...words], flags, terminal, rest } = invocation;
+  const { signal } = terminal;
+  const program = rest.length > 0 ? rest : words;
+  const session = await Session.open(client, { ttlSeconds: flags.number("ttl") });
+  try {
+    invocation.progress(`Waiting for ${name} …`);
+    const held = await Lock.acquire(session, name, { signal });
+    const loss = `The lock ${name} was lost: its lease was revoked or could not be renewed`;
+    if (program.length > 0) {
+      const env = { ETCD_LOCK_KEY: held.key, ETCD_LOCK_REV: String(held.token) };
+      using countdown = new LeaseCountdown(session, flags.number("ttl"));
+      const code = await runProgram(program, env, terminal, countdown);
+      if (countdown.stop.aborted) throw new CommandError(loss);
+      return code;
+    }
+    invocation.done(held.key, { key: held.key, token: held.token });
+    await holdUntilInterrupted(signal, held.lost, loss);
+    return 0;
+  } finally {
+    await release(invocation, session);
+  }
+}
+
+async function elect(invocation: Invocation, client: KvorumClient): Promise<number> {
+  const { args: [name, value], flags, terminal: { signal } } = invocation;
+  if (flags.boolean("listen") !== (value === undefined)) {
+    throw new CommandError("Give either a VALUE to campaign with or --listen to observe");
+  }
+  if (value === undefined) {
+    return await invocation.untilInterrupted(async () => {
+      for await (const leader of observeLeader(client, name, { signal })) {
+        if (leader !== null) showLeader(invocation, leader);
+      }
+    });
+  }
+  const session = await Session.open(client, { ttlSeconds: flags.number("ttl") });
+  try {
+    invocation.progress(`Waiting to lead ${name} …`);
+    const leadership = await Leadership.campaign(session, name, value, { signal });
+    const own = await leaderOf(session.client, name, invocation.wait);
+    if (own !== null) showLeader(invocation, own);
+    await holdUntilInterrupted(
+      signal,
+      leadership.lost,
+      `The leadership of ${name} was lost: its lease expired or was revoked`,
+    );
+    return 0;
+  } finally {
+    await release(invocation, session);
+  }
+}
+
+function showLeader(invocation: Invocation, leader: KeyValue): void {
+  if (invocation.isJson) invocation.printJson(keyValueToJson(leader));
+  else invocation.write(keyLines(leader));
+}
+
+/** Revokes the session's lease, and so its key. A failure must not replace the exit code. */
+async function release({ args: [name], terminal }: Invocation, session: Session): Promise<void> {
+  try {
+    await session.close();
+  } catch (error) {
+    if (!(error instanceof KvorumError)) throw error;
+    terminal.printError(
+      `kvorum: Cannot release ${name}, which stays held for up to --ttl: ${explain(error)}`,
+    );
+  }
+}
+
+/** Waits until the user interrupts. @throws {CommandError} with `loss` if `lost` aborts first */
+async function holdUntilInterrupted(
+  signal: AbortSignal,
+  lost: AbortSignal,
+  loss: string,
+): Promise<void> {
+  const either = AbortSignal.any([signal, lost]);
+  if (!either.aborted) await once(either, "abort");
+  if (!signal.aborted) throw new CommandError(loss);
+}
+
+/** `kvorum lock` and `kvorum elect`, compatible with etcdctl's. */
+export const LOCK_COMMANDS: readonly Command[] = [
+  {
+    name: "lock",
+    usage: "NAME [-- PROGRAM …]",
+    help: "Acquire a distributed lock",
+    description: "Holds the lock while PROGRAM runs and exits with its exit code, or without " +
+      "PROGRAM until interrupted. PROGRAM gets the lock key in ETCD_LOCK_KEY and a " +
+      "fencing token in ETCD_LOCK_REV. If the command is interrupted or cannot renew the lock, " +
+      "PROGRAM receives SIGTERM, as do the processes that it leaves behind, and the command waits " +
+      "for all of them. Any that remain are killed before the lock expires. To survive a hang-up, " +
+      "start the command with setsid, not with nohup.",
+    examples: [["Run a script on one machine at a time", "kvorum lock migration -- ./migrate.sh"], [
+      "Hold the lock until Ctrl-C",
+      "kvorum lock migration",
+    ], [
+      "Lock without a server, in a bucket",
+      "kvorum lock --backend s3://ci/locks deploy -- ./deploy.sh",
+    ]],
+    flags: [TTL_FLAG, ...STORE_FLAGS],
+    args: [1, Infinity],
+    takesProgram: true,
+    readsInput: ({ args, rest }) => args.length + rest.length > 1,
+    run: (invocation) => withClientOfAnyStore(invocation, (client) => lock(invocation, client)),
+  },
+  {
+    name: "elect",
+    usage: "NAME [VALUE]",
+    help: "Campaign in a leader election, or observe it",
+    examples: [["Campaign as host-a, and lead until Ctrl-C", "kvorum elect scheduler host-a"], [
+      "Print each new leader",
+      "kvorum elect scheduler --listen",
+    ]],
+    flags: [
+      booleanFlag("listen", "Observe the leader instead of campaigning (-l)."),
+      TTL_FLAG,
+      ...STORE_FLAGS,
+    ],
+    run: (invocation) => withClientOfAnyStore(invocation, (client) => elect(invocation, client)),
+  },
+];
