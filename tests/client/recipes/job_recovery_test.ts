@@ -7,7 +7,7 @@ import { JOBS } from "../../../src/proto/jobs.ts";
 import { LEASE } from "../../../src/proto/lease.ts";
 import { countBelow, until } from "./fixture.ts";
 import { intercept, keysIn, puts } from "./intercept.ts";
-import { crash, take, texts, withEachClaimer, withNext } from "./job_fixture.ts";
+import { crash, deadLetters, take, texts, withEachClaimer, withNext } from "./job_fixture.ts";
 
 const QUIET = { ttlSeconds: 600, reportStranded: false, onError() {} };
 const times = (count, make) => Promise.all(Array.from({ length: count }, make));
@@ -42,6 +42,53 @@ Deno.test("a job reaches a handler however many of its claims are lost in outage
     }
     await work(client, "q", options, (job) => void run.push(job));
     assertEquals(texts(run), ["job"]);
+  }));
+
+const isStart = (request) => puts(request, "__q/.active/") && !puts(request, "__q/hands/");
+const LOST_RESPONSES = {
+  "never arrives": () => new Promise(() => {}),
+  "is an unknown outcome": () =>
+    Promise.reject(outcomeUnknown(new KvorumError("UNAVAILABLE", "the response was lost"))),
+};
+for (const [name, loseResponse] of Object.entries(LOST_RESPONSES)) {
+  Deno.test(`a last attempt reaches its handler if the response to its start ${name}`, () =>
+    withEachClaimer(async (fixture) => {
+      const { client, connect, pass } = fixture;
+      await new Queue(client, "q").enqueue("job");
+      await crash(fixture);
+      const process = connect();
+      let isRecorded = false;
+      intercept(process, async (_method, request, send) => {
+        const response = await send();
+        if (!isStart(request)) return response;
+        isRecorded = true;
+        return loseResponse();
+      });
+      const worker = startWorker(process, { attempts: 1, ttlSeconds: 10 });
+      await until(() => isRecorded);
+      await pass(9_000);
+      assertEquals(worker.started, ["job 2"]);
+      await worker[Symbol.asyncDispose]();
+      assertEquals(await countBelow(client, "__q/"), 0);
+    }));
+}
+
+Deno.test("a failure is recorded although the handler ran before the response to its start", () =>
+  withEachClaimer(async (fixture) => {
+    const { client, connect, pass } = fixture;
+    await new Queue(client, "q").enqueue("job");
+    await crash(fixture);
+    const [process, failed] = [connect(), Promise.withResolvers()];
+    intercept(
+      process,
+      (_method, request, send) => isStart(request) ? failed.promise.then(send) : send(),
+    );
+    const options = { attempts: 1, untilEmpty: true, ttlSeconds: 10, onError: failed.resolve };
+    const working = work(process, "q", options, () => Promise.reject(new Error("fails")));
+    await until(async () => (await pass(100), await countBelow(client, "__q/.dead/") === 1));
+    await working;
+    const [{ attempts, error }] = await deadLetters(client);
+    assertEquals([attempts, error], [2, "Error: fails"]);
   }));
 
 Deno.test("a worker with a long job keeps working after a claim with an unknown outcome", () =>

@@ -310,6 +310,16 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: "an outage at the start of a last attempt keeps the job from its handler",
+    file: "client/recipes/jobs/worker/isolation.ts",
+    search: "session.remainingMs / 2",
+    replace: "session.remainingMs",
+    caughtBy: [
+      "client/recipes/job_recovery_test.ts",
+      "a last attempt reaches its handler if the response to its start never arrives",
+    ],
+  },
+  {
     name: "an interrupted job is requeued twice",
     file: "client/recipes/jobs/worker/recovery.ts",
     search: "[isStillInterrupted]",

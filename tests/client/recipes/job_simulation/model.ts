@@ -2,8 +2,11 @@
 /** A job queue as the manual describes it, in memory. Each method asserts that its event is legal. */
 import { assert, assertEquals } from "@std/assert";
 
-/** A `held` job is claimed but has not started: it must run alone, or the response was lost. */
-export const isClaimed = (job) => job?.state === "running" || job?.state === "held";
+/**
+ * A `held` job is claimed but has not started: it must run alone, or the response was lost. A `dying`
+ * one is claimed only to become a dead letter.
+ */
+export const isClaimed = (job) => ["running", "held", "dying"].includes(job?.state);
 
 export class QueueModel {
   /** The jobs that are waiting, held, running or dead, by name. */
@@ -105,10 +108,23 @@ export class QueueModel {
     }
   }
 
-  /** A worker has made a dead letter of a job that crashed. */
+  /** A worker has claimed a job that crashed on its last attempt. */
   giveUp(job) {
     assert(this.isExhausted(job), `${job.name} died of a crash without having used its attempts`);
-    this.remove(job, "dead");
+    job.state = "dying";
+  }
+
+  finishDying(job) {
+    this.remove(job, job.isLast ? "gone" : "dead");
+  }
+
+  /** A call has not found this job. That is legal if it was cancelled or replaced, and then crashed. */
+  mayHaveDiscarded(job) {
+    if (job?.state === "waiting" && job.isLast) this.remove(job);
+  }
+
+  holderOf(jobId) {
+    return this.#holders.get(jobId);
   }
 
   remove(job, state = "gone") {
@@ -124,6 +140,11 @@ export class QueueModel {
 
   mustRunAlone({ crash, shared, attempts }, attempt = attempts + 1) {
     return crash === "alone" || crash === "shared" && (shared > 1 || attempt >= this.attempts);
+  }
+
+  /** Whether the end of a running job lets its worker start one that must run alone. */
+  isLastBeforeIsolation({ worker }) {
+    return this.runningOn(worker).length === 1 && this.heldBy(worker).length > 0;
   }
 
   runningOn(worker) {

@@ -16,6 +16,8 @@ export const REQUIRED_EVENTS: readonly string[] = [
   "claims by Next",
   "wake-ups",
   "cancellations of large jobs",
+  "cancellations of unclaimed jobs that must run alone",
+  "outages at the start of a job",
   "claims lost in an outage",
   "lost responses",
   "workers that drain",

@@ -5,6 +5,23 @@
  * A round starts a few actions at nearly the same moment, so that they race with the claims that they
  * cause. It then lets the queue come to rest, replays what has happened in the model, and compares.
  * The actions of one round concern different jobs, so only their order with the claims is unknown.
+ *
+ * Left out:
+ * - Two actions on one job or `jobId` in a round, the end of its worker included, and other calls during
+ *   an outage or a lost response: the model could not tell their order.
+ * - A crash or stop in the middle of a request: the model must know the worker's jobs. An outage leaves
+ *   the store in the same state as such a crash.
+ * - The check of order in a round where several workers have room or a claim loses its first choice,
+ *   and for held jobs: handlers then start in another order than the queue's.
+ * - The order of retries, delayed jobs, successors and the jobs of one round within a priority, and of
+ *   a due job against one without a priority: it depends on timing, or is not promised.
+ * - The listed state of a successor while its predecessor runs: workers keep moving it.
+ * - The moment at which a cancelled job is deleted after a crash: no handler shows it.
+ * - The progress of a worker that is cut off: it can make none.
+ * - Delays from the producer whose clock is ahead: each would last 360 rounds.
+ * - Large jobs with a `jobId`: only an item's value is copied in several requests.
+ * - `enqueueOp`, whose order follows its producer's clock; `reschedule`, `adopt`, a purge beside workers,
+ *   timeouts, full stores and failover: the model has no rules for them. They have direct tests.
  */
 import { assert, assertEquals } from "@std/assert";
 import { MultiplexServer } from "../../../../src/api/websocket/multiplex_server.ts";
@@ -25,7 +42,8 @@ import { SimClock } from "../../../../src/testing/simulator/sim_clock.ts";
 import { World } from "../../../../src/testing/simulator/world.ts";
 import { LocalMember } from "../../../support/local_member.ts";
 import { deletes, intercept, keysIn, puts } from "../intercept.ts";
-import { goesBefore, isClaimed, QueueModel } from "./model.ts";
+import { checkProgress, compareStates, nameOf } from "./checks.ts";
+import { goesBefore, QueueModel } from "./model.ts";
 
 /** Longer than a lease's expiry, a backoff, a successor's delay and a hold-off together. */
 const ROUND_MS = 10_000;
@@ -37,6 +55,8 @@ const JOBS_MAX = 40;
 /** The shares of rounds with these faults. */
 const OUTAGE_SHARE = 0.05;
 const LOST_RESPONSE_SHARE = 0.05;
+/** The share of outages among the rounds in which a worker can start a job that must run alone. */
+const START_OUTAGE_SHARE = 0.2;
 /** Sizes that a claim by comparison, and `Next`, cannot move. */
 const LARGE_BYTES = [20_000, 270_000];
 /** More jobs than `Next` passes in a nested queue. */
@@ -83,6 +103,8 @@ class Simulation {
   #calls = [];
   #claims = [];
   #hasLostClaim = false;
+  /** The `id` of each job that has made another a duplicate in this round. */
+  #duplicatedIds = new Set();
   #world;
   #prng;
   #clock;
@@ -110,7 +132,10 @@ class Simulation {
     for (const level of levels) {
       await this.#member.reachLevel(level);
       for (let i = 0; i < rounds / 2; i++) {
-        if (this.#prng.chance(OUTAGE_SHARE)) await this.#playOutage();
+        const running = this.#model.where(({ state }) => state === "running");
+        const last = running.find((job) => this.#model.isLastBeforeIsolation(job));
+        if (last && this.#prng.chance(START_OUTAGE_SHARE)) await this.#playOutage(last, "start");
+        else if (this.#prng.chance(OUTAGE_SHARE)) await this.#playOutage(running[0], "outcome");
         else if (this.#prng.chance(LOST_RESPONSE_SHARE)) await this.#playLostResponses();
         else await this.#play(() => this.#randomActions());
       }
@@ -148,14 +173,20 @@ class Simulation {
     }
   }
 
-  /** A worker gets no response to a round, loses its session, and then reconnects. */
-  async #playOutage() {
-    const [job] = this.#model.where(({ state }) => state === "running");
+  /**
+   * A worker finishes a job, gets no more responses, loses its session, and then reconnects.
+   * @param from The first request without a response: that job's `outcome`, or the next job's `start`.
+   */
+  async #playOutage(job, from) {
     if (job === undefined) return;
     const { worker } = job;
-    this.trace.push(`cut off ${worker.name}`);
-    worker.isCutOff = true;
+    this.trace.push(`cut off ${worker.name} from the ${from}`);
+    Object.assign(worker, { isCutOff: true, cutOffFrom: from });
     await this.#play(() => [this.#finish(job, "succeed"), this.#sleep(TTL_SECONDS * 1_000)]);
+    if (from === "start") {
+      assertEquals(this.#model.runningOn(worker).length, 1, "A recorded start reaches its handler");
+      this.#count("outages at the start of a job");
+    }
     await this.#play(() => {
       this.#count("claims lost in an outage", this.#model.heldBy(worker).length);
       this.#end(worker, "crash");
@@ -181,30 +212,45 @@ class Simulation {
     this.trace.push(`round ${++this.#round}`);
     const startMs = this.#clock.wallMs();
     const readyBefore = model.ready(startMs).map((job) => ({ ...job }));
-    // No handler shows when a worker claims or deletes these, so a call's result could not be checked.
-    const unseen = model.ready(startMs).filter((job) => job.isLast || model.mustRunAlone(job));
-    this.#touched = new Set(unseen.flatMap(({ name, jobId }) => [name, jobId ?? name]));
+    this.#touched.clear();
+    this.#duplicatedIds.clear();
     this.#hasLostClaim = false;
     const actions = act();
     const claimants = this.#workers.filter((worker) => model.hasRoom(worker));
     await Promise.all([...actions, this.#sleep(ROUND_MS)]);
-    // A claim has come before a call that concerns its job, unless that call has made the job ready.
-    const claims = this.#claims.splice(0);
-    const isLate = ({ name }) => !["waiting", "held"].includes(model.jobs.get(name)?.state);
-    const late = claims.filter(isLate);
-    const started = claims.filter((claim) => !late.includes(claim)).map(({ replay }) => replay());
-    for (const replay of this.#calls.splice(0)) replay();
-    started.push(...late.map(({ replay }) => replay()));
-    await this.#findHeldJobs();
-    await this.#compareStates();
+    const started = await this.#replayRound();
+    await compareStates(new Queue(this.#producer, "q"), model, this.#clock);
     const ready = model.ready(this.#clock.wallMs());
-    this.#checkProgress(ready);
+    checkProgress(model, this.#workers, ready);
     // Workers that race may start jobs out of order, and so may one whose first choice is gone.
     if (claimants.length > 1 || this.#hasLostClaim) return;
     for (const waiting of readyBefore.filter(({ name }) => ready.some((it) => it.name === name))) {
       const passing = started.find((job) => job.state !== "held" && goesBefore(waiting, job));
       assert(passing === undefined, `${passing?.name} has passed ${waiting.name}`);
     }
+  }
+
+  /** Applies the claims and calls of a round to the model. Returns the claimed jobs as they were. */
+  async #replayRound() {
+    const model = this.#model;
+    // A claim has come before a call that concerns its job, unless that call has made the job ready.
+    const claims = this.#claims.splice(0);
+    const late = claims.filter(({ name }) =>
+      !["waiting", "held"].includes(model.jobs.get(name)?.state)
+    );
+    const started = claims.filter((claim) => !late.includes(claim)).map(({ replay }) => replay());
+    await this.#findHeldJobs();
+    // A call between the claim of an exhausted job and its death prevents that, or is a duplicate.
+    for (const job of model.where(({ state }) => state === "dying")) {
+      const id = this.#ids.get(job.name);
+      const isDead = await this.#producer.get(`__q/.dead/${id}`) !== null;
+      if (isDead && !this.#duplicatedIds.has(id)) model.finishDying(job);
+    }
+    for (const replay of this.#calls.splice(0)) replay();
+    for (const job of model.where(({ state }) => state === "dying")) model.finishDying(job);
+    started.push(...late.map(({ replay }) => replay()));
+    await this.#findHeldJobs();
+    return started;
   }
 
   async #findHeldJobs() {
@@ -219,40 +265,6 @@ class Simulation {
       job.isCopied = (await this.#producer.get(`__q/.active/${id}`)).json().source === undefined;
       this.trace.push(`  ${job.worker.name} holds ${job.name}`);
       if (!job.worker.isCutOff) this.#count("workers that drain");
-    }
-  }
-
-  async #compareStates() {
-    const [queue, model] = [new Queue(this.#producer, "q"), this.#model];
-    // Workers keep postponing these, so a list may miss or repeat them.
-    const isPostponed = (name) => isClaimed(model.jobs.get(name)?.after);
-    const stored = new Map();
-    for (const state of ["waiting", "delayed", "active", "dead"]) {
-      for await (const { item, attempts } of queue.list(state)) {
-        const name = nameOf(item);
-        assert(!stored.has(name), `${name} is stored twice`);
-        if (!isPostponed(name)) stored.set(name, { state, attempts });
-      }
-    }
-    const expected = new Map();
-    for (const job of model.where(({ name }) => !isPostponed(name))) {
-      const { name, isLast, dueMs } = job;
-      const attempts = job.attempts + (job.state === "held" || job.hasUncountedClaim ? 1 : 0);
-      let state = isClaimed(job) ? "active" : job.state;
-      if (state === "waiting" && dueMs > this.#clock.wallMs()) state = "delayed";
-      if (state === "waiting" && isLast && !stored.has(name)) model.remove(job);
-      else expected.set(name, { state, attempts });
-    }
-    assertEquals(stored, expected);
-  }
-
-  /** No worker rests while it could start a job. Only one that holds a job may drain. */
-  #checkProgress(ready) {
-    const model = this.#model;
-    for (const worker of this.#workers.filter(({ isCutOff }) => !isCutOff)) {
-      const held = model.runningOn(worker).length === 0 ? model.heldBy(worker) : [];
-      const [job] = model.hasRoom(worker) ? ready : held;
-      assert(job === undefined, `${worker.name} is idle, and ${job?.name} waits`);
     }
   }
 
@@ -275,9 +287,10 @@ class Simulation {
     }
     const burst = model.jobs.size > JOBS_MAX ? 0 : pick([0, 1, 1, 2, 2, 3, prng.between(0, 25)]);
     for (let i = 0; i < burst; i++) actions.push(this.#enqueue(pick));
-    // The claim of a large job takes several requests, between which a cancellation may arrive.
-    const large = model.ready(this.#clock.wallMs()).filter(({ isLarge }) => isLarge);
-    const job = pick(large.length > 0 && prng.chance(0.3) ? large : [...model.jobs.values()]);
+    // These jobs take several requests to start, between which a cancellation may arrive.
+    const slow = model.ready(this.#clock.wallMs())
+      .filter((job) => job.isLarge || model.mustRunAlone(job));
+    const job = pick(slow.length > 0 && prng.chance(0.3) ? slow : [...model.jobs.values()]);
     if (job && prng.chance(0.5) && this.#touch(job)) {
       actions.push(job.state === "dead" ? this.#revive(job) : this.#cancel(job));
     }
@@ -311,9 +324,11 @@ class Simulation {
       ? await new Queue(producer, "q").enqueueJob(value, options)
       : await new PriorityQueue(producer, "q").enqueueJob(value, priority, options);
     this.#ids.set(name, id);
+    if (!isAdded) this.#duplicatedIds.add(id);
     this.#count(!isAdded ? "duplicates" : replace ? "replacements" : "jobs");
     const job = { name, priority, dueMs, jobId, replace, round: delayMs ? null : this.#round };
     this.#calls.push(() => {
+      if (isAdded) this.#model.mayHaveDiscarded(this.#model.holderOf(jobId));
       assertEquals(isAdded, this.#model.enqueue(job), `whether ${name} is added`);
       if (isAdded) Object.assign(this.#model.jobs.get(name), { isLarge, isLong });
       if (this.#model.jobs.get(name)?.after) this.#count("successors");
@@ -325,7 +340,13 @@ class Simulation {
     const isRemoved = await new Queue(this.#producer, "q").cancel({ id: this.#ids.get(job.name) });
     this.#count(isRemoved ? "cancelled jobs" : "cancelled attempts");
     if (job.isLarge) this.#count("cancellations of large jobs");
-    this.#calls.push(() => assertEquals(isRemoved, this.#model.cancel(job), `cancel ${job.name}`));
+    if (job.state === "waiting" && this.#model.mustRunAlone(job)) {
+      this.#count("cancellations of unclaimed jobs that must run alone");
+    }
+    this.#calls.push(() => {
+      if (!isRemoved) this.#model.mayHaveDiscarded(job);
+      assertEquals(isRemoved, this.#model.cancel(job), `cancel ${job.name}`);
+    });
   }
 
   async #revive(job) {
@@ -357,9 +378,9 @@ class Simulation {
     intercept(worker.client, async (method, request, send) => {
       const isOfJobs = method === JOBS.Next || method === JOBS.Wait;
       if (isOld && isOfJobs) throw new KvorumError("UNIMPLEMENTED", "unknown method");
-      const endsJob = request.finished?.length > 0 && this.#member.machine.level >= JOBS_LEVEL ||
-        deletes(request, "__q/hands/");
-      if (worker.isCutOff && endsJob) worker.link.trouble = "deafClient";
+      if (worker.isCutOff && this.#beginsOutage(worker, request)) {
+        worker.link.trouble = "deafClient";
+      }
       const response = await send();
       this.#count("keys read", keysIn(response));
       if (worker.losesResponse && (method === JOBS.Next || puts(request, "__q/hands/"))) {
@@ -400,6 +421,12 @@ class Simulation {
       });
     }).catch((error) => void this.#calls.push(() => assert(false, `${name}: ${error.stack}`)));
     this.#workers.push(worker);
+  }
+
+  #beginsOutage({ cutOffFrom }, request) {
+    if (cutOffFrom === "start") return puts(request, "__q/.active/");
+    const finishesByNext = request.finished?.length > 0 && this.#member.machine.level >= JOBS_LEVEL;
+    return finishesByNext || deletes(request, "__q/hands/");
   }
 
   /** Queues a claim for the model. Its replay returns the job as it was before. */
@@ -479,5 +506,3 @@ class Simulation {
     this.#counts[name] = (this.#counts[name] ?? 0) + by;
   }
 }
-
-const nameOf = (item) => new TextDecoder().decode(item.value.subarray(0, 16)).trim();

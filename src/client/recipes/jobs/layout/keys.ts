@@ -70,7 +70,7 @@ export interface JobRecord {
   readonly crashedAttempt?: number | undefined;
   /** Whether that attempt ran without other jobs beside it. */
   readonly crashedAlone?: true | undefined;
-  /** The last isolated attempt whose start a worker has confirmed. */
+  /** The last isolated attempt whose start a worker has recorded. */
   readonly startedAttempt?: number | undefined;
   /** Equals `attempts` if a worker before release 0.8 returned the job when it stopped. */
   readonly releasedAfter?: number | undefined;

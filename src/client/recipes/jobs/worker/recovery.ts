@@ -1,19 +1,15 @@
 /** Returns interrupted jobs to the queue, where workers claim them like any other. */
-import { CompactedError, OutcomeUnknownError } from "../../../errors.ts";
-import type { KeyValue } from "../../../kv/key_value.ts";
+import { CompactedError } from "../../../errors.ts";
 import { compare, op, type Operation } from "../../../kv/txn.ts";
 import { isTooLarge } from "../../server_errors.ts";
-import { type Session, SessionLostError, untilLost, withSessionLease } from "../../session.ts";
-import type { JobKeys, JobRecord, StoredJob } from "../layout/keys.ts";
+import { type Session, untilLost, withSessionLease } from "../../session.ts";
+import type { JobKeys, StoredJob } from "../layout/keys.ts";
 import { nested } from "../layout/nested_txn.ts";
 import { claimedJobsIn, readClaimsOps } from "../layout/states.ts";
-import { BATCH_MAX, type Claim, claimChoice, isHeld, isRecordUnchanged } from "./claims.ts";
+import { BATCH_MAX, claimChoice } from "./claims.ts";
 import { afterCrash } from "./crashes.ts";
 import { outcomeOps, requeueOps } from "./outcomes.ts";
 import { withItem } from "./value.ts";
-
-/** How often a worker sends the start of an isolated attempt while the outcome stays unknown. */
-const START_REQUESTS_MAX = 3;
 
 /**
  * Requeues the jobs whose claims have expired, and those that this session has claimed with a request
@@ -89,35 +85,6 @@ async function commitInBatches(session: Session, moves: Operation<unknown>[]): P
     } catch (error) {
       if (!isTooLarge(error) || size === 1) throw error;
       size /= 2;
-    }
-  }
-}
-
-/** Records that a job is about to run alone, so that a crash from now on counts against it. */
-export async function recordIsolatedStart<T extends Claim>(
-  session: Session,
-  keys: JobKeys,
-  claim: T,
-): Promise<T> {
-  const key = keys.active + claim.id;
-  const { attempts } = claim.record;
-  const record: JobRecord = {
-    ...claim.record,
-    isolatedAttempt: attempts,
-    startedAttempt: attempts,
-  };
-  const txn = session.client.txn().when(isHeld(keys, claim)).do(
-    nested([isRecordUnchanged(keys, claim)], [op.put(key, JSON.stringify(record))]),
-    op.get(key),
-  );
-  for (let requests = 1;; requests++) {
-    try {
-      const { succeeded, results } = await txn.commit(untilLost(session));
-      if (!succeeded) throw new SessionLostError();
-      const stored = results[1] as KeyValue;
-      return { ...claim, record: stored.json<JobRecord>(), rewrittenAt: stored.modRevision };
-    } catch (error) {
-      if (!(error instanceof OutcomeUnknownError) || requests === START_REQUESTS_MAX) throw error;
     }
   }
 }

@@ -13,6 +13,7 @@
 import { assert } from "../../../../base/assert.ts";
 import { backoffMs } from "../../../../base/backoff.ts";
 import { OutcomeUnknownError } from "../../../errors.ts";
+import type { KeyValue } from "../../../kv/key_value.ts";
 import { asOperation } from "../../../tracing/trace_context.ts";
 import { isRejectedAsFull, isStoreFull } from "../../server_errors.ts";
 import { type Session, SessionLostError } from "../../session.ts";
@@ -23,8 +24,9 @@ import type { Outcome } from "./outcomes.ts";
 import { recoveryOf } from "./crashes.ts";
 import { SLEEP_MS_MAX } from "./due.ts";
 import type { JobHandler } from "./handler.ts";
+import { attemptInIsolation } from "./isolation.ts";
 import { NextClaimer, type NextFallback } from "./next_claimer.ts";
-import { recordIsolatedStart, requeueInterrupted } from "./recovery.ts";
+import { requeueInterrupted } from "./recovery.ts";
 import type { JobSlots } from "./slots.ts";
 import { HOLD_OFF, nextStep, type Situation, type WorkerState } from "./steps.ts";
 import { withItem } from "./value.ts";
@@ -291,22 +293,27 @@ export class JobWorker {
   async #attempt(claim: Claim): Promise<Outcome> {
     // Its worker has crashed or stopped, and it was cancelled or has a successor.
     if (isLastAttempt(claim.record)) return { type: "done", claim };
-    let loaded = await this.#load(claim).catch((error) => {
+    const loaded = await this.#load(claim).catch((error) => {
       // Safety: if the copy may be complete, a release would restore a record that names the original.
       if (!isRejectedAsFull(error)) throw error;
       return this.#fail(error);
     });
     if (loaded === undefined) return { type: "released", claim };
     if (loaded === null) return { type: "done", claim };
-    if (recoveryOf(claim.record, this.#context.attemptsMax) === "isolate") {
-      loaded = await recordIsolatedStart(this.#session, this.#keys, loaded);
-    }
+    const mustRunAlone = recoveryOf(claim.record, this.#context.attemptsMax) === "isolate";
+    const run = () => this.#runHandler(loaded);
+    return await (mustRunAlone
+      ? attemptInIsolation(this.#session, this.#keys, loaded, run)
+      : run());
+  }
+
+  async #runHandler(claim: Claim & { readonly item: KeyValue }): Promise<Outcome> {
     // Safety: the process may have been suspended while the response was on its way.
-    if (!this.#session.isLive || this.#signal.aborted) return { type: "released", claim: loaded };
-    this.#claimer.sawItem(loaded.item);
+    if (!this.#session.isLive || this.#signal.aborted) return { type: "released", claim };
+    this.#claimer.sawItem(claim.item);
     const { handler, interrupt } = this.#context;
     const interrupts = [this.#session.retain(), interrupt];
-    return await handler.attempt(loaded, this.#keys.claims + claim.id, interrupts);
+    return await handler.attempt(claim, this.#keys.claims + claim.id, interrupts);
   }
 
   /** A full store may have room to copy only one large value at a time, so retries take turns. */
