@@ -314,8 +314,8 @@ export class Queue<T = Data, Decoded = T> extends ItemQueue {
    * Returns an operation that enqueues a job when its transaction commits, for `txn().do()` and
    * `transact`. Its result is false for a duplicate `jobId`. Create a new one for each commit.
    *
-   * The job's place is chosen before the commit, by this process's clock. It may therefore overtake
-   * jobs from a producer whose clock is ahead; `enqueue` tolerates a day.
+   * On every store, this process's clock chooses the job's place before the commit. It may therefore
+   * overtake jobs from a producer whose clock is ahead; `enqueue` tolerates a day.
    */
   enqueueOp(value: T, options: JobOptions = {}): Operation<boolean> {
     return this.#producer.operation(value, null, options);
@@ -398,8 +398,8 @@ export class PriorityQueue<T = Data, Decoded = T> extends ItemQueue {
    * `transact`. Its result is false for a duplicate `jobId`. Create a new one for each commit.
    * Only `work` delivers such a job.
    *
-   * The job's place is chosen before the commit, by this process's clock. It may therefore overtake
-   * jobs from a producer whose clock is ahead; `enqueue` tolerates a day.
+   * On every store, this process's clock chooses the job's place before the commit. It may therefore
+   * overtake jobs from a producer whose clock is ahead; `enqueue` tolerates a day.
    */
   enqueueOp(value: T, priority: number, options: JobOptions = {}): Operation<boolean> {
     return this.#producer.operation(value, priorityDigits(priority), options);
