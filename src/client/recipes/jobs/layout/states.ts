@@ -3,17 +3,21 @@ import { assert } from "../../../../base/assert.ts";
 import { invalidArgument, waitOf, warnOfNames } from "../../../calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
 import type { Data } from "../../../data.ts";
+import { failedWith } from "../../../errors.ts";
 import { toInterval } from "../../../kv/key_range.ts";
 import type { KeyValue } from "../../../kv/key_value.ts";
 import type { RangeResult } from "../../../kv/results.ts";
 import { asOperation } from "../../../tracing/trace_context.ts";
 import { compare, op, type Operation } from "../../../kv/txn.ts";
+import { isTooLarge } from "../../server_errors.ts";
 import type { JobKeys, JobRecord, StoredJob } from "./keys.ts";
 import { nested, type NestedResult } from "./nested_txn.ts";
 import { digitsAfter, isItemId, keyAfter, NO_PRIORITY, priorityOf } from "./queue_items.ts";
 
 /** Keys per request while listing. Items are read with their values. */
 const PAGE_SIZE = 32;
+/** The values of other jobs per request. If the server rejects that as too large, each gets its own. */
+const VALUES_PER_READ = 16;
 /** How many keys at the head of the queue a count inspects to exclude those that are not items. */
 const INSPECTED_KEYS_MAX = 1_000;
 
@@ -181,8 +185,7 @@ export async function* listJobs(
   }
 
   async function* withItems(jobs: readonly StoredJob[]): AsyncGenerator<JobInfo> {
-    for (const { id, record, kv } of jobs) {
-      const { kvs: parts } = await client.range(record.source ?? keys.dataOf(id), options);
+    for await (const [{ id, record, kv }, parts] of readValues(client, keys, jobs, options)) {
       if (parts.length === 0) continue;
       const info = infoOf(id, state, keys.itemOf(id, record, parts), record);
       yield state === "delayed" ? { ...info, runAt: new Date(keys.dueMsOf(kv)) } : info;
@@ -212,6 +215,28 @@ export async function* listJobs(
     for (const { id: itemId, kv } of keys.items.among(kvs)) {
       const id = `${itemId}.${kv.modRevision}`;
       if (!claimed.has(id)) yield infoOf(id, state, kv, { attempts: 0 });
+    }
+  }
+}
+
+/** Yields each job with the parts of its value, which are none if it has ended. */
+async function* readValues(
+  client: KvorumClient,
+  keys: JobKeys,
+  jobs: readonly StoredJob[],
+  options: WaitOptions,
+): AsyncGenerator<[StoredJob, readonly KeyValue[]]> {
+  const rangeOf = ({ id, record }: StoredJob) => record.source ?? keys.dataOf(id);
+  for (let start = 0; start < jobs.length; start += VALUES_PER_READ) {
+    const batch = jobs.slice(start, start + VALUES_PER_READ);
+    const txn = client.txn().do(...batch.map((job) => op.range(rangeOf(job))));
+    const read = await txn.commit(options).catch((error) => {
+      if (isTooLarge(error) || failedWith(error, "read too large")) return null;
+      throw error;
+    });
+    for (const [i, job] of batch.entries()) {
+      const { kvs } = read?.succeeded ? read.results[i] : await client.range(rangeOf(job), options);
+      yield [job, kvs];
     }
   }
 }
