@@ -9,6 +9,8 @@ export interface KeysFallback {
 export interface ClientContext {
   /** What to check when a connected server does not respond. */
   readonly advice?: () => string | undefined;
+  /** Whether each stream takes a connection, of which a browser or a Worker has only six. */
+  readonly hasFewStreams?: boolean;
   /** Why the connected server cannot reach the cluster, or "". */
   readonly upstreamProblem?: () => string;
   /** Each client's scope for the running code, if its calls must stay apart. See `scopeOf`. */

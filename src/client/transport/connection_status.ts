@@ -137,6 +137,11 @@ export class ConnectionStatus extends EventTarget {
     return this.#context.transaction?.() ?? null;
   }
 
+  /** @internal */
+  get hasFewStreams(): boolean {
+    return this.#context.hasFewStreams ?? false;
+  }
+
   /**
    * Records that the store has stopped permanently. The caller then closes the transport.
    * @internal

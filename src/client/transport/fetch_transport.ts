@@ -146,6 +146,7 @@ export class FetchTransport implements ClientTransport {
     this.#token = login &&
       new SharedToken(this.#clock, this.#policy, login, (request) => this.#logIn(request));
     this.status = new ConnectionStatus(this.#clock, {
+      hasFewStreams: true,
       advice: () => this.#mayLackConnections ? CONNECTIONS_ADVICE : undefined,
     });
     this.#prng = options.prng ?? PLATFORM_PRNG;

@@ -34,8 +34,8 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   {
     name: "a semaphore admits one holder too many",
     file: "client/recipes/semaphore.ts",
-    search: "if (ahead.size < permits) return;",
-    replace: "if (ahead.size <= permits) return;",
+    search: "if (ahead.length < permits) return;",
+    replace: "if (ahead.length <= permits) return;",
     caughtBy: [
       "client/recipes/lock_call_test.ts",
       "semaphore() grants its permits in arrival order",
