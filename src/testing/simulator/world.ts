@@ -39,6 +39,11 @@ export class World {
    * chain continues after the next event, which matters if events are sparse.
    */
   eventRounds = 8;
+  /**
+   * Resolves when no microtask is left, on a runtime that can tell. If set, it ends each round, so two
+   * rounds settle chains of any depth.
+   */
+  drainMicrotasks: (() => Promise<void>) | null = null;
   /** Called once when the run exceeds its limits. No further event runs. */
   onExcess: (what: string) => void = () => {};
   #isExceeded = false;
@@ -122,7 +127,7 @@ export class World {
         if (deferredCount > DEFERRED_MAX) return this.#exceed("deferred callbacks never end");
         for (const fn of deferred) fn();
       }
-      await undefined;
+      await this.drainMicrotasks?.();
     }
   }
 

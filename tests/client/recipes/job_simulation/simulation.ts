@@ -39,7 +39,6 @@ import { JOBS } from "../../../../src/proto/jobs.ts";
 import { LEASE } from "../../../../src/proto/lease.ts";
 import { SimulatedLink } from "../../../../src/testing/simulated_link.ts";
 import { SimClock } from "../../../../src/testing/simulator/sim_clock.ts";
-import { World } from "../../../../src/testing/simulator/world.ts";
 import { LocalMember } from "../../../support/local_member.ts";
 import { deletes, intercept, keysIn, puts } from "../intercept.ts";
 import { checkProgress, compareStates, nameOf } from "./checks.ts";
@@ -67,29 +66,8 @@ const WORKER_SKEW_MS = 300;
 /** The keys that all workers may read per attempt, over a run. It includes their lost races. */
 const KEYS_PER_ATTEMPT_MAX = 600;
 
-/** The store's level at the start and halfway, and the share of workers that lack the Jobs service. */
-export const MODES = {
-  "by comparison": { levels: [5, 5], oldShare: 0 },
-  "with Next and Wait": { levels: [6, 6], oldShare: 0 },
-  "in both ways at once": { levels: [6, 6], oldShare: 0.5 },
-  "while the level rises": { levels: [5, 6], oldShare: 0 },
-};
-
-/** Runs one seed, and adds how often each thing has happened to `counts`. Returns its trace. */
-export async function runSimulation(seed, mode, rounds, counts) {
-  const world = new World(seed);
-  // A worker's chains of promises are longer than a member's.
-  world.eventRounds = 60;
-  const simulation = new Simulation(world, mode, counts);
-  let result = null;
-  simulation.run(rounds).then(() => result = {}, (error) => result = { error });
-  await world.runUntil(Infinity, () => result !== null);
-  if (result !== null && !("error" in result)) return simulation.trace;
-  const trace = simulation.trace.slice(-30).join("\n");
-  throw new Error(`Seed ${seed} failed after:\n${trace}`, { cause: result?.error });
-}
-
-class Simulation {
+/** One run. It adds how often each thing has happened to `counts`. */
+export class Simulation {
   trace = [];
   #model;
   #workers = [];
