@@ -49,7 +49,8 @@ export class JobWait implements IdleWatch {
   read(): void {}
 
   close(): Promise<void> {
-    this.#closed.abort();
+    // An abort creates an exception with a stack, which is costly for every job.
+    if (!this.hasEnded) this.#closed.abort();
     return this.#ended;
   }
 }
