@@ -1,6 +1,6 @@
 /** The order and the cost of jobs, whatever the producers' clocks and the neighbouring queues. */
 import { assert, assertEquals } from "@std/assert";
-import { PriorityQueue, Queue } from "../../../src/client/mod.ts";
+import { KvorumError, PriorityQueue, Queue } from "../../../src/client/mod.ts";
 import { withClient } from "./fixture.ts";
 import { intercept, keysIn } from "./intercept.ts";
 import { take, texts, withEachClaimer } from "./job_fixture.ts";
@@ -37,6 +37,22 @@ Deno.test("dequeue() sees the plain items among a few jobs with a jobId", () =>
     const queue = new Queue(client, "q");
     await Promise.all([queue.enqueue("a"), queue.enqueue("b", { jobId: "b" }), queue.enqueue("c")]);
     assertEquals([`${await queue.tryDequeue()}`, `${await queue.tryDequeue()}`], ["a", "c"]);
+  }));
+
+Deno.test("list() reads many values per request, or one if the server rejects that", () =>
+  withClient(async ({ client }) => {
+    const queue = new Queue(client, "q");
+    for (const text of numbers(40)) await queue.enqueue(text, { delayMs: 60_000 });
+    let [requests, operationsMax] = [0, 128];
+    intercept(client, (_method, { success = [] }, send) => {
+      requests++;
+      if (success.length <= operationsMax) return send();
+      throw new KvorumError("INVALID_ARGUMENT", "etcdserver: too many operations in txn request");
+    });
+    assertEquals(texts(await Array.fromAsync(queue.list("delayed"))), numbers(40));
+    assertEquals(requests, 5);
+    operationsMax = 8;
+    assertEquals(texts(await Array.fromAsync(queue.list("delayed"))), numbers(40));
   }));
 
 for (const nestedName of ["q/1", "q/42", "q/12345"]) {

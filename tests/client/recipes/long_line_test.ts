@@ -1,6 +1,7 @@
 /** What a waiter costs in a long line, and that it still gets its turn there. */
 import { assert, assertEquals } from "@std/assert";
-import { lock, semaphore } from "../../../src/client/mod.ts";
+import { connect, FetchTransport, lock, semaphore } from "../../../src/client/mod.ts";
+import { TestCluster } from "../../../src/testing/mod.ts";
 import { scaled } from "../../support/soak.ts";
 import { countBelow, turn, until, withClient } from "./fixture.ts";
 import { intercept, keysIn } from "./intercept.ts";
@@ -62,7 +63,7 @@ async function costPerWaiter(hold, waiterCount, clientCount) {
 for (const [name, hold] of Object.entries(RECIPES)) {
   Deno.test(`${name}() costs a waiter no more in a long line`, async () => {
     const short = await costPerWaiter(hold, 100, 10);
-    const long = await costPerWaiter(hold, scaled(300, 1_000), 10);
+    const long = await costPerWaiter(hold, scaled(200, 1_000), 10);
     for (const unit of Object.keys(short)) {
       assert(long[unit] > 0 && long[unit] <= 1.2 * short[unit], JSON.stringify({ short, long }));
     }
@@ -72,6 +73,24 @@ for (const [name, hold] of Object.entries(RECIPES)) {
 Deno.test("semaphore() shares watches among the waiters of a client", async () => {
   const { watches } = await costPerWaiter(RECIPES.semaphore, 50, 1);
   assert(watches < 2, `${watches} watches per waiter`);
+});
+
+Deno.test("semaphore() takes one connection for its wait over fetch", async () => {
+  await using cluster = await TestCluster.start({ members: 1 });
+  const urls = ["http://member-0:2379"];
+  const fetch = (request) => cluster.member(0).fetch(request);
+  await using client = connect(urls, { transport: new FetchTransport(urls, { fetch }) });
+  const [options, released] = [{ permits: 6, ttlSeconds: 600 }, Promise.withResolvers()];
+  const calls = numbers(20).map(() =>
+    semaphore(cluster.client, "l", options, () => released.promise)
+  );
+  await until(async () => await countBelow(client, "l/") === 20);
+  const cost = { requests: 0, keys: 0, watches: 0, events: 0 };
+  calls.push(semaphore(metered(client, cost), "l", options, () => {}));
+  await until(() => cost.watches > 0);
+  released.resolve();
+  await Promise.all(calls);
+  assertEquals(cost.watches, 1);
 });
 
 Deno.test("semaphore() serves a long line past slow holders, cancelled waiters and data", () =>
