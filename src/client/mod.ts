@@ -78,15 +78,15 @@ export type {
   TouchOptions,
 } from "./kv/operation.ts";
 export { portChannel } from "../net/channel/port_channel.ts";
-export { Barrier, type BarrierOptions, passBarrier } from "./recipes/barrier.ts";
-export { DoubleBarrier } from "./recipes/double_barrier.ts";
-export { leaderOf, Leadership, observeLeader } from "./recipes/election.ts";
-export type { Held, HoldOptions, MaybeOptions } from "./recipes/hold.ts";
-export { lead, type Leading, type LeadOptions } from "./recipes/lead.ts";
-export { type KeysByName, Live } from "./recipes/live.ts";
-export { liveConfiguration } from "./recipes/live_configuration.ts";
-export { HeldLock, Lock, ReadLock, WriteLock } from "./recipes/lock.ts";
-export { lock, tryLock, type TryLockResult } from "./recipes/lock_call.ts";
+export { Barrier, type BarrierOptions, passBarrier } from "./recipes/barriers/barrier.ts";
+export { DoubleBarrier } from "./recipes/barriers/double_barrier.ts";
+export { leaderOf, Leadership, observeLeader } from "./recipes/locks/election.ts";
+export type { Held, HoldOptions, MaybeOptions } from "./recipes/sessions/hold.ts";
+export { lead, type Leading, type LeadOptions } from "./recipes/locks/lead.ts";
+export { type KeysByName, Live } from "./recipes/live/live.ts";
+export { liveConfiguration } from "./recipes/live/live_configuration.ts";
+export { HeldLock, Lock, ReadLock, WriteLock } from "./recipes/locks/lock.ts";
+export { lock, tryLock, type TryLockResult } from "./recipes/locks/lock_call.ts";
 export { ItemQueue, PriorityQueue, Queue } from "./recipes/jobs/queue.ts";
 export {
   endpointsOf,
@@ -94,26 +94,26 @@ export {
   type RegisterOptions,
   Registration,
   type ServiceEndpoint,
-} from "./recipes/services.ts";
-export { Presence, type PresenceOptions } from "./recipes/presence.ts";
+} from "./recipes/live/services.ts";
+export { Presence, type PresenceOptions } from "./recipes/live/presence.ts";
 export {
   type Permit,
   rateLimit,
   type RateOptions,
   type TimedPermit,
-} from "./recipes/rate_limit.ts";
-export { type Run, schedule, type ScheduleOptions } from "./recipes/schedule.ts";
-export { semaphore, type SemaphoreOptions } from "./recipes/semaphore.ts";
-export { Session, SessionLostError, type SessionOptions } from "./recipes/session.ts";
+} from "./recipes/rate_limits/rate_limit.ts";
+export { type Run, schedule, type ScheduleOptions } from "./recipes/schedules/schedule.ts";
+export { semaphore, type SemaphoreOptions } from "./recipes/locks/semaphore.ts";
+export { Session, SessionLostError, type SessionOptions } from "./recipes/sessions/session.ts";
 export {
   type Isolation,
   transact,
   type Transacted,
   type TransactionalMemory,
   type TransactOptions,
-} from "./recipes/stm.ts";
+} from "./recipes/stm/stm.ts";
 export { LockBusyError, type RecipeOptions } from "./recipes/wait.ts";
-export type { MissedRuns } from "./recipes/timetable.ts";
+export type { MissedRuns } from "./recipes/schedules/timetable.ts";
 export { type DeadLetter, DeadLetters } from "./recipes/jobs/producer/dead_letters.ts";
 export type { EnqueuedJob, JobOptions, JobTiming } from "./recipes/jobs/producer/direct_jobs.ts";
 export type { JobRef } from "./recipes/jobs/layout/lookup.ts";

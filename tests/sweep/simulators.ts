@@ -11,7 +11,7 @@ export const SIMULATORS: Readonly<Record<string, () => Promise<Simulator>>> = {
   "embedded": async () => (await import("../host/embedded/simulation/simulation.ts")).EMBEDDED,
   "clients": async () => (await import("../chaos/simulated_environment.ts")).CLIENTS,
   "jobs": async () => {
-    const jobs = await import("../client/recipes/job_simulation/simulate.ts");
+    const jobs = await import("../client/recipes/jobs/simulation/simulate.ts");
     return { run: jobs.simulateJobs, requiredEvents: jobs.REQUIRED_EVENTS };
   },
   "shared-log": async () =>

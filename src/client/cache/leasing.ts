@@ -25,7 +25,7 @@ import { isRejected } from "../leases/new_lease.ts";
 import { rangeRequest } from "../kv/operation.ts";
 import { type OwnedKey, OwnedKeys, type OwnedKeysOptions, REVOKE } from "./owned_keys.ts";
 import { isStoreFull } from "../recipes/server_errors.ts";
-import type { Session } from "../recipes/session.ts";
+import type { Session } from "../recipes/sessions/session.ts";
 import { nextChange, withWaitLimits } from "../recipes/wait.ts";
 import type { CallOptions, ClientStream, ClientTransport } from "../transport/transport.ts";
 import { compare, op } from "../kv/txn.ts";

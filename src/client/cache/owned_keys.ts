@@ -5,7 +5,7 @@
 import { concatBytes, latin1, latin1Bytes } from "../../base/bytes.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import { KvorumError, OutcomeUnknownError } from "../errors.ts";
-import { endSession, Session } from "../recipes/session.ts";
+import { endSession, Session } from "../recipes/sessions/session.ts";
 import { compare, op } from "../kv/txn.ts";
 import type { Watch, WatchEvent } from "../watch/watch.ts";
 import type { KeyValue } from "../../proto/kv.ts";

@@ -4,7 +4,7 @@ import { invalidArgument } from "../../client/calls/arguments.ts";
 import type { KvorumClient } from "../../client/client.ts";
 import type { ClaimedJob, TypedJob } from "../../client/recipes/jobs/worker/handler.ts";
 import type { TypedWorkOptions, WorkOptions } from "../../client/recipes/jobs/work.ts";
-import type { Run, ScheduleOptions } from "../../client/recipes/schedule.ts";
+import type { Run, ScheduleOptions } from "../../client/recipes/schedules/schedule.ts";
 import * as ChannelCode from "../../proto/multiplex/channel_code.ts";
 import type { Salvage } from "../serverless/salvage.ts";
 import { QueueTask } from "./alarm/queue_task.ts";

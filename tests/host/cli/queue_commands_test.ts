@@ -3,7 +3,7 @@ import { sqliteDatabase } from "../../../src/backend/serverless/adapters/sqlite/
 import { connect, NonRetryableError, Queue, work } from "../../../src/client/mod.ts";
 import { openStore } from "../../../src/host/serverless/store.ts";
 import { raiseTo6 } from "../../api/services/job_calls.ts";
-import { take } from "../../client/recipes/job_fixture.ts";
+import { take } from "../../client/recipes/jobs/job_fixture.ts";
 import { LocalMember } from "../../support/local_member.ts";
 import { ServedMember } from "../../support/served_member.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";

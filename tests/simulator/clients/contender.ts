@@ -1,11 +1,11 @@
 import type { Prng } from "../../../src/base/prng.ts";
 import type { KvorumClient } from "../../../src/client/client.ts";
 import { KvorumError } from "../../../src/client/errors.ts";
-import { Leadership } from "../../../src/client/recipes/election.ts";
-import { Lock } from "../../../src/client/recipes/lock.ts";
-import { semaphore } from "../../../src/client/recipes/semaphore.ts";
-import { Session } from "../../../src/client/recipes/session.ts";
-import { transact } from "../../../src/client/recipes/stm.ts";
+import { Leadership } from "../../../src/client/recipes/locks/election.ts";
+import { Lock } from "../../../src/client/recipes/locks/lock.ts";
+import { semaphore } from "../../../src/client/recipes/locks/semaphore.ts";
+import { Session } from "../../../src/client/recipes/sessions/session.ts";
+import { transact } from "../../../src/client/recipes/stm/stm.ts";
 import { compare, op } from "../../../src/client/kv/txn.ts";
 import { text } from "../model/kv_model.ts";
 import type { CheckedCluster } from "../cluster/checked_cluster.ts";

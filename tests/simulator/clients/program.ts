@@ -1,7 +1,7 @@
 import type { Prng } from "../../../src/base/prng.ts";
 import type { KvorumClient } from "../../../src/client/client.ts";
 import { CompactedError, KvorumError, OutcomeUnknownError } from "../../../src/client/errors.ts";
-import { Session } from "../../../src/client/recipes/session.ts";
+import { Session } from "../../../src/client/recipes/sessions/session.ts";
 import { compare, op } from "../../../src/client/kv/txn.ts";
 import type { WatchBatch } from "../../../src/client/watch/watch.ts";
 import { text } from "../model/kv_model.ts";

@@ -2,7 +2,7 @@ import type { Prng } from "../../../src/base/prng.ts";
 import type { KvorumClient } from "../../../src/client/client.ts";
 import { KvorumError } from "../../../src/client/errors.ts";
 import type { KeyRange } from "../../../src/client/kv/key_range.ts";
-import { Session } from "../../../src/client/recipes/session.ts";
+import { Session } from "../../../src/client/recipes/sessions/session.ts";
 import { op } from "../../../src/client/kv/txn.ts";
 import { create } from "../../../src/proto/codec.ts";
 import { DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest } from "../../../src/proto/kv.ts";

@@ -29,35 +29,35 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     search: "if (chosen === null) continue;",
     replace:
       "if (chosen === null) {\n          const seen = await client.get(items[0].kv.key, { revision: items[0].kv.modRevision });\n          return { item: seen, revision };\n        }",
-    caughtBy: ["client/recipes/queue_test.ts", "Queue gives each item to one consumer"],
+    caughtBy: ["client/recipes/jobs/queue_test.ts", "Queue gives each item to one consumer"],
   },
   {
     name: "a semaphore admits one holder too many",
-    file: "client/recipes/semaphore.ts",
+    file: "client/recipes/locks/semaphore.ts",
     search: "if (ahead.length < permits) return;",
     replace: "if (ahead.length <= permits) return;",
     caughtBy: [
-      "client/recipes/lock_call_test.ts",
+      "client/recipes/locks/lock_call_test.ts",
       "semaphore() grants its permits in arrival order",
     ],
   },
   {
     name: "a shorter rate limit ends a longer one's window",
-    file: "client/recipes/rate_clock.ts",
+    file: "client/recipes/rate_limits/rate_clock.ts",
     search: "return ttlSeconds > smallest;",
     replace: "return false;",
     caughtBy: [
-      "client/recipes/rate_window_test.ts",
+      "client/recipes/rate_limits/rate_window_test.ts",
       "rateLimit() keeps two limits of one name, whichever begins",
     ],
   },
   {
     name: "a rate limit window starts when its lease is requested",
-    file: "client/recipes/rate_limit.ts",
+    file: "client/recipes/rate_limits/rate_limit.ts",
     search: "const ttlSeconds = await client.leases.renew(lease, wait);",
     replace: "const ttlSeconds = perSeconds;",
     caughtBy: [
-      "client/recipes/rate_limit_test.ts",
+      "client/recipes/rate_limits/rate_limit_test.ts",
       "rateLimit() starts the window at the first call, however long the lease grant took",
     ],
   },
@@ -66,25 +66,28 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     file: "client/recipes/jobs/worker/claims.ts",
     search: "if (movesValue) operations.push(op.put(keys.partOf(id, 0), kv.value));",
     replace: "",
-    caughtBy: ["client/recipes/work_test.ts", "work() hands the job of a lost worker to another"],
+    caughtBy: [
+      "client/recipes/jobs/work_test.ts",
+      "work() hands the job of a lost worker to another",
+    ],
   },
   {
     name: "missed scheduled runs are skipped",
-    file: "client/recipes/timetable.ts",
+    file: "client/recipes/schedules/timetable.ts",
     search: "const dueMs = this.#rule.next(afterMs);",
     replace: "const dueMs = this.#rule.next(Math.max(afterMs, nowMs - 60_000));",
     caughtBy: [
-      "client/recipes/schedule_test.ts",
+      "client/recipes/schedules/schedule_test.ts",
       "schedule() runs each due time in one process, and catches up on missed runs",
     ],
   },
   {
     name: "the first to enter a barrier leaves before the others",
-    file: "client/recipes/double_barrier.ts",
+    file: "client/recipes/barriers/double_barrier.ts",
     search: "if (isFirst && kvs.length === 1)",
     replace: "if (isFirst)",
     caughtBy: [
-      "client/recipes/double_barrier_test.ts",
+      "client/recipes/barriers/double_barrier_test.ts",
       "DoubleBarrier blocks leave() until the last participant leaves",
     ],
   },
@@ -100,7 +103,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "a session survives the restore of its cluster",
-    file: "client/recipes/session.ts",
+    file: "client/recipes/sessions/session.ts",
     search: "() => replaced.abort()",
     replace: "() => {}",
     caughtBy: [

@@ -78,7 +78,7 @@ export const GUARD_MUTANTS: readonly Mutant[] = [
     search: "the original.\n      if (!isRejectedAsFull(error))",
     replace: "the original.\n      if (!isStoreFull(error))",
     caughtBy: [
-      "client/recipes/job_head_test.ts",
+      "client/recipes/jobs/job_head_test.ts",
       "a large job runs although its copy has an unknown outcome",
     ],
   },
@@ -88,37 +88,37 @@ export const GUARD_MUTANTS: readonly Mutant[] = [
     search: "held.do(deleteFrom(0))",
     replace: "session.client.txn().do(deleteFrom(0))",
     caughtBy: [
-      "client/recipes/job_head_test.ts",
+      "client/recipes/jobs/job_head_test.ts",
       "a worker whose copy a full store rejects does not delete the next worker's copy",
     ],
   },
   {
     name: "a lock is granted after its entry has expired during a long read",
-    file: "client/recipes/key_queue.ts",
+    file: "client/recipes/locks/key_queue.ts",
     search: "(await client.get(key, { signal }))?.createRevision !== token",
     replace: "false",
     caughtBy: [
-      "client/recipes/key_queue_test.ts",
+      "client/recipes/locks/key_queue_test.ts",
       "Lock.acquire() rejects if its entry expires while it reads past the data below its name",
     ],
   },
   {
     name: "a session's timer counts from the response",
-    file: "client/recipes/session.ts",
+    file: "client/recipes/sessions/session.ts",
     search: "requestedAt[0] + this.#ttlMs - clock.nowMs()",
     replace: "this.#ttlMs",
     caughtBy: [
-      "client/recipes/session_test.ts",
+      "client/recipes/sessions/session_test.ts",
       "Session is lost one TTL after the request of its grant, however late the response",
     ],
   },
   {
     name: "a session outlives its TTL in a suspended page",
-    file: "client/recipes/session.ts",
+    file: "client/recipes/sessions/session.ts",
     search: 'this.#end("its lease expired while the page was suspended");',
     replace: ";",
     caughtBy: [
-      "client/recipes/hold_test.ts",
+      "client/recipes/sessions/hold_test.ts",
       "Session is lost as soon as its page resumes after the TTL",
     ],
   },

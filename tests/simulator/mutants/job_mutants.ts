@@ -8,7 +8,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     search: "if (this.dueMs < before) this.wake();",
     replace: "if (before === Infinity) this.wake();",
     caughtBy: [
-      "client/recipes/job_races_test.ts",
+      "client/recipes/jobs/job_races_test.ts",
       "an idle worker wakes for the soonest of the delayed jobs",
     ],
   },
@@ -18,7 +18,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     search: "Math.min(dueMs, this.dueMs)",
     replace: "dueMs",
     caughtBy: [
-      "client/recipes/job_races_test.ts",
+      "client/recipes/jobs/job_races_test.ts",
       "an idle worker wakes for the soonest of the delayed jobs",
     ],
   },
@@ -27,7 +27,10 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     file: "client/recipes/jobs/worker/watch.ts",
     search: "if (!isGone && isItemId(itemIdOf(id))) this.#add(JOB_RETURNED, revision);",
     replace: "",
-    caughtBy: ["client/recipes/work_test.ts", "work() hands the job of a lost worker to another"],
+    caughtBy: [
+      "client/recipes/jobs/work_test.ts",
+      "work() hands the job of a lost worker to another",
+    ],
   },
   {
     name: "a worker keeps a watch that a compaction broke",
@@ -35,7 +38,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     search: "this.hasEnded = true;",
     replace: "",
     caughtBy: [
-      "client/recipes/job_races_test.ts",
+      "client/recipes/jobs/job_races_test.ts",
       "an idle worker finds a job whose event was compacted",
     ],
   },
@@ -45,7 +48,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     search: '[compare.value(key, "==", id)]',
     replace: "[]",
     caughtBy: [
-      "client/recipes/job_races_test.ts",
+      "client/recipes/jobs/job_races_test.ts",
       "a requeued job leaves the jobId of a newer job in place",
     ],
   },
@@ -55,7 +58,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     search: "[isNew, compare.missing(idKey)]",
     replace: "[isNew]",
     caughtBy: [
-      "client/recipes/job_options_test.ts",
+      "client/recipes/jobs/job_options_test.ts",
       "a jobId admits one job until that is done or dead",
     ],
   },
@@ -65,7 +68,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     search: "...keys.freeJobIdOps(id, record, true),",
     replace: "",
     caughtBy: [
-      "client/recipes/job_races_test.ts",
+      "client/recipes/jobs/job_races_test.ts",
       "a requeued job leaves the jobId of a newer job in place",
     ],
   },
@@ -75,7 +78,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     search: '.when(compare.modRevision(idKey.key, "==", idKey.modRevision))',
     replace: "",
     caughtBy: [
-      "client/recipes/job_races_test.ts",
+      "client/recipes/jobs/job_races_test.ts",
       "one of two producers takes a jobId that a finished job left behind",
     ],
   },
@@ -85,7 +88,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     search: "[compare.missing(idKey)]",
     replace: "[]",
     caughtBy: [
-      "client/recipes/job_races_test.ts",
+      "client/recipes/jobs/job_races_test.ts",
       "a requeued job leaves the jobId of a newer job in place",
     ],
   },
@@ -95,7 +98,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     search: ".when(compare.exists(this.#keyOf(id)))",
     replace: "",
     caughtBy: [
-      "client/recipes/job_races_test.ts",
+      "client/recipes/jobs/job_races_test.ts",
       "a dead letter that is requeued meanwhile is not requeued or deleted",
     ],
   },
@@ -105,7 +108,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     search: 'compare.createRevision(keys.claims + id, "==", token)',
     replace: 'compare.missing("absent")',
     caughtBy: [
-      "client/recipes/job_races_test.ts",
+      "client/recipes/jobs/job_races_test.ts",
       "a worker whose claim has passed to another records no outcome",
     ],
   },
@@ -115,7 +118,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     search: '[compare.modRevision(kv.key, "==", kv.modRevision)];',
     replace: "[];",
     caughtBy: [
-      "client/recipes/work_test.ts",
+      "client/recipes/jobs/work_test.ts",
       "work() notices what changes in a backlog between two reads of its head",
     ],
   },
@@ -125,7 +128,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     search: "if (isNew) conditions.push(compare.missing(keys.active + id));",
     replace: "",
     caughtBy: [
-      "client/recipes/job_races_test.ts",
+      "client/recipes/jobs/job_races_test.ts",
       "a large item is claimed once, although it stays in the queue until it is copied",
     ],
   },
@@ -135,7 +138,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     search: '"", { lease })',
     replace: '"")',
     caughtBy: [
-      "client/recipes/job_failures_test.ts",
+      "client/recipes/jobs/job_failures_test.ts",
       "only the job that crashes its process becomes a dead letter",
     ],
   },
@@ -145,7 +148,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     search: "attempts: attempts - 1",
     replace: "attempts",
     caughtBy: [
-      "client/recipes/job_failures_test.ts",
+      "client/recipes/jobs/job_failures_test.ts",
       "a stop lets running jobs finish within gracePeriodMs, and returns the others uncounted",
     ],
   },
@@ -155,7 +158,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     search: ", op.delete(value)]",
     replace: "]",
     caughtBy: [
-      "client/recipes/job_options_test.ts",
+      "client/recipes/jobs/job_options_test.ts",
       "an idle worker runs delayed jobs when they are due, and not before",
     ],
   },
@@ -165,7 +168,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     search: "this.#keys.dueMsOf(kv) <= this.#session.client.clock.wallMs()",
     replace: "true",
     caughtBy: [
-      "client/recipes/job_options_test.ts",
+      "client/recipes/jobs/job_options_test.ts",
       "an idle worker runs delayed jobs when they are due, and not before",
     ],
   },
@@ -175,7 +178,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     search: "guard ?? []",
     replace: "[]",
     caughtBy: [
-      "client/recipes/work_test.ts",
+      "client/recipes/jobs/work_test.ts",
       "work() runs jobs by priority, including one enqueued by the previous job",
     ],
   },
@@ -185,7 +188,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     search: "counted >= attempts",
     replace: "counted > attempts",
     caughtBy: [
-      "client/recipes/work_test.ts",
+      "client/recipes/jobs/work_test.ts",
       "work() retries with backoff, then keeps a dead letter that can be requeued",
     ],
   },
@@ -195,7 +198,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     search: " || error instanceof NonRetryableError",
     replace: "",
     caughtBy: [
-      "client/recipes/job_options_test.ts",
+      "client/recipes/jobs/job_options_test.ts",
       "a jobId admits one job until that is done or dead",
     ],
   },
@@ -205,7 +208,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     search: "      abort(error);\n",
     replace: "",
     caughtBy: [
-      "client/recipes/work_test.ts",
+      "client/recipes/jobs/work_test.ts",
       "work() fails a job that hangs beyond timeoutMs, or throws what cannot be printed",
     ],
   },
@@ -215,7 +218,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     search: "!this.#session.isLive || ",
     replace: "",
     caughtBy: [
-      "client/recipes/job_races_test.ts",
+      "client/recipes/jobs/job_races_test.ts",
       "a worker that was paused past its session does not start the job that it claimed",
     ],
   },
@@ -225,7 +228,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     search: '? "exhausted" : "isolate"',
     replace: '? "isolate" : "isolate"',
     caughtBy: [
-      "client/recipes/job_failures_test.ts",
+      "client/recipes/jobs/job_failures_test.ts",
       "only the job that crashes its process becomes a dead letter",
     ],
   },
@@ -235,7 +238,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     search: "conditions.push(...isUnclaimed(keys, old));",
     replace: "",
     caughtBy: [
-      "client/recipes/job_races_test.ts",
+      "client/recipes/jobs/job_races_test.ts",
       "a replacement waits for the job that a worker claims before it is written",
     ],
   },
@@ -245,7 +248,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     search: "if (!page.more) return null;\n    range.from",
     replace: "return null;\n    range.from",
     caughtBy: [
-      "client/recipes/job_races_test.ts",
+      "client/recipes/jobs/job_races_test.ts",
       "get() finds a delayed job that an earlier release wrote behind many others",
     ],
   },
@@ -255,7 +258,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     "search": "error instanceof OutcomeUnknownError && round.free > 0",
     "replace": "false",
     "caughtBy": [
-      "client/recipes/job_next_test.ts",
+      "client/recipes/jobs/job_next_test.ts",
       "a worker frees the jobs of a Next whose retry has reached an older server",
     ],
   },
@@ -265,7 +268,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     "search": "isEnding || this.#slots.free === 0;",
     "replace": "isEnding;",
     "caughtBy": [
-      "client/recipes/job_next_test.ts",
+      "client/recipes/jobs/job_next_test.ts",
       "a worker without a free slot does not take the wake-up of one that has room",
     ],
   },
@@ -275,7 +278,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     "search": "skewMs: this.#skewMs",
     "replace": "skewMs: 0",
     "caughtBy": [
-      "client/recipes/job_next_test.ts",
+      "client/recipes/jobs/job_next_test.ts",
       "a job falls due by its worker's clock, also after the worker has reconnected",
     ],
   },
@@ -285,7 +288,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     "search": "this.byteLength > 0 && awaitsEvent(this.method)",
     "replace": "false",
     "caughtBy": [
-      "client/recipes/job_next_test.ts",
+      "client/recipes/jobs/job_next_test.ts",
       "a client without pings holds no timer for an idle worker",
     ],
   },
@@ -295,7 +298,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     search: "JSON.stringify(asLastAttempt(job.record)))]",
     replace: 'JSON.stringify(asLastAttempt(job.record))), op.delete(job.record.source ?? "none")]',
     caughtBy: [
-      "client/recipes/job_changes_test.ts",
+      "client/recipes/jobs/job_changes_test.ts",
       "a large item that is cancelled while its worker copies it runs once",
     ],
   },
@@ -305,7 +308,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     search: "return hasReachedHandler && ",
     replace: "return ",
     caughtBy: [
-      "client/recipes/job_recovery_test.ts",
+      "client/recipes/jobs/job_recovery_test.ts",
       "a job reaches a handler however many of its claims are lost in outages",
     ],
   },
@@ -315,7 +318,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     search: "session.remainingMs / 2",
     replace: "session.remainingMs",
     caughtBy: [
-      "client/recipes/job_recovery_test.ts",
+      "client/recipes/jobs/job_recovery_test.ts",
       "a last attempt reaches its handler if the response to its start never arrives",
     ],
   },
@@ -325,7 +328,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     search: "[isStillInterrupted]",
     replace: "[]",
     caughtBy: [
-      "client/recipes/job_recovery_test.ts",
+      "client/recipes/jobs/job_recovery_test.ts",
       "a worker does not requeue a job that another has recovered and finished",
     ],
   },
@@ -335,7 +338,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     search: "isFirst ? rangesAfter",
     replace: "false ? rangesAfter",
     caughtBy: [
-      "client/recipes/job_order_test.ts",
+      "client/recipes/jobs/job_order_test.ts",
       "jobs keep their order although a producer's clock is ahead",
     ],
   },

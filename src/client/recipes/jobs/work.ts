@@ -19,7 +19,7 @@ import { linkSignals } from "../../calls/signals.ts";
 import type { StandardSchema } from "../../wrappers/standard_schema.ts";
 import { asOperation } from "../../tracing/trace_context.ts";
 import { bytesCodec, type Codec, codecOf } from "../../wrappers/typed.ts";
-import { type HoldOptions, type MaybeOptions, optionsAndRun } from "../hold.ts";
+import { type HoldOptions, type MaybeOptions, optionsAndRun } from "../sessions/hold.ts";
 import { nextChange } from "../wait.ts";
 import {
   type ClaimedJob,

@@ -1,9 +1,9 @@
 import type { KvorumClient } from "../../../client/client.ts";
-import { runWhileHeld } from "../../../client/recipes/hold.ts";
-import { lookAhead, type QueueEntry } from "../../../client/recipes/key_queue.ts";
-import type { Run, ScheduleOptions } from "../../../client/recipes/schedule.ts";
-import type { Session } from "../../../client/recipes/session.ts";
-import { Timetable } from "../../../client/recipes/timetable.ts";
+import { runWhileHeld } from "../../../client/recipes/sessions/hold.ts";
+import { lookAhead, type QueueEntry } from "../../../client/recipes/locks/key_queue.ts";
+import type { Run, ScheduleOptions } from "../../../client/recipes/schedules/schedule.ts";
+import type { Session } from "../../../client/recipes/sessions/session.ts";
+import { Timetable } from "../../../client/recipes/schedules/timetable.ts";
 import { linkSignals } from "../../../client/calls/signals.ts";
 import { type Budget, HANDLER_MS_MAX, unlessHung } from "./budget.ts";
 import type { DeclaredTask } from "./object_tasks.ts";

@@ -17,7 +17,7 @@ import {
   type Window,
   windowAfter,
   windowOf,
-} from "../../../client/recipes/rate_window.ts";
+} from "../../../client/recipes/rate_limits/rate_window.ts";
 import { isLeaseOfPut } from "../../../client/leases/timed_put.ts";
 import { rangeResponse } from "../../../core/state_machine/kv_response.ts";
 import { create } from "../../../proto/codec.ts";

@@ -1,6 +1,6 @@
-import { Barrier, passBarrier } from "../../../../src/client/recipes/barrier.ts";
-import { DoubleBarrier } from "../../../../src/client/recipes/double_barrier.ts";
-import { endSession, Session } from "../../../../src/client/recipes/session.ts";
+import { Barrier, passBarrier } from "../../../../src/client/recipes/barriers/barrier.ts";
+import { DoubleBarrier } from "../../../../src/client/recipes/barriers/double_barrier.ts";
+import { endSession, Session } from "../../../../src/client/recipes/sessions/session.ts";
 import type { CheckedCluster } from "../../cluster/checked_cluster.ts";
 import { type Scenario, type ScenarioContext, TTL_SECONDS, WAIT } from "./scenario.ts";
 

@@ -1,4 +1,4 @@
-import { liveConfiguration } from "../../../../src/client/recipes/live_configuration.ts";
+import { liveConfiguration } from "../../../../src/client/recipes/live/live_configuration.ts";
 import { text } from "../../model/kv_model.ts";
 import type { CheckedCluster } from "../../cluster/checked_cluster.ts";
 import { type Scenario, type ScenarioContext, WAIT } from "./scenario.ts";

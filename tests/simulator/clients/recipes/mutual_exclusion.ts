@@ -1,8 +1,8 @@
-import { leaderOf } from "../../../../src/client/recipes/election.ts";
-import { lead } from "../../../../src/client/recipes/lead.ts";
-import { ReadLock, WriteLock } from "../../../../src/client/recipes/lock.ts";
-import { lock } from "../../../../src/client/recipes/lock_call.ts";
-import { endSession, Session } from "../../../../src/client/recipes/session.ts";
+import { leaderOf } from "../../../../src/client/recipes/locks/election.ts";
+import { lead } from "../../../../src/client/recipes/locks/lead.ts";
+import { ReadLock, WriteLock } from "../../../../src/client/recipes/locks/lock.ts";
+import { lock } from "../../../../src/client/recipes/locks/lock_call.ts";
+import { endSession, Session } from "../../../../src/client/recipes/sessions/session.ts";
 import type { CheckedCluster } from "../../cluster/checked_cluster.ts";
 import { Holders, type Scenario, type ScenarioContext, TTL_SECONDS, WAIT } from "./scenario.ts";
 

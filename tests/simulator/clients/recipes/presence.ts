@@ -1,5 +1,5 @@
-import { Presence } from "../../../../src/client/recipes/presence.ts";
-import { endpointsOf } from "../../../../src/client/recipes/services.ts";
+import { Presence } from "../../../../src/client/recipes/live/presence.ts";
+import { endpointsOf } from "../../../../src/client/recipes/live/services.ts";
 import { text } from "../../model/kv_model.ts";
 import type { CheckedCluster } from "../../cluster/checked_cluster.ts";
 import { type Scenario, type ScenarioContext, TTL_SECONDS, WAIT } from "./scenario.ts";

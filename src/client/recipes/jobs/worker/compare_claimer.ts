@@ -26,7 +26,7 @@ import type { JobKeys } from "../layout/keys.ts";
 import { type Chosen, firstChoice, nested, type NestedResult } from "../layout/nested_txn.ts";
 import { priorityOf } from "../layout/queue_items.ts";
 import { isTooLarge } from "../../server_errors.ts";
-import { type Session, untilLost, withSessionLease } from "../../session.ts";
+import { type Session, untilLost, withSessionLease } from "../../sessions/session.ts";
 import { compare, op, type Operation } from "../../../kv/txn.ts";
 import type { JobSlots } from "./slots.ts";
 import { isTracing, traceOf } from "../layout/traces.ts";

@@ -2,7 +2,7 @@ import { type Backoff, backoffMs } from "../../../../base/backoff.ts";
 import type { KvorumClient } from "../../../client.ts";
 import { KvorumError } from "../../../errors.ts";
 import type { KeyValue } from "../../../kv/key_value.ts";
-import type { Held } from "../../hold.ts";
+import type { Held } from "../../sessions/hold.ts";
 import type { Claim } from "./claims.ts";
 import type { Outcome } from "./outcomes.ts";
 import { recoveryOf } from "./crashes.ts";

@@ -14,7 +14,7 @@ import {
   NO_PRIORITY,
   priorityOf,
 } from "../layout/queue_items.ts";
-import type { Session } from "../../session.ts";
+import type { Session } from "../../sessions/session.ts";
 import { countClaimsOps, mayHaveUnheldJobs } from "../layout/states.ts";
 
 /** Items that one request reads. Competing workers may start jobs out of order by this many. */

@@ -3,7 +3,7 @@ import { waitAtMost } from "../../../calls/pause.ts";
 import { OutcomeUnknownError } from "../../../errors.ts";
 import type { KeyValue } from "../../../kv/key_value.ts";
 import { op } from "../../../kv/txn.ts";
-import { type Session, SessionLostError, untilLost } from "../../session.ts";
+import { type Session, SessionLostError, untilLost } from "../../sessions/session.ts";
 import { isLastAttempt, type JobKeys, type JobRecord } from "../layout/keys.ts";
 import { nested } from "../layout/nested_txn.ts";
 import { type Claim, isHeld, isRecordUnchanged } from "./claims.ts";

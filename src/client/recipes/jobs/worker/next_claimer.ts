@@ -20,7 +20,7 @@ import { failedWith, KvorumError, OutcomeUnknownError } from "../../../errors.ts
 import { KeyValue } from "../../../kv/key_value.ts";
 import { op, type Operation, txnRequest } from "../../../kv/txn.ts";
 import { isTooLarge } from "../../server_errors.ts";
-import { type Session, untilLost, withSessionLease } from "../../session.ts";
+import { type Session, untilLost, withSessionLease } from "../../sessions/session.ts";
 import type { JobKeys, JobRecord, StoredJob } from "../layout/keys.ts";
 import { HEAD_SIZE } from "../layout/queue_items.ts";
 import type { Claimer, IdleWatch, QueueStatus, Round } from "./claimer.ts";

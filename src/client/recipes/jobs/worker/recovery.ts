@@ -2,7 +2,7 @@
 import { CompactedError } from "../../../errors.ts";
 import { compare, op, type Operation } from "../../../kv/txn.ts";
 import { isTooLarge } from "../../server_errors.ts";
-import { type Session, untilLost, withSessionLease } from "../../session.ts";
+import { type Session, untilLost, withSessionLease } from "../../sessions/session.ts";
 import type { JobKeys, StoredJob } from "../layout/keys.ts";
 import { nested } from "../layout/nested_txn.ts";
 import { claimedJobsIn, readClaimsOps } from "../layout/states.ts";

@@ -6,7 +6,7 @@ import { OutcomeUnknownError } from "../../../errors.ts";
 import { SESSION_RETRY_MS } from "../../../limits.ts";
 import { pause } from "../../../calls/pause.ts";
 import { linkSignals } from "../../../calls/signals.ts";
-import { type HoldOptions, isTransient, runInSessions } from "../../hold.ts";
+import { type HoldOptions, isTransient, runInSessions } from "../../sessions/hold.ts";
 import { isRejectedAsFull } from "../../server_errors.ts";
 import { nextDueMs, untilDue } from "./due.ts";
 import type { IdleState } from "./claimer.ts";

@@ -5,7 +5,7 @@ import { compare, op } from "../../../kv/txn.ts";
 import { type Claim, isHeld, isRecordUnchanged } from "./claims.ts";
 import { asLastAttempt, itemIdOf, type JobKeys, revisionOf } from "../layout/keys.ts";
 import { nested, type NestedResult } from "../layout/nested_txn.ts";
-import { type Session, untilLost } from "../../session.ts";
+import { type Session, untilLost } from "../../sessions/session.ts";
 
 /** A value is copied in parts of this size, or smaller ones if the server rejects those. */
 const PART_BYTES_MAX = 524_288;

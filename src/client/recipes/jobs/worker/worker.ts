@@ -16,7 +16,7 @@ import { OutcomeUnknownError } from "../../../errors.ts";
 import type { KeyValue } from "../../../kv/key_value.ts";
 import { asOperation } from "../../../tracing/trace_context.ts";
 import { isRejectedAsFull, isStoreFull } from "../../server_errors.ts";
-import { type Session, SessionLostError } from "../../session.ts";
+import { type Session, SessionLostError } from "../../sessions/session.ts";
 import { isLastAttempt, type JobKeys } from "../layout/keys.ts";
 import type { Claimer, IdleState, IdleWatch, QueueStatus } from "./claimer.ts";
 import type { Claim } from "./claims.ts";

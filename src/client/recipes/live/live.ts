@@ -1,0 +1,192 @@
+import { backoffMs } from "../../../base/backoff.ts";
+import type { KvorumClient } from "../../client.ts";
+import { pause } from "../../calls/pause.ts";
+import type { KeyRange } from "../../kv/key_range.ts";
+import type { KeyValue } from "../../kv/key_value.ts";
+import { type LinkedSignal, linkSignals } from "../../calls/signals.ts";
+import { applyUpdate, watchState } from "../../watch/state_watch.ts";
+import { isTransient } from "../sessions/hold.ts";
+import { RETRY } from "../../limits.ts";
+import { KvorumError } from "../../errors.ts";
+
+/**
+ * The keys of a live view, by name. In the name of a key that is not valid UTF-8, each byte from 0x80
+ * is the character U+DC00 + byte, so distinct keys have distinct names.
+ */
+export type KeysByName = ReadonlyMap<string, KeyValue>;
+
+/**
+ * A live view: a value computed from a key range and updated on every change, with a `change` event.
+ * During an outage it keeps its last value; the status of the client or replica reports the cause. It
+ * reloads after a restore of the cluster, and on a read replica it also starts offline.
+ *
+ * When the user loses access to the range, a browser replica's user changes or signs out, or an
+ * in-process store stops, the value becomes that of an empty range and subscribers are notified.
+ *
+ * In React: `useSyncExternalStore(live.subscribe, live.getSnapshot)`.
+ *
+ * @example Count waiting jobs
+ * ```ts
+ * import { Live } from "@kvorum/kvorum/client";
+ * import { TestCluster } from "@kvorum/kvorum/testing";
+ *
+ * await using cluster = await TestCluster.start({ members: 1 });
+ * const { client } = cluster;
+ * await using waiting = await Live.follow(client, { prefix: "jobs/" }, (keys) => keys.size);
+ * waiting.addEventListener("change", () => console.log(waiting.value, "are waiting"));
+ *
+ * await client.put("jobs/1", "");
+ * await waiting.until((count) => count === 1);
+ * ```
+ */
+export class Live<T> extends EventTarget implements AsyncDisposable {
+  readonly #closing = new AbortController();
+  readonly #ended = new AbortController();
+  readonly #done: Promise<void>;
+  readonly #toValue: (keys: KeysByName) => T;
+  readonly #status: EventTarget;
+  /** Aborts the current watch, which is then reopened. */
+  #watching: LinkedSignal | null = null;
+  #value: T | undefined = undefined;
+  #hasValue = false;
+
+  /**
+   * Programs call {@linkcode Live.follow} instead.
+   * @param backgroundTask Runs until its signal aborts. If it fails, the view ends.
+   * @internal
+   */
+  constructor(
+    client: KvorumClient,
+    range: KeyRange,
+    toValue: (keys: KeysByName) => T,
+    backgroundTask: (signal: AbortSignal) => Promise<void> = () => Promise.resolve(),
+  ) {
+    super();
+    this.#toValue = toValue;
+    this.#status = client.status;
+    this.#status.addEventListener("userchange", this.#onUserChange);
+    const { signal, release } = linkSignals(this.#closing.signal, client.status.ended);
+    signal.addEventListener("abort", release);
+    const tasks = [this.#follow(client, range, signal), backgroundTask(signal)];
+    this.#done = Promise.all(tasks).then(
+      () => this.#ended.abort(signal.reason),
+      async (error) => {
+        this.#closing.abort(error);
+        await Promise.allSettled(tasks);
+        this.#ended.abort(error);
+      },
+    );
+  }
+
+  /**
+   * Creates a view of a key range and waits for its first value.
+   * @param toValue Computes the value after each change. If it throws, the view ends.
+   * @throws {KvorumError} if the keys cannot be read
+   */
+  static async follow<T>(
+    client: KvorumClient,
+    range: KeyRange,
+    toValue: (keys: KeysByName) => T,
+  ): Promise<Live<T>> {
+    const live = new Live(client, range, toValue);
+    await live.until(() => true);
+    return live;
+  }
+
+  /** The current value. */
+  get value(): T {
+    return this.#value as T;
+  }
+
+  /** Returns the current value, which keeps its identity until the next change. Needs no `this`. */
+  readonly getSnapshot: () => T = () => this.value;
+
+  /** Calls `listener` after each change, and returns a function that unsubscribes. Needs no `this`. */
+  readonly subscribe: (listener: () => void) => () => void = (listener) => {
+    const onChange = () => listener();
+    this.addEventListener("change", onChange);
+    return () => this.removeEventListener("change", onChange);
+  };
+
+  /** Aborts with the cause when the view stops updating. */
+  get ended(): AbortSignal {
+    return this.#ended.signal;
+  }
+
+  /**
+   * Waits until the value satisfies a predicate.
+   * @returns that value
+   * @throws the reason of `ended` if the view ends first
+   */
+  async until(predicate: (value: T) => boolean): Promise<T> {
+    while (!this.#hasValue || !predicate(this.value)) {
+      this.ended.throwIfAborted();
+      const listening = new AbortController();
+      const { signal } = listening;
+      await new Promise((resolve) => {
+        this.addEventListener("change", resolve, { signal });
+        this.ended.addEventListener("abort", resolve, { signal });
+      });
+      listening.abort();
+    }
+    return this.value;
+  }
+
+  /** Stops updating the value. */
+  async close(): Promise<void> {
+    this.#status.removeEventListener("userchange", this.#onUserChange);
+    this.#closing.abort();
+    await this.#done;
+  }
+
+  /** Calls {@linkcode Live.close}, for `await using`. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  async #follow(client: KvorumClient, range: KeyRange, ended: AbortSignal): Promise<void> {
+    let hasStarted = false;
+    for (let failures = 0; !ended.aborted; failures++) {
+      const keys = new Map<string, KeyValue>();
+      const { signal, release } = this.#watching = linkSignals(ended);
+      try {
+        for await (const update of watchState(client, range, { signal })) {
+          if (signal.aborted) break;
+          applyUpdate(keys, update);
+          const value = this.#toValue(keys);
+          // Subscribers compare values by identity, and `keys` is changed in place.
+          this.#value = value === keys ? new Map(keys) as T : value;
+          this.#hasValue = hasStarted = true;
+          failures = 0;
+          this.dispatchEvent(new Event("change"));
+        }
+      } catch (error) {
+        if (error instanceof KvorumError && error.code === "PERMISSION_DENIED") this.#clear();
+        // Before the first value, an outage is reported to the caller. Afterwards the view retries.
+        if (!hasStarted && !signal.aborted || !isTransient(error, signal)) throw error;
+        await pause(client.clock, backoffMs(RETRY, failures), ended);
+      } finally {
+        release();
+        if (client.status.failure !== null) this.#clear();
+      }
+    }
+  }
+
+  readonly #onUserChange = () => {
+    this.#watching?.abort();
+    this.#clear();
+  };
+
+  /** Replaces the value with that of an empty range. `until` does not accept it. */
+  #clear(): void {
+    if (!this.#hasValue) return;
+    this.#hasValue = false;
+    this.#value = undefined;
+    try {
+      this.#value = this.#toValue(new Map());
+    } catch (error) {
+      this.#closing.abort(error);
+    }
+    this.dispatchEvent(new Event("change"));
+  }
+}

@@ -1,0 +1,178 @@
+import { checkString } from "../../calls/arguments.ts";
+import type { KvorumClient, WaitOptions } from "../../client.ts";
+import type { Data } from "../../data.ts";
+import { KvorumError } from "../../errors.ts";
+import type { KeyValue } from "../../kv/key_value.ts";
+import { compare, op } from "../../kv/txn.ts";
+import { abortOnReturn } from "../../watch/abort_on_return.ts";
+import {
+  isQueueEntry,
+  leaveQueue,
+  queueEntries,
+  type QueueEntry,
+  singleQueue,
+  waitForFront,
+} from "./key_queue.ts";
+import type { Session } from "../sessions/session.ts";
+import { nextChange, type RecipeOptions } from "../wait.ts";
+
+/**
+ * The leadership of a leader election. `etcdctl elect` and etcd's clients take part in the same
+ * election.
+ *
+ * @example Campaign, then resign
+ * ```ts
+ * import { Leadership, Session } from "@kvorum/kvorum/client";
+ * import { TestCluster } from "@kvorum/kvorum/testing";
+ *
+ * await using cluster = await TestCluster.start({ members: 1 });
+ * await using ann = await Session.open(cluster.client, { ttlSeconds: 10 });
+ * await using bob = await Session.open(cluster.client, { ttlSeconds: 10 });
+ *
+ * const first = await Leadership.campaign(ann, "scheduler", "host-1");
+ * const campaign = Leadership.campaign(bob, "scheduler", "host-2"); // waits
+ * await first.proclaim("host-1, 3 jobs running");
+ * await first.resign();
+ *
+ * await using second = await campaign;
+ * console.log(second.token > first.token); // true
+ * ```
+ */
+export class Leadership implements AsyncDisposable {
+  /** The leader's key. */
+  readonly key: string;
+  /** The fencing token. It increases with each new leader. */
+  readonly token: number;
+  readonly #session: Session;
+  readonly #entry: QueueEntry;
+
+  private constructor(session: Session, entry: QueueEntry) {
+    this.key = entry.key;
+    this.token = entry.token;
+    this.#session = session;
+    this.#entry = entry;
+  }
+
+  /**
+   * Campaigns, and waits until this session is the leader.
+   * @param value The value that observers see, such as the leader's name or address.
+   * @throws {SessionLostError} if the session is lost while waiting
+   * @throws {LockBusyError} if `deadlineMs` passes while another session is ahead
+   */
+  static async campaign(
+    session: Session,
+    name: string,
+    value: Data,
+    options: RecipeOptions = {},
+  ): Promise<Leadership> {
+    const entry = await waitForFront(session, () => singleQueue(session, name), value, options);
+    return new Leadership(session, entry);
+  }
+
+  /** Aborts when the session, and so the leadership, is lost. */
+  get lost(): AbortSignal {
+    return this.#session.lost;
+  }
+
+  /**
+   * Changes the leader's value without a new election.
+   * @throws {KvorumError} `FAILED_PRECONDITION` if this session is no longer the leader
+   */
+  async proclaim(value: Data, options: WaitOptions = {}): Promise<void> {
+    const { client, lease } = this.#session;
+    const { succeeded } = await client.txn()
+      .when(compare.createRevision(this.key, "==", this.token))
+      .do(op.put(this.key, value, { lease }))
+      .commit(options);
+    if (!succeeded) throw new KvorumError("FAILED_PRECONDITION", "election: not leader");
+  }
+
+  /** Hands leadership to the next candidate. */
+  resign(): Promise<void> {
+    return leaveQueue(this.#session, this.#entry);
+  }
+
+  /** Calls {@linkcode Leadership.resign}, for `await using`. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.resign();
+  }
+}
+
+/**
+ * Reads the current leader of an election.
+ * @returns the leader's key and value, or null if there is no leader
+ *
+ * @example Read the leader
+ * ```ts
+ * import { leaderOf, Leadership, Session } from "@kvorum/kvorum/client";
+ * import { TestCluster } from "@kvorum/kvorum/testing";
+ *
+ * await using cluster = await TestCluster.start({ members: 1 });
+ * const { client } = cluster;
+ * console.log(await leaderOf(client, "scheduler")); // null
+ *
+ * await using session = await Session.open(client, { ttlSeconds: 10 });
+ * await using _leadership = await Leadership.campaign(session, "scheduler", "host-1");
+ * console.log((await leaderOf(client, "scheduler"))?.text()); // host-1
+ * ```
+ */
+export async function leaderOf(
+  client: KvorumClient,
+  name: string,
+  options: WaitOptions = {},
+): Promise<KeyValue | null> {
+  return (await leaderNow(client, name, options)).leader;
+}
+
+/**
+ * Yields the current leader, then each new leader or value, and null while there is no leader. A
+ * slow reader skips to the latest state.
+ *
+ * @example Observe leader changes
+ * ```ts
+ * import { Leadership, observeLeader, Session } from "@kvorum/kvorum/client";
+ * import { TestCluster } from "@kvorum/kvorum/testing";
+ *
+ * await using cluster = await TestCluster.start({ members: 1 });
+ * const { client } = cluster;
+ * await using session = await Session.open(client, { ttlSeconds: 10 });
+ * await using leadership = await Leadership.campaign(session, "scheduler", "host-1");
+ *
+ * for await (const leader of observeLeader(client, "scheduler")) {
+ *   console.log(leader?.text() ?? "none"); // host-1, then none
+ *   if (leader === null) break;
+ *   await leadership.resign();
+ * }
+ * ```
+ */
+export function observeLeader(
+  client: KvorumClient,
+  name: string,
+  options: WaitOptions = {},
+): AsyncGenerator<KeyValue | null> {
+  return abortOnReturn(options, async function* (signal) {
+    let last: number | null = null;
+    for (;;) {
+      const { leader, revision } = await leaderNow(client, name, { ...options, signal });
+      const modRevision = leader?.modRevision ?? 0;
+      if (modRevision !== last) yield leader;
+      last = modRevision;
+      await nextChange(client, { prefix: `${name}/` }, { startRevision: revision + 1, signal });
+    }
+  });
+}
+
+async function leaderNow(
+  client: KvorumClient,
+  name: string,
+  options: WaitOptions,
+): Promise<{ leader: KeyValue | null; revision: number }> {
+  const prefix = `${checkString(name)}/`;
+  const oldest = await client.range({ prefix }, { sortBy: "create", limit: 1, ...options });
+  const leader = oldest.kvs.find((kv) => isQueueEntry(kv, prefix));
+  if (leader !== undefined || !oldest.more) {
+    return { leader: leader ?? null, revision: oldest.revision };
+  }
+  const { kvs, revision } = await queueEntries(client, prefix, prefix, options);
+  return { leader: kvs[0] ?? null, revision };
+}

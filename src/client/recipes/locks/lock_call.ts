@@ -1,0 +1,92 @@
+import { checkNames, checkString } from "../../calls/arguments.ts";
+import type { KvorumClient } from "../../client.ts";
+import { sharedDeadline } from "../../calls/deadline.ts";
+import {
+  type Held,
+  type HoldOptions,
+  type MaybeOptions,
+  optionsAndRun,
+  runWhileHeld,
+} from "../sessions/hold.ts";
+import { isQueueEntry, lookAhead, untilFront } from "./key_queue.ts";
+import { warnIfScheduleRuns } from "../schedules/running_schedules.ts";
+
+/**
+ * Runs a function under a distributed lock and returns its result. It is the lock of `Lock` and
+ * `etcdctl lock`. If the process crashes, the lock is released within `ttlSeconds`.
+ *
+ * @throws {SessionLostError} if the lock was lost before the function finished
+ * @throws {LockBusyError} if another process still holds the lock after `deadlineMs`
+ * @throws {KvorumError} `DEADLINE_EXCEEDED` or `UNAVAILABLE` if the cluster is unreachable
+ * @throws whatever the function throws
+ *
+ * @example Run one function at a time
+ * ```ts
+ * import { lock } from "@kvorum/kvorum/client";
+ * import { TestCluster } from "@kvorum/kvorum/testing";
+ *
+ * await using cluster = await TestCluster.start({ members: 1 });
+ * await lock(cluster.client, "report", async ({ signal, token }) => {
+ *   console.log("fencing token", token);
+ *   await cluster.client.put("reports/today", "42", { signal });
+ * });
+ * ```
+ */
+export async function lock<T>(
+  client: KvorumClient,
+  name: string,
+  ...rest: MaybeOptions<HoldOptions, (held: Held) => T | Promise<T>>
+): Promise<T> {
+  const [options, run] = optionsAndRun(rest);
+  checkNames(options, ["ttlSeconds"]);
+  warnIfScheduleRuns(client, name);
+  return await runWhileHeld(client, name, options, { waits: true, acquire: untilFront }, run);
+}
+
+/** The result of {@linkcode tryLock}. */
+export type TryLockResult<T> =
+  | { readonly isAcquired: true; readonly value: T }
+  | { readonly isAcquired: false; readonly value?: undefined };
+
+/**
+ * Like {@linkcode lock}, but does not wait: if another process holds or awaits the lock, the function
+ * does not run.
+ *
+ * @throws {SessionLostError} if the lock was lost before the function finished
+ * @throws {KvorumError} `DEADLINE_EXCEEDED` or `UNAVAILABLE` if the cluster is unreachable
+ * @throws whatever the function throws
+ *
+ * @example Skip a task that is already running
+ * ```ts
+ * import { tryLock } from "@kvorum/kvorum/client";
+ * import { TestCluster } from "@kvorum/kvorum/testing";
+ *
+ * await using cluster = await TestCluster.start({ members: 1 });
+ * const { isAcquired, value } = await tryLock(cluster.client, "report", () => 42);
+ * console.log(isAcquired ? value : "skipped");
+ * ```
+ */
+export async function tryLock<T>(
+  client: KvorumClient,
+  name: string,
+  ...rest: MaybeOptions<HoldOptions, (held: Held) => T | Promise<T>>
+): Promise<TryLockResult<T>> {
+  const [options, run] = optionsAndRun(rest);
+  checkNames(options, ["ttlSeconds"]);
+  const prefix = `${checkString(name)}/`;
+  // Why: a refused caller's entry blocks the next caller until it is deleted. If every caller
+  // entered the queue, frequent calls could all be refused while none holds the lock.
+  const newest = { sortBy: "create", descending: true, limit: 1 } as const;
+  const wait = sharedDeadline(client, options);
+  const { kvs: [last] } = await client.range({ prefix }, { ...newest, ...wait });
+  if (last !== undefined && isQueueEntry(last, prefix)) return { isAcquired: false };
+  const { deadlineMs } = wait;
+  const limited = options.deadlineMs === undefined ? options : { ...options, deadlineMs };
+  let isBusy = false;
+  return await runWhileHeld(client, name, limited, {
+    waits: false,
+    async acquire(session, entry, signal) {
+      isBusy = (await lookAhead(session, entry, signal)).blocker !== undefined;
+    },
+  }, async (held) => isBusy ? { isAcquired: false } : { isAcquired: true, value: await run(held) });
+}

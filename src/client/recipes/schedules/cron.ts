@@ -1,0 +1,64 @@
+// deno-lint-ignore no-import-prefix -- the client must load without an import map
+import { Cron } from "npm:croner@11.0.1";
+import { checkString } from "../../calls/arguments.ts";
+
+/** The least and the greatest value of each field. */
+const FIELDS = [[0, 59], [0, 23], [1, 31], [1, 12], [0, 7]] as const;
+
+/**
+ * Parses a crontab(5) expression.
+ * @returns a function from a time to the next matching one, both in milliseconds since 1970
+ * @throws {TypeError} if the expression or the time zone is invalid, or no date ever matches
+ */
+export function cronTimes(cron: string, timeZone?: string): (afterMs: number) => number {
+  const fields = checkString(cron, "cron").trim().split(/\s+/);
+  if (timeZone !== undefined) checkTimeZone(checkString(timeZone, "timeZone"));
+  const isNickname = fields.length === 1 && fields[0].startsWith("@");
+  let parsed: Cron;
+  try {
+    // Croner would take a text with a colon for a single date.
+    if (fields.length !== 5 && !isNickname || cron.includes(":")) {
+      throw new Error("expected 5 fields");
+    }
+    parsed = new Cron(fields.map(withStrictSteps).join(" "), {
+      ...timeZone === undefined ? { utcOffset: 0 } : { timezone: timeZone },
+      // As in crontab(5): day and weekday are alternatives unless one of them begins with `*`.
+      domAndDow: !isNickname && (fields[2].startsWith("*") || fields[4].startsWith("*")),
+    });
+  } catch (cause) {
+    throw new TypeError(
+      `Invalid cron "${cron}" (${Object(cause).message}): ` +
+        `use minute, hour, day, month and weekday, as in "0 3 * * MON-FRI", or a name like "@daily"`,
+      { cause },
+    );
+  }
+  const next = (afterMs: number): number => {
+    const date = parsed.nextRun(new Date(afterMs));
+    if (date === null) throw new TypeError(`Invalid cron "${cron}": it matches no date`);
+    return date.getTime();
+  };
+  next(0);
+  return next;
+}
+
+/**
+ * Rewrites the steps that release 0.2 accepted and Croner does not: `5/20` runs to the end of the
+ * field, and a step longer than the field selects its first value.
+ */
+function withStrictSteps(field: string, index: number): string {
+  const [least, greatest] = FIELDS[index];
+  return field.replace(/(\*|\w+)(-\w+)?\/(\d+)/g, (part, first, last, step) => {
+    if (step > greatest - least) return first === "*" ? least : first;
+    return first === "*" || last !== undefined ? part : `${first}-${greatest}/${step}`;
+  });
+}
+
+function checkTimeZone(timeZone: string): void {
+  try {
+    new Intl.DateTimeFormat("en", { timeZone });
+  } catch (cause) {
+    throw new TypeError(`Invalid timeZone "${timeZone}": use a name like "Europe/Berlin"`, {
+      cause,
+    });
+  }
+}

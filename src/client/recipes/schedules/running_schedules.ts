@@ -1,0 +1,30 @@
+/** Reports a lock that may be waiting for its own caller: a scheduled job holds the lock with its name. */
+import { warnOnce } from "../../../platform/warnings.ts";
+import type { KvorumClient } from "../../client.ts";
+
+/** The names of the schedules whose job is running, for each client. */
+const running = /* @__PURE__ */ new WeakMap<KvorumClient, Set<string>>();
+
+/** Runs a schedule's job. */
+export async function runScheduledJob(
+  client: KvorumClient,
+  name: string,
+  job: () => void | Promise<void>,
+): Promise<void> {
+  const names = running.get(client) ?? new Set();
+  running.set(client, names.add(name));
+  try {
+    await job();
+  } finally {
+    names.delete(name);
+  }
+}
+
+/** It does not throw, because a caller outside the job gets the lock when the job ends. */
+export function warnIfScheduleRuns(client: KvorumClient, name: string): void {
+  if (!running.get(client)?.has(name)) return;
+  warnOnce(
+    "lock() is waiting for a scheduled job of the same name. If that job called it, " +
+      "it waits for ever: give the lock another name",
+  );
+}

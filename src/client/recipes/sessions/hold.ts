@@ -1,0 +1,237 @@
+/**
+ * Recipes are coordination patterns built on the client's keys, leases and watches. Most use a
+ * `Session` (`session.ts`), and locks and elections share the queue in `locks/key_queue.ts`. This file
+ * has the two ways to run a user's function in a session: once (`runWhileHeld`) and repeatedly
+ * (`runInSessions`).
+ */
+import { warnOnce } from "../../../platform/warnings.ts";
+import { isOnWorkers } from "../../../platform/workers.ts";
+import { checkString, invalidArgument } from "../../calls/arguments.ts";
+import type { KvorumClient } from "../../client.ts";
+import { pause, waitAtMost } from "../../calls/pause.ts";
+import { isIdentityExpired, KvorumError } from "../../errors.ts";
+import { writeBehindGrants } from "../../leases/new_lease.ts";
+import { cleanUp } from "./clean_up.ts";
+import { putEntry, type QueueEntry, singleQueue } from "../locks/key_queue.ts";
+import { endSession, Session, SessionLostError, withSessionLease } from "./session.ts";
+import { outlastOverload, type RecipeOptions, withWaitLimits } from "../wait.ts";
+import { CLEANUP_MS, SESSION_RETRY_MS, TTL_SECONDS } from "../../limits.ts";
+import { isAbortOf, linkSignals, withSignals } from "../../calls/signals.ts";
+
+/** The cluster counts as unreachable if it does not respond within this time. */
+const PROBE_MS = 1_000;
+
+/** Options of recipes that keep their own session. */
+export interface HoldOptions extends RecipeOptions {
+  /**
+   * Seconds after a crash until other processes can take over.
+   *
+   * @default {10}
+   */
+  readonly ttlSeconds?: number;
+}
+
+/** The argument of a function that runs under a lock, a leadership or a claim. */
+export interface Held {
+  /** Aborts when the hold is lost or the caller's signal aborts. Pass it to whatever you await. */
+  readonly signal: AbortSignal;
+  /** The fencing token. It increases with each holder, so a resource can reject smaller ones. */
+  readonly token: number;
+  /** The holder's key. Its `createRevision` equals `token` for as long as it is held. */
+  readonly key: string;
+}
+
+/** A function, optionally preceded by options, as in the Web Locks API. */
+export type MaybeOptions<O, F> = [run: F] | [options: O, run: F];
+
+/**
+ * Splits the arguments into options and a function. @throws {TypeError} if the function is missing
+ */
+export function optionsAndRun<O extends object, F>(given: MaybeOptions<O, F>): [O, F] {
+  const [options, run] = given.length === 1 ? [{}, given[0]] : given;
+  if (typeof run === "function") return [options as O, run];
+  throw invalidArgument("last argument", run, "a function");
+}
+
+/** How a recipe gets from an entry in a queue to holding it. */
+interface Acquisition {
+  /** Whether the caller waits for other holders. */
+  readonly waits: boolean;
+  /** Resolves when the function may run. */
+  acquire(session: Session, entry: QueueEntry, signal: AbortSignal): Promise<void>;
+}
+
+/** Acquires a lock or permit in a session of its own, runs a function, and ends the session. */
+export async function runWhileHeld<T>(
+  client: KvorumClient,
+  name: string,
+  options: HoldOptions,
+  { waits, acquire }: Acquisition,
+  run: (held: Held) => T | Promise<T>,
+): Promise<T> {
+  checkString(name);
+  const [session, { token, key }] = await withWaitLimits(client, options, null, (signal) => {
+    const enter = () => enterAndAcquire(client, name, options, acquire, signal);
+    return waits ? outlastOverload(client, signal, enter) : enter();
+  });
+  const held = linkSignals(session.retain(), options.signal);
+  let result: T;
+  try {
+    result = await run({ signal: held.signal, token, key });
+    // Safety: if the session is lost, the end of the function may have overlapped the next holder.
+    session.lost.throwIfAborted();
+    if (!session.isLive) throw new SessionLostError();
+  } finally {
+    await endSession(session).finally(held.release);
+  }
+  // Safety: a Worker's clock stands still while it computes, so `isLive` can miss an expiry.
+  if (session.hadEnded && isOnWorkers()) throw new SessionLostError();
+  return result;
+}
+
+/** Opens a session, enters the queue `name` and calls `acquire`. A failure ends the session. */
+async function enterAndAcquire(
+  client: KvorumClient,
+  name: string,
+  { ttlSeconds: givenSeconds, ...options }: HoldOptions,
+  acquire: Acquisition["acquire"],
+  signal: AbortSignal,
+): Promise<readonly [Session, QueueEntry]> {
+  const ttlSeconds = givenSeconds ?? TTL_SECONDS;
+  for (;;) {
+    const proposed = client.prng.id(63);
+    const opening = Session.openAs(client, proposed, ttlSeconds, { ...options, signal });
+    const interrupted = linkSignals(signal);
+    const entering = withSessionLease(writeBehindGrants(
+      client,
+      [proposed],
+      opening.then(({ lease }) => [lease]),
+      ([lease]) =>
+        putEntry({ client, lease }, singleQueue({ client, lease }, name), "", interrupted.signal),
+    )).finally(interrupted.release);
+    // deno-lint-ignore kvorum/no-silent-catch -- handled below, or it follows from the failed grant
+    entering.catch(() => {});
+    const session = await opening.catch((error) => {
+      interrupted.abort(error);
+      // The grant may have arrived, and an entry on its lease would block the queue.
+      cleanUp(client, () => client.leases.revoke(proposed), { ttlMs: 1_000 * ttlSeconds });
+      throw error;
+    });
+    try {
+      const entry = await withSignals([session.retain(), signal], async (linked) => {
+        linked.addEventListener("abort", () => interrupted.abort(linked.reason));
+        linked.throwIfAborted();
+        const entry = await entering;
+        await acquire(session, entry, linked);
+        return entry;
+      });
+      session.retain().throwIfAborted();
+      // Safety: the process may have been suspended while the response was on its way.
+      if (!session.isLive) throw new SessionLostError();
+      return [session, entry] as const;
+    } catch (error) {
+      await waitAtMost(client.clock, CLEANUP_MS, endSession(session));
+      // A session lost during an outage has only cost the position in the queue: enter it again.
+      if (!(error instanceof SessionLostError) || isClosing(client)) throw error;
+    }
+  }
+}
+
+/**
+ * Calls `run` in one session after another, until the signal aborts or the client is closed.
+ * Transient failures, such as a lost session or an outage, are retried.
+ * @throws whatever else `run` throws, or the failure of a store that has stopped
+ */
+export async function runInSessions(
+  client: KvorumClient,
+  { ttlSeconds, signal, deadlineMs }: HoldOptions,
+  run: (session: Session, signal: AbortSignal) => Promise<void>,
+): Promise<void> {
+  if (deadlineMs !== undefined) {
+    warnOnce("deadlineMs is ignored by calls that run until their signal aborts");
+  }
+  const { clock } = client;
+  await untilEnded(client, signal, async (over) => {
+    while (!over.aborted) {
+      let session: Session | null = null;
+      const ended = linkSignals(over);
+      try {
+        session = await Session.open(client, {
+          ttlSeconds: ttlSeconds ?? TTL_SECONDS,
+          signal: over,
+        });
+        const interrupted = session.retain();
+        interrupted.throwIfAborted();
+        interrupted.addEventListener("abort", () => ended.abort(interrupted.reason));
+        await run(session, ended.signal);
+        continue;
+      } catch (error) {
+        if (error instanceof HandlerFailure) throw error.cause;
+        if (!isTransient(error, ended.signal)) throw error;
+      } finally {
+        ended.release();
+        if (session !== null) await endSession(session);
+      }
+      // A fixed pause is enough: the client backs off while the cluster is unreachable.
+      await pause(clock, SESSION_RETRY_MS, over);
+    }
+  });
+}
+
+/**
+ * Runs a recipe with a signal that aborts when the caller's does or the client ends.
+ * @throws {KvorumError} if it ended because the client's store has stopped
+ */
+export function untilEnded(
+  { status, shutdown }: KvorumClient,
+  signal: AbortSignal | undefined,
+  run: (over: AbortSignal) => Promise<void>,
+): Promise<void> {
+  return withSignals([signal, status.ended, shutdown.signal], async (over) => {
+    await run(over);
+    if (status.failure !== null && over.reason === status.failure) throw status.failure;
+  });
+}
+
+function isClosing({ status, shutdown }: KvorumClient): boolean {
+  return status.ended.aborted || shutdown.signal.aborted;
+}
+
+/** Carries an error of the user's function past the retries of {@linkcode runInSessions}. */
+class HandlerFailure extends Error {}
+
+/**
+ * Calls the user's function inside {@linkcode runInSessions}. Its errors reach the user even if they look like
+ * the recipe's own, unless an aborted signal or an unreachable cluster explains them.
+ *
+ * @param shouldRetry Selects further errors that the recipe retries.
+ */
+export async function callHandler(
+  { client, lease }: Session,
+  signal: AbortSignal,
+  run: () => void | Promise<void>,
+  shouldRetry: (error: unknown) => boolean = () => false,
+): Promise<void> {
+  try {
+    await run();
+  } catch (cause) {
+    if (signal.aborted || shouldRetry(cause)) throw cause;
+    // If the cluster is unreachable this fails too, and the recipe retries.
+    if (isTransient(cause, signal)) {
+      await client.leases.renew(lease, { signal, deadlineMs: PROBE_MS });
+    }
+    throw new HandlerFailure("handler failed", { cause });
+  }
+}
+
+/**
+ * Whether an error only reports the signal's abort, a lost session, an unreachable cluster, or a
+ * retry whose result the cluster has forgotten.
+ */
+export function isTransient(error: unknown, ended: AbortSignal): boolean {
+  if (isAbortOf(error, ended)) return true;
+  if (!(error instanceof KvorumError)) return false;
+  return error.retryable || TRANSIENT_CODES.test(error.code) || isIdentityExpired(error);
+}
+
+const TRANSIENT_CODES = /^(ABORTED|CANCELLED|DEADLINE_EXCEEDED|UNAVAILABLE)$/;

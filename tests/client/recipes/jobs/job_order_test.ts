@@ -1,0 +1,74 @@
+/** The order and the cost of jobs, whatever the producers' clocks and the neighbouring queues. */
+import { assert, assertEquals } from "@std/assert";
+import { KvorumError, PriorityQueue, Queue } from "../../../../src/client/mod.ts";
+import { withClient } from "../fixture.ts";
+import { intercept, keysIn } from "../intercept.ts";
+import { take, texts, withEachClaimer } from "./job_fixture.ts";
+
+const numbers = (count) => Array.from({ length: count }, (_, i) => `${i}`);
+
+const WAYS = {
+  "a jobId": (client, jobId) => new Queue(client, "q").enqueue(jobId, { jobId }),
+  "replace": (client, jobId) => new Queue(client, "q").enqueue(jobId, { jobId, replace: true }),
+  "a priority": (client, jobId) => new PriorityQueue(client, "q").enqueue(jobId, 3, { jobId }),
+  "enqueueOp": (client, text) => client.txn().do(new Queue(client, "q").enqueueOp(text)).commit(),
+};
+for (const [name, enqueue] of Object.entries(WAYS)) {
+  Deno.test(`jobs keep their order although a producer's clock is ahead: ${name}`, () =>
+    withEachClaimer(async ({ client, connect }) => {
+      const ahead = connect({ wallOffsetMs: 86_000_000 });
+      for (const text of numbers(60)) await enqueue(Number(text) % 2 ? client : ahead, text);
+      assertEquals(texts(await take(client, 60, { concurrency: 1 })), numbers(60));
+    }));
+}
+
+Deno.test("a burst of jobs with and without a jobId keeps its order, and shares requests", () =>
+  withEachClaimer(async ({ client }) => {
+    const queue = new Queue(client, "q");
+    let requests = 0;
+    intercept(client, (_method, _request, send) => (requests++, send()));
+    await Promise.all(numbers(200).map((jobId, i) => queue.enqueue(jobId, i % 2 ? { jobId } : {})));
+    assertEquals(requests, 2);
+    assertEquals(texts(await take(client, 200)), numbers(200));
+  }));
+
+Deno.test("dequeue() sees the plain items among a few jobs with a jobId", () =>
+  withClient(async ({ client }) => {
+    const queue = new Queue(client, "q");
+    await Promise.all([queue.enqueue("a"), queue.enqueue("b", { jobId: "b" }), queue.enqueue("c")]);
+    assertEquals([`${await queue.tryDequeue()}`, `${await queue.tryDequeue()}`], ["a", "c"]);
+  }));
+
+Deno.test("list() reads many values per request, or one if the server rejects that", () =>
+  withClient(async ({ client }) => {
+    const queue = new Queue(client, "q");
+    for (const text of numbers(40)) await queue.enqueue(text, { delayMs: 60_000 });
+    let [requests, operationsMax] = [0, 128];
+    intercept(client, (_method, { success = [] }, send) => {
+      requests++;
+      if (success.length <= operationsMax) return send();
+      throw new KvorumError("INVALID_ARGUMENT", "etcdserver: too many operations in txn request");
+    });
+    assertEquals(texts(await Array.fromAsync(queue.list("delayed"))), numbers(40));
+    assertEquals(requests, 5);
+    operationsMax = 8;
+    assertEquals(texts(await Array.fromAsync(queue.list("delayed"))), numbers(40));
+  }));
+
+for (const nestedName of ["q/1", "q/42", "q/12345"]) {
+  Deno.test(`a worker does not read the backlog of ${nestedName}`, () =>
+    withEachClaimer(async ({ client, suspend }) => {
+      suspend(1_700_000_000_000);
+      await Promise.all(numbers(1_500).map(() => new Queue(client, nestedName).enqueue("")));
+      await new PriorityQueue(client, "q").enqueue("first", 12_345);
+      await new Queue(client, "q").enqueue("second");
+      let keys = 0;
+      intercept(client, async (_method, _request, send) => {
+        const response = await send();
+        keys += keysIn(response);
+        return response;
+      });
+      assertEquals(texts(await take(client, 2, { reportStranded: false })), ["first", "second"]);
+      assert(keys < 150, `${keys} keys`);
+    }));
+}

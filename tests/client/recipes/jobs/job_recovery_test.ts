@@ -1,0 +1,237 @@
+/** How interrupted jobs return to their queue, and what that costs the other jobs. */
+import { assert, assertEquals } from "@std/assert";
+import { KvorumError, outcomeUnknown } from "../../../../src/client/errors.ts";
+import { PriorityQueue, Queue, work } from "../../../../src/client/mod.ts";
+import { aborted } from "../../../../src/client/recipes/wait.ts";
+import { JOBS } from "../../../../src/proto/jobs.ts";
+import { LEASE } from "../../../../src/proto/lease.ts";
+import { countBelow, until } from "../fixture.ts";
+import { intercept, keysIn, puts } from "../intercept.ts";
+import { crash, deadLetters, take, texts, withEachClaimer, withNext } from "./job_fixture.ts";
+
+const QUIET = { ttlSeconds: 600, reportStranded: false, onError() {} };
+const times = (count, make) => Promise.all(Array.from({ length: count }, make));
+const isClaim = (method, request) => method === JOBS.Next || puts(request, "__q/hands/");
+
+/** A worker that runs until it is disposed. So does each job with the value "long". */
+function startWorker(client, options = {}) {
+  const [stop, started] = [new AbortController(), []];
+  const working = work(client, "q", { ...QUIET, ...options, signal: stop.signal }, (job) => {
+    started.push(`${job.item} ${job.attempt}`);
+    if (job.item.text() === "long") return aborted(job.signal);
+  });
+  return { started, [Symbol.asyncDispose]: () => (stop.abort(), working) };
+}
+
+Deno.test("a job reaches a handler however many of its claims are lost in outages", () =>
+  withEachClaimer(async ({ client, connect }) => {
+    await new Queue(client, "q").enqueue("job");
+    const options = { ...QUIET, attempts: 1, untilEmpty: true };
+    const run = [];
+    for (let outages = 0; outages < 3; outages++) {
+      const [worker, claimed] = [connect(), Promise.withResolvers()];
+      intercept(worker, async (_method, _request, send) => {
+        const response = await send();
+        const { kvs: [claim] } = await client.range({ prefix: "__q/hands/" });
+        return claim === undefined ? response : new Promise(() => claimed.resolve(claim));
+      });
+      work(worker, "q", options, (job) => void run.push(job));
+      const { lease } = await claimed.promise;
+      await worker.transport.close();
+      await client.leases.revoke(lease);
+    }
+    await work(client, "q", options, (job) => void run.push(job));
+    assertEquals(texts(run), ["job"]);
+  }));
+
+const isStart = (request) => puts(request, "__q/.active/") && !puts(request, "__q/hands/");
+const LOST_RESPONSES = {
+  "never arrives": () => new Promise(() => {}),
+  "is an unknown outcome": () =>
+    Promise.reject(outcomeUnknown(new KvorumError("UNAVAILABLE", "the response was lost"))),
+};
+for (const [name, loseResponse] of Object.entries(LOST_RESPONSES)) {
+  Deno.test(`a last attempt reaches its handler if the response to its start ${name}`, () =>
+    withEachClaimer(async (fixture) => {
+      const { client, connect, pass } = fixture;
+      await new Queue(client, "q").enqueue("job");
+      await crash(fixture);
+      const process = connect();
+      let isRecorded = false;
+      intercept(process, async (_method, request, send) => {
+        const response = await send();
+        if (!isStart(request)) return response;
+        isRecorded = true;
+        return loseResponse();
+      });
+      const worker = startWorker(process, { attempts: 1, ttlSeconds: 10 });
+      await until(() => isRecorded);
+      await pass(9_000);
+      assertEquals(worker.started, ["job 2"]);
+      await worker[Symbol.asyncDispose]();
+      assertEquals(await countBelow(client, "__q/"), 0);
+    }));
+}
+
+Deno.test("a failure is recorded although the handler ran before the response to its start", () =>
+  withEachClaimer(async (fixture) => {
+    const { client, connect, pass } = fixture;
+    await new Queue(client, "q").enqueue("job");
+    await crash(fixture);
+    const [process, failed] = [connect(), Promise.withResolvers()];
+    intercept(
+      process,
+      (_method, request, send) => isStart(request) ? failed.promise.then(send) : send(),
+    );
+    const options = { attempts: 1, untilEmpty: true, ttlSeconds: 10, onError: failed.resolve };
+    const working = work(process, "q", options, () => Promise.reject(new Error("fails")));
+    await until(async () => (await pass(100), await countBelow(client, "__q/.dead/") === 1));
+    await working;
+    const [{ attempts, error }] = await deadLetters(client);
+    assertEquals([attempts, error], [2, "Error: fails"]);
+  }));
+
+Deno.test("a worker with a long job keeps working after a claim with an unknown outcome", () =>
+  withEachClaimer(async ({ client, connect, pass }) => {
+    const [queue, process] = [new Queue(client, "q"), connect()];
+    await queue.enqueue("long");
+    await using worker = startWorker(process, { concurrency: 2 });
+    await until(() => worker.started.length === 1);
+    await pass(1_000);
+    const restore = intercept(process, async (method, request, send) => {
+      const response = await send();
+      if (!isClaim(method, request)) return response;
+      restore();
+      throw outcomeUnknown(new KvorumError("UNAVAILABLE", "the response was lost"));
+    });
+    await Promise.all([queue.enqueue("a"), queue.enqueue("b")]);
+    await until(() => worker.started.length === 3);
+    assertEquals(worker.started, ["long 1", "a 1", "b 1"]);
+  }));
+
+Deno.test("only the worker that has claimed a job that must run alone drains", () =>
+  withEachClaimer(async (fixture) => {
+    const { client, connect, pass } = fixture;
+    const queue = new Queue(client, "q");
+    const options = { attempts: 2, concurrency: 2 };
+    await queue.enqueue("victim");
+    await crash(fixture, undefined, { ...QUIET, ...options });
+    await queue.enqueue("long");
+    {
+      await using draining = startWorker(connect(), options);
+      await until(() => draining.started.length === 1);
+      for (const text of ["long", "a", "b"]) await queue.enqueue(text);
+      await using other = startWorker(connect(), options);
+      await until(async () => (await pass(100), other.started.length === 3));
+      assertEquals([draining.started, other.started], [["long 1"], ["long 1", "a 1", "b 1"]]);
+    }
+    const [{ item, attempt }] = await take(client, 1, options);
+    assertEquals([item.text(), attempt], ["victim", 2]);
+  }));
+
+Deno.test("interrupted jobs are requeued at once, go first, and cost a few keys each", () =>
+  withEachClaimer(async (fixture) => {
+    const { client } = fixture;
+    const queue = new PriorityQueue(client, "q");
+    await times(200, () => queue.enqueue("urgent", 0));
+    const allClaimed = () => until(async () => await countBelow(client, "q/") === 0);
+    await crash(fixture, allClaimed, { ...QUIET, concurrency: 200 });
+    await queue.enqueue("ordinary", 1);
+    await take(client, 1, QUIET);
+    assertEquals(await countBelow(client, "__q/.active/"), 0);
+    let keys = 0;
+    intercept(client, async (_method, _request, send) => {
+      const response = await send();
+      keys += keysIn(response);
+      return response;
+    });
+    assertEquals(texts(await take(client, 200, QUIET)).indexOf("ordinary"), 199);
+    assert(keys <= 5 * 200, `${keys} keys`);
+  }));
+
+Deno.test("a worker does not requeue a job that another has recovered and finished", () =>
+  withEachClaimer(async (fixture) => {
+    const { client, connect } = fixture;
+    await new Queue(client, "q").enqueue("job");
+    await crash(fixture);
+    const slow = connect();
+    let left;
+    intercept(slow, async (_method, request, send) => {
+      if (!puts(request, "__q/.retry/")) return send();
+      await take(client, 1);
+      const response = await send();
+      left = await countBelow(client, "__q/");
+      return response;
+    });
+    await work(slow, "q", { untilEmpty: true }, () => {});
+    assertEquals(left, 0);
+  }));
+
+Deno.test("an interrupted job goes first although another worker has just requeued it", () =>
+  withEachClaimer(async (fixture) => {
+    const { client, connect } = fixture;
+    const queue = new PriorityQueue(client, "q");
+    await times(2, () => queue.enqueue("urgent", 0));
+    await crash(fixture, undefined, { ...QUIET, concurrency: 2 });
+    await queue.enqueue("ordinary", 1);
+    const slow = connect();
+    const restore = intercept(slow, async (_method, _request, send) => {
+      const response = await send();
+      if (keysIn(response) === 0) return response;
+      restore();
+      await take(client, 1, QUIET);
+      return response;
+    });
+    assertEquals(texts(await take(slow, 2, QUIET)), ["urgent", "ordinary"]);
+  }));
+
+for (const priority of [0, 60_000]) {
+  Deno.test(`priority ${priority} of q/hands hides no interrupted job behind a running one`, () =>
+    withEachClaimer(async (fixture) => {
+      const { client, connect, pass } = fixture;
+      await new PriorityQueue(client, "q/hands").enqueue("other", priority);
+      for (const text of ["long", "job"]) await new Queue(client, "q").enqueue(text);
+      await using busy = startWorker(connect());
+      await until(() => busy.started.length === 1);
+      let taking;
+      await crash(fixture, async () => {
+        taking = take(client, 1, QUIET);
+        await pass(3_000);
+      }, QUIET);
+      assertEquals(texts(await taking), ["job"]);
+    }));
+}
+
+Deno.test("a record keeps unknown fields through a crash, a retry, its death and a requeue", () =>
+  withEachClaimer(async (fixture) => {
+    const { client } = fixture;
+    const queue = new Queue(client, "q");
+    const { id } = await queue.enqueueJob("job", { jobId: "a" });
+    const readRecord = async () => (await client.range({ prefix: "__q/.retry/" })).kvs[0];
+    const record = { attempts: 0, jobId: "a", future: 7 };
+    await client.put((await readRecord()).key, JSON.stringify(record));
+    await crash(fixture);
+    const options = { ...QUIET, attempts: 3, backoff: { minMs: 0 }, untilEmpty: true };
+    await work(queue, options, () => Promise.reject(new Error("fails")));
+    assert(await queue.deadLetters.requeue(id));
+    assertEquals((await readRecord()).json(), record);
+  }));
+
+Deno.test("a worker that has lost a race reads the queue before it opens another session", () =>
+  withNext(async ({ client, pass }) => {
+    let [grants, wake] = [0, null];
+    // As if its instance saw each job just before a worker of another instance took it.
+    intercept(client, (method, _request, send) => {
+      if (method === LEASE.LeaseGrant) grants++;
+      if (method !== JOBS.Wait) return send();
+      return Promise.race([send(), new Promise((resolve) => wake = resolve)]);
+    });
+    await using worker = startWorker(client);
+    for (let i = 0; i < 6; i++) {
+      await pass(4_000);
+      wake();
+    }
+    assertEquals(grants, 2);
+    await new Queue(client, "q").enqueue("job");
+    await until(async () => (await pass(100), worker.started.length === 1));
+  }));

@@ -1,0 +1,131 @@
+import { assertEquals, assertRejects, assertStrictEquals } from "@std/assert";
+import { KvorumError, Live, liveConfiguration, Presence } from "../../../../src/client/mod.ts";
+import { CommandKind } from "../../../../src/proto/command.ts";
+import { MemberError } from "../../../../src/backend/errors.ts";
+import { countBelow, testOnBoth, until, withClient } from "../fixture.ts";
+
+testOnBoth("liveConfiguration() has each setting with its default's type", async ({ client }) => {
+  const defaults = { port: 80, greeting: "hi", isOpen: false, hosts: ["a"], limits: { rate: 1 } };
+  await client.put("web/port", "8080");
+  await client.put("web/portrait", "1");
+  await using web = await liveConfiguration(client, "web/", defaults);
+  assertEquals(web.value, { ...defaults, port: 8080 });
+  const rows: [string, string, unknown][] = [
+    ["isOpen", "true", true],
+    ["greeting", "7", "7"],
+    ["hosts", '["b","c"]', ["b", "c"]],
+    ["limits", '{"rate":2}', { rate: 2 }],
+    // A value of another type gives the default.
+    ["port", "many", 80],
+    ["port", "81", 81],
+    ["hosts", '{"b":1}', ["a"]],
+    ["limits", "null", { rate: 1 }],
+  ];
+  for (const [name, text, value] of rows) {
+    await client.put(`web/${name}`, text);
+    await web.until((settings) =>
+      JSON.stringify(Reflect.get(settings, name)) === JSON.stringify(value)
+    );
+  }
+  await client.delete({ prefix: "web/" });
+  await web.until(({ greeting }) => greeting === "hi");
+  assertEquals(web.value, defaults);
+});
+
+Deno.test("Live ends on close, with its client, and when its function throws", () =>
+  withClient(async ({ client }) => {
+    const count = (keys: ReadonlyMap<string, unknown>) => {
+      if (keys.size > 1) throw new RangeError("mine");
+      return keys.size;
+    };
+    const closed = await Live.follow(client, { all: true }, count);
+    await closed.close();
+    assertEquals([closed.value, closed.ended.aborted], [0, true]);
+    const failed = await Live.follow(client, { all: true }, count);
+    await client.put("a", "");
+    await client.put("b", "");
+    await assertRejects(() => failed.until((size) => size > 1), RangeError, "mine");
+    await client.delete("b");
+    const open = await Live.follow(client, { all: true }, count);
+    await client.close();
+    const error = await assertRejects(() => open.until((size) => size > 1), KvorumError);
+    assertStrictEquals(open.ended.reason, error);
+    assertEquals(error.message, "the client is closed");
+    await assertRejects(() => Live.follow(client, { all: true }, count), KvorumError, "closed");
+  }));
+
+Deno.test("Presence lists all participants, and rejoins after a lost session", () =>
+  withClient(async ({ client, pass }) => {
+    const ann = await Presence.join(client, "room", { name: "Ann" });
+    const bob = await Presence.join(client, "room", { name: "Bob" });
+    const names = (all: Presence["value"]) =>
+      all.map((each) => Object(each.metadata).name).sort().join();
+    assertEquals(names(await ann.until((all) => all.length === 2)), "Ann,Bob");
+    await bob.update({ name: "Bobby" });
+    await ann.until((all) => names(all) === "Ann,Bobby");
+    const lease = bob.value.find(({ address }) => address === bob.id)!.lease;
+    await client.leases.revoke(lease);
+    await ann.until((all) => names(all) === "Ann");
+    await pass(10_000);
+    await until(() => names(ann.value) === "Ann,Bobby");
+    await bob.close();
+    await ann.until((all) => names(all) === "Ann");
+    await ann.close();
+    assertEquals(await countBelow(client, "room/"), 0);
+  }));
+
+Deno.test("Presence publishes the latest update across a lost session", () =>
+  withClient(async ({ client, member, pass }) => {
+    await using ann = await Presence.join(client, "room", "here");
+    const saysOnly = (metadata: string) => (all: Presence["value"]) =>
+      all.length === 1 && all[0].metadata === metadata;
+    await client.leases.revoke(ann.value[0].lease);
+    // The client has not yet noticed that its session is lost.
+    await ann.update("away");
+    const { propose } = member;
+    member.propose = (...args) => {
+      if (args[0] === CommandKind.Put) {
+        member.propose = propose;
+        ann.update("back");
+      }
+      return propose.apply(member, args);
+    };
+    await pass(10_000);
+    await ann.until(saysOnly("back"));
+    member.propose = () => Promise.reject(new MemberError("request too large", ""));
+    await assertRejects(() => Presence.join(client, "room"), KvorumError, "too large");
+    member.propose = propose;
+  }));
+
+Deno.test("Presence publishes the latest update when an earlier one is being retried", () =>
+  withClient(async ({ client, member, pass }) => {
+    await using ann = await Presence.join(client, "room", "here");
+    const { propose } = member;
+    let refusals = 0;
+    member.propose = () => {
+      refusals++;
+      return Promise.reject(new MemberError("no leader", ""));
+    };
+    const typing = ann.update("typing");
+    await pass(400);
+    // The first update is now in a long backoff.
+    assertEquals(refusals > 3, true);
+    member.propose = propose;
+    const done = ann.update("done");
+    await pass(1_000);
+    await Promise.all([typing, done]);
+    await ann.until((all) => all[0].metadata !== "here");
+    assertEquals(ann.value[0].metadata, "done");
+  }));
+
+Deno.test("Live keeps binary keys, and keys with a byte order mark, apart", () =>
+  withClient(async ({ client }) => {
+    for (let byte = 0; byte < 256; byte++) await client.put(Uint8Array.of(107, byte), "");
+    await using live = await Live.follow(client, { all: true }, (keys) => keys);
+    assertEquals(live.value.size, 256);
+    for (const key of ["k\uFFFD", "\uFEFFka", "k\u00ff"]) await client.put(key, "text");
+    await client.delete(Uint8Array.of(107, 0xff));
+    await client.put("last", "");
+    const keys = await live.until((keys) => keys.has("last"));
+    assertEquals([keys.size, keys.get("ka").text(), keys.get("k\uFFFD").text()], [259, "", "text"]);
+  }));
