@@ -319,7 +319,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     replace: "session.remainingMs",
     caughtBy: [
       "client/recipes/jobs/job_recovery_test.ts",
-      "a last attempt reaches its handler if the response to its start never arrives",
+      "a last attempt reaches its handler if the response to its start",
     ],
   },
   {
