@@ -132,6 +132,8 @@ export interface SharedLogOptions extends LoadContext, OpenOptions, Retention {
   readonly earlySnapshotMs?: number;
   /** Whether the host calls `runDue` when a lease is due. By default, it does if it sets `onDue`. */
   readonly hasAlarm?: boolean;
+  /** Whether leases expire only for requests, because another instance clears any backlog. */
+  readonly expiresOnDemand?: boolean;
   /** Receives the wall-clock time at which the host should call `runDue`. */
   readonly onDue?: ((atMs: number) => void) | undefined;
   /** The memory beyond which writes fail as on a full store. Not for a paged store. */

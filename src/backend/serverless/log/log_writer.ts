@@ -53,6 +53,7 @@ interface WriterContext extends LogContext {
   readonly reader: LogReader;
   readonly space: StoreSpace;
   readonly snapshots: SnapshotSchedule;
+  readonly expiresOnDemand?: boolean;
   wait(delayMs: number): Promise<void>;
   /** The queue may have become empty. */
   onAttempted(): void;
@@ -142,7 +143,7 @@ export class LogWriter {
 
   /** Starts appending if there is anything to append. */
   wake(): void {
-    if (!this.#isRunning && this.#hasWork()) this.#run();
+    if (!this.#isRunning && this.#shouldRun()) this.#run();
   }
 
   /** Resolves after the next attempt to append, whatever its outcome. A lease must be due. */
@@ -217,6 +218,11 @@ export class LogWriter {
     return !this.isRejected && this.#context.leases.isDue();
   }
 
+  /** Whether to append although no read is waiting in `nextAttempt`. */
+  #shouldRun(): boolean {
+    return this.#context.expiresOnDemand ? this.queue.size > 0 : this.#hasWork();
+  }
+
   async #run(): Promise<void> {
     const { clock, prng, wait, onAttempted, fail } = this.#context;
     this.#isRunning = true;
@@ -235,7 +241,7 @@ export class LogWriter {
         this.#endAttempt();
         onAttempted();
         // After a failure, due leases wait for the next request or tick: an idle instance must sleep.
-      } while (this.failure === null ? this.#hasWork() : this.queue.size > 0);
+      } while (this.failure === null ? this.#shouldRun() : this.queue.size > 0);
     } catch (error) {
       fail(error);
     }

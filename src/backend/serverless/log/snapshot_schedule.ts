@@ -45,9 +45,12 @@ export class SnapshotSchedule {
     const { database, state, snapshotBytes } = this.#context;
     // In an exclusive database, another author is a temporary instance of the host, which saves nothing.
     if (!isOwn && !(database.isExclusive && this.#hasStarted)) return;
-    if (Math.floor(state.weight / snapshotBytes) > Math.floor(weightBefore / snapshotBytes)) {
-      this.#request();
-    } else this.scheduleEarly();
+    const endsInterval =
+      Math.floor(state.weight / snapshotBytes) > Math.floor(weightBefore / snapshotBytes);
+    // Each temporary instance replays the log, and a burst of them holds back the timer.
+    const slowsNextAuthor = !isOwn && this.#needsEarlySnapshot;
+    if (endsInterval || slowsNextAuthor) this.#request();
+    else this.scheduleEarly();
   }
 
   /** Bounds the log on hosts that freeze or kill every instance before its snapshot completes. */
@@ -63,11 +66,17 @@ export class SnapshotSchedule {
 
   /** Starts the timer of an early snapshot, if that would shorten the next start enough. */
   scheduleEarly(): void {
-    const { engine, state, clock, snapshotBytes, earlySnapshotMs } = this.#context;
-    if (earlySnapshotMs === undefined || this.#isStopped) return;
+    const { clock, earlySnapshotMs = 0 } = this.#context;
+    if (this.#needsEarlySnapshot) {
+      this.#timer ??= clock.after(earlySnapshotMs, () => this.#request());
+    }
+  }
+
+  get #needsEarlySnapshot(): boolean {
+    const { engine, state, snapshotBytes, earlySnapshotMs } = this.#context;
+    if (earlySnapshotMs === undefined || this.#isStopped) return false;
     const isLong = state.weight - this.#savedWeight >= EARLY_INTERVALS * snapshotBytes;
-    if (!isLong && !engine.hasSlowReplay) return;
-    this.#timer ??= clock.after(earlySnapshotMs, () => this.#request());
+    return isLong || engine.hasSlowReplay;
   }
 
   /** Saves the current state, unless the schedule has stopped. Resolves with the failure, if any. */
