@@ -1,5 +1,5 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { connect } from "../../src/client/mod.ts";
+import { connect, Queue, work } from "../../src/client/mod.ts";
 import { LocalMember } from "../support/local_member.ts";
 import { ServedMember } from "../support/served_member.ts";
 
@@ -40,6 +40,34 @@ Deno.test("KvorumClient creates a span for each call once OpenTelemetry is regis
     common("Put"),
     { ...common("LeaseRevoke"), "error.type": "NOT_FOUND", status: 2 },
   ]);
+});
+
+Deno.test("a tracer that throws fails no call and no job", async () => {
+  const fail = () => {
+    throw new Error("the tracer has no configuration");
+  };
+  const active = { getValue() {}, setValue: () => active };
+  const context = { active: () => active, with: (_, run) => run() };
+  await using served = new ServedMember(new LocalMember());
+  await using client = connect(served.url);
+  try {
+    for (const startSpan of [fail, () => ({ setAttributes: fail, setStatus: fail, end: fail })]) {
+      const trace = { getTracer: () => ({ startSpan }) };
+      Reflect.set(globalThis, API, {
+        trace,
+        context,
+        propagation: { inject: fail, extract: () => active },
+      });
+      await assertRejects(() => client.leases.revoke(7n), Error, "not found");
+      await new Queue(client, "jobs").enqueue("job");
+      const seen = [];
+      const options = { untilEmpty: true, onError: (error) => void seen.push(error) };
+      await work(client, "jobs", options, ({ item }) => void seen.push(item.text()));
+      assertEquals(seen, ["job"]);
+    }
+  } finally {
+    Reflect.deleteProperty(globalThis, API);
+  }
 });
 
 Deno.test("KvorumClient appears in Deno's built-in traces", async () => {

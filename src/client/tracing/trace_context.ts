@@ -2,6 +2,7 @@
  * OpenTelemetry's active context, if the program or its runtime has registered one. The API is read
  * from the global that `@opentelemetry/api` defines, so the client does not depend on that package.
  */
+import { warnOnce } from "../../platform/warnings.ts";
 
 const API = /* @__PURE__ */ Symbol.for("opentelemetry.js.api.1");
 /** The context value that names the spans of a recipe's requests. */
@@ -37,8 +38,18 @@ export function openTelemetry(): OpenTelemetry {
   return Reflect.get(globalThis, API) ?? {};
 }
 
+/** Calls the tracer, which must never fail a call or a job. Returns undefined if it throws. */
+export function tryTracing<R>(use: () => R): R | undefined {
+  try {
+    return use();
+  } catch (error) {
+    warnOnce(`Tracing failed: ${error}`);
+  }
+}
+
 /** Names the spans of the requests that `run` makes. It must not call the user's functions. */
 export function asOperation<R>(name: string, run: () => R): R {
   const { context } = openTelemetry();
-  return context ? context.with(context.active().setValue(OPERATION, name), run) : run();
+  const named = tryTracing(() => context?.active().setValue(OPERATION, name));
+  return context && named ? context.with(named, run) : run();
 }

@@ -4,7 +4,7 @@
  * Ref: https://opentelemetry.io/docs/specs/semconv/db/database-spans/
  */
 import type { Rpc } from "../../proto/rpc.ts";
-import { openTelemetry, OPERATION } from "./trace_context.ts";
+import { openTelemetry, OPERATION, tryTracing } from "./trace_context.ts";
 import type { ConnectionStatus } from "../transport/connection_status.ts";
 
 /** `SpanKind.CLIENT` and `SpanStatusCode.ERROR`. */
@@ -19,20 +19,27 @@ export function traced<R>(
 ): Promise<R> {
   const { trace, context } = openTelemetry();
   if (trace === undefined) return call();
-  const operation = String(context?.active().getValue(OPERATION) ?? name.replace(/.*\//, ""));
-  const span = trace.getTracer("@kvorum/kvorum").startSpan(operation, {
-    kind: CLIENT,
-    attributes: { "db.system.name": "kvorum", "db.operation.name": operation },
+  const span = tryTracing(() => {
+    const operation = String(context?.active().getValue(OPERATION) ?? name.replace(/.*\//, ""));
+    return trace.getTracer("@kvorum/kvorum").startSpan(operation, {
+      kind: CLIENT,
+      attributes: { "db.system.name": "kvorum", "db.operation.name": operation },
+    });
   });
+  if (span === undefined) return call();
   return call().catch((error) => {
-    const { code, name, message } = Object(error);
-    span.setAttributes({ "error.type": String(code ?? name) });
-    span.setStatus({ code: ERROR, message: String(message) });
+    tryTracing(() => {
+      const { code, name, message } = Object(error);
+      span.setAttributes({ "error.type": String(code ?? name) });
+      span.setStatus({ code: ERROR, message: String(message) });
+    });
     throw error;
-  }).finally(() => {
-    const [, host, port] = /\/\/(.*?)(?::(\d+))?$/.exec(status.address) ?? [];
-    if (host) span.setAttributes({ "server.address": host });
-    if (port) span.setAttributes({ "server.port": Number(port) });
-    span.end();
-  });
+  }).finally(() =>
+    tryTracing(() => {
+      const [, host, port] = /\/\/(.*?)(?::(\d+))?$/.exec(status.address) ?? [];
+      if (host) span.setAttributes({ "server.address": host });
+      if (port) span.setAttributes({ "server.port": Number(port) });
+      span.end();
+    })
+  );
 }

@@ -8,7 +8,7 @@
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
 import type { KeyValue } from "../../../kv/key_value.ts";
 import type { RangeResult } from "../../../kv/results.ts";
-import { openTelemetry } from "../../../tracing/trace_context.ts";
+import { openTelemetry, tryTracing } from "../../../tracing/trace_context.ts";
 import { op, type Operation } from "../../../kv/txn.ts";
 import type { JobKeys, TraceHeaders } from "./keys.ts";
 import { isEmpty, nested } from "./nested_txn.ts";
@@ -30,11 +30,13 @@ export function currentTrace(): TraceHeaders | undefined {
   const { context, propagation } = openTelemetry();
   if (context === undefined || propagation === undefined) return undefined;
   const headers: Record<string, string> = {};
-  propagation.inject(context.active(), headers, {
-    set(_carrier: object, name: string, value: string) {
-      if (HEADERS.includes(name)) headers[name] = value;
-    },
-  });
+  tryTracing(() =>
+    propagation.inject(context.active(), headers, {
+      set(_carrier: object, name: string, value: string) {
+        if (HEADERS.includes(name)) headers[name] = value;
+      },
+    })
+  );
   return headers.traceparent === undefined ? undefined : headers;
 }
 
@@ -58,7 +60,9 @@ export function inJobSpan(
   const { trace, context, propagation } = openTelemetry();
   if (trace === undefined || context === undefined) return run();
   const getter = { get: (_: object, name: string) => headers?.[name], keys: () => HEADERS };
-  const parent = propagation?.extract(context.active(), {}, getter) ?? context.active();
+  const parent = tryTracing(() =>
+    propagation?.extract(context.active(), {}, getter) ?? context.active()
+  );
   const attributes = {
     "messaging.system": "kvorum",
     "messaging.operation.name": "process",
@@ -66,13 +70,18 @@ export function inJobSpan(
     "messaging.destination.name": queue,
     "messaging.message.id": id,
   };
-  const span = trace.getTracer("@kvorum/kvorum")
-    .startSpan(`process ${queue}`, { kind: CONSUMER, attributes }, parent);
+  const span = tryTracing(() =>
+    trace.getTracer("@kvorum/kvorum")
+      .startSpan(`process ${queue}`, { kind: CONSUMER, attributes }, parent)
+  );
+  if (parent === undefined || span === undefined) return run();
   return context.with(parent.setValue(SPAN, span), run).catch((error) => {
-    span.setAttributes({ "error.type": String(Object(error).name ?? typeof error) });
-    span.setStatus({ code: ERROR, message: String(Object(error).message ?? "") });
+    tryTracing(() => {
+      span.setAttributes({ "error.type": String(Object(error).name ?? typeof error) });
+      span.setStatus({ code: ERROR, message: String(Object(error).message ?? "") });
+    });
     throw error;
-  }).finally(() => span.end());
+  }).finally(() => tryTracing(() => span.end()));
 }
 
 /**
