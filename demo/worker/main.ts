@@ -5,13 +5,13 @@
  *     npx wrangler dev --cwd demo/worker
  */
 import { Queue } from "@kvorum/kvorum";
-import { connectObject, KvorumObject, type ObjectStub } from "@kvorum/kvorum/cloudflare";
+import { connectObject, KvorumObject, type ObjectNamespace } from "@kvorum/kvorum/cloudflare";
 import { serveSession } from "../cart/sessions.ts";
 
 /** The bindings and variables of `wrangler.jsonc`, and an optional secret. */
 interface Env {
-  readonly KVORUM: {
-    getByName(name: string): ObjectStub & { fetch(request: Request): Promise<Response> };
+  readonly KVORUM: ObjectNamespace & {
+    getByName(name: string): { fetch(request: Request): Promise<Response> };
   };
   readonly REMINDER_SECONDS: string;
   readonly REPORT_SECONDS: string;
@@ -46,10 +46,9 @@ function log(message: string): void {
 export default {
   async fetch(request: Request, env: Env): Promise<Response> {
     const { origin, pathname } = new URL(request.url);
-    const store = env.KVORUM.getByName("cart");
-    if (pathname.startsWith("/kvorum/")) return await store.fetch(request);
+    if (pathname.startsWith("/kvorum/")) return await env.KVORUM.getByName("cart").fetch(request);
     if (pathname === "/endpoints") return Response.json([origin]);
-    await using client = connectObject(store);
+    await using client = connectObject(env.KVORUM, "cart");
     const user = pathname === "/sign-in" ? await request.clone().text() : null;
     const response = await serveSession(client, request);
     if (user !== null && response?.ok) {

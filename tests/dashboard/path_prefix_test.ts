@@ -112,7 +112,7 @@ Deno.test("The dashboard works behind the manual's nginx block", {
 async function workerWithSite(): Promise<string> {
   const site = tempDirectory();
   const [script] = await Promise.all([
-    bundleProgram(new URL("../host/cloudflare/paged_worker.ts", import.meta.url)),
+    bundleProgram(new URL("../host/cloudflare/store/paged_worker.ts", import.meta.url)),
     copySite(site),
   ]);
   const files = ["cluster.html", "dashboard.js", "editor.js", "style.css", "tab_replica.js"]

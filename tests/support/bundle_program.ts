@@ -11,7 +11,7 @@ import { builtOnce, ROOT } from "./built_once.ts";
 import { scaled } from "./soak.ts";
 import { tempDirectory } from "./temp_directory.ts";
 
-const EXTERNAL = ["cloudflare:workers", "workerd:unsafe"];
+const EXTERNAL = ["cloudflare:workers", "workerd:unsafe", "node:async_hooks"];
 const bundles = new Map<string, Promise<string>>();
 
 /** Returns the text of one ES module for browsers and workerd. Each entry is bundled once. */

@@ -15,4 +15,5 @@ export {
   deleteObject,
   restoreObject,
 } from "./client/connect_object.ts";
+export type { ObjectNamespace, ObjectPlacement } from "./client/object_namespace.ts";
 export type { ObjectStub } from "./client/object_stub.ts";

@@ -18,7 +18,11 @@ import {
 import { ObjectHost } from "./object_host.ts";
 import type { ObjectOptions } from "./options.ts";
 import type { ObjectSocket, ObjectState } from "./platform.ts";
-import { wrapAlarmOverride, wrapFetchOverride } from "./platform_overrides.ts";
+import {
+  warnOfReplacedHandlers,
+  wrapAlarmOverride,
+  wrapFetchOverride,
+} from "./overrides/handlers.ts";
 import { closeSocket } from "./store/hibernating_sockets.ts";
 import { ObjectStore } from "./store/object_store.ts";
 
@@ -54,10 +58,14 @@ export class KvorumObject extends DurableObject {
     super(state as never, env as never);
     const dashboard = new.target[WITH_DASHBOARD];
     const context = { state: state as ObjectState, env, options, dashboard };
-    this.#host = new ObjectHost(context, () => this.onAlarm());
+    this.#host = new ObjectHost(context, {
+      onAlarm: () => this.onAlarm(),
+      onConstructed: () => warnOfReplacedHandlers(this, wrappedAlarm),
+    });
     const { alarm, fetch } = KvorumObject.prototype;
     if (this.alarm !== alarm) wrapAlarmOverride(this, this.#host.tasks, alarm.bind(this));
     wrapFetchOverride(this, fetch.bind(this));
+    const wrappedAlarm = this.alarm;
   }
 
   /** @internal */
@@ -108,7 +116,7 @@ export class KvorumObject extends DurableObject {
   workOnAlarm(name: string, options: WorkOptions, run: (job: never) => void | Promise<void>): void {
     checkDeclaration(options, run);
     const handler = run as (job: ClaimedJob) => void | Promise<void>;
-    this.#host.tasks.declare(new QueueTask(name, options, handler));
+    this.#host.declare(new QueueTask(name, options, handler));
   }
 
   /**
@@ -124,7 +132,7 @@ export class KvorumObject extends DurableObject {
     run: (run: Run) => void | Promise<void>,
   ): void {
     checkDeclaration(options, run);
-    this.#host.tasks.declare(new ScheduleTask(this.#host.client, name, options, run));
+    this.#host.declare(new ScheduleTask(this.#host.client, name, options, run));
   }
 
   /**

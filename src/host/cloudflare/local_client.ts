@@ -18,17 +18,16 @@ import type { Rpc } from "../../proto/rpc.ts";
 import type { BindingError } from "./binding_protocol.ts";
 import { BindingTransport, OBJECT_CONTEXT } from "./client/binding_transport.ts";
 import { readResults } from "./client/object_link.ts";
+import type { CatchUpTurn } from "./store/catch_up_turn.ts";
 import type { CriticalSections } from "./store/critical_sections.ts";
 import { GuestStore } from "./store/guest_store.ts";
 import { ObjectStore } from "./store/object_store.ts";
 import type { ObjectContext } from "./store/store_instance.ts";
 
-/** These calls wait for a checkpoint, which only the open store saves. */
-const AWAITS_CHECKPOINT = [KV.Compact.name, MAINTENANCE.Defragment.name];
-
 /** Creates a client with full access to the store that `open` returns. */
 export function directClient(
   open: () => Promise<ObjectStore | BindingError>,
+  catchUpTurn: CatchUpTurn,
   context: ClientContext = {},
 ): KvorumClient {
   const link = {
@@ -45,7 +44,17 @@ export function directClient(
     },
   };
   const status = new ConnectionStatus(PLATFORM_CLOCK, { ...OBJECT_CONTEXT, ...context });
-  const transport = new BindingTransport(link, PLATFORM_CLOCK, PLATFORM_PRNG, status);
+  const inner = new BindingTransport(link, PLATFORM_CLOCK, PLATFORM_PRNG, status);
+  const transport: ClientTransport = {
+    status,
+    reachesOwner: true,
+    call: (...args) => catchUpTurn.deliver(inner.call(...args)),
+    open(method, request) {
+      const stream = inner.open(method, request);
+      return { ...stream, next: () => catchUpTurn.deliver(stream.next()) };
+    },
+    close: () => inner.close(),
+  };
   return connect([], { transport });
 }
 
@@ -77,7 +86,7 @@ export function subclassClient(
       }
       while (sections.ended !== null) {
         options.signal?.throwIfAborted();
-        if (method.waits || AWAITS_CHECKPOINT.includes(method.name)) throw refusalOf(method);
+        if (needsOutsideEvents(method)) throw refusalOf(method);
         const guest = sections.guest();
         if (guest instanceof GuestStore) return toResult(await guest.call(method, request));
         await guest;
@@ -93,6 +102,12 @@ export function subclassClient(
     close: () => Promise.resolve(),
   };
   return new KvorumClient(transport, direct);
+}
+
+/** Whether a call waits for another client, or for a checkpoint, which only the open store saves. */
+function needsOutsideEvents({ waits, name }: Pick<Rpc, "waits" | "name">): boolean {
+  const awaitsCheckpoint = name === KV.Compact.name || name === MAINTENANCE.Defragment.name;
+  return waits || awaitsCheckpoint;
 }
 
 function isRead({ path }: Pick<Rpc, "path">, request: object): boolean {

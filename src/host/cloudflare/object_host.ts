@@ -4,14 +4,16 @@ import type { KvorumClient } from "../../client/client.ts";
 import { KvorumError } from "../../client/errors.ts";
 import { PagedMachine } from "../../core/state_machine/paged/paged_machine.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
+import { warnOnce } from "../../platform/warnings.ts";
 import { type Salvage, salvageOf, salvageStore } from "../serverless/salvage.ts";
-import { ObjectTasks } from "./alarm/object_tasks.ts";
+import { type DeclaredTask, ObjectTasks } from "./alarm/object_tasks.ts";
 import { queueTaskName } from "./alarm/queue_task.ts";
 import { UnattendedQueues } from "./alarm/unattended_queues.ts";
 import { type BindingError, bindingErrorOf, TICKET_HEADER } from "./binding_protocol.ts";
 import { directClient, subclassClient } from "./local_client.ts";
 import type { ObjectSocket } from "./platform.ts";
-import { overrideState } from "./platform_overrides.ts";
+import { overrideState } from "./overrides/state.ts";
+import { CatchUpTurn } from "./store/catch_up_turn.ts";
 import { CriticalSections } from "./store/critical_sections.ts";
 import { GuestStore } from "./store/guest_store.ts";
 import { closeAllSockets, type SocketChannel } from "./store/hibernating_sockets.ts";
@@ -22,6 +24,18 @@ import { invalidTicketResponse, ObjectStore } from "./store/object_store.ts";
 import { StandIn } from "./store/stand_in.ts";
 import type { ObjectContext } from "./store/store_instance.ts";
 
+/** The property of a state that stops its host. A reload may also load this module again. */
+const STOP_HOST = Symbol.for("kvorum.stopHost");
+const DELETED = "The store was deleted";
+const RELOADED = "The object's class was reloaded, and a new instance has replaced this one";
+
+/** What a host calls in its object. */
+interface ObjectHooks {
+  onAlarm(): void | Promise<void>;
+  /** Called after the subclass's constructor, before the first event. */
+  onConstructed(): void;
+}
+
 /** The life of an object's store: it opens on demand, and may be restored or deleted. */
 export class ObjectHost {
   readonly tasks: ObjectTasks;
@@ -29,23 +43,35 @@ export class ObjectHost {
   readonly client: KvorumClient;
   readonly #context: ObjectContext;
   readonly #sections: CriticalSections;
+  readonly #catchUpTurn: CatchUpTurn;
   /** Set by `deleteForGood`. It counts only while there is no store, so a restore overrides it. */
   readonly #tombstone: ObjectNote<true>;
   #opening: Promise<ObjectStore> | null = null;
-  /** Aborts when the storage of the open store is deleted. */
-  #deleted = new AbortController();
+  /** The first part of `#opening`, until the log is loaded. */
+  #loading: Promise<void> | null = null;
+  /** Resolves when the open store has applied what guests have committed. */
+  #caughtUp: Promise<unknown> = Promise.resolve();
+  /** Aborts when the open store must stay out of storage for good. */
+  #stopped = new AbortController();
+  /** Whether the last open has finished, and so has applied `rootPassword`. */
+  #hasOpened = false;
+  #isReplaced = false;
   /** Serves outside clients until the store is created. */
   #standIn: StandIn | null = null;
 
   /** Replaces the methods of `state` through which a subclass could break the store. */
-  constructor(context: ObjectContext, onAlarm: () => void | Promise<void>) {
+  constructor(context: ObjectContext, { onAlarm, onConstructed }: ObjectHooks) {
     const { state } = this.#context = context;
     const { storage } = state;
+    // After each edit, `vite dev` constructs the class again on the same state.
+    Reflect.get(state, STOP_HOST)?.();
+    this.#catchUpTurn = new CatchUpTurn(state);
     this.#tombstone = new ObjectNote(storage, "deleted");
     this.tasks = new ObjectTasks({
       storage,
-      client: directClient(async () =>
-        this.#exists ? await this.open() : bindingErrorOf(deletedError())
+      client: directClient(
+        async () => this.#exists ? await this.open() : bindingErrorOf(deletedError()),
+        this.#catchUpTurn,
       ),
       isInSection: () => this.#sections.ended !== null,
       onAlarm,
@@ -59,16 +85,39 @@ export class ObjectHost {
       }),
     );
     this.#sections = new CriticalSections(state, {
-      opening: () => this.#opening && this.ifOpen(),
+      isStoreOpen: () => this.#opening !== null,
+      loading: () => this.#loading,
+      onConstructed,
       openGuest: () => this.#openGuest(),
       onEnded: (hasWritten) => this.#afterSection(hasWritten).catch((it) => this.#warn(it)),
     });
-    const direct = directClient(() => this.open(), {
+    const direct = directClient(() => this.open(), this.#catchUpTurn, {
       scopes: () => this.#sections.scopes,
       transaction: () => this.#sections.transaction,
     });
     this.client = subclassClient(direct, this.#sections, context, () => this.#exists);
-    overrideState(state, this.#sections, this.tasks, () => this.#stopForDeletion());
+    const restoreState = overrideState(
+      state,
+      this.#sections,
+      this.tasks,
+      () => this.#stopForDeletion(),
+    );
+    Reflect.set(state, STOP_HOST, () => {
+      this.#isReplaced = true;
+      this.#stopStore(RELOADED);
+      this.tasks.stop();
+      restoreState();
+    });
+  }
+
+  /** Adds a queue or a schedule of the subclass. */
+  declare(task: DeclaredTask): void {
+    this.tasks.declare(task);
+    if (this.#sections.isConstructing) return;
+    warnOnce(
+      `The ${task.name} may stop when the object hibernates: declare it in the constructor, or in ` +
+        "the constructor's blockConcurrencyWhile",
+    );
   }
 
   /** Opens or creates the store for a caller with full access. */
@@ -83,9 +132,12 @@ export class ObjectHost {
 
   /** Waits for an open in progress, and resolves with the store if it is open. */
   async ifOpen(): Promise<ObjectStore | null> {
-    // `#start` logs a failure.
-    const [opened] = await Promise.allSettled([this.#opening]);
-    return opened.status === "fulfilled" ? opened.value : null;
+    try {
+      return await this.#opening;
+    } catch {
+      // `#start` logs the failure.
+      return null;
+    }
   }
 
   /** Serves an outside request. */
@@ -111,7 +163,8 @@ export class ObjectHost {
       return cannotOpenResponse();
     }
     const store = await this.open();
-    return store instanceof ObjectStore ? await store.fetch(request) : cannotOpenResponse();
+    if (!(store instanceof ObjectStore)) return cannotOpenResponse();
+    return await this.#catchUpTurn.deliver(store.fetch(request));
   }
 
   /** The channel of a socket that has an event, given the store if it is open. */
@@ -160,62 +213,110 @@ export class ObjectHost {
   async #open(): Promise<ObjectStore> {
     // The platform may have given up on the alarm since the last event.
     this.tasks.alarm.update();
-    this.#requireNotDeleted();
-    return await (this.#opening ??= this.#start());
+    this.#requireUsable();
+    const store = await (this.#opening ??= this.#start());
+    await this.#caughtUp;
+    return store;
   }
 
-  #requireNotDeleted(): void {
+  #requireUsable(): void {
+    if (this.#isReplaced) throw new KvorumError("FAILED_PRECONDITION", RELOADED);
     if (!this.#exists && this.#tombstone.read()) throw deletedError();
   }
 
   #start(): Promise<ObjectStore> {
     assert(this.#opening === null, "An object has one open store");
-    const { signal: deleted } = this.#deleted;
+    const { signal: stopped } = this.#stopped;
     const newClusterId = this.#standIn?.clusterId;
     this.#standIn = null;
-    const context = { ...this.#context, sections: this.#sections, deleted, newClusterId };
-    const opening = ObjectStore.open(context)
-      .then((store) => deleted.aborted ? store : this.tasks.attach(store));
+    this.#hasOpened = false;
+    const loading = Promise.withResolvers<void>();
+    this.#loading = loading.promise;
+    const onLoaded = () => {
+      if (this.#loading === loading.promise) this.#loading = null;
+      loading.resolve();
+    };
+    const opening = ObjectStore.open({
+      ...this.#context,
+      sections: this.#sections,
+      catchUpTurn: this.#catchUpTurn,
+      stopped,
+      newClusterId,
+      onLoaded,
+    })
+      .finally(onLoaded)
+      .then((store) => {
+        if (stopped.aborted) return store;
+        this.#hasOpened = true;
+        return this.tasks.attach(store);
+      });
     // After a failure, the next event opens the store again.
     const forget = () => {
       if (this.#opening === opening) this.#opening = null;
     };
     opening.then((store) => store.closed).then(forget, (error) => {
       forget();
-      if (!deleted.aborted) logOpenFailure(error);
+      if (!stopped.aborted) logOpenFailure(error);
     });
     return opening;
   }
 
   #openGuest(): GuestStore {
-    this.#requireNotDeleted();
+    this.#requireUsable();
     return new GuestStore({
       ...this.#context,
       newClusterId: this.#standIn?.clusterId,
-      isStoreOpen: this.#opening !== null,
+      isStoreOpen: this.#opening !== null && this.#hasOpened,
       onOpened: (log, isNew) => this.tasks.followGuest(log, isNew),
     });
   }
 
-  /** Applies what a guest has committed, which tells watchers. */
+  /**
+   * Safety: the section's caller must wait only for storage, or the platform would run other requests
+   * before its next line. The store's next call waits for the catch-up instead.
+   */
   async #afterSection(hasWritten: boolean): Promise<void> {
+    if (isOutgrown(this.#context.state.storage)) return await this.#convertToPages();
+    // A rollback may have undone the creation of the store.
+    if (hasWritten && this.#exists) {
+      const [earlier, catchingUp] = [this.#caughtUp, this.#catchUp()];
+      this.#caughtUp = earlier.then(() => catchingUp);
+    }
     await this.tasks.reload();
-    if (isOutgrown(this.#context.state.storage)) await (await this.ifOpen())?.close();
-    else if (!hasWritten) return;
-    // A rollback may have undone the creation of the store, and `#start` logs a failure.
-    const store = this.#exists && await this.open();
-    if (store instanceof ObjectStore) await store.catchUp();
+  }
+
+  /** Applies what a guest has committed, which tells watchers. It never rejects. */
+  async #catchUp(): Promise<void> {
+    this.#catchUpTurn.begin();
+    this.#opening ??= this.#start();
+    const store = await this.ifOpen();
+    await store?.catchUp().catch((error) => {
+      if (!store.stopped.aborted) this.#warn(error);
+    });
+  }
+
+  /** Reopens a store that has outgrown memory. That happens once, and takes many turns. */
+  async #convertToPages(): Promise<void> {
+    await this.tasks.reload();
+    await (await this.ifOpen())?.close();
+    // `#start` logs a failure.
+    if (this.#exists) await this.open();
+  }
+
+  #stopForDeletion(): Promise<void> {
+    assert(this.#sections.transaction === null, "No rollback can bring a deleted store back");
+    this.#stopStore(DELETED);
+    return this.tasks.clear();
   }
 
   /** Safety: from now on, the open store runs no statement, which could reach its successor's tables. */
-  #stopForDeletion(): Promise<void> {
-    assert(this.#sections.transaction === null, "No rollback can bring a deleted store back");
-    this.#opening = this.#standIn = null;
-    this.#deleted.abort();
-    this.#deleted = new AbortController();
+  #stopStore(reason: string): void {
+    this.#opening = this.#loading = this.#standIn = null;
+    this.#caughtUp = Promise.resolve();
+    this.#stopped.abort(reason);
+    this.#stopped = new AbortController();
     this.#sections.dropGuest();
-    closeAllSockets(this.#context.state);
-    return this.tasks.clear();
+    closeAllSockets(this.#context.state, reason);
   }
 
   #warn(error: unknown): void {
@@ -227,7 +328,7 @@ export class ObjectHost {
 }
 
 function deletedError(): KvorumError {
-  return new KvorumError("FAILED_PRECONDITION", "The store was deleted");
+  return new KvorumError("FAILED_PRECONDITION", DELETED);
 }
 
 function textResponse(status: number, text: string): Response {

@@ -16,7 +16,9 @@ const ignore = runtimesIgnored || lacks("chromium");
 const OPTIONS = { cors: ["*"], cacheBytes: 65_536 };
 
 Deno.test("openBrowserReplica() follows a paged Durable Object", { ignore }, async (t) => {
-  const script = await bundleProgram(new URL("../cloudflare/paged_worker.ts", import.meta.url));
+  const script = await bundleProgram(
+    new URL("../cloudflare/store/paged_worker.ts", import.meta.url),
+  );
   await using workerd = await Workerd.start(
     `globalThis.OPTIONS = ${JSON.stringify(OPTIONS)};\n${script}`,
     { Store: "Store" },

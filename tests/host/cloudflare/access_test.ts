@@ -5,7 +5,7 @@ import { bundleProgram } from "../../support/bundle_program.ts";
 import { Workerd } from "./workerd.ts";
 
 Deno.test("KvorumObject guards the access of its binding", { ignore }, async (t) => {
-  const script = await bundleProgram(new URL("access_worker.js", import.meta.url));
+  const script = await bundleProgram(new URL("./access_worker.js", import.meta.url));
   const secrets = { KVORUM_ROOT_PASSWORD: "secret" };
   await using workerd = await Workerd.start(script, { Secure: "Secure" }, secrets);
   const issue = () => workerd.run("ticket", "Secure/a");

@@ -94,7 +94,7 @@ Deno.test("outside clients of a restarting Durable Object lose nothing", { ignor
 });
 
 Deno.test("binding clients of a restarting Durable Object lose nothing", { ignore }, async () => {
-  const script = await bundleProgram(new URL("chaos_worker.ts", import.meta.url));
+  const script = await bundleProgram(new URL("./chaos_worker.ts", import.meta.url));
   await using workerd = await Workerd.start(script, { Open: "Open" });
   const request = JSON.stringify({ seed: SEED, restarts: RESTARTS });
   const { violations, counts } = await workerd.run("chaos", OBJECT, request);

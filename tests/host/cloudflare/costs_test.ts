@@ -6,7 +6,7 @@ import { until } from "../../support/until.ts";
 import { Workerd } from "./workerd.ts";
 
 Deno.test("A Durable Object serves a recipe's steps together", { ignore }, async (t) => {
-  const script = await bundleProgram(new URL("costs_worker.js", import.meta.url));
+  const script = await bundleProgram(new URL("./costs_worker.js", import.meta.url));
   await using workerd = await Workerd.start(script, { Store: "Store", OldStore: "OldStore" });
   const run = (action: string, object: string, parameters: unknown = null) =>
     workerd.run(action, object, JSON.stringify(parameters));

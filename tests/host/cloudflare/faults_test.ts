@@ -29,7 +29,7 @@ Deno.test("connectObject() retries with the same stub outside the Workers runtim
 });
 
 Deno.test("A Durable Object reports or survives the platform's failures", { ignore }, async (t) => {
-  const script = await bundleProgram(new URL("faults_worker.js", import.meta.url));
+  const script = await bundleProgram(new URL("./faults_worker.js", import.meta.url));
   const classes = { Store: "Store", Secure: "Secure", Tokens: "Tokens", Broken: "Broken" };
   await using workerd = await Workerd.start(script, classes, {}, ["Unbound"]);
   const run = (action: string, object: string, input: unknown = null) =>

@@ -15,7 +15,7 @@ import { startReporting } from "./reporting_worker.ts";
 const ROOT = { user: "root", password: "a long secret" };
 
 const start = () =>
-  startReporting("lifecycle_worker.js", [
+  startReporting(new URL("./lifecycle_worker.js", import.meta.url), [
     "Tenant",
     "Closed",
     "Secure",

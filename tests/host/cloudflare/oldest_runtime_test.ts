@@ -8,10 +8,13 @@ const OLDEST_VERSION = "1.20250816.0";
 const OLDEST_DATE = "2024-04-03";
 
 Deno.test("signals, streams and transactions work in the oldest runtime", { ignore }, async () => {
-  const { workerd, run, call, failures } = await startReporting("same_store_worker.js", [
-    "Plain",
-    "Reading",
-  ]);
+  const { workerd, run, call, failures } = await startReporting(
+    new URL("./store/same_store_worker.js", import.meta.url),
+    [
+      "Plain",
+      "Reading",
+    ],
+  );
   await using _ = workerd;
   const path = `${workerd.directory}/config.capnp`;
   const config = await Deno.readTextFile(path);

@@ -7,7 +7,7 @@ import { hasHistory } from "../../upgrade/releases.ts";
 import { bundleWithRelease } from "./release_bundle.ts";
 import { Workerd } from "./workerd.ts";
 
-const WORKER = new URL("previous_object_worker.js", import.meta.url);
+const WORKER = new URL("./previous_object_worker.js", import.meta.url);
 const WAIT = { deadlineMs: 60_000 };
 
 Deno.test("an object of 0.6.0 with jobs, users and tokens opens whole", {

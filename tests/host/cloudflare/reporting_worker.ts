@@ -4,8 +4,8 @@ import { bundleProgram } from "../../support/bundle_program.ts";
 import { Workerd } from "./workerd.ts";
 
 /** Binds each class under its own name. */
-export async function startReporting(file: string, classes: string[], variables = {}) {
-  const script = await bundleProgram(new URL(file, import.meta.url));
+export async function startReporting(file: URL, classes: string[], variables = {}) {
+  const script = await bundleProgram(file);
   const bindings = Object.fromEntries(classes.map((name) => [name, name]));
   const workerd = await Workerd.start(script, bindings, variables);
   const run = (action: string, object: string, ...input: unknown[]) =>

@@ -42,7 +42,7 @@ export class Workerd implements AsyncDisposable {
     unboundClasses: readonly string[] = [],
     compatibilityFlags: readonly string[] = [],
   ): Promise<Workerd> {
-    script ??= await bundleProgram(new URL("worker.ts", import.meta.url));
+    script ??= await bundleProgram(new URL("./worker.ts", import.meta.url));
     const workerd = new Workerd();
     const { directory, port } = workerd;
     await Deno.mkdir(`${directory}/data`);

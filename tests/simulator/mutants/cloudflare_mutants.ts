@@ -32,7 +32,7 @@ export const CLOUDFLARE_MUTANTS: readonly Mutant[] = [
     search: "await storage.sync();",
     replace: "",
     caughtBy: [
-      "host/cloudflare/storage_driver_test.ts",
+      "host/cloudflare/store/storage_driver_test.ts",
       "storageDriver() returns a result only after the storage has synced",
     ],
   },
@@ -42,7 +42,7 @@ export const CLOUDFLARE_MUTANTS: readonly Mutant[] = [
     search: "if (this.#running.size > 0) return 0;",
     replace: "",
     caughtBy: [
-      "host/cloudflare/object_alarm_test.ts",
+      "host/cloudflare/alarm/object_alarm_test.ts",
       "ObjectAlarm keeps an alarm for a running task that is no longer due",
     ],
   },
@@ -52,7 +52,7 @@ export const CLOUDFLARE_MUTANTS: readonly Mutant[] = [
     search: "if (timer.dueMs > nowMs) continue;",
     replace: "",
     caughtBy: [
-      "host/cloudflare/hibernating_clock_test.ts",
+      "host/cloudflare/store/hibernating_clock_test.ts",
       "HibernatingClock fires only the long timers that are due",
     ],
   },
@@ -62,7 +62,7 @@ export const CLOUDFLARE_MUTANTS: readonly Mutant[] = [
     search: "if (++this.#holdCount === 1) this.#schedule();",
     replace: "++this.#holdCount;",
     caughtBy: [
-      "host/cloudflare/hibernating_clock_test.ts",
+      "host/cloudflare/store/hibernating_clock_test.ts",
       "HibernatingClock fires long timers at the next event, or on time while held",
     ],
   },
@@ -89,5 +89,59 @@ export const CLOUDFLARE_MUTANTS: readonly Mutant[] = [
     search: "rootPassword = secret,",
     replace: "rootPassword,",
     caughtBy: ["host/cloudflare/access_test.ts", "KvorumObject guards the access of its binding"],
+  },
+  {
+    name: "an object's client serves a second tenant from the first one's store",
+    file: "host/cloudflare/client/stub_function.ts",
+    search: "if (!isAllowed)",
+    replace: "if (false)",
+    caughtBy: ["host/cloudflare/client/tenants_test.ts", "connectObject() keeps tenants apart"],
+  },
+  {
+    name: "an object's client batches the jobs of two tenants",
+    file: "host/cloudflare/client/request_transport.ts",
+    search: "part?.choice?.otherScopes() ?? ",
+    replace: "",
+    caughtBy: ["host/cloudflare/client/tenants_test.ts", "connectObject() keeps tenants apart"],
+  },
+  {
+    name: "an object's transaction lets other requests run before its caller",
+    file: "host/cloudflare/object_host.ts",
+    search: "earlier.then(() => catchingUp);",
+    replace: "earlier.then(() => catchingUp); await this.#context.state.storage.sync();",
+    caughtBy: [
+      "host/cloudflare/overrides/plain_object_test.ts",
+      "a subclass's transactions end the same on KvorumObject as on DurableObject",
+    ],
+  },
+  {
+    name: "an object's catch-up resumes another request",
+    file: "host/cloudflare/store/catch_up_turn.ts",
+    search: "if (this.#isRunning) await this.#storage.sync();",
+    replace: "",
+    caughtBy: [
+      "host/cloudflare/overrides/plain_object_test.ts",
+      "a subclass's transactions end the same on KvorumObject as on DurableObject",
+    ],
+  },
+  {
+    name: "an object's open store responds before its storage has synced",
+    file: "host/cloudflare/store/storage_driver.ts",
+    search: "await sync();",
+    replace: "",
+    caughtBy: [
+      "host/cloudflare/store/storage_driver_test.ts",
+      "fencedDriver() waits for a sync, unless a catch-up turn begins",
+    ],
+  },
+  {
+    name: "an object's reload leaves the old store open",
+    file: "host/cloudflare/object_host.ts",
+    search: "Reflect.get(state, STOP_HOST)?.();",
+    replace: "",
+    caughtBy: [
+      "host/cloudflare/overrides/subclass_test.ts",
+      "KvorumObject runs jobs whatever its subclass does, or logs why not",
+    ],
   },
 ];

@@ -158,7 +158,7 @@ export const GUARD_MUTANTS: readonly Mutant[] = [
     search: "if (this.#isExposed()) this.stack.sockets.disconnect();",
     replace: "",
     caughtBy: [
-      "host/cloudflare/object_store_test.ts",
+      "host/cloudflare/store/object_store_test.ts",
       "ObjectStore resumes no outside socket while authentication is disabled",
     ],
   },

@@ -22,6 +22,10 @@ const ROUNDING_MS = 2;
 const RETRY = { minMs: 10_000, maxMs: 600_000 };
 /** An invocation lasts this long at most. The platform allows 15 minutes. */
 const INVOCATION_MS_MAX = 5 * 60_000;
+/** A task that runs alone waits this long at most for the running ones, which outlasts any job. */
+const ALONE_WAIT_MS_MAX = 10 * 60_000;
+/** Other tasks wait this long at most for it, since it may need a job's result. It is the default CPU limit. */
+const ALONE_MS_MAX = 30_000;
 
 /** Work that the alarm runs when it is due. */
 export interface AlarmTask {
@@ -29,6 +33,8 @@ export interface AlarmTask {
   readonly name: string;
   /** The wall-clock time at which it is due, or `Infinity`. */
   readonly dueMs: number;
+  /** Whether it is likely to reset the object, which would cost each running job an attempt. */
+  readonly runsAlone?: boolean;
   /** Does the work and updates `dueMs`. @returns false if it is blocked, and should be retried later */
   run(budget: Budget): Promise<boolean>;
 }
@@ -56,6 +62,11 @@ export class ObjectAlarm {
   /** The time of the platform's alarm, or null until it has been read. */
   #armedMs: number | null = null;
   #isFailing = false;
+  #isStopped = false;
+  /** Whether the last invocation has brought the tasks up to date. Until then, their times may be too late. */
+  #isPrepared = false;
+  /** While a task runs alone, no other starts before this time. */
+  #aloneUntilMs = 0;
   /** While an invocation runs, makes it look for due tasks. */
   #wakeInvocation: (() => void) | null = null;
 
@@ -98,6 +109,14 @@ export class ObjectAlarm {
     });
   }
 
+  /** Moves the alarm to a later time, or deletes it. */
+  async postpone(): Promise<void> {
+    if (this.isRinging || !this.#isPrepared) return;
+    this.#armedMs = Infinity;
+    if (this.#nextAlarmMs() < Infinity) await this.#arm();
+    else await this.#context.storage.deleteAlarm();
+  }
+
   /** Ends the retry delay of a task that has new work. */
   skipRetryDelay({ name }: AlarmTask): void {
     if (this.#retryAtMs.delete(name)) this.#saveRetries();
@@ -110,6 +129,15 @@ export class ObjectAlarm {
     this.#armedMs = Infinity;
     this.#wakeInvocation?.();
     await this.#context.storage.deleteAlarm();
+  }
+
+  /** Leaves the platform's alarm to another instance, which continues a running invocation's work. */
+  stop(): void {
+    const { storage, clock, onError } = this.#context;
+    if (this.isRinging) storage.setAlarm(clock.wallMs()).catch(onError);
+    this.#isStopped = true;
+    for (const budget of this.#budgets.values()) budget.renew();
+    this.#wakeInvocation?.();
   }
 
   /**
@@ -126,10 +154,12 @@ export class ObjectAlarm {
     if (this.#wakeInvocation !== null) return this.#wakeInvocation();
     const { storage, clock } = this.#context;
     this.#wakeInvocation = () => {};
+    this.#isPrepared = false;
     let fallbackMs = Infinity;
     try {
       if (mayGiveUp) await storage.setAlarm(clock.wallMs() + RETRY.minMs);
       await prepare();
+      this.#isPrepared = true;
       await this.#runDueTasks();
     } catch (error) {
       logFailure("the alarm", error);
@@ -140,13 +170,18 @@ export class ObjectAlarm {
       this.#wakeInvocation = null;
       this.#armedMs = Infinity;
     }
+    if (this.#isStopped) return;
     if (fallbackMs < Infinity) await storage.setAlarm(this.#armedMs = fallbackMs);
     else if (this.#nextAlarmMs() < Infinity) await this.#arm();
     else if (mayGiveUp) await storage.deleteAlarm();
   }
 
   async #arm(guestDueMs = Infinity): Promise<void> {
-    if (this.isRinging) return this.#context.isInSection() ? undefined : this.#wakeInvocation?.();
+    if (this.#isStopped) return;
+    if (this.isRinging) {
+      if (!this.#context.isInSection()) this.#wakeInvocation?.();
+      return;
+    }
     const dueMs = Math.min(this.#nextAlarmMs(), guestDueMs);
     if (this.#armedMs === null || dueMs === Infinity) return;
     const nowMs = this.#context.clock.wallMs();
@@ -170,11 +205,11 @@ export class ObjectAlarm {
       const { promise: changed, resolve: wake } = Promise.withResolvers<void>();
       this.#wakeInvocation = wake;
       const nowMs = clock.wallMs();
-      if (nowMs >= endMs) return;
+      if (nowMs >= endMs || this.#isStopped) return;
       let nextMs = endMs;
       let needsInvocation = false;
       for (const [task, budget] of this.#budgets) {
-        const dueMs = this.#running.has(task) ? Infinity : this.#dueMsOf(task);
+        const dueMs = this.#startMsOf(task);
         if (dueMs > nowMs) nextMs = Math.min(nextMs, dueMs);
         else if (budget.isSpent) needsInvocation = true;
         else this.#run(task, budget);
@@ -190,12 +225,17 @@ export class ObjectAlarm {
   /** Never rejects. */
   async #run(task: AlarmTask, budget: Budget): Promise<void> {
     assert(!this.#running.has(task), "A task runs once at a time");
-    const { name, dueMs } = task;
+    const { name, dueMs, runsAlone } = task;
     this.#running.add(task);
-    const [outcome] = await Promise.allSettled([task.run(budget)]);
+    if (runsAlone) this.#aloneUntilMs = this.#context.clock.wallMs() + ALONE_MS_MAX;
+    let isDone = false;
+    try {
+      isDone = await task.run(budget);
+    } catch (error) {
+      logFailure(name, error);
+    }
     this.#running.delete(task);
-    if (outcome.status === "rejected") logFailure(name, outcome.reason);
-    const isDone = outcome.status === "fulfilled" && outcome.value;
+    if (runsAlone) this.#aloneUntilMs = 0;
     if (!isDone && task.dueMs < Infinity) {
       const nowMs = this.#context.clock.wallMs();
       this.#retryAtMs.set(
@@ -211,6 +251,14 @@ export class ObjectAlarm {
     const { retries, clock, onError } = this.#context;
     // After a failure, the delays still hold until the object hibernates.
     retries.write([...this.#retryAtMs].filter(([, atMs]) => atMs > clock.wallMs()), onError);
+  }
+
+  /** When a task may start, given those that are running. */
+  #startMsOf(task: AlarmTask): number {
+    if (this.#running.has(task)) return Infinity;
+    const waitsForOthers = task.runsAlone === true && this.#running.size > 0;
+    if (waitsForOthers) return this.#dueMsOf(task) + ALONE_WAIT_MS_MAX;
+    return Math.max(this.#dueMsOf(task), this.#aloneUntilMs);
   }
 
   #dueMsOf({ name, dueMs }: AlarmTask): number {

@@ -74,7 +74,7 @@ export class ObjectTasks {
       isInSection,
       onError,
     });
-    this.subclassAlarm = new SubclassAlarm(storage, this.alarm, onAlarm);
+    this.subclassAlarm = new SubclassAlarm(storage, this.alarm, onAlarm, onError);
     this.#sessions = new TaskSessions(client, storage, onError);
     this.alarm.add(this.subclassAlarm);
     this.alarm.add(this.#sessions);
@@ -89,12 +89,8 @@ export class ObjectTasks {
     return this.#declared.some((task) => task.name === name);
   }
 
-  /** @throws {TypeError} if the store is already open, or a task has the same name */
+  /** @throws {TypeError} if a task has the same name */
   declare(task: DeclaredTask): void {
-    // An object that its alarm wakes runs only its constructor.
-    if (this.#store !== null) {
-      throw new TypeError(`Cannot declare ${task.name}: do so in the constructor`);
-    }
     if (this.has(task.name)) throw new TypeError(`Cannot declare ${task.name} twice`);
     this.#declared.push(task);
     this.#addForStore(
@@ -102,18 +98,19 @@ export class ObjectTasks {
       () => task.dueMs,
       (_store, budget) => this.#sessions.withClient(budget, (client) => task.run(client, budget)),
     );
+    // A constructor's read opens the store.
+    if (this.#store === null) return;
+    this.#follow(task, this.#store);
+    this.#refreshed = Promise.all([this.#refreshed, this.#refresh([task])]);
   }
 
   /** Sets the alarm for a store that has just opened, and keeps it up to date. */
   async attach(store: ObjectStore): Promise<ObjectStore> {
     assert(store !== this.#store, "A store is attached once");
     this.#store = store;
-    const update = () => this.alarm.update();
-    store.log.onChange = update;
+    store.log.onChange = () => this.alarm.update();
     this.#ownWatcherCount = 0;
-    for (const task of this.#declared) {
-      this.#ownWatcherCount += task.follow?.(store.log, update) ?? 0;
-    }
+    for (const task of this.#declared) this.#follow(task, store);
     try {
       this.#sessions.load(store.log);
       await this.reload();
@@ -122,11 +119,20 @@ export class ObjectTasks {
       throw error;
     }
     // These reads wait until the store has opened, which is after this call.
-    this.#refreshed = Promise.all(this.#declared.map((task) =>
+    this.#refreshed = this.#refresh(this.#declared);
+    return store;
+  }
+
+  #follow(task: DeclaredTask, { log }: ObjectStore): void {
+    this.#ownWatcherCount += task.follow?.(log, () => this.alarm.update()) ?? 0;
+  }
+
+  async #refresh(tasks: readonly DeclaredTask[]): Promise<void> {
+    await Promise.all(tasks.map((task) =>
       // A task that cannot read its time runs now, and then reports the cause.
       task.refresh(this.#client).catch(() => task.dueMs = PLATFORM_CLOCK.wallMs())
-    )).then(update);
-    return store;
+    ));
+    this.alarm.update();
   }
 
   /**
@@ -164,10 +170,20 @@ export class ObjectTasks {
 
   /** Stops all work and deletes the alarms, because storage is about to be deleted. */
   clear(): Promise<void> {
+    this.#detach();
+    return this.alarm.clear();
+  }
+
+  /** Stops all work for good, because another instance of the class takes over the storage. */
+  stop(): void {
+    this.#detach();
+    this.alarm.stop();
+  }
+
+  #detach(): void {
     this.#store = null;
     this.#sessions.clear();
     this.subclassAlarm.clear();
-    return this.alarm.clear();
   }
 
   /** Handles the platform's alarm. @param retryCount Undefined if a subclass has not passed it on. */
@@ -198,10 +214,13 @@ export class ObjectTasks {
       run: async (budget) => {
         const store = this.#store;
         assert(store !== null, "A task of the store is due only while that exists");
-        const [outcome] = await Promise.allSettled([run(store, budget)]);
-        if (store.deleted.aborted) return true;
-        if (outcome.status === "rejected") throw outcome.reason;
-        return outcome.value;
+        try {
+          const isDone = await run(store, budget);
+          return isDone || store.stopped.aborted;
+        } catch (error) {
+          if (store.stopped.aborted) return true;
+          throw error;
+        }
       },
     });
   }

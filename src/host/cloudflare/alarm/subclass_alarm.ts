@@ -2,6 +2,7 @@ import { assert } from "../../../base/assert.ts";
 import { PLATFORM_CLOCK } from "../../../platform/clock.ts";
 import type { AlarmStorage, ObjectStorage } from "../platform.ts";
 import { ObjectNote } from "../store/object_notes.ts";
+import { AlarmAttempts } from "./alarm_attempts.ts";
 import { type Budget, unlessHung } from "./budget.ts";
 import type { AlarmTask, ObjectAlarm } from "./object_alarm.ts";
 
@@ -13,22 +14,37 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
   /** Whether `onAlarm` runs. */
   isRunning = false;
   readonly #note: ObjectNote<number>;
+  readonly #attempts: AlarmAttempts;
   readonly #alarm: ObjectAlarm;
   readonly #onAlarm: () => void | Promise<void>;
   #storedMs = Infinity;
   /** The time that was due when this invocation began, until `onAlarm` has been called for it. */
   #owedMs = Infinity;
+  /** Whether the subclass's `alarm` runs for the stored time. That stays stored until it returns. */
+  #isInOverride = false;
+  /** Whether `onAlarm` has returned inside the subclass's `alarm`. */
+  #hasRung = false;
   /** Whether the alarm has fired, and the subclass has not set or deleted it since. */
   #isRinging = false;
 
-  constructor(storage: ObjectStorage, alarm: ObjectAlarm, onAlarm: () => void | Promise<void>) {
+  constructor(
+    storage: ObjectStorage,
+    alarm: ObjectAlarm,
+    onAlarm: () => void | Promise<void>,
+    onError: (error: unknown) => void,
+  ) {
+    this.#attempts = new AlarmAttempts(storage, onError);
     this.#note = new ObjectNote(storage, "alarm");
     this.#alarm = alarm;
     this.#onAlarm = onAlarm;
   }
 
   get dueMs(): number {
-    return Math.min(this.#owedMs, this.#storedMs);
+    return Math.min(this.#owedMs, Math.max(this.#storedMs, this.#attempts.retryAtMs));
+  }
+
+  get runsAlone(): boolean {
+    return this.#attempts.endInResets && !this.isOwed;
   }
 
   /** Whether this invocation has yet to call `onAlarm`. */
@@ -39,23 +55,57 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
   /** Reads the stored time. */
   load(): void {
     this.#storedMs = this.#note.read() ?? Infinity;
+    this.#attempts.load(this.#storedMs);
   }
 
-  /** Forgets the alarm, because storage is being deleted. */
+  /** Forgets the alarm, because storage is being deleted or belongs to another instance. */
   clear(): void {
     this.#storedMs = this.#owedMs = Infinity;
+    this.#isRinging = this.#isInOverride = false;
+    this.#attempts.load(Infinity);
   }
 
-  /** Call it before the subclass's `alarm`, in which an alarm that is due then reads as unset. */
-  beginInvocation(): void {
+  /** Whether the last attempt has failed, and its retry delay is not over. */
+  awaitsRetry(): boolean {
     this.load();
-    if (this.isRunning || this.#storedMs > PLATFORM_CLOCK.wallMs()) return;
-    this.#owedMs = this.#storedMs;
-    this.#isRinging = true;
+    return !this.isRunning && this.#attempts.retryAtMs > PLATFORM_CLOCK.wallMs();
   }
 
-  /** Call it after the subclass's `alarm`. If that has failed, the alarm stays set. */
+  /**
+   * Call it before the subclass's `alarm`, in which an alarm that is due then reads as unset.
+   * Resolves with the number of earlier attempts at that alarm.
+   */
+  async beginInvocation(): Promise<number> {
+    this.load();
+    if (this.isRunning || this.#storedMs > PLATFORM_CLOCK.wallMs()) return 0;
+    const retryCount = await this.#beginAttempt();
+    if (retryCount === null) return 0;
+    this.#owedMs = this.#storedMs;
+    this.#isRinging = this.#isInOverride = true;
+    this.#hasRung = false;
+    return retryCount;
+  }
+
+  /** Call it when the subclass's `alarm` has returned. Returns whether that has unset the alarm. */
+  overrideReturned(): boolean {
+    const isDone = this.#isInOverride && this.#hasRung;
+    this.#isInOverride = false;
+    if (isDone) this.#store(null);
+    return isDone;
+  }
+
+  /** Call it when the subclass's `alarm` has thrown. The alarm is retried, even after `super.alarm()`. */
+  overrideFailed(): void {
+    if (this.#isInOverride) this.#attempts.fail(this.#storedMs);
+    this.#owedMs = Infinity;
+    this.#isInOverride = false;
+    this.#isRinging &&= this.isRunning;
+  }
+
+  /** Call it after the subclass's `alarm`. */
   endInvocation(): void {
+    // `onAlarm` has not run, because it is in the retry delay of an earlier throw.
+    if (this.isOwed) this.#attempts.clear();
     this.#owedMs = Infinity;
     this.#isRinging &&= this.isRunning;
   }
@@ -70,7 +120,7 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
     if (!(atMs > 0 && atMs < Infinity)) {
       throw new TypeError(`Cannot set the alarm: expected a time after 1970, got ${atMs}`);
     }
-    this.#store(atMs);
+    this.#replace(atMs);
     const loading = this.#alarm.load();
     this.#alarm.skipRetryDelay(this);
     await loading;
@@ -78,12 +128,12 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
 
   // deno-lint-ignore require-await -- like the platform's method, it rejects instead of throwing
   async deleteAlarm(): Promise<void> {
-    if (this.#note.read() !== null) this.#store(null);
+    if (this.#note.read() !== null) this.#replace(null);
   }
 
   /** Makes the alarm due if it is set, for a test that calls `alarm` next. */
   async makeDue(): Promise<void> {
-    if (await this.getAlarm() !== null) this.#store(PLATFORM_CLOCK.wallMs());
+    if (await this.getAlarm() !== null) this.#replace(PLATFORM_CLOCK.wallMs());
     this.#alarm.skipRetryDelay(this);
   }
 
@@ -91,7 +141,8 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
     if (this.needsOwnInvocation && !this.isOwed) budget.isSpent = true;
     else {
       budget.spend();
-      await this.ring();
+      const isStillDue = this.isOwed || await this.#beginAttempt() !== null;
+      if (isStillDue) await this.ring();
     }
     return true;
   }
@@ -105,11 +156,33 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
     try {
       await unlessHung(PLATFORM_CLOCK, this.#onAlarm);
       // A handler that has deleted all storage must leave none behind.
-      if (this.#isRinging) await this.deleteAlarm();
+      const isUnchanged = this.#isRinging && this.#note.read() !== null;
+      if (this.#isInOverride) this.#hasRung = true;
+      else if (isUnchanged) this.#store(null);
       this.load();
+    } catch (error) {
+      // The object was not reset, so this is retried like any other task.
+      this.#attempts.clear();
+      throw error;
     } finally {
-      this.isRunning = this.#isRinging = false;
+      this.isRunning = false;
+      this.#isRinging = this.#isInOverride;
     }
+  }
+
+  /** Resolves with the number of earlier attempts, or null if a request has changed the alarm meanwhile. */
+  async #beginAttempt(): Promise<number | null> {
+    const alarmMs = this.#storedMs;
+    const earlierCount = await this.#attempts.begin(alarmMs);
+    return this.#storedMs === alarmMs ? earlierCount : null;
+  }
+
+  /** Sets or deletes the alarm for the subclass. A new alarm has no attempts, even at the same time. */
+  #replace(atMs: number | null): void {
+    this.#store(atMs);
+    this.#isInOverride = false;
+    this.#attempts.load(this.#storedMs);
+    this.#attempts.clear();
   }
 
   #store(atMs: number | null): void {

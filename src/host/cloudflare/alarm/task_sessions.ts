@@ -114,8 +114,13 @@ export class TaskSessions implements AlarmTask {
   #hold(id: bigint, ttlSeconds: number): void {
     if (this.#live.has(id)) return;
     const { clock, leases } = this.#client;
-    // The session's own renewals report a lasting failure.
-    const renew = () => Promise.allSettled([leases.renew(id)]);
+    const renew = async () => {
+      try {
+        await leases.renew(id);
+      } catch {
+        // The session's own renewals report a lasting failure.
+      }
+    };
     this.#live.set(id, clock.every(1_000 * Math.max(1, ttlSeconds) / RENEWALS_PER_TTL, renew));
     // Workers must keep draining a full store. After a crash, the lease then expires late.
     this.#note.write([...this.#live.keys(), ...this.#abandoned.keys()].map(String), this.#onError);

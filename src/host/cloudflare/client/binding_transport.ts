@@ -90,10 +90,7 @@ export class BindingTransport implements ClientTransport {
     }
     const bytes = encodeToBytes(method.request, request);
     // The store would reject it too, but only after it had taken the object's memory.
-    if (bytes.length > REQUEST_BYTES_MAX) {
-      const size = `${bytes.length} bytes, and the limit on Durable Object is ${REQUEST_BYTES_MAX}`;
-      throw new KvorumError("INVALID_ARGUMENT", `kvorum: request is too large: it has ${size}`);
-    }
+    if (bytes.length > REQUEST_BYTES_MAX) throw tooLargeError(bytes.length);
     const limits = { signal: options.signal, deadlineMs: options.deadlineMs };
     const body = await this.#loop.run(method, { number: method.number, bytes }, limits);
     const response: A & { header?: ResponseHeader } = decode(method.response, body);
@@ -192,4 +189,9 @@ function batchesOf(calls: readonly EncodedCall[]): EncodedCall[][] {
     batches[batches.length - 1].push(call);
   }
   return batches;
+}
+
+function tooLargeError(byteLength: number): KvorumError {
+  const size = `${byteLength} bytes, and the limit on Durable Object is ${REQUEST_BYTES_MAX}`;
+  return new KvorumError("INVALID_ARGUMENT", `kvorum: request is too large: it has ${size}`);
 }

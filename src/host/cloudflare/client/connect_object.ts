@@ -9,8 +9,15 @@ import { connect } from "../../../client/connect.ts";
 import { errorFromStatus } from "../../../client/errors.ts";
 import { PLATFORM_CLOCK } from "../../../platform/clock.ts";
 import { rejectUnknownOptions } from "../../../platform/unknown_options.ts";
-import { type ObjectStub, RenewableStub } from "./object_stub.ts";
+import {
+  isNamespace,
+  type ObjectNamespace,
+  type ObjectPlacement,
+  stubsOf,
+} from "./object_namespace.ts";
+import { type ObjectStub, RenewableStub, requireStub } from "./object_stub.ts";
 import { RequestTransport } from "./request_transport.ts";
+import { warnOfSecondObject } from "./stub_function.ts";
 
 /** An object may use 30 s of CPU time between two requests. Ref: developers.cloudflare.com/durable-objects/platform/limits */
 const RESTORE_PING_MS = 10_000;
@@ -32,29 +39,65 @@ export interface ConnectObjectOptions {
  * A client may serve one request, or live in a module variable. A watch, a lock or a session always ends
  * with the request that began it. A write that is not awaited finishes after the response.
  *
- * @param stub The object's stub. When the object restarts, the client gets a new one from the Worker's
- * bindings or exports. For a namespace that is not among them, and while the Worker's module loads, pass a
- * function that returns a new stub.
- * @throws {TypeError} if `stub` is not a stub or an option is invalid
+ * @param namespace The binding of the object's class, such as `env.KVORUM`.
+ * @param name The object's name, or its `DurableObjectId`. A string is always a name.
+ * @throws {TypeError} if an argument or an option is invalid
  *
  * @example Write under a lock
  * ```ts
  * import { lock } from "@kvorum/kvorum";
- * import { connectObject, type ObjectStub } from "@kvorum/kvorum/cloudflare";
+ * import { connectObject, type ObjectNamespace } from "@kvorum/kvorum/cloudflare";
  *
- * export async function greet(stub: ObjectStub): Promise<void> {
- *   await using client = connectObject(stub);
+ * export async function greet(env: { KVORUM: ObjectNamespace }): Promise<void> {
+ *   await using client = connectObject(env.KVORUM, "app");
  *   await lock(client, "report", () => client.put("greeting", "hello"));
  * }
  * ```
  */
 export function connectObject(
+  namespace: ObjectNamespace,
+  name: string | object,
+  options?: ConnectObjectOptions & ObjectPlacement,
+): KvorumClient;
+/**
+ * Creates a client for the object of a stub. When the object restarts, the client gets a new stub from
+ * the Worker's bindings or exports, so the namespace must be among them.
+ */
+export function connectObject(stub: ObjectStub, options?: ConnectObjectOptions): KvorumClient;
+/**
+ * Creates a client for the object that a function returns first in each request.
+ *
+ * @deprecated If the function returns different objects, a call can reach the wrong one. Use
+ * `connectObject(namespace, name)`, with a client for each object.
+ */
+export function connectObject(
   stub: ObjectStub | (() => ObjectStub),
-  options: ConnectObjectOptions = {},
+  options?: ConnectObjectOptions,
+): KvorumClient;
+export function connectObject(
+  source: ObjectNamespace | ObjectStub | (() => ObjectStub),
+  nameOrOptions?: string | object,
+  namespaceOptions: ConnectObjectOptions & ObjectPlacement = {},
 ): KvorumClient {
+  if (isNamespace(source)) return connectByName(source, nameOrOptions, namespaceOptions);
+  const transport = typeof source === "function"
+    ? new RequestTransport(warnOfSecondObject(source), { choosesObject: true })
+    : new RequestTransport(requireStub(source));
+  const options = (nameOrOptions ?? {}) as ConnectObjectOptions;
   // Safety: credentials must not be ignored, since the caller would expect restricted access.
   rejectUnknownOptions(options, ["deadlineMs"]);
-  return connect([], { ...options, transport: new RequestTransport(stub) });
+  return connect([], { ...options, transport });
+}
+
+function connectByName(
+  namespace: ObjectNamespace,
+  name: unknown,
+  options: ConnectObjectOptions & ObjectPlacement,
+): KvorumClient {
+  rejectUnknownOptions(options, ["deadlineMs", "jurisdiction", "locationHint"]);
+  const { jurisdiction, locationHint, ...clientOptions } = options;
+  const transport = new RequestTransport(stubsOf(namespace, name, { jurisdiction, locationHint }));
+  return connect([], { ...clientOptions, transport });
 }
 
 /**
@@ -95,8 +138,13 @@ export async function restoreObject(stub: ObjectStub, backup: BackupSource): Pro
   });
   const byteLength = backup instanceof Uint8Array ? backup.length : 0;
   const object = new RenewableStub(stub);
-  // If the object fails, so does the restore, and that call reports it.
-  const ping = () => Promise.allSettled([object.use((it) => it.kvorumPing())]);
+  const ping = async () => {
+    try {
+      await object.use((it) => it.kvorumPing());
+    } catch {
+      // If the object fails, so does the restore, and that call reports it.
+    }
+  };
   const pings = PLATFORM_CLOCK.every(RESTORE_PING_MS, ping);
   const error = await object.use((it) => it.kvorumRestore(body, byteLength))
     .finally(() => pings.stop());

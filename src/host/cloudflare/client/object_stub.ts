@@ -10,8 +10,7 @@ import { workersModule } from "./workers_module.ts";
 const RESETS_MAX = 4;
 /** The error of a stub after `reset()` or `abortAllDurableObjects()` in Vitest. It has no flags. */
 const TEST_RESET = /^Application called (delete|abort)AllDurableObjects/;
-const PASS_FUNCTION = "pass connectObject a function that returns a new stub";
-const KEEPS_FIRST = "The request keeps its first object; create a client for each object";
+const PASS_NAMESPACE = "use connectObject(namespace, name)";
 /** The stubs whose object has failed. A caller, or its function, may keep passing one. */
 const brokenStubs = new WeakSet<ObjectStub>();
 
@@ -43,27 +42,12 @@ export class RenewableStub {
 
   /** @throws {TypeError} if `source` is neither a stub nor a function that returns one */
   constructor(source: ObjectStub | (() => ObjectStub), { isFromOtherRequest = false } = {}) {
-    const stub = this.#first = typeof source === "function" ? source() : source;
-    if (typeof stub?.id !== "object") {
-      throw new TypeError(
-        'Cannot connect: pass a Durable Object stub, such as env.KVORUM.getByName("app")',
-      );
-    }
-    this.#current = brokenStubs.has(stub) || isFromOtherRequest && stub === source ? null : stub;
+    const stub = this.#first = requireStub(typeof source === "function" ? source() : source);
+    const belongsToOtherRequest = isFromOtherRequest && stub === source;
+    const needsRenewal = belongsToOtherRequest || brokenStubs.has(stub);
+    this.#current = needsRenewal ? null : stub;
     this.objectId = stub.id.toString();
     this.#source = source;
-  }
-
-  /** Returns a new stub from the source's function, or warns if that no longer selects this object. */
-  checkSource(): ObjectStub | undefined {
-    if (typeof this.#source !== "function") return;
-    try {
-      const stub = this.#source();
-      if (stub?.id?.toString() === this.objectId) return stub;
-      warnOnce(`The function of connectObject returned two objects in one request. ${KEEPS_FIRST}`);
-    } catch (error) {
-      warnOnce(`The function of connectObject failed: ${messageOf(error)}. ${KEEPS_FIRST}`);
-    }
   }
 
   /** Calls the object. @throws {KvorumError} if the platform reports a failure */
@@ -71,7 +55,8 @@ export class RenewableStub {
     const current = this.#current ??= this.#renew();
     let stub = this.#first;
     try {
-      const result = await call((stub = await current) as StoreStub);
+      stub = await current;
+      const result = await call(stub as StoreStub);
       this.#failureCount = 0;
       return result;
     } catch (thrown) {
@@ -87,9 +72,38 @@ export class RenewableStub {
 
   /** Safety: a retry, or the release of a lock, must not reach another object. */
   async #renew(): Promise<ObjectStub> {
-    const stub = this.checkSource() ?? this.#first;
-    return stub === this.#first || brokenStubs.has(stub) ? await findStub(stub.id) ?? stub : stub;
+    const stub = this.#stubFromFunction() ?? this.#first;
+    // A function may return a stub that it keeps, which is the broken one.
+    const isNew = stub !== this.#first && !brokenStubs.has(stub);
+    if (isNew) return stub;
+    return await findStub(stub.id) ?? stub;
   }
+
+  /** Returns null unless the source is a function that still returns this object. */
+  #stubFromFunction(): ObjectStub | null {
+    if (typeof this.#source !== "function") return null;
+    try {
+      const stub = this.#source();
+      return stub.id.toString() === this.objectId ? stub : null;
+    } catch (error) {
+      warnOnce(`Cannot get a new stub, and will try the Worker's bindings: ${messageOf(error)}`);
+      return null;
+    }
+  }
+}
+
+/** Whether a value is the stub of a Durable Object. */
+export function isStub(value: unknown): value is ObjectStub {
+  return typeof Object(value).id === "object";
+}
+
+/** @throws {TypeError} if `value` is not a stub */
+export function requireStub(value: unknown): ObjectStub {
+  if (isStub(value)) return value;
+  throw new TypeError(
+    'Cannot connect: pass a Durable Object stub, or call connectObject(env.KVORUM, "app") with a ' +
+      "Durable Object binding",
+  );
 }
 
 /** Makes a new stub, if the ID's namespace is among the Worker's bindings or its own classes. */
@@ -106,7 +120,7 @@ async function findStub(id: object): Promise<ObjectStub | undefined> {
       if (!(error instanceof TypeError)) throw error;
     }
   }
-  if (isOnWorkers()) warnOnce(`Cannot renew a stub to retry calls: ${PASS_FUNCTION}`);
+  if (isOnWorkers()) warnOnce(`Cannot renew a stub to retry calls: ${PASS_NAMESPACE}`);
 }
 
 /** The error for a call that cannot work as the program makes it. */
@@ -120,7 +134,7 @@ function clientErrorOf(cause: unknown, retriesReset: boolean): KvorumError {
   if (cause instanceof KvorumError) return cause;
   const message = messageOf(cause);
   if (/on behalf of a different request|within global scope/.test(message)) {
-    return misuseError(`its stub belongs to another request; ${PASS_FUNCTION}`, cause);
+    return misuseError(`its stub belongs to another request; ${PASS_NAMESPACE}`, cause);
   }
   if (/does not implement the method|does not support RPC/.test(message)) {
     return misuseError("its class must be KvorumObject or extend it", cause);

@@ -16,6 +16,7 @@ import { currentRequestScope, failedStream } from "../../serverless/request_scop
 import { BindingTransport, OBJECT_CONTEXT } from "./binding_transport.ts";
 import { stubLink } from "./object_link.ts";
 import { misuseError, type ObjectStub, RenewableStub } from "./object_stub.ts";
+import { FirstChoice, streamAfter } from "./stub_function.ts";
 import { activeSpan, keepAliveFor } from "./workers_module.ts";
 
 /** How many requests can be found without their span. Each that is tried in vain costs an exception. */
@@ -29,6 +30,8 @@ const OTHER_REQUEST = "this is a watch or stream that another request opened; op
 interface RequestPart {
   isCurrent(): boolean;
   readonly stub: RenewableStub;
+  /** Null unless the client has a function that chooses its object. */
+  readonly choice: FirstChoice | null;
   readonly transport: BindingTransport;
   /** See `ClientContext.scopes`. */
   readonly scopes: WeakMap<object, object>;
@@ -43,24 +46,32 @@ interface RequestPart {
 export class RequestTransport implements ClientTransport {
   readonly status: ConnectionStatus = new ConnectionStatus(PLATFORM_CLOCK, {
     ...OBJECT_CONTEXT,
-    scopes: () => this.#currentPart()?.scopes ?? null,
+    scopes: () => {
+      const part = this.#currentPart();
+      return part?.choice?.otherScopes() ?? part?.scopes ?? null;
+    },
     storeId: () => this.#currentPart()?.stub.objectId,
     keysFallback: () => this.#keysFallback,
   });
   readonly reachesOwner = true;
   readonly #source: ObjectStub | (() => ObjectStub);
+  /** The source, if it may return different objects. */
+  readonly #choose: (() => ObjectStub) | null;
   /** The latest request comes first. */
   readonly #parts: RequestPart[] = [];
   /** Finds a request of any age, in a span in which it has used the client before. */
   readonly #partsBySpan = new WeakMap<object, RequestPart>();
   #keysFallback: KeysFallback | undefined;
 
-  /** @throws {TypeError} if `source` is neither a stub nor a function that returns one */
-  constructor(source: ObjectStub | (() => ObjectStub)) {
+  constructor(source: ObjectStub | (() => ObjectStub), { choosesObject = false } = {}) {
     this.#source = source;
-    // A function selects its object now. If it fails, as in a framework's build, the first call retries it.
-    if (typeof source === "function") Promise.allSettled([new Promise(() => this.#currentPart())]);
-    else if (this.#currentPart() === null) new RenewableStub(source);
+    this.#choose = choosesObject && typeof source === "function" ? source : null;
+    try {
+      // A stub belongs to the request that passes it, and a function chooses its object now.
+      this.#currentPart();
+    } catch {
+      // A function may fail in a framework's build. The first call retries it, and reports the error.
+    }
   }
 
   async call<Q extends object, A extends object, R>(
@@ -71,7 +82,9 @@ export class RequestTransport implements ClientTransport {
   ): Promise<R> {
     const part = this.#currentPart();
     if (part === null) throw misuseError(NO_REQUEST);
-    const calling = part.transport.call(method, request, toResult, options);
+    const send = () => part.transport.call(method, request, toResult, options);
+    const checked = part.choice?.check();
+    const calling = checked ? checked.then(send) : send();
     // A read counts too, because a write may follow it.
     if (!method.waits) keepAliveFor(calling);
     if (method.path !== KEYS.Txn.path) return await calling;
@@ -82,7 +95,9 @@ export class RequestTransport implements ClientTransport {
   open<Q extends object, A extends object>(method: Rpc<Q, A>, request: Q): ClientStream<A, Q> {
     const part = this.#currentPart();
     if (part === null) return failedStream(misuseError(NO_REQUEST));
-    const stream = part.transport.open(method, request);
+    const open = () => part.transport.open(method, request);
+    const checked = part.choice?.check();
+    const stream = checked ? streamAfter(checked, open) : open();
     return {
       next: () => part.isCurrent() ? stream.next() : Promise.reject(misuseError(OTHER_REQUEST)),
       send(further) {
@@ -98,6 +113,7 @@ export class RequestTransport implements ClientTransport {
   /** Writes that have started still finish. So do the calls of other requests, which it cannot reach. */
   async close(): Promise<void> {
     const part = this.#findPart(this.#parts);
+    if (part?.choice) await part.choice.idle();
     if (part !== undefined && part.attempts.size > 0) {
       await Promise.allSettled(part.attempts);
       // Their repetitions start before this timer ends.
@@ -115,9 +131,7 @@ export class RequestTransport implements ClientTransport {
   }
 
   #findPart(candidates: readonly RequestPart[]): RequestPart | undefined {
-    const part = [this.#partsBySpan.get(activeSpan()), ...candidates].find((it) => it?.isCurrent());
-    part?.stub.checkSource();
-    return part;
+    return [this.#partsBySpan.get(activeSpan()), ...candidates].find((it) => it?.isCurrent());
   }
 
   /** Adds a part for the source's object, unless the request has already selected another one. */
@@ -131,7 +145,15 @@ export class RequestTransport implements ClientTransport {
     this.#keysFallback = sharedKeysFallback(stub.objectId);
     const link = stubLink(stub);
     const transport = new BindingTransport(link, PLATFORM_CLOCK, PLATFORM_PRNG, this.status);
-    this.#parts.unshift({ isCurrent, stub, transport, scopes: new WeakMap(), attempts: new Set() });
+    const choice = this.#choose && new FirstChoice(this.#choose, stub.objectId);
+    this.#parts.unshift({
+      isCurrent,
+      stub,
+      choice,
+      transport,
+      scopes: new WeakMap(),
+      attempts: new Set(),
+    });
     this.#parts.splice(REQUESTS_MAX);
     return this.#parts[0];
   }

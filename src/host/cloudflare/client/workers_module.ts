@@ -35,10 +35,18 @@ export function activeSpan(): object {
 /** Keeps the current request alive until `work` has ended, even if its response is sent before. */
 export async function keepAliveFor(work: Promise<unknown>): Promise<void> {
   if (!IS_ON_WORKERS) return;
-  const ended = Promise.allSettled([work]);
+  const ended = endOf(work);
   const { waitUntil } = loaded ?? await workersModule();
   if (waitUntil !== undefined) waitUntil(ended);
   else warnOnce(`Await every write, or it may be lost: ${SPECIFIER} provides no waitUntil`);
+}
+
+async function endOf(work: Promise<unknown>): Promise<void> {
+  try {
+    await work;
+  } catch {
+    // The caller of the work gets this error. `waitUntil` would log it as uncaught.
+  }
 }
 
 // An import that began with the first call could end after that request's response.

@@ -14,10 +14,14 @@ import type { GuestStore } from "./guest_store.ts";
 
 /** What the sections need of their object. */
 interface SectionHost {
-  /** Null unless the store is open or opening. Resolves when it is no longer opening. */
-  opening(): Promise<unknown> | null;
+  /** Whether the store is open or opening. */
+  isStoreOpen(): boolean;
+  /** Null unless the store is loading. That takes one turn, except to convert the store to pages. */
+  loading(): Promise<void> | null;
+  /** Called after the constructor and its sections, before the first event. */
+  onConstructed(): void;
   openGuest(): GuestStore;
-  /** Called when the outermost section has ended. It must not reject. */
+  /** Called when the outermost section has ended. It must not reject, and the section's caller waits for it. */
   onEnded(hasWritten: boolean): Promise<void>;
 }
 
@@ -48,7 +52,12 @@ export class CriticalSections {
     this.#platformBlock = state.blockConcurrencyWhile.bind(state);
     this.#platformTransaction = state.storage.transaction.bind(state.storage);
     // This section follows those of the subclass's constructor, and precedes the first event.
-    queueMicrotask(() => this.#platformBlock(() => void (this.isConstructing = false)));
+    queueMicrotask(() =>
+      this.#platformBlock(() => {
+        this.isConstructing = false;
+        host.onConstructed();
+      })
+    );
   }
 
   /** Resolves when the outermost section has ended. Null outside a section. */
@@ -72,15 +81,15 @@ export class CriticalSections {
   /** Implements `blockConcurrencyWhile`. */
   block<T>(work: () => T | Promise<T>): Promise<T> {
     // A store that opens inside the section, as in a constructor, waits for nothing outside it.
-    const needsGuest = () => this.#depth > 0 || this.#host.opening() !== null;
+    const needsGuest = () => this.#depth > 0 || this.#host.isStoreOpen();
     return this.#track((enter) => this.#platformBlock(() => needsGuest() ? enter(work) : work()));
   }
 
   /** Implements `storage.transaction`. */
   async transact<T>(work: TransactionWork<T>, options?: object): Promise<T> {
-    // The section would interrupt the open.
-    const opening = this.#depth > 0 ? null : this.#host.opening();
-    if (opening !== null) await opening;
+    // The section would interrupt a conversion to pages.
+    const loading = this.#depth > 0 ? null : this.#host.loading();
+    if (loading !== null) await loading;
     return await this.#track((enter) =>
       this.#platformTransaction(
         (txn) => this.#runTransaction((onRollback) => enter(() => work(txn, onRollback))),
@@ -133,10 +142,14 @@ export class CriticalSections {
       ended.abort(new KvorumError("ABORTED", message));
       if (isUndone) undone.abort();
     };
-    const [outcome] = await Promise.allSettled([run(() => end(true))]);
-    end(outcome.status === "rejected");
-    if (outcome.status === "rejected") throw outcome.reason;
-    return outcome.value;
+    try {
+      const result = await run(() => end(true));
+      end(false);
+      return result;
+    } catch (error) {
+      end(true);
+      throw error;
+    }
   }
 
   async #leave(): Promise<void> {

@@ -61,10 +61,14 @@ export class GuestStore {
   }
 
   /** Fails the calls in progress before their next statement. */
-  close(): void {
+  async close(): Promise<void> {
     this.isClosed = true;
-    // A call has reported any failure to open.
-    Promise.allSettled([this.#opening.then(({ log }) => log.close())]);
+    try {
+      const { log } = await this.#opening;
+      await log.close();
+    } catch {
+      // A call has reported any failure to open, and a guest has nothing to save.
+    }
   }
 
   async #open(context: GuestContext) {
@@ -83,6 +87,8 @@ export class GuestStore {
       // Its timeouts are lazy, and so never fire.
       clock: new HibernatingClock(WITHOUT_DELAYS),
       newClusterId,
+      // The section would last until a whole backlog had expired.
+      expiresOnDemand: true,
       hasRoot: isStoreOpen,
       // The open store reports any lasting problem, and a caller gets that of its own call.
       isReported: ({ type }) => type === "internalError",

@@ -44,8 +44,7 @@ export class HibernatingSockets {
     this.#server = server;
     this.#tag = TAGS[kind];
     this.#caller = kind === "binding" ? Login.Internal : Login.Anonymous;
-    // The platform then responds to pings without waking the object.
-    state.setWebSocketAutoResponse(new WORKERS.WebSocketRequestResponsePair(TEXT_PING, TEXT_PONG));
+    respondToPings(state);
   }
 
   /** The number of open connections. */
@@ -151,10 +150,15 @@ export class SocketChannel implements Channel {
   }
 }
 
-/** Closes the sockets of a store that is being deleted, so that no new store resumes their logins. */
-export function closeAllSockets(state: ObjectState): void {
+/** Lets the platform respond to pings, without waking the object. */
+function respondToPings(state: ObjectState): void {
+  state.setWebSocketAutoResponse(new WORKERS.WebSocketRequestResponsePair(TEXT_PING, TEXT_PONG));
+}
+
+/** Closes the sockets of a store that is being stopped, so that no new store resumes their logins. */
+export function closeAllSockets(state: ObjectState, reason: string): void {
   for (const socket of Object.values(TAGS).flatMap((tag) => state.getWebSockets(tag))) {
-    closeSocket(socket, ChannelCode.Unavailable, "the store was deleted");
+    closeSocket(socket, ChannelCode.Unavailable, reason);
   }
 }
 

@@ -1,7 +1,14 @@
 import { messageOf } from "../../../base/error_message.ts";
 import type { ObjectStorage } from "../platform.ts";
 
-type NoteName = "alarm" | "deleted" | "login failures" | "queues" | "retries" | "sessions";
+type NoteName =
+  | "alarm"
+  | "alarm attempts"
+  | "deleted"
+  | "login failures"
+  | "queues"
+  | "retries"
+  | "sessions";
 
 const TABLE = '"kvorum:notes"';
 const COLUMNS = "name TEXT PRIMARY KEY, json TEXT";

@@ -14,8 +14,9 @@ import { type BindingCall, type BindingResult, TICKET_HEADER } from "../binding_
 import { BindingServer } from "./binding_server.ts";
 import { HibernatingClock } from "./hibernating_clock.ts";
 import { HibernatingSockets, type SocketChannel } from "./hibernating_sockets.ts";
+import type { CatchUpTurn } from "./catch_up_turn.ts";
 import type { CriticalSections } from "./critical_sections.ts";
-import { objectDatabase, whileMissing } from "./object_database.ts";
+import { objectDatabase } from "./object_database.ts";
 import { fencedDriver } from "./storage_driver.ts";
 import {
   INTAKE_BYTES_MAX,
@@ -40,9 +41,12 @@ const EARLY_SNAPSHOT_MS = 500;
 /** What a store is opened with. */
 interface StoreContext extends ObjectContext {
   readonly sections: CriticalSections;
-  /** Aborts when the object's storage is deleted. */
-  readonly deleted: AbortSignal;
+  readonly catchUpTurn: CatchUpTurn;
+  /** Aborts, with a message, when the object's storage is deleted or its class is reloaded. */
+  readonly stopped: AbortSignal;
   readonly newClusterId: bigint | undefined;
+  /** Called when the log is loaded. Hashing `rootPassword` may take further turns. */
+  onLoaded(): void;
 }
 
 /** The open store of a Durable Object: its log, services and connections, until it hibernates. */
@@ -54,12 +58,12 @@ export class ObjectStore {
   readonly #bindingSockets: HibernatingSockets;
   readonly #outsideSockets: HibernatingSockets;
   readonly #serveOutside: FetchHandler;
-  readonly #closeDeleted = () => this.log.close();
+  readonly #closeLog = () => this.log.close();
   /** The revision that watchers were last told of. */
   #reportedRevision: number;
   #progressTimer: Stoppable | null = null;
-  /** Aborts when the object's storage is deleted, which closes the store. */
-  readonly deleted: AbortSignal;
+  /** Aborts when the object's storage is deleted or its class is reloaded, which closes the store. */
+  readonly stopped: AbortSignal;
   /** Resolves when the store has failed and closed its connections. */
   readonly closed: Promise<unknown>;
   /** Opens a channel with full access, for a client inside the object. */
@@ -67,9 +71,12 @@ export class ObjectStore {
 
   /** @throws if the options are invalid, or the storage is unusable or corrupt */
   static async open(context: StoreContext): Promise<ObjectStore> {
-    const { state: { storage }, options, sections, deleted, newClusterId } = context;
+    const { state: { storage }, options, sections, stopped, newClusterId } = context;
     const clock = new HibernatingClock(PLATFORM_CLOCK);
-    const driver = fencedDriver(storage, sections, deleted, whileMissing(storage));
+    let isLoading = true;
+    // Safety: without a sync, creating or loading takes one turn, so no section begins in the middle of it.
+    const sync = () => isLoading ? null : context.catchUpTurn.sync();
+    const driver = fencedDriver(storage, sections, stopped, sync);
     const hold = clock.hold();
     try {
       const instance = await openInstance(context, {
@@ -77,30 +84,34 @@ export class ObjectStore {
         clock,
         newClusterId,
         earlySnapshotMs: EARLY_SNAPSHOT_MS,
-        signal: deleted,
+        signal: stopped,
+        onLoaded() {
+          isLoading = false;
+          context.onLoaded();
+        },
         // The work that a deletion interrupts has not failed.
-        isReported: () => !deleted.aborted,
+        isReported: () => !stopped.aborted,
       });
-      if (deleted.aborted) await instance.log.close();
-      deleted.throwIfAborted();
+      if (stopped.aborted) await instance.log.close();
+      stopped.throwIfAborted();
       return new ObjectStore(context, instance, clock);
     } catch (error) {
-      if (!deleted.aborted) throw error;
-      throw new KvorumError("UNAVAILABLE", "The store was deleted", { retryable: true });
+      if (!stopped.aborted) throw error;
+      throw new KvorumError("UNAVAILABLE", stopped.reason, { retryable: true });
     } finally {
       hold.stop();
     }
   }
 
   private constructor(
-    { state, options, dashboard, deleted }: StoreContext,
+    { state, options, dashboard, stopped }: StoreContext,
     { log, services }: StoreInstance,
     clock: HibernatingClock,
   ) {
     this.log = log;
     this.services = services;
-    this.deleted = deleted;
-    deleted.addEventListener("abort", this.#closeDeleted);
+    this.stopped = stopped;
+    stopped.addEventListener("abort", this.#closeLog);
     this.#clock = clock;
     this.#reportedRevision = log.machine.store.revision;
     this.binding = new BindingServer(log, services);
@@ -119,7 +130,7 @@ export class ObjectStore {
     this.#outsideSockets.resumeAll();
     outside.disconnectIfExposed();
     this.closed = log.closed.finally(() => {
-      deleted.removeEventListener("abort", this.#closeDeleted);
+      stopped.removeEventListener("abort", this.#closeLog);
       for (const stack of [outside.stack, inside]) stack.close();
     });
   }

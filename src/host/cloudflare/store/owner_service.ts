@@ -56,8 +56,11 @@ export class OwnerService {
     if (prevKv === undefined) return response;
     const id = prevKv.lease;
     if (isLeaseOfPut(name, id) && this.#backend.machine.leases.get(id)?.keyCount === 0) {
-      // If this fails, the lease expires by its TTL.
-      await Promise.allSettled([lease.leaseRevoke({ id }, INTERNAL_CONTEXT)]);
+      try {
+        await lease.leaseRevoke({ id }, INTERNAL_CONTEXT);
+      } catch {
+        // The put has succeeded, and the unused lease expires by its TTL.
+      }
     }
     return put.prevKv ? { ...response, prevKv } : response;
   }
@@ -102,9 +105,9 @@ export class OwnerService {
           ? this.#begin(request, window, context)
           : this.#services.kv.txn(countCall(key, count, window?.extra ?? 0, cost), context);
         if (isNew || cost > 1) {
-          const settled = Promise.allSettled([counting]).then(() => this.#changing.delete(name));
+          const release = () => this.#changing.delete(name);
           assert(!this.#changing.has(name), "One write at a time changes a window");
-          this.#changing.set(name, settled);
+          this.#changing.set(name, counting.then(release, release));
         }
         return this.#decisionOf(await counting, request);
       }

@@ -45,27 +45,30 @@ export function storageDriver(storage: ObjectStorage): SoleSqlDriver {
 /**
  * The driver of the open store. It stays out of the subclass's critical sections, where a rollback could
  * undo its writes, and out of storage that has been deleted.
+ *
+ * @param sync Waits after each transaction, or returns null to continue in the same turn.
  */
 export function fencedDriver(
   storage: ObjectStorage,
   sections: { readonly ended: Promise<void> | null },
-  deleted: AbortSignal,
-  isCreating: () => boolean,
+  stopped: AbortSignal,
+  sync: () => Promise<void> | null,
 ): SoleSqlDriver {
   const driver = storageDriver(storage);
-  const requireNotDeleted = () => {
-    if (deleted.aborted) throw new MemberError("stopped", "The store was deleted");
+  const requireNotStopped = () => {
+    if (stopped.aborted) throw new MemberError("stopped", stopped.reason);
   };
   return {
     ...driver,
     async transaction(mode, work) {
       while (sections.ended !== null) await sections.ended;
-      requireNotDeleted();
-      // Safety: without a sync, creation takes one turn, so no section begins in the middle of it.
-      return isCreating() ? driver.runNow(mode, work) : await driver.transaction(mode, work);
+      requireNotStopped();
+      const result = driver.runNow(mode, work);
+      await sync();
+      return result;
     },
     runNow(mode, work) {
-      requireNotDeleted();
+      requireNotStopped();
       if (mode === "write" && sections.ended !== null) throw pagesRefusedError();
       return driver.runNow(mode, work);
     },

@@ -29,11 +29,14 @@ export interface ObjectContext {
 }
 
 /** How an instance runs. It cannot override the object's options. */
-interface Role extends Pick<SharedLogOptions, "earlySnapshotMs" | "newClusterId" | "signal"> {
+interface Role
+  extends
+    Pick<SharedLogOptions, "earlySnapshotMs" | "expiresOnDemand" | "newClusterId" | "signal"> {
   readonly database: SqlDatabase;
   readonly clock: Clock;
   /** Whether another instance has applied `rootPassword`, and logged its warnings. */
   readonly hasRoot?: boolean;
+  onLoaded?(): void;
   isReported(event: StoreEvent): boolean;
 }
 
@@ -46,7 +49,7 @@ export interface StoreInstance {
 /** Creates a missing store. @throws if the options are invalid, or the storage is unusable or corrupt */
 export async function openInstance(
   { state: { storage }, env, options: given }: ObjectContext,
-  { database, clock, hasRoot, isReported, ...role }: Role,
+  { database, clock, hasRoot, isReported, onLoaded, ...role }: Role,
 ): Promise<StoreInstance> {
   const options = storeOptionsOf(given, env);
   const settings = logSettingsOf(options, database, clock);
@@ -55,6 +58,7 @@ export async function openInstance(
   let log: SharedLog | null = null;
   try {
     log = await SharedLog.open({ ...settings, ...role, onEvent });
+    onLoaded?.();
     const services = createServices(log, {
       // The log enforces the limit, with an error that names it.
       requestBytesMax: REQUEST_BYTES_LIMIT,

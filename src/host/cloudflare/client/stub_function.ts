@@ -1,0 +1,134 @@
+/**
+ * The deprecated form of `connectObject`, whose function may choose another object in each request.
+ *
+ * If it returns a second object within one request, there are two possible causes. Another request may
+ * have changed a shared variable, and the first object is still the right one. Or the caller has entered
+ * another `AsyncLocalStorage` context, and the first object is another tenant's. Calling the function
+ * again in the context of its first choice tells the two apart.
+ */
+import { messageOf } from "../../../base/error_message.ts";
+import type { ClientStream } from "../../../client/transport/transport.ts";
+import { warnOnce } from "../../../platform/warnings.ts";
+import { misuseError, type ObjectStub, requireStub } from "./object_stub.ts";
+
+const FIX = "create a client for each object with connectObject(namespace, name)";
+const KEEPS_FIRST = `The request keeps its first object; ${FIX}`;
+const TWO_OBJECTS = "function of connectObject returned two objects";
+
+/** Wraps a client's function, to warn as soon as it has returned two objects. */
+export function warnOfSecondObject(choose: () => ObjectStub): () => ObjectStub {
+  let firstId: string | undefined;
+  return () => {
+    const stub = requireStub(choose());
+    firstId ??= stub.id.toString();
+    if (stub.id.toString() !== firstId) {
+      warnOnce(`The ${TWO_OBJECTS}, so a call can reach the wrong one; ${FIX}`);
+    }
+    return stub;
+  };
+}
+
+/** The object that the function chose first in one request. */
+export class FirstChoice {
+  readonly #choose: () => ObjectStub;
+  readonly #objectId: string;
+  readonly #inFirstContext = captureContext();
+  readonly #otherScopes = new Map<string, WeakMap<object, object>>();
+  /** Resolves when the last check has ended. Null if none is in progress. */
+  #checking: Promise<unknown> | null = null;
+
+  /** Call it in the context in which `choose` has returned `objectId`. */
+  constructor(choose: () => ObjectStub, objectId: string) {
+    this.#choose = choose;
+    this.#objectId = objectId;
+  }
+
+  /**
+   * The scopes of a caller for which the function returns another object, or else null.
+   * Safety: recipes batch the writes of one scope, and only the sender of a batch is checked.
+   */
+  otherScopes(): WeakMap<object, object> | null {
+    const id = this.#chosenId() ?? this.#objectId;
+    if (id === this.#objectId) return null;
+    if (!this.#otherScopes.has(id)) this.#otherScopes.set(id, new WeakMap());
+    return this.#otherScopes.get(id)!;
+  }
+
+  /**
+   * Returns null if a call may go to the first object at once. Otherwise the call must wait for the
+   * result, which rejects if the caller means another object. Calls keep their order.
+   */
+  check(): Promise<void> | null {
+    const isSame = (this.#chosenId() ?? this.#objectId) === this.#objectId;
+    if (isSame && this.#checking === null) return null;
+    const checked = this.#inFirstContext(() => isSame || this.#hasChangedHereToo()).then(
+      (isAllowed) => {
+        if (!isAllowed) throw misuseError(`the ${TWO_OBJECTS} in one request; ${FIX}`);
+      },
+    );
+    const end = () => {
+      if (this.#checking === checking) this.#checking = null;
+    };
+    const checking: Promise<void> = this.#checking = checked.then(end, end);
+    return checked;
+  }
+
+  /** Resolves when every call that waits for a check has been sent or refused. */
+  async idle(): Promise<void> {
+    await this.#checking;
+  }
+
+  /** In the context of the first choice: whether the function follows a variable that has changed. */
+  #hasChangedHereToo(): boolean {
+    const id = this.#chosenId();
+    if (id === null || id === this.#objectId) return false;
+    warnOnce(`The ${TWO_OBJECTS} in one request. ${KEEPS_FIRST}`);
+    return true;
+  }
+
+  /** Returns null if the function fails, as it may in a callback that has lost its context. */
+  #chosenId(): string | null {
+    try {
+      return this.#choose().id.toString();
+    } catch (error) {
+      warnOnce(`The function of connectObject failed: ${messageOf(error)}. ${KEEPS_FIRST}`);
+      return null;
+    }
+  }
+}
+
+/** A stream that opens once a check has passed. */
+export function streamAfter<A, Q>(
+  checked: Promise<void>,
+  open: () => ClientStream<A, Q>,
+): ClientStream<A, Q> {
+  const opening = checked.then(open).catch((error): ClientStream<A, Q> => ({
+    next: () => Promise.reject(error),
+    send() {},
+    cancel() {},
+  }));
+  return {
+    next: () => opening.then((stream) => stream.next()),
+    send: (request) => void opening.then((stream) => stream.send(request)),
+    cancel: () => void opening.then((stream) => stream.cancel()),
+  };
+}
+
+/**
+ * Like `AsyncLocalStorage.snapshot`, which a Worker can import only with a compatibility flag. A promise's
+ * continuation runs in the context in which it was registered. The functions run in order, and must not throw.
+ */
+function captureContext(): <T>(run: () => T) => Promise<T> {
+  const waiting: (() => void)[] = [];
+  let wake: () => void;
+  function runWaiting(): void {
+    new Promise<void>((resolve) => wake = resolve).then(runWaiting);
+    for (const run of waiting.splice(0)) run();
+  }
+  runWaiting();
+  return (run) =>
+    new Promise((resolve) => {
+      waiting.push(() => resolve(run()));
+      wake();
+    });
+}

@@ -1,0 +1,100 @@
+/** Keeps the store working in a subclass that overrides `alarm` or `fetch`. */
+import type { FetchHandler } from "../../../api/serving_stack.ts";
+import { warnOnce } from "../../../platform/warnings.ts";
+import type { ObjectTasks } from "../alarm/object_tasks.ts";
+import { TICKET_HEADER, TICKET_URL } from "../binding_protocol.ts";
+
+/** The methods that a subclass may override. */
+interface AlarmHandlers {
+  alarm(info?: { readonly retryCount: number }): Promise<void>;
+  onAlarm(): void | Promise<void>;
+}
+
+/**
+ * Warns of a handler that has replaced the store's after the base class's constructor.
+ * @param alarm The object's `alarm` at the end of that constructor.
+ */
+export function warnOfReplacedHandlers(object: AlarmHandlers, alarm: AlarmHandlers["alarm"]): void {
+  const { name } = object.constructor;
+  if (object.alarm !== alarm) {
+    warnOnce(
+      `${name} sets alarm as a class field or by assignment. Jobs and schedules do not run unless ` +
+        "that function calls the one that it replaces; define the method onAlarm() instead",
+    );
+  }
+  // An assignment keeps the accessor of `wrapFetchOverride`, but a class field replaces it.
+  if (Object.getOwnPropertyDescriptor(object, "fetch")?.get === undefined) {
+    warnOnce(
+      `${name} sets fetch as a class field. Watches and contended locks of connectObject do not ` +
+        "work unless that function calls super.fetch; define fetch() as a method instead",
+    );
+  }
+}
+
+/** Sends the client's WebSocket past a `fetch` that a subclass defines or assigns, which may reject it. */
+export function wrapFetchOverride(object: object, serve: FetchHandler): void {
+  const wrap = (override: FetchHandler): FetchHandler => (request, ...rest) =>
+    request.url === TICKET_URL && request.headers.has(TICKET_HEADER)
+      ? serve(request)
+      : override.call(object, request, ...rest);
+  const inherited = () => Reflect.get(Object.getPrototypeOf(object), "fetch", object);
+  let handler = wrap((...args) => inherited().apply(object, args));
+  const set = (override: FetchHandler) => handler = wrap(override);
+  Object.defineProperty(object, "fetch", { get: () => handler, set, configurable: true });
+}
+
+/**
+ * Makes an override of `alarm` behave as in any other Durable Object: it is called for each of the
+ * subclass's alarms, which reads as unset from then on.
+ *
+ * @param ring The base class's `alarm`, for an override that does not call it.
+ */
+export function wrapAlarmOverride(
+  object: AlarmHandlers,
+  tasks: ObjectTasks,
+  ring: AlarmHandlers["alarm"],
+): void {
+  const override = object.alarm.bind(object);
+  const { subclassAlarm } = tasks;
+  subclassAlarm.needsOwnInvocation = true;
+  object.alarm = async (info) => {
+    const { ringCount } = tasks;
+    // An override that resets the object would otherwise stop every job until its retry.
+    const isFromPlatform = info !== undefined;
+    if (isFromPlatform && subclassAlarm.awaitsRetry()) return await ring(info);
+    const retryCount = await subclassAlarm.beginInvocation();
+    const ownInfo = info && subclassAlarm.isOwed
+      ? { ...info, retryCount, isRetry: retryCount > 0 }
+      : info;
+    const restore = subclassAlarm.isOwed ? limitToOneCall(object, tasks) : () => {};
+    try {
+      await override(ownInfo);
+      const wasUnset = subclassAlarm.overrideReturned();
+      if (tasks.ringCount === ringCount) await ring(info);
+      // `super.alarm()` has set the platform's alarm for a retry that is no longer needed.
+      else if (wasUnset) await tasks.alarm.postpone();
+    } catch (error) {
+      subclassAlarm.overrideFailed();
+      // This runs the store's work, and sets the alarm for the retry.
+      await ring(info);
+      throw error;
+    } finally {
+      restore();
+      subclassAlarm.endInvocation();
+    }
+  };
+}
+
+/** An override may call `onAlarm` itself, and that must not run it twice. @returns what undoes this */
+function limitToOneCall(object: AlarmHandlers, { subclassAlarm }: ObjectTasks): () => void {
+  const { onAlarm } = object;
+  const isOwnProperty = Object.hasOwn(object, "onAlarm");
+  object.onAlarm = () => {
+    if (subclassAlarm.isRunning) return onAlarm.call(object);
+    if (subclassAlarm.isOwed) return subclassAlarm.ring();
+  };
+  return () => {
+    if (isOwnProperty) object.onAlarm = onAlarm;
+    else Reflect.deleteProperty(object, "onAlarm");
+  };
+}

@@ -1,0 +1,112 @@
+/** A Worker's client beyond the end of one request. */
+import { assertEquals, assertMatch } from "@std/assert";
+import { runtimesIgnored as ignore } from "../../../runtimes/runtimes.ts";
+import { until } from "../../../support/until.ts";
+import { startReporting } from "../reporting_worker.ts";
+
+Deno.test("connectObject() outlives a request", { ignore }, async (t) => {
+  const classes = ["Store", "Guarded", "Routed"];
+  const { workerd, run, failures } = await startReporting(
+    new URL("./module_client_worker.js", import.meta.url),
+    classes,
+  );
+  await using _ = workerd;
+  const act = (action: string, ...input: unknown[]) => run(action, "Store/app", ...input);
+
+  await t.step("writes that are not awaited are applied, from the first request on", async () => {
+    for (let n = 0; n < 10; n++) await act("forget", n);
+    await until(async () => `${await act("forgotten")}` === "20,40");
+  });
+
+  await t.step(
+    "a client in a module variable serves consecutive and concurrent requests",
+    async () => {
+      for (let n = 0; n < 3; n++) await act("use", n);
+      await Promise.all(Array.from({ length: 9 }, (_, n) => act("use", n)));
+      assertEquals(await act("counts"), [12, 12, 12, 12]);
+    },
+  );
+
+  await t.step("what cannot work outside its request says so", async () => {
+    assertMatch(await act("whileLoading"), /while the Worker's module loads/);
+    await act("openWatch");
+    assertMatch(await act("readWatch"), /watch or stream that another request opened/);
+  });
+
+  await t.step("each request may select another object", async () => {
+    for (const name of ["ann", "bob", "ann"]) {
+      assertEquals(await act("lockTenant", name), [name, 0]);
+    }
+  });
+
+  assertEquals(failures(), []);
+
+  await t.step("a request keeps its first object and its lock, with a warning", async () => {
+    assertEquals(await act("switchTenant"), [["name", "secret"], ["name"]]);
+    await until(() => /returned two objects in one request/.test(workerd.log));
+    assertEquals(await act("failLater"), ["key"]);
+    await until(() => /The function of connectObject failed: .*null/.test(workerd.log));
+  });
+
+  await t.step("a client that a request creates selects its object at once", async () => {
+    assertEquals(await act("createClients"), [["first"], ["second"]]);
+  });
+
+  await t.step("concurrent requests keep their objects, even if another is replaced", async () => {
+    const names = Array.from({ length: 8 }, (_, n) => `tenant${n}`);
+    const holders = [];
+    for (const name of names) {
+      holders.push(act("holdTenant", name));
+      await until(() => act("isHolding", name));
+    }
+    await act("wipe", "ann");
+    assertEquals(await act("lockTenant", "ann"), ["ann", 1]);
+    await act("wipe", names[0]);
+    await Promise.all(names.map((name) => act("release", name)));
+    const [wiped, ...others] = await Promise.all(holders);
+    assertMatch(wiped, /restored or replaced/);
+    assertEquals(others, names.slice(1));
+  });
+
+  for (const [laterCount, isInSpan] of [[40, false], [8, true]] as const) {
+    const place = isInSpan ? "in a custom span" : "in its own span";
+    await t.step(`a request keeps its object after ${laterCount} others, ${place}`, async () => {
+      for (let n = 0; n < 32; n++) await act("visit", "cy");
+      const reading = act("readLater", "cy", laterCount, isInSpan);
+      await until(() => act("isHolding", laterCount));
+      for (let n = 1; n < laterCount; n++) await act("visit", "cy");
+      await act("visit", "di");
+      await act("release", laterCount);
+      assertEquals(await reading, "cy");
+    });
+  }
+
+  await t.step("a function may return the same stub after the object was reset", async () => {
+    assertEquals(await act("keepStub"), "yes");
+  });
+
+  await t.step("a broken stub is replaced, whenever the caller passes it", async () => {
+    assertMatch(await act("keepLaterStub"), /The store was deleted/);
+  });
+
+  await t.step("only the client's WebSocket bypasses the subclass's fetch", async () => {
+    assertEquals(await act("watchPastRoutes"), [404, 404]);
+  });
+
+  await t.step("the constructor may assign fetch, and call the one that it replaces", async () => {
+    assertEquals(await act("watchPastAssignedRouter"), [403, 404]);
+  });
+
+  await t.step("fetch may be a getter, and an invalid ticket creates no store", async () => {
+    assertEquals(await act("restoreAfterBadTicket"), [401, 403]);
+  });
+
+  await t.step("a client works after Vitest has reset the objects", async () => {
+    // The reset deletes only the objects that are running.
+    assertEquals(await act("lockTenant", "bob"), ["bob", 2]);
+    assertEquals(await act("useAroundReset", "deleteAllDurableObjects"), [null, null]);
+    // The client still notices that a tenant's own store is a new one.
+    assertEquals(await act("lockTenant", "bob"), ["bob", 3]);
+    assertEquals(await act("useAroundReset", "abortAllDurableObjects"), ["kept", "kept"]);
+  });
+});

@@ -1,0 +1,65 @@
+/** A differential test: the store must not change what a subclass sees of the platform. */
+import { assertEquals } from "@std/assert";
+import { runtimesIgnored as ignore } from "../../../runtimes/runtimes.ts";
+import { until } from "../../../support/until.ts";
+import { startReporting } from "../reporting_worker.ts";
+
+const ENDS = ["commit", "rollback", "block", "throw", "nested"];
+/** The first order awaits an event, which must not arrive in the middle of another order. */
+const ORDERS = Array.from(
+  { length: 30 },
+  (_, at) => ["order", ENDS[at % ENDS.length], at === 0],
+);
+const ALARM_RUNS = [["again", "done"], ["throw", "again", "later"], ["reset", "done"]];
+
+async function start() {
+  const classes = ["PlainHook", "KvorumHook", "PlainOverride", "KvorumOverride"];
+  const worker = new URL("./plain_object_worker.js", import.meta.url);
+  const { workerd, call, reports } = await startReporting(worker, classes);
+  /** Concurrent requests may run in any order, so their results are sorted. */
+  async function compare(object: string, ...calls: unknown[]) {
+    const expected = await call(`Plain${object}`, ...calls);
+    assertEquals((await call(`Kvorum${object}`, ...calls)).sort(), expected.sort(), object);
+  }
+  return { workerd, reports, compare };
+}
+
+Deno.test(
+  "a subclass's transactions end the same on KvorumObject as on DurableObject",
+  { ignore },
+  async () => {
+    const { workerd, reports, compare } = await start();
+    await using _ = workerd;
+    // A store with a password takes several turns to create.
+    for (const name of ["orders", "password"]) {
+      const object = `Hook/${name}`;
+      for (const calls of [ORDERS, ORDERS, [["order", "reset"]], ORDERS]) {
+        await compare(object, ...calls);
+        await compare(object, ["contents"]);
+      }
+      await workerd.restart();
+      await compare(object, ...ORDERS);
+      await compare(object, ["contents"]);
+      const committed = ORDERS.filter(([, end]) => end !== "rollback" && end !== "throw");
+      await until(() => new Set(reports(`mail ${name}`)).size === 4 * committed.length);
+    }
+  },
+);
+
+Deno.test(
+  "a subclass's alarms run the same on KvorumObject as on DurableObject",
+  { ignore },
+  async () => {
+    const { workerd, reports, compare } = await start();
+    await using _ = workerd;
+    const objects = ["Hook/hook", "Override/override", "Override/super"];
+    await Promise.all(objects.flatMap((prefix) =>
+      ALARM_RUNS.map(async (ends) => {
+        const object = `${prefix}-${ends[0]}`;
+        await compare(object, ["arm", ends]);
+        await until(() => reports(`rang ${object.split("/")[1]}`).length >= 2);
+        await compare(object, ["contents"]);
+      })
+    ));
+  },
+);
