@@ -63,6 +63,7 @@ export class ObjectAlarm {
   #armedMs: number | null = null;
   #isFailing = false;
   #isStopped = false;
+  #hasSpare = false;
   /** Whether the last invocation has brought the tasks up to date. Until then, their times may be too late. */
   #isPrepared = false;
   /** While a task runs alone, no other starts before this time. */
@@ -117,6 +118,13 @@ export class ObjectAlarm {
     else await this.#context.storage.deleteAlarm();
   }
 
+  /** Sets an alarm that follows this invocation if it crashes, in place of the platform's retry. */
+  async setSpare(delayMs: number): Promise<void> {
+    this.#hasSpare = true;
+    this.#armedMs = this.#context.clock.wallMs() + delayMs;
+    await this.#context.storage.setAlarm(this.#armedMs);
+  }
+
   /** Ends the retry delay of a task that has new work. */
   skipRetryDelay({ name }: AlarmTask): void {
     if (this.#retryAtMs.delete(name)) this.#saveRetries();
@@ -157,7 +165,7 @@ export class ObjectAlarm {
     this.#isPrepared = false;
     let fallbackMs = Infinity;
     try {
-      if (mayGiveUp) await storage.setAlarm(clock.wallMs() + RETRY.minMs);
+      if (mayGiveUp) await this.setSpare(RETRY.minMs);
       await prepare();
       this.#isPrepared = true;
       await this.#runDueTasks();
@@ -173,7 +181,8 @@ export class ObjectAlarm {
     if (this.#isStopped) return;
     if (fallbackMs < Infinity) await storage.setAlarm(this.#armedMs = fallbackMs);
     else if (this.#nextAlarmMs() < Infinity) await this.#arm();
-    else if (mayGiveUp) await storage.deleteAlarm();
+    else if (this.#hasSpare) await storage.deleteAlarm();
+    this.#hasSpare = false;
   }
 
   async #arm(guestDueMs = Infinity): Promise<void> {

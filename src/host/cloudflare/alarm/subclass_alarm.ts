@@ -6,6 +6,9 @@ import { AlarmAttempts } from "./alarm_attempts.ts";
 import { type Budget, unlessHung } from "./budget.ts";
 import type { AlarmTask, ObjectAlarm } from "./object_alarm.ts";
 
+/** After a retry has reset the object, the other tasks resume this much later. */
+const RESUME_MS = 1_000;
+
 /** The alarm that a subclass sets with `ctx.storage.setAlarm`, as one task of the platform's alarm. */
 export class SubclassAlarm implements AlarmTask, AlarmStorage {
   readonly name = "onAlarm";
@@ -173,6 +176,9 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
   /** Resolves with the number of earlier attempts, or null if a request has changed the alarm meanwhile. */
   async #beginAttempt(): Promise<number | null> {
     const alarmMs = this.#storedMs;
+    const isRetry = this.#attempts.retryAtMs > 0;
+    // The platform runs no alarm during its own retry delay, which grows like this task's.
+    if (isRetry) await this.#alarm.setSpare(RESUME_MS);
     const earlierCount = await this.#attempts.begin(alarmMs);
     return this.#storedMs === alarmMs ? earlierCount : null;
   }

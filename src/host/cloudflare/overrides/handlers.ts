@@ -63,10 +63,9 @@ export function wrapAlarmOverride(
     const isFromPlatform = info !== undefined;
     if (isFromPlatform && subclassAlarm.awaitsRetry()) return await ring(info);
     const retryCount = await subclassAlarm.beginInvocation();
-    const ownInfo = info && subclassAlarm.isOwed
-      ? { ...info, retryCount, isRetry: retryCount > 0 }
-      : info;
-    const restore = subclassAlarm.isOwed ? limitToOneCall(object, tasks) : () => {};
+    const { isOwed } = subclassAlarm;
+    const ownInfo = info && isOwed ? { ...info, retryCount, isRetry: retryCount > 0 } : info;
+    const restore = isOwed ? limitToOneCall(object, tasks) : () => {};
     try {
       await override(ownInfo);
       const wasUnset = subclassAlarm.overrideReturned();
@@ -77,7 +76,9 @@ export function wrapAlarmOverride(
       subclassAlarm.overrideFailed();
       // This runs the store's work, and sets the alarm for the retry.
       await ring(info);
-      throw error;
+      if (isOwed || !isFromPlatform) throw error;
+      // deno-lint-ignore no-console -- there is nothing to retry, and the platform's delay would stop jobs
+      console.error("kvorum: alarm() failed while the subclass had no alarm due:", error);
     } finally {
       restore();
       subclassAlarm.endInvocation();

@@ -145,7 +145,11 @@ Deno.test("ObjectTasks restores a subclass's alarm when the store opens", async 
 });
 
 const subclassAlarm = (storage, onAlarm) =>
-  new SubclassAlarm(storage, { load() {}, skipRetryDelay() {} }, onAlarm);
+  new SubclassAlarm(storage, {
+    load() {},
+    skipRetryDelay() {},
+    setSpare: (ms) => storage.setAlarm(ms),
+  }, onAlarm);
 
 Deno.test("SubclassAlarm takes a date, rejects other times, and stores nothing needlessly", async () => {
   const storage = storageOf();
@@ -202,6 +206,7 @@ Deno.test("SubclassAlarm backs off, and then runs alone, if its handler resets t
     assert(next.dueMs >= startMs + delayMs && next.dueMs <= Date.now() + delayMs);
     assertEquals(next.runsAlone, runsAlone);
   }
+  assertEquals(storage.alarms.length, 2, "Each retry sets a spare alarm for the other tasks");
   await restart().setAlarm(5);
   assertEquals([restart().dueMs, restart().runsAlone], [5, false]);
 });

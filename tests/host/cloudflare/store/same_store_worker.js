@@ -32,6 +32,9 @@ export class Plain extends KvorumObject {
     const platformAlarm = storage.getAlarm.bind(storage);
     const sync = storage.sync.bind(storage);
     storage.sync = () => sync().then(() => this.isDoomed && state.abort("reset by the test"));
+    // Only an alarm that is set inside the section counts.
+    const setAlarm = storage.setAlarm.bind(storage);
+    storage.setAlarm = (atMs) => this.isDoomed ? Promise.resolve() : setAlarm(atMs);
     super(state, env, options);
     Object.assign(this, { storage, platformAlarm, client: this.localClient() });
   }
@@ -117,6 +120,7 @@ export class Plain extends KvorumObject {
     await (section === "block"
       ? this.ctx.blockConcurrencyWhile(work)
       : this.storage.transaction(work));
+    await this.storage.sync();
   }
 
   async hasAlarm() {
