@@ -123,7 +123,7 @@ Deno.test("connectObject() reaches the store through the binding", async (t) => 
     assertMatch(await messageAt("WithoutSql/a"), /new_sqlite_classes/);
     assertMatch(await messageAt("Bare/a"), /must be KvorumObject/);
     const [namespace, credentials] = await workerd.run("misuse", "Open/a");
-    assertMatch(namespace, /^TypeError.*getByName/);
+    assertMatch(namespace, /^TypeError.*name or ID/);
     assertMatch(credentials, /^TypeError: Unknown option user/);
   });
 

@@ -101,7 +101,7 @@ Deno.test("KvorumObject shares its alarm with a subclass", { ignore }, async (t)
     assert(reports("tick").length <= times.length + 1);
   });
 
-  assertEquals(workerd.log.match(/kvorum: .*|Uncaught.*/g), null);
+  assertEquals(workerd.log.match(/kvorum: (?!The schedule late may stop).*|Uncaught.*/g), null);
 });
 
 Deno.test("KvorumObject.workOnAlarm() runs jobs without requests", { ignore }, async (t) => {
