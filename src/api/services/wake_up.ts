@@ -163,9 +163,10 @@ class HeldStream extends ForwardingStream<object, object> {
   }
 
   override send(request: object): void {
-    // A watch without a start revision would otherwise replay what was written before it.
-    const startsNow = (request as WatchRequest).createRequest?.startRevision === 0;
-    const isStrict = startsNow && !this.#backend.machine.isObserved;
+    // An instance without watchers does not poll. Its first watch would be checked against outdated
+    // permissions and, without a start revision, would replay what was written before it.
+    const createsWatch = Boolean((request as WatchRequest).createRequest);
+    const isStrict = createsWatch && !this.#backend.machine.isObserved;
     const refreshed = this.#backend.onDemand?.refresh(isStrict) ?? null;
     if (refreshed === null && this.#order.isEmpty) return super.send(request);
     this.#heldCount++;

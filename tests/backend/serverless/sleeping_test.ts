@@ -12,6 +12,8 @@ import {
   type Store,
   Users,
 } from "../../../src/host/serverless/mod.ts";
+import { connect } from "../../../src/client/mod.ts";
+import { Login } from "../../../src/proto/login.ts";
 import { Deployment, type Instance, NEAR } from "./deployment.ts";
 
 const HOUR_MS = 3_600_000;
@@ -184,6 +186,23 @@ simulated("an instance that has slept applies changes to authentication first", 
   assertStringIncludes(await read(open.store), btoa("secret"));
   assertStringIncludes(await read(guarded.store), "authentication is disabled");
 });
+
+simulated(
+  "an idle instance checks a watch of past revisions against current permissions",
+  async (it) => {
+    const { client: admin } = (await it.open()).store;
+    const users = new Users(admin);
+    await users.add("root", null);
+    await users.grant("root", "root");
+    await admin.put("k", "secret");
+    const { stack, log: { clock, prng } } = await it.start();
+    const anonymous = connect(() => stack.sockets.connect(Login.Anonymous), { clock, prng });
+    await anonymous.get("k");
+    await authEnable(admin);
+    const watch = anonymous.watch("k", { startRevision: 1 });
+    await assertRejects(() => watch.opened(), KvorumError, "user name is empty");
+  },
+);
 
 for (const count of [1, 999, 2_500]) {
   simulated(`no request sees any of ${count} leases that expired during sleep`, async (it) => {
