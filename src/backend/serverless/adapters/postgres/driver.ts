@@ -4,7 +4,7 @@ import type { ConnectionOptions, TLSSocket } from "node:tls";
 import pg from "pg";
 import { DatabaseRejectedError } from "../../errors.ts";
 import type { Parser, PreparedStatements } from "./prepared_statements.ts";
-import { limitSends } from "./session_limits.ts";
+import { limitSends, PROBE_CLIENT } from "./session_limits.ts";
 import { isOnWorkers } from "../../../../platform/workers.ts";
 import { DENO, holdUntilVerified } from "./tls.ts";
 
@@ -66,7 +66,7 @@ interface Notice {
  */
 const PRELUDE = "SELECT set_config('lock_timeout', '1s', true), " +
   "set_config('bytea_output', 'hex', true), set_config('client_min_messages', 'warning', true), " +
-  limitSends("transaction");
+  `${limitSends("transaction")}, ${PROBE_CLIENT}`;
 
 /** Parsers by type OID. The program may have replaced the driver's, globally or for its pool. */
 const PARSERS: Readonly<Record<number, (text: string) => unknown>> = {

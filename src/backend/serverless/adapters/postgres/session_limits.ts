@@ -16,6 +16,14 @@ export function limitSends(scope: "transaction" | "session"): string {
     .replace(/\s+/g, " ");
 }
 
+/**
+ * Expressions that end a transaction whose client's machine has vanished. If a statement arrives without
+ * its commit, the session holds its locks and counts as active, so neither `statement_timeout` nor an idle
+ * timeout ends it. Systems send at most 10 probes by default, so the server notices within 25 s.
+ */
+export const PROBE_CLIENT: string = "set_config('tcp_keepalives_idle', '5', true), " +
+  "set_config('tcp_keepalives_interval', '2', true)";
+
 /** A statement that limits how long the session may be idle, unless the operator has set a limit. */
 export function limitIdleSession(timeoutMs: number): string {
   return `SELECT set_config('idle_session_timeout', '${timeoutMs}', false)
