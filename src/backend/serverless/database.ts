@@ -117,6 +117,11 @@ export interface SharedDatabase {
    * because its retry would only compete for the same link.
    */
   readonly isTransferring?: boolean | undefined;
+  /**
+   * Set it to keep replaced snapshots and their log for instances that are catching up, in up to twice
+   * the store's size. `read` must then limit its result to a few megabytes.
+   */
+  readonly keepsReplacedSnapshots?: boolean;
   /** Set by the store. The adapter calls it for a problem that an operator should fix. */
   onWarning?: (error: Error) => void;
   /** Reads the entries from `index` on, the tip and the mailbox in one transaction. */
@@ -143,8 +148,10 @@ export interface SharedDatabase {
   /**
    * Deletes the entries up to and including `index`. The tip stays. A log of limited size may instead
    * replace entries that the published snapshot covers, and throw `LogFullError` while there are none.
+   *
+   * @param current If a failover can undo writes, delete nothing unless this is the current pointer.
    */
-  trim(index: number): Promise<void>;
+  trim(index: number, current?: SnapshotPointer): Promise<void>;
   /**
    * Reports the tip once subscribed and whenever it moves. Notifications may be late, merged or lost:
    * the store also polls, and calls `subscribe` again after `onEnd`. It subscribes only while it has
@@ -153,19 +160,26 @@ export interface SharedDatabase {
   subscribe(onTip: (tip: LogTip) => void, onEnd: (error: unknown) => void): Stoppable;
   /** Reads the snapshot pointer, or null if the store does not exist. Every `openStore` calls it first. */
   readSnapshot(): Promise<SnapshotPointer | null>;
-  /** Replaces the pointer of the previous generation, or resolves with false if that is not current. */
-  publishSnapshot(pointer: SnapshotPointer): Promise<boolean>;
+  /**
+   * Replaces the pointer of the previous generation, or resolves with false if that is not current.
+   *
+   * @param objects If a failover can undo writes, also resolve with false unless all of these exist.
+   */
+  publishSnapshot(pointer: SnapshotPointer, objects?: readonly string[]): Promise<boolean>;
   /** Writes an object of any size. Concurrent writes to one name carry the same bytes. */
   putObject(name: string, bytes: Uint8Array): Promise<void>;
   /** Reads objects in the given order, with null for one that is absent or incomplete. */
   getObjects(names: readonly string[]): Promise<(Uint8Array | null)[]>;
   /** Lists all objects, including incomplete ones. */
   listObjects(): Promise<string[]>;
-  /** Deletes objects. Unknown names are ignored. */
-  deleteObjects(names: readonly string[]): Promise<void>;
+  /** Deletes objects. Unknown names are ignored. `current` has the same meaning as in `trim`. */
+  deleteObjects(names: readonly string[], current?: SnapshotPointer): Promise<void>;
   /** Closes the connections that the adapter opened itself. */
   close(): Promise<void>;
 }
+
+/** A read of a long log ends with the entry that reaches this size, well before it would time out. */
+export const BYTES_PER_READ_MAX = 1_048_576;
 
 /** The tip of a log without entries. */
 export const EMPTY_TIP: LogTip = { index: 0, entryId: "", version: null };

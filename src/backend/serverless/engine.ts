@@ -70,6 +70,8 @@ export interface Engine {
     prng: Prng,
     checkHistory: () => Promise<void>,
   ): Promise<number | null>;
+  /** The segments in memory, which `restore` can take in place of downloaded ones. */
+  heldSegments(): Snapshot["segments"];
   /** Replaces the state with another instance's snapshot. Returns false if no other may exist. */
   restore(snapshot: Snapshot): boolean;
 }

@@ -42,6 +42,8 @@ export interface Entry {
 export interface WaitingBatch extends Batch {
   /** The batch is in no entry up to this index. */
   readonly baseIndex: number;
+  /** The id of that entry. Releases up to 0.7.0 neither write nor read it. */
+  readonly baseId?: string;
   /** The lease clock when the batch was made. */
   readonly createdMs: number;
 }
@@ -131,13 +133,19 @@ export function encodeMail(batch: WaitingBatch): Uint8Array {
     writer.varint(batch.baseIndex);
     writer.varint(batch.createdMs);
     writeBatch(writer, batch);
+    if (batch.baseId !== undefined) writeText(writer, batch.baseId);
   });
 }
 
 /** Decodes mail. Throws if it is corrupt or needs a newer release. */
 export function decodeMail(bytes: Uint8Array): WaitingBatch {
   const reader = unseal(bytes);
-  return { baseIndex: reader.varint(), createdMs: reader.varint(), ...readBatch(reader) };
+  return {
+    baseIndex: reader.varint(),
+    createdMs: reader.varint(),
+    ...readBatch(reader),
+    ...(reader.remaining > 0 && { baseId: readText(reader) }),
+  };
 }
 
 function writeBatch(writer: ByteWriter, { id, commands }: Batch): void {

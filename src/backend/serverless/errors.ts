@@ -112,6 +112,12 @@ export function timedOut(): MemberError {
   return new MemberError("timed out", "The request timed out; a write may still take effect");
 }
 
+/** The error of an instance that cannot catch up, because the log is trimmed faster than it reads. */
+export function fallsBehind(kind: string): DatabaseUnavailableError {
+  const problem = "the store changes faster than this instance can read it";
+  return new DatabaseUnavailableError(kind, new Error(problem), problem);
+}
+
 /** Whether a database call failed in a way that leaves the instance usable. */
 export function isDatabaseFailure(
   error: unknown,

@@ -10,7 +10,12 @@ import type * as engine from "./engine.ts";
 import { StoreDataError, unloadableSnapshot } from "./errors.ts";
 import { EXPIRIES_PER_ENTRY_MAX } from "./log/lease_expiry.ts";
 import { builderOf, loadOrCreate } from "./snapshots/bootstrap.ts";
-import { type Position, saveSnapshot, type Snapshot } from "./snapshots/snapshots.ts";
+import {
+  type Position,
+  saveSnapshot,
+  segmentBytesOf,
+  type Snapshot,
+} from "./snapshots/snapshots.ts";
 import { readWholeBackup } from "./snapshots/whole_backup.ts";
 
 /** Holds the whole store in memory. Any number of instances may do so at once. */
@@ -21,6 +26,8 @@ export class MemoryEngine implements engine.Engine {
   readonly dataLimits = NO_DATA_LIMITS;
   readonly isShortOfSpace = false;
   readonly hasSlowReplay = false;
+  /** How many calls of `defragment` are running. */
+  #defragmentCount = 0;
 
   constructor(snapshot: Snapshot, context: engine.LoadContext, sizeLimit?: engine.SizeLimit) {
     const { prng, onLeaseGrowth = () => {} } = context;
@@ -64,8 +71,17 @@ export class MemoryEngine implements engine.Engine {
     checkHistory: () => Promise<void>,
   ): Promise<number | null> {
     const snapshot = { ...position, ...this.machine.snapshot() };
-    if (!await saveSnapshot(database, snapshot, prng, checkHistory)) return null;
-    return snapshot.segments.reduce((sum, part) => sum + part.byteLength, 0);
+    const isSaved = await saveSnapshot(database, snapshot, {
+      prng,
+      clockMs: this.machine.leases.clockMs,
+      keepsReplaced: database.keepsReplacedSnapshots === true && this.#defragmentCount === 0,
+      beforePublish: checkHistory,
+    });
+    return isSaved ? segmentBytesOf(snapshot) : null;
+  }
+
+  heldSegments(): Snapshot["segments"] {
+    return this.machine.store.snapshot().segments;
   }
 
   restore({ header, segments }: Snapshot): boolean {
@@ -85,10 +101,15 @@ export class MemoryEngine implements engine.Engine {
   afterEntry(): void {}
   async freeSpace(): Promise<void> {}
 
-  /** The database keeps two snapshots and the log between them, so both must be replaced. */
+  /** The database keeps at least two snapshots and the log between them, so both must be replaced. */
   async defragment(saveAtNewEntry: () => Promise<void>): Promise<void> {
-    await saveAtNewEntry();
-    await saveAtNewEntry();
+    this.#defragmentCount++;
+    try {
+      await saveAtNewEntry();
+      await saveAtNewEntry();
+    } finally {
+      this.#defragmentCount--;
+    }
   }
 }
 

@@ -83,9 +83,9 @@ export class Deployment {
 
   /** Starts an instance through the public API. */
   async open(
-    { fate, ...options }: StoreOptions & Pick<InstanceOptions, "fate"> = {},
+    { aheadMs, fate, ...options }: StoreOptions & Pick<InstanceOptions, "aheadMs" | "fate"> = {},
   ): Promise<{ store: Store; clock: SimClock; calls: string[]; events: StoreEvent[] }> {
-    const { settings, ...probes } = this.#connect(0, fate);
+    const { settings, ...probes } = this.#connect(aheadMs, fate);
     return { ...probes, store: await openStore({ ...settings, ...options }) };
   }
 

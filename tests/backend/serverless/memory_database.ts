@@ -14,6 +14,7 @@ export class MemoryDatabase implements db.SharedDatabase {
   tip: db.LogTip = db.EMPTY_TIP;
   pointer: db.SnapshotPointer | null = null;
   isExclusive = false;
+  keepsReplacedSnapshots = true;
   isReadOnly = false;
   readonly #subscribers = new Set<(tip: db.LogTip) => void>();
   readonly #nowMs: (() => number) | undefined;

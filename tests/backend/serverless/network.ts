@@ -9,6 +9,8 @@ export interface Fate {
   readonly lost?: "request" | "response";
   /** The first response is lost, and the driver sends the request again after this long. */
   readonly resendMs?: number;
+  /** The bandwidth, which the calls of one instance share. By default, size takes no time. */
+  readonly bytesPerMs?: number;
 }
 
 /** The network between one instance and its database. */
@@ -21,10 +23,25 @@ export interface Network {
   fate(method: keyof SharedDatabase, argument: unknown): Fate;
 }
 
+/** The size of all byte arrays in an argument or a result. */
+export function payloadBytes(value: unknown): number {
+  if (value instanceof Uint8Array) return value.length;
+  if (typeof value !== "object" || value === null) return 0;
+  return Object.values(value).reduce((sum, part) => sum + payloadBytes(part), 0);
+}
+
 /** Puts a network in front of a database. */
 export function behind(network: Network, database: SharedDatabase): SharedDatabase {
   const sleep = (clock: Clock, ms: number) =>
     new Promise<void>((resolve) => clock.after(ms, resolve));
+  let linkFreeAtMs = -Infinity;
+  const transferMs = (payload: unknown, bytesPerMs = Infinity) => {
+    const byteLength = bytesPerMs === Infinity ? 0 : payloadBytes(payload);
+    if (byteLength === 0) return 0;
+    const nowMs = network.wire.nowMs();
+    linkFreeAtMs = Math.max(linkFreeAtMs, nowMs) + byteLength / bytesPerMs;
+    return linkFreeAtMs - nowMs;
+  };
   const subscribe = (onTip: (tip: LogTip) => void, onEnd: (error: unknown) => void) =>
     database.subscribe((tip) => {
       const { lost, responseMs } = network.fate("subscribe", tip);
@@ -39,11 +56,11 @@ export function behind(network: Network, database: SharedDatabase): SharedDataba
       if (typeof database[method] !== "function") return database[method];
       return async (...args: unknown[]) => {
         const call = () => Reflect.apply(database[method] as () => unknown, database, args);
-        const { requestMs, responseMs, lost, resendMs } = network.fate(method, args[0]);
-        await sleep(network.wire, requestMs);
+        const { requestMs, responseMs, lost, resendMs, bytesPerMs } = network.fate(method, args[0]);
+        await sleep(network.wire, requestMs + transferMs(args, bytesPerMs));
         let result = lost === "request" ? null : await call();
         if (resendMs !== undefined) result = await sleep(network.wire, resendMs).then(call);
-        await sleep(network.instance, responseMs);
+        await sleep(network.instance, responseMs + transferMs(result, bytesPerMs));
         if (lost !== undefined) throw new Error(`the ${lost} was lost`);
         return result;
       };

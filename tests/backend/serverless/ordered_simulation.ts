@@ -1,6 +1,14 @@
 /**
  * Ordered appends under commits that are lost, late, repeated and undone by a failover. Each seed plays
- * random episodes, and compares all instances after each.
+ * random episodes, and compares all instances after each, a new one among them.
+ *
+ * Left out:
+ * - Watches, recipes, pauses, large stores and skewed instances: `simulation.ts` runs them on the same
+ *   database. Its checks cannot allow for undone commits, which is why this simulation exists.
+ * - Network faults in the episodes about leases, clocks and evicted requests, which need one exact order.
+ * - The check of a write that an asynchronous standby lacks when it is promoted: the manual allows its loss.
+ * - The check that an instance of a lost history writes nothing, once it has loaded a snapshot of the
+ *   new history. It is then like a restarted instance.
  */
 import { assert, assertEquals } from "@std/assert";
 import { ANONYMOUS_CONTEXT } from "../../../src/api/call_context.ts";
@@ -16,8 +24,10 @@ import { type Instance, NEAR, OrderedDeployment } from "./deployment.ts";
 import type { Fate } from "./network.ts";
 import { attempt } from "./registers.ts";
 
-const SETTINGS = { snapshotBytes: 16 * 2_560, retainedRevisions: Infinity };
+const SETTINGS = { snapshotBytes: 16 * 2_560, retainedRevisions: 50 };
 const DISTANCES_MS = [1, 4, 4, 30];
+/** The calls of a snapshot, before any of which the database may fail over. */
+const SNAPSHOT_CALLS = ["readSnapshot", "putObject", "publishSnapshot", "trim", "deleteObjects"];
 const EPISODES_PER_SEED = 10;
 /** The replicated retry table holds this many clients. */
 const CLIENTS_MAX = 4_096;
@@ -28,6 +38,9 @@ class Simulation {
   readonly #instances: Instance[] = [];
   /** The revision of each acknowledged put. Every put has a key of its own. */
   readonly #acknowledged = new Map<string, number>();
+  /** The keys that instances of a lost history have tried to put. */
+  readonly #forbidden: string[] = [];
+  #beforeCall: ((method: string) => void) | null = null;
   /** Delays all requests of an instance. */
   readonly #delaysMs = DISTANCES_MS.map(() => 0);
   #isFaulty = false;
@@ -41,7 +54,7 @@ class Simulation {
 
   async run(): Promise<void> {
     const episodes = [this.#contend, this.#failOver, this.#failOver, this.#outliveLease];
-    episodes.push(this.#repeatRequest, this.#setClockBack);
+    episodes.push(this.#repeatRequest, this.#setClockBack, this.#loseWrites, this.#alternateClocks);
     for (const slot of DISTANCES_MS.keys()) await this.#restart(slot);
     for (let i = 0; i < EPISODES_PER_SEED; i++) {
       await this.#pick(episodes).call(this);
@@ -71,6 +84,64 @@ class Simulation {
     this.#hasLostEntries = database.failOver() > 0;
     if (this.#hasLostEntries) this.#count("undone commits");
     await Promise.all([...writing, this.#write(d, 8), this.#write(c, this.#prng.between(0, 2))]);
+  }
+
+  /** An asynchronous standby is promoted during a snapshot. It lacks uploads, or whole snapshots. */
+  async #loseWrites(): Promise<void> {
+    const { database } = this.#it;
+    const [writer, reader, survivor] = this.#slots();
+    // An earlier episode may have turned its snapshots off.
+    await this.#restart(writer);
+    const writeUntil = async (wanted: string, fault: () => void) => {
+      this.#beforeCall = (method) => {
+        if (method !== wanted) return;
+        this.#beforeCall = null;
+        fault();
+      };
+      for (let i = 0; this.#beforeCall !== null; i++) {
+        assert(i < 200, `The writer never calls ${wanted}`);
+        await this.#attempt(this.#instances[writer].put("unreplicated", "v"));
+        if (this.#prng.chance(0.2)) await this.#attempt(this.#instances[reader].get("any"));
+      }
+    };
+    let promote: () => void;
+    let lost: Instance[] = [];
+    const loadsOf = ({ events }: Instance) =>
+      events.filter(({ type }) => type === "snapshotLoaded").length;
+    let loadsBefore: number[] = [];
+    await writeUntil(this.#pick(SNAPSHOT_CALLS), () => promote = database.detachStandby());
+    while (this.#prng.chance(0.4)) await writeUntil("trim", () => this.#count("undone snapshots"));
+    await writeUntil(this.#pick(SNAPSHOT_CALLS), () => {
+      promote();
+      lost = this.#instances.filter(({ log }) => log.status().appliedIndex > database.tip.index);
+      loadsBefore = lost.map(loadsOf);
+    });
+    this.#hasLostEntries = true;
+    await Promise.all([
+      this.#write(survivor, 8),
+      ...lost.map(async (instance, at) => {
+        const key = `put/${++this.#lastId}`;
+        await this.#attempt(instance.put(key, "v"));
+        if (loadsOf(instance) === loadsBefore[at]) this.#forbidden.push(key);
+        this.#count("writes of a lost history");
+      }),
+    ]);
+  }
+
+  /** The database fails over back and forth between two servers whose clocks differ. */
+  async #alternateClocks(): Promise<void> {
+    const differenceMs = this.#prng.between(1_000, 10_000);
+    const key = `leased/${++this.#lastId}`;
+    await this.#pick(this.#instances).putFor(key, 20);
+    for (let i = 0; i < 12; i++) {
+      const [slot] = this.#slots();
+      this.#it.database.behindMs += i % 2 === 0 ? differenceMs : -differenceMs;
+      assertEquals(await this.#instances[slot].get(key), "leased", "Clock differences add up");
+      await this.#write(slot, 1);
+    }
+    await this.#it.sleep(20_000);
+    assertEquals(await this.#pick(this.#instances).get(key), null, "A lease has expired late");
+    this.#count("alternating clocks");
   }
 
   /** An instance that has missed the grant of a lease writes after the lease's end. */
@@ -146,6 +217,7 @@ class Simulation {
     for (const [key, revision] of this.#acknowledged) {
       assertEquals(revisions.get(key), revision, `The acknowledged write of ${key} is lost`);
     }
+    assert(!this.#forbidden.some((key) => revisions.has(key)), "A lost history has written");
     fresh.kill();
   }
 
@@ -166,7 +238,10 @@ class Simulation {
 
   async #restart(slot: number, options = {}): Promise<void> {
     this.#instances[slot]?.kill();
-    const fate = () => this.#fate(slot);
+    const fate = (method: string) => {
+      this.#beforeCall?.(method);
+      return this.#fate(slot);
+    };
     try {
       this.#instances[slot] = await this.#it.start({ ...SETTINGS, ...options, fate });
     } catch (error) {
@@ -179,7 +254,7 @@ class Simulation {
     const prng = this.#prng;
     if (!this.#isFaulty) return { ...NEAR, requestMs: NEAR.requestMs + this.#delaysMs[slot] };
     const oneWay = () => DISTANCES_MS[slot] * (0.5 + prng.next());
-    const fate = { requestMs: oneWay(), responseMs: oneWay() };
+    const fate = { requestMs: oneWay(), responseMs: oneWay(), bytesPerMs: 12_500 };
     const faults: Record<string, Partial<Fate>> = {
       "lost requests": { lost: "request" },
       "lost responses": { lost: "response" },
@@ -215,6 +290,7 @@ class Simulation {
 /** The simulation of ordered appends. */
 export const ORDERED_APPENDS: Simulator = {
   requiredEvents: [
+    "alternating clocks",
     "calls repeated late",
     "corrected clocks",
     "evicted requests",
@@ -225,7 +301,9 @@ export const ORDERED_APPENDS: Simulator = {
     "repeated calls",
     "stopped instances",
     "undone commits",
+    "undone snapshots",
     "writes after a missed lease",
+    "writes of a lost history",
   ],
   async run(seed) {
     const findings = new Findings();

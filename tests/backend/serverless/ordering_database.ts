@@ -7,7 +7,7 @@ import { MemoryDatabase } from "./memory_database.ts";
 /** Few, so that simulations also meet declined appends. */
 const MISSED_ENTRIES_MAX = 40;
 
-/** A database for virtual time that orders appends and has a synchronous standby, like PostgreSQL. */
+/** A database for virtual time that orders appends and has standbys, like PostgreSQL. */
 export class OrderingDatabase extends MemoryDatabase {
   /** How far its clock has been set back. */
   behindMs = 0;
@@ -33,6 +33,20 @@ export class OrderingDatabase extends MemoryDatabase {
     this.tip = this.#standbyTip!;
     this.#standbyTip = null;
     return lostCount;
+  }
+
+  /** Stops an asynchronous standby. Returns a function that promotes it, which undoes all later writes. */
+  detachStandby(): () => void {
+    const { tip, pointer } = this;
+    const tables: Map<unknown, unknown>[] = [this.entries, this.mail, this.objects];
+    const copies = tables.map((table) => [...table]);
+    return () => {
+      Object.assign(this, { tip, pointer });
+      for (const [at, table] of tables.entries()) {
+        table.clear();
+        for (const [key, row] of copies[at]) table.set(key, row);
+      }
+    };
   }
 
   async appendOrdered({ after, entryId, bytes, takenMail }: db.Append): Promise<db.LogTail | null> {
@@ -65,14 +79,32 @@ export class OrderingDatabase extends MemoryDatabase {
     if (mail.isBarrier) this.#requireStandby();
   }
 
-  override async publishSnapshot(pointer: db.SnapshotPointer): Promise<boolean> {
+  override async publishSnapshot(
+    pointer: db.SnapshotPointer,
+    objects: readonly string[] = [],
+  ): Promise<boolean> {
     this.#requireStandby();
-    return await super.publishSnapshot(pointer);
+    return objects.every((name) => this.objects.has(name)) && await super.publishSnapshot(pointer);
+  }
+
+  override async trim(through: number, current?: db.SnapshotPointer): Promise<void> {
+    if (this.#mayCleanUp(current)) await super.trim(through);
+  }
+
+  override async deleteObjects(
+    names: readonly string[],
+    current?: db.SnapshotPointer,
+  ): Promise<void> {
+    if (this.#mayCleanUp(current)) await super.deleteObjects(names);
   }
 
   override async putObject(name: string, bytes: Uint8Array): Promise<void> {
     this.#requireStandby();
     await super.putObject(name, bytes);
+  }
+
+  #mayCleanUp(current: db.SnapshotPointer | undefined): boolean {
+    return current === undefined || current.manifest === this.pointer?.manifest;
   }
 
   #requireStandby(): void {

@@ -1,6 +1,10 @@
 import { assertEquals } from "@std/assert";
+import { pathToFileURL } from "node:url";
 import { connect, lock } from "../../../src/client/mod.ts";
-import { checkOut, hasHistory, RELEASES } from "../../upgrade/releases.ts";
+import { sleep } from "../../support/sleep.ts";
+import { tempDirectory } from "../../support/temp_directory.ts";
+import { until } from "../../support/until.ts";
+import { cachedRelease, checkOut, hasHistory, RELEASES, ROOT } from "../../upgrade/releases.ts";
 import { postgresIgnored, PostgresServer } from "./postgres_server.ts";
 import { openOnPostgres } from "./postgres_store.ts";
 import { serveBackend } from "./serve_backend.ts";
@@ -40,3 +44,51 @@ Deno.test("instances of 0.3.0 run beside new ones, also after row security is en
   for (const client of [old, cold.client]) assertEquals((await client.get("count"))?.text(), "20");
   assertEquals(store.events.filter((event) => !event.startsWith("snapshot")), []);
 });
+
+for (const kind of ["PostgreSQL", "SQLite"]) {
+  Deno.test(`instances of 0.7.0 share a large store with new ones on ${kind}`, {
+    ignore: postgresIgnored || !hasHistory,
+  }, async () => {
+    await using server = kind === "SQLite" ? null : await PostgresServer.create("fsync=off");
+    await using stores = new AsyncDisposableStack();
+    const path = `${tempDirectory()}/app.db`;
+    const roots = [(await cachedRelease(RELEASES["0.7.0"])).root, ROOT];
+    const failures: unknown[] = [];
+    const open = async (root: string) => {
+      const load = (folder) => import(pathToFileURL(`${root}/src/${folder}/mod.ts`).href);
+      const database = server === null
+        ? (await load("backend/serverless/adapters/sqlite")).sqliteDatabase(path)
+        : (await load("backend/serverless/adapters/postgres")).postgresDatabase(server.url);
+      const onEvent = (event) => /failed/i.test(event.type) && failures.push(event.error);
+      const { openStore } = await load("host/serverless");
+      return { database, client: stores.use(await openStore({ database, onEvent })).client };
+    };
+    const [old, current] = [await open(roots[0]), await open(roots[1])];
+    let count = 0;
+    const write = async ({ client }) => {
+      for (let i = 0; i < 12; i++) await client.put(`key/${count++}`, new Uint8Array(300_000));
+    };
+    // Each release cleans up after the other's snapshots, and catches up from them.
+    for (const writers of [[current], [current], [old], [current], [old, current]]) {
+      await Promise.all(writers.map(write));
+      for (const { client } of [old, current, ...await Promise.all(roots.map(open))]) {
+        const { kvs, revision } = await client.range({ prefix: "key/" }, { keysOnly: true });
+        assertEquals([kvs.length, revision], [count, count + 1]);
+      }
+    }
+    // An instance that loses every race depends on the other release to take its mail.
+    for (const [loser, winner] of [[old, current], [current, old]]) {
+      const lose = () => sleep(10).then(() => null);
+      Object.assign(loser.database, { append: lose, appendOrdered: lose });
+      await Promise.all([
+        loser.client.put(`mail/${++count}`, ""),
+        until(async () =>
+          await winner.client.put("any", "") && await winner.client.get(`mail/${count}`) !== null
+        ),
+      ]);
+      delete loser.database.append;
+      delete loser.database.appendOrdered;
+    }
+    assertEquals(failures, []);
+  });
+}

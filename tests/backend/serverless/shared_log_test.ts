@@ -200,7 +200,7 @@ simulated(
 simulated("survives a cleanup that is delayed past later snapshots", async (it) => {
   const slow = await it.start({
     snapshotBytes,
-    fate: (method) => method === "listObjects" ? { ...NEAR, requestMs: 2_000 } : NEAR,
+    fate: (method) => method === "trim" ? { ...NEAR, requestMs: 2_000 } : NEAR,
   });
   await write(slow, 10);
   const a = await it.start({ snapshotBytes });

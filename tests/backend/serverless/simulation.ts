@@ -1,4 +1,20 @@
-/** The chaos checks of a Raft cluster, and the linearizability checker, against a shared log. */
+/**
+ * The chaos checks of a Raft cluster, and the linearizability checker, against a shared log.
+ *
+ * Left out:
+ * - Failovers that undo commits. The checkers require that every value read stays in the history, so
+ *   `ordered_simulation.ts` has those.
+ * - Automatic compaction beside the workloads, whose final checks replay the whole history. The busy
+ *   store and `ordered_simulation.ts` compact.
+ * - Large stores, and clocks beyond `clockSkewMs`, beside the workloads. The first would multiply a run's
+ *   cost, and the second may end a lock early. Both have a variant of their own.
+ * - Clocks over 30 s apart, which a store takes for a clock that was set: see `clocks_test.ts`.
+ * - The workloads `openKv`, `rules` and `bulk`, and authentication. They add cost but no path through the
+ *   log, and the contract suite runs those workloads on real databases.
+ * - Faults of the instance that the checkers read from, and of the sleeper, which may serve a stale
+ *   serializable read in an outage.
+ * - The check for late expiry, on a read of 100 ms or more: its estimate of the database's clock may lag.
+ */
 import { assert } from "@std/assert";
 import { type Prng, SeededPrng } from "../../../src/base/prng.ts";
 import { connect } from "../../../src/client/mod.ts";
@@ -11,7 +27,9 @@ import type { Environment, Findings } from "../../chaos/environment.ts";
 import { BASIC_WORKLOADS, type Workload } from "../../chaos/workload_list.ts";
 import { SEED } from "../../support/seed.ts";
 import { outcomeOf, type Simulator } from "../../sweep/simulator.ts";
+import { catchUpWithBusyStore } from "./busy_store.ts";
 import { Deployment, type Instance, NEAR, OrderedDeployment } from "./deployment.ts";
+import { checkLeaseAge } from "./lease_age.ts";
 import type { Fate } from "./network.ts";
 import { attempt, Registers } from "./registers.ts";
 
@@ -48,7 +66,7 @@ interface Plan {
 
 function faultyFate(prng: Prng, distanceMs: number, count: (what: string) => void): Fate {
   const oneWay = () => prng.chance(0.002) ? prng.next() * 6_000 : distanceMs * (0.5 + prng.next());
-  const fate = { requestMs: oneWay(), responseMs: oneWay() };
+  const fate = { requestMs: oneWay(), responseMs: oneWay(), bytesPerMs: 12_500 };
   if (prng.chance(0.02)) {
     const lost = prng.chance(0.3) ? "request" : "response";
     count(`lost ${lost}s`);
@@ -209,6 +227,23 @@ function planOf(form: Form, seed: number): Plan {
   return { durationMs: 25_000, workloads, isProbed };
 }
 
+/** Instances whose clocks differ by more than `clockSkewMs`, and then a store that is slow to load. */
+const UNEQUAL_INSTANCES: Simulator = {
+  requiredEvents: [],
+  run: (seed) =>
+    new Deployment(seed).run(async (it) => {
+      const { prng } = it.world;
+      const open = async (options) => (await it.open(options)).store;
+      const differenceMs = prng.between(1_000, 30_000);
+      await checkLeaseAge(it, differenceMs, () => open({ aheadMs: -prng.next() * differenceMs }));
+      await catchUpWithBusyStore(
+        it,
+        (bytesPerMs) => open({ fate: () => ({ ...NEAR, bytesPerMs }) }),
+      );
+      return { digest: `${it.world.eventCount} ${it.database.tip.entryId}`, events: [] };
+    }),
+};
+
 /** The simulation on each kind of database. */
 export function sharedLogs(form: Form): Record<string, Simulator> {
   const simulatorOf = (Kind: typeof Deployment, hasClock: boolean): Simulator => ({
@@ -222,5 +257,6 @@ export function sharedLogs(form: Form): Record<string, Simulator> {
     "skewed instance clocks": simulatorOf(Deployment, false),
     "a database clock": simulatorOf(Deployment, true),
     "ordered appends": simulatorOf(OrderedDeployment, true),
+    "slow links and wrong clocks": UNEQUAL_INSTANCES,
   };
 }

@@ -193,8 +193,8 @@ export const SERVERLESS_MUTANTS: readonly Mutant[] = [
   {
     name: "a cleanup deletes the objects of a later snapshot",
     file: "backend/serverless/snapshots/snapshots.ts",
-    search: "parseInt(name) <= generation && ",
-    replace: "",
+    search: "deleteObjects(unused,",
+    replace: "deleteObjects((await database.listObjects()).filter((name) => !kept.has(name)),",
     caughtBy: [
       "backend/serverless/shared_log_test.ts",
       "survives a cleanup that is delayed past later snapshots",
@@ -203,8 +203,8 @@ export const SERVERLESS_MUTANTS: readonly Mutant[] = [
   {
     name: "the log is trimmed past the snapshot",
     file: "backend/serverless/snapshots/snapshots.ts",
-    search: "database.trim(previous.index)",
-    replace: "database.trim(snapshot.index + 1)",
+    search: "database.trim(oldest.pointer.index,",
+    replace: "database.trim(current.pointer.index + 1,",
     caughtBy: [
       "backend/serverless/sleeping_test.ts",
       "earlySnapshotMs shortens the log that an idle instance leaves",

@@ -54,6 +54,7 @@ export class SqlDatabase implements SalvagedDatabase {
   readonly isExclusive: boolean;
   readonly entryBytesMax = BLOB_BYTES_MAX;
   readonly hasOneClock = true;
+  readonly keepsReplacedSnapshots = true;
   /** Null unless the store may be paged. */
   readonly pages: SqlPages | null;
   readonly loader: PagedLoader | undefined;
@@ -86,10 +87,12 @@ export class SqlDatabase implements SalvagedDatabase {
   read(index: number): Promise<db.LogTail> {
     return this.#driver.transaction("read", (query) => {
       const head = this.#readHead(query);
+      const mayBeLong = !this.isExclusive && head.index > index;
+      const countMax = mayBeLong ? this.#countOfOneRead(query, index) : ENTRIES_PER_READ_MAX;
       const entries = query(
-        `SELECT position, bytes FROM ${this.#log} WHERE position >= ? ORDER BY position
-         LIMIT ${ENTRIES_PER_READ_MAX}`,
+        `SELECT position, bytes FROM ${this.#log} WHERE position >= ? ORDER BY position LIMIT ?`,
         index,
+        countMax,
       ).map((row) => ({ index: Number(row.position), bytes: bytesOf(this.kind, row) }));
       if (entries.some((entry) => entry.index > head.index)) {
         throw this.#corrupt("the log continues past its tip");
@@ -98,7 +101,7 @@ export class SqlDatabase implements SalvagedDatabase {
         `SELECT name, bytes FROM ${this.#blobs} WHERE kind = ? LIMIT ${MAIL_PER_READ_MAX}`,
         MAIL,
       ).map((row) => ({ id: String(row.name), bytes: bytesOf(this.kind, row) }));
-      return { entries, tip: entries.length === ENTRIES_PER_READ_MAX ? null : tipOf(head), mail };
+      return { entries, tip: entries.length === countMax ? null : tipOf(head), mail };
     });
   }
 
@@ -232,6 +235,21 @@ export class SqlDatabase implements SalvagedDatabase {
     this.pages?.close();
     this.#driver.close();
     return Promise.resolve();
+  }
+
+  /** The most entries that a read from `index` may return. */
+  #countOfOneRead(query: Query, index: number): number {
+    const rows = query(
+      `SELECT length(bytes) AS size FROM ${this.#log} WHERE position >= ? ORDER BY position
+       LIMIT ${ENTRIES_PER_READ_MAX}`,
+      index,
+    );
+    let byteLength = 0;
+    for (const [count, { size }] of rows.entries()) {
+      if (byteLength >= db.BYTES_PER_READ_MAX) return count;
+      byteLength += Number(size);
+    }
+    return ENTRIES_PER_READ_MAX;
   }
 
   /** Runs a write that needs space. If the storage is full, a paged store makes room for it. */

@@ -34,6 +34,7 @@ export class GuardedDatabase implements db.SharedDatabase {
   readonly isExclusive: boolean;
   readonly openTimeoutMs: number | undefined;
   readonly hasCostlyReads: boolean;
+  readonly keepsReplacedSnapshots: boolean;
   /** Whether the adapter has `appendOrdered`. */
   readonly ordersAppends: boolean;
   /** Why the instance has stopped, or null while it runs. */
@@ -55,6 +56,7 @@ export class GuardedDatabase implements db.SharedDatabase {
     this.isExclusive = inner.isExclusive ?? false;
     this.openTimeoutMs = inner.openTimeoutMs;
     this.hasCostlyReads = inner.hasCostlyReads ?? false;
+    this.keepsReplacedSnapshots = !this.isExclusive && (inner.keepsReplacedSnapshots ?? false);
     this.ordersAppends = inner.appendOrdered !== undefined;
     inner.onWarning = (error) => onEvent({ type: "databaseWarning", error });
     this.#inner = inner;
@@ -97,8 +99,8 @@ export class GuardedDatabase implements db.SharedDatabase {
     return this.#call(CALL_MS_MAX, () => this.#inner.post(mail));
   }
 
-  trim(index: number): Promise<void> {
-    return this.#call(TRANSFER_MS_MAX, () => this.#inner.trim(index));
+  trim(index: number, current?: db.SnapshotPointer): Promise<void> {
+    return this.#call(TRANSFER_MS_MAX, () => this.#inner.trim(index, current));
   }
 
   subscribe(onTip: (tip: db.LogTip) => void, onEnd: (error: unknown) => void): Stoppable {
@@ -109,8 +111,8 @@ export class GuardedDatabase implements db.SharedDatabase {
     return this.#call(CALL_MS_MAX, () => this.#inner.readSnapshot());
   }
 
-  publishSnapshot(pointer: db.SnapshotPointer): Promise<boolean> {
-    return this.#call(TRANSFER_MS_MAX, () => this.#inner.publishSnapshot(pointer));
+  publishSnapshot(pointer: db.SnapshotPointer, objects?: readonly string[]): Promise<boolean> {
+    return this.#call(TRANSFER_MS_MAX, () => this.#inner.publishSnapshot(pointer, objects));
   }
 
   putObject(name: string, bytes: Uint8Array): Promise<void> {
@@ -125,8 +127,8 @@ export class GuardedDatabase implements db.SharedDatabase {
     return this.#call(TRANSFER_MS_MAX, () => this.#inner.listObjects());
   }
 
-  deleteObjects(names: readonly string[]): Promise<void> {
-    return this.#call(TRANSFER_MS_MAX, () => this.#inner.deleteObjects(names));
+  deleteObjects(names: readonly string[], current?: db.SnapshotPointer): Promise<void> {
+    return this.#call(TRANSFER_MS_MAX, () => this.#inner.deleteObjects(names, current));
   }
 
   /** Rejects all current and future calls with `error`. */

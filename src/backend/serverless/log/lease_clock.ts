@@ -8,6 +8,8 @@ const JUMP_MS_MAX = 365 * 86_400_000;
 const LAG_MS_MAX = 100;
 /** The default for the largest difference between the clocks of instances. */
 const SKEW_MS_DEFAULT = 500;
+/** A time source that is further behind the log has been set back, or follows one that was wrong. */
+const BEHIND_MS_MAX = 30_000;
 
 /** What the lease clock needs of its instance's options. */
 interface LeaseClockOptions {
@@ -26,8 +28,12 @@ interface LeaseClockOptions {
  * responses correct a wall clock that is wrong.
  *
  * The machine's clock never goes back, so one entry from a clock that is a year ahead would stop expiry
- * for a year. An instance that finds itself behind the log by more than the skew therefore raises its
- * offset and counts on from there.
+ * for a year. An instance that finds itself behind the log by more than `BEHIND_MS_MAX` therefore
+ * raises its offset and counts on from there.
+ *
+ * Safety: a faster clock that inherits a raised offset moves the log ahead again, so the differences
+ * between clocks would add up. A source that is less far behind therefore waits until it reaches the log,
+ * and an instance takes its raise back if its wall clock steps forward again.
  */
 export class LeaseClock {
   readonly #state: LogState;
@@ -43,6 +49,10 @@ export class LeaseClock {
   /** When the read that gave the last estimate started. */
   #calibrated: Instant | null = null;
   #offsetMs: number | null = null;
+  /** The lowest offset that this instance has used with its wall clock. */
+  #lowestOffsetMs = Infinity;
+  /** The wall clock minus the monotonic clock, at the last stamp. */
+  #wallAheadMs = Infinity;
 
   constructor(state: LogState, { clock, clockSkewMs, database }: LeaseClockOptions) {
     this.#state = state;
@@ -74,8 +84,8 @@ export class LeaseClock {
     if (databaseMs === undefined) {
       // A larger offset may compensate for its writer's slow clock. Taking the smallest one that is not
       // behind the log makes all instances with correct clocks agree again.
-      const { offsetMs } = this.#state;
-      const isUsable = this.#corrected(this.#wallMs(), offsetMs) <= offsetMs;
+      const { offsetMs, machine } = this.#state;
+      const isUsable = this.#wallMs() + offsetMs >= machine.leases.clockMs - this.#skewMs;
       this.#offsetMs ??= offsetMs;
       if (isUsable) this.#offsetMs = Math.min(this.#offsetMs, offsetMs);
       if (this.#database.clockOffsetMs !== undefined) this.#calibrated = started;
@@ -100,7 +110,7 @@ export class LeaseClock {
       return { timeMs: Math.floor(this.#clock.nowMs() + this.#databaseAheadMs), offsetMs };
     }
     const timeMs = this.#wallMs();
-    this.#offsetMs = this.#corrected(timeMs, offsetMs);
+    this.#offsetMs = this.#corrected(timeMs, this.#takeRaiseBack(timeMs, offsetMs));
     return { timeMs, offsetMs: this.#offsetMs };
   }
 
@@ -115,13 +125,27 @@ export class LeaseClock {
     return nowMs - 1 - (this.#databaseAheadMs === null ? this.#delayMs : 0);
   }
 
+  /** Lowers a raised offset by as much as the wall clock has stepped forward since the last stamp. */
+  #takeRaiseBack(wallMs: number, offsetMs: number): number {
+    const aheadMs = Math.floor(wallMs - this.#clock.nowMs());
+    const stepMs = aheadMs - this.#wallAheadMs;
+    this.#wallAheadMs = aheadMs;
+    // Before the first read, the offset is only that of a replayed entry.
+    if (this.#offsetMs === null) return offsetMs;
+    this.#lowestOffsetMs = Math.min(this.#lowestOffsetMs, offsetMs);
+    return stepMs > LAG_MS_MAX ? Math.max(this.#lowestOffsetMs, offsetMs - stepMs) : offsetMs;
+  }
+
   #wallMs(): number {
     return Math.floor(this.#clock.wallMs() + (this.#database.clockOffsetMs ?? 0));
   }
 
   #corrected(timeMs: number, offsetMs: number): number {
     const { clockMs } = this.#state.machine.leases;
-    if (timeMs + offsetMs < clockMs - this.#skewMs) return clockMs - timeMs;
-    return Math.min(offsetMs, clockMs + JUMP_MS_MAX - timeMs);
+    const behindMs = clockMs - (timeMs + offsetMs);
+    if (behindMs <= this.#skewMs) return Math.min(offsetMs, clockMs + JUMP_MS_MAX - timeMs);
+    if (behindMs > BEHIND_MS_MAX) return offsetMs + behindMs;
+    // Instances that raised their offsets at different times meet at the log's, which adds nothing new.
+    return Math.min(offsetMs + behindMs, Math.max(offsetMs, this.#state.offsetMs));
   }
 }

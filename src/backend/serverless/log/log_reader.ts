@@ -2,7 +2,7 @@ import { assert } from "../../../base/assert.ts";
 import { backoffMs } from "../../../base/backoff.ts";
 import type { Stoppable } from "../../../base/clock.ts";
 import type { LogTail, Mail } from "../database.ts";
-import { isDatabaseFailure, StoreDataError } from "../errors.ts";
+import { fallsBehind, isDatabaseFailure, StoreDataError } from "../errors.ts";
 import type { LogContext } from "./context.ts";
 import type { Instant } from "./freshness.ts";
 import { historyChanged } from "./log_state.ts";
@@ -10,6 +10,8 @@ import { loadSnapshot } from "../snapshots/snapshots.ts";
 
 /** A second read may overlap the first, so that a request does not wait behind a poll. */
 const READS_IN_FLIGHT_MAX = 2;
+/** A read fails after this many snapshots, each outdated once loaded, so that its caller's timeout applies. */
+const GAPS_PER_READ_MAX = 8;
 /** Requests wait for the retry, so its delay stays well below their timeout. */
 const RETRY = { minMs: 20, maxMs: 500 };
 
@@ -32,6 +34,8 @@ export class LogReader {
   #retryAtMs = 0;
   #pause: Stoppable | null = null;
   #restoring: Promise<void> | null = null;
+  /** The segments for the next snapshot to load. They outlast a failed download, which then resumes. */
+  readonly #segments = new Map<string, Uint8Array>();
   #isStopped = false;
   /** When the last read started, by the monotonic clock. */
   startedMs = 0;
@@ -124,7 +128,7 @@ export class LogReader {
 
   async #readToTip(): Promise<void> {
     const { database, state, freshness } = this.#context;
-    for (;;) {
+    for (let gapCount = 0;;) {
       const knownIndex = state.index;
       const started = freshness.now();
       const tail = await database.read(knownIndex + 1);
@@ -133,7 +137,9 @@ export class LogReader {
       if (this.applyTail(tail, started)) return;
       // Entries that the state could not apply, or a tip without them, follow a trimmed part of the log.
       const readIndex = tip?.index ?? entries.at(-1)?.index ?? Infinity;
-      if (state.index < readIndex) await this.#skipGap();
+      if (state.index >= readIndex) continue;
+      if (++gapCount > GAPS_PER_READ_MAX) throw fallsBehind(database.kind);
+      await this.#skipGap();
     }
   }
 
@@ -149,9 +155,11 @@ export class LogReader {
   }
 
   async #restore(): Promise<void> {
-    const { database, state, onRestored } = this.#context;
+    const { database, engine, state, onRestored } = this.#context;
     const knownIndex = state.index;
-    const snapshot = await loadSnapshot(database);
+    for (const { id, bytes } of engine.heldSegments()) this.#segments.set(id, bytes);
+    const snapshot = await loadSnapshot(database, this.#segments);
+    this.#segments.clear();
     if (snapshot?.clusterId !== state.clusterId) throw historyChanged(knownIndex);
     if (snapshot.index <= knownIndex) {
       throw new StoreDataError(

@@ -15,6 +15,8 @@ import { ConflictWindow } from "./conflict_window.ts";
 const ENTRY_WEIGHT_MIN = 2_560;
 /** Batch ids kept to recognise duplicate mail. Older mail is left to its owner. */
 const RECENT_BATCHES_MAX = 8_192;
+/** Entry ids kept to recognise mail of another history. Older mail is left to its owner too. */
+const RECENT_ENTRIES_MAX = 2_048;
 
 /** What an applied entry did. */
 export interface AppliedEntry {
@@ -44,6 +46,8 @@ export class LogState {
   /** Invariant: maps the id of every batch after `#recentFrom` to its entry's index, oldest first. */
   readonly #recent = new Map<bigint, number>();
   #recentFrom = 0;
+  /** The ids of the latest entries, each at its index modulo `RECENT_ENTRIES_MAX`. */
+  readonly #recentEntryIds = new Map<number, string>();
   /** Null before the log's first ordered entry, so that other databases do not pay for it. */
   #window: ConflictWindow | null = null;
 
@@ -89,6 +93,11 @@ export class LogState {
     return baseIndex >= this.#recentFrom ? false : null;
   }
 
+  /** Whether the entry at `index` is known to have this id. Ids are unique, so no other entry matches. */
+  hasApplied(index: number, entryId: string): boolean {
+    return this.#recentEntryIds.get(index % RECENT_ENTRIES_MAX) === entryId;
+  }
+
   /** Applies an entry if it is the next one. */
   apply({ index, bytes, timeMs }: StoredEntry): void {
     if (index !== this.index + 1) return;
@@ -103,6 +112,7 @@ export class LogState {
     this.weight += Math.max(bytes.length, ENTRY_WEIGHT_MIN);
     this.index = index;
     this.#entryId = entry.id;
+    this.#recentEntryIds.set(index % RECENT_ENTRIES_MAX, entry.id);
     this.#onApplied?.({ entry, results, weightBefore });
   }
 
@@ -153,6 +163,8 @@ export class LogState {
     this.weight = position.weight;
     this.#entryId = position.entryId;
     this.#recent.clear();
+    this.#recentEntryIds.clear();
+    this.#recentEntryIds.set(position.index % RECENT_ENTRIES_MAX, position.entryId);
     this.#window = recentIds === undefined ? null : new ConflictWindow(this.machine, recentIds);
   }
 

@@ -136,9 +136,13 @@ export class LogWriter {
     return entryId.startsWith(this.#name);
   }
 
-  /** Reads the log unless the entry at `index` is known to be durable. The read fails if it is lost. */
+  /**
+   * Reads the log, which fails if the entry at `index` is lost. A failover to an asynchronous standby
+   * loses acknowledged entries too, so only a store's sole instance can skip the read.
+   */
   async checkHistory(index: number): Promise<void> {
-    if (index > this.#durableIndex) await this.#context.reader.catchUp();
+    const { database, reader } = this.#context;
+    if (!database.isExclusive || index > this.#durableIndex) await reader.catchUp();
   }
 
   /** Starts appending if there is anything to append. */
@@ -328,6 +332,7 @@ export class LogWriter {
     const describe = () => ({
       id: prng.id(),
       baseIndex: state.index,
+      baseId: state.entryId,
       createdMs: leaseClock.nowMs(),
     });
     return this.queue.nextBatch(describe, engine);

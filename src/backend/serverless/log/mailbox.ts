@@ -5,6 +5,9 @@
  * Safety: mail can reappear after it was taken, because a commit may be resent. An instance includes a
  * batch only if it has applied every entry since the batch was made and none held it; its append is
  * conditional on exactly that log, or the `ConflictWindow` checks the rest. Deleting mail is always safe, since the owner keeps trying too.
+ *
+ * Safety: an instance that has applied entries which a failover undid also loses its race, and posts. Its
+ * comparisons name revisions that now mean other writes, so mail is included only in its own history.
  */
 import { MalformedBytesError } from "../../../base/byte_reader.ts";
 import { UnknownLevelError } from "../../../base/level.ts";
@@ -50,8 +53,10 @@ export function selectBatches(
       continue;
     }
     const isApplied = state.contains(batch.id, batch.baseIndex);
+    const sharesHistory = batch.baseId === undefined ||
+      state.hasApplied(batch.baseIndex, batch.baseId);
     if (isApplied === true) selection.takenMail.push(mail);
-    else if (isApplied === false) candidates.set(batch.id, { batch, mail });
+    else if (isApplied === false && sharesHistory) candidates.set(batch.id, { batch, mail });
   }
   const oldestFirst = [...candidates.values()].sort((a, b) =>
     a.batch.baseIndex - b.batch.baseIndex

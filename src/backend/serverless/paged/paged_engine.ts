@@ -143,6 +143,10 @@ export class PagedEngine implements Engine {
     return this.machine.bytesTotal;
   }
 
+  heldSegments(): [] {
+    return [];
+  }
+
   restore(): boolean {
     return false;
   }

@@ -5,6 +5,9 @@
  * generation that it was written for, and a snapshot reuses only objects of its direct predecessor. So
  * once generation G is published, no later snapshot can use an object of generation G or earlier that G
  * does not list. Deleting those is safe however late it happens.
+ *
+ * Safety: a failover can undo uploads, and a publication. A database that fails over therefore publishes
+ * only a snapshot whose objects it holds, and cleans up only for its current snapshot.
  */
 import type { ByteReader } from "../../../base/byte_reader.ts";
 import type { ByteWriter } from "../../../base/byte_writer.ts";
@@ -15,12 +18,15 @@ import type { MachineSnapshot } from "../../../core/state_machine/machine_snapsh
 import type { SnapshotSegment } from "../../../core/mvcc/snapshot.ts";
 import type { SharedDatabase, SnapshotPointer } from "../database.ts";
 import { readSigned, readText, seal, unseal, writeSigned, writeText } from "../entry.ts";
-import { StoreDataError } from "../errors.ts";
+import { DatabaseUnavailableError, fallsBehind, StoreDataError } from "../errors.ts";
+import { isNote, noteOf, oldestKept, type Replacement } from "./replaced_snapshots.ts";
 
 /** Objects that are read at once. Each has up to about 1 MiB. */
 const DOWNLOADS_MAX = 16;
 /** Objects that are written at once. Few, so that requests do not queue behind them. */
 const UPLOADS_MAX = 2;
+/** A load fails when it has lost this many snapshots to cleanups, so that its caller's timeout applies. */
+const LOAD_ATTEMPTS_MAX = 8;
 
 /**
  * The names of a restore's mark, a header, a manifest and a segment. Safety: a bucket may list a user's
@@ -56,15 +62,50 @@ interface Manifest extends Position {
   readonly objects: readonly string[];
 }
 
-/** Loads the current snapshot, or returns null if the store does not exist. */
-export async function loadSnapshot(database: SharedDatabase): Promise<Snapshot | null> {
-  for (let pointer = await database.readSnapshot(); pointer !== null;) {
-    const snapshot = await download(database, pointer);
+/** How a snapshot is saved. */
+interface SaveOptions {
+  readonly prng: Prng;
+  /** The snapshot's lease clock. */
+  readonly clockMs: number;
+  /** Whether older snapshots than the previous one stay for a while. */
+  readonly keepsReplaced: boolean;
+  /** Runs after the uploads. If it rejects, the snapshot is not published. */
+  beforePublish(): Promise<void>;
+}
+
+/** What a snapshot that follows another adds to its publication. */
+interface Succession {
+  /** The objects of the predecessor that exist. */
+  readonly reusable?: readonly string[];
+  readonly note?: string | null;
+  beforePublish?(): Promise<void>;
+}
+
+/** A snapshot in the database. */
+interface Published {
+  readonly pointer: SnapshotPointer;
+  /** Its manifest, header and segments. */
+  readonly objects: readonly string[];
+}
+
+/**
+ * Loads the current snapshot, or returns null if the store does not exist.
+ *
+ * @param held The segments that need no download, by ID. Downloads are added, so that a retry resumes.
+ */
+export async function loadSnapshot(
+  database: SharedDatabase,
+  held: Map<string, Uint8Array> = new Map(),
+): Promise<Snapshot | null> {
+  let pointer = await database.readSnapshot();
+  for (let attempt = 1; pointer !== null; attempt++) {
+    if (attempt > LOAD_ATTEMPTS_MAX) throw fallsBehind(database.kind);
+    const snapshot = await download(database, pointer, held);
     if (snapshot !== null) return snapshot;
     // Newer snapshots may have replaced this one during the download.
-    const { generation } = pointer;
+    const { manifest } = pointer;
     pointer = await database.readSnapshot();
-    if (pointer?.generation === generation) throw incomplete(generation);
+    if (pointer?.manifest === manifest) throw incomplete(pointer.generation);
   }
   return null;
 }
@@ -75,35 +116,89 @@ export async function createSnapshot(
   snapshot: Snapshot,
   prng: Prng,
 ): Promise<boolean> {
-  return await publish(database, snapshot, 1, [], prng) !== null;
+  return await publish(database, snapshot, 1, prng) !== null;
 }
 
 /**
  * Publishes a snapshot, then trims the log and deletes unused objects. The previous snapshot and the
  * entries after it stay, for instances that are starting or slightly behind.
+ * It uploads whatever the database lacks, and so replaces an incomplete snapshot with a whole one.
  *
- * @param beforePublish Runs after the uploads. If it rejects, the snapshot is not published.
  * @returns false if another instance published a snapshot first.
  */
 export async function saveSnapshot(
   database: SharedDatabase,
   snapshot: Snapshot,
-  prng: Prng,
-  beforePublish: () => Promise<void>,
+  { prng, clockMs, keepsReplaced, beforePublish }: SaveOptions,
 ): Promise<boolean> {
   const previous = await database.readSnapshot();
   if (previous === null || previous.index >= snapshot.index) return false;
   const manifest = await readManifest(database, previous);
-  if (manifest?.clusterId !== snapshot.clusterId) return false;
-  const generation = previous.generation + 1;
-  const used = await publish(database, snapshot, generation, manifest.objects, prng, beforePublish);
-  if (used === null) return false;
-  await database.trim(previous.index);
-  const kept = new Set([...used, ...manifest.objects, previous.manifest]);
-  const unused = (await database.listObjects())
-    .filter((name) => OWN_OBJECT.test(name) && parseInt(name) <= generation && !kept.has(name));
-  await database.deleteObjects(unused);
+  if (manifest !== null && manifest.clusterId !== snapshot.clusterId) return false;
+  const stored = new Set(await database.listObjects());
+  const reusable = manifest?.objects.filter((name) => stored.has(name)) ?? [];
+  const isWhole = reusable.length === manifest?.objects.length;
+  // Objects are usually missing because newer snapshots have replaced them meanwhile.
+  if (!isWhole && (await database.readSnapshot())?.manifest !== previous.manifest) return false;
+
+  const storeBytes = snapshot.header.length + segmentBytesOf(snapshot);
+  const replacement: Replacement | null = keepsReplaced && isWhole
+    ? { manifest: previous.manifest, atMs: clockMs, byteLength: replacedBytes(manifest, snapshot) }
+    : null;
+  const note = replacement && noteOf(replacement, storeBytes);
+  const succession = { reusable, note, beforePublish };
+  const published = await publish(database, snapshot, previous.generation + 1, prng, succession);
+  if (published === null) return false;
+
+  const oldest = replacement === null ? previous : oldestKept(replacement, stored, storeBytes);
+  const content = oldest.generation === previous.generation
+    ? { index: previous.index, objects: reusable }
+    : await readManifest(database, oldest);
+  // A later snapshot's cleanup has deleted that manifest, and so has done this one's work.
+  if (content === null) return true;
+  const pointer = { ...oldest, index: content.index };
+  await cleanUp(
+    database,
+    stored,
+    { pointer, objects: [oldest.manifest, ...content.objects] },
+    published,
+  );
   return true;
+}
+
+/** The size of a snapshot's segments. */
+export function segmentBytesOf({ segments }: Snapshot): number {
+  return segments.reduce((sum, { byteLength }) => sum + byteLength, 0);
+}
+
+/** Implements `Replacement.byteLength`. It takes the two headers to be of one size. */
+function replacedBytes(previous: Manifest, next: Snapshot): number {
+  const keptIds = new Set(next.segments.map(({ id }) => id));
+  const droppedIds = previous.objects.slice(1).map(idOf).filter((id) => !keptIds.has(id));
+  // The second field of a segment's ID is its length.
+  const droppedBytes = droppedIds.reduce((sum, id) => sum + Number(id.split("-")[1]), 0);
+  return droppedBytes + next.header.length + Math.max(0, next.weight - previous.weight);
+}
+
+/** Deletes the entries and objects that no snapshot from `oldest` through `current` needs. */
+async function cleanUp(
+  database: SharedDatabase,
+  stored: Iterable<string>,
+  oldest: Published,
+  current: Published,
+): Promise<void> {
+  await database.trim(oldest.pointer.index, current.pointer);
+  const kept = new Set([...oldest.objects, ...current.objects]);
+  const unused = [...stored].filter((name) => {
+    const generation = parseInt(name);
+    if (isNote(name)) return generation < oldest.pointer.generation;
+    // The snapshots in between list only objects of their own generations, and those of the oldest.
+    const isBetween = generation > oldest.pointer.generation &&
+      generation < current.pointer.generation;
+    return OWN_OBJECT.test(name) && generation <= current.pointer.generation && !isBetween &&
+      !kept.has(name);
+  });
+  await database.deleteObjects(unused, current.pointer);
 }
 
 /**
@@ -122,65 +217,79 @@ export async function saveCheckpoint(
   const previous = await database.readSnapshot();
   const manifest = previous && await readManifest(database, previous);
   const isOwn = manifest?.clusterId === checkpoint.clusterId && manifest.index <= checkpoint.index;
-  const used = isOwn
-    ? await publish(database, checkpoint, previous!.generation + 1, [], prng)
+  const published = isOwn
+    ? await publish(database, checkpoint, previous!.generation + 1, prng)
     : null;
-  if (used === null) {
+  if (published === null) {
     throw new StoreDataError("Cannot save a checkpoint: the store was deleted or replaced");
   }
   onPublished();
   await database.trim(checkpoint.index);
+  const used = published.objects;
   await database.deleteObjects((await database.listObjects()).filter((it) => !used.includes(it)));
 }
 
-/** Returns the snapshot's objects, or null if its generation is taken. */
+/** Returns null if the snapshot's generation is taken. */
 async function publish(
   database: SharedDatabase,
   { header, segments, ...position }: Snapshot,
   generation: number,
-  reusable: readonly string[],
   prng: Prng,
-  beforePublish?: () => Promise<void>,
-): Promise<string[] | null> {
+  { reusable = [], note = null, beforePublish }: Succession = {},
+): Promise<Published | null> {
   const nonce = prng.id().toString(16);
   const stored = new Map(reusable.map((name) => [idOf(name), name]));
   const parts = [{ id: `header-${nonce}`, bytes: header }, ...segments];
   const objects = parts.map(({ id }) => stored.get(id) ?? `${generation}/${id}`);
   const manifest = { id: `manifest-${nonce}`, bytes: encodeManifest({ ...position, objects }) };
-  const missing = [manifest, ...parts.filter(({ id }) => !stored.has(id))];
-  for (const group of groupsOf(missing, UPLOADS_MAX)) {
-    await Promise.all(
-      group.map(({ id, bytes }) => database.putObject(`${generation}/${id}`, bytes)),
-    );
+  const uploads = [manifest, ...parts.filter(({ id }) => !stored.has(id))]
+    .map(({ id, bytes }) => ({ name: `${generation}/${id}`, bytes }));
+  if (note !== null) uploads.push({ name: note, bytes: Uint8Array.of(1) });
+  for (const group of groupsOf(uploads, UPLOADS_MAX)) {
+    await Promise.all(group.map(({ name, bytes }) => database.putObject(name, bytes)));
   }
   await beforePublish?.();
   const pointer = { generation, index: position.index, manifest: `${generation}/${manifest.id}` };
+  const published = { pointer, objects: [pointer.manifest, ...objects] };
+  if (await database.publishSnapshot(pointer, published.objects)) return published;
+  const current = await database.readSnapshot();
+  if ((current?.generation ?? 0) === generation - 1) {
+    const problem = "it did not publish a snapshot, and may have lost its uploads in a failover";
+    throw new DatabaseUnavailableError(database.kind, new Error(problem), problem);
+  }
   // A resent commit reports a conflict with its own first attempt.
-  const isPublished = await database.publishSnapshot(pointer) ||
-    (await database.readSnapshot())?.manifest === pointer.manifest;
-  return isPublished ? [pointer.manifest, ...objects] : null;
+  return current?.manifest === pointer.manifest ? published : null;
 }
 
+/** Returns null if an object is missing. */
 async function download(
   database: SharedDatabase,
   pointer: SnapshotPointer,
+  held: Map<string, Uint8Array>,
 ): Promise<Snapshot | null> {
   const manifest = await readManifest(database, pointer);
   if (manifest === null) return null;
   const { objects, ...position } = manifest;
-  const parts: SnapshotSegment[] = [];
-  for (const names of groupsOf(objects, DOWNLOADS_MAX)) {
-    for (const [at, bytes] of (await database.getObjects(names)).entries()) {
-      if (bytes === null) return null;
-      parts.push({ id: idOf(names[at]), byteLength: bytes.length, bytes });
-    }
+  const ids = new Set(objects.map(idOf));
+  for (const id of held.keys()) if (!ids.has(id)) held.delete(id);
+  // The header and the newest segments come first, because the next snapshot replaces them.
+  const [header, ...segments] = objects;
+  const lacking = [header, ...segments.reverse()].filter((name) => !held.has(idOf(name)));
+  for (const names of groupsOf(lacking, DOWNLOADS_MAX)) {
+    const found = await database.getObjects(names);
+    for (const [at, bytes] of found.entries()) if (bytes !== null) held.set(idOf(names[at]), bytes);
+    if (found.includes(null)) return null;
   }
+  const parts = objects.map(idOf).map((id): SnapshotSegment => {
+    const bytes = held.get(id)!;
+    return { id, byteLength: bytes.length, bytes };
+  });
   return { ...position, header: parts[0].bytes, segments: parts.slice(1) };
 }
 
 async function readManifest(
   database: SharedDatabase,
-  pointer: SnapshotPointer,
+  pointer: Pick<SnapshotPointer, "manifest">,
 ): Promise<Manifest | null> {
   const [bytes] = await database.getObjects([pointer.manifest]);
   if (bytes === null) return null;
@@ -246,7 +355,7 @@ function idOf(name: string): string {
 function incomplete(generation: number): StoreDataError {
   return new StoreDataError(
     `Cannot load snapshot ${generation}: some of its data is missing from the database. ` +
-      "Restore a backup under a new store name",
+      "Defragment the store through an instance that still runs, or restore a backup under a new store name",
   );
 }
 

@@ -1,6 +1,6 @@
 /** An object store in virtual time, which counts its requests, and stores that run on it. */
-import { msSince, readClocks } from "../../../../src/base/clock_reading.ts";
-import { nextClockOffsetMs } from "../../../../src/backend/serverless/adapters/bucket/clock_offset.ts";
+import { readClocks } from "../../../../src/base/clock_reading.ts";
+import { ServerClock } from "../../../../src/backend/serverless/adapters/bucket/clock_offset.ts";
 import { sleep } from "../../../../src/base/sleep.ts";
 import {
   type Bucket,
@@ -31,6 +31,14 @@ const PACKET_BYTES = 1_500;
 interface InstanceOptions {
   readonly slotCount?: number;
   readonly aheadMs?: number;
+  /** The bandwidth of a link of its own. By default, it uses the shared one. */
+  readonly bytesPerSecond?: number;
+}
+
+/** Transfers share the bandwidth of a link equally. */
+interface Link {
+  readonly bytesPerSecond: number;
+  transferCount: number;
 }
 
 export class ModelBucket extends Deployment {
@@ -45,6 +53,9 @@ export class ModelBucket extends Deployment {
   limitsWrites = false;
   /** The bandwidth that all transfers share equally. */
   bytesPerSecond = Infinity;
+  transferCount = 0;
+  /** How far the clock of each gateway is ahead. A random one dates each response. */
+  gatewaysAheadMs = [0];
   /** The size of all objects that were sent or received. */
   transferredBytes = 0;
   /** May throw, or return another condition. */
@@ -53,25 +64,25 @@ export class ModelBucket extends Deployment {
   /** The clock of each instance. */
   readonly clocks: SimClock[] = [];
   #etags = 0;
-  #transfers = 0;
 
   /** Opens an instance with its own clock, which is `aheadMs` ahead of the bucket's. */
   openInstance(
-    { slotCount, aheadMs = 0, ...options }: StoreOptions & InstanceOptions = {},
+    { slotCount, aheadMs = 0, bytesPerSecond, ...options }: StoreOptions & InstanceOptions = {},
   ): Promise<Store> {
     const { prng } = this.world;
     const clock = new SimClock(this.world, 1);
     clock.release();
     clock.jump(0, aheadMs);
     this.clocks.push(clock);
-    const database = this.connect(slotCount, clock);
+    const link = bytesPerSecond === undefined ? this : { bytesPerSecond, transferCount: 0 };
+    const database = this.connect(slotCount, clock, link);
     return openStore({ database, clock, prng, onEvent: (it) => this.events.push(it), ...options });
   }
 
   /** An adapter without a store. */
-  connect(slotCount?: number, clock: SimClock = this.clock): BucketDatabase {
+  connect(slotCount?: number, clock: SimClock = this.clock, link: Link = this): BucketDatabase {
     const { prng } = this.world;
-    return new BucketDatabase({ bucket: this.#bucketOf(clock), clock, prng }, slotCount);
+    return new BucketDatabase({ bucket: this.#bucketOf(clock, link), clock, prng }, slotCount);
   }
 
   /** Puts keys from each caller of each store for a while. Returns their counts and the longest put. */
@@ -102,47 +113,52 @@ export class ModelBucket extends Deployment {
     return { ...counts };
   }
 
-  async #transfer(byteLength: number, clock: SimClock): Promise<void> {
+  async #transfer(byteLength: number, clock: SimClock, link: Link): Promise<void> {
     this.transferredBytes += byteLength;
-    if (this.bytesPerSecond === Infinity || byteLength < PACKET_BYTES) return;
-    this.#transfers++;
+    if (link.bytesPerSecond === Infinity || byteLength < PACKET_BYTES) return;
+    link.transferCount++;
     for (let left = byteLength; left > 0;) {
       await sleep(clock, STEP_MS);
-      left -= this.bytesPerSecond * STEP_MS / 1_000 / this.#transfers;
+      left -= link.bytesPerSecond * STEP_MS / 1_000 / link.transferCount;
     }
-    this.#transfers--;
+    link.transferCount--;
   }
 
-  #bucketOf(clock: SimClock): Bucket {
+  #dateMs(): number {
+    const { length } = this.gatewaysAheadMs;
+    const aheadMs = this.gatewaysAheadMs[length === 1 ? 0 : this.world.prng.between(0, length)];
+    return 1_000 * Math.floor((this.clock.wallMs() + aheadMs) / 1_000);
+  }
+
+  #bucketOf(clock: SimClock, link: Link): Bucket {
     const { prng } = this.world;
-    let clockOffsetMs = 0;
+    const serverClock = new ServerClock(clock);
     const call =
       <A extends unknown[], R>(kind: keyof Counts, run: (...args: A) => R) =>
       async (...args: A): Promise<R> => {
         this.counts[kind]++;
         const half = () => sleep(clock, this.latencyMs[kind] * prng.between(35, 65) / 100);
-        const fault = prng.chance(this.faultRate) ? prng.between(1, 4) : 0;
+        const fault = prng.chance(this.faultRate) ? prng.between(1, 5) : 0;
         const sentAt = readClocks(clock);
         await half();
-        if (kind === "PUT") await this.#transfer((args[1] as Uint8Array).length, clock);
+        if (kind === "PUT") await this.#transfer((args[1] as Uint8Array).length, clock, link);
         if (this.throttleRate > 0 && prng.chance(this.throttleRate)) throw new Error("503");
         if (fault === 1) clock.after(prng.between(1, 6_000), () => attempt(() => run(...args)));
         if (fault === 1 || fault === 2) throw new Error("no response");
         if (fault === 3) attempt(() => run(...args));
         const result = run(...args);
-        const dateMs = 1_000 * Math.floor(this.clock.wallMs() / 1_000);
+        const dateMs = this.#dateMs();
         await half();
         if (kind === "GET" && result && result !== args[1]) {
-          await this.#transfer((result as unknown as BucketObject).bytes.length, clock);
+          await this.#transfer((result as unknown as BucketObject).bytes.length, clock, link);
         }
         if (fault === 4) throw new Error("the response was lost");
-        const timing = { arrivedMs: clock.wallMs(), elapsedMs: msSince(sentAt, clock) };
-        clockOffsetMs = nextClockOffsetMs(clockOffsetMs, { dateMs, ...timing });
+        serverClock.observe(dateMs, sentAt);
         return result;
       };
     return {
       get clockOffsetMs() {
-        return clockOffsetMs;
+        return serverClock.offsetMs;
       },
       get: call("GET", (key: string, known?: BucketObject) => {
         const object = this.objects.get(key) ?? null;

@@ -1,9 +1,22 @@
-/** Four instances count in a model bucket that loses, delays and repeats their requests. */
+/**
+ * Four instances count in a model bucket that loses, delays, repeats and throttles their requests, behind
+ * gateways whose clocks differ. Some runs then add a large, busy store behind slow links.
+ *
+ * Left out:
+ * - Watches, recipes, kills and pauses. The adapter sees them only as reads, and as lost or late
+ *   requests. `../simulation.ts` has them.
+ * - Lost uploads: a bucket has no failover that undoes a successful write.
+ * - Failed requests while a lease's age or the time to catch up is measured, since neither then has a bound.
+ * - Clocks over 30 s apart, which a store takes for a clock that was set: see `../clocks_test.ts`.
+ * - HTTP and signatures, which cannot run in virtual time: see `s3_bucket_test.ts`.
+ */
 import { assert, assertEquals } from "@std/assert";
 import { compare, op } from "../../../../src/client/mod.ts";
 import type { Store } from "../../../../src/host/serverless/mod.ts";
 import { Findings } from "../../../chaos/environment.ts";
 import { outcomeOf, type Simulator } from "../../../sweep/simulator.ts";
+import { catchUpWithBusyStore } from "../busy_store.ts";
+import { checkLeaseAge } from "../lease_age.ts";
 import { ModelBucket } from "./model_bucket.ts";
 
 /** Options of a store whose log soon wraps around. */
@@ -24,6 +37,7 @@ export async function openAll(
 async function countUnderFaults(model: ModelBucket) {
   await using all = await openAll(model, 4, SMALL_RING);
   model.faultRate = 0.05;
+  model.throttleRate = 0.02;
   let acknowledged = 0;
   const wait = { deadlineMs: 120_000 };
   await Promise.all(all.stores.map(async ({ client }) => {
@@ -39,7 +53,7 @@ async function countUnderFaults(model: ModelBucket) {
       if (succeeded) acknowledged++;
     }
   }));
-  model.faultRate = 0;
+  model.faultRate = model.throttleRate = 0;
   await using fresh = await model.openInstance();
   const versionOf = async (key) => (await fresh.client.get(key)).version;
   assertEquals([await versionOf("count"), await versionOf("writes")], [acknowledged, 160]);
@@ -51,7 +65,21 @@ export const BUCKET: Simulator = {
   async run(seed) {
     const model = new ModelBucket(seed);
     model.limitsWrites = seed % 3 === 0;
-    await model.run(countUnderFaults);
+    const { prng } = model.world;
+    const differenceMs = prng.between(0, 28_000);
+    model.gatewaysAheadMs = [0, prng.chance(0.5) ? differenceMs : -differenceMs];
+    await model.run(async () => {
+      await checkLeaseAge(model, differenceMs, () => model.openInstance(SMALL_RING));
+      await countUnderFaults(model);
+    });
+    if (seed % 5 === 0) {
+      await new ModelBucket(seed).run((busy) =>
+        catchUpWithBusyStore(
+          busy,
+          (bytesPerMs) => busy.openInstance({ bytesPerSecond: 1_000 * bytesPerMs }),
+        )
+      );
+    }
     const findings = new Findings();
     for (const { type } of model.events) findings.count(type);
     findings.counts.set("simulated events", model.world.eventCount);

@@ -84,14 +84,14 @@ Deno.test("an estimate of the database's clock that may lag by over 100 ms is re
 
 Deno.test("the lease clock counts on from a log that is ahead, and jumps by at most a year", () => {
   const { clock, leases, leaseClock } = setUp();
-  leases.clockMs = 500;
-  assertEquals([leaseClock.stamp().offsetMs, leaseClock.nowMs()], [0, 500]);
-  leases.clockMs = 501;
-  assertEquals(leaseClock.stamp().offsetMs, 501);
+  leases.clockMs = 30_000;
+  assertEquals([leaseClock.stamp().offsetMs, leaseClock.nowMs()], [0, 30_000]);
+  leases.clockMs = 30_001;
+  assertEquals(leaseClock.stamp().offsetMs, 30_001);
   clock.advance(10);
-  assertEquals(leaseClock.nowMs(), 511);
+  assertEquals(leaseClock.nowMs(), 30_011);
   clock.suspend(1e12);
-  assertEquals(leaseClock.nowMs(), 501 + 365 * 86_400_000);
+  assertEquals(leaseClock.nowMs(), 30_001 + 365 * 86_400_000);
 });
 
 Deno.test("an instance adopts the smallest offset that is not behind the log", () => {

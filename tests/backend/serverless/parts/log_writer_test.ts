@@ -25,6 +25,7 @@ function setUp(...outcomes: (Error | null)[]) {
     tip: { index: 0 } as unknown,
     noteTip: (tip) => state.tip = tip,
     forgetTip: () => state.tip = null,
+    hasApplied: () => true,
     contains: () => false,
     apply: ({ bytes }) => apply(decodeEntry(bytes)),
   };

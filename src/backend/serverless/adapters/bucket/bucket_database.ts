@@ -32,6 +32,7 @@ export class BucketDatabase implements db.SharedDatabase {
   readonly kind = "bucket";
   readonly entryBytesMax = REQUEST_BYTES_LIMIT + 65_536;
   readonly hasCostlyReads = true;
+  readonly keepsReplacedSnapshots = true;
   /** Twenty instances that race at a second per PUT need up to 12 s. */
   readonly writeTimeoutMs = 30_000;
   onWarning: (error: Error) => void = () => {};

@@ -1,10 +1,10 @@
 import { AwsV4Signer } from "aws4fetch";
 import { concatBytes, latin1 } from "../../../../base/bytes.ts";
-import { msSince, readClocks } from "../../../../base/clock_reading.ts";
+import { readClocks } from "../../../../base/clock_reading.ts";
 import { decodeUtf8 } from "../../../../base/utf8.ts";
 import { PLATFORM_CLOCK } from "../../../../platform/clock.ts";
 import { closedError, DatabaseRejectedError } from "../../errors.ts";
-import { nextClockOffsetMs } from "./clock_offset.ts";
+import { ServerClock } from "./clock_offset.ts";
 import { codeOf, connectionError, type S3Failure } from "./s3_errors.ts";
 import { type BucketCredentials, problemOf, type S3Settings } from "./s3_settings.ts";
 
@@ -19,6 +19,7 @@ const RENEW_BEFORE_MS = 300_000;
 /** The server has refused the signature's time or keys, which the next attempt may have corrected. */
 const OUTDATED =
   /^(RequestTimeTooSkewed|ExpiredToken|TokenRefreshRequired|InvalidToken|InvalidAccessKeyId)$/;
+const KEY_FIELDS = ["accessKeyId", "secretAccessKey", "sessionToken"] as const;
 /** The start of S3's error document or of a web page. No object of a store starts like this. */
 const ERROR_PAGE = /^\s*(<\?xml[^>]*>\s*)?<(Error|html|!doctype)\b/i;
 
@@ -41,8 +42,7 @@ export interface S3Response extends S3Failure {
 
 /** Signs and sends the requests to one bucket, with current keys and the server's time. */
 export class S3Connection {
-  /** The server's clock minus this machine's. */
-  clockOffsetMs = 0;
+  readonly #serverClock = new ServerClock(PLATFORM_CLOCK);
   readonly #settings: S3Settings;
   /** The keys that the signer derives from the secret, one for each day. */
   readonly #signingKeys = new Map<string, ArrayBuffer>();
@@ -57,15 +57,25 @@ export class S3Connection {
     this.#settings = settings;
   }
 
+  /** The server's clock minus this machine's. */
+  get clockOffsetMs(): number {
+    return this.#serverClock.offsetMs;
+  }
+
   get isTransferring(): boolean {
     return Math.max(...this.#requests.values()) > PLATFORM_CLOCK.nowMs();
   }
 
   /** Sends a request. If the server refuses outdated keys or a wrong time, it sends it once more. */
   async send(request: S3Request): Promise<S3Response> {
-    const response = await this.#sendSigned(request, await this.#currentCredentials(false));
-    if (!OUTDATED.test(response.code)) return response;
-    return await this.#sendSigned(request, await this.#currentCredentials(true));
+    const used = await this.#currentCredentials(false);
+    const response = await this.#sendSigned(request, used);
+    const isOutdated = OUTDATED.test(response.code);
+    // Keys can be revoked or rotated before their expiration.
+    if (!isOutdated && response.status !== 401 && response.status !== 403) return response;
+    const renewed = await this.#currentCredentials(true);
+    const hasChanged = KEY_FIELDS.some((field) => renewed[field] !== used[field]);
+    return isOutdated || hasChanged ? await this.#sendSigned(request, renewed) : response;
   }
 
   /** Cancels the requests in progress, and refuses new ones. */
@@ -103,14 +113,9 @@ export class S3Connection {
     const etag = response.headers.get("etag")?.replace(/^W\//, "") ?? "";
     // A proxy's own error page has the proxy's time.
     if (code !== "" || etag !== "" && (isSuccess || status === 304)) {
-      this.clockOffsetMs = nextClockOffsetMs(this.clockOffsetMs, {
-        dateMs: Date.parse(response.headers.get("date") ?? ""),
-        arrivedMs: PLATFORM_CLOCK.wallMs(),
-        elapsedMs: msSince(sentAt, PLATFORM_CLOCK),
-      });
+      if (code === "RequestTimeTooSkewed") this.#serverClock.distrust();
+      this.#serverClock.observe(Date.parse(response.headers.get("date") ?? ""), sentAt);
     }
-    // Keys can be revoked before their expiration.
-    if (status === 401 || status === 403) this.#credentials = null;
     return { method, status, code, isSuccess, etag, bytes, headers: response.headers };
   }
 

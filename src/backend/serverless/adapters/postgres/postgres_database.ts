@@ -4,7 +4,7 @@ import { concatBytes } from "../../../../base/bytes.ts";
 import type { Stoppable } from "../../../../base/clock.ts";
 import { messageOf } from "../../../../base/error_message.ts";
 import { REQUEST_BYTES_LIMIT } from "../../../../base/limits.ts";
-import type * as db from "../../database.ts";
+import * as db from "../../database.ts";
 import { closedError, DatabaseRejectedError, DatabaseUnavailableError } from "../../errors.ts";
 import {
   classifyError,
@@ -67,6 +67,7 @@ export function postgresDatabase(
 class PostgresDatabase implements db.SharedDatabase {
   readonly kind = KIND;
   readonly entryBytesMax = REQUEST_BYTES_LIMIT + 65_536;
+  readonly keepsReplacedSnapshots = true;
   readonly openTimeoutMs: number | undefined;
   onWarning: (error: Error) => void = () => {};
   readonly #options: CheckedOptions;
@@ -134,9 +135,12 @@ class PostgresDatabase implements db.SharedDatabase {
       bytes: bytesOf(row),
       timeMs: Number(row.time_ms),
     }));
+    const byteLength = entries.reduce((sum, { bytes }) => sum + bytes.length, 0);
+    const isFull = entries.length === ENTRIES_PER_READ_MAX || byteLength >= db.BYTES_PER_READ_MAX;
+    const hasMore = isFull && entries.at(-1)!.index < Number(tip.index);
     return {
       entries,
-      tip: entries.length === ENTRIES_PER_READ_MAX ? null : tipOf(tip.index, tip.id),
+      tip: hasMore ? null : tipOf(tip.index, tip.id),
       mail: rowsOf("mail").map((row) => ({ id: String(row.id), bytes: bytesOf(row) })),
       nowMs: Number(tip.time_ms),
     };
@@ -197,8 +201,8 @@ class PostgresDatabase implements db.SharedDatabase {
     }
   }
 
-  async trim(index: number): Promise<void> {
-    await this.#transfer("trim", index);
+  async trim(index: number, current?: db.SnapshotPointer): Promise<void> {
+    await this.#transfer("trim", index, current?.manifest ?? null);
   }
 
   subscribe(onTip: (tip: db.LogTip) => void, onEnd: (error: unknown) => void): Stoppable {
@@ -220,8 +224,12 @@ class PostgresDatabase implements db.SharedDatabase {
     return { generation: Number(generation), index: Number(index), manifest: String(manifest) };
   }
 
-  async publishSnapshot({ generation, index, manifest }: db.SnapshotPointer): Promise<boolean> {
-    return (await this.#transfer("publishSnapshot", generation, index, manifest)).length > 0;
+  async publishSnapshot(
+    { generation, index, manifest }: db.SnapshotPointer,
+    objects: readonly string[] = [],
+  ): Promise<boolean> {
+    const rows = await this.#transfer("publishSnapshot", generation, index, manifest, objects);
+    return rows.length > 0;
   }
 
   async putObject(name: string, bytes: Uint8Array): Promise<void> {
@@ -238,8 +246,8 @@ class PostgresDatabase implements db.SharedDatabase {
     return (await this.#transfer("listObjects")).map(({ name }) => String(name));
   }
 
-  async deleteObjects(names: readonly string[]): Promise<void> {
-    if (names.length > 0) await this.#transfer("deleteObjects", names);
+  async deleteObjects(names: readonly string[], current?: db.SnapshotPointer): Promise<void> {
+    if (names.length > 0) await this.#transfer("deleteObjects", names, current?.manifest ?? null);
   }
 
   async close(): Promise<void> {

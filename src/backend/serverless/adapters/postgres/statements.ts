@@ -7,6 +7,7 @@
  * While a synchronous standby is away, a commit waits without limit and outlives its connection. So each
  * write either does not wait for the standby, or holds a lock on which the next one times out.
  */
+import { BYTES_PER_READ_MAX } from "../../database.ts";
 import { exposedTables, type Tables } from "./tables.ts";
 
 /** Entries in one read. */
@@ -61,6 +62,16 @@ export type StatementName =
 /** @param channel The channel on which `announce` sends `store index entryId`. */
 export function statementsFor(tables: Tables, channel: string): Record<StatementName, string> {
   const { stores, log, mail, objects } = tables;
+  // The entries of one response. `length` does not fetch a large value.
+  const entriesWhere = (condition: string, countMax: number) =>
+    `(
+      SELECT index, time_ms, bytes,
+        sum(length(bytes)) OVER (ORDER BY index ROWS UNBOUNDED PRECEDING) - length(bytes) AS bytes_before
+      FROM ${log} WHERE store = $1 AND ${condition} ORDER BY index LIMIT ${countMax}
+    ) AS entries WHERE bytes_before < ${BYTES_PER_READ_MAX}`;
+  // $3: the manifest of the snapshot that allows a deletion, or null.
+  const mayCleanUp =
+    `($3::text IS NULL OR EXISTS (SELECT FROM ${stores} WHERE store = $1 AND manifest = $3))`;
   const statements: Record<StatementName, string> = {
     addStore: `INSERT INTO ${stores} (store) VALUES ($1) ON CONFLICT DO NOTHING`,
 
@@ -74,8 +85,8 @@ export function statementsFor(tables: Tables, channel: string): Record<Statement
         NULL::bytea AS bytes, CASE WHEN tip_index >= $2 THEN ${RESTARTED_MS} END AS restarted_ms
       FROM (SELECT) AS one LEFT JOIN ${stores} ON store = $1
       UNION ALL (
-        SELECT 'entry', index, '', time_ms, bytes, NULL FROM ${log} WHERE store = $1 AND index >= $2
-        ORDER BY index LIMIT ${ENTRIES_PER_READ_MAX}
+        SELECT 'entry', index, '', time_ms, bytes, NULL
+        FROM ${entriesWhere("index >= $2", ENTRIES_PER_READ_MAX)}
       )
       UNION ALL (SELECT 'mail', 0, id, 0, bytes, NULL FROM ${mail} WHERE store = $1 LIMIT 64)
       ORDER BY index`,
@@ -123,9 +134,7 @@ export function statementsFor(tables: Tables, channel: string): Record<Statement
       (
         SELECT CASE WHEN ${startsWithId("$3")} THEN 'own' ELSE 'entry' END, index::text, time_ms,
           CASE WHEN ${startsWithId("$3")} THEN substring(bytes FROM $4::int + 1) ELSE bytes END
-        FROM ${log} WHERE store = $1 AND index > $2 ORDER BY ${log}.index LIMIT ${
-      MISSED_ENTRIES_MAX + 1
-    }
+        FROM ${entriesWhere("index > $2", MISSED_ENTRIES_MAX + 1)} ORDER BY entries.index
       )
       UNION ALL (SELECT 'mail', id, 0, bytes FROM ${mail} WHERE store = $1 LIMIT 64)`,
 
@@ -148,7 +157,8 @@ export function statementsFor(tables: Tables, channel: string): Record<Statement
         hashtext('kvorum barrier ' || abs(hashtext($2) % ${BARRIER_LOCKS})), hashtext($1))
       ON CONFLICT (store, id) DO UPDATE SET bytes = excluded.bytes RETURNING ${DURABLE}`,
 
-    trim: `DELETE FROM ${log} WHERE store = $1 AND index <= $2 AND ${NOT_DURABLE}`,
+    trim:
+      `DELETE FROM ${log} WHERE store = $1 AND index <= $2 AND ${mayCleanUp} AND ${NOT_DURABLE}`,
 
     notify: `SELECT $1::text, pg_notify('${channel}', $2)`,
 
@@ -160,9 +170,12 @@ export function statementsFor(tables: Tables, channel: string): Record<Statement
     }) AS exposed
       LEFT JOIN ${stores} ON store = $1`,
 
+    // $5: the snapshot's objects.
     publishSnapshot: `
       UPDATE ${stores} SET generation = $2, snapshot_index = $3, manifest = $4
-      WHERE store = $1 AND generation = $2::bigint - 1 RETURNING ${DURABLE}`,
+      WHERE store = $1 AND generation = $2::bigint - 1
+        AND NOT EXISTS (SELECT unnest($5::text[]) EXCEPT SELECT name FROM ${objects} WHERE store = $1)
+      RETURNING ${DURABLE}`,
 
     putObject: `
       INSERT INTO ${objects} SELECT $1::text, $2, $3
@@ -173,7 +186,8 @@ export function statementsFor(tables: Tables, channel: string): Record<Statement
 
     listObjects: `SELECT name FROM ${objects} WHERE store = $1`,
 
-    deleteObjects: `DELETE FROM ${objects} WHERE store = $1 AND name = ANY($2) AND ${NOT_DURABLE}`,
+    deleteObjects:
+      `DELETE FROM ${objects} WHERE store = $1 AND name = ANY($2) AND ${mayCleanUp} AND ${NOT_DURABLE}`,
   };
   // Through a pooler, the text is sent with every call.
   for (const name of ["read", "append", "appendOrdered", "readMissed", "announce"] as const) {

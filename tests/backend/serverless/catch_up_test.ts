@@ -1,0 +1,104 @@
+/** What an instance reads to catch up with a busy store, and what the database keeps for it. */
+import { assert, assertEquals, assertLess, assertRejects } from "@std/assert";
+import { Deployment, type Instance, NEAR } from "./deployment.ts";
+import { payloadBytes } from "./network.ts";
+
+const VALUE = new Uint8Array(250_000);
+const KEY_COUNT = 24;
+const STORE_BYTES = KEY_COUNT * VALUE.length;
+
+/** Overwrites the keys in turn, with 1 MB a second. */
+async function write(it: Deployment, writer: Instance, count: number): Promise<void> {
+  for (let i = 0; i < count; i++) {
+    await Promise.all([writer.put(`key/${i % KEY_COUNT}`, VALUE), it.sleep(250)]);
+  }
+}
+
+function test(
+  name: string,
+  settings: object,
+  scenario: (it: Deployment, writer: Instance) => Promise<void>,
+) {
+  Deno.test(name, () =>
+    new Deployment().run(async (it) => {
+      Object.assign(it.database, settings);
+      const writer = await it.start({ retainedRevisions: 8 });
+      await write(it, writer, KEY_COUNT);
+      await scenario(it, writer);
+    }));
+}
+
+function manifestCount({ database }: Deployment): number {
+  return [...database.objects.keys()].filter((name) => /manifest-\w+$/.test(name)).length;
+}
+
+test("an instance that was idle beside a busy store reads only the log", {}, async (it, writer) => {
+  const idle = await it.start();
+  await write(it, writer, 16);
+  await writer.put("last", "v");
+  idle.calls.length = 0;
+  assertEquals([await idle.get("last"), new Set(idle.calls)], ["v", new Set(["read"])]);
+});
+
+test("a reload fetches only the segments that the instance lacks", {
+  keepsReplacedSnapshots: false,
+}, async (it, writer) => {
+  let fetchedBytes = 0;
+  const idle = await it.start({
+    fate(method, names) {
+      if (method === "getObjects") {
+        fetchedBytes += payloadBytes(names.map((name) => it.database.objects.get(name)));
+      }
+      return NEAR;
+    },
+  });
+  for (let i = 0; i < 12; i++) await writer.put(`new/${i}`, VALUE).then(() => it.sleep(250));
+  fetchedBytes = 0;
+  await idle.log.linearize();
+  assertEquals(idle.events.map(({ type }) => type), ["snapshotLoaded"]);
+  assertEquals(idle.log.machine.hash(), writer.log.machine.hash());
+  assertLess(fetchedBytes, STORE_BYTES * 0.75);
+});
+
+test(
+  "replaced snapshots are bounded by size and age, and defragment removes them",
+  {},
+  async (it, writer) => {
+    const { entries, objects } = it.database;
+    await write(it, writer, 60);
+    const storeBytes = writer.events.findLast(({ type }) => type === "snapshotSaved").byteLength;
+    assertLess(
+      payloadBytes([...entries.values(), ...objects.values()]),
+      3 * storeBytes + 1_048_576,
+    );
+    assert(manifestCount(it) > 3);
+    await it.sleep(45_000);
+    await write(it, writer, 5);
+    assert(manifestCount(it) <= 3);
+    await write(it, writer, 12);
+    await writer.log.disk.defragment();
+    assertEquals([manifestCount(it), entries.size], [2, 1]);
+  },
+);
+
+test("a store with one owner keeps two snapshots", { isExclusive: true }, async (it, writer) => {
+  await write(it, writer, 5);
+  assertEquals(manifestCount(it), 2);
+  assert(![...it.database.objects.keys()].some((name) => name.includes("replaced")));
+});
+
+Deno.test("opening ends at its timeout if the store changes faster than it loads", () =>
+  new Deployment().run(async (it) => {
+    const writer = await it.start({ snapshotBytes: 2_560 });
+    for (const slowMethod of ["getObjects", "read"]) {
+      const fate = (method) => method === slowMethod ? { ...NEAR, requestMs: 500 } : NEAR;
+      let isOver = false;
+      const opening = it.start({ fate, openTimeoutMs: 1_000 }).finally(() => isOver = true);
+      const rejected = assertRejects(() => opening, Error, "changes faster than this instance");
+      for (let i = 0; !isOver; i++) {
+        assertLess(i, 200);
+        await Promise.all([writer.put("k", "v"), it.sleep(100)]);
+      }
+      await rejected;
+    }
+  }));

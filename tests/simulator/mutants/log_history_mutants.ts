@@ -1,0 +1,103 @@
+import type { Mutant } from "./mutant_source.ts";
+
+/** Bugs of a shared log beside slow links, asynchronous failovers and clocks that differ. */
+export const LOG_HISTORY_MUTANTS: readonly Mutant[] = [
+  {
+    name: "the log is trimmed before an instance can catch up",
+    file: "backend/serverless/snapshots/snapshots.ts",
+    search: "keepsReplaced && isWhole",
+    replace: "false",
+    caughtBy: ["backend/serverless/catch_up_test.ts", "reads only the log"],
+  },
+  {
+    name: "a reload fetches the whole store",
+    file: "backend/serverless/log/log_reader.ts",
+    search: "of engine.heldSegments()",
+    replace: "of []",
+    caughtBy: ["backend/serverless/catch_up_test.ts", "only the segments that the instance lacks"],
+  },
+  {
+    name: "replaced snapshots take unbounded space",
+    file: "backend/serverless/snapshots/replaced_snapshots.ts",
+    search: "freeBytes -= earlier.byteLength;",
+    replace: "",
+    caughtBy: ["backend/serverless/catch_up_test.ts", "bounded by size and age"],
+  },
+  {
+    name: "a snapshot is published without its lost uploads",
+    file: "backend/serverless/snapshots/snapshots.ts",
+    search: "(pointer, published.objects)",
+    replace: "(pointer)",
+    caughtBy: ["backend/serverless/lost_history_test.ts", "whose uploads a failover has lost"],
+  },
+  {
+    name: "PostgreSQL publishes without the lost uploads",
+    file: "backend/serverless/adapters/postgres/postgres_database.ts",
+    search: "manifest, objects)",
+    replace: "manifest, [])",
+    caughtBy: ["backend/serverless/postgres_catch_up_test.ts", "beside slow links and failovers"],
+  },
+  {
+    name: "a snapshot of a lost history is published",
+    file: "backend/serverless/log/log_writer.ts",
+    search: "!database.isExclusive || index >",
+    replace: "index >",
+    caughtBy: ["backend/serverless/lost_history_test.ts", "a snapshot of acknowledged entries"],
+  },
+  {
+    name: "a snapshot of a lost history trims the log",
+    file: "backend/serverless/snapshots/snapshots.ts",
+    search: "oldest.pointer.index, current.pointer",
+    replace: "oldest.pointer.index",
+    caughtBy: ["backend/serverless/lost_history_test.ts", "the cleanup after a snapshot"],
+  },
+  {
+    name: "a snapshot reuses lost uploads",
+    file: "backend/serverless/snapshots/snapshots.ts",
+    search: "(name) => stored.has(name)",
+    replace: "() => true",
+    caughtBy: ["backend/serverless/lost_history_test.ts", "replaces a snapshot that lacks"],
+  },
+  {
+    name: "the mail of a lost history is applied",
+    file: "backend/serverless/log/mailbox.ts",
+    search: " && sharesHistory",
+    replace: "",
+    caughtBy: ["backend/serverless/lost_history_test.ts", "takes the mail of a lost history"],
+  },
+  {
+    name: "differences between clocks add up",
+    file: "backend/serverless/log/lease_clock.ts",
+    search: "behindMs > BEHIND_MS_MAX",
+    replace: "true",
+    caughtBy: ["backend/serverless/clocks_test.ts", "short-lived instances whose clocks differ"],
+  },
+  {
+    name: "steps of a wall clock add up",
+    file: "backend/serverless/log/lease_clock.ts",
+    search: "stepMs > LAG_MS_MAX",
+    replace: "false",
+    caughtBy: ["backend/serverless/clocks_test.ts", "steps back and forth"],
+  },
+  {
+    name: "leases follow a slow gateway",
+    file: "backend/serverless/adapters/bucket/clock_offset.ts",
+    search: "isSlower && this.#isConfirmed",
+    replace: "false",
+    caughtBy: ["backend/serverless/clocks_test.ts", "slow shortens no lease"],
+  },
+  {
+    name: "a vanished client keeps the tip's lock",
+    file: "backend/serverless/adapters/postgres/driver.ts",
+    search: ", ${PROBE_CLIENT}",
+    replace: "",
+    caughtBy: ["backend/serverless/postgres_catch_up_test.ts", "beside slow links and failovers"],
+  },
+  {
+    name: "an idle instance checks a watch against stale permissions",
+    file: "api/services/wake_up.ts",
+    search: "Boolean((request as WatchRequest).createRequest)",
+    replace: "request.createRequest?.startRevision === 0",
+    caughtBy: ["backend/serverless/sleeping_test.ts", "checks a watch of past revisions"],
+  },
+];
