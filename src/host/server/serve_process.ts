@@ -159,10 +159,10 @@ async function bucketNeeds(environment: Variables): Promise<BackendNeeds> {
     environment.AWS_SHARED_CREDENTIALS_FILE || `${home}/credentials`,
   ];
   const profiles = (await Promise.all(paths.map(readProfiles))).join("\n");
-  const tokens = [...profiles.matchAll(/^\s*web_identity_token_file\s*=\s*(.*\S)/gm)];
+  const files = [...profiles.matchAll(/^\s*(?:web_identity_token_file|ca_bundle)\s*=\s*(.*\S)/gm)];
   return {
     isRemote: true,
-    read: [...read, home, ...tokens.map(([, path]) => path)],
+    read: [...read, home, ...files.map(([, path]) => path)],
     write: [`${home}/sso/cache`, `${home}/login/cache`],
     variables: ["*"],
     runsProgram: /^\s*credential_process\s*=/m.test(profiles),

@@ -10,6 +10,7 @@ import {
   s3SettingsOf,
   variable,
 } from "../../../backend/serverless/adapters/bucket/s3_settings.ts";
+import { DatabaseRejectedError } from "../../../backend/serverless/errors.ts";
 import { reasonOf } from "../../../base/command_error.ts";
 import { PLATFORM_CLOCK as clock } from "../../../platform/clock.ts";
 import { PLATFORM_PRNG as prng } from "../../../platform/prng.ts";
@@ -22,41 +23,73 @@ const ADVICE = {
     "name its CA's file in AWS_CA_BUNDLE, or before Node.js 22.19 in NODE_EXTRA_CA_CERTS",
 };
 
-/** @throws {Error} if the URL is invalid, or there are no keys */
+/**
+ * Makes no request. The store's first call fetches the keys, so that its timeout and signal apply.
+ *
+ * @throws {Error} if the URL is invalid
+ */
 export async function openBucket(location: string, name: string): Promise<BucketDatabase> {
   const folder = folderOf(name);
-  const ca = await readAuthorities();
   const hasKeys = variable("AWS_ACCESS_KEY_ID") && variable("AWS_SECRET_ACCESS_KEY");
-  const settings = hasKeys ? s3SettingsOf(location, {}) : await profileSettings(location, ca);
-  const fetch = ca === null ? settings.fetch : fetchTrusting(ca);
-  const bucket = new S3Bucket({ ...settings, fetch, advice: ADVICE }, folder);
+  const settings = hasKeys
+    ? trusting(s3SettingsOf(location, {}), await readAuthorities())
+    : await profileSettings(location);
+  const bucket = new S3Bucket({ ...settings, advice: ADVICE }, folder);
   return new BucketDatabase({ bucket, clock, prng });
 }
 
-async function profileSettings(location: string, ca: string[] | null): Promise<S3Settings> {
+async function profileSettings(location: string): Promise<S3Settings> {
   const { loadAwsProfile } = await import("./aws_profile.ts");
-  const { region, endpoint, credentials } = await loadAwsProfile(ca);
+  const { region, endpoint, caBundle, ignoredNames, providerFor } = await loadAwsProfile();
+  if (ignoredNames.length > 0) {
+    warn(`Ignoring ${ignoredNames.join(", ")} in the AWS profile: write the names in lower case`);
+  }
+  const ca = await readAuthorities(caBundle);
+  const credentials = requireFirstKeys(providerFor(ca));
   const settings = s3SettingsOf(location, {
     region,
     endpoint,
     credentials: () => credentials(false),
   });
-  // The store would take a lack of keys for an outage, and wait.
-  await credentials(false).catch(({ message }) => {
-    throw new Error(`${message}. Set AWS_PROFILE, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY`);
-  });
-  return { ...settings, credentials };
+  return trusting({ ...settings, credentials }, ca);
 }
 
-/** The runtime's authorities and those of `AWS_CA_BUNDLE`, or null without that variable. */
-async function readAuthorities(): Promise<string[] | null> {
-  const path = variable("AWS_CA_BUNDLE");
+/** Makes a failure permanent until there have been keys. The store would take it for an outage, and wait. */
+function requireFirstKeys(provider: S3Settings["credentials"]): S3Settings["credentials"] {
+  let hasHadKeys = false;
+  return async (isOutdated) => {
+    try {
+      const keys = await provider(isOutdated);
+      hasHadKeys = true;
+      return keys;
+    } catch (error) {
+      if (hasHadKeys) throw error;
+      throw new DatabaseRejectedError(
+        `${reasonOf(error)}. Set AWS_PROFILE, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY`,
+      );
+    }
+  };
+}
+
+function trusting(settings: S3Settings, ca: string[] | null): S3Settings {
+  return ca === null ? settings : { ...settings, fetch: fetchTrusting(ca) };
+}
+
+/** The runtime's authorities and those of `AWS_CA_BUNDLE` or the profile, or null without either. */
+async function readAuthorities(profilePath?: string): Promise<string[] | null> {
+  const path = variable("AWS_CA_BUNDLE") ?? profilePath;
   if (path === undefined) return null;
   try {
-    const bundle = await readFile(path, "utf8");
+    // Deno skips a certificate after a byte order mark. Joined files can have several.
+    const bundle = (await readFile(path, "utf8")).replaceAll("\ufeff", "");
     return [...tls.getCACertificates?.("default") ?? tls.rootCertificates, bundle];
   } catch (error) {
-    process.stderr.write(`kvorum: Ignoring AWS_CA_BUNDLE ${path}: ${reasonOf(error)}\n`);
+    const setting = path === profilePath ? "ca_bundle" : "AWS_CA_BUNDLE";
+    warn(`Ignoring ${setting} ${path}: ${reasonOf(error)}`);
     return null;
   }
+}
+
+function warn(problem: string): void {
+  process.stderr.write(`kvorum: ${problem}\n`);
 }

@@ -7,6 +7,10 @@ export const WEB_TOKEN = "token-of-the-job";
 export class AwsStandIn implements AsyncDisposable {
   readonly url: string;
   issuedCount = 0;
+  requestCount = 0;
+  /** How many of the first requests get no response. */
+  silentCount = 0;
+  readonly #closed = Promise.withResolvers<void>();
   readonly #server: Deno.HttpServer<Deno.NetAddr>;
 
   constructor(tls?: { cert: string; key: string }) {
@@ -18,6 +22,7 @@ export class AwsStandIn implements AsyncDisposable {
   async #respond(request: Request): Promise<Response> {
     const { pathname } = new URL(request.url);
     const form = new URLSearchParams(await request.text());
+    if (++this.requestCount <= this.silentCount) await this.#closed.promise;
     const Expiration = new Date(Date.now() + 3_600_000);
     const issue = (AccessKeyId) => (
       { AccessKeyId, SecretAccessKey: "hidden", Token: String(++this.issuedCount), Expiration }
@@ -43,6 +48,7 @@ export class AwsStandIn implements AsyncDisposable {
   }
 
   [Symbol.asyncDispose](): Promise<void> {
+    this.#closed.resolve();
     return this.#server.shutdown();
   }
 }

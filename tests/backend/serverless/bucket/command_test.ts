@@ -187,10 +187,48 @@ Deno.test("kvorum lock waits for a slow bucket, up to --command-timeout", async 
   assertStringIncludes(impatient.text, "Raise --command-timeout");
 });
 
+Deno.test("kvorum lock retries a silent STS, and ends at its timeout or a signal", async () => {
+  const lock = async (silentCount, flags, signal?) => {
+    await using machine = await startMachine();
+    machine.aws.silentCount = silentCount;
+    const child = await machine.spawn([...LOCK, ...flags, "--", "true"], SOURCES.web(machine));
+    await until(() => machine.aws.requestCount > 0);
+    if (signal !== undefined) child.kill(signal);
+    const { success } = await child.output();
+    // The SDK gives up after its third request.
+    return { success, hasGivenUp: machine.aws.requestCount >= 3 };
+  };
+  const results = await Promise.all([
+    lock(1, []),
+    lock(Infinity, ["--command-timeout=2s"]),
+    lock(Infinity, [], "SIGTERM"),
+  ]);
+  assertEquals(results, [true, false, false].map((success) => ({ success, hasGivenUp: false })));
+});
+
+Deno.test("kvorum lock reads a rotated profile again after status 401", async () => {
+  await using machine = await startMachine();
+  machine.write(".aws/credentials", `[default]\n${keysOf("old")}`);
+  machine.s3.intercept = ({ method, headers }) => {
+    if (method !== "PUT" || !headers.get("authorization").includes("=old/")) return;
+    machine.write(".aws/credentials", `[default]\n${keysOf("new")}`);
+    return s3Error(401, "Unauthorized");
+  };
+  assertEquals(await machine.lock({}), { code: 0, text: "" });
+});
+
+Deno.test("kvorum lock names the settings of a profile that are not in lower case", async () => {
+  await using machine = await startMachine();
+  const capitals = "AWS_ACCESS_KEY_ID = id\nAWS_SECRET_ACCESS_KEY = hidden\n";
+  machine.write(".aws/credentials", `[default]\n${capitals}[other]\nRegion = eu-west-1\n`);
+  const { text } = await machine.lock({});
+  assertMatch(text, /Ignoring AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY in .* lower case/);
+});
+
 for (const runtime of ["deno", "node", "bun"]) {
   const ignore = runtime !== "deno" && runtimesIgnored;
   Deno.test(
-    `kvorum lock on ${runtime} trusts AWS_CA_BUNDLE for S3 and STS`,
+    `kvorum lock on ${runtime} trusts AWS_CA_BUNDLE and ca_bundle for S3 and STS`,
     { ignore },
     async () => {
       const authority = await Authority.create("Private CA");
@@ -198,13 +236,15 @@ for (const runtime of ["deno", "node", "bun"]) {
       await using machine = await startMachine({ cert, key });
       const refused = await machine.lock(EXPORTED, undefined, runtime);
       assertMatch(refused.text, /certificate .* is not trusted.*AWS_CA_BUNDLE/);
-      const AWS_CA_BUNDLE = machine.write("ca.pem", authority.certificate.cert);
+      const AWS_CA_BUNDLE = machine.write("ca.pem", `\ufeff${authority.certificate.cert}`);
       const result = await machine.lock(
         { ...SOURCES.web(machine), AWS_CA_BUNDLE },
         undefined,
         runtime,
       );
       assertEquals(result, { code: 0, text: "" });
+      machine.write(".aws/config", `[default]\nca_bundle = ${AWS_CA_BUNDLE}\n`);
+      assertEquals(await machine.lock(SOURCES.web(machine), undefined, runtime), result);
     },
   );
 }
