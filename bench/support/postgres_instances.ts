@@ -1,16 +1,18 @@
 /** Instances of this checkout and of the previous release on PostgreSQL, all in this process. */
 import { pathToFileURL } from "node:url";
 import * as postgres from "../../src/backend/serverless/adapters/postgres/mod.ts";
+import * as sqlite from "../../src/backend/serverless/adapters/sqlite/mod.ts";
 import * as serverless from "../../src/host/serverless/mod.ts";
 import { checkOut, PREVIOUS, RELEASES } from "../../tests/upgrade/releases.ts";
 
 /** What a benchmark uses of a release. */
 export type Release =
   & Pick<typeof serverless, "openStore">
-  & Pick<typeof postgres, "postgresDatabase">;
+  & Pick<typeof postgres, "postgresDatabase">
+  & Pick<typeof sqlite, "sqliteDatabase">;
 
 /** The code of this checkout. */
-export const CURRENT: Release = { ...serverless, ...postgres };
+export const CURRENT: Release = { ...serverless, ...postgres, ...sqlite };
 
 let storeCount = 0;
 
@@ -19,7 +21,11 @@ export async function previousRelease(): Promise<Release> {
   const { root } = await checkOut(RELEASES[PREVIOUS]);
   const { exports } = JSON.parse(Deno.readTextFileSync(`${root}/deno.json`));
   const load = (name: string) => import(pathToFileURL(`${root}/${exports[name]}`).href);
-  return { ...await load("./serverless"), ...await load("./serverless/postgres") };
+  return {
+    ...await load("./serverless"),
+    ...await load("./serverless/postgres"),
+    ...await load("./serverless/sqlite"),
+  };
 }
 
 /** Instances of one new store, and the number of round trips that they have made for its log. */
