@@ -225,8 +225,8 @@ Deno.test(
       bytes: new Uint8Array(size),
       takenMail: [],
     });
-    // More than the buffers of both sockets hold.
-    for (let i = 0; i < 16; i++) await other.appendOrdered!(entry(`large${i}`, 1_000_000));
+    // More than the buffers of both sockets hold. A response ends with its first large entry.
+    await other.appendOrdered!(entry("large", 8_000_000));
     address.stopReading();
     const stuck = frozen.appendOrdered!(entry("stuck", 1)).catch(() => null);
     const blocked = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'ClientWrite'";

@@ -173,7 +173,7 @@ export const SERVERLESS_MUTANTS: readonly Mutant[] = [
   {
     name: "a wrong clock stops lease expiry",
     file: "backend/serverless/log/lease_clock.ts",
-    search: "return clockMs - timeMs;",
+    search: "return offsetMs + behindMs;",
     replace: "return offsetMs;",
     caughtBy: [
       "backend/serverless/shared_log_test.ts",
