@@ -63,7 +63,7 @@ export function connectObject(
  * Creates a client for the object of a stub. When the object restarts, the client gets a new stub from
  * the Worker's bindings or exports, so the namespace must be among them.
  */
-export function connectObject(stub: ObjectStub, options?: ConnectObjectOptions): KvorumClient;
+export function connectObject(object: ObjectStub, options?: ConnectObjectOptions): KvorumClient;
 /**
  * Creates a client for the object that a function returns first in each request.
  *

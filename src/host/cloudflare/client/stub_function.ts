@@ -13,7 +13,6 @@ import { misuseError, type ObjectStub, requireStub } from "./object_stub.ts";
 
 const FIX = "create a client for each object with connectObject(namespace, name)";
 const KEEPS_FIRST = `The request keeps its first object; ${FIX}`;
-const TWO_OBJECTS = "function of connectObject returned two objects";
 
 /** Wraps a client's function, to warn as soon as it has returned two objects. */
 export function warnOfSecondObject(choose: () => ObjectStub): () => ObjectStub {
@@ -22,7 +21,9 @@ export function warnOfSecondObject(choose: () => ObjectStub): () => ObjectStub {
     const stub = requireStub(choose());
     firstId ??= stub.id.toString();
     if (stub.id.toString() !== firstId) {
-      warnOnce(`The ${TWO_OBJECTS}, so a call can reach the wrong one; ${FIX}`);
+      warnOnce(
+        `The function of connectObject returned two objects, so a call can reach the wrong one; ${FIX}`,
+      );
     }
     return stub;
   };
@@ -63,7 +64,11 @@ export class FirstChoice {
     if (isSame && this.#checking === null) return null;
     const checked = this.#inFirstContext(() => isSame || this.#hasChangedHereToo()).then(
       (isAllowed) => {
-        if (!isAllowed) throw misuseError(`the ${TWO_OBJECTS} in one request; ${FIX}`);
+        if (!isAllowed) {
+          throw misuseError(
+            `the function of connectObject returned two objects in one request; ${FIX}`,
+          );
+        }
       },
     );
     const end = () => {
@@ -82,7 +87,7 @@ export class FirstChoice {
   #hasChangedHereToo(): boolean {
     const id = this.#chosenId();
     if (id === null || id === this.#objectId) return false;
-    warnOnce(`The ${TWO_OBJECTS} in one request. ${KEEPS_FIRST}`);
+    warnOnce(`The function of connectObject returned two objects in one request. ${KEEPS_FIRST}`);
     return true;
   }
 

@@ -30,6 +30,7 @@ Deno.test(
   async () => {
     const { workerd, reports, compare } = await start();
     await using _ = workerd;
+    for (let round = 0; round < 2; round++) await compare("Hook/beside", ["orderBesideEvent"]);
     // A store with a password takes several turns to create.
     for (const name of ["orders", "password"]) {
       const object = `Hook/${name}`;

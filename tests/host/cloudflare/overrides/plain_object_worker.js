@@ -64,6 +64,11 @@ const shopOn = (Base) =>
       return this.lastId = id;
     }
 
+    /** Resolves with an order's number, and the last number at an event that was pending when it began. */
+    orderBesideEvent() {
+      return Promise.all([this.awaitEvent().then(() => this.lastId), this.order("commit")]);
+    }
+
     async contents() {
       return { rows: [...await this.storage.list()], alarm: await this.storage.getAlarm() };
     }
