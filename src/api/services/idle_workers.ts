@@ -162,7 +162,8 @@ export class IdleWorkers {
       const message = "kvorum: a store that hibernates cannot wait for a due time; watch the queue";
       throw new RpcError(GrpcCode.UNIMPLEMENTED, message);
     }
-    this.#timer = clock.after(Math.ceil(delayMs), () => this.#check());
+    // Rounding can leave an offer unexpired with no time left, which must not spin at one instant.
+    this.#timer = clock.after(Math.max(1, Math.ceil(delayMs)), () => this.#check());
   }
 
   /** Names each job that a worker could claim, or at least `count` of them. */
