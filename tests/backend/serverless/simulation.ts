@@ -224,6 +224,8 @@ function planOf(form: Form, seed: number): Plan {
   // The mirror follows the keys of the first workload.
   const [keys, mirror, ...recipes] = BASIC_WORKLOADS;
   const workloads = [[keys, mirror], ...recipes].filter(() => prng.chance(1 / 3)).flat();
+  // `chaos` ends with its workloads, so without any the final checks would run during the faults.
+  if (workloads.length === 0) workloads.push(recipes[prng.between(0, recipes.length)]);
   return { durationMs: 25_000, workloads, isProbed };
 }
 

@@ -44,7 +44,7 @@ export const ORDERED_APPEND_MUTANTS: readonly Mutant[] = [
     file: "backend/serverless/snapshots/snapshots.ts",
     search: "await beforePublish?.();",
     replace: "",
-    caughtBy: [SCENARIOS, "publishes no snapshot of entries that a failover has undone"],
+    caughtBy: ["backend/serverless/lost_history_test.ts", "a snapshot of acknowledged entries"],
   },
   {
     name: "a repeated ordered commit is applied twice",

@@ -15,8 +15,8 @@ export const SERVERLESS_MUTANTS: readonly Mutant[] = [
     search: "baseIndex >= this.#recentFrom ? false : null",
     replace: "false",
     caughtBy: [
-      "backend/serverless/shared_log_test.ts",
-      "resumes after a pause across a trim, and its watch skips nothing",
+      "backend/serverless/limits_test.ts",
+      "LogState never reports a batch that it has forgotten as absent",
     ],
   },
   {
