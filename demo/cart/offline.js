@@ -15,6 +15,7 @@ addEventListener("fetch", (event) => {
   const timeout = new Promise((_, reject) => setTimeout(reject, NETWORK_TIMEOUT_MS));
   const fromCache = async () => await caches.match(pathname) ?? fromNetwork;
   event.respondWith(Promise.race([fromNetwork, timeout]).catch(fromCache));
-  // Offline the update fails, and the cache stays as it is.
-  if (pathname === "/") event.waitUntil(Promise.allSettled([fromNetwork.then(cacheFiles)]));
+  if (pathname !== "/") return;
+  // deno-lint-ignore kvorum/no-silent-catch -- offline, the cache stays as it is
+  event.waitUntil(fromNetwork.then(cacheFiles, () => {}));
 });

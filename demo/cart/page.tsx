@@ -142,7 +142,8 @@ function Cart({ user, attempt }: { readonly user: string; readonly attempt: Atte
   useEffect(() => {
     const opening = openCart(user, setStatus);
     attempt(() => opening.then(setCart)).then((isOpen) => setFailed(!isOpen));
-    return () => void Promise.allSettled([opening.then(({ replica }) => replica.close())]);
+    // deno-lint-ignore kvorum/no-silent-catch -- `attempt` has shown a failure to open
+    return () => void opening.then(({ replica }) => replica.close(), () => {});
   }, []);
   if (hasFailed) return <button type="button" onClick={() => location.reload()}>Try again</button>;
   if (cart === null || status === null) return <p role="status">Loading your cart…</p>;

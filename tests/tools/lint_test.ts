@@ -119,6 +119,19 @@ Deno.test("kvorum/no-silent-catch reports a rejection replaced by a constant, ou
   for (const source of handled) assertEquals(broken("src/host/server/a.ts", source), [], source);
 });
 
+Deno.test("kvorum/no-silent-catch reports allSettled() of one promise whose outcome is not read", () => {
+  for (const start of ["", "await ", "const ended = ", "const f = () => "]) {
+    const source = `${start}Promise.allSettled([p]);`;
+    assertEquals(broken("src/client/a.ts", source), ["kvorum/no-silent-catch"], source);
+  }
+  const allowed = [
+    "const [outcome] = await Promise.allSettled([p]);",
+    "await Promise.allSettled([p, q]);",
+    "await Promise.allSettled([...all]);",
+  ];
+  for (const source of allowed) assertEquals(broken("src/client/a.ts", source), [], source);
+});
+
 Deno.test("kvorum/conventions reports enums, access keywords and default exports", () => {
   const foreign = [
     "enum Role { Leader }",

@@ -226,12 +226,22 @@ function isConstant(node: Deno.lint.Node | null): boolean {
   }
 }
 
+function isListOfOne(node: Deno.lint.Node | undefined): boolean {
+  return node?.type === "ArrayExpression" && node.elements.length === 1 &&
+    node.elements[0].type !== "SpreadElement";
+}
+
+/** Whether a call has the form `const [outcome] = await call`. */
+function isResultRead({ parent }: Deno.lint.CallExpression): boolean {
+  return parent.type === "AwaitExpression" && parent.parent.type === "VariableDeclarator";
+}
+
 /** A rejection handler must use its error or have an effect. */
 const noSilentCatch: Deno.lint.Rule = {
   create(context) {
     // A test may turn a failure that it provokes into a value.
     const isTest = /(^|[\\/])tests[\\/]/.test(context.filename) && !inSource(context);
-    if (!mentions(context, "catch", ...isTest ? [] : ["then", "void"])) return {};
+    if (!mentions(context, "catch", ...isTest ? [] : ["then", "void", "allSettled"])) return {};
     const check = (node: Deno.lint.Node, handler: Deno.lint.Node | undefined) => {
       const result = resultOf(handler);
       if (result === undefined || !(isTest ? isNothing(result) : isConstant(result))) return;
@@ -247,6 +257,14 @@ const noSilentCatch: Deno.lint.Rule = {
       },
       'CallExpression[callee.property.name="then"]'(node: Deno.lint.CallExpression) {
         if (!isTest) check(node, node.arguments[1]);
+      },
+      'CallExpression[callee.property.name="allSettled"]'(node: Deno.lint.CallExpression) {
+        if (isTest || !isListOfOne(node.arguments[0]) || isResultRead(node)) return;
+        context.report({
+          node,
+          message: "this call discards every error of one promise",
+          hint: "handle the error, or catch it and say why it may be dropped",
+        });
       },
       'ExpressionStatement > UnaryExpression[operator="void"]'(node) {
         if (!inSource(context)) return;

@@ -35,8 +35,11 @@ export async function saveKey(
     .otherwise(op.get(key))
     .commit();
   if (result.succeeded) return { succeeded: true, current: result.results[1] };
-  // An unused lease expires anyway, so a failure to revoke it must not hide the conflict.
-  if (granted !== null) await Promise.allSettled([client.leases.revoke(granted)]);
+  try {
+    if (granted !== null) await client.leases.revoke(granted);
+  } catch {
+    // An unused lease expires anyway, so a failure to revoke it must not hide the conflict.
+  }
   return { succeeded: false, current: result.results[0] };
 }
 

@@ -76,8 +76,8 @@ export class NameLookups {
     if (pending !== undefined) return pending;
     const hangs = this.#outcomes.get(name)?.hangs === true;
     const result = (hangs ? this.#hangingQueue : Promise.resolve()).then(() => this.#run(name));
-    // The callers receive the failure; the queue only needs its time.
-    if (hangs) this.#hangingQueue = Promise.allSettled([result]);
+    // deno-lint-ignore kvorum/no-silent-catch -- the callers receive the failure through `result`
+    if (hangs) this.#hangingQueue = result.catch(() => {});
     const lookup = { startedAtMs: this.#clock.nowMs(), result };
     this.#pending.set(name, lookup);
     return lookup;

@@ -32,7 +32,8 @@ export class SpareFile {
 
   /** Starts preparing the file, unless that has started already. */
   prepare(): void {
-    this.#preparing ??= Promise.allSettled([this.#fill()]);
+    // deno-lint-ignore kvorum/no-silent-catch -- `become` fills the file again, and reports that failure
+    this.#preparing ??= this.#fill().catch(() => {});
   }
 
   async #fill(): Promise<void> {

@@ -15,7 +15,8 @@ export class TransactionQueue {
   run<T>(transact: () => Promise<T>): Promise<T> {
     if (!isWebKitWorker()) return transact();
     const result = this.#idle.then(transact);
-    this.#idle = Promise.allSettled([result]);
+    // deno-lint-ignore kvorum/no-silent-catch -- the caller receives the failure through `result`
+    this.#idle = result.catch(() => {});
     return result;
   }
 
