@@ -155,7 +155,7 @@ export function isBlankTtl(ttlSeconds: unknown): boolean {
 export function roundedTtl(ttlSeconds: number): number {
   const seconds = Math.ceil(ttlSeconds);
   if (!Number.isSafeInteger(seconds)) {
-    throw invalidArgument("ttlSeconds", ttlSeconds, "a finite number");
+    throw invalidArgument("ttlSeconds", ttlSeconds, "a finite number below 2^53");
   }
   if (isBlankTtl(ttlSeconds)) warnOnce("A lease without a TTL expires within seconds");
   return seconds;

@@ -111,10 +111,18 @@ Deno.test("layOutNewFile() creates a database in which keys still expire", () =>
   }));
 
 Deno.test("openDenoKvLogStore() keeps a log in memory", async () => {
-  const store = await openDenoKvLogStore(":memory:");
+  // Only the handle that created a database in memory can read it.
+  const { openKv } = Deno;
+  const original = Object.getOwnPropertyDescriptor(Deno, "openKv");
+  let kv;
+  Object.defineProperty(Deno, "openKv", { value: async (path) => kv = await openKv(path) });
+  const store = await openDenoKvLogStore(":memory:")
+    .finally(() => Object.defineProperty(Deno, "openKv", original));
   await store.open();
   await store.append(batchOf(entriesOf(1, 3)));
-  await store.close();
+  const reader = denoKvLogStore(kv);
+  assertEquals((await reader.open()).entries, entriesOf(1, 3));
+  await reader.close();
 });
 
 Deno.test("openDenoKvLogStore() reports a missing directory in one line", () =>

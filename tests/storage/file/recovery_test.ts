@@ -5,7 +5,6 @@ import {
   assertInstanceOf,
   assertRejects,
   assertStringIncludes,
-  fail,
 } from "@std/assert";
 import {
   StorageCorruptedError,
@@ -348,12 +347,14 @@ Deno.test("the file log performs no I/O after close() has resolved", async () =>
     if (kind === "sync" && name === "log.tmp") return promise;
   };
   await store.append(batchOf(entriesOf(1, 1, 1, 3000)));
+  const late = [];
   const closing = store.close().then(() => {
-    disk.onOperation = ({ kind, name }) => fail(`${kind} of ${name} after close()`);
+    disk.onOperation = ({ kind, name }) => void late.push(`${kind} of ${name}`);
   });
   resolve();
   await closing;
   for (let turn = 0; turn < 50; turn++) await Promise.resolve();
+  assertEquals(late, []);
 });
 
 Deno.test("the file log rewrites its last record at startup, because its sync may have failed", async () => {
