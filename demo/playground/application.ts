@@ -10,7 +10,7 @@ export interface ApplicationView {
 }
 
 /** The view before the application has reached the cluster. */
-export const STARTING: ApplicationView = { lock: "waiting", job: "not queued yet" };
+export const STARTING: ApplicationView = { lock: "not acquired yet", job: "not queued yet" };
 
 /** Options of {@linkcode runApplication}. */
 export interface ApplicationOptions {

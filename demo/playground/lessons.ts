@@ -11,6 +11,8 @@ interface Lesson {
   readonly why: string;
   /** Whether an application uses the cluster during this step. */
   readonly showsApplication?: boolean;
+  /** The text of the button that calls `act`, in place of "Do it for me". */
+  readonly actLabel?: string;
   /** Does the task for the user. */
   readonly act?: (playground: Playground, now: Moment, write: OnWrite) => void | Promise<void>;
   /** Whether the expected change has happened since the lesson began. */
@@ -21,9 +23,11 @@ interface Lesson {
 export const LESSONS: readonly Lesson[] = [
   {
     title: "A lock and a job survive a crash",
-    task: "Your application holds a lock and runs a job. Select the filled circle and press Kill.",
+    task:
+      "Five real members run in this page. Once the job runs, kill the leader, the filled circle.",
     why: "The leader died, and the application only waited. It kept its lock and lost no job.",
     showsApplication: true,
+    actLabel: "Kill the leader",
     act: (playground, now) => {
       const leader = leaderOf(now);
       if (leader !== null) playground.kill(leader.name);

@@ -3,7 +3,7 @@ import { ClusterPicture, leaderOf, useLiveScene } from "@kvorum/kvorum/picture";
 import { render, type VNode } from "preact";
 import { useState } from "preact/hooks";
 import { Playground } from "./playground.ts";
-import { connecting, putting, transferring } from "./snippets.ts";
+import { billing, putting, transferring } from "./snippets.ts";
 import { write, type WriteProgress } from "./writes.ts";
 import { CodePanel } from "./view/code_panel.tsx";
 import { FeedPanel } from "./view/feed_panel.tsx";
@@ -20,7 +20,7 @@ function PlaygroundPage(): VNode {
   ) => Playground.open({ listener }));
   const [chosen, setChosen] = useState<string | null>(null);
   const [isResetting, setResetting] = useState(false);
-  const [code, setCode] = useState(connecting);
+  const [code, setCode] = useState(billing);
   const [progress, setProgress] = useState<WriteProgress | null>(null);
   if (problem !== "") return <p class="problem" role="alert">{problem}</p>;
   if (moment === null || latest === null || playground === null || isResetting) {
@@ -29,7 +29,7 @@ function PlaygroundPage(): VNode {
   const reset = async () => {
     // Unmount all panels meanwhile, so that they lose their state.
     setResetting(true);
-    setCode(connecting);
+    setCode(billing);
     setProgress(null);
     await playground.reset();
     setResetting(false);

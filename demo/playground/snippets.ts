@@ -1,9 +1,11 @@
 /** The client code that does what each control does. `tests/demo/snippets_test.ts` runs it. */
 
-/** Creates the `client` that the other snippets use. */
-export const connecting = `import { connect } from "@kvorum/kvorum";
-
-const client = connect("http://127.0.0.1:2379");`;
+/** Holds a lock and runs a job, as the tour's application does. */
+export const billing = `await lock(client, "billing", async () => {
+  const jobs = new Queue(client, "invoices");
+  await jobs.enqueue("ann");
+  await work(jobs, { untilEmpty: true }, send);
+});`;
 
 /** Prints every change. */
 export const watching = `for await (const { events } of client.watch({ prefix: "" })) {

@@ -40,7 +40,14 @@ Deno.test("The playground page teaches Raft and is accessible", { ignore }, asyn
     const application = page.locator(".application");
     await application.getByText("running, attempt 1").waitFor();
     const [token] = /token \d+/.exec(await application.innerText())!;
-    await press("Do it for me");
+    assertStringIncludes(await code(), 'lock(client, "billing"');
+    assertStringIncludes(await page.locator(".task").innerText(), "in this page");
+    await page.setViewportSize({ width: 360, height: 740 });
+    const kill = await page.getByRole("button", { name: "Kill the leader" }).boundingBox();
+    await picture(page, "playground_phone_opening");
+    assert(kill.y + kill.height <= 740, "a phone shows the button without scrolling");
+    await page.setViewportSize(LAPTOP);
+    await press("Kill the leader");
     await application.getByText("done in attempt 1").waitFor();
     assertStringIncludes(await application.innerText(), `still held, with fencing ${token}`);
     await member(/stopped/).waitFor();

@@ -30,6 +30,9 @@ Deno.test("The playground's client code runs against a cluster", async () => {
   await run(snippets.locking);
   assertEquals(printed.splice(0), [["fencing token", 5]]);
 
+  await run(`const send = ({ item }) => console.log(item.text()); ${snippets.billing}`);
+  assertEquals(printed.splice(0), [["ann"]]);
+
   const watched = Promise.allSettled([run(snippets.watching)]);
   const load = await run(`${snippets.loading(50)} return load;`);
   await until(() => printed.length > 0);

@@ -44,7 +44,7 @@ export function LessonCard({ playground, moment, onWrite }: LessonCardProps): VN
             type="button"
             onClick={() => lesson.act?.(playground, moment, onWrite)}
           >
-            Do it for me
+            {lesson.actLabel ?? "Do it for me"}
           </button>
         )}
         <button type="button" class={isDone ? "primary" : ""} onClick={() => go(step + 1)}>
