@@ -53,6 +53,8 @@ const running = /* @__PURE__ */ new Map<string, Promise<void>>();
 export async function signOutBrowserReplica(name: string = DEFAULT_NAME): Promise<void> {
   checkEnvironment("sign out of a browser replica");
   writeSignOutNote(name);
+  // A caller that does not await this may clear localStorage on its next line.
+  queueMicrotask(() => writeSignOutNote(name));
   const marked = Promise.withResolvers<void>();
   const steps = Promise.allSettled([
     stopTabsAndErase(name, marked.resolve).finally(marked.resolve),

@@ -40,6 +40,7 @@ const LEAVE = `const leave = () => {
 const EXITS = {
   "before the first request": 'leaveBefore("deleteDatabase", /-owners$/); replica.signOut();',
   "right after the call": "replica.signOut(); leave();",
+  "after clearing localStorage at once": "replica.signOut(); clearAndLeave();",
   "before the copy is marked": 'leaveBefore("open", / to erase$/); replica.signOut();',
   "before the copy is emptied": 'leaveBefore("open", /-copy-[^ ]+$/); replica.signOut();',
   "before the copy is deleted": 'leaveBefore("deleteDatabase", /-copy-/); replica.signOut();',

@@ -127,4 +127,18 @@ export const READ_REPLICA_MUTANTS: readonly Mutant[] = [
       "ReadReplica.dial() applies a write once when it is retried through another replica",
     ],
   },
+  {
+    name: "a sign-out calls its listeners before it is durable",
+    file: "host/browser/browser_replica.ts",
+    search: "await untilSignOutIsDurable(this.#options.name, this.#database);",
+    replace: "await null;",
+    caughtBy: ["host/browser/leaving_test.ts", "pages that leave in Chromium"],
+  },
+  {
+    name: "a missing sign-in record counts as signed in",
+    file: "host/browser/sign_out.ts",
+    search: "return (await signInRecords(name)).includes(record);",
+    replace: "return true;",
+    caughtBy: ["host/browser/page_life_test.ts", "a page's life in WebKit"],
+  },
 ];
