@@ -32,6 +32,8 @@ import {
 } from "./sql_driver.ts";
 
 const ENTRIES_PER_READ_MAX = 1_000;
+/** A read of so few entries, the usual case, does not query their sizes first. */
+const ENTRIES_UNMEASURED_MAX = 8;
 const MAIL_PER_READ_MAX = 64;
 /** The entries that replacing the log's table holds in memory. Few are appended during a checkpoint. */
 const COPIED_ENTRIES_MAX = 8;
@@ -87,10 +89,11 @@ export class SqlDatabase implements SalvagedDatabase {
   read(index: number): Promise<db.LogTail> {
     return this.#driver.transaction("read", (query) => {
       const head = this.#readHead(query);
-      const mayBeLong = !this.isExclusive && head.index > index;
+      const mayBeLong = !this.isExclusive && head.index - index >= ENTRIES_UNMEASURED_MAX;
       const countMax = mayBeLong ? this.#countOfOneRead(query, index) : ENTRIES_PER_READ_MAX;
+      // SQLite compiles a statement again at each run if its limit is a bare parameter.
       const entries = query(
-        `SELECT position, bytes FROM ${this.#log} WHERE position >= ? ORDER BY position LIMIT ?`,
+        `SELECT position, bytes FROM ${this.#log} WHERE position >= ? ORDER BY position LIMIT ? + 0`,
         index,
         countMax,
       ).map((row) => ({ index: Number(row.position), bytes: bytesOf(this.kind, row) }));
