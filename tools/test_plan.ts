@@ -56,7 +56,23 @@ const SLOWEST = [
 const SCALED_MODULE = "tests/support/soak.ts";
 const STARTS_PROGRAM = /\bDeno\.Command\b|"node:child_process"|\blacks\(/;
 const LONG_SIMULATION =
-  /^tests\/(?:simulator|chaos)\/(?!mutants\/)|\/(?:ordered_)?simulation_test\.ts$/;
+  /^tests\/(?:simulator|chaos)\/(?!mutants\/)|\/(?:ordered_|job_)?simulation_test\.ts$/;
+/** Other files that simulate many runs, or a large store, and so would slow the unit tier. */
+const LONG_TESTS: readonly string[] = [
+  "backend/serverless/bucket/conditions",
+  "backend/serverless/expiry_backlog",
+  "backend/serverless/paged/bounded_work",
+  "backend/serverless/paged/byte_limit",
+  "backend/serverless/paged/full_storage",
+  "backend/serverless/sqlite/paged",
+  "core/state_machine/paged/against_memory",
+  "dashboard/recorder",
+  "dashboard/stories",
+  "host/cli/delete_in_parts",
+  "host/cli/key_file_reader",
+  "host/verify/verify_command",
+  "testing/simulate",
+].map((name) => `tests/${name}_test.ts`);
 const RELATIVE_IMPORT = /^(?:import|export)(?! type )[^;=(]*?"(\.[^"]+)";/gm;
 
 /**
@@ -90,7 +106,7 @@ function startsProgram(file: string): boolean {
 
 /** Whether a test file starts no program and is not a long simulation. */
 export function isUnitTest(file: string): boolean {
-  return !LONG_SIMULATION.test(file) && !startsProgram(file);
+  return !LONG_SIMULATION.test(file) && !LONG_TESTS.includes(file) && !startsProgram(file);
 }
 
 function hasLongForm(file: string): boolean {

@@ -34,6 +34,7 @@ Deno.test("close() gives up on a cluster that does not respond", () =>
     await Session.open(closing);
     member.propose = () => new Promise(() => {});
     await Promise.all([closing.close(), pass(1_000)]);
+    assertEquals(closing.status.state, "closed");
   }));
 
 /** A signal that never aborts, and its current listeners. */
