@@ -87,6 +87,11 @@ func request(ctx context.Context, first *clientv3.Client) func(*clientv3.Client,
 		}
 		_, err := first.Put(ctx, "bench", value)
 		check(err)
+		// Requests go round-robin, so these make every member apply the put before a local get.
+		for range strings.Split(*endpoints, ",") {
+			_, err = first.Get(ctx, "bench")
+			check(err)
+		}
 		return func(client *clientv3.Client, _ int) error {
 			response, err := client.Get(ctx, "bench", options...)
 			if err == nil && (len(response.Kvs) != 1 || string(response.Kvs[0].Value) != value) {
