@@ -175,8 +175,9 @@ export class QueueModel {
 
 /** Whether a job must start before another. `round` is set while a job waits in order of arrival. */
 export function goesBefore(job, other) {
-  // Workers sort due jobs only once they see one with a priority.
-  if (job.dueMs > 0 && other.priority === Infinity) return false;
+  // Workers sort due jobs only once they see one with a priority. A postponed successor is one too.
+  const hasDueTime = job.dueMs > 0 || job.after !== undefined;
+  if (hasDueTime && other.priority === Infinity) return false;
   if (job.priority !== other.priority) return job.priority < other.priority;
   return job.round !== null && other.round !== null && job.round < other.round;
 }

@@ -13,8 +13,8 @@
  *   the store in the same state as such a crash.
  * - The check of order in a round where several workers have room or a claim loses its first choice,
  *   and for held jobs: handlers then start in another order than the queue's.
- * - The order of retries, delayed jobs, successors and the jobs of one round within a priority, and of
- *   a due job against one without a priority: it depends on timing, or is not promised.
+ * - The order of retries, returned and delayed jobs, successors and the jobs of one round within a
+ *   priority, and of a due job against one without a priority: it depends on timing, or is not promised.
  * - The listed state of a successor while its predecessor runs: workers keep moving it.
  * - The moment at which a cancelled job is deleted after a crash: no handler shows it.
  * - The progress of a worker that is cut off: it can make none.
@@ -183,6 +183,18 @@ export class Simulation {
     const ending = this.#model.where(({ state }) => state === "running" && this.#prng.chance(0.5));
     await this.#play(() => ending.map((job) => this.#finish(job, "fail")));
     for (const worker of this.#workers) worker.losesResponse = false;
+    await this.#findReturnedJobs();
+  }
+
+  /** A job whose claim was lost has returned to the front of its priority, unseen by any handler. */
+  async #findReturnedJobs() {
+    const { kvs } = await this.#producer.range({ prefix: "__q/.retry/0." });
+    const returned = kvs.filter((kv) => !kv.json().inOrder);
+    for (const job of this.#model.where(({ round }) => round !== null)) {
+      if (returned.some(({ name }) => name.endsWith(`/${this.#ids.get(job.name)}`))) {
+        job.round = null;
+      }
+    }
   }
 
   async #play(act) {
