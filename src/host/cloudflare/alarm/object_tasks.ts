@@ -84,6 +84,11 @@ export class ObjectTasks {
     });
   }
 
+  /** Whether a store has been opened, and not deleted since. */
+  get hasStore(): boolean {
+    return this.#store !== null;
+  }
+
   /** Whether a task of this name is declared. */
   has(name: string): boolean {
     return this.#declared.some((task) => task.name === name);

@@ -29,6 +29,8 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
   #hasRung = false;
   /** Whether the alarm has fired, and the subclass has not set or deleted it since. */
   #isRinging = false;
+  /** The ringing alarm that the subclass has replaced, which a rollback may bring back. */
+  #replaced: { readonly atMs: number; readonly isInOverride: boolean } | null = null;
 
   constructor(
     storage: ObjectStorage,
@@ -65,6 +67,7 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
   clear(): void {
     this.#storedMs = this.#owedMs = Infinity;
     this.#isRinging = this.#isInOverride = false;
+    this.#replaced = null;
     this.#attempts.load(Infinity);
   }
 
@@ -91,6 +94,7 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
 
   /** Call it when the subclass's `alarm` has returned. Returns whether that has unset the alarm. */
   overrideReturned(): boolean {
+    this.#resumeIfRolledBack();
     const isDone = this.#isInOverride && this.#hasRung;
     this.#isInOverride = false;
     if (isDone) this.#store(null);
@@ -99,6 +103,7 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
 
   /** Call it when the subclass's `alarm` has thrown. The alarm is retried, even after `super.alarm()`. */
   overrideFailed(): void {
+    this.#resumeIfRolledBack();
     if (this.#isInOverride) this.#attempts.fail(this.#storedMs);
     this.#owedMs = Infinity;
     this.#isInOverride = false;
@@ -158,12 +163,14 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
     this.isRunning = true;
     try {
       await unlessHung(PLATFORM_CLOCK, this.#onAlarm);
+      this.#resumeIfRolledBack();
       // A handler that has deleted all storage must leave none behind.
       const isUnchanged = this.#isRinging && this.#note.read() !== null;
       if (this.#isInOverride) this.#hasRung = true;
       else if (isUnchanged) this.#store(null);
       this.load();
     } catch (error) {
+      this.#resumeIfRolledBack();
       // The object was not reset, so this is retried like any other task.
       this.#attempts.clear();
       throw error;
@@ -185,10 +192,24 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
 
   /** Sets or deletes the alarm for the subclass. A new alarm has no attempts, even at the same time. */
   #replace(atMs: number | null): void {
+    if (this.#isRinging) {
+      this.#replaced = { atMs: this.#storedMs, isInOverride: this.#isInOverride };
+    }
+    if (atMs === this.#replaced?.atMs) this.#replaced = null;
     this.#store(atMs);
     this.#isInOverride = false;
     this.#attempts.load(this.#storedMs);
     this.#attempts.clear();
+  }
+
+  /** If a rollback has undone the replacement of the ringing alarm, the running attempt still ends it. */
+  #resumeIfRolledBack(): void {
+    const replaced = this.#replaced;
+    this.#replaced = null;
+    if (replaced === null || this.#note.read() !== replaced.atMs) return;
+    this.load();
+    this.#isRinging = true;
+    this.#isInOverride = replaced.isInOverride;
   }
 
   #store(atMs: number | null): void {

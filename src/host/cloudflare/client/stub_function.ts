@@ -94,7 +94,10 @@ export class FirstChoice {
   /** Returns null if the function fails, as it may in a callback that has lost its context. */
   #chosenId(): string | null {
     try {
-      return this.#choose().id.toString();
+      const { id } = this.#choose();
+      // The platform takes a missing name for this text, where other code would throw.
+      if ("name" in id && id.name === "undefined") throw new TypeError("the name is undefined");
+      return id.toString();
     } catch (error) {
       warnOnce(`The function of connectObject failed: ${messageOf(error)}. ${KEEPS_FIRST}`);
       return null;

@@ -76,7 +76,8 @@ export function wrapAlarmOverride(
       subclassAlarm.overrideFailed();
       // This runs the store's work, and sets the alarm for the retry.
       await ring(info);
-      if (isOwed || !isFromPlatform) throw error;
+      // Without a store, the alarm may be from before the class extended `KvorumObject`.
+      if (isOwed || !isFromPlatform || !tasks.hasStore) throw error;
       // deno-lint-ignore no-console -- there is nothing to retry, and the platform's delay would stop jobs
       console.error("kvorum: alarm() failed while the subclass had no alarm due:", error);
     } finally {

@@ -25,6 +25,17 @@ Deno.test("connectObject() keeps tenants apart", { ignore }, async (t) => {
     await until(() => /two objects, so a call can reach the wrong one/.test(workerd.log));
   });
 
+  await t.step("a callback that has lost its context keeps its request's object", async () => {
+    assertEquals(await act("loseContext", "eve"), "ok");
+    assertEquals(await act("values", "eve"), ["eve", "outside"]);
+  });
+
+  await t.step("a second tenant fails after the first one's context is emptied", async () => {
+    const [, second] = await act("clearContexts", "fay", "gil");
+    assertMatch(second, /connectObject\(namespace, name\)/);
+    assertEquals(await act("values", "fay"), ["fay"]);
+  });
+
   for (const use of ["put", "get", "enqueue", "lock", "watch"]) {
     await t.step(`${use} fails in a second tenant's context`, async () => {
       const [first, second, other, last] = await act("batch", use, "ann", "ann", "bob", "ann");

@@ -31,6 +31,22 @@ const ACTIONS = {
   /** Serves the tenants together, as the consumer of a batch of messages does. */
   batch: ([use, ...names]) =>
     Promise.all(names.map((name) => outcomeOf(tenant.run(name, USES[use], name)))),
+  /** The second write runs as a socket's listener does, outside its request's context. */
+  async loseContext([name]) {
+    await tenant.run(name, USES.put, name);
+    return outcomeOf(USES.put("outside"));
+  },
+  /** Each tenant's context is emptied when its work ends. */
+  async clearContexts(names) {
+    const client = connectObject(() => env.Store.getByName(tenant.getStore().get("name")));
+    const outcomes = [];
+    for (const name of names) {
+      const context = new Map([["name", name]]);
+      outcomes.push(await outcomeOf(tenant.run(context, () => client.put(name, name))));
+      context.clear();
+    }
+    return outcomes;
+  },
   values: ([name]) => valuesOf(name),
   /** The variable changes as if another request had set it. No write is awaited. */
   async changeVariable() {

@@ -10,7 +10,7 @@ const ORDERS = Array.from(
   { length: 30 },
   (_, at) => ["order", ENDS[at % ENDS.length], at === 0],
 );
-const ALARM_RUNS = [["again", "done"], ["throw", "again", "later"], ["reset", "done"]];
+const ALARM_RUNS = [["again", "done"], ["throw", "again", "later"], ["reset", "done"], ["undo"]];
 
 async function start() {
   const classes = ["PlainHook", "KvorumHook", "PlainOverride", "KvorumOverride"];
@@ -62,5 +62,8 @@ Deno.test(
         await compare(object, ["contents"]);
       })
     ));
+    await compare("Override/inherited", ["inherit", ["throw", "done"]]);
+    await until(() => reports("rang inherited").length >= 2);
+    await compare("Override/inherited", ["contents"]);
   },
 );

@@ -42,6 +42,12 @@ const shopOn = (Base) =>
     storage = this.ctx.storage;
     lastId = this.storage.kv.get("last") ?? 0;
 
+    constructor(state, env) {
+      const setAlarm = state.storage.setAlarm.bind(state.storage);
+      super(state, env);
+      this.setPlatformAlarm = setAlarm;
+    }
+
     /** Numbers an order. That is safe only if no other request runs while it awaits storage. */
     async order(end, waitsFirst) {
       if (waitsFirst) await this.awaitEvent();
@@ -81,6 +87,12 @@ const shopOn = (Base) =>
       await this.storage.setAlarm(Date.now());
     }
 
+    /** Sets the alarm as the class did before it extended `KvorumObject`. */
+    async inherit(ends) {
+      await this.storage.put("ends", ends);
+      await this.setPlatformAlarm(Date.now());
+    }
+
     async ring(retryCount) {
       const [end, ...ends] = await this.storage.get("ends");
       const seen = [end, await this.storage.getAlarm(), retryCount];
@@ -90,6 +102,12 @@ const shopOn = (Base) =>
       if (end === "reset") this.ctx.abort("reset");
       if (end === "again") await this.storage.setAlarm(Date.now() + 1);
       if (end === "later") await this.storage.setAlarm(NEXT_CENTURY_MS);
+      if (end === "undo") {
+        await this.storage.transaction(async (transaction) => {
+          await this.storage.setAlarm(NEXT_CENTURY_MS);
+          transaction.rollback();
+        });
+      }
       if (ends.length === 0) report(`rang ${this.ctx.id.name}`);
     }
   };
