@@ -78,9 +78,11 @@ export async function writeLicenses(
   directory: string,
   packages: readonly InnerPackage[],
 ): Promise<void> {
-  const texts = packages.map((each) =>
-    `${each.name} ${each.version}\n\n${each.licenseText.trim()}\n`
-  );
+  const byText = Map.groupBy(packages, ({ licenseText }) => licenseText.trim());
+  const texts = [...byText].map(([text, group]) => {
+    const names = group.map(({ name, version }) => `${name} ${version}\n`);
+    return `${names.join("")}\n${text}\n`;
+  });
   if (texts.length === 0) return;
   await Deno.writeTextFile(
     `${directory}/THIRD_PARTY_LICENSES`,
