@@ -79,8 +79,9 @@ async function untilPermitted(
   signal: AbortSignal,
 ): Promise<void> {
   const read = () => readLine(client, permits, entry, signal);
+  let line = await outlastOverload(client, signal, read);
   for (;;) {
-    const { entries, isWhole, revision } = await outlastOverload(client, signal, read);
+    const { entries, isWhole, revision } = line;
     const own = entries.find(({ name }) => name === entry.key);
     // Safety: the queue may be short because this session's key has expired too.
     if (own === undefined) throw new SessionLostError();
@@ -93,6 +94,9 @@ async function untilPermitted(
     } catch (error) {
       if (!(error instanceof CompactedError)) throw busyIfTimedOut(client, error);
     }
+    line = await outlastOverload(client, signal, read).catch((error) => {
+      throw busyIfTimedOut(client, error);
+    });
   }
 }
 

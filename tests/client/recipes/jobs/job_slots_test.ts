@@ -76,3 +76,18 @@ Deno.test("an isolated job runs beside no crashed job of the client's other queu
     assertEquals([wakes, other.start()], [1, [second]]);
   }
 });
+
+Deno.test("a job that waits for another queue leaves its worker's slots to new jobs", async () => {
+  for (const waiting of ["isolate", "rerun"]) {
+    const client = { shutdown: {} };
+    const [video, mail] = [holding(["isolate"], client), holding([waiting], client)];
+    assertEquals([video.start(), mail.start(), mail.slots.free], [["isolate"], [], 4]);
+    const fresh = ["a", "b", "c", "d"];
+    mail.slots.add(fresh.map((id) => ({ id, record: RECORDS.fresh })));
+    assertEquals(mail.start(), fresh);
+    await video.finish("isolate");
+    assertEquals([mail.start(), mail.slots.free], [fresh, 0]);
+    for (const id of fresh) await mail.finish(id);
+    assertEquals(mail.start(), [waiting]);
+  }
+});

@@ -1,6 +1,12 @@
 /** What a waiter costs in a long line, and that it still gets its turn there. */
-import { assert, assertEquals } from "@std/assert";
-import { connect, FetchTransport, lock, semaphore } from "../../../../src/client/mod.ts";
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import {
+  connect,
+  FetchTransport,
+  lock,
+  LockBusyError,
+  semaphore,
+} from "../../../../src/client/mod.ts";
 import { TestCluster } from "../../../../src/testing/mod.ts";
 import { scaled } from "../../../support/soak.ts";
 import { countBelow, turn, until, withClient } from "../fixture.ts";
@@ -122,4 +128,30 @@ Deno.test("semaphore() serves a long line past slow holders, cancelled waiters a
     for (const release of releases) release();
     const results = numbers(40).map((i) => isCancelled(i) ? "AbortError" : undefined);
     assertEquals(await Promise.all(calls), results);
+  }));
+
+Deno.test("semaphore() is busy if its deadline passes while it reads the line again", () =>
+  withClient(async ({ client, connect, pass }) => {
+    const [release, leave] = [Promise.withResolvers(), new AbortController()];
+    const enter = (client, options) =>
+      semaphore(client, "l", { permits: 1, ...options }, () => release.promise);
+    const ahead = numbers(12).map(() => enter(client));
+    await until(async () => await countBelow(client, "l/") === 12);
+    const neighbour = assertRejects(() => enter(client, { signal: leave.signal }));
+    await until(async () => await countBelow(client, "l/") === 13);
+
+    const cost = { requests: 0, keys: 0, watches: 0, events: 0 };
+    const last = metered(connect(), cost);
+    const failed = assertRejects(() => enter(last, { deadlineMs: 1_000 }), LockBusyError);
+    await until(() => cost.watches > 0);
+    const reading = Promise.withResolvers();
+    last.range = (_range, { signal }) => {
+      reading.resolve();
+      return new Promise((_, reject) => signal.onabort = () => reject(signal.reason));
+    };
+    leave.abort();
+    await reading.promise;
+    await Promise.all([neighbour, failed, pass(1_000)]);
+    release.resolve();
+    await Promise.all(ahead);
   }));

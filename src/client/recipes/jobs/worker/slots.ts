@@ -26,11 +26,24 @@ export class JobSlots {
     groups.set(shutdown, this.#group);
   }
 
-  /** How many more jobs the worker may claim. None while it holds a job that must run alone. */
+  /** How many more jobs the worker may claim. None while it drains for a job that must run alone. */
   get free(): number {
+    if (this.#waitsForOtherQueue) {
+      // That queue's job may take hours, so up to `count` waiting jobs leave their slots to new ones.
+      const surplus = Math.max(0, this.#waiting.length - this.count);
+      return Math.max(0, this.count - this.#running.size - surplus);
+    }
     const isDraining = this.#waiting.some((claim) => this.#recoveryOf(claim) === "isolate");
     if (isDraining || this.#recovering.isolate > 0) return 0;
-    return this.count - this.#running.size - this.#waiting.length;
+    return Math.max(0, this.count - this.#running.size - this.#waiting.length);
+  }
+
+  /** Whether a recovering job of another queue in this process keeps the waiting jobs from starting. */
+  get #waitsForOtherQueue(): boolean {
+    if (this.#waiting.length === 0) return false;
+    return [...this.#group].some((other) =>
+      other !== this && other.#recovering.isolate + other.#recovering.rerun > 0
+    );
   }
 
   /** Whether no job ever runs beside one of this worker's. */
@@ -61,7 +74,7 @@ export class JobSlots {
     for (const claim of this.takeWaiting()) {
       const recovery = this.#recoveryOf(claim);
       const mustWait = recovery === "isolate" || recovery === "rerun" && isRunning("isolate");
-      if (mustWait) this.#waiting.push(claim);
+      if (mustWait || this.#running.size >= this.count) this.#waiting.push(claim);
       else this.#occupy(run(claim), recovery);
     }
     if (hasOutcomes || this.#running.size > 0 || isRunning("isolate") || isRunning("rerun")) return;
