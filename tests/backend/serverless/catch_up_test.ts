@@ -81,6 +81,14 @@ test(
   },
 );
 
+test("snapshots are published while objects cannot be listed", {}, async (it, writer) => {
+  const before = await it.database.readSnapshot();
+  it.database.listObjects = () => Promise.reject(new Error("listing is refused"));
+  await write(it, writer, 12);
+  assertLess(before.generation + 1, (await it.database.readSnapshot()).generation);
+  assertEquals((await it.start()).log.machine.hash(), writer.log.machine.hash());
+});
+
 test("a store with one owner keeps two snapshots", { isExclusive: true }, async (it, writer) => {
   await write(it, writer, 5);
   assertEquals(manifestCount(it), 2);

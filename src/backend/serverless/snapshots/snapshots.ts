@@ -135,7 +135,9 @@ export async function saveSnapshot(
   if (previous === null || previous.index >= snapshot.index) return false;
   const manifest = await readManifest(database, previous);
   if (manifest !== null && manifest.clusterId !== snapshot.clusterId) return false;
-  const stored = new Set(await database.listObjects());
+  // A bucket's log fills up without snapshots, so a failure to list is thrown only after publishing.
+  const [listing] = await Promise.allSettled([database.listObjects()]);
+  const stored = new Set(listing.status === "fulfilled" ? listing.value : manifest?.objects);
   const reusable = manifest?.objects.filter((name) => stored.has(name)) ?? [];
   const isWhole = reusable.length === manifest?.objects.length;
   // Objects are usually missing because newer snapshots have replaced them meanwhile.
@@ -149,6 +151,7 @@ export async function saveSnapshot(
   const succession = { reusable, note, beforePublish };
   const published = await publish(database, snapshot, previous.generation + 1, prng, succession);
   if (published === null) return false;
+  if (listing.status === "rejected") throw listing.reason;
 
   const oldest = replacement === null ? previous : oldestKept(replacement, stored, storeBytes);
   const content = oldest.generation === previous.generation

@@ -5,6 +5,8 @@ import { type ClockReading, msSince, readClocks } from "../../../../base/clock_r
 const RESOLUTION_MS = 1_000;
 /** An estimate outranks slower clocks for this long after a response has agreed with it. */
 const CONFIRMED_MS = 300_000;
+/** A clock that is further behind the estimate shows that the estimate was wrong. */
+const SPREAD_MS_MAX = 5_000;
 
 /** When a response was made, by both clocks. */
 export interface DatedResponse {
@@ -50,7 +52,8 @@ export class ServerClock {
     if (Number.isNaN(dateMs)) return;
     const timing = { arrivedMs: this.#clock.wallMs(), elapsedMs: msSince(sentAt, this.#clock) };
     const nextMs = nextClockOffsetMs(this.offsetMs, { dateMs, ...timing });
-    const isSlower = nextMs < this.offsetMs - RESOLUTION_MS / 2;
+    const behindMs = this.offsetMs - nextMs;
+    const isSlower = behindMs > RESOLUTION_MS / 2 && behindMs <= SPREAD_MS_MAX;
     if (isSlower && this.#isConfirmed) return;
     // A slow response confirms nothing, and the middle of its interval may be far ahead.
     if (timing.elapsedMs < RESOLUTION_MS / 2) this.#confirmed = readClocks(this.#clock);

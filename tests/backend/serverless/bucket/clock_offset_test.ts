@@ -1,0 +1,13 @@
+import { assertAlmostEquals } from "@std/assert";
+import { ServerClock } from "../../../../src/backend/serverless/adapters/bucket/clock_offset.ts";
+import { readClocks } from "../../../../src/base/clock_reading.ts";
+
+Deno.test("ServerClock follows a slightly faster gateway, but not a clock that was corrected", () => {
+  const clock = { nowMs: () => 0, wallMs: () => 1_000_000 };
+  for (const [aheadMs, expectedMs] of [[3_000, 3_000], [20_000, 0]]) {
+    const server = new ServerClock(clock);
+    server.observe(clock.wallMs() + aheadMs, readClocks(clock));
+    server.observe(clock.wallMs(), readClocks(clock));
+    assertAlmostEquals(server.offsetMs, expectedMs, 1_000);
+  }
+});
