@@ -5,7 +5,7 @@ import { type ClockReading, msSince, readClocks } from "../../../../base/clock_r
 const RESOLUTION_MS = 1_000;
 /** An estimate outranks slower clocks for this long after a response has agreed with it. */
 const CONFIRMED_MS = 300_000;
-/** A clock that is further behind the estimate shows that the estimate was wrong. */
+/** A larger step back is taken for a correction of the clock, unless the faster time has returned before. */
 const SPREAD_MS_MAX = 5_000;
 
 /** When a response was made, by both clocks. */
@@ -42,6 +42,10 @@ export class ServerClock {
   offsetMs = 0;
   readonly #clock: Clock;
   #confirmed: ClockReading | null = null;
+  /** The estimate before the last large step back. */
+  #correctedMs = Infinity;
+  /** Whether a response has returned to that estimate, which a corrected clock would not do. */
+  #hasSeveralClocks = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -53,7 +57,10 @@ export class ServerClock {
     const timing = { arrivedMs: this.#clock.wallMs(), elapsedMs: msSince(sentAt, this.#clock) };
     const nextMs = nextClockOffsetMs(this.offsetMs, { dateMs, ...timing });
     const behindMs = this.offsetMs - nextMs;
-    const isSlower = behindMs > RESOLUTION_MS / 2 && behindMs <= SPREAD_MS_MAX;
+    this.#hasSeveralClocks ||= Math.abs(nextMs - this.#correctedMs) <= 2 * RESOLUTION_MS;
+    const isCorrection = behindMs > SPREAD_MS_MAX && !this.#hasSeveralClocks;
+    if (isCorrection) this.#correctedMs = this.offsetMs;
+    const isSlower = behindMs > RESOLUTION_MS / 2 && !isCorrection;
     if (isSlower && this.#isConfirmed) return;
     // A slow response confirms nothing, and the middle of its interval may be far ahead.
     if (timing.elapsedMs < RESOLUTION_MS / 2) this.#confirmed = readClocks(this.#clock);
