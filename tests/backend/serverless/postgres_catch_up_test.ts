@@ -9,12 +9,12 @@ import { postgresIgnored as ignore, PostgresServer } from "./postgres_server.ts"
 async function checkReadsInParts(database: SharedDatabase): Promise<void> {
   await database.readSnapshot();
   let tip = EMPTY_TIP;
-  for (const entryId of ["a", "b", "c", "d"]) {
+  for (const entryId of "abcdefghij") {
     const bytes = new Uint8Array(600_000);
     ({ tip } = await database.append({ after: tip, entryId, bytes, takenMail: [] }));
   }
-  const parts = [await database.read(1), await database.read(3)];
-  assertEquals(parts.map(({ entries }) => entries.map(({ index }) => index)), [[1, 2], [3, 4]]);
+  const parts = [await database.read(1), await database.read(9)];
+  assertEquals(parts.map(({ entries }) => entries.map(({ index }) => index)), [[1, 2], [9, 10]]);
   assertEquals(parts.map((part) => part.tip), [null, tip]);
 }
 
@@ -27,7 +27,7 @@ Deno.test("postgresDatabase() beside slow links and failovers", { ignore }, asyn
   await using server = await PostgresServer.create("fsync=off");
   await using resources = new AsyncDisposableStack();
   const database = resources.adopt(postgresDatabase(server.url), (it) => it.close());
-  const pointer = { generation: 1, index: 4, manifest: "manifest" };
+  const pointer = { generation: 1, index: 10, manifest: "manifest" };
 
   await t.step("reads a long log in parts", () => checkReadsInParts(database));
 
@@ -42,9 +42,9 @@ Deno.test("postgresDatabase() beside slow links and failovers", { ignore }, asyn
 
   await t.step("cleans up only for the current snapshot", async () => {
     const countsAfter = async (current) => {
-      await database.trim(4, current);
+      await database.trim(10, current);
       await database.deleteObjects(["segment"], current);
-      return [(await database.read(4)).entries.length, (await database.listObjects()).length];
+      return [(await database.read(10)).entries.length, (await database.listObjects()).length];
     };
     assertEquals(await countsAfter({ ...pointer, manifest: "lost" }), [1, 2]);
     assertEquals(await countsAfter(pointer), [0, 1]);
@@ -55,8 +55,8 @@ Deno.test("postgresDatabase() beside slow links and failovers", { ignore }, asyn
     await server.sql(`ALTER TABLE kvorum_log ADD COLUMN dropped_after_seconds int DEFAULT
       current_setting('tcp_keepalives_idle')::int +
       current_setting('tcp_keepalives_interval')::int * current_setting('tcp_keepalives_count')::int`);
-    const { tip } = await database.read(5);
-    await database.append({ after: tip, entryId: "e", bytes: Uint8Array.of(1), takenMail: [] });
+    const { tip } = await database.read(11);
+    await database.append({ after: tip, entryId: "k", bytes: Uint8Array.of(1), takenMail: [] });
     const seconds = Number(await server.sql("SELECT dropped_after_seconds FROM kvorum_log"));
     assert(seconds > 0 && seconds <= 30, `${seconds} s`);
   });

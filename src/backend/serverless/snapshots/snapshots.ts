@@ -358,7 +358,7 @@ function idOf(name: string): string {
 function incomplete(generation: number): StoreDataError {
   return new StoreDataError(
     `Cannot load snapshot ${generation}: some of its data is missing from the database. ` +
-      "Defragment the store through an instance that still runs, or restore a backup under a new store name",
+      "Restore a backup under a new store name, or defragment the store if an instance still runs",
   );
 }
 
