@@ -144,7 +144,7 @@ Deno.test("the manual's site", { ignore: lacks("chromium") }, async (t) => {
     // Read before the click: after an unplanned election it would name a leader that survives.
     const before = await leader.textContent();
     await leader.click();
-    await playground.getByRole("button", { name: "Kill" }).click();
+    await playground.getByRole("button", { name: "Kill", exact: true }).click();
     await playground.locator(".stage").getByRole("button", { name: /stopped/ }).waitFor();
     await leader.waitFor();
     assertNotEquals(await leader.textContent(), before);
