@@ -47,10 +47,12 @@ const SLOWEST = [
   "demo",
   "dashboard",
   "client",
-  "backend",
-  "host",
-  "storage",
   "api",
+  "backend",
+  "core",
+  "storage",
+  "testing",
+  "host",
 ].map((name) => `tests/${name}`);
 
 const SCALED_MODULE = "tests/support/soak.ts";
