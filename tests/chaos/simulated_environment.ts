@@ -1,3 +1,15 @@
+/**
+ * The contract's workloads in simulated time, with faults on the clients' connections.
+ *
+ * Left out:
+ * - Partitions between members, disk faults, membership changes, and two members down at once: the
+ *   subject is the client. The Raft simulator has them.
+ * - Clock drift: the workloads compare the times of leases and schedules on one clock.
+ * - Compaction and a quota: the final checks read the whole history. `probeFullStore` runs after them.
+ * - A tiny identity table: it forgets writes, which are then applied twice when a client resends them.
+ * - Users, HTTP and the search for the leader: the Raft simulator's programs have them.
+ * - The workloads outside `BASIC_WORKLOADS`: they are too heavy for many seeds, and run on every real host.
+ */
 import { MultiplexServer } from "../../src/api/websocket/multiplex_server.ts";
 import { KvorumClient } from "../../src/client/client.ts";
 import { ConnectionStatus } from "../../src/client/transport/connection_status.ts";
@@ -34,9 +46,7 @@ export async function simulateChaos(seed: number, durationMs: number): Promise<F
   const world = new World(seed);
   const verdict = new Verdict(world, false);
   const drawn = optionsOf(seed, NO_OVERRIDES);
-  // A tiny identity table forgets writes, which are then applied twice when a client resends them.
   const { identityBounds: _tiny, ...bounds } = drawn.bounds;
-  // The final checks read the whole history, so compaction is off.
   const options = {
     ...drawn,
     bounds,
