@@ -352,4 +352,24 @@ export const JOB_MUTANTS: readonly Mutant[] = [
       "a member catches up before it rejects a Next for its level",
     ],
   },
+  {
+    name: "an isolated attempt forgets a cancellation before its start",
+    file: "client/recipes/jobs/worker/isolation.ts",
+    search: "isLastAttempt(started.record) ? started : outcome.claim",
+    replace: "outcome.claim",
+    caughtBy: [
+      "client/recipes/jobs/job_recovery_test.ts",
+      "a job that is cancelled just before it starts alone leaves no dead letter",
+    ],
+  },
+  {
+    name: "a queue stops during another queue's recovery",
+    file: "client/recipes/jobs/worker/slots.ts",
+    search: "if (this.#waitsForOtherQueue)",
+    replace: "if (false)",
+    caughtBy: [
+      "client/recipes/jobs/job_slots_test.ts",
+      "a job that waits for another queue leaves its worker's slots to new jobs",
+    ],
+  },
 ];

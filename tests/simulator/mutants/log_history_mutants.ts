@@ -100,4 +100,24 @@ export const LOG_HISTORY_MUTANTS: readonly Mutant[] = [
     replace: "request.createRequest?.startRevision === 0",
     caughtBy: ["backend/serverless/sleeping_test.ts", "checks a watch of past revisions"],
   },
+  {
+    name: "leases follow a bucket's date after its correction",
+    file: "backend/serverless/adapters/bucket/clock_offset.ts",
+    search: " && !isCorrection;",
+    replace: ";",
+    caughtBy: [
+      "backend/serverless/bucket/clock_offset_test.ts",
+      "ServerClock follows a slightly faster gateway, but not a clock that was corrected",
+    ],
+  },
+  {
+    name: "a failed listing stops snapshots",
+    file: "backend/serverless/snapshots/snapshots.ts",
+    search: "allSettled([database.listObjects()])",
+    replace: "allSettled([await database.listObjects()])",
+    caughtBy: [
+      "backend/serverless/catch_up_test.ts",
+      "snapshots are published while objects cannot be listed",
+    ],
+  },
 ];

@@ -141,4 +141,11 @@ export const READ_REPLICA_MUTANTS: readonly Mutant[] = [
     replace: "return true;",
     caughtBy: ["host/browser/page_life_test.ts", "a page's life in WebKit"],
   },
+  {
+    name: "clearing localStorage cancels a sign-out",
+    file: "host/browser/sign_out.ts",
+    search: "queueMicrotask(() => writeSignOutNote(name));",
+    replace: "",
+    caughtBy: ["host/browser/leaving_test.ts", "pages that leave in Chromium"],
+  },
 ];

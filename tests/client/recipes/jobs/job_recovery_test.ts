@@ -129,6 +129,37 @@ Deno.test("only the worker that has claimed a job that must run alone drains", (
     assertEquals([item.text(), attempt], ["victim", 2]);
   }));
 
+Deno.test("several jobs that must run alone make only one worker drain", () =>
+  withEachClaimer(async (fixture) => {
+    const { client, connect, pass } = fixture;
+    const queue = new Queue(client, "q");
+    const options = { attempts: 2, concurrency: 4 };
+    await times(3, () => queue.enqueue("long"));
+    await crash(fixture, undefined, { ...QUIET, ...options });
+    await using first = startWorker(connect(), options);
+    await until(() => first.started.length === 1);
+    await queue.enqueue("new");
+    await using other = startWorker(connect(), options);
+    await until(async () => (await pass(100), other.started.length === 1));
+    assertEquals([first.started, other.started], [["long 2"], ["new 1"]]);
+  }));
+
+Deno.test("a job that is cancelled just before it starts alone leaves no dead letter", () =>
+  withEachClaimer(async (fixture) => {
+    const { client, connect } = fixture;
+    const queue = new Queue(client, "q");
+    const { id } = await queue.enqueueJob("job");
+    await crash(fixture);
+    const process = connect();
+    intercept(process, async (_method, request, send) => {
+      if (isStart(request)) await queue.cancel({ id });
+      return send();
+    });
+    const options = { ...QUIET, attempts: 1, untilEmpty: true };
+    await work(process, "q", options, () => Promise.reject(new Error("fails")));
+    assertEquals(await countBelow(client, "__q/"), 0);
+  }));
+
 Deno.test("interrupted jobs are requeued at once, go first, and cost a few keys each", () =>
   withEachClaimer(async (fixture) => {
     const { client } = fixture;
