@@ -1,5 +1,6 @@
 /** What an instance reads to catch up with a busy store, and what the database keeps for it. */
 import { assert, assertEquals, assertLess, assertRejects } from "@std/assert";
+import { DatabaseRejectedError } from "../../../src/backend/serverless/errors.ts";
 import { Deployment, type Instance, NEAR } from "./deployment.ts";
 import { payloadBytes } from "./network.ts";
 
@@ -110,3 +111,18 @@ Deno.test("opening ends at its timeout if the store changes faster than it loads
       await rejected;
     }
   }));
+
+test("replaced snapshots give way when the database is full", {}, async (it, writer) => {
+  const { database } = it;
+  await write(it, writer, 36);
+  const usedBytes = () => payloadBytes([...database.objects.values()]);
+  const [capacityBytes, before] = [usedBytes(), await database.readSnapshot()];
+  const putObject = database.putObject.bind(database);
+  database.putObject = (name, bytes) =>
+    usedBytes() + bytes.length > capacityBytes
+      ? Promise.reject(new DatabaseRejectedError("the disk is full"))
+      : putObject(name, bytes);
+  await write(it, writer, 8);
+  assertLess(before.generation, (await database.readSnapshot()).generation);
+  assertEquals((await it.start()).log.machine.hash(), writer.log.machine.hash());
+});

@@ -120,4 +120,14 @@ export const LOG_HISTORY_MUTANTS: readonly Mutant[] = [
       "snapshots are published while objects cannot be listed",
     ],
   },
+  {
+    name: "replaced snapshots keep a database full",
+    file: "backend/serverless/snapshots/snapshots.ts",
+    search: "await cleanUp(database, stored, current, current);",
+    replace: "",
+    caughtBy: [
+      "backend/serverless/catch_up_test.ts",
+      "replaced snapshots give way when the database is full",
+    ],
+  },
 ];
