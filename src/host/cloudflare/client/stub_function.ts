@@ -13,6 +13,8 @@ import { misuseError, type ObjectStub, requireStub } from "./object_stub.ts";
 
 const FIX = "create a client for each object with connectObject(namespace, name)";
 const KEEPS_FIRST = `The request keeps its first object; ${FIX}`;
+/** How often the function is called in each of two contexts, because it may choose at random. */
+const DRAWS = 64;
 
 /** Wraps a client's function, to warn as soon as it has returned two objects. */
 export function warnOfSecondObject(choose: () => ObjectStub): () => ObjectStub {
@@ -62,7 +64,8 @@ export class FirstChoice {
   check(): Promise<void> | null {
     const isSame = (this.#chosenId() ?? this.#objectId) === this.#objectId;
     if (isSame && this.#checking === null) return null;
-    const checked = this.#inFirstContext(() => isSame || this.#hasChangedHereToo()).then(
+    const wanted = isSame ? null : this.#choices();
+    const checked = this.#inFirstContext(() => wanted === null || this.#choosesAlike(wanted)).then(
       (isAllowed) => {
         if (!isAllowed) {
           throw misuseError(
@@ -83,12 +86,20 @@ export class FirstChoice {
     await this.#checking;
   }
 
-  /** In the context of the first choice: whether the function follows a variable that has changed. */
-  #hasChangedHereToo(): boolean {
-    const id = this.#chosenId();
-    if (id === null || id === this.#objectId) return false;
+  /** In the context of the first choice: whether the function chooses as it does for the caller. */
+  #choosesAlike(wanted: ReadonlySet<string>): boolean {
+    const here = this.#choices();
+    // A function that seldom repeats itself, as with `newUniqueId`, means no object in particular.
+    const isArbitrary = Math.min(here.size, wanted.size) > DRAWS / 2;
+    if (!isArbitrary && ![...here].some((id) => wanted.has(id))) return false;
     warnOnce(`The function of connectObject returned two objects in one request. ${KEEPS_FIRST}`);
     return true;
+  }
+
+  /** The objects that the function returns in the current context. */
+  #choices(): Set<string> {
+    const ids = Array.from({ length: DRAWS }, () => this.#chosenId());
+    return new Set(ids.filter((id) => id !== null));
   }
 
   /** Returns null if the function fails, as it may in a callback that has lost its context. */

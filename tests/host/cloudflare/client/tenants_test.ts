@@ -31,9 +31,20 @@ Deno.test("connectObject() keeps tenants apart", { ignore }, async (t) => {
   });
 
   await t.step("a second tenant fails after the first one's context is emptied", async () => {
-    const [, second] = await act("clearContexts", "fay", "gil");
-    assertMatch(second, /connectObject\(namespace, name\)/);
-    assertEquals(await act("values", "fay"), ["fay"]);
+    for (const prefix of ["", "tenant:"]) {
+      const [, second] = await act("clearContexts", prefix, "fay", "gil");
+      assertMatch(second, /connectObject\(namespace, name\)/);
+      assertEquals(await act("values", `${prefix}fay`), ["fay"]);
+    }
+  });
+
+  await t.step("a function may choose among the shards of one tenant, but not of two", async () => {
+    for (const count of ["2", "3", "1000000"]) {
+      const outcomes = await act("chooseShards", count, ...Array(6).fill("hal"));
+      assertEquals(new Set(outcomes), new Set(["ok"]));
+    }
+    const [, ...others] = await act("chooseShards", "7", "hal", "ivy", "ivy", "ivy");
+    for (const other of others) assertMatch(other, /connectObject\(namespace, name\)/);
   });
 
   for (const use of ["put", "get", "enqueue", "lock", "watch"]) {

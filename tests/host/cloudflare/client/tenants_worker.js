@@ -37,8 +37,8 @@ const ACTIONS = {
     return outcomeOf(USES.put("outside"));
   },
   /** Each tenant's context is emptied when its work ends. */
-  async clearContexts(names) {
-    const client = connectObject(() => env.Store.getByName(tenant.getStore().get("name")));
+  async clearContexts([prefix, ...names]) {
+    const client = connectObject(() => env.Store.getByName(prefix + tenant.getStore().get("name")));
     const outcomes = [];
     for (const name of names) {
       const context = new Map([["name", name]]);
@@ -46,6 +46,15 @@ const ACTIONS = {
       context.clear();
     }
     return outcomes;
+  },
+  /** Each call of the function chooses the tenant's next shard. */
+  chooseShards([count, ...names]) {
+    let calls = 0;
+    const choose = () => env.Store.getByName(`${tenant.getStore()} ${calls++ % count}`);
+    const client = tenant.run(names[0], connectObject, choose);
+    return Promise.all(
+      names.map((name) => outcomeOf(tenant.run(name, () => client.put(name, "")))),
+    );
   },
   values: ([name]) => valuesOf(name),
   /** The variable changes as if another request had set it. No write is awaited. */
