@@ -96,6 +96,7 @@ export class ObjectHost {
       transaction: () => this.#sections.transaction,
     });
     this.client = subclassClient(direct, this.#sections, context, () => this.#exists);
+    this.#adoptAlarm().catch((error) => this.#warn(error));
     const restoreState = overrideState(
       state,
       this.#sections,
@@ -204,6 +205,20 @@ export class ObjectHost {
     // Safety: both happen in one turn, and so in one commit.
     this.#tombstone.write(true);
     await deleting;
+  }
+
+  /**
+   * Keeps an alarm from before the class extended `KvorumObject`, which the store's would replace.
+   * Call it before the alarm methods of `storage` are replaced.
+   */
+  async #adoptAlarm(): Promise<void> {
+    if (this.#exists) return;
+    const { storage } = this.#context.state;
+    const atMs = await storage.getAlarm();
+    if (atMs === null || this.#tombstone.read()) return;
+    if (!new ObjectNote(storage, "alarm").wasWritten()) {
+      await this.tasks.subclassAlarm.setAlarm(atMs);
+    }
   }
 
   get #exists(): boolean {

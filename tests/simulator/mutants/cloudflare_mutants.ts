@@ -144,4 +144,78 @@ export const CLOUDFLARE_MUTANTS: readonly Mutant[] = [
       "KvorumObject runs jobs whatever its subclass does, or logs why not",
     ],
   },
+  {
+    name: "a lost context chooses the object named undefined",
+    file: "host/cloudflare/client/stub_function.ts",
+    search: 'id.name === "undefined"',
+    replace: "false",
+    caughtBy: ["host/cloudflare/client/tenants_test.ts", "connectObject() keeps tenants apart"],
+  },
+  {
+    name: "a rolled-back setAlarm repeats a finished alarm",
+    file: "host/cloudflare/alarm/subclass_alarm.ts",
+    search: "const replaced = this.#replaced;",
+    replace: "const replaced = null;",
+    caughtBy: [
+      "host/cloudflare/overrides/plain_object_test.ts",
+      "a subclass's alarms run the same on KvorumObject as on DurableObject",
+    ],
+  },
+  {
+    name: "an inherited alarm is not retried",
+    file: "host/cloudflare/overrides/handlers.ts",
+    search: " || !tasks.hasStore",
+    replace: "",
+    caughtBy: [
+      "host/cloudflare/overrides/plain_object_test.ts",
+      "a subclass's alarms run the same on KvorumObject as on DurableObject",
+    ],
+  },
+  {
+    name: "an alarm rings after a request has changed it",
+    file: "host/cloudflare/alarm/subclass_alarm.ts",
+    search: "this.#storedMs === alarmMs ? earlierCount : null",
+    replace: "earlierCount",
+    caughtBy: [
+      "host/cloudflare/alarm/object_tasks_test.ts",
+      "SubclassAlarm does not ring if a request changes it while the attempt is counted",
+    ],
+  },
+  {
+    name: "an alarm inherits another alarm's attempts",
+    file: "host/cloudflare/alarm/alarm_attempts.ts",
+    search: "stored?.alarmMs === alarmMs ? stored : null",
+    replace: "stored",
+    caughtBy: [
+      "host/cloudflare/alarm/object_tasks_test.ts",
+      "SubclassAlarm ignores the attempts at an alarm of another time",
+    ],
+  },
+  {
+    name: "a second tenant passes once the first one's choice has changed",
+    file: "host/cloudflare/client/stub_function.ts",
+    search: "wanted.has(id)",
+    replace: "id !== this.#objectId",
+    caughtBy: ["host/cloudflare/client/tenants_test.ts", "connectObject() keeps tenants apart"],
+  },
+  {
+    name: "a ringing alarm reads as set after a rollback",
+    file: "host/cloudflare/alarm/subclass_alarm.ts",
+    search: "atMs === this.#replaced?.atMs ? null : atMs",
+    replace: "atMs",
+    caughtBy: [
+      "host/cloudflare/overrides/plain_object_test.ts",
+      "a subclass's alarms run the same on KvorumObject as on DurableObject",
+    ],
+  },
+  {
+    name: "the first job replaces an inherited alarm",
+    file: "host/cloudflare/object_host.ts",
+    search: "await this.tasks.subclassAlarm.setAlarm(atMs);",
+    replace: "",
+    caughtBy: [
+      "host/cloudflare/overrides/plain_object_test.ts",
+      "an inherited alarm outlasts the first job",
+    ],
+  },
 ];

@@ -80,6 +80,11 @@ export class ObjectAlarm {
     return this.#wakeInvocation !== null;
   }
 
+  /** Whether a transaction or `blockConcurrencyWhile` holds back outside events. */
+  get isInSection(): boolean {
+    return this.#context.isInSection();
+  }
+
   /** Whether the platform's alarm or a task is due. */
   get isDue(): boolean {
     return Math.min(this.#armedMs ?? Infinity, this.#nextAlarmMs()) <= this.#context.clock.wallMs();

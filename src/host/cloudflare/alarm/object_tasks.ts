@@ -51,6 +51,8 @@ export class ObjectTasks {
   readonly subclassAlarm: SubclassAlarm;
   /** How often `ring` has been called. */
   ringCount = 0;
+  /** Resolves when the last invocation has ended. */
+  invocationEnded: Promise<unknown> = Promise.resolve();
   readonly #client: KvorumClient;
   readonly #sessions: TaskSessions;
   readonly #declared: DeclaredTask[] = [];
@@ -193,15 +195,21 @@ export class ObjectTasks {
 
   /** Handles the platform's alarm. @param retryCount Undefined if a subclass has not passed it on. */
   ring(open: () => Promise<unknown>, retryCount: number | undefined): Promise<void> {
+    // The store's tasks would wait for the section to end, so the platform's alarm runs them later.
+    if (this.alarm.isInSection) return this.subclassAlarm.ringIfDue();
     this.ringCount++;
     const mayGiveUp = retryCount === undefined
       ? this.#declared.some(({ runsHandlers }) => runsHandlers)
       : retryCount >= PLATFORM_RETRIES_MAX;
-    return this.alarm.ring(async () => {
+    const beginsInvocation = !this.alarm.isRinging;
+    const ringing = this.alarm.ring(async () => {
       await open();
       await this.#refreshed;
       await this.reload();
     }, mayGiveUp);
+    // deno-lint-ignore kvorum/no-silent-catch -- the caller receives the error through `ringing`
+    if (beginsInvocation) this.invocationEnded = ringing.catch(() => {});
+    return ringing;
   }
 
   /** Adds a task that is due only while the store exists, and that does not fail by its deletion. */

@@ -120,7 +120,10 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
 
   // deno-lint-ignore require-await -- like the platform's method, it rejects instead of throwing
   async getAlarm(): Promise<number | null> {
-    return this.#isRinging ? null : this.#note.read();
+    if (this.#isRinging) return null;
+    const atMs = this.#note.read();
+    // A rollback may have brought back the ringing alarm.
+    return atMs === this.#replaced?.atMs ? null : atMs;
   }
 
   async setAlarm(time: number | Date): Promise<void> {
@@ -155,6 +158,13 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
     return true;
   }
 
+  /** Calls `onAlarm` if the alarm is due, for a subclass that calls `alarm` inside a critical section. */
+  async ringIfDue(): Promise<void> {
+    this.load();
+    const isDue = this.isOwed || (!this.#isRinging && this.dueMs <= PLATFORM_CLOCK.wallMs());
+    if (isDue && !this.isRunning) await this.ring();
+  }
+
   /** Calls `onAlarm`, and then unsets the alarm unless the subclass has set it again. */
   async ring(): Promise<void> {
     assert(!this.isRunning, "onAlarm runs once at a time");
@@ -182,6 +192,8 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
 
   /** Resolves with the number of earlier attempts, or null if a request has changed the alarm meanwhile. */
   async #beginAttempt(): Promise<number | null> {
+    // `storage.sync()` would wait for the caller's own transaction.
+    if (this.#alarm.isInSection) return 0;
     const alarmMs = this.#storedMs;
     const isRetry = this.#attempts.retryAtMs > 0;
     // The platform runs no alarm during its own retry delay, which grows like this task's.

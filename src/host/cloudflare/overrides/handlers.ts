@@ -58,7 +58,7 @@ export function wrapAlarmOverride(
   const { subclassAlarm } = tasks;
   subclassAlarm.needsOwnInvocation = true;
   object.alarm = async (info) => {
-    const { ringCount } = tasks;
+    const { ringCount, invocationEnded } = tasks;
     // An override that resets the object would otherwise stop every job until its retry.
     const isFromPlatform = info !== undefined;
     if (isFromPlatform && subclassAlarm.awaitsRetry()) return await ring(info);
@@ -68,10 +68,13 @@ export function wrapAlarmOverride(
     const restore = isOwed ? limitToOneCall(object, tasks) : () => {};
     try {
       await override(ownInfo);
+      // The override may not have awaited `super.alarm()`.
+      const hasBegunInvocation = tasks.invocationEnded !== invocationEnded;
+      if (isFromPlatform && hasBegunInvocation) await tasks.invocationEnded;
       const wasUnset = subclassAlarm.overrideReturned();
       if (tasks.ringCount === ringCount) await ring(info);
       // `super.alarm()` has set the platform's alarm for a retry that is no longer needed.
-      else if (wasUnset) await tasks.alarm.postpone();
+      if (wasUnset) await tasks.alarm.postpone();
     } catch (error) {
       subclassAlarm.overrideFailed();
       // This runs the store's work, and sets the alarm for the retry.

@@ -25,10 +25,19 @@ export class ObjectNote<T> {
 
   /** Returns the value, or null if there is none. */
   read(): T | null {
+    return JSON.parse(this.#readJson() ?? "null");
+  }
+
+  /** Whether any value has been written, even null. */
+  wasWritten(): boolean {
+    return this.#readJson() !== null;
+  }
+
+  #readJson(): string | null {
     try {
       const query = `SELECT json FROM ${TABLE} WHERE name = ?`;
       const [row] = this.#storage.sql.exec(query, this.#name).toArray();
-      return row === undefined ? null : JSON.parse(row.json as string);
+      return row === undefined ? null : row.json as string;
     } catch (error) {
       if (/no such table/.test(messageOf(error))) return null;
       throw error;

@@ -260,3 +260,33 @@ Deno.test("rootPasswordOf() with tokensOnly has another placeholder in each isol
     "tokensOnly",
   );
 });
+
+Deno.test("SubclassAlarm does not ring if a request changes it while the attempt is counted", async () => {
+  for (const atMs of [null, Date.now() + HOUR_MS]) {
+    const storage = storageOf();
+    const alarm = subclassAlarm(storage, () => fail("the alarm is no longer due"));
+    await alarm.setAlarm(5);
+    storage.sync = () => atMs === null ? alarm.deleteAlarm() : alarm.setAlarm(atMs);
+    await alarm.run(new Budget(() => {}));
+    assertEquals(await alarm.getAlarm(), atMs);
+  }
+});
+
+Deno.test("SubclassAlarm ignores the attempts at an alarm of another time", async () => {
+  const storage = storageOf();
+  const alarm = subclassAlarm(storage, () => {});
+  await alarm.setAlarm(5);
+  await alarm.run(new Budget(() => {}));
+  // Version 0.7.0 sets an alarm without deleting the attempts.
+  new ObjectNote(storage, "alarm").write(6);
+  alarm.load();
+  assertEquals([alarm.dueMs, await alarm.beginInvocation()], [6, 0]);
+});
+
+Deno.test("SubclassAlarm has no attempts when it is set to a finished alarm's time", async () => {
+  const alarm = subclassAlarm(storageOf(), () => {});
+  await alarm.setAlarm(5);
+  await alarm.run(new Budget(() => {}));
+  await alarm.setAlarm(5);
+  assertEquals(await alarm.beginInvocation(), 0);
+});

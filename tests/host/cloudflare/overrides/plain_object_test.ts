@@ -67,3 +67,38 @@ Deno.test(
     await compare("Override/inherited", ["contents"]);
   },
 );
+
+Deno.test(
+  "an alarm ends although its override does not await super.alarm()",
+  { ignore },
+  async () => {
+    const { workerd, reports, compare } = await start();
+    await using _ = workerd;
+    await compare("Override/unawaited", ["arm", ["done"]]);
+    await until(() => reports("rang unawaited").length >= 2);
+    await compare("Override/unawaited", ["contents"]);
+  },
+);
+
+Deno.test("a subclass can call alarm() inside a critical section", { ignore }, async () => {
+  const { workerd, reports, compare } = await start();
+  await using _ = workerd;
+  for (const style of ["Hook", "Override"]) {
+    for (const kind of ["transaction", "block"]) {
+      await compare(`${style}/${style}-${kind}`, ["ringInSection", kind]);
+      await until(() => reports(`mail ${style}-${kind}`).length === 1);
+    }
+  }
+});
+
+Deno.test("an inherited alarm outlasts the first job", { ignore }, async () => {
+  const { workerd, reports, compare } = await start();
+  await using _ = workerd;
+  await compare("Override/heir", ["inherit", ["done"], Date.UTC(2100, 0)]);
+  await compare("Hook/heir", ["inherit", ["done"], Date.UTC(2100, 0)]);
+  await workerd.restart();
+  await compare("Override/heir", ["contents"]);
+  await compare("Hook/heir", ["enqueue", "first"]);
+  await until(() => reports("mail heir").length === 1);
+  await compare("Hook/heir", ["contents"]);
+});

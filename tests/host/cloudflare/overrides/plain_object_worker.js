@@ -75,6 +75,18 @@ const shopOn = (Base) =>
       return Promise.all([this.awaitEvent().then(() => this.lastId), this.order("commit")]);
     }
 
+    async ringInSection(kind) {
+      await this.awaitEvent();
+      const work = async () => {
+        await this.enqueue(kind);
+        await this.arm(["later"]);
+        await this.alarm();
+      };
+      if (kind === "block") await this.ctx.blockConcurrencyWhile(work);
+      else await this.storage.transaction(work);
+      return this.storage.getAlarm();
+    }
+
     async contents() {
       return { rows: [...await this.storage.list()], alarm: await this.storage.getAlarm() };
     }
@@ -88,9 +100,9 @@ const shopOn = (Base) =>
     }
 
     /** Sets the alarm as the class did before it extended `KvorumObject`. */
-    async inherit(ends) {
+    async inherit(ends, atMs = Date.now()) {
       await this.storage.put("ends", ends);
-      await this.setPlatformAlarm(Date.now());
+      await this.setPlatformAlarm(atMs);
     }
 
     async ring(retryCount) {
@@ -107,6 +119,7 @@ const shopOn = (Base) =>
           await this.storage.setAlarm(NEXT_CENTURY_MS);
           transaction.rollback();
         });
+        await this.storage.put("after rollback", await this.storage.getAlarm());
       }
       if (ends.length === 0) report(`rang ${this.ctx.id.name}`);
     }
@@ -123,7 +136,8 @@ const withOverride = (Base) =>
   class extends shopOn(Base) {
     async alarm(info) {
       if (this.ctx.id.name.includes("super")) await super.alarm(info);
-      await this.ring(info.retryCount);
+      await this.ring(info?.retryCount);
+      if (this.ctx.id.name === "unawaited") super.alarm(info);
     }
   };
 
