@@ -107,6 +107,10 @@ async function keepsArguments(machine: Machine): Promise<void> {
   assertStringIncludes(await machine.run(`npm_execpath=npx ${typed} 2>&1`, 1), NOT_UTF8);
   const underLock = `kvorum lock $'\\xef\\xbf\\xbd' -- bash -c "kvorum put \\$'\\xfc' v" 2>&1`;
   assertStringIncludes(await machine.run(underLock, 1), NOT_UTF8);
+  assertStringIncludes(
+    await machine.run("printf '\\xff\\xfe\\n\\0' | kvorum txn 2>&1", 1),
+    "UTF-16",
+  );
   assertEquals(await machine.keys(), ["a"]);
 
   await machine.run(typed);

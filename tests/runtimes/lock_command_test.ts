@@ -246,6 +246,19 @@ Deno.test("SIGKILL to a lock's group kills a new tool in another group, but no d
   assert(await isRunning(daemon));
 });
 
+Deno.test("SIGKILL to a lock kills a new process of a lock inside it", async () => {
+  await using inner = new ServedMember(new LocalMember());
+  const line = [...COMMAND, "lock", `--endpoints=${inner.url}`, "inner"].map((it) => `'${it}'`);
+  // The orphan descends from neither command, and the outer one lists the inner one's watchdog.
+  await using job = startJob(
+    `${line.join(" ")} -- sh -c '(sh tool.sh orphan &); sh tool.sh child'`,
+  );
+  const orphan = await job.pidOf("orphan");
+  for (let i = 0; i < 2; i++) await untilChildExits(job.pid);
+  Deno.kill(job.pid, "SIGKILL");
+  await until(async () => !await isRunning(orphan));
+});
+
 Deno.test("a lock's program that runs under nohup keeps the lock after a hang-up", async () => {
   await using job = startJob("exec nohup sh tool.sh child");
   const pid = await job.pidOf("child");

@@ -35,3 +35,13 @@ for (const { title, failures = 0, isRevoked, seconds } of CASES) {
       assertEquals(times, seconds);
     }));
 }
+
+Deno.test("LeaseCountdown notices within a second that the machine was suspended", () =>
+  new Deployment().run(async (it) => {
+    const { clock } = (await it.open()).store.client;
+    const session = { client: { clock }, lost: new AbortController().signal, remainingMs: 60_000 };
+    using countdown = new LeaseCountdown(session, 60);
+    session.remainingMs = 1_000;
+    await sleep(clock, 1_100);
+    assertEquals(countdown.kill.aborted, true);
+  }));

@@ -203,4 +203,14 @@ export const GUARD_MUTANTS: readonly Mutant[] = [
       "DenoKvFile serves no read and acknowledges no write after its file is replaced",
     ],
   },
+  {
+    name: "an inner lock hides its processes from the outer one",
+    file: "host/cli/programs/program.ts",
+    search: "]: runIds }",
+    replace: "]: runId }",
+    caughtBy: [
+      "runtimes/lock_command_test.ts",
+      "SIGKILL to a lock kills a new process of a lock inside it",
+    ],
+  },
 ];

@@ -203,6 +203,9 @@ function decodeLine(latin1: string): string {
   const bytes = Buffer.from(latin1, "latin1");
   const line = decodeUtf8(bytes).trim();
   if (isUtf8(bytes) || line.startsWith("#")) return line;
+  if (/^(\xff\xfe|\xfe\xff)/.test(latin1)) {
+    throw new CommandError("The transaction is in UTF-16: save it as UTF-8");
+  }
   throw new CommandError(
     'The transaction is not valid UTF-8: write other bytes in double quotes, as in "M\\xfcller"',
   );

@@ -37,8 +37,13 @@ async function lock(invocation: Invocation, client: KvorumClient): Promise<numbe
       const env = { ETCD_LOCK_KEY: held.key, ETCD_LOCK_REV: String(held.token) };
       using countdown = new LeaseCountdown(session, flags.number("ttl"));
       const code = await runProgram(program, env, terminal, countdown);
-      if (countdown.stop.aborted) throw new CommandError(loss);
-      return code;
+      if (!countdown.stop.aborted) return code;
+      if (held.lost.aborted) throw new CommandError(loss);
+      // Why not the program's code: one that stops early on SIGTERM may also exit with 0.
+      throw new CommandError(
+        `The lease of the lock ${name} was not renewed in time, so the program was told to stop. ` +
+          `It exited with code ${code}; a longer --ttl outlasts longer outages`,
+      );
     }
     invocation.done(held.key, { key: held.key, token: held.token });
     await holdUntilInterrupted(signal, held.lost, loss);

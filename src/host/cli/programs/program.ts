@@ -9,7 +9,7 @@ import { superviseOnPosix } from "./posix_program.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { superviseOnWindows } from "./windows_program.ts";
 
-/** Identifies one run of a program, in the environment of all its processes. */
+/** Identifies a run of a program, and the runs around it, in the environment of all its processes. */
 const RUN_VARIABLE = "KVORUM_LOCK_RUN";
 
 /**
@@ -29,9 +29,10 @@ export async function runProgram(
   terminal.signal.throwIfAborted();
   countdown?.stop.throwIfAborted();
   const runId = crypto.randomUUID();
-  const start = () => startProgram(commandLine, { ...env, [RUN_VARIABLE]: runId }, terminal);
+  const runIds = `${process.env[RUN_VARIABLE] ?? ""} ${runId}`.trim();
+  const start = () => startProgram(commandLine, { ...env, [RUN_VARIABLE]: runIds }, terminal);
   if (process.platform === "win32") return await superviseOnWindows(start, terminal, countdown);
-  return await superviseOnPosix(start, `${RUN_VARIABLE}=${runId}`, terminal, countdown);
+  return await superviseOnPosix(start, runId, terminal, countdown);
 }
 
 /** Why cross-spawn: on Windows, `npm` is a batch file, whose arguments cmd.exe would interpret. */
