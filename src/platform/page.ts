@@ -22,6 +22,8 @@ export type TabChannel = BroadcastChannel | MessagePort;
 interface HoldOptions extends Pick<LockOptions, "mode" | "steal" | "signal"> {
   /** Exempts the lock from the invariant above. Only for a browser that does not release it. */
   readonly keepsInCache?: boolean;
+  /** Whether a suspension ends the wait. The work then starts on the page's return, with the lock lost. */
+  readonly givesUpInCache?: boolean;
 }
 
 /** A lock that was granted. */
@@ -51,7 +53,10 @@ export async function holdLock<T>(
   listen("pageshow", onPageShow);
   let grant: Grant | null = null;
   while (grant === null) {
-    if (absence !== null) await abortable(absence.promise, options.signal);
+    if (absence !== null) {
+      await abortable(absence.promise, options.signal);
+      if (options.givesUpInCache) return await work(AbortSignal.abort("suspended"));
+    }
     options.signal?.throwIfAborted();
     grant = await requestLock(name, options);
   }

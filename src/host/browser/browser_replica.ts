@@ -22,6 +22,7 @@ import { joinSession } from "./session.ts";
 import { recordSignIn } from "./recent_owners.ts";
 import {
   eraseAfterSignOut,
+  hasLaterSignIn,
   isStillSignedIn,
   signOutBrowserReplica,
   untilSignOutIsDurable,
@@ -63,6 +64,8 @@ export class BrowserReplica implements AsyncDisposable {
   readonly #closed: Promise<void>;
   #isOpen = false;
   #isSignedOut = false;
+  /** Whether that sign-out and another sign-in both happened while the page was suspended. */
+  #isSuperseded = false;
   /** Resolves when the listeners have been told of the sign-out. */
   #signOutReported: Promise<void> | null = null;
   /** The record that lets the replica resume after a suspension. */
@@ -142,7 +145,9 @@ export class BrowserReplica implements AsyncDisposable {
     }).catch(this.#opened.reject);
     this.#status = emptyStatus("closed", this.#isSignedOut ? SIGNED_OUT : "the replica is closed");
     await this.#signOutReported;
-    if (this.#isSignedOut) await eraseAfterSignOut(name, this.#database).catch(onError);
+    if (this.#isSignedOut && !this.#isSuperseded) {
+      await eraseAfterSignOut(name, this.#database).catch(onError);
+    }
   }
 
   /** Joins the tab election of each user that the credentials stand for, one after the other. */
@@ -241,8 +246,10 @@ export class BrowserReplica implements AsyncDisposable {
 
   /** Ends the client's calls and views and calls `onStatus`, all of which run the application's code. */
   async #reportSignOut(wasClosing: boolean): Promise<void> {
+    const { name } = this.#options;
     try {
-      await untilSignOutIsDurable(this.#options.name, this.#database);
+      this.#isSuperseded = this.#wasSuspended && await hasLaterSignIn(name, this.#signIn);
+      if (!this.#isSuperseded) await untilSignOutIsDurable(name, this.#database);
     } catch (error) {
       this.#options.onError(error as Error);
     }

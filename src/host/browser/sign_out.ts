@@ -13,7 +13,7 @@
  */
 import { waitAtMost } from "../../client/calls/pause.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
-import { holdLock, isStorageBlocked } from "../../platform/page.ts";
+import { holdLock, isStorageBlocked, type LockLoss } from "../../platform/page.ts";
 import { completesSoon, databaseNames, deleteDatabase, eraseDatabase } from "./databases.ts";
 import { deleteStoredData, workersStopped } from "./forget.ts";
 import { DEFAULT_NAME, ownersDatabaseOf, sessionOf } from "./names.ts";
@@ -24,6 +24,7 @@ import { announceSignOut, recordSignOut } from "./session.ts";
 import { hasSignOutNote, writeSignOutNote } from "./sign_out_note.ts";
 
 const SHARED = { mode: "shared" } as const;
+const STEAL = { steal: true, givesUpInCache: true };
 /** How long the calling page's listeners wait for the erasure, which a frozen tab can delay. */
 const ERASURE_WAIT_MS = 1_000;
 
@@ -71,16 +72,33 @@ export async function signOutBrowserReplica(name: string = DEFAULT_NAME): Promis
 }
 
 async function stopTabsAndErase(name: string, onMarked: () => void): Promise<void> {
-  const isInterrupted = await holdLock(sessionOf(name), { steal: true }, async (lost) => {
+  const loss: LockLoss | undefined = await holdLock(sessionOf(name), STEAL, async (lost) => {
+    if (lost.reason === "suspended") return lost.reason;
     await Promise.all([markCopies(name), recordSignOut(name)]);
     onMarked();
     // A frozen tab does not stop in time. It deletes its copy again when it resumes.
-    await workersStopped(name);
+    if (!lost.aborted) await workersStopped(name);
     if (!lost.aborted) await deleteStoredData(name);
-    return lost.aborted;
+    return lost.reason;
   });
   // Another sign-out has taken over: wait for it, then check that nothing is left.
-  if (isInterrupted) await holdLock(sessionOf(name), SHARED, () => deleteStoredData(name));
+  if (loss === "stolen") await holdLock(sessionOf(name), SHARED, () => deleteStoredData(name));
+  if (loss !== "suspended") return;
+  const isOutdated = await holdLock(sessionOf(name), SHARED, async () => {
+    await resumeErasure(name);
+    return await hasLaterSignIn(name, null);
+  });
+  if (!isOutdated) await stopTabsAndErase(name, onMarked);
+}
+
+/**
+ * Whether a replica has opened since the last sign-out. That open has completed the erasure, so a page
+ * that returns from the back/forward cache must leave the stored copies alone.
+ * @param record The page's own sign-in record, if it has one.
+ */
+export async function hasLaterSignIn(name: string, record: string | null): Promise<boolean> {
+  const records = await signInRecords(name);
+  return !hasSignOutNote(name) && records.length > 0 && records.every((it) => it !== record);
 }
 
 /**

@@ -172,9 +172,11 @@ export class TabElection {
     if (this.#remote !== null || PLATFORM_CLOCK.nowMs() < this.#retakeAtMs) return;
     this.#postponeRetake();
     this.#retakes++;
+    const wasLive = this.#isLive;
     // The worker's status already reports the missing token.
     const token = await this.#user.nextToken?.().catch(() => null);
-    if (typeof token !== "string" || this.#remote !== null) return;
+    const hasRecovered = this.#isLive && !wasLive;
+    if (typeof token !== "string" || this.#remote !== null || hasRecovered) return;
     this.#takeoverToken = token;
     this.#takeOver();
   }

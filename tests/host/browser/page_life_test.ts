@@ -100,6 +100,26 @@ Deno.test("a page's life in WebKit", { ignore: lacks("webkit", "xvfb") }, async 
     await untilEquals(tab, COPY_COUNT, 0);
   });
 
+  const signInAgain = async () => {
+    await inPage(tab, openReplica(site.clientUrl, "cart/"));
+    await untilEquals(tab, COPY_COUNT, 1);
+    await inPage(tab, "await replica.close();");
+  };
+
+  await t.step("Back keeps the copy of a sign-in that followed the sign-out", async () => {
+    await inPage(tab, openReplica(site.clientUrl, "cart/"));
+    await leave(() => inPage(tab, "await kvorum.signOutBrowserReplica();").then(signInAgain));
+    await untilEquals(tab, "replica.status.state + view.value", "closed");
+    assertEquals(await inPage(tab, `await replica.close(); return ${COPY_COUNT};`), 1);
+  });
+
+  await t.step("Back does not apply an unfinished sign-out to a later sign-in", async () => {
+    const signOut = "() => globalThis.signingOut = kvorum.signOutBrowserReplica()";
+    await inPage(tab, `addEventListener("pagehide", ${signOut}, { once: true });`);
+    await leave(signInAgain);
+    assertEquals(await inPage(tab, `await signingOut; return ${COPY_COUNT};`), 1);
+  });
+
   await t.step("a worker that is ended during its work blocks no database", async () => {
     const script = `const database = kvorum.indexedDbDatabase({ name: "busy" });
       const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));

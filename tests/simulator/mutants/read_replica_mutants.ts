@@ -130,7 +130,7 @@ export const READ_REPLICA_MUTANTS: readonly Mutant[] = [
   {
     name: "a sign-out calls its listeners before it is durable",
     file: "host/browser/browser_replica.ts",
-    search: "await untilSignOutIsDurable(this.#options.name, this.#database);",
+    search: "await untilSignOutIsDurable(name, this.#database);",
     replace: "await null;",
     caughtBy: ["host/browser/leaving_test.ts", "pages that leave in Chromium"],
   },
