@@ -363,13 +363,13 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
-    name: "a queue stops during another queue's recovery",
+    name: "a crashed job runs beside another queue's isolated one",
     file: "client/recipes/jobs/worker/slots.ts",
-    search: "if (this.#waitsForOtherQueue)",
+    search: "if (isBlocked)",
     replace: "if (false)",
     caughtBy: [
       "client/recipes/jobs/job_slots_test.ts",
-      "a job that waits for another queue leaves its worker's slots to new jobs",
+      "an isolated job runs beside no crashed job of the client's other queues",
     ],
   },
 ];

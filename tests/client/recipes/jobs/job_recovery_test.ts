@@ -144,6 +144,53 @@ Deno.test("several jobs that must run alone make only one worker drain", () =>
     assertEquals([first.started, other.started], [["long 2"], ["new 1"]]);
   }));
 
+/** Interrupts three jobs of `q`, while `process` runs a job of another queue alone until `finish`. */
+async function interruptBesideOtherQueue(fixture, process) {
+  const { client } = fixture;
+  await times(3, () => new Queue(client, "q").enqueue("old"));
+  await crash(fixture, undefined, { ...QUIET, concurrency: 3 });
+  await new Queue(client, "videos").enqueue("video");
+  const [started, finished] = [Promise.withResolvers(), Promise.withResolvers()];
+  const options = { ...QUIET, attempts: 2, untilEmpty: true };
+  const victim = fixture.connect();
+  await new Promise((runs) => work(victim, "videos", options, () => new Promise(runs)));
+  await victim.transport.close();
+  await client.leases.revoke((await client.range({ prefix: "__videos/hands/" })).kvs[0].lease);
+  const working = work(process, "videos", options, () => (started.resolve(), finished.promise));
+  await started.promise;
+  return { finish: () => (finished.resolve(), working) };
+}
+
+Deno.test("jobs that wait for another queue's recovery stop neither new jobs nor other workers", () =>
+  withEachClaimer(async (fixture) => {
+    const { client, connect, pass } = fixture;
+    const process = connect();
+    const video = await interruptBesideOtherQueue(fixture, process);
+    await new Queue(client, "q").enqueue("new");
+    await using blocked = startWorker(process);
+    await until(async () => (await pass(100), blocked.started.length === 1));
+    await using other = startWorker(connect());
+    await until(async () => (await pass(500), other.started.length === 3));
+    assertEquals([blocked.started, other.started], [["new 1"], ["old 2", "old 2", "old 2"]]);
+    await video.finish();
+  }));
+
+Deno.test("untilEmpty waits for the jobs that another queue's recovery has delayed", () =>
+  withEachClaimer(async (fixture) => {
+    const { connect, pass } = fixture;
+    const [process, run] = [connect(), []];
+    const video = await interruptBesideOtherQueue(fixture, process);
+    let hasEnded = false;
+    const working = work(process, "q", { ...QUIET, untilEmpty: true }, (job) => void run.push(job))
+      .finally(() => hasEnded = true);
+    for (let i = 0; i < 100; i++) await pass(100);
+    assertEquals([hasEnded, run], [false, []]);
+    await video.finish();
+    await until(async () => (await pass(100), hasEnded));
+    await working;
+    assertEquals(run.map(({ attempt }) => attempt), [2, 2, 2]);
+  }));
+
 Deno.test("a job that is cancelled just before it starts alone leaves no dead letter", () =>
   withEachClaimer(async (fixture) => {
     const { client, connect } = fixture;

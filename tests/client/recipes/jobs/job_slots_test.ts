@@ -69,25 +69,18 @@ Deno.test("an isolated job runs beside no crashed job of the client's other queu
   ) {
     const client = { shutdown: {} };
     const [one, other] = [holding([first], client), holding([second], client)];
-    let wakes = 0;
-    other.slots.wake = () => wakes++;
-    assertEquals([one.start(), other.start(), holding([second]).start()], [[first], [], [second]]);
+    assertEquals([one.start(), holding([second]).slots.takeBlocked()], [[first], []]);
+    const [{ claim }] = other.slots.takeBlocked();
+    assertEquals([claim.id, other.start(), other.slots.free], [second, [], 4]);
     await one.finish(first);
-    assertEquals([wakes, other.start()], [1, [second]]);
+    other.slots.add([claim]);
+    assertEquals([other.slots.takeBlocked(), other.start()], [[], [second]]);
   }
 });
 
-Deno.test("a job that waits for another queue leaves its worker's slots to new jobs", async () => {
-  for (const waiting of ["isolate", "rerun"]) {
-    const client = { shutdown: {} };
-    const [video, mail] = [holding(["isolate"], client), holding([waiting], client)];
-    assertEquals([video.start(), mail.start(), mail.slots.free], [["isolate"], [], 4]);
-    const fresh = ["a", "b", "c", "d"];
-    mail.slots.add(fresh.map((id) => ({ id, record: RECORDS.fresh })));
-    assertEquals(mail.start(), fresh);
-    await video.finish("isolate");
-    assertEquals([mail.start(), mail.slots.free], [fresh, 0]);
-    for (const id of fresh) await mail.finish(id);
-    assertEquals(mail.start(), [waiting]);
-  }
+Deno.test("the delay of blocked jobs grows up to a limit", () => {
+  const client = { shutdown: {} };
+  holding(["isolate"], client).start();
+  const blocked = holding(Array(400).fill("rerun"), client).slots.takeBlocked();
+  assertEquals([0, 9, 399].map((at) => blocked[at].delayMs), [100, 1_000, 30_000]);
 });

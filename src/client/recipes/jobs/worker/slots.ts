@@ -3,6 +3,10 @@ import type { KvorumClient } from "../../../client.ts";
 import type { Claim } from "./claims.ts";
 import { type Recovery, recoveryOf } from "./crashes.ts";
 
+/** Each blocked job is delayed a step longer, so that many jobs or a long wait cost few requests. */
+const BLOCKED_MS_STEP = 100;
+const BLOCKED_MS_MAX = 30_000;
+
 /** The workers of each client and its wrappers, which share a process. */
 const groups = /* @__PURE__ */ new WeakMap<object, Set<JobSlots>>();
 
@@ -18,6 +22,8 @@ export class JobSlots {
   readonly #recovering = { rerun: 0, isolate: 0, exhausted: 0 };
   /** Claimed jobs that wait for others to end. */
   #waiting: Claim[] = [];
+  /** How often a job was blocked since a recovering job of this process last ended. */
+  #blockedCount = 0;
 
   constructor({ shutdown }: KvorumClient, count: number, attemptsMax: number) {
     this.count = count;
@@ -28,22 +34,9 @@ export class JobSlots {
 
   /** How many more jobs the worker may claim. None while it drains for a job that must run alone. */
   get free(): number {
-    if (this.#waitsForOtherQueue) {
-      // That queue's job may take hours, so up to `count` waiting jobs leave their slots to new ones.
-      const surplus = Math.max(0, this.#waiting.length - this.count);
-      return Math.max(0, this.count - this.#running.size - surplus);
-    }
     const isDraining = this.#waiting.some((claim) => this.#recoveryOf(claim) === "isolate");
     if (isDraining || this.#recovering.isolate > 0) return 0;
     return Math.max(0, this.count - this.#running.size - this.#waiting.length);
-  }
-
-  /** Whether a recovering job of another queue in this process keeps the waiting jobs from starting. */
-  get #waitsForOtherQueue(): boolean {
-    if (this.#waiting.length === 0) return false;
-    return [...this.#group].some((other) =>
-      other !== this && other.#recovering.isolate + other.#recovering.rerun > 0
-    );
   }
 
   /** Whether no job ever runs beside one of this worker's. */
@@ -62,22 +55,41 @@ export class JobSlots {
   }
 
   /**
-   * Starts the waiting jobs that may run now.
+   * Removes the jobs that cannot start because another queue of this process is recovering, and returns
+   * each with its delay. An isolated job must not be blamed for a crashed job of another queue either.
+   *
+   * Why they do not wait here: that queue's job may take hours, or await one of them.
+   */
+  takeBlocked(): { readonly claim: Claim; readonly delayMs: number }[] {
+    if (this.#waiting.length === 0) return [];
+    const others = [...this.#group].filter((it) => it !== this);
+    const isRunning = (recovery: Recovery) => others.some((it) => it.#recovering[recovery] > 0);
+    const blocked = [];
+    for (const claim of this.takeWaiting()) {
+      const recovery = this.#recoveryOf(claim);
+      const isBlocked = recovery === "rerun" && isRunning("isolate") ||
+        recovery === "isolate" && (isRunning("isolate") || isRunning("rerun"));
+      if (isBlocked) blocked.push({ claim, delayMs: this.#nextDelayMs() });
+      else this.#waiting.push(claim);
+    }
+    return blocked;
+  }
+
+  /**
+   * Starts the waiting jobs that may run now. Call {@linkcode JobSlots.takeBlocked} first.
    * @param run Must not reject.
    * @param hasOutcomes Whether finished jobs are unrecorded. A crash would count against those too.
    */
   start(run: (claim: Claim) => Promise<void>, hasOutcomes: boolean): void {
     if (this.#waiting.length === 0) return;
-    const group = [...this.#group];
-    // An isolated job must not be blamed for a crashed job of another queue in this process either.
-    const isRunning = (recovery: Recovery) => group.some((it) => it.#recovering[recovery] > 0);
     for (const claim of this.takeWaiting()) {
       const recovery = this.#recoveryOf(claim);
-      const mustWait = recovery === "isolate" || recovery === "rerun" && isRunning("isolate");
-      if (mustWait || this.#running.size >= this.count) this.#waiting.push(claim);
+      const mustWait = recovery === "isolate" ||
+        recovery === "rerun" && this.#recovering.isolate > 0;
+      if (mustWait) this.#waiting.push(claim);
       else this.#occupy(run(claim), recovery);
     }
-    if (hasOutcomes || this.#running.size > 0 || isRunning("isolate") || isRunning("rerun")) return;
+    if (hasOutcomes || this.#running.size > 0) return;
     const isolated = this.#waiting.shift();
     if (isolated !== undefined) this.#occupy(run(isolated), "isolate");
   }
@@ -95,9 +107,13 @@ export class JobSlots {
       this.wake();
       if (recovery === null) return;
       this.#recovering[recovery]--;
-      for (const other of this.#group) if (other.#waiting.length > 0) other.wake();
+      for (const other of this.#group) other.#blockedCount = 0;
     });
     this.#running.add(running);
+  }
+
+  #nextDelayMs(): number {
+    return Math.min(BLOCKED_MS_STEP * ++this.#blockedCount, BLOCKED_MS_MAX);
   }
 
   #recoveryOf({ record }: Claim): Recovery | null {

@@ -47,8 +47,8 @@ export interface Situation {
   readonly lastRoundAtMs: number;
   readonly holdOffMs: number;
   readonly untilEmpty: boolean;
-  /** Whether a job that has replaced one of this worker's is still postponed. */
-  readonly awaitsSuccessor: boolean;
+  /** Whether a successor of this worker's jobs, or a job that it could not start, is still postponed. */
+  readonly awaitsPostponedJob: boolean;
   readonly status: QueueStatus | null;
   readonly watch: Omit<IdleWatch, "failure" | "wake" | "read" | "close"> | null;
 }
@@ -72,7 +72,7 @@ export function nextStep(situation: Situation): Step {
   // A job that became due during a wait is subject to the hold-off.
   const hasDueJob = dueInMs <= 0 && !situation.hasWaited;
   if (status.hasJobs || hasDueJob) return claimAfter(status.blockedUntilMs - nowMs, active);
-  if (mayLeave && dueInMs > 0 && !situation.awaitsSuccessor) return { action: "leave", state };
+  if (mayLeave && dueInMs > 0 && !situation.awaitsPostponedJob) return { action: "leave", state };
 
   // Safety: a new watch would miss a claim that has expired since the last scan.
   if (watch === null ? !status.isScanned : watch.hasEnded) return claimAfter(0, active);

@@ -21,7 +21,7 @@ import { isLastAttempt, type JobKeys } from "../layout/keys.ts";
 import type { Claimer, IdleState, IdleWatch, QueueStatus } from "./claimer.ts";
 import type { Claim } from "./claims.ts";
 import type { Outcome } from "./outcomes.ts";
-import { recoveryOf } from "./crashes.ts";
+import { recoveryOf, withoutAttempt } from "./crashes.ts";
 import { SLEEP_MS_MAX } from "./due.ts";
 import type { JobHandler } from "./handler.ts";
 import { attemptInIsolation } from "./isolation.ts";
@@ -83,6 +83,8 @@ export class JobWorker {
   #lastRoundAtMs = 0;
   /** The jobs that it has run, and whose successors are still postponed for them. */
   #predecessors: readonly string[] = [];
+  /** When the last job that it has delayed for another queue is due, by the wall clock. */
+  #delayedUntilMs = -Infinity;
 
   /** @param signal Aborts when the session is lost or the worker is stopped. */
   constructor(session: Session, signal: AbortSignal, context: WorkerContext) {
@@ -152,7 +154,7 @@ export class JobWorker {
       lastRoundAtMs: this.#lastRoundAtMs,
       holdOffMs: this.#holdOffMs,
       untilEmpty: this.#context.untilEmpty,
-      awaitsSuccessor: this.#predecessors.length > 0,
+      awaitsPostponedJob: this.#predecessors.length > 0 || clock.wallMs() <= this.#delayedUntilMs,
       status,
       watch: this.#watch,
     };
@@ -275,9 +277,20 @@ export class JobWorker {
   /** Starts the claimed jobs that may run now. A worker that is stopping returns them instead. */
   #startOrRelease(): void {
     if (this.#state !== "stopping") {
+      for (const { claim, delayMs } of this.#slots.takeBlocked()) this.#delay(claim, delayMs);
       return this.#slots.start(this.#runJob, this.#outcomes.length > 0);
     }
     for (const claim of this.#slots.takeWaiting()) this.#finish(claim, { type: "released", claim });
+  }
+
+  /** Returns a job to the queue for later, without counting its attempt. */
+  #delay(claim: Claim, delayMs: number): void {
+    // With `untilEmpty`, the worker would end during a longer delay.
+    const maxMs = this.#context.untilEmpty ? HOLD_OFF.maxMs : Infinity;
+    const dueMs = Math.ceil(this.#session.client.clock.wallMs()) + Math.min(delayMs, maxMs);
+    this.#delayedUntilMs = Math.max(this.#delayedUntilMs, dueMs);
+    const record = withoutAttempt(claim.record);
+    this.#finish(claim, { type: "retry", claim: { ...claim, record }, dueMs });
   }
 
   readonly #runJob = (claim: Claim): Promise<void> =>

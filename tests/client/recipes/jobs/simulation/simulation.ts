@@ -19,6 +19,7 @@
  * - The moment at which a cancelled job is deleted after a crash: no handler shows it.
  * - The progress of a worker that is cut off: it can make none.
  * - Delays from the producer whose clock is ahead: each would last 360 rounds.
+ * - Several queues on one client: the model has one queue. `job_recovery_test.ts` has their recovery.
  * - Large jobs with a `jobId`: only an item's value is copied in several requests.
  * - `enqueueOp`, whose order follows its producer's clock; `reschedule`, `adopt`, a purge beside workers,
  *   timeouts, full stores and failover: the model has no rules for them. They have direct tests.
