@@ -11,3 +11,13 @@ Deno.test("ServerClock follows a slightly faster gateway, but not a clock that w
     assertAlmostEquals(server.offsetMs, expectedMs, 1_000);
   }
 });
+
+Deno.test("ServerClock returns to the right time after any number of wrong dates", () => {
+  const clock = { nowMs: () => 0, wallMs: () => 1_000_000 };
+  const server = new ServerClock(clock);
+  for (const wrongMs of [-20_000, 20_000, 20_000, -90_000, 90_000, 90_000]) {
+    server.observe(clock.wallMs() + wrongMs, readClocks(clock));
+    server.observe(clock.wallMs(), readClocks(clock));
+    assertAlmostEquals(server.offsetMs, 0, 1_000);
+  }
+});

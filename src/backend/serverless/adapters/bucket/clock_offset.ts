@@ -5,7 +5,7 @@ import { type ClockReading, msSince, readClocks } from "../../../../base/clock_r
 const RESOLUTION_MS = 1_000;
 /** An estimate outranks slower clocks for this long after a response has agreed with it. */
 const CONFIRMED_MS = 300_000;
-/** A larger step back is taken for a correction of the clock, unless the faster time has returned before. */
+/** A larger step back is taken for a correction of the clock, unless this machine's clock disputes it. */
 const SPREAD_MS_MAX = 5_000;
 
 /** When a response was made, by both clocks. */
@@ -36,16 +36,14 @@ export function nextClockOffsetMs(offsetMs: number, response: DatedResponse): nu
 /**
  * Estimates the time of a bucket. Gateways behind one address may have different clocks. It follows the
  * fastest, as the lease clock does: a lease that is renewed by a slower one would expire early.
+ *
+ * Safety: other instances may never see a wrong date, so one that is far ahead lasts only until the next.
  */
 export class ServerClock {
   /** The server's clock minus this machine's. */
   offsetMs = 0;
   readonly #clock: Clock;
   #confirmed: ClockReading | null = null;
-  /** The estimate before the last large step back. */
-  #correctedMs = Infinity;
-  /** Whether a response has returned to that estimate, which a corrected clock would not do. */
-  #hasSeveralClocks = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -57,9 +55,7 @@ export class ServerClock {
     const timing = { arrivedMs: this.#clock.wallMs(), elapsedMs: msSince(sentAt, this.#clock) };
     const nextMs = nextClockOffsetMs(this.offsetMs, { dateMs, ...timing });
     const behindMs = this.offsetMs - nextMs;
-    this.#hasSeveralClocks ||= Math.abs(nextMs - this.#correctedMs) <= 2 * RESOLUTION_MS;
-    const isCorrection = behindMs > SPREAD_MS_MAX && !this.#hasSeveralClocks;
-    if (isCorrection) this.#correctedMs = this.offsetMs;
+    const isCorrection = behindMs > SPREAD_MS_MAX && Math.abs(this.offsetMs) > RESOLUTION_MS;
     const isSlower = behindMs > RESOLUTION_MS / 2 && !isCorrection;
     if (isSlower && this.#isConfirmed) return;
     // A slow response confirms nothing, and the middle of its interval may be far ahead.
