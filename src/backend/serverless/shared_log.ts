@@ -46,6 +46,7 @@ import { Ticker } from "./log/ticker.ts";
 import type { QueuedCommand } from "./log/write_queue.ts";
 import { MEMORY_LOADER } from "./memory_engine.ts";
 import type { SharedLogOptions } from "./options.ts";
+import { dropReplaced } from "./snapshots/snapshots.ts";
 import type { TabsTail } from "./tabs.ts";
 
 export type { SharedLogOptions };
@@ -246,6 +247,8 @@ export class SharedLog implements Backend, AsyncDisposable {
   }
 
   async #defragment(): Promise<void> {
+    // A full database would reject the entry below.
+    if (this.#database.keepsReplacedSnapshots) await dropReplaced(this.#database);
     await this.#engine.defragment(async () => {
       // Renewing no lease adds an entry, and changes nothing.
       await this.renewLease(0n, { login: Login.Internal });

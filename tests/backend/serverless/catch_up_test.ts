@@ -126,3 +126,22 @@ test("replaced snapshots give way when the database is full", {}, async (it, wri
   assertLess(before.generation, (await database.readSnapshot()).generation);
   assertEquals((await it.start()).log.machine.hash(), writer.log.machine.hash());
 });
+
+test(
+  "defragment frees replaced snapshots although nothing can be appended",
+  {},
+  async (it, writer) => {
+    const { database } = it;
+    for (const method of ["append", "appendOrdered"].filter((name) => database[name])) {
+      const append = database[method].bind(database);
+      database[method] = (...args) =>
+        manifestCount(it) > 2
+          ? Promise.reject(new DatabaseRejectedError("the disk is full"))
+          : append(...args);
+    }
+    await assertRejects(() => writer.put("key", "v"), Error, "the disk is full");
+    await writer.log.disk.defragment();
+    await writer.put("key", "v");
+    assertEquals(await (await it.start()).get("key"), "v");
+  },
+);

@@ -21,7 +21,7 @@ import { readSigned, readText, seal, unseal, writeSigned, writeText } from "../e
 import {
   DatabaseUnavailableError,
   fallsBehind,
-  RequestRejectedError,
+  isDatabaseFailure,
   StoreDataError,
 } from "../errors.ts";
 import { isNote, noteOf, oldestKept, type Replacement } from "./replaced_snapshots.ts";
@@ -157,10 +157,7 @@ export async function saveSnapshot(
   const published = await publish(database, snapshot, previous.generation + 1, prng, succession)
     .catch(async (error) => {
       // Replaced snapshots may have filled the database, and would then block their own cleanup.
-      if (error instanceof RequestRejectedError && isWhole && [...stored].some(isNote)) {
-        const current = { pointer: previous, objects: [previous.manifest, ...reusable] };
-        await cleanUp(database, stored, current, current);
-      }
+      if (isDatabaseFailure(error) && [...stored].some(isNote)) await dropReplaced(database);
       throw error;
     });
   if (published === null) return false;
@@ -180,6 +177,18 @@ export async function saveSnapshot(
     published,
   );
   return true;
+}
+
+/** Deletes the replaced snapshots that are kept for slow instances, and their log. It uploads nothing. */
+export async function dropReplaced(database: SharedDatabase): Promise<void> {
+  const pointer = await database.readSnapshot();
+  const manifest = pointer && await readManifest(database, pointer);
+  if (pointer === null || manifest === null) return;
+  const stored = new Set(await database.listObjects());
+  // Safety: an incomplete snapshot does not replace the log before it.
+  if (!manifest.objects.every((name) => stored.has(name))) return;
+  const current = { pointer, objects: [pointer.manifest, ...manifest.objects] };
+  await cleanUp(database, stored, current, current);
 }
 
 /** The size of a snapshot's segments. */

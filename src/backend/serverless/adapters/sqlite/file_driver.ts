@@ -268,7 +268,8 @@ export class FileDriver implements SoleSqlDriver {
       const result = work(this.#query);
       // Another program can change the mode between any two transactions.
       rejectWalMode(this.#query("PRAGMA journal_mode"));
-      if (mode === "write" && this.#mayLackSpace) this.#requireSpace();
+      // A write without data may be the deletion that makes space.
+      if (mode === "write" && this.#mayLackSpace && this.#boundBytes > 0) this.#requireSpace();
       commit(connection);
       if (mode === "write") this.#mayLackSpace = false;
       return result;
