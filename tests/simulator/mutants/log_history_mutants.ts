@@ -54,8 +54,8 @@ export const LOG_HISTORY_MUTANTS: readonly Mutant[] = [
   {
     name: "a snapshot reuses lost uploads",
     file: "backend/serverless/snapshots/snapshots.ts",
-    search: "(name) => stored.has(name)",
-    replace: "() => true",
+    search: "filter((name) => stored.has(name))",
+    replace: "filter(() => true)",
     caughtBy: ["backend/serverless/lost_history_test.ts", "replaces a snapshot that lacks"],
   },
   {

@@ -86,6 +86,8 @@ export class FileDriver implements SoleSqlDriver {
   #heldMs = 0;
   /** The size of the values that the current transaction has bound. */
   #boundBytes = 0;
+  /** Whether the current transaction has run a `DELETE`. */
+  #hasDeleted = false;
   /** Whether there was an I/O error since the last write. */
   #mayLackSpace = false;
 
@@ -251,6 +253,7 @@ export class FileDriver implements SoleSqlDriver {
   #attempt<T>(mode: "read" | "write", work: (query: Query) => T): T {
     const startedMs = performance.now();
     this.#boundBytes = 0;
+    this.#hasDeleted = false;
     try {
       const result = this.#run(this.#connect(), mode, work);
       if (mode === "write") this.#heldMs += performance.now() - startedMs;
@@ -268,8 +271,9 @@ export class FileDriver implements SoleSqlDriver {
       const result = work(this.#query);
       // Another program can change the mode between any two transactions.
       rejectWalMode(this.#query("PRAGMA journal_mode"));
-      // A write without data may be the deletion that makes space.
-      if (mode === "write" && this.#mayLackSpace && this.#boundBytes > 0) this.#requireSpace();
+      // A deletion is how a full file gets space again.
+      const onlyDeletes = this.#hasDeleted && this.#boundBytes === 0;
+      if (mode === "write" && this.#mayLackSpace && !onlyDeletes) this.#requireSpace();
       commit(connection);
       if (mode === "write") this.#mayLackSpace = false;
       return result;
@@ -284,6 +288,7 @@ export class FileDriver implements SoleSqlDriver {
     // A statement that failed may stay unusable until it is reset, so it is prepared again.
     this.#statements.delete(sql);
     for (const value of values) if (value instanceof Uint8Array) this.#boundBytes += value.length;
+    this.#hasDeleted ||= sql.startsWith("DELETE");
     const rows = statement.all(...values);
     this.#statements.set(sql, statement);
     return rows;
