@@ -45,8 +45,8 @@ export interface EmbeddedOptions {
    */
   readonly name?: string;
   /**
-   * Where peers dial this member, such as `https://a.example`. If the cluster has other URLs for it, the
-   * member replaces them. Clients can read these URLs, so put no secret in them.
+   * Where peers dial this member, such as `https://a.example`. If this option is set and the cluster has
+   * other URLs, the member replaces them. Clients can read these URLs, so put no secret in them.
    *
    * @default {those in its entry of `members`}
    */

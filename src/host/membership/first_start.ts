@@ -25,12 +25,15 @@ export type Conflict =
  *
  * Safety: two members with a conflict could form a majority with an empty or old state, and exclude the
  * member that has all the data. Ref: etcd server/etcdserver/cluster_util.go, isMemberBootstrapped.
+ *
+ * @param isEmpty Whether this member is about to start without a backup.
  */
-export function conflictWith(list: MemberList, own: Bootstrap): Conflict | null {
+export function conflictWith(list: MemberList, own: Bootstrap, isEmpty: boolean): Conflict | null {
   const { members, startedIds } = list;
   if (startedIds.includes(own.memberId)) return "lost data";
-  // A peer whose cluster has never had a leader is only misconfigured.
+  // A peer whose cluster has never had a leader is only misconfigured, unless it alone has the backup.
   if (list.clusterId !== own.clusterId) {
+    if (isEmpty && list.hasWrites) return "other cluster";
     return startedIds.length > 0 ? "other cluster" : null;
   }
   // A member that has just joined has an empty member list.

@@ -28,9 +28,16 @@ export interface MemberList {
   readonly level: number;
   /** Whether the responder knows a leader. Releases before 0.8.0 do not say. */
   readonly hasLeader?: boolean;
+  /** See {@linkcode hasWrites}. Releases before 0.8.0 do not say. */
+  readonly hasWrites?: boolean;
   readonly members: readonly MemberRecord[];
   /** The members that have had data. */
   readonly startedIds: readonly MemberId[];
+}
+
+/** Whether a member's store has ever had a key. A restored one has, before its cluster has started. */
+export function hasWrites({ machine }: Member): boolean {
+  return machine.store.revision > 1;
 }
 
 /**
@@ -46,6 +53,7 @@ export function memberListResponse(self: Member, roster: Roster | null): Respons
     index: self.status().appliedIndex,
     level: machine.level,
     has_leader: self.leader !== NO_MEMBER,
+    has_writes: hasWrites(self),
     members: machine.members.list().map(({ id, name, peerUrls, isLearner, instanceId }) => ({
       id: formatId(id),
       name,
@@ -58,11 +66,9 @@ export function memberListResponse(self: Member, roster: Roster | null): Respons
 
 /** Parses the body of a {@linkcode memberListResponse}. Returns null for anything else. */
 export function parseMemberList(json: unknown): MemberList | null {
-  const { cluster_id: clusterId, index, level = LEVEL_FIRST, has_leader: hasLeader, members } =
-    Object(json) as Record<
-      string,
-      unknown
-    >;
+  const fields = Object(json) as Record<string, unknown>;
+  const { cluster_id: clusterId, index, level = LEVEL_FIRST, members } = fields;
+  const { has_leader: hasLeader, has_writes: hasWrites } = fields;
   if (!isId(clusterId) || ![index, level].every(Number.isSafeInteger) || !Array.isArray(members)) {
     return null;
   }
@@ -73,6 +79,7 @@ export function parseMemberList(json: unknown): MemberList | null {
     index: Number(index),
     level: Number(level),
     ...typeof hasLeader === "boolean" && { hasLeader },
+    ...typeof hasWrites === "boolean" && { hasWrites },
     members: parsed,
     startedIds: parsed.map(({ id }) => id).filter((_, i) => members[i].has_started === true),
   };

@@ -275,3 +275,39 @@ test("restoreMember() never leads to an empty or a second store", async (all, a,
   await b.start();
   assertStringIncludes(b.failure, "interrupted restore");
 });
+
+for (const delayMs of [0, 5_000]) {
+  test(
+    `empty members stop ${delayMs} ms after the start of a restored one`,
+    async (all, a, b, c, d) => {
+      await bootstrap(all, d);
+      const members = membersOf(a, b, c);
+      const backup = await backupOf(all.connect(d));
+      await kvorum.restoreMember(backup, { storage: a.storage, name: "a", members });
+      await a.start({ members });
+      await all.sleep(delayMs);
+      for (const program of [b, c]) await program.start({ members });
+      assertEquals([await read(all, b), a.failure], ["unavailable", null]);
+      for (const { failure } of [b, c]) assertStringIncludes(failure, "the same backup");
+    },
+  );
+}
+
+test("a listed member that never got in stops no member", async (all, a, b, c, d) => {
+  await bootstrap(all, a, b, c);
+  const members = membersOf(a, b, c, d);
+  for (const program of [a, b, c]) program.kill();
+  for (const program of [a, b, c, d]) program.servesList = false;
+  await d.start({ members });
+  await all.sleep(5_000);
+  for (const program of [a, b, c]) await program.start({ members });
+  await all.sleep(20_000);
+  assertEquals([a, b, c].map(({ failure }) => failure), [null, null, null]);
+});
+
+test("a member cannot join under the name of another", async (all, a, b) => {
+  await bootstrap(all, a);
+  await b.start({ joins: [a], name: "a" });
+  assertStringIncludes(b.failure, "a name and peerUrls of its own");
+  await all.untilVoters(a);
+});

@@ -46,4 +46,11 @@ export const EMBEDDED_MUTANTS: readonly Mutant[] = [
     replace: "",
     caughtBy: ["host/embedded/setup_mistakes_test.ts", "does not start an empty store"],
   },
+  {
+    name: "empty members start a cluster beside a restored one",
+    file: "host/membership/first_start.ts",
+    search: "isEmpty && list.hasWrites",
+    replace: "false",
+    caughtBy: ["host/embedded/cluster_life_test.ts", "ms after the start of a restored one"],
+  },
 ];

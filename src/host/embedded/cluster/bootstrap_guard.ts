@@ -96,7 +96,8 @@ export class BootstrapGuard {
     if (code === null && !wasHolding) return null;
     const response = await requestList(peer.peerUrls);
     if (typeof response !== "string") {
-      const conflict = conflictWith(response, identity);
+      const isEmpty = wasHolding && !await this.#context.hasWrites();
+      const conflict = conflictWith(response, identity, isEmpty);
       // After the wait, its own cluster may list this member as started with the present storage.
       const mayBeOwnStart = !wasHolding && response.clusterId === identity.clusterId;
       return conflict === "lost data" && mayBeOwnStart ? null : conflict;

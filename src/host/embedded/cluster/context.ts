@@ -11,6 +11,8 @@ export interface ClusterContext {
   readonly clock: Clock;
   /** Aborts when the member has stopped. */
   readonly signal: AbortSignal;
+  /** Whether the member's store has ever had a key. */
+  hasWrites(): Promise<boolean>;
   /** Requests the member list of the peer at these URLs. */
   requestList(peerUrls: readonly string[]): Promise<ListResponse>;
   /** Runs a task in the background. If it rejects, the member stops with that error. */

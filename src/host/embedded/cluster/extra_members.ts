@@ -21,6 +21,8 @@ export class ExtraMembers {
   readonly #listed: readonly InitialMember[];
   /** The listed members that have connected as another cluster since they were last asked. */
   readonly #foreign = new Set<MemberId>();
+  /** Those that have ever done so. Fewer than a majority of the list can serve nothing. */
+  readonly #everForeign = new Set<MemberId>();
 
   constructor(context: ClusterContext, listed: readonly InitialMember[]) {
     this.#context = context;
@@ -30,7 +32,9 @@ export class ExtraMembers {
   /** Notes the refusals of listed members, which are the only evidence if they serve no list. */
   onEvent(event: TransportEvent): void {
     if (event.type !== "refused" || event.code !== CloseCode.WrongCluster) return;
-    if (this.#listed.some(({ id }) => id === event.peer)) this.#foreign.add(event.peer);
+    if (!this.#listed.some(({ id }) => id === event.peer)) return;
+    this.#foreign.add(event.peer);
+    this.#everForeign.add(event.peer);
   }
 
   /** Resolves once none is left or the member stops. @throws {Error} if one runs as another cluster */
@@ -63,7 +67,10 @@ export class ExtraMembers {
     const wasRefused = this.#foreign.delete(id);
     const isOtherCluster = async (): Promise<boolean> => {
       const response = await requestList(peerUrls);
-      if (typeof response === "string") return response === "not served" && wasRefused;
+      if (response === "not served") {
+        return wasRefused && 2 * this.#everForeign.size > this.#listed.length;
+      }
+      if (typeof response === "string") return false;
       // A member that `forceNewCluster` has dropped may return, but it has no quorum.
       return response.clusterId !== identity.clusterId && response.hasLeader !== false;
     };

@@ -13,7 +13,7 @@ import { dialWebSocket } from "../../../net/channel/web_socket_channel.ts";
 import { PEER_PATH } from "../../../net/peer/hello.ts";
 import { PeerMesh } from "../../../net/peer/peer_mesh.ts";
 import { Admission } from "../../membership/admission.ts";
-import { memberListResponse, respondWithoutData } from "../../membership/member_list.ts";
+import { hasWrites, memberListResponse, respondWithoutData } from "../../membership/member_list.ts";
 import type { PeerSecret } from "../../membership/peer_secret.ts";
 import { BootstrapGuard } from "./bootstrap_guard.ts";
 import type { ClusterContext } from "./context.ts";
@@ -59,6 +59,7 @@ export class Peers {
       roster,
       clock,
       signal,
+      hasWrites: () => this.#member.promise.then(hasWrites),
       requestList: (urls) => requestList(urls, secret, clock, signal),
       run: (task) => this.#run(task),
     };
@@ -114,9 +115,11 @@ export class Peers {
 
   /** Serves the member list to a peer. */
   async listResponse(): Promise<Response> {
+    const member = await this.#member.promise;
+    const isEmpty = this.guard.isHolding && !hasWrites(member);
     // A member that has stopped must not count as a second cluster.
-    if (this.guard.isHolding || this.#stopped.signal.aborted) return await respondWithoutData();
-    return memberListResponse(await this.#member.promise, this.#roster);
+    if (isEmpty || this.#stopped.signal.aborted) return await respondWithoutData();
+    return memberListResponse(member, this.#roster);
   }
 
   #connectToListOf({ members }: Joiner): void {

@@ -150,9 +150,9 @@ export async function rejectBootstrapIfKnown(
       );
     }
     if (typeof response === "string") continue;
-    const conflict = conflictWith(response, bootstrap);
-    // An operator may restore one member at a time under a new token, beside the rest of the old cluster.
     const isRestored = bootstrap.storageIdentity !== undefined;
+    const conflict = conflictWith(response, bootstrap, !isRestored);
+    // An operator may restore one member at a time under a new token, beside the rest of the old cluster.
     if (conflict === "other cluster" && isRestored) continue;
     if (conflict !== null) throw conflictError(conflict, bootstrap.memberId);
   }
@@ -162,7 +162,7 @@ function conflictError(conflict: Conflict, memberId: MemberId): CommandError {
   if (conflict === "lost data") return lostData(memberId);
   const cause = conflict === "removed"
     ? "the cluster exists and this member was removed"
-    : "a member in --initial-cluster already runs in a cluster without this one";
+    : "a member in --initial-cluster already runs in a cluster without this one, or from a backup that this one lacks";
   return new CommandError(
     `Cannot bootstrap: ${cause}. Run kvorum member add, then start it with ${JOINING}`,
   );
