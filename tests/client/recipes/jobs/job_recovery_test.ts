@@ -175,6 +175,22 @@ Deno.test("jobs that wait for another queue's recovery stop neither new jobs nor
     await video.finish();
   }));
 
+Deno.test("a blocked worker leaves its delayed jobs to an idle one", () =>
+  withEachClaimer(async (fixture) => {
+    const { connect, pass } = fixture;
+    const passSeconds = async (seconds) => {
+      for (let i = 0; i < 10 * seconds; i++) await pass(100);
+    };
+    const process = connect();
+    const video = await interruptBesideOtherQueue(fixture, process);
+    await using blocked = startWorker(process, { concurrency: 3 });
+    await passSeconds(10);
+    await using other = startWorker(connect());
+    await passSeconds(20);
+    assertEquals([blocked.started.length, other.started.length], [0, 3]);
+    await video.finish();
+  }));
+
 Deno.test("untilEmpty waits for the jobs that another queue's recovery has delayed", () =>
   withEachClaimer(async (fixture) => {
     const { connect, pass } = fixture;
@@ -183,8 +199,11 @@ Deno.test("untilEmpty waits for the jobs that another queue's recovery has delay
     let hasEnded = false;
     const working = work(process, "q", { ...QUIET, untilEmpty: true }, (job) => void run.push(job))
       .finally(() => hasEnded = true);
-    for (let i = 0; i < 100; i++) await pass(100);
+    let requestCount = 0;
+    intercept(process, (_method, _request, send) => (requestCount++, send()));
+    for (let i = 0; i < 240; i++) await pass(500);
     assertEquals([hasEnded, run], [false, []]);
+    assert(requestCount < 300, `${requestCount} requests in two minutes`);
     await video.finish();
     await until(async () => (await pass(100), hasEnded));
     await working;

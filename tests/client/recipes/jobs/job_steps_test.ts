@@ -20,6 +20,7 @@ function stepOf({ status = {}, watch = {}, ...changes }) {
     hasFreeSlot: true,
     lastRoundAtMs: 0,
     holdOffMs: 0,
+    delayedUntilMs: -Infinity,
     status: status && { ...EMPTY, ...status },
     watch: watch && { ...QUIET, ...watch },
     ...changes,
@@ -73,7 +74,7 @@ testSteps("leaves after two idle seconds, unless a job runs or is due within a s
 
 testSteps("leaves at once with untilEmpty, unless a job runs or has a successor", [
   [{ untilEmpty: true, status: { dueMs: 1 } }, "idle: leave"],
-  [{ untilEmpty: true, status: { dueMs: 1 }, awaitsPostponedJob: true }, "idle: sleep 1"],
+  [{ untilEmpty: true, status: { dueMs: 1 }, awaitsSuccessor: true }, "idle: sleep 1"],
   [{ untilEmpty: true, isRunning: true }, "idle: sleep Infinity"],
   [{ untilEmpty: true, status: { hasJobs: true, blockedRounds: 3 } }, "busy: claim"],
   [{ untilEmpty: true, status: { hasJobs: true, blockedRounds: 4 } }, "idle: leave"],

@@ -173,7 +173,8 @@ export class NextClaimer implements Claimer {
       dueMs: dueMs || Infinity,
       blockedRounds: 0,
       blockedUntilMs: -Infinity,
-      canWait: this.#canWait,
+      // A blocked worker would take the wake-up for each job that it has delayed.
+      canWait: this.#canWait && !this.#slots.isBlocked,
     };
   }
 

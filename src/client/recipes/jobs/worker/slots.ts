@@ -39,6 +39,11 @@ export class JobSlots {
     return Math.max(0, this.count - this.#running.size - this.#waiting.length);
   }
 
+  /** Whether it has given up jobs for another queue's recovering job, which still runs. */
+  get isBlocked(): boolean {
+    return this.#blockedCount > 0;
+  }
+
   /** Whether no job ever runs beside one of this worker's. */
   get runsOneAtATime(): boolean {
     return this.count === 1 && this.#group.size === 1;

@@ -32,10 +32,11 @@ export type Step =
   | { readonly action: "claim" | "watch" | "holdOff" | "leave"; readonly state: WorkerState }
   | { readonly action: "sleep"; readonly state: WorkerState; readonly delayMs: number };
 
-/** All that the next step depends on. Times are by the monotonic clock, except for `wallMs`. */
+/** All that the next step depends on. Times are by the monotonic clock, unless stated. */
 export interface Situation {
   readonly state: WorkerState;
   readonly nowMs: number;
+  /** The wall clock. */
   readonly wallMs: number;
   /** Whether finished jobs are still to be recorded. */
   readonly hasOutcomes: boolean;
@@ -47,8 +48,10 @@ export interface Situation {
   readonly lastRoundAtMs: number;
   readonly holdOffMs: number;
   readonly untilEmpty: boolean;
-  /** Whether a successor of this worker's jobs, or a job that it could not start, is still postponed. */
-  readonly awaitsPostponedJob: boolean;
+  /** Whether a job that has replaced one of this worker's is still postponed. */
+  readonly awaitsSuccessor: boolean;
+  /** When the last job that the worker has delayed for another queue is due, by the wall clock. */
+  readonly delayedUntilMs: number;
   readonly status: QueueStatus | null;
   readonly watch: Omit<IdleWatch, "failure" | "wake" | "read" | "close"> | null;
 }
@@ -67,12 +70,13 @@ export function nextStep(situation: Situation): Step {
   if (status === null) return claimAfter(0, active);
 
   const dueInMs = Math.min(status.dueMs, watch?.dueMs ?? Infinity) - situation.wallMs;
-  const mayLeave = situation.untilEmpty && !isRunning;
+  const mayLeave = situation.untilEmpty && !isRunning &&
+    situation.wallMs >= situation.delayedUntilMs;
   if (mayLeave && status.blockedRounds >= BLOCKED_ROUNDS_MAX) return { action: "leave", state };
   // A job that became due during a wait is subject to the hold-off.
   const hasDueJob = dueInMs <= 0 && !situation.hasWaited;
   if (status.hasJobs || hasDueJob) return claimAfter(status.blockedUntilMs - nowMs, active);
-  if (mayLeave && dueInMs > 0 && !situation.awaitsPostponedJob) return { action: "leave", state };
+  if (mayLeave && dueInMs > 0 && !situation.awaitsSuccessor) return { action: "leave", state };
 
   // Safety: a new watch would miss a claim that has expired since the last scan.
   if (watch === null ? !status.isScanned : watch.hasEnded) return claimAfter(0, active);
@@ -84,10 +88,11 @@ export function nextStep(situation: Situation): Step {
   return idleStep(delayMs, situation);
 }
 
-/** Sleeps until the next job, but keeps the session only if that is soon or jobs are running. */
-function idleStep(delayMs: number, { nowMs, isRunning, lastRoundAtMs }: Situation): Step {
+/** Sleeps until the next job, but keeps the session only if that is soon or it has jobs to see to. */
+function idleStep(delayMs: number, situation: Situation): Step {
+  const { nowMs, wallMs, isRunning, lastRoundAtMs, delayedUntilMs } = situation;
   if (delayMs <= HOLD_OFF.maxMs || isRunning) return claimAfter(delayMs, "idle");
-  const leaveInMs = lastRoundAtMs + IDLE_MS - nowMs;
+  const leaveInMs = Math.max(lastRoundAtMs - nowMs, delayedUntilMs - wallMs) + IDLE_MS;
   if (leaveInMs <= 0) return { action: "leave", state: "idle" };
   return { action: "sleep", state: "idle", delayMs: Math.min(delayMs, leaveInMs) };
 }

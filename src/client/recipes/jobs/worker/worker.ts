@@ -152,9 +152,11 @@ export class JobWorker {
       hasFreeSlot: this.#slots.free > 0,
       hasWaited: this.#hasWaited,
       lastRoundAtMs: this.#lastRoundAtMs,
-      holdOffMs: this.#holdOffMs,
+      // Other workers go first, because they may be able to start the jobs that this one has delayed.
+      holdOffMs: this.#slots.isBlocked ? HOLD_OFF.maxMs : this.#holdOffMs,
       untilEmpty: this.#context.untilEmpty,
-      awaitsPostponedJob: this.#predecessors.length > 0 || clock.wallMs() <= this.#delayedUntilMs,
+      awaitsSuccessor: this.#predecessors.length > 0,
+      delayedUntilMs: this.#delayedUntilMs,
       status,
       watch: this.#watch,
     };
@@ -285,9 +287,7 @@ export class JobWorker {
 
   /** Returns a job to the queue for later, without counting its attempt. */
   #delay(claim: Claim, delayMs: number): void {
-    // With `untilEmpty`, the worker would end during a longer delay.
-    const maxMs = this.#context.untilEmpty ? HOLD_OFF.maxMs : Infinity;
-    const dueMs = Math.ceil(this.#session.client.clock.wallMs()) + Math.min(delayMs, maxMs);
+    const dueMs = Math.ceil(this.#session.client.clock.wallMs()) + delayMs;
     this.#delayedUntilMs = Math.max(this.#delayedUntilMs, dueMs);
     const record = withoutAttempt(claim.record);
     this.#finish(claim, { type: "retry", claim: { ...claim, record }, dueMs });
