@@ -45,6 +45,8 @@ function hasReadReplicas(seed: number): boolean {
 /** Clusters with the members, clients and faults that the seed draws. */
 export const RAFT: Simulator = {
   requiredEvents: SITUATIONS,
+  // An election or a snapshot during a joint configuration is rare.
+  coverageRuns: 1_000,
   run: (seed) => run(seed, NO_OVERRIDES),
 };
 

@@ -7,6 +7,7 @@ export type RunResult =
     readonly digest: string;
     readonly events: readonly string[];
     readonly requiredEvents: readonly string[];
+    readonly coverageRuns?: number;
   };
 
 /** One seed in this many runs twice. The seed decides, so a replay repeats the same runs. */
@@ -23,6 +24,7 @@ export class Sweep {
   readonly #firstSeed: number;
   readonly #required = new Set<string>();
   readonly #seen = new Set<string>();
+  #coverageRuns = COVERAGE_RUNS_MIN;
 
   constructor(name: string, firstSeed: number) {
     this.name = name;
@@ -36,7 +38,7 @@ export class Sweep {
 
   /** Whether so many runs have missed an event that the simulator probably cannot reach it. */
   get lacksCoverage(): boolean {
-    return this.runCount >= COVERAGE_RUNS_MIN && this.missingEvents.length > 0;
+    return this.runCount >= this.#coverageRuns && this.missingEvents.length > 0;
   }
 
   /** The command that repeats one run. */
@@ -58,6 +60,7 @@ export class Sweep {
   async #check(seed: number, run: (seed: number) => Promise<RunResult>): Promise<string | null> {
     const first = await run(seed);
     if ("failure" in first) return first.failure;
+    this.#coverageRuns = first.coverageRuns ?? COVERAGE_RUNS_MIN;
     for (const event of first.requiredEvents) this.#required.add(event);
     for (const event of first.events) this.#seen.add(event);
     if (seed % REPEAT_INTERVAL !== 0) return null;

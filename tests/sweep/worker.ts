@@ -5,7 +5,8 @@ self.onmessage = async ({ data: { name, seed } }) => {
   try {
     const simulator = await SIMULATORS[name]();
     const { digest, events } = await simulator.run(seed);
-    self.postMessage({ digest, events: [...events], requiredEvents: simulator.requiredEvents });
+    const { requiredEvents, coverageRuns } = simulator;
+    self.postMessage({ digest, events: [...events], requiredEvents, coverageRuns });
   } catch (error) {
     self.postMessage({ failure: Deno.inspect(error) });
   }

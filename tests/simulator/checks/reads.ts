@@ -26,6 +26,11 @@ export class Reads {
   readonly #begunMs = new Map<string, number>();
   /** The start of the latest round that each follower acknowledged, by leader and term. */
   readonly #acknowledged = new Map<MemberId, Map<number, Map<MemberId, number>>>();
+  /**
+   * When each request reached a sole voter, by "leader/reader/context". That leader may apply a change of
+   * voters between releasing the read and sending its response.
+   */
+  readonly #reachedSoleVoterMs = new Map<string, number>();
   /** The start of the latest round that a quorum acknowledged. */
   #confirmedMs = -Infinity;
   /** The highest term that has had a leader. */
@@ -58,8 +63,12 @@ export class Reads {
 
   /** A member sends a message. */
   sent(message: PeerMessage): void {
-    if (message.type === "readIndexResponse" && this.#isSoleVoter(message.from)) {
-      this.#confirmedMs = this.#world.nowMs;
+    if (message.type === "readIndexResponse") {
+      const { from, to, context } = message;
+      const aloneMs = this.#isSoleVoter(from)
+        ? this.#world.nowMs
+        : this.#reachedSoleVoterMs.get(`${from}/${to}/${context}`) ?? -Infinity;
+      this.#confirmedMs = Math.max(this.#confirmedMs, aloneMs);
     }
     if (message.type !== "heartbeat" || message.readContext === 0) return;
     const round = `${message.from}@${message.term}/${message.readContext}`;
@@ -69,6 +78,10 @@ export class Reads {
   /** A member receives a message. */
   received(message: PeerMessage): void {
     if (message.type === "readIndexResponse") this.#noteTerm(message.to, message.term);
+    if (message.type === "readIndex" && this.#isSoleVoter(message.to)) {
+      const { from, to, context } = message;
+      this.#reachedSoleVoterMs.set(`${to}/${from}/${context}`, this.#world.nowMs);
+    }
     if (message.type !== "heartbeatResponse") return;
     const { from, to, term, readContext } = message;
     const begunMs = this.#begunMs.get(`${to}@${term}/${readContext}`);
