@@ -372,4 +372,14 @@ export const JOB_MUTANTS: readonly Mutant[] = [
       "an isolated job runs beside no crashed job of the client's other queues",
     ],
   },
+  {
+    name: "a job passes items that its worker has not read",
+    file: "client/recipes/jobs/worker/head.ts",
+    search: "hasMoreQueued: head.more",
+    replace: "hasMoreQueued: false",
+    caughtBy: [
+      "client/recipes/jobs/job_order_test.ts",
+      "a job with a jobId does not pass an item that lies behind a nested queue",
+    ],
+  },
 ];

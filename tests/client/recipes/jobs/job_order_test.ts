@@ -72,3 +72,15 @@ for (const nestedName of ["q/1", "q/42", "q/12345"]) {
       assert(keys < 150, `${keys} keys`);
     }));
 }
+
+Deno.test("a job with a jobId does not pass an item that lies behind a nested queue", () =>
+  withEachClaimer(async ({ client }) => {
+    const [queue, nested] = [new PriorityQueue(client, "q"), new Queue(client, "q/000005")];
+    await Promise.all(numbers(20).map((text) => nested.enqueue(text)));
+    await queue.enqueue("urgent", 0);
+    await queue.enqueue("first", 1);
+    await queue.enqueue("second", 1, { jobId: "second" });
+    const jobs = await take(client, 3, { concurrency: 2 });
+    const tokenOf = (text) => jobs.find(({ item }) => item.text() === text).token;
+    assert(tokenOf("first") <= tokenOf("second"), `${texts(jobs)}`);
+  }));

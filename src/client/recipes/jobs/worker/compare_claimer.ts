@@ -177,7 +177,8 @@ export class CompareClaimer implements Claimer {
     const settled = ending.map((outcome) => outcomeOps(this.#keys, outcome));
     const guard = head.guard(hasWaited);
     const candidates = guard === null ? [] : head.candidates();
-    const chains = this.#chains(candidates, Math.min(free, batchMax), ending);
+    const wanted = Math.min(free, batchMax, head.countInOrder(candidates));
+    const chains = this.#chains(candidates, wanted, ending);
     const claims = chains.length === 0
       ? []
       : [nested(guard ?? [], chains.map((chain) => firstChoice(chain)))];

@@ -48,6 +48,8 @@ export interface View {
   /** Whether further scheduled jobs follow `retries`. */
   readonly hasMoreScheduled: boolean;
   readonly queued: readonly Candidate[];
+  /** Whether further items may follow `queued`. */
+  readonly hasMoreQueued: boolean;
   /** Holds until an item is enqueued ahead of `queued`. Null if that cannot be checked cheaply. */
   readonly isCurrent: Comparison | null;
 }
@@ -97,6 +99,12 @@ export class JobHead {
     return [...due, ...queued].sort((a, b) =>
       priorityOf(a.id) - priorityOf(b.id) || arrivalOf(a) - arrivalOf(b)
     );
+  }
+
+  /** How many of the candidates are known to come first. Unread items may go before the others. */
+  countInOrder(candidates: readonly Candidate[]): number {
+    const lastItem = candidates.findLastIndex(({ state }) => state === "queued");
+    return this.view?.hasMoreQueued && lastItem >= 0 ? lastItem + 1 : candidates.length;
   }
 
   /** Whether a more urgent job may be due behind the view's scheduled jobs, which are in time order. */
@@ -220,6 +228,7 @@ export class JobHead {
       retries: this.#keys.jobsIn(retry, retries.flatMap(({ kvs }) => kvs)),
       hasMoreScheduled: retries[retries.length - 1].more,
       queued: found.map(({ id, kv }) => queuedCandidate(id, kv, hasValue)).filter(isFree),
+      hasMoreQueued: head.more,
     };
   }
 

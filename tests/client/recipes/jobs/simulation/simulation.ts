@@ -36,6 +36,7 @@ import {
   work,
 } from "../../../../../src/client/mod.ts";
 import { outcomeUnknown } from "../../../../../src/client/errors.ts";
+import { JobKeys } from "../../../../../src/client/recipes/jobs/layout/keys.ts";
 import { JOBS } from "../../../../../src/proto/jobs.ts";
 import { LEASE } from "../../../../../src/proto/lease.ts";
 import { SimulatedLink } from "../../../../../src/testing/simulated_link.ts";
@@ -184,17 +185,13 @@ export class Simulation {
     const ending = this.#model.where(({ state }) => state === "running" && this.#prng.chance(0.5));
     await this.#play(() => ending.map((job) => this.#finish(job, "fail")));
     for (const worker of this.#workers) worker.losesResponse = false;
-    await this.#findReturnedJobs();
   }
 
-  /** A job whose claim was lost has returned to the front of its priority, unseen by any handler. */
-  async #findReturnedJobs() {
-    const { kvs } = await this.#producer.range({ prefix: "__q/.retry/0." });
-    const returned = kvs.filter((kv) => !kv.json().inOrder);
+  /** A job whose claim was lost returns to the front of its priority, unseen by any handler. */
+  #noteReturnedJobs(request) {
+    const keys = new JobKeys("q");
     for (const job of this.#model.where(({ round }) => round !== null)) {
-      if (returned.some(({ name }) => name.endsWith(`/${this.#ids.get(job.name)}`))) {
-        job.round = null;
-      }
+      if (puts(request, keys.readyOf(this.#ids.get(job.name)))) job.round = null;
     }
   }
 
@@ -374,6 +371,7 @@ export class Simulation {
       }
       const response = await send();
       this.#count("keys read", keysIn(response));
+      if (puts(request, "__q/.retry/0.")) this.#noteReturnedJobs(request);
       if (worker.losesResponse && (method === JOBS.Next || puts(request, "__q/hands/"))) {
         worker.losesResponse = false;
         this.#count("lost responses");
