@@ -27,8 +27,8 @@ export function stopError(reason: StopReason, ownId: MemberId, peer: string): Er
     case "other cluster":
       return new Error(
         `This member cannot form a cluster with ${peer}, which runs in another one. Initial members need ` +
-          "the same members and clusterToken, and in a restore the same backup. A longer list does not grow " +
-          `a cluster. Choose the cluster whose data to keep. For each member of the other, ${REJOIN}`,
+          "the same members and clusterToken, and a longer list does not grow a cluster. Choose the cluster " +
+          `whose data to keep. For each member of the other, ${REJOIN}`,
       );
     case "expected":
       return new Error(
