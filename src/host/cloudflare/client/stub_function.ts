@@ -13,8 +13,10 @@ import { misuseError, type ObjectStub, requireStub } from "./object_stub.ts";
 
 const FIX = "create a client for each object with connectObject(namespace, name)";
 const KEEPS_FIRST = `The request keeps its first object; ${FIX}`;
-/** How often the function is called in each of two contexts, because it may choose at random. */
-const DRAWS = 64;
+/** A function that returns one object this often in a row does not choose at random. */
+const DRAWS_MIN = 32;
+/** A random choice among 64 objects misses one of them this often in a row once in ten million times. */
+const DRAWS_MAX = 1_024;
 
 /** Wraps a client's function, to warn as soon as it has returned two objects. */
 export function warnOfSecondObject(choose: () => ObjectStub): () => ObjectStub {
@@ -65,7 +67,7 @@ export class FirstChoice {
     const isSame = (this.#chosenId() ?? this.#objectId) === this.#objectId;
     if (isSame && this.#checking === null) return null;
     const wanted = isSame ? null : this.#choices();
-    const checked = this.#inFirstContext(() => wanted === null || this.#choosesAlike(wanted)).then(
+    const checked = this.#inFirstContext(() => wanted === null || this.#mayKeepFirst(wanted)).then(
       (isAllowed) => {
         if (!isAllowed) {
           throw misuseError(
@@ -86,20 +88,25 @@ export class FirstChoice {
     await this.#checking;
   }
 
-  /** In the context of the first choice: whether the function chooses as it does for the caller. */
-  #choosesAlike(wanted: ReadonlySet<string>): boolean {
-    const here = this.#choices();
-    // A function that seldom repeats itself, as with `newUniqueId`, means no object in particular.
-    const isArbitrary = Math.min(here.size, wanted.size) > DRAWS / 2;
-    if (!isArbitrary && ![...here].some((id) => wanted.has(id))) return false;
+  /** In the context of the first choice: whether a caller that gets these objects may use the first. */
+  #mayKeepFirst(wanted: ReadonlySet<string | null>): boolean {
+    const here = this.#chosenId();
+    const followsVariable = wanted.size === 1 && here !== null && wanted.has(here);
+    // A function that never repeats itself, as with `newUniqueId`, means no object in particular.
+    const isRandom = wanted.has(this.#objectId) || wanted.size === DRAWS_MAX;
+    if (!followsVariable && !isRandom) return false;
     warnOnce(`The function of connectObject returned two objects in one request. ${KEEPS_FIRST}`);
     return true;
   }
 
-  /** The objects that the function returns in the current context. */
-  #choices(): Set<string> {
-    const ids = Array.from({ length: DRAWS }, () => this.#chosenId());
-    return new Set(ids.filter((id) => id !== null));
+  /** The objects that the function returns in the current context, up to the request's first. */
+  #choices(): Set<string | null> {
+    const ids = new Set<string | null>();
+    for (let draw = 1; draw <= DRAWS_MAX && !ids.has(this.#objectId); draw++) {
+      ids.add(this.#chosenId());
+      if (draw === DRAWS_MIN && ids.size === 1) break;
+    }
+    return ids;
   }
 
   /** Returns null if the function fails, as it may in a callback that has lost its context. */

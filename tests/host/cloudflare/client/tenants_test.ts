@@ -39,11 +39,11 @@ Deno.test("connectObject() keeps tenants apart", { ignore }, async (t) => {
   });
 
   await t.step("a function may choose among the shards of one tenant, but not of two", async () => {
-    for (const count of ["2", "3", "1000000"]) {
+    for (const count of ["2", "64", "1000000"]) {
       const outcomes = await act("chooseShards", count, ...Array(6).fill("hal"));
       assertEquals(new Set(outcomes), new Set(["ok"]));
     }
-    const [, ...others] = await act("chooseShards", "7", "hal", "ivy", "ivy", "ivy");
+    const [, ...others] = await act("chooseShards", "64", "hal", "ivy", "ivy", "ivy");
     for (const other of others) assertMatch(other, /connectObject\(namespace, name\)/);
   });
 
