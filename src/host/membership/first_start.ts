@@ -18,7 +18,9 @@ export type Conflict =
   /** The cluster has removed this member. */
   | "removed"
   /** Another initial member already runs in a cluster that started without this one. */
-  | "other cluster";
+  | "other cluster"
+  /** Another initial member was restored from a backup, and this one is empty. */
+  | "not restored";
 
 /**
  * What the member list of another initial member says against a bootstrap, empty or from a backup.
@@ -33,8 +35,8 @@ export function conflictWith(list: MemberList, own: Bootstrap, isEmpty: boolean)
   if (startedIds.includes(own.memberId)) return "lost data";
   // A peer whose cluster has never had a leader is only misconfigured, unless it alone has the backup.
   if (list.clusterId !== own.clusterId) {
-    if (isEmpty && list.hasWrites) return "other cluster";
-    return startedIds.length > 0 ? "other cluster" : null;
+    if (startedIds.length > 0) return "other cluster";
+    return isEmpty && list.hasWrites ? "not restored" : null;
   }
   // A member that has just joined has an empty member list.
   const isKnown = members.length === 0 || members.some(({ id }) => id === own.memberId);

@@ -1,8 +1,10 @@
+import { clusterIdOf } from "../../backend/member/membership/member_id.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { type ClusterId, formatId, type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import { LEVEL_FIRST } from "../../base/level.ts";
 import type { MemberRecord } from "../../core/state_machine/member.ts";
 import type { Member } from "../../backend/member/member.ts";
+import type { Bootstrap } from "../../backend/member/options.ts";
 import type { Roster } from "../../backend/member/membership/roster.ts";
 
 /** The path at which a member serves the member list to peers without data. */
@@ -17,6 +19,20 @@ export const WITHOUT_DATA = "Not now: no data.\n";
 /** The response to peers while a member has no data, so that other initial members do not wait for it. */
 export function respondWithoutData(): Promise<Response> {
   return Promise.resolve(new Response(WITHOUT_DATA, { status: 503 }));
+}
+
+/** The response to peers before a member opens. A restored one shows that it has data, but no members. */
+export async function respondBeforeStart(
+  { clusterId, initialMembers }: Bootstrap,
+): Promise<Response> {
+  const isRestored = clusterId !== await clusterIdOf(initialMembers.map(({ id }) => id));
+  if (!isRestored) return await respondWithoutData();
+  return Response.json({
+    cluster_id: formatId(clusterId),
+    index: 0,
+    has_writes: true,
+    members: [],
+  });
 }
 
 /** A cluster as one of its members sees it. */

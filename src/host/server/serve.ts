@@ -1,3 +1,4 @@
+import { pathOf } from "../../api/request_url.ts";
 import type { FetchHandler } from "../../api/serving_stack.ts";
 import { sleep } from "../../base/sleep.ts";
 import { formatId } from "../../base/ids.ts";
@@ -7,7 +8,7 @@ import type { Bootstrap, MemberOptions } from "../../backend/member/options.ts";
 import type { MaintenanceOptions } from "../../backend/member/maintenance/maintenance.ts";
 import { Member } from "../../backend/member/member.ts";
 import { VERSION } from "../../version.ts";
-import { respondWithoutData } from "../membership/member_list.ts";
+import { MEMBERS_PATH, respondBeforeStart, respondWithoutData } from "../membership/member_list.ts";
 import { clientHandlers, withoutCalls } from "./ports/client_handler.ts";
 import { tokenMaker } from "./ports/json_web_tokens.ts";
 import { ClientPorts } from "./ports/client_ports.ts";
@@ -167,7 +168,9 @@ async function run(
       { url },
     );
   const checkBootstrap = async (identity: Bootstrap) => {
-    listen(respondWithoutData);
+    listen(({ url }) =>
+      pathOf(url) === MEMBERS_PATH ? respondBeforeStart(identity) : respondWithoutData()
+    );
     await rejectBootstrapIfKnown(
       identity,
       options.peerTls,

@@ -311,3 +311,15 @@ test("a member cannot join under the name of another", async (all, a, b) => {
   assertStringIncludes(b.failure, "a name and peerUrls of its own");
   await all.untilVoters(a);
 });
+
+test(
+  "a forced member stops beside two dropped ones, however long its list",
+  async (all, a, b, c, d) => {
+    await bootstrap(all, a, b, c);
+    a.kill();
+    await kvorum.forceNewCluster({ storage: a.storage });
+    b.servesList = c.servesList = false;
+    await a.start({ members: membersOf(a, b, c, d) });
+    assertStringIncludes(await a.stopped(), "runs as another cluster");
+  },
+);

@@ -21,8 +21,8 @@ export const EMBEDDED_MUTANTS: readonly Mutant[] = [
   {
     name: "embedded members bootstrap beside a listed member's cluster",
     file: "host/membership/first_start.ts",
-    search: 'startedIds.length > 0 ? "other cluster" : null',
-    replace: "null",
+    search: "startedIds.length > 0",
+    replace: "false",
     caughtBy: [LIFE, "a longer member list starts no second cluster"],
   },
   {

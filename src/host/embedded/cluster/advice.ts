@@ -30,6 +30,11 @@ export function stopError(reason: StopReason, ownId: MemberId, peer: string): Er
           "the same members and clusterToken, and a longer list does not grow a cluster. Choose the cluster " +
           `whose data to keep. For each member of the other, ${REJOIN}`,
       );
+    case "not restored":
+      return new Error(
+        `This member is empty, but ${peer} was restored from a backup. Delete this member's storage, ` +
+          "and call restoreMember with the same backup",
+      );
     case "expected":
       return new Error(
         `This member cannot start a new cluster: ${peer} of an existing one expects a member at its ` +

@@ -21,8 +21,8 @@ export class ExtraMembers {
   readonly #listed: readonly InitialMember[];
   /** The listed members that have connected as another cluster since they were last asked. */
   readonly #foreign = new Set<MemberId>();
-  /** Those that have ever done so. Fewer than a majority of the list can serve nothing. */
-  readonly #everForeign = new Set<MemberId>();
+  /** Those that have done so and still run. A member that dials others has no quorum alone. */
+  readonly #runningForeign = new Set<MemberId>();
 
   constructor(context: ClusterContext, listed: readonly InitialMember[]) {
     this.#context = context;
@@ -34,7 +34,7 @@ export class ExtraMembers {
     if (event.type !== "refused" || event.code !== CloseCode.WrongCluster) return;
     if (!this.#listed.some(({ id }) => id === event.peer)) return;
     this.#foreign.add(event.peer);
-    this.#everForeign.add(event.peer);
+    this.#runningForeign.add(event.peer);
   }
 
   /** Resolves once none is left or the member stops. @throws {Error} if one runs as another cluster */
@@ -67,8 +67,9 @@ export class ExtraMembers {
     const wasRefused = this.#foreign.delete(id);
     const isOtherCluster = async (): Promise<boolean> => {
       const response = await requestList(peerUrls);
+      if (response === "unreachable") this.#runningForeign.delete(id);
       if (response === "not served") {
-        return wasRefused && 2 * this.#everForeign.size > this.#listed.length;
+        return wasRefused && this.#runningForeign.size > 1;
       }
       if (typeof response === "string") return false;
       // A member that `forceNewCluster` has dropped may return, but it has no quorum.

@@ -160,9 +160,15 @@ export async function rejectBootstrapIfKnown(
 
 function conflictError(conflict: Conflict, memberId: MemberId): CommandError {
   if (conflict === "lost data") return lostData(memberId);
+  if (conflict === "not restored") {
+    return new CommandError(
+      "Cannot bootstrap: a member in --initial-cluster was restored from a backup. Delete this " +
+        "member's data directory, and run kvorum snapshot restore with the same file",
+    );
+  }
   const cause = conflict === "removed"
     ? "the cluster exists and this member was removed"
-    : "a member in --initial-cluster already runs in a cluster without this one, or from a backup that this one lacks";
+    : "a member in --initial-cluster already runs in a cluster without this one";
   return new CommandError(
     `Cannot bootstrap: ${cause}. Run kvorum member add, then start it with ${JOINING}`,
   );

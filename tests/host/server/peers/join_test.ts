@@ -1,10 +1,14 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import type { FetchHandler } from "../../../../src/api/serving_stack.ts";
 import { generateStorageIdentity } from "../../../../src/backend/member/membership/generate_storage_identity.ts";
+import { clusterIdOf } from "../../../../src/backend/member/membership/member_id.ts";
 import { formatId } from "../../../../src/base/ids.ts";
 import { LEVEL } from "../../../../src/base/level.ts";
 import { CommandError } from "../../../../src/base/command_error.ts";
-import { respondWithoutData } from "../../../../src/host/membership/member_list.ts";
+import {
+  respondBeforeStart,
+  respondWithoutData,
+} from "../../../../src/host/membership/member_list.ts";
 import { PEER_REFUSAL } from "../../../../src/host/membership/peer_secret.ts";
 import { PLATFORM_CLOCK } from "../../../../src/platform/clock.ts";
 import { until } from "../../../support/until.ts";
@@ -111,6 +115,19 @@ Deno.test("rejectBootstrapIfKnown() rejects an empty start beside another runnin
     rejectBootstrapIfKnown(own, null, PLATFORM_CLOCK, () => {}, new AbortController().signal);
   await assertRejects(() => check(empty), CommandError, "a cluster without this one");
   await check({ ...empty, storageIdentity: await generateStorageIdentity() });
+});
+
+Deno.test("rejectBootstrapIfKnown() rejects an empty start beside a restored member's start", async () => {
+  let starting;
+  const at = { hostname: "127.0.0.1", port: 0, onListen: () => {} };
+  await using other = Deno.serve(at, () => respondBeforeStart(starting));
+  const initialMembers = [{ id: 2n, peerUrls: [`http://127.0.0.1:${other.addr.port}`] }];
+  const empty = { clusterId: await clusterIdOf([2n]), memberId: 1n, initialMembers };
+  const restored = { ...empty, clusterId: 7n, storageIdentity: await generateStorageIdentity() };
+  const check = (own) =>
+    rejectBootstrapIfKnown(own, null, PLATFORM_CLOCK, () => {}, new AbortController().signal);
+  for (starting of [empty, restored]) await check(starting);
+  await assertRejects(() => check(empty), CommandError, "snapshot restore with the same file");
 });
 
 Deno.test("rejectBootstrapIfKnown() waits a bounded time for an unreachable member", async () => {
