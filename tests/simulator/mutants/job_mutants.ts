@@ -375,8 +375,8 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   {
     name: "a job passes items that its worker has not read",
     file: "client/recipes/jobs/worker/head.ts",
-    search: "hasMoreQueued: head.more",
-    replace: "hasMoreQueued: false",
+    search: "lastRead: head.more",
+    replace: "lastRead: false",
     caughtBy: [
       "client/recipes/jobs/job_order_test.ts",
       "a job with a jobId does not pass an item that lies behind a nested queue",

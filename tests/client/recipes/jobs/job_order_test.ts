@@ -84,3 +84,13 @@ Deno.test("a job with a jobId does not pass an item that lies behind a nested qu
     const tokenOf = (text) => jobs.find(({ item }) => item.text() === text).token;
     assert(tokenOf("first") <= tokenOf("second"), `${texts(jobs)}`);
   }));
+
+Deno.test("a job does not pass urgent items behind those that its worker is copying", () =>
+  withEachClaimer(async ({ client }) => {
+    const queue = new PriorityQueue(client, "q");
+    for (const text of numbers(40)) await queue.enqueue(text.padEnd(20_000), 2);
+    await queue.enqueue("last", 9, { jobId: "last" });
+    const jobs = await take(client, 41, { concurrency: 20 });
+    const last = jobs.find(({ item }) => item.text() === "last");
+    assertEquals(jobs.filter(({ token }) => token > last.token).length, 0);
+  }));

@@ -48,8 +48,8 @@ export interface View {
   /** Whether further scheduled jobs follow `retries`. */
   readonly hasMoreScheduled: boolean;
   readonly queued: readonly Candidate[];
-  /** Whether further items may follow `queued`. */
-  readonly hasMoreQueued: boolean;
+  /** The last item that was read, if others may follow it. The worker may hold it already. */
+  readonly lastRead: Candidate | undefined;
   /** Holds until an item is enqueued ahead of `queued`. Null if that cannot be checked cheaply. */
   readonly isCurrent: Comparison | null;
 }
@@ -94,17 +94,13 @@ export class JobHead {
     const due = retries.filter((job) => this.#isDue(job))
       .map((job): Candidate => ({ ...job, state: "retry", hasValue: false }));
     if (due.length === 0) return queued;
-    const arrivalOf = ({ state, record, kv }: Candidate) =>
-      state === "queued" || record.inOrder ? kv.modRevision : 0;
-    return [...due, ...queued].sort((a, b) =>
-      priorityOf(a.id) - priorityOf(b.id) || arrivalOf(a) - arrivalOf(b)
-    );
+    return [...due, ...queued].sort(compareJobs);
   }
 
   /** How many of the candidates are known to come first. Unread items may go before the others. */
   countInOrder(candidates: readonly Candidate[]): number {
-    const lastItem = candidates.findLastIndex(({ state }) => state === "queued");
-    return this.view?.hasMoreQueued && lastItem >= 0 ? lastItem + 1 : candidates.length;
+    const last = this.view?.lastRead;
+    return candidates.filter((job) => last === undefined || compareJobs(job, last) <= 0).length;
   }
 
   /** Whether a more urgent job may be due behind the view's scheduled jobs, which are in time order. */
@@ -217,6 +213,7 @@ export class JobHead {
     }
     const isFree = ({ id }: Candidate) => !held.has(id);
     const hasValue = hasValues && isCurrent !== null;
+    const read = found.map(({ id, kv }) => queuedCandidate(id, kv, hasValue));
     this.view = {
       revision,
       atMs,
@@ -227,8 +224,8 @@ export class JobHead {
       needsRecovery: isScanned && mayHaveUnheldJobs(scan),
       retries: this.#keys.jobsIn(retry, retries.flatMap(({ kvs }) => kvs)),
       hasMoreScheduled: retries[retries.length - 1].more,
-      queued: found.map(({ id, kv }) => queuedCandidate(id, kv, hasValue)).filter(isFree),
-      hasMoreQueued: head.more,
+      queued: read.filter(isFree),
+      lastRead: head.more ? read.at(-1) : undefined,
     };
   }
 
@@ -239,6 +236,12 @@ export class JobHead {
   #msSince(thenMs: number): number {
     return this.#session.client.clock.nowMs() - thenMs;
   }
+}
+
+function compareJobs(a: Candidate, b: Candidate): number {
+  const arrivalOf = ({ state, record, kv }: Candidate) =>
+    state === "queued" || record.inOrder ? kv.modRevision : 0;
+  return priorityOf(a.id) - priorityOf(b.id) || arrivalOf(a) - arrivalOf(b);
 }
 
 function queuedCandidate(itemId: string, kv: KeyValue, hasValue: boolean): Candidate {
