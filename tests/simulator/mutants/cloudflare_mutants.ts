@@ -194,8 +194,8 @@ export const CLOUDFLARE_MUTANTS: readonly Mutant[] = [
   {
     name: "a second tenant passes once the first one's choice has changed",
     file: "host/cloudflare/client/stub_function.ts",
-    search: "wanted.has(here)",
-    replace: "here !== this.#objectId",
+    search: "wanted.has(id)",
+    replace: "id !== this.#objectId",
     caughtBy: ["host/cloudflare/client/tenants_test.ts", "connectObject() keeps tenants apart"],
   },
   {

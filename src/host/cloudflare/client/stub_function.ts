@@ -90,11 +90,10 @@ export class FirstChoice {
 
   /** In the context of the first choice: whether a caller that gets these objects may use the first. */
   #mayKeepFirst(wanted: ReadonlySet<string | null>): boolean {
-    const here = this.#chosenId();
-    const followsVariable = wanted.size === 1 && here !== null && wanted.has(here);
     // A function that never repeats itself, as with `newUniqueId`, means no object in particular.
     const isRandom = wanted.has(this.#objectId) || wanted.size === DRAWS_MAX;
-    if (!followsVariable && !isRandom) return false;
+    const followsVariable = () => [...this.#choices()].every((id) => id !== null && wanted.has(id));
+    if (!isRandom && !followsVariable()) return false;
     warnOnce(`The function of connectObject returned two objects in one request. ${KEEPS_FIRST}`);
     return true;
   }

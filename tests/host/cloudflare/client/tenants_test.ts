@@ -47,6 +47,11 @@ Deno.test("connectObject() keeps tenants apart", { ignore }, async (t) => {
     for (const other of others) assertMatch(other, /connectObject\(namespace, name\)/);
   });
 
+  await t.step("an object that two tenants share does not open the first one's own", async () => {
+    await act("shareObject", "jo", "kim", "kim");
+    assertEquals(await act("values", "own"), ["jo"]);
+  });
+
   for (const use of ["put", "get", "enqueue", "lock", "watch"]) {
     await t.step(`${use} fails in a second tenant's context`, async () => {
       const [first, second, other, last] = await act("batch", use, "ann", "ann", "bob", "ann");

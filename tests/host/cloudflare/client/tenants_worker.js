@@ -56,6 +56,16 @@ const ACTIONS = {
       names.map((name) => outcomeOf(tenant.run(name, () => client.put(name, "")))),
     );
   },
+  /** The first tenant has an object of its own at every second call, and the others never. */
+  shareObject(names) {
+    let calls = 0;
+    const choose = () =>
+      env.Store.getByName(tenant.getStore() === names[0] && calls++ % 2 === 0 ? "own" : "shared");
+    const client = tenant.run(names[0], connectObject, choose);
+    return Promise.all(
+      names.map((name) => outcomeOf(tenant.run(name, () => client.put(name, name)))),
+    );
+  },
   values: ([name]) => valuesOf(name),
   /** The variable changes as if another request had set it. No write is awaited. */
   async changeVariable() {
