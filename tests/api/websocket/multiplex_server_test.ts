@@ -470,7 +470,7 @@ Deno.test("MultiplexServer disconnects a client that does not read", async () =>
 });
 
 Deno.test("MultiplexServer survives arbitrary items and messages", async () => {
-  const { server, errors, client: connect } = setUp({ frameBytesMax: 10_000 });
+  const { server, member, errors, client: connect } = setUp({ frameBytesMax: 10_000 });
   const knownMethods = fc.array(requestItem, { maxLength: 8 });
   await fc.assert(
     fc.asyncProperty(knownMethods, fc.array(fc.uint8Array()), async (items, messages) => {
@@ -488,6 +488,8 @@ Deno.test("MultiplexServer survives arbitrary items and messages", async () => {
     }),
     { numRuns: 300 },
   );
+  // A long call learns only at its next slice that its client has gone.
+  await until(() => member.slices.workCount === 0);
   assertEquals(server.connectionCount, 0);
   assertEquals(errors, []);
   server.close();
