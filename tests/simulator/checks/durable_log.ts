@@ -1,4 +1,4 @@
-import type { Entry } from "../../../src/core/raft/entry.ts";
+import { type Entry, entryBytes } from "../../../src/core/raft/entry.ts";
 import { EMPTY_HARD_STATE, type HardState } from "../../../src/core/raft/hard_state.ts";
 import type { SnapshotManifest } from "../../../src/core/raft/snapshot.ts";
 import type { LogBatch, RecoveredLog } from "../../../src/storage/log_store.ts";
@@ -19,6 +19,8 @@ export class DurableLog {
   #offset = 0;
   /** The terms of the entries from `#offset` on. The first may be unknown. */
   #terms: (number | null)[] = [0];
+  /** The size of the last entry that was written at each index. */
+  readonly #entryBytes: number[] = [];
   /** The batch being written. */
   #pending: LogBatch | null = null;
   #isSaving = false;
@@ -63,6 +65,11 @@ export class DurableLog {
   /** The term of the durable entry at `index`; null if it is not known, undefined if not there. */
   termAt(index: number): number | null | undefined {
     return this.#terms[index - this.#offset];
+  }
+
+  /** The size of the entries after one index, through another. */
+  bytesBetween(after: number, through: number): number {
+    return this.#entryBytes.slice(after + 1, through + 1).reduce((sum, bytes) => sum + bytes, 0);
   }
 
   /** The latest durable snapshot, or null. */
@@ -178,6 +185,7 @@ export class DurableLog {
   /** A batch is being written. */
   appending(batch: LogBatch): void {
     this.#pending = batch;
+    for (const entry of batch.entries) this.#entryBytes[entry.index] = entryBytes(entry);
     this.#startOfPending = this.#offset;
     let batchBytes = 0;
     for (const { data } of batch.entries) batchBytes += data.length;

@@ -12,6 +12,9 @@ const FETCHING_MAX = 600;
 /** The most entries that can be appended while a snapshot is saved. */
 const ENTRIES_DURING_SAVE_MAX = 50;
 
+/** This many bytes of entries make a snapshot due, however few they are. */
+const SNAPSHOT_BYTES_MIN = 4 * 1_048_576;
+
 /**
  * Checks that a member's events match its state, and that its log neither grows without bound nor
  * is compacted too early.
@@ -82,7 +85,9 @@ export class Reports {
 
   #saved(index: number, isRequested: boolean): void {
     const { snapshotEntries, snapshotCatchUpEntries } = this.#options.timing;
-    if (!isRequested && index - this.#snapshotIndex < snapshotEntries) {
+    const isDue = isRequested || index - this.#snapshotIndex >= snapshotEntries ||
+      this.#log.bytesBetween(this.#snapshotIndex, index) >= SNAPSHOT_BYTES_MIN;
+    if (!isDue) {
       this.#report(`saves a snapshot at ${index}, soon after that at ${this.#snapshotIndex}`);
     }
     if (this.#log.offset > Math.max(this.#offset, index - snapshotCatchUpEntries)) {
