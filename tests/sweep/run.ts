@@ -5,6 +5,7 @@
  *     --minutes N     how long to start runs; 10 by default, and unlimited with --runs N
  *     --runs N        the most runs of each simulator
  *     --only NAME,…   these simulators; an unknown name lists them
+ *     --skip NAME,…   all but these
  *     --seed N        the first seed; random by default
  *     --jobs N        runs at a time; one per core by default
  */
@@ -29,8 +30,9 @@ function wholeNumber(name: string, min: number, byDefault: number): number {
 
 checkArguments(import.meta.url);
 const known = Object.keys(SIMULATORS);
-const names = flag("only", known.join()).split(",");
-const unknown = names.find((name) => !known.includes(name));
+const skipped = flag("skip", "").split(",").filter((name) => name !== "");
+const names = flag("only", known.join()).split(",").filter((name) => !skipped.includes(name));
+const unknown = [...names, ...skipped].find((name) => !known.includes(name));
 if (unknown !== undefined) {
   refuse(`Unknown simulator "${unknown}". Simulators: ${known.join(", ")}.`);
 }
