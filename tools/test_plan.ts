@@ -135,6 +135,8 @@ export function runsAlone({ files }: Job): boolean {
  * while the other jobs wait for their programs.
  */
 export function runsInBackground({ files, env }: Job): boolean {
+  // This one waits in real time, and can time out at a low priority.
+  if (files.includes("tests/client/recipes/locks/long_line_test.ts")) return false;
   return "KVORUM_SOAK" in env && !files.some(startsProgram);
 }
 

@@ -1,5 +1,6 @@
 /** What a waiter costs in a long line, and that it still gets its turn there. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
+import { LEVEL_FIRST } from "../../../../src/base/level.ts";
 import {
   connect,
   FetchTransport,
@@ -44,6 +45,7 @@ function metered(client, cost) {
 /** Lets a whole line form behind its holders, and then serves it. */
 async function costPerWaiter(hold, waiterCount, clientCount) {
   const cost = { requests: 0, keys: 0, watches: 0, events: 0 };
+  // A level puts the member on the test's clock. In real time it would drop the clients of a slow run.
   await withClient(async ({ client, connect }) => {
     const clients = numbers(clientCount).map(() => metered(connect(), cost));
     const [formed, tokens] = [Promise.withResolvers(), []];
@@ -62,7 +64,7 @@ async function costPerWaiter(hold, waiterCount, clientCount) {
     // Holders of different permits may start in either order.
     const arrivals = tokens.toSorted((a, b) => a - b);
     assertEquals(tokens.filter((token, i) => arrivals.indexOf(token) >= i + 3), []);
-  });
+  }, LEVEL_FIRST);
   return Object.fromEntries(Object.entries(cost).map(([name, sum]) => [name, sum / waiterCount]));
 }
 
