@@ -72,9 +72,9 @@ export class StrictStore {
       );
     }
     try {
-      const transaction = this.#database.transaction(OBJECT_STORE, mode, { durability: "strict" });
+      const begin = () => this.#database.transaction(OBJECT_STORE, mode, { durability: "strict" });
       // Safety: idb-keyval alone would trust any `complete` event.
-      return await runTransaction(transaction, () => {
+      return await runTransaction(begin, (transaction) => {
         const result = callback(transaction.objectStore(OBJECT_STORE));
         // An explicit commit completes without this thread, so a tab that is frozen now blocks no
         // other. idb-keyval has already made all its requests.

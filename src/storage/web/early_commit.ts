@@ -57,24 +57,49 @@ export async function canCommitEarly(database: IDBDatabase, table: string): Prom
 /**
  * Makes a transaction's requests, and settles when it has ended: with their result if it is known to
  * have completed.
+ *
+ * @param begin Creates the transaction. Both functions run again if it refuses to store values.
  */
 export async function runTransaction<T>(
-  transaction: IDBTransaction,
-  makeRequests: () => T | PromiseLike<T>,
+  begin: () => IDBTransaction,
+  makeRequests: (transaction: IDBTransaction) => T | PromiseLike<T>,
 ): Promise<T> {
-  let result: T | PromiseLike<T>;
+  const transaction = begin();
   try {
-    result = makeRequests();
+    const result = requestOrAbort(transaction, makeRequests);
+    const completed = completionOf(transaction);
+    // Chromium may deliver a large value after the transaction has completed.
+    await Promise.allSettled([completed, result]);
+    await completed;
+    return await result;
+  } catch (error) {
+    if (!refusesValues(transaction, error)) throw error;
+    return await runTransaction(begin, makeRequests);
+  }
+}
+
+function requestOrAbort<T>(
+  transaction: IDBTransaction,
+  makeRequests: (transaction: IDBTransaction) => T,
+): T {
+  try {
+    return makeRequests(transaction);
   } catch (error) {
     // Safety: the requests made so far would otherwise commit without the rest.
     transaction.abort();
     throw error;
   }
-  const completed = completionOf(transaction);
-  // Chromium may deliver a large value after the transaction has completed.
-  await Promise.allSettled([completed, result]);
-  await completed;
-  return await result;
+}
+
+/**
+ * After a write has exceeded the quota, Firefox gives the connection's next one the mode "cleanup". It
+ * may delete whatever the quota, but its `add` and `put` throw.
+ *
+ * Ref: Gecko, `IDBDatabase::Transaction`.
+ */
+function refusesValues(transaction: IDBTransaction, error: unknown): boolean {
+  const mode: string = transaction.mode;
+  return mode === "cleanup" && error instanceof Error && error.name === "InvalidStateError";
 }
 
 /**

@@ -109,6 +109,26 @@ Deno.test("indexedDbDatabase() loses no write when Firefox's storage is full", {
   assertEquals(stored, acknowledged);
 });
 
+Deno.test("the write after an exceeded quota in Firefox fails only if it does not fit", {
+  ignore: lacks("firefox"),
+}, async () => {
+  await using site = await serveSite();
+  await using firefox = await Firefox.start({
+    "dom.quotaManager.temporaryStorage.fixedLimit": 2048,
+  });
+  const outcomes = await inPage(
+    await firefox.open(site.url),
+    `const database = kvorum.indexedDbDatabase({ name: "full" });
+    const large = Uint8Array.from({ length: 3000000 }, () => Math.random() * 256);
+    const outcomes = [];
+    for (const bytes of [large, large, large, Uint8Array.of(7)]) {
+      outcomes.push(await database.putObject("1/a", bytes).then(() => "stored", (e) => e.name));
+    }
+    return outcomes;`,
+  );
+  assertEquals(outcomes, [...Array(3).fill("DatabaseRejectedError"), "stored"]);
+});
+
 /**
  * A script that undoes the transaction of the next request `method` on `table`, and reports it as
  * complete. WebKit does this now and then to a page that enters the back/forward cache during a write.

@@ -67,7 +67,7 @@ export class Connection {
     // By default, browsers report completion before the data is on disk.
     const options = { durability: "strict" } as const;
     return this.#use((database) =>
-      run(database.transaction(TABLES, "readwrite", options), requests)
+      run(() => database.transaction(TABLES, "readwrite", options), requests)
     );
   }
 
@@ -75,7 +75,7 @@ export class Connection {
   writeUnsynced<T>(requests: Requests<T>): Promise<T> {
     const options = { durability: "relaxed" } as const;
     return this.#use((database) =>
-      run(database.transaction(TABLES, "readwrite", options), this.#committed(requests))
+      run(() => database.transaction(TABLES, "readwrite", options), this.#committed(requests))
     );
   }
 
@@ -210,16 +210,18 @@ export class Connection {
 
 /** A read has nothing to undo, so it needs no test before it is committed early. */
 function read<T>(database: IDBDatabase, requests: Requests<T>): Promise<T> {
-  return run(database.transaction(TABLES), (tables) => {
+  return run(() => database.transaction(TABLES), (tables) => {
     const result = requests(tables);
     commitEarly(tables.head.transaction);
     return result;
   });
 }
 
-function run<T>(transaction: IDBTransaction, requests: Requests<T>): Promise<T> {
-  const [head, log, mail, objects] = TABLES.map((table) => transaction.objectStore(table));
-  return runTransaction(transaction, () => requests({ head, log, mail, objects }));
+function run<T>(begin: () => IDBTransaction, requests: Requests<T>): Promise<T> {
+  return runTransaction(begin, (transaction) => {
+    const [head, log, mail, objects] = TABLES.map((table) => transaction.objectStore(table));
+    return requests({ head, log, mail, objects });
+  });
 }
 
 function deleted(): StoreDataError {
