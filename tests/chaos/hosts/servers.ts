@@ -12,6 +12,7 @@ import { previousCommand } from "./previous_release.ts";
 export const FREEZE_MS = 3_500;
 /** Long enough for every workload to attempt a write. */
 export const FULL_MS = 2_500;
+const FAILURE = /"msg":"(member|instance) failed"/;
 const PROBLEM = /"msg":"(internal error|instance failed)"|^Internal error|AssertionError|Uncaught/;
 
 /** A running server, which restarts with the same arguments. */
@@ -30,6 +31,7 @@ export class Server {
   readonly #disk: Disk | null;
   #problems: string[] = [];
   #linesRead = 0;
+  #linesAtStart = 0;
 
   constructor(process: ServerProcess, disk: Disk | null, subcommand = "serve") {
     this.process = process;
@@ -59,6 +61,7 @@ export class Server {
     const command = await this.commandOf(this.isPrevious);
     if (this.preload !== null) command.splice(-1, 0, `--import=${this.preload.href}`);
     const program: Program = [...command, this.#subcommand, ...this.flags];
+    this.#linesAtStart = this.process.lines.length;
     this.process.start(this.#disk?.enter(program) ?? program);
   }
 
@@ -75,9 +78,10 @@ export class Server {
     if (!process.isRunning) return;
     const { signal, code } = await process.end("SIGKILL").catch(() => process.exited());
     if (signal === "SIGKILL") return;
-    this.#problems.push(
-      `${process.name} exited with ${code}:\n${process.lines.slice(-5).join("\n")}`,
-    );
+    // Any number of warnings about the requests in flight may follow the cause.
+    const lines = process.lines.slice(this.#linesAtStart);
+    const cause = lines.find((line) => FAILURE.test(line)) ?? lines.slice(-5).join("\n");
+    this.#problems.push(`${process.name} exited with ${code}:\n${cause}`);
   }
 
   async freeze(durationMs: number): Promise<void> {
