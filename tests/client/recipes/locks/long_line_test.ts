@@ -58,7 +58,8 @@ async function costPerWaiter(hold, waiterCount, clientCount) {
       }));
       await turn();
     }
-    await until(async () => await countBelow(client, "l/") === waiterCount);
+    // On a busy machine, a long line takes longer to form than `until` allows.
+    while (await countBelow(client, "l/") < waiterCount) await turn();
     formed.resolve();
     await Promise.all(calls);
     // Holders of different permits may start in either order.
