@@ -127,21 +127,64 @@ test("replaced snapshots give way when the database is full", {}, async (it, wri
   assertEquals((await it.start()).log.machine.hash(), writer.log.machine.hash());
 });
 
+/** Rejects appends for as long as the database holds replaced snapshots. */
+function fillWithReplaced(it: Deployment): void {
+  const { database } = it;
+  assertLess(2, manifestCount(it));
+  for (const method of ["append", "appendOrdered"].filter((name) => database[name])) {
+    const append = database[method].bind(database);
+    database[method] = (...args) =>
+      manifestCount(it) > 2
+        ? Promise.reject(new DatabaseRejectedError("the disk is full"))
+        : append(...args);
+  }
+}
+
 test(
   "defragment frees replaced snapshots although nothing can be appended",
   {},
   async (it, writer) => {
-    const { database } = it;
-    for (const method of ["append", "appendOrdered"].filter((name) => database[name])) {
-      const append = database[method].bind(database);
-      database[method] = (...args) =>
-        manifestCount(it) > 2
-          ? Promise.reject(new DatabaseRejectedError("the disk is full"))
-          : append(...args);
-    }
-    await assertRejects(() => writer.put("key", "v"), Error, "the disk is full");
+    fillWithReplaced(it);
     await writer.log.disk.defragment();
     await writer.put("key", "v");
     assertEquals(await (await it.start()).get("key"), "v");
   },
 );
+
+test("a rejected append frees replaced snapshots before the store closes", {}, async (it) => {
+  const first = await it.start();
+  fillWithReplaced(it);
+  await assertRejects(() => first.put("key", "v"), Error, "the disk is full");
+  await first.log.close();
+  await (await it.start()).put("key", "v");
+  assertEquals(await (await it.start()).get("key"), "v");
+});
+
+test(
+  "rejected appends share one cleanup, which is repeated if it fails",
+  {},
+  async (it, writer) => {
+    await writer.log.runDue();
+    fillWithReplaced(it);
+    const { deleteObjects } = it.database;
+    it.database.deleteObjects = () => Promise.reject(new Error("connection reset"));
+    writer.calls.length = 0;
+    for (let i = 0; i < 20; i++) await assertRejects(() => writer.put("key", "v"));
+    assertEquals(writer.calls.filter((call) => call === "deleteObjects").length, 1);
+
+    it.database.deleteObjects = deleteObjects;
+    await it.sleep(10_000);
+    await assertRejects(() => writer.put("key", "v"), Error, "the disk is full");
+    await writer.log.runDue();
+    await writer.put("key", "v");
+  },
+);
+
+test("a failed cleanup does not hide why a snapshot failed", {}, async (it) => {
+  const writer = await it.start();
+  it.database.putObject = () => Promise.reject(new DatabaseRejectedError("the disk is full"));
+  it.database.deleteObjects = () => Promise.reject(new Error("connection reset"));
+  await write(it, writer, 8);
+  const { error } = writer.events.find(({ type }) => type === "snapshotFailed");
+  assertEquals(error.cause.message, "the disk is full");
+});

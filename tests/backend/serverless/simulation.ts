@@ -8,6 +8,7 @@
  *   store and `ordered_simulation.ts` compact.
  * - Large stores, and clocks beyond `clockSkewMs`, beside the workloads. The first would multiply a run's
  *   cost, and the second may end a lock early. Both have a variant of their own.
+ * - A full database beside the workloads, which expect no refusal. The last variant has one.
  * - Clocks over 30 s apart, which a store takes for a clock that was set: see `clocks_test.ts`.
  * - The workloads `openKv`, `rules` and `bulk`, and authentication. They add cost but no path through the
  *   log, and the contract suite runs those workloads on real databases.
@@ -29,6 +30,7 @@ import { SEED } from "../../support/seed.ts";
 import { outcomeOf, type Simulator } from "../../sweep/simulator.ts";
 import { catchUpWithBusyStore } from "./busy_store.ts";
 import { Deployment, type Instance, NEAR, OrderedDeployment } from "./deployment.ts";
+import { outlastFullDatabase } from "./full_database.ts";
 import { checkLeaseAge } from "./lease_age.ts";
 import type { Fate } from "./network.ts";
 import { attempt, Registers } from "./registers.ts";
@@ -229,7 +231,7 @@ function planOf(form: Form, seed: number): Plan {
   return { durationMs: 25_000, workloads, isProbed };
 }
 
-/** Instances whose clocks differ by more than `clockSkewMs`, and then a store that is slow to load. */
+/** Instances whose clocks differ by more than `clockSkewMs`, a store that is slow to load, a full database. */
 const UNEQUAL_INSTANCES: Simulator = {
   requiredEvents: [],
   run: (seed) =>
@@ -242,6 +244,7 @@ const UNEQUAL_INSTANCES: Simulator = {
         it,
         (bytesPerMs) => open({ fate: () => ({ ...NEAR, bytesPerMs }) }),
       );
+      await outlastFullDatabase(it, () => open({}));
       return { digest: `${it.world.eventCount} ${it.database.tip.entryId}`, events: [] };
     }),
 };

@@ -130,4 +130,14 @@ export const LOG_HISTORY_MUTANTS: readonly Mutant[] = [
       "replaced snapshots give way when the database is full",
     ],
   },
+  {
+    name: "replaced snapshots block every append to a full database",
+    file: "backend/serverless/log/log_writer.ts",
+    search: "this.#context.snapshots.freeSpace();",
+    replace: "",
+    caughtBy: [
+      "backend/serverless/catch_up_test.ts",
+      "a rejected append frees replaced snapshots before the store closes",
+    ],
+  },
 ];

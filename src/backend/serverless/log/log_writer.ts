@@ -273,8 +273,10 @@ export class LogWriter {
       state.forgetTip();
       this.failure = error;
       this.#failedMs = clock.nowMs();
-      if (error instanceof RequestRejectedError) this.#rejectQueue(error);
-      else if (error.cause instanceof LogFullError) this.#context.snapshots.saveNow();
+      if (error instanceof RequestRejectedError) {
+        this.#context.snapshots.freeSpace();
+        this.#rejectQueue(error);
+      } else if (error.cause instanceof LogFullError) this.#context.snapshots.saveNow();
     }
   }
 

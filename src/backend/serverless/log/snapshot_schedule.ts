@@ -1,12 +1,16 @@
 import type { Stoppable } from "../../../base/clock.ts";
 import { MemberError } from "../../errors.ts";
-import { asRequestError } from "../errors.ts";
+import { asRequestError, isDatabaseFailure } from "../errors.ts";
+import { isNote } from "../snapshots/replaced_snapshots.ts";
+import { dropReplaced } from "../snapshots/snapshots.ts";
 import type { LogContext } from "./context.ts";
 
 /** A starting instance that replays this many snapshot intervals writes the overdue snapshot. */
 const OVERDUE_INTERVALS = 3;
 /** An early snapshot replaces at least this part of an interval, which keeps its cost per write low. */
 const EARLY_INTERVALS = 1 / 4;
+/** While the database accepts no entry, an instance looks for space to free this often. */
+const FREE_INTERVAL_MS = 10_000;
 
 /** What the schedule needs of its instance. */
 interface ScheduleContext extends LogContext {
@@ -27,6 +31,9 @@ interface ScheduleContext extends LogContext {
 export class SnapshotSchedule {
   readonly #context: ScheduleContext;
   #saving: Promise<void> | null = null;
+  #freeing: Promise<void> | null = null;
+  /** When the last search for space started, unless this instance has appended since. */
+  #freedMs = -Infinity;
   #isDue = false;
   /** The log's weight in the last snapshot that this instance loaded or tried to write. */
   #savedWeight = 0;
@@ -43,6 +50,7 @@ export class SnapshotSchedule {
   /** Called when an entry has been applied. @param isOwn Whether this instance wrote it. */
   onApplied(weightBefore: number, isOwn: boolean): void {
     const { database, state, snapshotBytes } = this.#context;
+    if (isOwn) this.#freedMs = -Infinity;
     // In an exclusive database, another author is a temporary instance of the host, which saves nothing.
     if (!isOwn && !(database.isExclusive && this.#hasStarted)) return;
     const endsInterval =
@@ -87,9 +95,23 @@ export class SnapshotSchedule {
     return this.#failure;
   }
 
-  /** Resolves when no snapshot is in progress. */
+  /**
+   * Starts to delete the replaced snapshots, after a write has failed.
+   *
+   * Why: they may have filled the database, and would then block the snapshot that deletes them.
+   */
+  freeSpace(): void {
+    const { database, clock } = this.#context;
+    if (!database.keepsReplacedSnapshots || this.#freeing !== null) return;
+    if (clock.nowMs() - this.#freedMs < FREE_INTERVAL_MS) return;
+    this.#freedMs = clock.nowMs();
+    this.#freeing = this.#dropReplaced().finally(() => this.#freeing = null);
+  }
+
+  /** Resolves when no snapshot or cleanup is in progress. */
   async idle(): Promise<void> {
     await this.#saving;
+    await this.#freeing;
   }
 
   /** Starts no further early snapshot. */
@@ -120,8 +142,21 @@ export class SnapshotSchedule {
       } catch (error) {
         this.#failure = { error: asRequestError(error) };
         onEvent({ type: "snapshotFailed", error });
+        // Some services report full storage as an outage.
+        if (isDatabaseFailure(error)) this.freeSpace();
+        await this.#freeing;
       }
     }
     this.#saving = null;
+  }
+
+  async #dropReplaced(): Promise<void> {
+    const { database, onEvent } = this.#context;
+    try {
+      if ((await database.listObjects()).some(isNote)) await dropReplaced(database);
+    } catch (error) {
+      // The database has reported its own failures.
+      if (!isDatabaseFailure(error)) onEvent({ type: "snapshotFailed", error });
+    }
   }
 }

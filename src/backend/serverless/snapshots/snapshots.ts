@@ -18,12 +18,7 @@ import type { MachineSnapshot } from "../../../core/state_machine/machine_snapsh
 import type { SnapshotSegment } from "../../../core/mvcc/snapshot.ts";
 import type { SharedDatabase, SnapshotPointer } from "../database.ts";
 import { readSigned, readText, seal, unseal, writeSigned, writeText } from "../entry.ts";
-import {
-  DatabaseUnavailableError,
-  fallsBehind,
-  isDatabaseFailure,
-  StoreDataError,
-} from "../errors.ts";
+import { DatabaseUnavailableError, fallsBehind, StoreDataError } from "../errors.ts";
 import { isNote, noteOf, oldestKept, type Replacement } from "./replaced_snapshots.ts";
 
 /** Objects that are read at once. Each has up to about 1 MiB. */
@@ -154,12 +149,7 @@ export async function saveSnapshot(
     : null;
   const note = replacement && noteOf(replacement, storeBytes);
   const succession = { reusable, note, beforePublish };
-  const published = await publish(database, snapshot, previous.generation + 1, prng, succession)
-    .catch(async (error) => {
-      // Replaced snapshots may have filled the database, and would then block their own cleanup.
-      if (isDatabaseFailure(error) && [...stored].some(isNote)) await dropReplaced(database);
-      throw error;
-    });
+  const published = await publish(database, snapshot, previous.generation + 1, prng, succession);
   if (published === null) return false;
   if (listing.status === "rejected") throw listing.reason;
 

@@ -65,6 +65,7 @@ function setUp(...outcomes: (Error | null)[]) {
   };
   const freshness = { ageMs: 0, now() {}, confirm() {} };
   const writer = new LogWriter({
+    snapshots: { freeSpace() {} },
     ...{ clock, state, database, reader, leases, leaseClock: leases, freshness },
     prng: { id: () => ++lastId, next: () => 1 },
     space: { compaction: () => [] },
