@@ -51,8 +51,8 @@ export class ObjectTasks {
   readonly subclassAlarm: SubclassAlarm;
   /** How often `ring` has been called. */
   ringCount = 0;
-  /** Resolves when the last invocation has ended. */
-  invocationEnded: Promise<unknown> = Promise.resolve();
+  /** Resolves when the last invocation has ended. One that has failed may have set no next alarm. */
+  invocationEnded: Promise<"done" | "failed"> = Promise.resolve("done");
   readonly #client: KvorumClient;
   readonly #sessions: TaskSessions;
   readonly #declared: DeclaredTask[] = [];
@@ -208,7 +208,7 @@ export class ObjectTasks {
       await this.reload();
     }, mayGiveUp);
     // deno-lint-ignore kvorum/no-silent-catch -- the caller receives the error through `ringing`
-    if (beginsInvocation) this.invocationEnded = ringing.catch(() => {});
+    if (beginsInvocation) this.invocationEnded = ringing.then(() => "done", () => "failed");
     return ringing;
   }
 

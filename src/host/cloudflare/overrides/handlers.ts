@@ -68,11 +68,11 @@ export function wrapAlarmOverride(
     const restore = isOwed ? limitToOneCall(object, tasks) : () => {};
     try {
       await override(ownInfo);
-      // The override may not have awaited `super.alarm()`.
+      // The override may not have awaited `super.alarm()`, and the platform then retries no failure.
       const hasBegunInvocation = tasks.invocationEnded !== invocationEnded;
-      if (isFromPlatform && hasBegunInvocation) await tasks.invocationEnded;
+      const outcome = isFromPlatform && hasBegunInvocation ? await tasks.invocationEnded : null;
       const wasUnset = subclassAlarm.overrideReturned();
-      if (tasks.ringCount === ringCount) await ring(info);
+      if (tasks.ringCount === ringCount || outcome === "failed") await ring(info);
       // `super.alarm()` has set the platform's alarm for a retry that is no longer needed.
       if (wasUnset) await tasks.alarm.postpone();
     } catch (error) {

@@ -1,5 +1,5 @@
 /** A differential test: the store must not change what a subclass sees of the platform. */
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertStringIncludes } from "@std/assert";
 import { runtimesIgnored as ignore } from "../../../runtimes/runtimes.ts";
 import { until } from "../../../support/until.ts";
 import { startReporting } from "../reporting_worker.ts";
@@ -13,7 +13,7 @@ const ORDERS = Array.from(
 const ALARM_RUNS = [["again", "done"], ["throw", "again", "later"], ["reset", "done"], ["undo"]];
 
 async function start() {
-  const classes = ["PlainHook", "KvorumHook", "PlainOverride", "KvorumOverride"];
+  const classes = ["PlainHook", "KvorumHook", "PlainOverride", "KvorumOverride", "FailsOnce"];
   const worker = new URL("./plain_object_worker.js", import.meta.url);
   const { workerd, call, reports } = await startReporting(worker, classes);
   /** Concurrent requests may run in any order, so their results are sorted. */
@@ -21,7 +21,7 @@ async function start() {
     const expected = await call(`Plain${object}`, ...calls);
     assertEquals((await call(`Kvorum${object}`, ...calls)).sort(), expected.sort(), object);
   }
-  return { workerd, reports, compare };
+  return { workerd, call, reports, compare };
 }
 
 Deno.test(
@@ -79,6 +79,14 @@ Deno.test(
     await compare("Override/unawaited", ["contents"]);
   },
 );
+
+Deno.test("a job runs although an unawaited super.alarm() has failed", { ignore }, async () => {
+  const { workerd, call, reports } = await start();
+  await using _ = workerd;
+  await call("FailsOnce/failing", ["enqueue", "first"]);
+  await until(() => reports("mail failing").length === 1);
+  assertStringIncludes(workerd.log, "storage is unavailable");
+});
 
 Deno.test("a subclass can call alarm() inside a critical section", { ignore }, async () => {
   const { workerd, reports, compare } = await start();

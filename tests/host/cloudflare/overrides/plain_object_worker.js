@@ -146,6 +146,24 @@ export const KvorumHook = withHook(WithStore);
 export const PlainOverride = withOverride(WithoutStore);
 export const KvorumOverride = withOverride(WithStore);
 
+/** Its first `super.alarm()`, which it does not await, fails to read storage. */
+export class FailsOnce extends WithStore {
+  alarmCount = 0;
+
+  constructor(state, env) {
+    const errors = [];
+    const getAlarm = state.storage.getAlarm.bind(state.storage);
+    state.storage.getAlarm = () => errors.length > 0 ? Promise.reject(errors.pop()) : getAlarm();
+    super(state, env);
+    this.errors = errors;
+  }
+
+  alarm(info) {
+    if (this.alarmCount++ === 0) this.errors.push(new Error("storage is unavailable"));
+    super.alarm(info);
+  }
+}
+
 export default {
   /** Makes a list of calls, each a method's name and its arguments, as concurrent requests. */
   async fetch(request, env) {
