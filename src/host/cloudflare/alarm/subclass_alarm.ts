@@ -132,9 +132,12 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
       throw new TypeError(`Cannot set the alarm: expected a time after 1970, got ${atMs}`);
     }
     this.#replace(atMs);
+    // Why: `transactionSync` may roll the time back. This reads it after that, and before `loading`
+    // sets the platform's alarm, which an object without a store would adopt after a restart.
+    const rereading = Promise.resolve().then(() => this.load());
     const loading = this.#alarm.load();
     this.#alarm.skipRetryDelay(this);
-    await loading;
+    await Promise.all([rereading, loading]);
   }
 
   // deno-lint-ignore require-await -- like the platform's method, it rejects instead of throwing

@@ -110,3 +110,13 @@ Deno.test("an inherited alarm outlasts the first job", { ignore }, async () => {
   await until(() => reports("mail heir").length === 1);
   await compare("Hook/heir", ["contents"]);
 });
+
+Deno.test("an alarm that transactionSync has rolled back stays unset", { ignore }, async () => {
+  const { workerd, compare } = await start();
+  await using _ = workerd;
+  await compare("Hook/undone", ["armInSyncTransaction", "throw"]);
+  await compare("Hook/kept", ["armInSyncTransaction", "commit"]);
+  await workerd.restart();
+  await compare("Hook/undone", ["contents"]);
+  await compare("Hook/kept", ["contents"]);
+});

@@ -99,6 +99,13 @@ const shopOn = (Base) =>
       await this.storage.setAlarm(Date.now());
     }
 
+    armInSyncTransaction(end) {
+      this.storage.transactionSync(() => {
+        this.storage.setAlarm(NEXT_CENTURY_MS);
+        if (end === "throw") throw new Error("refused");
+      });
+    }
+
     /** Sets the alarm as the class did before it extended `KvorumObject`. */
     async inherit(ends, atMs = Date.now()) {
       await this.storage.put("ends", ends);
