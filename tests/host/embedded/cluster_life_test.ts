@@ -293,6 +293,41 @@ for (const delayMs of [0, 5_000]) {
   );
 }
 
+test("new members serve nothing while they check a slow peer's refusal", async (all, a, b, c) => {
+  await bootstrap(all, a);
+  // The list arrives after the wait for peers has ended, and they could elect a leader in between.
+  a.listDelayMs = 2_900;
+  const timing = { heartbeatIntervalMs: 20, electionTimeoutMs: 100 };
+  await Promise.all([b, c].map((it) => it.start({ members: membersOf(a, b, c), timing })));
+  assertEquals([await read(all, b), await read(all, a)], ["unavailable", "v"]);
+  for (const { failure } of [b, c]) assertStringIncludes(failure, "runs in another one");
+});
+
+test("another cluster at a started peer's address stops no member", async (all, a, b, c, d) => {
+  const members = await bootstrap(all, a, b, c);
+  for (const program of [a, b, c]) program.kill();
+  d.url = c.url;
+  await bootstrap(all, d);
+  for (const program of [a, b]) await program.start({ members });
+  await all.sleep(10_000);
+  assertEquals([a.failure, b.failure, await read(all, a)], [null, null, "v"]);
+});
+
+test("a joining member is a learner until the cluster knows its storage", async (all, a, b) => {
+  await bootstrap(all, a);
+  // One proposal carries both the name and the storage ID.
+  const name = "the joining member";
+  all.isLost = (bytes) => new TextDecoder().decode(bytes).includes(name);
+  await b.start({ joins: [a], name });
+  await all.sleep(10_000);
+  const { memberId, appliedIndex } = b.member.status;
+  assertEquals(appliedIndex, a.member.status.appliedIndex);
+  const listed = (await kvorum.memberList(all.connect(a))).find(({ id }) => id === memberId);
+  assertEquals([listed.name, listed.isLearner], ["", true]);
+  all.isLost = () => false;
+  await all.untilVoters(a, { ...b, name });
+});
+
 test("a listed member that never got in stops no member", async (all, a, b, c, d) => {
   await bootstrap(all, a, b, c);
   const members = membersOf(a, b, c, d);

@@ -40,6 +40,8 @@ export class Program {
   reports: string[] = [];
   /** Releases before 0.8.0 serve no member list. */
   servesList = true;
+  /** How long a request for its member list takes. */
+  listDelayMs = 4;
   readonly #all: Programs;
 
   constructor(all: Programs, name: string) {
@@ -106,6 +108,8 @@ export class Programs {
   readonly list: readonly Program[];
   /** The connections of clients, including those of joining members. */
   readonly links: SimulatedLink[] = [];
+  /** Selects the messages between members that never arrive. */
+  isLost: (bytes: Uint8Array) => boolean = () => false;
 
   constructor(seed = 1) {
     this.world = new World(seed);
@@ -196,7 +200,7 @@ export class Programs {
 
   #dial(url: string, credential: string): SimSocket {
     const { clock } = this.list.find((it) => it.credential === credential)!;
-    const socket = new SimSocket(clock);
+    const socket = new SimSocket(clock, (bytes) => this.isLost(bytes));
     const listener = clock.isDead ? undefined : this.#listenerAt(url);
     if (!listener?.member.isPeer(credential)) socket.close(1006, "the connection failed");
     else listener.member.acceptPeer(socket.connectTo(listener.clock));
@@ -204,7 +208,7 @@ export class Programs {
   }
 
   async #fetch(url: string, headers: HeadersInit): Promise<Response> {
-    await this.sleep(4);
+    await this.sleep(this.#listenerAt(url)?.listDelayMs ?? 4);
     const listener = this.#listenerAt(url);
     if (listener === undefined) throw new TypeError("connection refused");
     if (!listener.servesList) return new Response("Not found", { status: 404 });

@@ -13,16 +13,18 @@ export class SimSocket {
   onmessage;
   onclose;
   readonly #clock: SimClock;
+  readonly #isLost: (bytes: Uint8Array) => boolean;
   #other: SimSocket | null = null;
 
-  constructor(clock: SimClock) {
+  constructor(clock: SimClock, isLost: (bytes: Uint8Array) => boolean) {
     this.#clock = clock;
+    this.#isLost = isLost;
     clock.onKilled.add(() => this.close(1006, ""));
   }
 
   /** Connects this end to a process, and returns that process's end. */
   connectTo(clock: SimClock): SimSocket {
-    const other = this.#other = new SimSocket(clock);
+    const other = this.#other = new SimSocket(clock, this.#isLost);
     other.#other = this;
     other.readyState = OPEN;
     this.#arrive(() => {
@@ -33,6 +35,7 @@ export class SimSocket {
   }
 
   send(bytes: Uint8Array): void {
+    if (this.#isLost(bytes)) return;
     const [other, data] = [this.#other!, bytes.slice().buffer];
     if (!this.#clock.isDead) other.#arrive(() => other.onmessage?.({ data }));
   }
