@@ -246,6 +246,20 @@ Deno.test("SIGKILL to a lock's group kills a new tool in another group, but no d
   assert(await isRunning(daemon));
 });
 
+Deno.test("SIGKILL to a lock kills the whole group that one of its tools leads", {
+  ignore: lacks("setsid"),
+}, async () => {
+  // Neither its ancestry nor its environment shows that the orphan belongs to the program.
+  await using job = startJob(
+    "setsid sh -c '(env -i sh tool.sh orphan &); exec sh tool.sh leader'; true",
+  );
+  const orphan = await job.pidOf("orphan");
+  // The first listing may be older than the leader. The third starts once the watchdog has the second.
+  for (let i = 0; i < 3; i++) await untilChildExits(job.pid);
+  Deno.kill(job.pid, "SIGKILL");
+  await until(async () => !await isRunning(orphan));
+});
+
 Deno.test("SIGKILL to a lock kills a new process of a lock inside it", async () => {
   await using inner = new ServedMember(new LocalMember());
   const line = [...COMMAND, "lock", `--endpoints=${inner.url}`, "inner"].map((it) => `'${it}'`);
