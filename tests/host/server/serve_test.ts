@@ -1,6 +1,12 @@
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertStringIncludes } from "@std/assert";
+import { snapshot } from "../../../src/client/mod.ts";
+import { ctl } from "../../../src/host/cli/ctl.ts";
+import { MEMBERS_PATH, respondWithoutData } from "../../../src/host/membership/member_list.ts";
 import { serve } from "../../../src/host/server/serve.ts";
+import { TestCluster } from "../../../src/testing/mod.ts";
+import { freePorts } from "../../support/free_ports.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
+import { FakeTerminal } from "../cli/fake_terminal.ts";
 
 const CASES: [how: string, flags: (port: number) => string[]][] = [
   ["requests the member list", (port) => [
@@ -31,3 +37,37 @@ for (const [how, flags] of CASES) {
     await dialled;
   });
 }
+
+Deno.test("serve() tells its peers that it was restored while it still checks them", async () => {
+  const dir = tempDirectory();
+  const stop = new AbortController();
+  const [peerUrl, clientUrl] = freePorts(2).map((port) => `http://127.0.0.1:${port}`);
+  let response = "";
+  // The member waits for this peer's response, so it has not opened when the peer sends its request.
+  await using peer = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, async () => {
+    response ||= await fetch(peerUrl + MEMBERS_PATH).then((it) => it.text(), String);
+    stop.abort("SIGTERM");
+    return await respondWithoutData();
+  });
+  {
+    await using source = await TestCluster.start({ members: 1 });
+    await source.client.put("k", "v");
+    await Deno.writeFile(`${dir}/backup`, ReadableStream.from(snapshot(source.client)));
+  }
+  const flags = [
+    `--data-dir=${dir}/data`,
+    `--initial-cluster=default=${peerUrl},other=http://127.0.0.1:${peer.addr.port}`,
+    `--initial-advertise-peer-urls=${peerUrl}`,
+  ];
+  const terminal = new FakeTerminal();
+  const code = await ctl(["snapshot", "restore", `${dir}/backup`, ...flags], terminal);
+  assertEquals(code, 0, terminal.stderr);
+  flags.push(
+    `--log-outputs=${dir}/log`,
+    `--listen-peer-urls=${peerUrl}`,
+    `--listen-client-urls=${clientUrl}`,
+    `--advertise-client-urls=${clientUrl}`,
+  );
+  assertEquals(await serve(flags, () => undefined, stop.signal), 0);
+  assertStringIncludes(response, '"has_writes":true');
+});
