@@ -101,6 +101,9 @@ export class InProcessMember implements AsyncDisposable {
    * Opens the storage and starts the member. It does not wait for a leader; the first call does. With
    * `join` and empty storage, it waits until the cluster has added the member.
    *
+   * After an invalid option, the caller still owns the storage. Pass it to `open` again, or call its
+   * `close`, which unlocks a Deno KV file.
+   *
    * @throws {StorageError} if the storage cannot be opened; the message names the fix
    * @throws {TypeError} if an option or the member list is invalid
    * @throws {Error} if the member cannot join; the message names the fix
@@ -111,8 +114,9 @@ export class InProcessMember implements AsyncDisposable {
     const onError = options.onError ?? logError;
     const secret = peerSecret === undefined ? null : new PeerSecret([peerSecret].flat());
     const own = clientUrls.flatMap((url) => URL.parse(url)?.origin ?? []);
+    const origins = [...cors, ...own];
     const opened = await openMember(options, secret, onError);
-    return new InProcessMember(opened, secret, [...cors, ...own], onError);
+    return new InProcessMember(opened, secret, origins, onError);
   }
 
   /** The member's current view of itself and its cluster. */

@@ -54,3 +54,15 @@ Deno.test("join needs the credentials of root, not only the peer secret", async 
   const b = await join({ user: "root", password: "password" });
   assertEquals((await kvorum.memberList(b.client)).map((it) => it.isLearner), [false, false]);
 });
+
+Deno.test("InProcessMember.open() leaves the storage to its caller after an invalid option", async () => {
+  const path = `${tempDirectory()}/member.kv`;
+  const closed = await openDenoKvLogStore(path);
+  await assertRejects(() => InProcessMember.open({ storage: closed, peerSecret: "short" }));
+  await closed.close();
+  const storage = await openDenoKvLogStore(path);
+  for (const mistake of [{ peerSecret: "short" }, { featureLevel: 0 }, { cors: true }]) {
+    await assertRejects(() => InProcessMember.open({ storage, ...mistake }));
+  }
+  await (await InProcessMember.open({ storage })).close();
+});
