@@ -43,3 +43,7 @@ Deno.test("outputOf() does not resolve a link that the system forbids following"
     fs.statSync = statSync;
   }
 });
+
+Deno.test("outputOf() rejects a directory", () => {
+  assertThrows(() => outputOf(tempDirectory()), CommandError, "it is a directory, not a file");
+});

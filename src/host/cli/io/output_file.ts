@@ -26,7 +26,7 @@ const LINKS_MAX = 40;
 /** How often to check whether a named pipe has a reader. */
 const READER_CHECK_MS = 50;
 
-/** Finds out what `given` names. @throws {CommandError} if it cannot be examined */
+/** Finds out what `given` names. @throws {CommandError} if it is a directory or cannot be examined */
 export function outputOf(given: string): Output {
   try {
     let path = given;
@@ -40,6 +40,8 @@ export function outputOf(given: string): Output {
       // Safety: `stat` fails for a link that the system forbids following, such as another user's
       // in /tmp. `readlink` would not.
       const target = fs.statSync(path, { throwIfNoEntry: false });
+      // Windows opens a directory for writing, and then fails each write with EBADF.
+      if (target?.isDirectory()) throw new Error("it is a directory, not a file");
       if (!fs.lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink()) {
         if (target === undefined || target.isFile()) return { kind: "file", path };
         return { kind: target.isFIFO() ? "pipe" : "device", path };
