@@ -1,9 +1,11 @@
 /** A SQLite file after a crash, without space, and truncated. */
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { DatabaseSync } from "node:sqlite";
 import { fileURLToPath } from "node:url";
 import { FileDriver } from "../../../../src/backend/serverless/adapters/sqlite/file_driver.ts";
 import * as files from "../../../../src/backend/serverless/adapters/sqlite/files.ts";
 import { sqliteDatabase } from "../../../../src/backend/serverless/adapters/sqlite/mod.ts";
+import { DatabaseUnavailableError } from "../../../../src/backend/serverless/errors.ts";
 import { openStore, StoreDataError } from "../../../../src/host/serverless/mod.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";
 
@@ -113,4 +115,24 @@ Deno.test("a paged file without space serves reads and deletes, and then writes 
   await runProgram("put", `${tempDirectory()}/other.db`);
   const output = await runProgram("paged", `${tempDirectory()}/store.db`, 20_000);
   assertEquals(output, "100000\nwritten\n");
+});
+
+Deno.test("a SQLite file that stays locked is an outage that names the lock", async () => {
+  const path = `${tempDirectory()}/store.db`;
+  using stack = new DisposableStack();
+  const driver = stack.adopt(new FileDriver(path), (it) => it.close());
+  await driver.transaction("write", (query) => query("CREATE TABLE t (id)"));
+  const insert = () => driver.transaction("write", (query) => query("INSERT INTO t VALUES (1)"));
+  using other = new DatabaseSync(path);
+  // Each reading of the clock skips a second of the wait for the lock.
+  let nowMs = performance.now();
+  performance.now = () => nowMs += 1_000;
+  stack.defer(() => delete performance.now);
+  for (const lock of ["BEGIN EXCLUSIVE", "BEGIN; SELECT * FROM t"]) {
+    other.exec(lock);
+    await assertRejects(insert, DatabaseUnavailableError, "has locked the file");
+    other.exec("COMMIT");
+    await insert();
+  }
+  assertEquals(other.prepare("SELECT * FROM t").all().length, 2);
 });

@@ -12,7 +12,12 @@ import { setImmediate, setTimeout } from "node:timers/promises";
 import { assert } from "../../../../base/assert.ts";
 import type { Stoppable } from "../../../../base/clock.ts";
 import { messageOf } from "../../../../base/error_message.ts";
-import { closedError, DatabaseRejectedError, StoreDataError } from "../../errors.ts";
+import {
+  closedError,
+  DatabaseRejectedError,
+  DatabaseUnavailableError,
+  StoreDataError,
+} from "../../errors.ts";
 import { corruptionError, isStorageFull, type Query, type SoleSqlDriver } from "../sql_driver.ts";
 import {
   createPrivateFile,
@@ -424,6 +429,10 @@ function classify(error: unknown): unknown {
   // Deno has denied access to a file.
   if (Object(error).name === "NotCapable") {
     return new DatabaseRejectedError(message, { cause: error });
+  }
+  if (BUSY.test(message)) {
+    const problem = "another process or connection has locked the file";
+    return new DatabaseUnavailableError("SQLite", error, problem);
   }
   if (CORRUPT.test(message)) return corruptionError("SQLite", message, error);
   if (!REJECTED.test(message)) return error;
