@@ -8,7 +8,7 @@ import { faultOfBatch, outlineOf } from "./validation/batch_check.ts";
 import type { Forwarding } from "./forwarding.ts";
 import type { LeaseKeeper } from "./leases/lease_keeper.ts";
 import { faultOf } from "./validation/message_check.ts";
-import { CALLERS, type PeerRole, SENDERS } from "./validation/message_rights.ts";
+import { CALLERS, faultOfRole, type PeerRole, SENDERS } from "./validation/message_rights.ts";
 import type { SnapshotExchange } from "./snapshots/snapshot_exchange.ts";
 import { TermSteps } from "./term_steps.ts";
 
@@ -61,7 +61,7 @@ export class Inbox {
     const isAllowed = SENDERS[message.type].includes(role);
     // The learner may have been promoted by an entry that this member has not received.
     if (!isAllowed && role === "learner") this.#context.roster.onUnknownPeer();
-    const fault = isAllowed ? this.#dispatch(from, role, message) : `a ${role} may not send it`;
+    const fault = isAllowed ? this.#dispatch(from, role, message) : faultOfRole(role);
     return fault && `"${message.type}" of ${formatId(from)} is refused: ${fault}`;
   }
 

@@ -36,6 +36,11 @@ export const SENDERS: Readonly<Record<PeerMessage["type"], readonly PeerRole[]>>
   callAnswer: ALL,
 };
 
+/** The reason for rejecting a message that `SENDERS` does not allow. */
+export function faultOfRole(role: PeerRole): string {
+  return `a ${role} may not send it`;
+}
+
 /**
  * The roles that may make each call. An unlisted call gets an "unsupported" response. This is a
  * `Map` because an object would also match inherited names such as "constructor".

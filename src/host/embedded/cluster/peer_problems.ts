@@ -1,3 +1,4 @@
+import { faultOfRole } from "../../../backend/member/validation/message_rights.ts";
 import type { MemberId } from "../../../base/ids.ts";
 import { pause } from "../../../client/calls/pause.ts";
 import { CloseCode } from "../../../net/peer/close_code.ts";
@@ -30,6 +31,8 @@ export class PeerProblems {
   readonly #reportedAtMs = new Map<string, number>();
   /** The last transient problem with each member since it was connected. */
   readonly #transient = new Map<MemberId, string>();
+  /** Learners that acted as voters. A reconnection keeps the entry: the transport omits repeats. */
+  readonly #learners = new Map<MemberId, string>();
 
   constructor(context: ClusterContext, onError: (error: Error) => void) {
     this.#context = context;
@@ -72,9 +75,13 @@ export class PeerProblems {
             "member.fetch at its peerUrls, and has the same peerSecret",
         );
         break;
-      case "misbehaved":
-        this.report(`This member rejected a message from ${peer}: ${event.reason}`);
+      case "misbehaved": {
+        const problem = `This member rejected a message from ${peer}: ${event.reason}`;
+        // A member that missed a promotion treats the voter as a learner until it refreshes its list.
+        if (event.reason.endsWith(faultOfRole("learner"))) this.#learners.set(event.peer, problem);
+        else this.report(problem);
         break;
+      }
       case "refused":
       case "refusedBy": {
         const problem = event.type === "refused"
@@ -90,7 +97,10 @@ export class PeerProblems {
   async watch(hasLeader: () => boolean): Promise<void> {
     const { clock, signal, roster } = this.#context;
     for (let hadLeader = true; !signal.aborted; await pause(clock, SETTLE_MS, signal)) {
-      for (const [id, problem] of this.#transient) {
+      for (const id of this.#learners.keys()) {
+        if (!roster.get(id)?.isLearner) this.#learners.delete(id);
+      }
+      for (const [id, problem] of [...this.#transient, ...this.#learners]) {
         if (roster.get(id) === undefined) this.#transient.delete(id);
         else if (!hadLeader && !hasLeader()) this.report(`No leader is known. ${problem}`);
       }

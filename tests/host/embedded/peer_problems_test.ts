@@ -1,0 +1,39 @@
+import { assertEquals } from "@std/assert";
+import { PeerProblems } from "../../../src/host/embedded/cluster/peer_problems.ts";
+import { turn } from "../../client/recipes/fixture.ts";
+import { ManualClock } from "../../support/manual_clock.ts";
+
+/** What a member reports within 15 s after it rejects a message. */
+async function reportsAfter(reason: string, { hasLeader = true, isLearner = true }) {
+  const clock = new ManualClock();
+  const stop = new AbortController();
+  const context = { clock, signal: stop.signal, roster: new Map([[4n, { name: "d", isLearner }]]) };
+  const reports: string[] = [];
+  const problems = new PeerProblems(context, ({ message }) => reports.push(message));
+  const watching = problems.watch(() => hasLeader);
+  problems.onEvent({ type: "misbehaved", peer: 4n, reason });
+  problems.onEvent({ type: "connected", peer: 4n, dialled: true });
+  for (let i = 0; i < 3; i++) {
+    clock.advance(5_000);
+    await turn();
+  }
+  stop.abort();
+  await watching;
+  return reports;
+}
+
+Deno.test("PeerProblems reports a missed promotion only if the member stays without a leader", async () => {
+  const reason = '"heartbeat" of 4 is refused: a learner may not send it';
+  assertEquals(await reportsAfter(reason, { hasLeader: true }), []);
+  assertEquals(await reportsAfter(reason, { hasLeader: false, isLearner: false }), []);
+  assertEquals(await reportsAfter(reason, { hasLeader: false }), [
+    `No leader is known. This member rejected a message from member "d": ${reason}`,
+  ]);
+});
+
+Deno.test("PeerProblems reports any other rejected message", async () => {
+  const reason = '"heartbeat" of 4 is refused: a voter may not send it';
+  assertEquals(await reportsAfter(reason, { hasLeader: true }), [
+    `This member rejected a message from member "d": ${reason}`,
+  ]);
+});
