@@ -1,7 +1,8 @@
 /** The order and the cost of jobs, whatever the producers' clocks and the neighbouring queues. */
 import { assert, assertEquals } from "@std/assert";
 import { KvorumError, PriorityQueue, Queue } from "../../../../src/client/mod.ts";
-import { withClient } from "../fixture.ts";
+import { payloadBytes } from "../../../backend/serverless/network.ts";
+import { turn, watched, withClient } from "../fixture.ts";
 import { intercept, keysIn } from "../intercept.ts";
 import { take, texts, withEachClaimer } from "./job_fixture.ts";
 
@@ -93,4 +94,38 @@ Deno.test("a job does not pass urgent items behind those that its worker is copy
     const jobs = await take(client, 41, { concurrency: 20 });
     const last = jobs.find(({ item }) => item.text() === "last");
     assertEquals(jobs.filter(({ token }) => token > last.token).length, 0);
+  }));
+
+Deno.test("a worker backs off while a due job waits for its copy of a large item", () =>
+  withClient(async ({ client, pass }) => {
+    const [queue, nested] = [new PriorityQueue(client, "q"), new PriorityQueue(client, "q/5")];
+    await queue.enqueue("large".padEnd(20_000), 2);
+    await queue.enqueue("last", 9, { jobId: "last" });
+    await Promise.all(numbers(40).map((text) => nested.enqueue(text, 1)));
+    const [copying, copied, lastStarted] = [0, 1, 2].map(() => Promise.withResolvers());
+    let requests = 0;
+    intercept(client, async (_method, request, send) => {
+      requests++;
+      if (payloadBytes(request) > 20_000) {
+        copying.resolve();
+        await copied.promise;
+      }
+      await turn();
+      return await send();
+    });
+    // The large job keeps running, so only the end of the backoff can wake the worker.
+    const taking = take(
+      client,
+      2,
+      { concurrency: 4 },
+      ({ item }) => item.text() === "last" ? lastStarted.resolve() : lastStarted.promise,
+    );
+    await copying.promise;
+    requests = 0;
+    for (let i = 0; i < 300; i++) await turn();
+    const requestsDuringCopy = requests;
+    copied.resolve();
+    for (const taken = watched(taking); !taken.isSettled;) await pass(100);
+    assertEquals((await taking).length, 2);
+    assert(requestsDuringCopy < 10, `${requestsDuringCopy} requests`);
   }));

@@ -48,7 +48,7 @@ export interface QueueStatus {
   readonly hasJobs: boolean;
   /** When the first retry or delayed job is due, by the wall clock. Infinity if there is none. */
   readonly dueMs: number;
-  /** Consecutive rounds in which every candidate was being copied by another worker. */
+  /** Consecutive rounds in which no job could start, because the first items were being copied. */
   readonly blockedRounds: number;
   /** The end of the backoff after such a round. */
   readonly blockedUntilMs: number;

@@ -209,7 +209,9 @@ export class CompareClaimer implements Claimer {
     // A lost claim or a failed guard shows that the view is out of date.
     else head.view = null;
     const lostEveryClaim = chosen.length > 0 && won.length === 0;
-    const isBlocked = lostEveryClaim && isSameJob(head.candidates()[0], candidates[0]);
+    const next = won.length === 0 ? head.candidates() : [];
+    const awaitsOwnCopy = next.length > 0 && head.countInOrder(next) === 0;
+    const isBlocked = awaitsOwnCopy || lostEveryClaim && isSameJob(next[0], candidates[0]);
     const { clock, prng } = this.#session.client;
     this.#blockedUntilMs = isBlocked
       ? clock.nowMs() + backoffMs(RETRY, this.#blockedRounds, prng)
