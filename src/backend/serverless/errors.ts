@@ -77,6 +77,9 @@ export class LogFullError extends Error {
   }
 }
 
+/** An outage that full storage has caused. Unlike a rejected write, this one may have been stored. */
+export class InsufficientStorageError extends Error {}
+
 /** A {@linkcode DatabaseRejectedError} as clients see it, without the driver's message. */
 export class RequestRejectedError extends RpcError {
   override name = "RequestRejectedError";

@@ -1,5 +1,6 @@
 /** What an instance reads to catch up with a busy store, and what the database keeps for it. */
 import { assert, assertEquals, assertLess, assertRejects } from "@std/assert";
+import { errorOf } from "../../../src/backend/serverless/adapters/bucket/s3_errors.ts";
 import { DatabaseRejectedError } from "../../../src/backend/serverless/errors.ts";
 import { Deployment, type Instance, NEAR } from "./deployment.ts";
 import { payloadBytes } from "./network.ts";
@@ -128,15 +129,15 @@ test("replaced snapshots give way when the database is full", {}, async (it, wri
 });
 
 /** Rejects appends for as long as the database holds replaced snapshots. */
-function fillWithReplaced(it: Deployment): void {
+function fillWithReplaced(
+  it: Deployment,
+  error: Error = new DatabaseRejectedError("the disk is full"),
+): void {
   const { database } = it;
   assertLess(2, manifestCount(it));
   for (const method of ["append", "appendOrdered"].filter((name) => database[name])) {
     const append = database[method].bind(database);
-    database[method] = (...args) =>
-      manifestCount(it) > 2
-        ? Promise.reject(new DatabaseRejectedError("the disk is full"))
-        : append(...args);
+    database[method] = (...args) => manifestCount(it) > 2 ? Promise.reject(error) : append(...args);
   }
 }
 
@@ -187,4 +188,20 @@ test("a failed cleanup does not hide why a snapshot failed", {}, async (it) => {
   await write(it, writer, 8);
   const { error } = writer.events.find(({ type }) => type === "snapshotFailed");
   assertEquals(error.cause.message, "the disk is full");
+});
+
+test("status 507 frees replaced snapshots each time that they grow", {}, async (it, writer) => {
+  fillWithReplaced(it, errorOf({ method: "PUT", status: 507, code: "XMinioStorageFull" }, {}));
+  await write(it, writer, KEY_COUNT);
+  assertEquals((await it.start()).log.machine.hash(), writer.log.machine.hash());
+});
+
+test("a close during a stalled cleanup reports no failed snapshot", {}, async (it) => {
+  const writer = await it.start();
+  fillWithReplaced(it);
+  it.database.listObjects = () => new Promise(() => {});
+  await assertRejects(() => writer.put("key", "v"), Error, "the disk is full");
+  await writer.log.close();
+  await it.sleep(100);
+  assertEquals(writer.events.filter(({ type }) => type === "snapshotFailed"), []);
 });

@@ -14,6 +14,7 @@ import {
 } from "../entry.ts";
 import {
   DatabaseUnavailableError,
+  InsufficientStorageError,
   isDatabaseFailure,
   LogFullError,
   RequestRejectedError,
@@ -273,10 +274,11 @@ export class LogWriter {
       state.forgetTip();
       this.failure = error;
       this.#failedMs = clock.nowMs();
-      if (error instanceof RequestRejectedError) {
-        this.#context.snapshots.freeSpace();
-        this.#rejectQueue(error);
-      } else if (error.cause instanceof LogFullError) this.#context.snapshots.saveNow();
+      const mayBeFull = error instanceof RequestRejectedError ||
+        error.cause instanceof InsufficientStorageError;
+      if (mayBeFull) this.#context.snapshots.freeSpace();
+      if (error instanceof RequestRejectedError) this.#rejectQueue(error);
+      else if (error.cause instanceof LogFullError) this.#context.snapshots.saveNow();
     }
   }
 

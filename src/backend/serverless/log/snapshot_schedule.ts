@@ -155,8 +155,9 @@ export class SnapshotSchedule {
     try {
       if ((await database.listObjects()).some(isNote)) await dropReplaced(database);
     } catch (error) {
-      // The database has reported its own failures.
-      if (!isDatabaseFailure(error)) onEvent({ type: "snapshotFailed", error });
+      // The database has reported its own failures, and closing the store is none.
+      if (isDatabaseFailure(error) || error === database.stopped) return;
+      onEvent({ type: "snapshotFailed", error });
     }
   }
 }

@@ -1,7 +1,7 @@
 /** Tells the failures of S3's API that a retry can fix from those that it cannot. */
 import { messageOf } from "../../../../base/error_message.ts";
 import { decodeUtf8 } from "../../../../base/utf8.ts";
-import { DatabaseRejectedError } from "../../errors.ts";
+import { DatabaseRejectedError, InsufficientStorageError } from "../../errors.ts";
 import { BusyKeyError } from "./bucket.ts";
 import type { S3Settings } from "./s3_settings.ts";
 
@@ -69,6 +69,7 @@ export function errorOf(failure: S3Failure, settings: S3Settings): Error {
   if (status >= 200 && status < 300 && code === "") {
     return new Error(`${summary}, but no ETag; check the endpoint, the proxy or the CORS rules`);
   }
+  if (status === 507) return new InsufficientStorageError(summary);
   const isOutage = status >= 200 && status < 300 || status >= 500 && status !== 501 ||
     status === 408 || TRANSIENT.test(code);
   if (isOutage) return new Error(summary);
