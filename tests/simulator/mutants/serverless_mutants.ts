@@ -531,4 +531,14 @@ export const SERVERLESS_MUTANTS: readonly Mutant[] = [
     replace: "this.#advance(compactRevision);",
     caughtBy: ["backend/serverless/paged/salvage_test.ts", "has lost only an overwritten value"],
   },
+  {
+    name: "a put enters the log although no page can be added",
+    file: "core/state_machine/paged/entry_cost.ts",
+    search: "log.requireAppendable();",
+    replace: "",
+    caughtBy: [
+      "backend/serverless/paged/salvage_test.ts",
+      "stops no store, whichever page is lost",
+    ],
+  },
 ];

@@ -126,10 +126,16 @@ export class PagedLog extends RecordLog {
     this.#directory.set(position, value, 0, page.length);
   }
 
-  /** Moves the tail's records to a page. */
+  /** @throws {CorruptedPageError} If the end of the directory is unreadable, so that no page can follow. */
+  requireAppendable(): void {
+    this.#directory.find(this.#positionOf(Infinity, 0));
+  }
+
+  /** Moves the tail's records to a page. If that needs an unreadable one, it changes nothing. */
   sealTail(): void {
     const tail = this.#tail;
     if (tail.count === 0) return;
+    this.requireAppendable();
     this.#store(this.#positionOf(tail.firstMain, tail.firstSub), tail);
     this.#tail = this.#newPage(this.#pager.pageBytes);
   }

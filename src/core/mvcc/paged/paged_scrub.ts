@@ -78,7 +78,8 @@ export class PagedScrub {
 
   /** Starts or extends the walk after the compact revision has advanced. */
   begin(previousRevision: number): void {
-    this.#log.sealTail();
+    // Safety: the compaction is committed, and must not fail. The walk tries again, and reports the page.
+    unlessCorrupted(() => this.#log.sealTail());
     this.blockedBy = null;
     // The previous compact revision kept all its records, so it is walked again.
     if (this.#main === previousRevision) this.#sub = 0;
@@ -114,6 +115,7 @@ export class PagedScrub {
   }
 
   #walk(compactRevision: number): void {
+    if (this.#log.isInTail(compactRevision, Infinity)) this.#log.sealTail();
     // Rewriting waits until the end of the step, by which time more of the page is often dead.
     const due = new Set<string>();
     const reader = this.#log.readFrom(this.#main, this.#sub);

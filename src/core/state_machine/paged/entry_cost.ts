@@ -262,9 +262,10 @@ export class EntryCost {
     }
   }
 
-  /** A write reads its key's newest record. */
+  /** A write reads its key's newest record, and may add a page to the log. */
   #requireReadable(key: Uint8Array): void {
-    const { table } = this.#state.parts;
+    const { log, table } = this.#state.parts;
+    log.requireAppendable();
     const entry = table.find(key);
     if (entry >= 0) table.segment(entry);
   }

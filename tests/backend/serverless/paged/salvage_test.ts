@@ -7,7 +7,7 @@ import {
   assertThrows,
 } from "@std/assert";
 import { hash } from "node:crypto";
-import { readFileSync } from "node:fs";
+import { copyFileSync, readFileSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
 import { sqliteDatabase } from "../../../../src/backend/serverless/adapters/sqlite/mod.ts";
 import { openKv } from "../../../../src/client/deno_kv/mod.ts";
@@ -101,6 +101,45 @@ Deno.test("a key stays writable whichever of its overwritten values is lost", as
     }
   }
 });
+
+const PAGE_ADDERS = {
+  "a large put": (client) => client.put("new", MARKED.repeat(4)),
+  "a compaction": async (client, revision) => {
+    await client.compact(revision, { physical: true });
+    await defragment(client);
+  },
+};
+for (const [name, call] of Object.entries(PAGE_ADDERS)) {
+  Deno.test(`${name} stops no store, whichever page is lost`, async () => {
+    const whole = `${tempDirectory()}/app.db`;
+    let revision;
+    {
+      await using store = await openStore({ database: paged(whole) });
+      await store.client.compact((await store.client.put("draft", MARKED)).revision);
+      for (const text of ["1", "2", "3"]) ({ revision } = await store.client.put("settings", text));
+      await defragment(store.client);
+    }
+    using source = new DatabaseSync(whole);
+    const pages = source.prepare(`SELECT rowid AS id FROM "kvorum:default:pages"`).all();
+    const codes = new Set();
+    for (const { id } of pages) {
+      const path = `${whole}.${id}`;
+      copyFileSync(whole, path);
+      {
+        using file = new DatabaseSync(path);
+        file.exec(`DELETE FROM "kvorum:default:pages" WHERE rowid = ${id}`);
+      }
+      const events = [];
+      for (const step of [call, (client) => defragment(client)]) {
+        const onEvent = (event) => events.push(event);
+        await using store = await openStore({ database: paged(path), onEvent });
+        await step(store.client, revision).catch(({ code }) => codes.add(code));
+      }
+      assertEquals(events.filter(({ type }) => type === "failed"), []);
+    }
+    assertEquals(codes, new Set(["DATA_LOSS"]));
+  });
+}
 
 Deno.test("a range that reaches a lost page only after its transaction's delete stops no store", async () => {
   const path = await damagedFile((client) =>
