@@ -59,6 +59,10 @@ export class ClientWires implements WireNetwork {
   readonly #contracts = new WeakMap<KvorumClient, ClientContract>();
   readonly #servers = new Map<CheckedNode, MultiplexServer>();
   readonly #readReplicas: MemberId[] = [];
+  /** The server that each client and read replica has dialled last. */
+  readonly #dialled = new Map<MemberId, MemberId>();
+  /** Whether a member's client port has the `TIGHT` limits. */
+  readonly #isTight = new Map<MemberId, boolean>();
   /**
    * Probability of dialling a read replica. Zero with authentication, where the internal login does
    * not work through a read replica.
@@ -230,10 +234,32 @@ export class ClientWires implements WireNetwork {
 
   /** Connects to the given read replica, or to a random member. */
   dial(process: WiredProcess, prng: Prng, readReplica: MemberId | null): Channel {
-    if (readReplica !== null) return this.#wires.dial(process, readReplica);
-    const node = this.#cluster.endpoint(prng);
-    this.#serve(node);
-    return this.#wires.dial(process, node.id);
+    const node = readReplica === null ? this.#cluster.endpoint(prng) : null;
+    if (node !== null) this.#serve(node);
+    const server = readReplica ?? node!.id;
+    this.#dialled.set(process.id, server);
+    return this.#wires.dial(process, server);
+  }
+
+  /**
+   * How many rounds of other clients' calls may precede one of client `number`. The clients of a read
+   * replica share its connection, so they take turns if its member has tight limits.
+   */
+  roundsAheadOf(number: number): number {
+    const route = this.#routeFrom(-BigInt(number));
+    const [readReplica, member] = route.slice(-2);
+    if (route.length < 2 || !this.#isTight.get(member)) return 0;
+    const sharing = [...this.#dialled.keys()].filter((id) =>
+      this.#routeFrom(id).includes(readReplica)
+    );
+    return Math.floor((sharing.length - 1) / TIGHT.callsMax);
+  }
+
+  /** The servers through which a process's calls pass, in order. */
+  #routeFrom(id: MemberId): MemberId[] {
+    const route = new Set([id]);
+    for (const from of route) route.add(this.#dialled.get(from) ?? from);
+    return [...route].slice(1);
   }
 
   /** Opens the client port of the node's current process. */
@@ -241,10 +267,11 @@ export class ClientWires implements WireNetwork {
     const { member, clock, id, generation } = node;
     if (member === null || this.#served.get(node) === generation) return;
     this.#served.set(node, generation);
+    this.#isTight.set(id, this.#limits.chance(0.2));
     const server = new MultiplexServer({
       backend: member,
       services: this.#services.of(member),
-      limits: this.#limits.chance(0.2) ? TIGHT : {},
+      limits: this.#isTight.get(id) ? TIGHT : {},
       onInternalError: (error, method) => {
         this.#cluster.verdict.report("responses", `${method} fails with ${error.stack}`);
       },

@@ -24,6 +24,7 @@ export class Program extends Actor {
   readonly #prng: Prng;
   readonly #name: string;
   readonly #client: KvorumClient;
+  readonly #roundsAhead: () => number;
   readonly #seen = new Map<string, string | null>();
   #session: Session | null = null;
   #valueCount = 0;
@@ -33,6 +34,7 @@ export class Program extends Actor {
   constructor(cluster: CheckedCluster, history: History, wires: ClientWires, number: number) {
     super(cluster);
     this.#history = history;
+    this.#roundsAhead = () => wires.roundsAheadOf(number);
     this.#name = `p${number}`;
     this.#prng = cluster.world.prngFor(this.#name);
     this.#client = wires.connect(number, 1, this.#prng.chance(0.3));
@@ -81,7 +83,7 @@ export class Program extends Actor {
     try {
       const response = await call();
       this.okCount++;
-      this.cluster.checkLatency("programs", requestedMs);
+      this.cluster.checkLatency("programs", requestedMs, 1 + this.#roundsAhead());
       open.register.returnedMs = this.cluster.world.nowMs;
       this.cluster.verdict.count("calls of programs");
       return response;
