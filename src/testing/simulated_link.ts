@@ -90,6 +90,8 @@ class LinkedChannel implements Channel {
   readonly #link: SimulatedLink;
   readonly #clock: Clock;
   readonly #arrivesMs = [0, 0];
+  /** The deliveries of each direction, in the order of sending. */
+  #queues: (() => void)[][] = [[], []];
   readonly #travelling = new Set<Stoppable>();
   #server: Channel | null = null;
   #handler: ChannelHandler | null = null;
@@ -134,6 +136,7 @@ class LinkedChannel implements Channel {
     this.#link.forget(this);
     if (notifiesServer) {
       for (const message of this.#travelling) message.stop();
+      this.#queues = [[], []];
       this.#server?.close(code, reason);
     }
     handler.onClose(code, reason);
@@ -146,9 +149,12 @@ class LinkedChannel implements Channel {
     const nowMs = this.#clock.nowMs();
     const atMs = Math.max(this.#arrivesMs[direction], nowMs + delayMs);
     this.#arrivesMs[direction] = atMs;
+    // Rounding can swap two timers for the same instant, so each one delivers the oldest message.
+    const queue = this.#queues[direction];
+    queue.push(arrive);
     const message = this.#clock.after(atMs - nowMs, () => {
       this.#travelling.delete(message);
-      arrive();
+      queue.shift()!();
     });
     this.#travelling.add(message);
   }

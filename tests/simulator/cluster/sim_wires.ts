@@ -118,6 +118,7 @@ class WireEnd implements Channel {
   #handler: ChannelHandler | null = null;
   #isClosed = false;
   #lastArrivalMs = 0;
+  readonly #travelling: (() => void)[] = [];
   #fullUntilMs = 0;
   /** Frames waiting for a cut link to heal. */
   #stalled: (() => void)[] = [];
@@ -239,8 +240,10 @@ class WireEnd implements Channel {
     const { network, world } = this.#wires;
     const atMs = Math.max(world.nowMs + network.delayMs(id, to), this.#lastArrivalMs);
     this.#lastArrivalMs = atMs;
+    // Rounding can swap two timers for the same instant, so each one takes the oldest frame.
+    this.#travelling.push(arrive);
     world.after(atMs - world.nowMs, () => {
-      this.#stalled.push(arrive);
+      this.#stalled.push(this.#travelling.shift()!);
       if (this.#stalled.length === 1) this.#resume();
     });
   }
