@@ -4,6 +4,7 @@ import { isJoint, membersOf } from "../../src/core/raft/configuration.ts";
 import { faultOfBitFlip, faultOfCut } from "./checks/cut_logs.ts";
 import { faultOfReading } from "./checks/frames.ts";
 import { Leftovers } from "./checks/leftovers.ts";
+import { OLD_SNAPSHOT } from "./checks/reports.ts";
 import { driftOf, faultOf } from "./checks/stores.ts";
 import { CacheWorkload } from "./clients/cache_workload.ts";
 import { MaintenanceWorkload } from "./clients/maintenance_workload.ts";
@@ -232,6 +233,12 @@ class Simulation {
     if (isFlooded && this.#verdict.violation === null) await flood(this.#cluster);
     deadlineAtMs = this.#world.nowMs + this.#options.calmMs;
     await this.#until(deadlineAtMs, () => this.#whyNotEqual() === null);
+    // Saving many small segments on a slow disk takes seconds, and the stored snapshot is old meanwhile.
+    const isOld = ({ fault }) => fault?.startsWith(OLD_SNAPSHOT) === true;
+    const saving = this.#cluster.upNodes().filter((node) => node.log.isSaving && isOld(node));
+    if (saving.length > 0) {
+      await this.#until(deadlineAtMs, () => !saving.some(isOld) && this.#whyNotEqual() === null);
+    }
     const reason = this.#whyNotEqual();
     if (reason !== null) this.#verdict.report("liveness", `${reason}: ${this.#describe()}`);
     this.#checkStores();

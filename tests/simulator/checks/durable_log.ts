@@ -229,6 +229,10 @@ export class DurableLog {
     this.#identity = identity;
   }
 
+  get isSaving(): boolean {
+    return this.#isSaving;
+  }
+
   /** A snapshot is being written. */
   saving(): void {
     this.#isSaving = true;

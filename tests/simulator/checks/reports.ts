@@ -12,6 +12,9 @@ const FETCHING_MAX = 600;
 /** The most entries that can be appended while a snapshot is saved. */
 const ENTRIES_DURING_SAVE_MAX = 50;
 
+/** How the fault of a member whose stored snapshot is too old begins. */
+export const OLD_SNAPSHOT = "has its last snapshot at";
+
 /** This many bytes of entries make a snapshot due, however few they are. */
 const SNAPSHOT_BYTES_MIN = 4 * 1_048_576;
 
@@ -125,7 +128,7 @@ export class Reports {
       return `keeps the log from ${offset} on, with a snapshot at ${snapshotIndex}`;
     }
     if (appliedIndex - this.#log.snapshotIndex > 2 * snapshotEntries + ENTRIES_DURING_SAVE_MAX) {
-      return `has its last snapshot at ${this.#log.snapshotIndex}, and is at ${appliedIndex}`;
+      return `${OLD_SNAPSHOT} ${this.#log.snapshotIndex}, and is at ${appliedIndex}`;
     }
     if (offset > 1 && member.termAt(offset - 1) !== undefined) {
       return `holds entries in memory from before ${offset}`;
