@@ -40,6 +40,7 @@ import { linearizability } from "./linearizability/search.ts";
 import { liveLong } from "./long_life/long_life.ts";
 import { connectUnauthenticated, floodHandshakes } from "./handshake_flood.ts";
 import { CheckedCluster } from "./cluster/checked_cluster.ts";
+import type { CheckedNode } from "./cluster/checked_node.ts";
 import type { SimOptions } from "../../src/testing/simulator/sim_options.ts";
 import { Verdict, type Violation } from "./verdict.ts";
 import { World } from "../../src/testing/simulator/world.ts";
@@ -234,7 +235,7 @@ class Simulation {
     deadlineAtMs = this.#world.nowMs + this.#options.calmMs;
     await this.#until(deadlineAtMs, () => this.#whyNotEqual() === null);
     // Saving many small segments on a slow disk takes seconds, and the stored snapshot is old meanwhile.
-    const isOld = ({ fault }) => fault?.startsWith(OLD_SNAPSHOT) === true;
+    const isOld = ({ fault }: CheckedNode) => fault?.startsWith(OLD_SNAPSHOT) === true;
     const saving = this.#cluster.upNodes().filter((node) => node.log.isSaving && isOld(node));
     if (saving.length > 0) {
       await this.#until(deadlineAtMs, () => !saving.some(isOld) && this.#whyNotEqual() === null);
