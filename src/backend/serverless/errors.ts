@@ -128,6 +128,12 @@ export function isDatabaseFailure(
   return error instanceof DatabaseUnavailableError || error instanceof RequestRejectedError;
 }
 
+/** Whether a full database may have caused a call's failure. */
+export function mayBeFull(error: unknown): boolean {
+  return error instanceof RequestRejectedError ||
+    error instanceof DatabaseUnavailableError && error.cause instanceof InsufficientStorageError;
+}
+
 /** An error's message, followed by that of its cause. */
 export function explain(error: Error): string {
   const cause = error.cause === undefined ? "" : messageOf(error.cause);

@@ -133,7 +133,7 @@ export const LOG_HISTORY_MUTANTS: readonly Mutant[] = [
   {
     name: "replaced snapshots block every append to a full database",
     file: "backend/serverless/log/log_writer.ts",
-    search: "if (mayBeFull) this.#context.snapshots.freeSpace();",
+    search: "if (mayBeFull(error)) this.#context.snapshots.freeSpace();",
     replace: "",
     caughtBy: [
       "backend/serverless/catch_up_test.ts",

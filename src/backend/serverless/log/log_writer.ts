@@ -14,9 +14,9 @@ import {
 } from "../entry.ts";
 import {
   DatabaseUnavailableError,
-  InsufficientStorageError,
   isDatabaseFailure,
   LogFullError,
+  mayBeFull,
   RequestRejectedError,
 } from "../errors.ts";
 import type { Engine } from "../engine.ts";
@@ -274,9 +274,7 @@ export class LogWriter {
       state.forgetTip();
       this.failure = error;
       this.#failedMs = clock.nowMs();
-      const mayBeFull = error instanceof RequestRejectedError ||
-        error.cause instanceof InsufficientStorageError;
-      if (mayBeFull) this.#context.snapshots.freeSpace();
+      if (mayBeFull(error)) this.#context.snapshots.freeSpace();
       if (error instanceof RequestRejectedError) this.#rejectQueue(error);
       else if (error.cause instanceof LogFullError) this.#context.snapshots.saveNow();
     }

@@ -1,7 +1,6 @@
 import type { Stoppable } from "../../../base/clock.ts";
 import { MemberError } from "../../errors.ts";
-import { asRequestError, isDatabaseFailure } from "../errors.ts";
-import { isNote } from "../snapshots/replaced_snapshots.ts";
+import { asRequestError, isDatabaseFailure, mayBeFull } from "../errors.ts";
 import { dropReplaced } from "../snapshots/snapshots.ts";
 import type { LogContext } from "./context.ts";
 
@@ -142,8 +141,7 @@ export class SnapshotSchedule {
       } catch (error) {
         this.#failure = { error: asRequestError(error) };
         onEvent({ type: "snapshotFailed", error });
-        // Some services report full storage as an outage.
-        if (isDatabaseFailure(error)) this.freeSpace();
+        if (mayBeFull(error)) this.freeSpace();
         await this.#freeing;
       }
     }
@@ -153,7 +151,7 @@ export class SnapshotSchedule {
   async #dropReplaced(): Promise<void> {
     const { database, onEvent } = this.#context;
     try {
-      if ((await database.listObjects()).some(isNote)) await dropReplaced(database);
+      await dropReplaced(database);
     } catch (error) {
       // The database has reported its own failures, and closing the store is none.
       if (isDatabaseFailure(error) || error === database.stopped) return;
