@@ -541,4 +541,14 @@ export const SERVERLESS_MUTANTS: readonly Mutant[] = [
       "stops no store, whichever page is lost",
     ],
   },
+  {
+    name: "a page that a write leaves unchanged hides a rollback",
+    file: "backend/serverless/adapters/sql_pages.ts",
+    search: "checksumOf(bytes) !== this.#storedChecksum(query, id)",
+    replace: "true",
+    caughtBy: [
+      "backend/serverless/paged/sql_pages_test.ts",
+      "notices a rollback although its last pages were stored before",
+    ],
+  },
 ];

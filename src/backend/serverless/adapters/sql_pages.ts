@@ -48,7 +48,7 @@ export class SqlPages implements PageStorage {
   #hasParts: boolean | null = null;
   /** The rows of the reserve, or null if they have not been counted yet. */
   #reserveCount: number | null = null;
-  /** The page that was written last, unless it has been deleted since. */
+  /** The last page whose write changed its row, unless it has been deleted since. */
   #lastWrite: { readonly id: number; readonly checksum: string } | null = null;
   /** The last reserve that did not fit, unless pages have been deleted since. */
   #refused: { readonly count: number; readonly atMs: number } | null = null;
@@ -105,8 +105,11 @@ export class SqlPages implements PageStorage {
 
   write(pages: readonly (readonly [id: number, bytes: Uint8Array])[]): void {
     let leavesRoom = this.#countReserve() === 0;
+    let last: typeof pages[number] | undefined;
     const write = (query: Query) => {
       this.requireLastWrite(query);
+      // Safety: a replay can repeat a page that a crashed instance wrote. A rollback would not show there.
+      last = pages.findLast(([id, bytes]) => checksumOf(bytes) !== this.#storedChecksum(query, id));
       for (const [id, bytes] of pages) {
         this.#deleteParts(query, id);
         for (let part = 0; part * BLOB_BYTES_MAX <= bytes.length; part++) {
@@ -126,9 +129,8 @@ export class SqlPages implements PageStorage {
       leavesRoom = true;
       this.#run("write", write);
     }
-    const last = pages.at(-1);
     if (last === undefined) return;
-    this.#lastWrite = { id: last[0], checksum: latin1(last[1].subarray(0, CHECKSUM_BYTES)) };
+    this.#lastWrite = { id: last[0], checksum: checksumOf(last[1]) };
   }
 
   /**
@@ -140,12 +142,14 @@ export class SqlPages implements PageStorage {
   requireLastWrite(query: Query): void {
     if (this.#lastWrite === null) return;
     const { id, checksum } = this.#lastWrite;
+    if (this.#storedChecksum(query, id) !== checksum) throw undoneError("pages");
+  }
+
+  #storedChecksum(query: Query, id: number): string | null {
     const sql =
       `SELECT substr(bytes, 1, ${CHECKSUM_BYTES}) AS bytes FROM ${this.#table} WHERE id = ?`;
     const [row] = query(sql, id);
-    if (row === undefined || latin1(bytesOf(this.#driver.kind, row)) !== checksum) {
-      throw undoneError("pages");
-    }
+    return row === undefined ? null : checksumOf(bytesOf(this.#driver.kind, row));
   }
 
   idsFrom(firstId: number): number[] {
@@ -244,6 +248,10 @@ export class SqlPages implements PageStorage {
       throw new MemberError("stopped", error.message);
     }
   }
+}
+
+function checksumOf(page: Uint8Array): string {
+  return latin1(page.subarray(0, CHECKSUM_BYTES));
 }
 
 function rowIdOf(id: number, part: number): number {

@@ -25,7 +25,7 @@ function setUp() {
   const pages = open();
   pages.reset();
   const count = (where = "1") => rows(`SELECT count(*) AS n FROM pages WHERE ${where}`)[0].n;
-  return { pages, open, state, count, [Symbol.dispose]: () => database.close() };
+  return { pages, open, state, count, rows, [Symbol.dispose]: () => database.close() };
 }
 
 Deno.test("SqlPages leaves no part of a page that is replaced or deleted, also after a restart", () => {
@@ -38,6 +38,16 @@ Deno.test("SqlPages leaves no part of a page that is replaced or deleted, also a
   assertEquals(it.count(), 4);
   assertEquals([1, 2, 3].map((id) => it.pages.read(id)?.at(-1)), [1, undefined, 3]);
   assertEquals(it.pages.read(3).length, BLOB_BYTES_MAX + 1);
+});
+
+Deno.test("SqlPages notices a rollback although its last pages were stored before", () => {
+  using it = setUp();
+  it.open().write([[1, SMALL], [2, SMALL], [3, SMALL]]);
+  it.rows("BEGIN");
+  it.pages.write([[1, Uint8Array.of(2)], [2, SMALL]]);
+  it.pages.write([[3, SMALL]]);
+  it.rows("ROLLBACK");
+  assertThrows(() => it.pages.write([[4, SMALL]]), Error, "rolled back");
 });
 
 Deno.test("SqlPages.delete() deletes every page, 256 in a transaction", () => {
