@@ -15,6 +15,7 @@ import { connectTls } from "../../../src/net/tls/connect_tls.ts";
 import { openTunnel, proxyFor } from "../../../src/net/tls/proxy_tunnel.ts";
 import { postgresDatabase } from "../../../src/backend/serverless/adapters/postgres/mod.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
+import { until } from "../../support/until.ts";
 import { FakeTerminal } from "../../host/cli/fake_terminal.ts";
 import { CA, issue, type Issued, issueLazily, revoke } from "../x509/openssl.ts";
 
@@ -73,10 +74,23 @@ async function peerFiles(...more: string[]) {
   return peerTls!.files;
 }
 
+/**
+ * Returns the error of `kvorum get`, which retries until its timeout. If the timeout expires before
+ * the first handshake has ended, the command runs again with a longer one.
+ */
 async function get(url: URL, ...flags: string[]) {
-  const terminal = new FakeTerminal();
-  await ctl(["get", "a", `--endpoints=${url}`, "--command-timeout=400ms", ...flags], terminal);
-  return terminal.stderr;
+  let stderr = "";
+  let timeoutMs = 400;
+  await until(async () => {
+    const terminal = new FakeTerminal();
+    const timeout = `--command-timeout=${timeoutMs}ms`;
+    await ctl(["get", "a", `--endpoints=${url}`, timeout, ...flags], terminal);
+    stderr = terminal.stderr;
+    timeoutMs *= 2;
+    const hasTimedOut = stderr.includes("before the deadline");
+    return !hasTimedOut || /untrusted certificate|upgrade rejected/.test(stderr);
+  }).catch((cause) => Promise.reject(new Error(stderr, { cause })));
+  return stderr;
 }
 
 /** Each outbound path, trusting `root`. */
