@@ -165,6 +165,8 @@ Deno.test("openBrowserReplica() keeps the users of one browser apart", { ignore 
   await step("an error page from the token endpoint keeps the copy and the views", async () => {
     const page = await opened("openWithFunction", annsToken);
     await run(page, "follow", "ann/");
+    // The stored copy opens before the worker has connected, and the cut must follow its login.
+    await until(() => isLive(page));
     await run(page, "setToken", "Bad Gateway");
     wire.cut();
     await until(async () => /invalid auth token/.test((await run<Status>(page, "status")).reason));
@@ -190,6 +192,10 @@ Deno.test("openBrowserReplica() keeps the users of one browser apart", { ignore 
         await opened("open", BOB),
       ];
       await run(pages[1], "follow", "ann/");
+      // A tab that freezes while it saves its copy blocks the erasure: see `interruptions_test.ts`.
+      await until(() => isLive(pages[2]));
+      await root.put("bob/1", "saved before the freeze");
+      await until(async () => await run(pages[2], "countStored", "saved before the freeze") === 1);
       const process = await chromium.processOf(pages[2]);
       Deno.kill(process, "SIGSTOP");
       try {
