@@ -74,7 +74,7 @@ Deno.test("a page's life in WebKit", { ignore: lacks("webkit", "xvfb") }, async 
     await tab.open(`${site.url}replica`);
     await inPage(
       tab,
-      `${openReplica(site.clientUrl, "cart/")} const { client } = replica; ${hold(3)}`,
+      `${openReplica(site.clientUrl, "cart/")} const { client } = replica; ${hold(10)}`,
     );
     await untilEquals(tab, COPY_COUNT, 1);
     await leave(() => lock(site.client, "lock", () => site.client.put("cart/1", "")));
@@ -201,6 +201,8 @@ Deno.test("a page's life in Chromium", { ignore: lacks("chromium") }, async (t) 
       await newer.goto(`${site.url}?content-security-policy=connect-src ${site.clientUrl}`);
       await inPage(newer, `globalThis.client = kvorum.connect("${site.clientUrl}");`);
       await untilEquals(newer, "client.status.state", "lost");
+      // The client's first probe of the server can time out, which gives another reason.
+      await untilEquals(newer, 'client.status.reason.includes("connect-src")', true);
       const reason = await inPage<string>(newer, "return client.status.reason;");
       assertMatch(reason, /add ws:\/\/127\.0\.0\.1:\d+ to connect-src .*Content-Security-Policy/);
     });
