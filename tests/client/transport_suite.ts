@@ -303,6 +303,8 @@ export function transportSuite(
   });
 
   test("fails a read at its deadline, and reports a write as unknown", async ({ client, member }) => {
+    // Connect first: a write that expires before it is sent has a known outcome.
+    await client.get("a");
     member.state.refusal = new MemberError("timed out", "");
     // Timing decides whether the last rejection or the deadline comes first.
     const codes = ["UNAVAILABLE", "DEADLINE_EXCEEDED"];

@@ -98,9 +98,8 @@ Deno.test("postgresDatabase()", { ignore }, async (t) => {
     await listening.watch[Symbol.asyncIterator]().next();
     await using implicit = await start(session, {});
     await using misdirected = await start(server.url, { listenUrl: pooled });
-    await until(() => implicit.events.length > 0 && misdirected.events.length > 0);
-    assertStringIncludes(implicit.events.join(), "set listenUrl");
-    assertStringIncludes(misdirected.events.join(), "a test notification did not arrive");
+    await until(() => implicit.events.join().includes("set listenUrl"));
+    await until(() => misdirected.events.join().includes("a test notification did not arrive"));
     assertEquals(listening.events, []);
   });
 

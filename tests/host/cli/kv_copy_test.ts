@@ -140,7 +140,7 @@ Deno.test("kvorum kv import and export", async (t) => {
     const warnings = await run("import", "ruled", url, "--expire=a=1ms, a/b/=1h,typo=1h");
     assertEquals(warnings.trim(), "Warning: --expire: no entry has the prefix typo");
     const kv = await openKv(client, "ruled");
-    await until(async () => !(await keysOf(kv)).includes("a"));
+    await until(async () => (await keysOf(kv)).every((key) => key !== "a" && key !== "a/c"));
     assertEquals(await keysOf(kv), ["a/b", "a/b/1", "a\0", "ab"]);
     for (const rule of ["a", "a=", "=1h", "a=0", "a=soon"]) {
       await assertRejects(() => run("import", "bad", url, `--expire=${rule}`), Error, "PREFIX=");
