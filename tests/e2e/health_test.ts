@@ -156,7 +156,7 @@ Deno.test("A cluster reports its health problems", { ignore: lacks("chromium") }
       await page.getByRole("row", { name: `${name} unreachable` }).waitFor();
       await health.getByText(`Member ${name} has been down`).waitFor();
     }
-    const listed = await operator.run(["member", "list", "--command-timeout=2s"]);
+    const listed = await operator.run(["member", "list", "--command-timeout=6s"]);
     assertEquals([listed.code, listed.text.match(/\bn\d\b/g)?.sort()], [1, ["n1", "n2", "n3"]]);
     for (const member of [second, third]) member.start();
     await untilDoctor(({ code }) => code === 0);

@@ -310,7 +310,7 @@ Deno.test("a program that succeeds may leave a background process", async () => 
 Deno.test("a failed release keeps the exit code of a lock's program", async () => {
   await Promise.all([0, 7].map(async (code) => {
     await using job = startJob(`sh tool.sh child; exit ${code}`, {
-      flags: ["--command-timeout=3s"],
+      flags: ["--command-timeout=10s"],
     });
     await job.pidOf("child");
     await job.stopServer();

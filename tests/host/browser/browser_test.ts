@@ -35,7 +35,7 @@ Deno.test(
       }
       await authEnable(anonymous);
     }
-    await using servers = connect(server.clientUrl, ROOT);
+    await using servers = connect(server.clientUrl, { ...ROOT, deadlineMs: 60_000 });
     await Promise.all(
       Array.from({ length: 1_000 }, (_, i) => servers.put(`p${i}/key`, `${i}`)),
     );

@@ -200,7 +200,8 @@ Deno.test("kvorum lock retries a silent STS, and ends at its timeout or a signal
   };
   const results = await Promise.all([
     lock(1, []),
-    lock(Infinity, ["--command-timeout=2s"]),
+    // The SDK must send its first request within this timeout. It sends the third 20 s later.
+    lock(Infinity, ["--command-timeout=8s"]),
     lock(Infinity, [], "SIGTERM"),
   ]);
   assertEquals(results, [true, false, false].map((success) => ({ success, hasGivenUp: false })));

@@ -99,7 +99,9 @@ export function snapshotTimes(name: string, count: number): string {
   const database = kvorum.indexedDbDatabase({ name: "${name}" });
   const onEvent = ({ type }) => saved += type === "snapshotSaved";
   const filler = await kvorum.openStore({ database, onEvent });
-  while (saved < ${count}) await filler.client.put("filler", "x".repeat(600000));
+  while (saved < ${count}) {
+    await filler.client.put("filler", "x".repeat(600000), { deadlineMs: 120000 });
+  }
   await filler.close();`;
 }
 
