@@ -2,12 +2,14 @@
 import { assert, assertEquals, assertLess, assertRejects } from "@std/assert";
 import { errorOf } from "../../../src/backend/serverless/adapters/bucket/s3_errors.ts";
 import { DatabaseRejectedError } from "../../../src/backend/serverless/errors.ts";
+import { isNote } from "../../../src/backend/serverless/snapshots/replaced_snapshots.ts";
 import { Deployment, type Instance, NEAR } from "./deployment.ts";
 import { payloadBytes } from "./network.ts";
 
 const VALUE = new Uint8Array(250_000);
 const KEY_COUNT = 24;
 const STORE_BYTES = KEY_COUNT * VALUE.length;
+const UNKNOWN_LEASE = 1n;
 
 /** Overwrites the keys in turn, with 1 MB a second. */
 async function write(it: Deployment, writer: Instance, count: number): Promise<void> {
@@ -204,4 +206,46 @@ test("a close during a stalled cleanup reports no failed snapshot", {}, async (i
   await writer.log.close();
   await it.sleep(100);
   assertEquals(writer.events.filter(({ type }) => type === "snapshotFailed"), []);
+});
+
+Deno.test("a rejected append frees a replaced snapshot that has no note", () =>
+  new Deployment().run(async (it) => {
+    const { database } = it;
+    const writer = await it.start();
+    // Requests that store nothing make the log too large for a note.
+    for (let i = 0; i < 5; i++) await assertRejects(() => writer.put("key", VALUE, UNKNOWN_LEASE));
+    await writer.log.runDue();
+    assertEquals([manifestCount(it), [...database.objects.keys()].filter(isNote)], [2, []]);
+
+    const append = database.append.bind(database);
+    const full = new DatabaseRejectedError("the disk is full");
+    database.append = (entry) => manifestCount(it) > 1 ? Promise.reject(full) : append(entry);
+    await assertRejects(() => writer.put("key", "v"), Error, "the disk is full");
+    await writer.log.runDue();
+    assertEquals(manifestCount(it), 1);
+    await writer.put("key", "v");
+    assertEquals(await (await it.start()).get("key"), "v");
+  }));
+
+test("the snapshot after a rejected one waits for the cleanup", {}, async (it) => {
+  const { database } = it;
+  // The second snapshot becomes due while the first one lists the objects.
+  const slowMethods = ["listObjects", "deleteObjects"];
+  const writer = await it.start({
+    snapshotBytes: VALUE.length,
+    fate: (method) => slowMethods.includes(method) ? { ...NEAR, requestMs: 500 } : NEAR,
+  });
+  const putObject = database.putObject.bind(database);
+  const oldest = [...database.objects.keys()].find((name) => /manifest-\w+$/.test(name));
+  database.putObject = (name, bytes) =>
+    database.objects.has(oldest)
+      ? Promise.reject(new DatabaseRejectedError("the disk is full"))
+      : putObject(name, bytes);
+  writer.events.length = 0;
+  await write(it, writer, 2);
+  await writer.log.runDue();
+  assertEquals(
+    writer.events.map(({ type }) => type).filter((type) => type.startsWith("snapshot")),
+    ["snapshotFailed", "snapshotSaved"],
+  );
 });
