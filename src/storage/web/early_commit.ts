@@ -67,10 +67,10 @@ export async function runTransaction<T>(
   const transaction = begin();
   try {
     const result = requestOrAbort(transaction, makeRequests);
-    const completed = completionOf(transaction);
-    // Chromium may deliver a large value after the transaction has completed.
-    await Promise.allSettled([completed, result]);
-    await completed;
+    // Chromium may deliver a large value after the transaction has completed. If it aborts one after
+    // `commit()`, the last requests may get no event at all, so an abort does not wait for them.
+    // deno-lint-ignore kvorum/no-silent-catch -- the abort or the next line reports the failure
+    await Promise.all([completionOf(transaction), Promise.allSettled([result])]);
     return await result;
   } catch (error) {
     if (!refusesValues(transaction, error)) throw error;

@@ -58,12 +58,14 @@ Deno.test(
           const page = await openTab();
           await seesAll(page);
           const problem = async () => (await run<Status>(page, "status")).storageProblem;
-          for (let i = 0; await problem() === ""; i++) {
+          for (let i = 0; i < 8; i++) {
             // Random bytes, because the browser compresses what it stores.
             const value = new Uint8Array(1_000_000).map(() => Math.random() * 256);
-            await servers.put(`large/${i % 8}`, value);
+            await servers.put(`large/${i}`, value);
           }
-          assertStringIncludes(await problem(), "this site's storage quota is exceeded");
+          await until(async () =>
+            (await problem()).includes("this site's storage quota is exceeded")
+          );
           await seesAll(page);
           assertEquals(await isLive(page), true);
           await chromium.setQuota(site.url, 500_000_000);

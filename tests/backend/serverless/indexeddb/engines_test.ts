@@ -129,6 +129,31 @@ Deno.test("the write after an exceeded quota in Firefox fails only if it does no
   assertEquals(outcomes, [...Array(3).fill("DatabaseRejectedError"), "stored"]);
 });
 
+for (const { name, ignore, start } of ENGINES) {
+  Deno.test(`an aborted transaction fails although a request has no event in ${name}`, {
+    ignore,
+  }, async () => {
+    await using site = await serveSite();
+    await using browser = await start();
+    // Chromium drops the event only now and then, so the script hides it.
+    const outcomes = await inPage(
+      await browser.open(site.url),
+      `const database = kvorum.indexedDbDatabase({ name: "aborted" });
+      await database.putObject("1/a", Uint8Array.of(7));
+      const { getAllKeys } = IDBObjectStore.prototype;
+      IDBObjectStore.prototype.getAllKeys = function () {
+        IDBObjectStore.prototype.getAllKeys = getAllKeys;
+        const { transaction } = this;
+        transaction.addEventListener("error", (event) => event.stopImmediatePropagation(), true);
+        transaction.commit = () => transaction.abort();
+        return getAllKeys.call(this);
+      };
+      return [await database.listObjects().catch((e) => e.message), await database.listObjects()];`,
+    );
+    assertEquals(outcomes, ["the transaction aborted", ["1/a"]]);
+  });
+}
+
 /**
  * A script that undoes the transaction of the next request `method` on `table`, and reports it as
  * complete. WebKit does this now and then to a page that enters the back/forward cache during a write.
