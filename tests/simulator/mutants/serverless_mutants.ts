@@ -505,8 +505,8 @@ export const SERVERLESS_MUTANTS: readonly Mutant[] = [
   {
     name: "a checkpoint is published after its pages were undone",
     file: "backend/serverless/adapters/sql_pages.ts",
-    search: "if (this.#lastWrite === null) return;",
-    replace: "return;",
+    search: "new Set([this.#lastWrite, this.#lastChange])",
+    replace: "[]",
     caughtBy: ["backend/serverless/paged/simulation_test.ts", "after its host has undone writes"],
   },
   {
@@ -544,8 +544,8 @@ export const SERVERLESS_MUTANTS: readonly Mutant[] = [
   {
     name: "a page that a write leaves unchanged hides a rollback",
     file: "backend/serverless/adapters/sql_pages.ts",
-    search: "checksumOf(bytes) !== this.#storedChecksum(query, id)",
-    replace: "true",
+    search: "written.findLast((page) => !this.#isStored(query, page))",
+    replace: "written.at(-1)",
     caughtBy: [
       "backend/serverless/paged/sql_pages_test.ts",
       "notices a rollback although its last pages were stored before",

@@ -35,6 +35,12 @@ const CHECKSUM_BYTES = 16;
 /** While the storage is full, a reserve that did not fit is retried this often. */
 const RESERVE_RETRY_MS = 1_000;
 
+/** A page as it was written. */
+interface WrittenPage {
+  readonly id: number;
+  readonly checksum: string;
+}
+
 /** Implements {@linkcode PageStorage}. Each page carries its own checksum. */
 export class SqlPages implements PageStorage {
   readonly policy: PagingPolicy;
@@ -48,8 +54,13 @@ export class SqlPages implements PageStorage {
   #hasParts: boolean | null = null;
   /** The rows of the reserve, or null if they have not been counted yet. */
   #reserveCount: number | null = null;
-  /** The last page whose write changed its row, unless it has been deleted since. */
-  #lastWrite: { readonly id: number; readonly checksum: string } | null = null;
+  /** The last page written, unless it has been deleted since. */
+  #lastWrite: WrittenPage | null = null;
+  /**
+   * Likewise the last page whose write changed its row, which is usually the same.
+   * Safety: a replay can repeat a page that a crashed instance wrote. A rollback would not show there.
+   */
+  #lastChange: WrittenPage | null = null;
   /** The last reserve that did not fit, unless pages have been deleted since. */
   #refused: { readonly count: number; readonly atMs: number } | null = null;
   #isClosed = false;
@@ -70,14 +81,14 @@ export class SqlPages implements PageStorage {
       query(`CREATE TABLE ${this.#table} (id INTEGER PRIMARY KEY, bytes BLOB)`);
     });
     this.#hasParts = false;
-    this.#lastWrite = null;
+    this.#lastWrite = this.#lastChange = null;
     this.#reserveCount = 0;
   }
 
   discard(): void {
     if (!this.#run("read", (query) => this.#exists(query))) return;
     this.#run("write", (query) => query(`DROP TABLE ${this.#table}`));
-    this.#lastWrite = null;
+    this.#lastWrite = this.#lastChange = null;
     this.#reserveCount = 0;
   }
 
@@ -105,11 +116,11 @@ export class SqlPages implements PageStorage {
 
   write(pages: readonly (readonly [id: number, bytes: Uint8Array])[]): void {
     let leavesRoom = this.#countReserve() === 0;
-    let last: typeof pages[number] | undefined;
+    const written = pages.map(([id, bytes]) => ({ id, checksum: checksumOf(bytes) }));
+    let lastChange: WrittenPage | undefined;
     const write = (query: Query) => {
       this.requireLastWrite(query);
-      // Safety: a replay can repeat a page that a crashed instance wrote. A rollback would not show there.
-      last = pages.findLast(([id, bytes]) => checksumOf(bytes) !== this.#storedChecksum(query, id));
+      lastChange = written.findLast((page) => !this.#isStored(query, page));
       for (const [id, bytes] of pages) {
         this.#deleteParts(query, id);
         for (let part = 0; part * BLOB_BYTES_MAX <= bytes.length; part++) {
@@ -129,8 +140,8 @@ export class SqlPages implements PageStorage {
       leavesRoom = true;
       this.#run("write", write);
     }
-    if (last === undefined) return;
-    this.#lastWrite = { id: last[0], checksum: checksumOf(last[1]) };
+    this.#lastWrite = written.at(-1) ?? this.#lastWrite;
+    this.#lastChange = lastChange ?? this.#lastChange;
   }
 
   /**
@@ -140,16 +151,16 @@ export class SqlPages implements PageStorage {
    * @throws {StoreDataError} if it has been undone
    */
   requireLastWrite(query: Query): void {
-    if (this.#lastWrite === null) return;
-    const { id, checksum } = this.#lastWrite;
-    if (this.#storedChecksum(query, id) !== checksum) throw undoneError("pages");
+    for (const page of new Set([this.#lastWrite, this.#lastChange])) {
+      if (page !== null && !this.#isStored(query, page)) throw undoneError("pages");
+    }
   }
 
-  #storedChecksum(query: Query, id: number): string | null {
-    const sql =
-      `SELECT substr(bytes, 1, ${CHECKSUM_BYTES}) AS bytes FROM ${this.#table} WHERE id = ?`;
-    const [row] = query(sql, id);
-    return row === undefined ? null : checksumOf(bytesOf(this.#driver.kind, row));
+  #isStored(query: Query, { id, checksum }: WrittenPage): boolean {
+    // A corrupt row may have any type.
+    const start = `substr(CAST(bytes AS BLOB), 1, ${CHECKSUM_BYTES})`;
+    const [row] = query(`SELECT ${start} AS bytes FROM ${this.#table} WHERE id = ?`, id);
+    return row !== undefined && checksumOf(bytesOf(this.#driver.kind, row)) === checksum;
   }
 
   idsFrom(firstId: number): number[] {
@@ -169,6 +180,7 @@ export class SqlPages implements PageStorage {
         }
       });
       if (deleted.some((id) => id === this.#lastWrite?.id)) this.#lastWrite = null;
+      if (deleted.some((id) => id === this.#lastChange?.id)) this.#lastChange = null;
     }
   }
 

@@ -50,6 +50,24 @@ Deno.test("SqlPages notices a rollback although its last pages were stored befor
   assertThrows(() => it.pages.write([[4, SMALL]]), Error, "rolled back");
 });
 
+Deno.test("SqlPages notices the rollback of a page that its predecessor wrote too", () => {
+  using it = setUp();
+  it.rows("BEGIN");
+  it.open().write([[1, SMALL]]);
+  it.pages.write([[1, SMALL]]);
+  it.rows("ROLLBACK");
+  assertThrows(() => it.pages.write([[2, SMALL]]), Error, "rolled back");
+});
+
+Deno.test("SqlPages replaces a row of any type", () => {
+  using it = setUp();
+  it.rows("INSERT INTO pages VALUES (1, 'text'), (2, 7), (3, NULL), (4, x'')");
+  for (const id of [1, 2, 3, 4]) {
+    it.pages.write([[id, SMALL]]);
+    assertEquals(it.pages.read(id), SMALL);
+  }
+});
+
 Deno.test("SqlPages.delete() deletes every page, 256 in a transaction", () => {
   using it = setUp();
   const ids = Array.from({ length: 513 }, (_, at) => at + 1);
