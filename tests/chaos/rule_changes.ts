@@ -6,6 +6,8 @@ const RARE = { cron: "0 0 29 2 *" };
 const DENSE = { everySeconds: 0.25 };
 /** How long the rare rule stays in force, in which the dense one would have had several runs. */
 const RARE_MS = 1_500;
+/** As in the other workloads that must make progress on a saturated host. */
+const TTL_SECONDS = 5;
 
 /** Schedules whose rule changes from a rare to a dense one. None may run for a time before that. */
 export class RuleChanges {
@@ -29,7 +31,7 @@ async function change(client, name, env, findings, signal) {
     schedule(
       client,
       name,
-      { ...rule, ttlSeconds: 3, signal: AbortSignal.any([signal, stop]) },
+      { ...rule, ttlSeconds: TTL_SECONDS, signal: AbortSignal.any([signal, stop]) },
       run,
     );
   const [rare, dense] = [new AbortController(), new AbortController()];
