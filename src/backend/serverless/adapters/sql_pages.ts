@@ -145,8 +145,9 @@ export class SqlPages implements PageStorage {
   }
 
   /**
-   * Checks that no page write has been undone. A rollback always includes the latest write, so it is
-   * enough to check that one before each further change, and before a checkpoint is published.
+   * Checks for undone page writes, before each further change and before a checkpoint is published.
+   * A rollback always includes the latest write, so only the last written and the last changed page
+   * are read. It misses a rollback that leaves both as they are, or that follows their deletion.
    *
    * @throws {StoreDataError} if it has been undone
    */
