@@ -61,9 +61,8 @@ function faultInLinks(history: readonly Place[], compactRevision: number): strin
 function faultInGarbage(history: readonly Place[]): string | null {
   const { segment, offset, main } = history[history.length - 1];
   const before = history.at(-2);
-  // A tombstone outlives its own revision, also if the same transaction writes the key again.
-  const isOwnTombstone = before?.main === main && before.segment.isTombstone(before.offset);
-  if (before !== undefined && !isOwnTombstone && before.segment.garbageFrom > main) {
+  // A compaction keeps every record of its own revision, also one that the same transaction replaced.
+  if (before !== undefined && before.segment.garbageFrom > Math.max(main, before.main + 1)) {
     return "never frees the previous record";
   }
   return segment.isTombstone(offset) && segment.garbageFrom > main + 1
