@@ -130,8 +130,9 @@ export class Reports {
     if (appliedIndex - this.#log.snapshotIndex > 2 * snapshotEntries + ENTRIES_DURING_SAVE_MAX) {
       return `${OLD_SNAPSHOT} ${this.#log.snapshotIndex}, and is at ${appliedIndex}`;
     }
-    if (offset > 1 && member.termAt(offset - 1) !== undefined) {
-      return `holds entries in memory from before ${offset}`;
+    // The member drops them when it reports the save, a few microtasks after its storage has.
+    if (this.#offset > 1 && member.termAt(this.#offset - 1) !== undefined) {
+      return `holds entries in memory from before ${this.#offset}`;
     }
     return null;
   }
