@@ -7,6 +7,8 @@
  * - Clock drift: the workloads compare the times of leases and schedules on one clock.
  * - Compaction and a quota: the final checks read the whole history. `probeFullStore` runs after them.
  * - A tiny identity table: it forgets writes, which are then applied twice when a client resends them.
+ * - Reordered peer messages that carry one entry each: members then replicate fewer entries than the
+ *   workloads write, and every write times out. Real links keep their order. The Raft simulator has both.
  * - Users, HTTP and the search for the leader: the Raft simulator's programs have them.
  * - The workloads outside `BASIC_WORKLOADS`: they are too heavy for many seeds, and run on every real host.
  */
@@ -47,8 +49,10 @@ export async function simulateChaos(seed: number, durationMs: number): Promise<F
   const verdict = new Verdict(world, false);
   const drawn = optionsOf(seed, NO_OVERRIDES);
   const { identityBounds: _tiny, ...bounds } = drawn.bounds;
+  const isOrdered = drawn.network.isOrdered || drawn.timing.appendBytesMax === 1;
   const options = {
     ...drawn,
+    network: { ...drawn.network, isOrdered },
     bounds,
     memberCount: MEMBERS,
     clockDrift: 0,
