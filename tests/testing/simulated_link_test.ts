@@ -22,3 +22,20 @@ Deno.test("SimulatedLink keeps the order of messages that arrive at one instant"
     assertEquals(received, sent);
   }
 });
+
+Deno.test("SimulatedLink never delivers a message that a cut has lost", async () => {
+  const world = new World(1);
+  const clock = new SimClock(world, 1);
+  clock.release();
+  const received = [];
+  const server = { start() {}, close() {}, send: ([byte]) => received.push(byte) };
+  const link = new SimulatedLink(clock, world.prng, () => server);
+  const channel = link.dial();
+  channel.start({ onClose: (code, reason) => channel.close(code, reason) });
+  channel.send(Uint8Array.of(1));
+  await world.runUntil(100);
+  channel.send(Uint8Array.of(2));
+  link.cut();
+  await world.runUntil(200);
+  assertEquals(received, [1]);
+});
