@@ -149,7 +149,7 @@ export class SqlPages implements PageStorage {
    * A rollback always includes the latest write, so only the last written and the last changed page
    * are read. It misses a rollback that leaves both as they are, or that follows their deletion.
    *
-   * @throws {StoreDataError} if it has been undone
+   * @throws {StoreDataError} if either has been undone
    */
   requireLastWrite(query: Query): void {
     for (const page of new Set([this.#lastWrite, this.#lastChange])) {
