@@ -10,7 +10,7 @@
  *
  * @module
  */
-import { spawn, type SpawnOptions } from "node:child_process";
+import { type ChildProcess, spawn, type SpawnOptions } from "node:child_process";
 import process from "node:process";
 import { configVariables } from "../host/flags/config_file.ts";
 import { NAMES_VARIABLE, processEnvironment } from "../host/flags/environment.ts";
@@ -62,8 +62,10 @@ async function runChild(
   options: SpawnOptions,
   onRepeat: "SIGKILL" | "SIGTERM",
 ): Promise<number> {
-  const child = spawn(path, args, options);
+  let child: ChildProcess;
   return await untilSignal(async (signal) => {
+    // It starts after the listeners, or a signal between the two would end this process alone.
+    child = spawn(path, args, options);
     // After `child.kill`, Deno reports that signal even if the child handles it and exits with 0.
     const forward = () => {
       if (CAN_SIGNAL && child.pid !== undefined && child.exitCode === null) {

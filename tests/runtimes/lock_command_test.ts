@@ -283,6 +283,18 @@ Deno.test("a lock's program that runs under nohup keeps the lock after a hang-up
   assertEquals(await job.code, 0);
 });
 
+Deno.test("a lock forwards a signal that arrives as its program starts", async () => {
+  await Promise.all(["HUP", "QUIT"].map(async (name) => {
+    await using job = startJob(`
+      trap 'exit 7' ${name}
+      kill -${name} $PPID
+      while [ ! -e finish ]; do sleep 0.1; done
+    `);
+    assertEquals(await job.code, 7, name);
+    assertEquals(await job.holder(), null);
+  }));
+});
+
 Deno.test("a lock's program gets the caller's proxy exceptions", async () => {
   const env = { no_proxy: "*", NO_PROXY: "" };
   await using job = startJob('echo "$no_proxy|$NO_PROXY" > seen', { env });

@@ -187,7 +187,6 @@ function runAsChild(path, args, descriptors) {
     { length: Math.max(2, ...descriptors) + 1 },
     (_, descriptor) => descriptor <= 2 || descriptors.includes(descriptor) ? descriptor : "ignore",
   );
-  const child = spawn(path, args, { stdio, env });
   // Ignored, as in the program itself.
   const ignored = ["SIGUSR1", "SIGUSR2", "SIGALRM", "SIGVTALRM", "SIGXCPU", "SIGXFSZ", "SIGIO"];
   if (process.platform !== "win32") { for (const signal of ignored) process.on(signal, () => {}); }
@@ -195,6 +194,8 @@ function runAsChild(path, args, descriptors) {
   // On Windows the child receives Ctrl-C from the console, and a signal would kill it outright.
   const forward = process.platform === "win32" ? () => {} : (signal) => child.kill(signal);
   for (const signal of signals) process.on(signal, () => forward(signal));
+  // It starts after the listeners, or a signal between the two would end this process alone.
+  const child = spawn(path, args, { stdio, env });
   child.on("error", (error) => fail(`cannot run ${path}: ${error.message}`));
   child.on("exit", (code, signal) => {
     for (const each of signals) process.removeAllListeners(each);

@@ -35,6 +35,7 @@ export class ProgramGuard implements AsyncDisposable {
   readonly #watchdog: ChildProcess;
   readonly #exited: Promise<unknown>;
   readonly #listeners = new AsyncDisposableStack();
+  #program: ChildProcess | undefined;
 
   /** @param mark Text that will be in the environment of the program's processes. */
   constructor(mark: string, terminal: Terminal) {
@@ -50,18 +51,18 @@ export class ProgramGuard implements AsyncDisposable {
     );
     // A write fails only if the watchdog is gone, which is no reason to stop the program.
     this.#watchdog.stdin?.on("error", () => {});
-  }
-
-  /** Guards a program that has started. Earlier, it could not inherit an ignored SIGHUP. */
-  follow(program: ChildProcess): void {
-    this.cover([program.pid!]);
+    // Why now: a program can run for a while before its `spawn` returns.
     for (const name of FORWARDED) {
-      const forward = () => {
-        if (program.exitCode === null && !program.signalCode) sendSignal(program.pid!, name);
-      };
+      const forward = () => this.#forward(name);
       process.on(name, forward);
       this.#listeners.defer(() => void process.off(name, forward));
     }
+  }
+
+  /** Guards a program. Call it in the turn that created this guard, so that no signal is dropped. */
+  follow(program: ChildProcess): void {
+    this.#program = program;
+    this.cover([program.pid!]);
   }
 
   /** Replaces the processes that the watchdog would kill. */
@@ -74,5 +75,10 @@ export class ProgramGuard implements AsyncDisposable {
     await this.#listeners.disposeAsync();
     this.#watchdog.kill("SIGKILL");
     await this.#exited;
+  }
+
+  #forward(signal: string): void {
+    const program = this.#program;
+    if (program?.exitCode === null && !program.signalCode) sendSignal(program.pid!, signal);
   }
 }
