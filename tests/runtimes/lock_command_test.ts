@@ -173,8 +173,9 @@ Deno.test("a signal to a lock's group stops a tool in another session, but no da
     sh tool.sh last; true
   `);
   for (const tool of ["daemon", "child", "last"]) await job.pidOf(tool);
-  // The command knows the tool only from a listing. The first may have begun before the tool did.
-  for (let i = 0; i < 2; i++) await untilChildExits(job.pid);
+  // The command knows the tool only from a listing. The first may have begun before the tool did,
+  // and the third starts once the second is applied.
+  for (let i = 0; i < 3; i++) await untilChildExits(job.pid);
   Deno.kill(-job.pid, "SIGTERM");
   await job.untilWaiting();
   assertEquals([await job.signalsOf("child"), job.read("daemon.signals")], ["TERM\n", ""]);
@@ -238,9 +239,15 @@ Deno.test("SIGKILL to a lock's group kills a new tool in another group, but no d
 }, async () => {
   await using job = startJob(`
     (setsid sh tool.sh daemon > /dev/null 2>&1 &)
+    read line
     timeout 1h sh tool.sh child; true
   `);
-  const [daemon, child] = [await job.pidOf("daemon"), await job.pidOf("child")];
+  const daemon = await job.pidOf("daemon");
+  // The first listing may be older than the daemon's session.
+  // The third starts once the watchdog has the second.
+  for (let i = 0; i < 3; i++) await untilChildExits(job.pid);
+  job.type("\n");
+  const child = await job.pidOf("child");
   Deno.kill(-job.pid, "SIGKILL");
   await until(async () => !await isRunning(child));
   assert(await isRunning(daemon));
@@ -363,6 +370,7 @@ Deno.test("ps finds a process by its environment, as /proc does", {
   const marked = async (list: typeof listProcesses) =>
     (await list(`MARK=${id}`)).filter(({ isMarked }) => isMarked)
       .map(({ pid, parent, group }) => [pid, parent, group]);
+  await until(async () => (await marked(listProcesses)).length > 0);
   const expected = await marked(listProcesses);
   assertEquals(expected.map(([pid, parent]) => [pid, parent]), [[child.pid, Deno.pid]]);
   assertEquals(await marked(listFromPs), expected);
