@@ -115,6 +115,8 @@ Deno.test("a cancelled lock is held until all processes of its program have exit
     // Only its ancestry shows that the second belongs to the program.
     const tools = target === "command" ? ["orphan", "bare", "child"] : ["orphan", "child"];
     for (const tool of tools) await job.pidOf(tool);
+    // By its first listing, the command can tell a signal to its group from one to itself.
+    await untilChildExits(job.pid);
     Deno.kill(target === "command" ? job.pid : -job.pid, "SIGTERM");
     await job.untilWaiting();
     assert(await job.holder() !== null);
@@ -138,6 +140,7 @@ Deno.test("a cancelled lock signals a tool once, and not its helper processes", 
   await Promise.all(cases.map(async ([script, name, target]) => {
     await using job = startJob(script);
     await job.pidOf("helper");
+    await untilChildExits(job.pid);
     Deno.kill(target === "command" ? job.pid : -job.pid, `SIG${name}`);
     await job.untilWaiting();
     await job.signalsOf("node");
@@ -302,6 +305,17 @@ Deno.test("a lock forwards a signal that arrives as its program starts", async (
   }));
 });
 
+Deno.test("a signal to a lock's group stops a program that is just starting", async () => {
+  // The command runs `cat` to observe such signals, so this one is the earliest that it can see.
+  const bin = tempDirectory();
+  Deno.writeTextFileSync(`${bin}/cat`, "#!/bin/sh\nkill -TERM 0\n", { mode: 0o755 });
+  await using job = startJob("while [ ! -e finish ] && [ -e job.sh ]; do sleep 0.1; done", {
+    env: { PATH: `${bin}:${Deno.env.get("PATH")}` },
+  });
+  assertEquals(await job.code, 143);
+  assertEquals(await job.holder(), null);
+});
+
 Deno.test("a lock's program gets the caller's proxy exceptions", async () => {
   const env = { no_proxy: "*", NO_PROXY: "" };
   await using job = startJob('echo "$no_proxy|$NO_PROXY" > seen', { env });
@@ -344,12 +358,14 @@ Deno.test("a lock's program reads the terminal, and its children get Ctrl-C once
 }, async () => {
   await using job = startJob(
     `read first; read second < /dev/tty; echo "got $first $second"
+    echo $PPID > command.pid
     sh tool.sh background &
     sh tool.sh foreground; true`,
     { hasTerminal: true },
   );
   job.type("one\rtwo\r");
   for (const tool of ["background", "foreground"]) await job.pidOf(tool);
+  await untilChildExits(await job.pidOf("command"));
   job.type("\x03");
   await job.untilWaiting();
   assertStringIncludes(job.output, "got one two");

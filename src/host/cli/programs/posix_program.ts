@@ -31,11 +31,14 @@ export async function superviseOnPosix(
 ): Promise<number> {
   const signal = countdown ? AbortSignal.any([terminal.signal, countdown.stop]) : terminal.signal;
   await using resources = new AsyncDisposableStack();
-  const endWitness = startWitness(terminal);
-  resources.defer(async () => void await endWitness());
   const guard = resources.use(countdown && new ProgramGuard(mark, terminal));
+  await guard?.arm();
+  signal.throwIfAborted();
   const child = await start();
   guard?.follow(child);
+  // Safety: an earlier witness could receive a signal that the program has missed.
+  const endWitness = startWitness(terminal);
+  resources.defer(async () => void await endWitness());
   const exited = exitOf(child);
   const ended = new AbortController();
   child.on("exit", () => ended.abort());

@@ -1,5 +1,6 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import process from "node:process";
+import { text } from "node:stream/consumers";
 import { reasonOf } from "../../../base/command_error.ts";
 import { exitOf } from "../../runtime/child_process.ts";
 import { sendSignal } from "./process_tree.ts";
@@ -11,11 +12,13 @@ const FORWARDED = ["SIGHUP", "SIGQUIT"] as const;
  * When its input closes, kills the processes that the last line lists, and the groups that they
  * lead. On Linux it then kills newer ones: those of this session whose environment contains `$1`.
  * It repeats that search, because a process may start another before it is killed.
+ * It closes its output once it has read the session, which it can do only while this process runs.
  */
 const WATCHDOG = `
 trap '' HUP INT QUIT TERM
 session_of() { read -r stat < "/proc/$1/stat" && set -- \${stat##*) } && echo "$4"; }
 session=$(session_of $PPID)
+exec > /dev/null
 while read -r line; do pids=$line; done
 for pid in $pids; do kill -KILL "$pid" "-$pid"; done
 [ -n "$session" ] && cd /proc || exit
@@ -42,7 +45,7 @@ export class ProgramGuard implements AsyncDisposable {
     // Safety: it is detached, so that it survives a SIGKILL to this process's group.
     this.#watchdog = spawn("/bin/sh", ["-c", WATCHDOG, "kvorum-watchdog", mark], {
       detached: true,
-      stdio: ["pipe", "ignore", "ignore"],
+      stdio: ["pipe", "pipe", "ignore"],
     });
     this.#exited = exitOf(this.#watchdog).catch((error) =>
       terminal.printError(
@@ -51,7 +54,12 @@ export class ProgramGuard implements AsyncDisposable {
     );
     // A write fails only if the watchdog is gone, which is no reason to stop the program.
     this.#watchdog.stdin?.on("error", () => {});
-    // Why now: a program can run for a while before its `spawn` returns.
+  }
+
+  /** Waits until the watchdog has read this process's session, then listens for signals. */
+  async arm(): Promise<void> {
+    if (this.#watchdog.pid !== undefined) await text(this.#watchdog.stdout!);
+    // Why before the program starts: it can run for a while before its `spawn` returns.
     for (const name of FORWARDED) {
       const forward = () => this.#forward(name);
       process.on(name, forward);
@@ -59,7 +67,7 @@ export class ProgramGuard implements AsyncDisposable {
     }
   }
 
-  /** Guards a program. Call it in the turn that created this guard, so that no signal is dropped. */
+  /** Guards a program. Call it in the turn in which `arm` resolves, so that no signal is dropped. */
   follow(program: ChildProcess): void {
     this.#program = program;
     this.cover([program.pid!]);
