@@ -108,6 +108,45 @@ for (const [launcher, runtime] of [[node, "node"], [node, "bun"], [bun, "deno"]]
   });
 }
 
+Deno.test(
+  "the command forwards signals to its child, and ends as that does",
+  { ignore },
+  async () => {
+    const directory = tempDirectory();
+    await Deno.mkdir(`${directory}/src/server`, { recursive: true });
+    await Deno.mkdir(`${directory}/bin`);
+    await Deno.copyFile(LAUNCHER, `${directory}/bin/kvorum.mjs`);
+    await Deno.writeTextFile(
+      `${directory}/src/server/confined.js`,
+      `const [signal, reaction] = process.argv.slice(2);
+    if (reaction === "exits") process.on(signal, () => process.exit(7));
+    process.kill(process.ppid, signal);
+    setTimeout(() => {}, 60_000);`,
+    );
+    const PATH = `${dirname(await node())}:${Deno.env.get("PATH")}`;
+    for (const launcher of [[await bun()], [Deno.execPath(), "run", "-A"]]) {
+      for (
+        const [signal, fatalCode] of Object.entries({
+          SIGHUP: 129,
+          SIGINT: 130,
+          SIGQUIT: 131,
+          SIGTERM: 143,
+        })
+      ) {
+        for (const [reaction, expected] of Object.entries({ exits: 7, dies: fatalCode })) {
+          const line = [...launcher, "bin/kvorum.mjs", signal, reaction];
+          const { code } = await new Deno.Command("sh", {
+            args: ["-c", 'ulimit -c 0 && exec "$@"', "sh", ...line],
+            cwd: directory,
+            env: { PATH, KVORUM_RUNTIME: "node" },
+          }).output();
+          assertEquals(code, expected, line.join(" "));
+        }
+      }
+    }
+  },
+);
+
 Deno.test("the command refuses endless input within 2 GB of memory", { ignore }, async () => {
   const command = [await node(), await unpackedCommand()];
   const cases = [

@@ -180,6 +180,17 @@ function addBunThreads() {
   return true;
 }
 
+/** Why not `child.kill`: Deno would then report that signal instead of the child's exit code. */
+function forwardSignal(child, signal) {
+  // On Windows the child receives Ctrl-C from the console, and a signal would kill it outright.
+  if (process.platform === "win32" || child.pid === undefined) return;
+  try {
+    process.kill(child.pid, signal);
+  } catch (error) {
+    if (error.code !== "ESRCH") throw error;
+  }
+}
+
 function runAsChild(path, args, descriptors) {
   // The program stops when this process is gone, because SIGKILL cannot be forwarded.
   const env = { ...process.env, KVORUM_LAUNCHER_PID: String(process.pid) };
@@ -191,9 +202,8 @@ function runAsChild(path, args, descriptors) {
   const ignored = ["SIGUSR1", "SIGUSR2", "SIGALRM", "SIGVTALRM", "SIGXCPU", "SIGXFSZ", "SIGIO"];
   if (process.platform !== "win32") { for (const signal of ignored) process.on(signal, () => {}); }
   const signals = ["SIGINT", "SIGTERM", "SIGHUP"];
-  // On Windows the child receives Ctrl-C from the console, and a signal would kill it outright.
-  const forward = process.platform === "win32" ? () => {} : (signal) => child.kill(signal);
-  for (const signal of signals) process.on(signal, () => forward(signal));
+  if (process.platform !== "win32") signals.push("SIGQUIT");
+  for (const signal of signals) process.on(signal, () => forwardSignal(child, signal));
   // It starts after the listeners, or a signal between the two would end this process alone.
   const child = spawn(path, args, { stdio, env });
   child.on("error", (error) => fail(`cannot run ${path}: ${error.message}`));
