@@ -1,9 +1,10 @@
 /** `kvorum lock` and the processes of its program, on the runtime of `KVORUM_TEST_RUNTIME`. */
-import { assert, assertEquals, assertFalse, assertStringIncludes } from "@std/assert";
+import { assert, assertEquals, assertFalse, assertStringIncludes, fail } from "@std/assert";
 import { spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { connect, lock } from "../../src/client/mod.ts";
 import { ProcessTree } from "../../src/host/cli/programs/process_tree.ts";
+import { ProgramGuard } from "../../src/host/cli/programs/program_guard.ts";
 import { listFromPs, listProcesses } from "../../src/host/runtime/process_table.ts";
 import { LocalMember } from "../support/local_member.ts";
 import { lacks } from "../support/programs.ts";
@@ -316,6 +317,19 @@ Deno.test("a signal to a lock's group stops a program that is just starting", as
   assertEquals(await job.holder(), null);
 });
 
+Deno.test("a lock is held until its program exits, even if cat cannot start", async () => {
+  const bin = tempDirectory();
+  Deno.symlinkSync("/bin/sh", `${bin}/sh`);
+  // Node.js throws ENOTDIR from `spawn` if the search ends at a file.
+  await using job = startJob(`PATH='${Deno.env.get("PATH")}' sh tool.sh child; exit 7`, {
+    env: { PATH: `${bin}:${bin}/sh` },
+  });
+  await job.pidOf("child");
+  assert(await job.holder() !== null);
+  job.finish();
+  assertEquals(await job.code, 7);
+});
+
 Deno.test("a lock's program gets the caller's proxy exceptions", async () => {
   const env = { no_proxy: "*", NO_PROXY: "" };
   await using job = startJob('echo "$no_proxy|$NO_PROXY" > seen', { env });
@@ -390,4 +404,21 @@ Deno.test("ps finds a process by its environment, as /proc does", {
   const expected = await marked(listProcesses);
   assertEquals(expected.map(([pid, parent]) => [pid, parent]), [[child.pid, Deno.pid]]);
   assertEquals(await marked(listFromPs), expected);
+});
+
+Deno.test("ProgramGuard is not armed until its watchdog has read the session", {
+  ignore: Deno.build.os !== "linux",
+}, async () => {
+  // The watchdog can be ready before it is stopped, and such a round proves nothing.
+  for (let round = 0; round < 20; round++) {
+    await using guard = new ProgramGuard(crypto.randomUUID(), { printError: fail });
+    const children = Deno.readTextFileSync("/proc/thread-self/children");
+    const watchdog = Number(children.trim().split(" ").at(-1));
+    assert(watchdog > 0);
+    Deno.kill(watchdog, "SIGSTOP");
+    const output = guard.arm().then(() => Deno.readLinkSync(`/proc/${watchdog}/fd/1`));
+    await new Promise((resolve) => setTimeout(resolve));
+    Deno.kill(watchdog, "SIGCONT");
+    assertEquals(await output, "/dev/null");
+  }
 });

@@ -187,6 +187,13 @@ export const GUARD_MUTANTS: readonly Mutant[] = [
     caughtBy: ["runtimes/lock_command_test.ts", "SIGKILL to a lock's group kills a new tool"],
   },
   {
+    name: "a lock's program starts before its watchdog is ready",
+    file: "host/cli/programs/program_guard.ts",
+    search: "await text(",
+    replace: "void text(",
+    caughtBy: ["runtimes/lock_command_test.ts", "ProgramGuard is not armed"],
+  },
+  {
     name: "a file lock is trusted without proof",
     file: "storage/file/held_lock.ts",
     search: "if (second === null) return lock;",

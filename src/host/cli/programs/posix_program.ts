@@ -83,16 +83,25 @@ export async function superviseOnPosix(
  * @returns a function that ends it, and returns the signal that had killed it, if any
  */
 function startWitness(terminal: Terminal): () => Promise<string | null> {
-  const witness = spawn("cat", [], { stdio: ["pipe", "ignore", "ignore"] });
-  const killedBy = exitOf(witness).then(({ signal }) => signal, (error) => {
-    // Without a witness, every process gets SIGTERM.
-    if (error.code !== "ENOENT") terminal.printError(`kvorum: Cannot run cat: ${reasonOf(error)}`);
+  // Without a witness, every process gets SIGTERM.
+  const report = (error: unknown): null => {
+    if (Object(error).code !== "ENOENT") {
+      terminal.printError(`kvorum: Cannot run cat: ${reasonOf(error)}`);
+    }
     return null;
-  });
-  return () => {
-    witness.stdin?.destroy();
-    return killedBy;
   };
+  try {
+    const witness = spawn("cat", [], { stdio: ["pipe", "ignore", "ignore"] });
+    const killedBy = exitOf(witness).then(({ signal }) => signal, report);
+    return () => {
+      witness.stdin?.destroy();
+      return killedBy;
+    };
+  } catch (error) {
+    // Safety: the program is running, and an error would release its lock.
+    report(error);
+    return () => Promise.resolve(null);
+  }
 }
 
 /** Signals the processes to stop, parents first, and waits until they have exited. */
