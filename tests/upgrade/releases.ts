@@ -16,6 +16,7 @@ export const RELEASES: Readonly<Record<string, string>> = {
   "0.5.0": "1f6fdc42e434402fc56f94421088949c5c475aee",
   "0.6.0": "bef5929e223aff2def2d8e5d8410fb7b0c0d35f7",
   "0.7.0": "e08aa819129c30e3f90db2a3a9a171b76a8b5375",
+  "0.8.0": "fbe7a5c0ced50ae5a1637185644f022b4efb6b73",
 };
 
 /** The release that can run in one cluster with this checkout. */
