@@ -57,6 +57,8 @@ export interface StoreOptions extends StoreLocation {
   readonly allowUnauthenticated?: boolean;
   /** Other origins whose pages may call `fetch`, such as `https://shop.example`, or `*`. */
   readonly cors?: readonly string[];
+  /** The path below which `fetch` serves the store, such as `/kv`. By default, it is the root. */
+  readonly basePath?: string;
   /**
    * The size limit of keys, values and history. Every instance holds all of them in memory, unless
    * the store is paged.
@@ -159,6 +161,7 @@ const RULES: Record<keyof StoreOptions, [wanted: string, isValid: (value: unknow
   rootPassword: ["a non-empty string", (value) => typeof value === "string" && value !== ""],
   allowUnauthenticated: ["true or false", (value) => typeof value === "boolean"],
   cors: ["an array of origins", (value) => Array.isArray(value)],
+  basePath: ["a path such as /kv", (value) => typeof value === "string"],
   quotaBytes: integerIn(1, Infinity),
   retainedRevisions: integerIn(0, Infinity),
   clockSkewMs: integerIn(0, 3_600_000),
