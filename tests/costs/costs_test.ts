@@ -1,0 +1,34 @@
+import { assertEquals } from "@std/assert";
+import { CASES } from "./cases.ts";
+import { COLUMNS } from "./meter.ts";
+import { Rig } from "./rig.ts";
+
+const PAGE = new URL("README.md", import.meta.url);
+const GENERATED = /(?<=<!-- deno-fmt-ignore -->\n).*/s;
+
+const rowOf = (cells: string[]) => `| ${cells.join(" | ")} |\n`;
+
+/** Sizes depend on the digits of random IDs, so they are rounded. */
+function figure(column: string, count = 0): number {
+  return column === "bytes" ? Number(count.toPrecision(2)) : count;
+}
+
+Deno.test("the table of costs is current", async (t) => {
+  const titles = ["call", "dimension", "size", ...COLUMNS];
+  let table = rowOf(titles) + rowOf(titles.map(() => "---"));
+  for (
+    const [call, dimension, size, run] of [...Map.groupBy(CASES, ([call]) => call).values()].flat()
+  ) {
+    const costs = [];
+    await t.step(`${call}: ${dimension}`, async () => {
+      for (const factor of [1, 10]) costs.push(await Rig.measure(run, factor * size));
+    });
+    const cells = COLUMNS.map((name) => costs.map((it) => figure(name, it[name])).join(" / "));
+    table += rowOf([call, dimension, `${size} / ${10 * size}`, ...cells]);
+  }
+  if (Deno.env.has("KVORUM_REWRITE_COSTS")) {
+    Deno.writeTextFileSync(PAGE, Deno.readTextFileSync(PAGE).replace(GENERATED, () => table));
+  }
+  const [committed] = GENERATED.exec(Deno.readTextFileSync(PAGE))!;
+  assertEquals(table, committed, "if the change is intended, run: deno task costs:rewrite");
+});
