@@ -6,6 +6,7 @@ import process from "node:process";
 import { VERSION } from "../version.ts";
 import { CommandError } from "../base/command_error.ts";
 import { processEnvironment } from "./flags/environment.ts";
+import { dieByInterrupt } from "./runtime/exit.ts";
 import { RUNTIME_TITLE } from "./runtime/runtime.ts";
 import { logUncaughtErrors, untilSignal } from "./server/program.ts";
 
@@ -53,7 +54,12 @@ export async function kvorum(args: readonly string[]): Promise<number> {
   const { ctl, isCtl } = await import("./cli/ctl.ts");
   if (!isCtl(args)) throw new CommandError(`Unknown command "${command}": see kvorum help`);
   const { processTerminal } = await import("./cli/io/terminal.ts");
-  return await untilSignal((signal) => ctl(args, processTerminal(signal)));
+  const { code, terminal } = await untilSignal(async (signal) => {
+    const terminal = processTerminal(signal);
+    return { code: await ctl(args, terminal), terminal };
+  });
+  const isInterrupted = terminal.diesByInterrupt && terminal.signal.reason === "SIGINT";
+  return isInterrupted ? await dieByInterrupt(code) : code;
 }
 
 /**

@@ -19,6 +19,7 @@ import { kvorum } from "../host/kvorum.ts";
 import { CAN_SIGNAL, exitOf } from "../host/runtime/child_process.ts";
 import { controlGroupLimit, MEMORY_LIMIT_VARIABLE } from "../host/runtime/control_group.ts";
 import { lacksKvFlag } from "../host/runtime/deno_kv.ts";
+import { dieByInterrupt } from "../host/runtime/exit.ts";
 import { RUNTIME } from "../host/runtime/runtime.ts";
 import { runProgram, untilSignal } from "../host/server/program.ts";
 import { serveProcess } from "../host/server/serve_process.ts";
@@ -63,7 +64,7 @@ async function runChild(
   onRepeat: "SIGKILL" | "SIGTERM",
 ): Promise<number> {
   let child: ChildProcess;
-  return await untilSignal(async (signal) => {
+  const status = await untilSignal(async (signal) => {
     // It starts after the listeners, or a signal between the two would end this process alone.
     child = spawn(path, args, options);
     // After `child.kill`, Deno reports that signal even if the child handles it and exits with 0.
@@ -73,10 +74,11 @@ async function runChild(
       }
     };
     signal.addEventListener("abort", forward, { once: true });
-    return (await exitOf(child)).code;
+    return await exitOf(child);
   }, () => {
     if (CAN_SIGNAL || onRepeat === "SIGKILL") child.kill(onRepeat);
   });
+  return status.signal === "SIGINT" ? await dieByInterrupt(status.code) : status.code;
 }
 
 const args = process.argv.slice(2);

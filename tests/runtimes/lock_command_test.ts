@@ -1,10 +1,18 @@
 /** `kvorum lock` and the processes of its program, on the runtime of `KVORUM_TEST_RUNTIME`. */
-import { assert, assertEquals, assertFalse, assertStringIncludes, fail } from "@std/assert";
+import {
+  assert,
+  assertEquals,
+  assertFalse,
+  assertRejects,
+  assertStringIncludes,
+  fail,
+} from "@std/assert";
 import { spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { connect, lock } from "../../src/client/mod.ts";
 import { ProcessTree } from "../../src/host/cli/programs/process_tree.ts";
-import { ProgramGuard } from "../../src/host/cli/programs/program_guard.ts";
+import { StartedProgram } from "../../src/host/cli/programs/started_program.ts";
+import { Watchdog } from "../../src/host/cli/programs/watchdog.ts";
 import { listFromPs, listProcesses } from "../../src/host/runtime/process_table.ts";
 import { LocalMember } from "../support/local_member.ts";
 import { lacks } from "../support/programs.ts";
@@ -71,7 +79,7 @@ function startJob(
     read,
     pid: child.pid!,
     output: "",
-    code: new Promise((resolve) => child.on("exit", resolve)),
+    code: new Promise((resolve) => child.on("exit", (code, signal) => resolve(code ?? signal))),
     type: (keys: string) => child.stdin.write(keys),
     finish: () => Deno.writeTextFileSync(`${cwd}/finish`, ""),
     stopServer: () => stopped ??= served[Symbol.asyncDispose](),
@@ -147,7 +155,7 @@ Deno.test("a cancelled lock signals a tool once, and not its helper processes", 
     await job.signalsOf("node");
     assert(await job.holder() !== null);
     job.finish();
-    await job.code;
+    assertEquals(await job.code === "SIGINT", name === "INT", script);
     assertEquals(job.read("node.signals"), `${name}\n`, script);
     assertEquals(job.read("helper.signals"), target === "command" ? "" : `${name}\n`, script);
     assertFalse(job.output.includes("continued"));
@@ -196,11 +204,10 @@ Deno.test("ProcessTree finds a process whose parent starts it and exits during a
       env: { MARK: id },
       stdin: "piped",
     }).spawn();
-    const root = { pid: child.pid, exitCode: null, signalCode: null };
-    child.status.then(({ code }) => root.exitCode = code);
+    const root = new StartedProgram(child.pid, child.status);
     const tree = new ProcessTree(root, `MARK=${id}`, AbortSignal.abort());
     try {
-      while (root.exitCode === null) {
+      while (!root.ended.aborted) {
         await tree.refresh();
         assert(tree.pids.length > 0);
       }
@@ -406,19 +413,68 @@ Deno.test("ps finds a process by its environment, as /proc does", {
   assertEquals(await marked(listFromPs), expected);
 });
 
-Deno.test("ProgramGuard is not armed until its watchdog has read the session", {
+Deno.test("Watchdog is not ready until its shell has read the session", {
   ignore: Deno.build.os !== "linux",
 }, async () => {
   // The watchdog can be ready before it is stopped, and such a round proves nothing.
   for (let round = 0; round < 20; round++) {
-    await using guard = new ProgramGuard(crypto.randomUUID(), { printError: fail });
+    await using guard = new Watchdog(crypto.randomUUID(), { printError: fail });
     const children = Deno.readTextFileSync("/proc/thread-self/children");
     const watchdog = Number(children.trim().split(" ").at(-1));
     assert(watchdog > 0);
     Deno.kill(watchdog, "SIGSTOP");
-    const output = guard.arm().then(() => Deno.readLinkSync(`/proc/${watchdog}/fd/1`));
+    const output = guard.waitUntilReady().then(() => Deno.readLinkSync(`/proc/${watchdog}/fd/1`));
     await new Promise((resolve) => setTimeout(resolve));
     Deno.kill(watchdog, "SIGCONT");
     assertEquals(await output, "/dev/null");
   }
+});
+
+Deno.test("Watchdog reports a shell that does not become ready", async () => {
+  await using watchdog = new Watchdog(crypto.randomUUID(), { printError: fail });
+  await assertRejects(() => watchdog.waitUntilReady(0), Error, "did not start within 0 ms");
+});
+
+Deno.test("a lock reports a program that a real-time signal has killed", {
+  ignore: Deno.build.os !== "linux",
+}, async () => {
+  await using job = startJob("kill -40 $$");
+  assertEquals(await job.code, 128 + 40);
+  assertEquals(await job.holder(), null);
+});
+
+Deno.test("a lock passes Deno its arguments unchanged", async () => {
+  await using served = new ServedMember(new LocalMember());
+  const cwd = tempDirectory();
+  Deno.writeTextFileSync(
+    `${cwd}/job.ts`,
+    'console.log(...["net", "write"].map((name) => Deno.permissions.querySync({ name }).state));',
+  );
+  const deno = [Deno.execPath(), "--allow-net", "job.ts"];
+  for (const program of [deno, ["env", ...deno], ["sh", "-c", `"${deno.join('" "')}"`]]) {
+    const [file, ...args] = [...COMMAND, "lock", `--endpoints=${served.url}`, "job", "--"];
+    const { stdout } = await new Deno.Command(file, { args: [...args, ...program], cwd }).output();
+    assertEquals(new TextDecoder().decode(stdout), "granted prompt\n", program[0]);
+  }
+});
+
+Deno.test("ProcessTree suspends and resumes processes that it had not listed", {
+  ignore: Deno.build.os !== "linux",
+}, async () => {
+  const args = ["-c", "sh -c 'echo started; read line'; true"];
+  await using child = new Deno.Command("sh", { args, stdin: "piped", stdout: "piped" }).spawn();
+  for await (const _started of child.stdout) break;
+  const root = new StartedProgram(child.pid, child.status);
+  const tree = new ProcessTree(root, crypto.randomUUID(), root.ended);
+  try {
+    tree.suspend();
+    await tree.refresh();
+    assertEquals(tree.pids.length, 2);
+    const isStopped = (pid) => Deno.readTextFileSync(`/proc/${pid}/stat`).includes(") T ");
+    await until(() => tree.pids.every(isStopped));
+  } finally {
+    tree.resume();
+    await child.stdin.close();
+  }
+  assertEquals((await root.exited).code, 0);
 });

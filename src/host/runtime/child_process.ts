@@ -24,8 +24,19 @@ export interface ExitStatus {
 export function exitOf(child: ChildProcess): Promise<ExitStatus> {
   return new Promise((resolve, reject) => {
     child.on("error", reject);
-    child.once("close", (code, signal) => {
-      resolve({ code: signal === null ? code ?? 1 : 128 + constants.signals[signal], signal });
-    });
+    child.once("close", (code, signal) => resolve(exitStatusOf(code, signal)));
   });
+}
+
+/** Converts the arguments of a child's `exit` event. */
+export function exitStatusOf(
+  code: number | null,
+  signal: keyof typeof constants.signals | null,
+): ExitStatus {
+  return { code: signal === null ? code ?? 1 : 128 + constants.signals[signal], signal };
+}
+
+/** The status of a process that a signal without a name has killed. */
+export function killedBy(signalNumber: number): ExitStatus {
+  return { code: 128 + signalNumber, signal: `signal ${signalNumber}` };
 }

@@ -1,9 +1,25 @@
 import { existsSync } from "node:fs";
 import process from "node:process";
+import { sleep } from "../../base/sleep.ts";
+import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { RUNTIME } from "./runtime.ts";
 
 /** Requests that can block a thread of Node.js for long: name lookups, and writes to a full pipe. */
 const BLOCKING: readonly string[] = ["GetAddrInfoReqWrap", "GetNameInfoReqWrap", "FSReqCallback"];
+
+/** Deno handles a signal on another thread, so the process can briefly outlive its own. */
+const OWN_SIGNAL_TIMEOUT_MS = 5_000;
+
+/**
+ * Ends the process by SIGINT, for which it must have no listener left. Where that is impossible,
+ * on Windows and as PID 1, returns `code` for the caller to exit with.
+ */
+export async function dieByInterrupt(code: number): Promise<number> {
+  if (process.platform === "win32" || process.pid === 1) return code;
+  process.kill(process.pid, "SIGINT");
+  await sleep(PLATFORM_CLOCK, OWN_SIGNAL_TIMEOUT_MS);
+  return code;
+}
 
 /** Exits like `process.exit`, but without waiting for threads that are blocked in a system call. */
 export function exitNow(code: number): never {

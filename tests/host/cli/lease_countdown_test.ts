@@ -45,3 +45,41 @@ Deno.test("LeaseCountdown notices within a second that the machine was suspended
     await sleep(clock, 1_100);
     assertEquals(countdown.kill.aborted, true);
   }));
+
+const JUMPS = [
+  { title: "a step beyond the TTL", jumpMs: 3_600_000, states: ["suspended", "running"] },
+  { title: "a step that leaves less than a renewal's interval", jumpMs: 35_000, states: [] },
+  { title: "an expiry", jumpMs: 70_000, isRevoked: true, states: ["suspended", "stop", "kill"] },
+  { title: "an outage", jumpMs: 70_000, isDown: true, states: ["suspended", "stop", "kill"] },
+  {
+    title: "an outage, with time to clean up",
+    jumpMs: 50_000,
+    isDown: true,
+    states: ["suspended", "stop", "running", "kill"],
+  },
+];
+
+for (const { title, jumpMs, isRevoked, isDown, states } of JUMPS) {
+  Deno.test(`LeaseCountdown renews after a jump of the wall clock: ${title}`, () =>
+    new Deployment().run(async (it) => {
+      await using client = (await it.open()).store.connect();
+      // Only the client's clock jumps.
+      const { clock } = await it.open();
+      Object.defineProperty(client, "clock", { value: clock });
+      intercept(client, (method, _request, send) => {
+        if (isDown && method === LEASE.LeaseKeepAlive) throw new KvorumError("UNAVAILABLE", "down");
+        return send();
+      });
+      await using session = await Session.open(client, { ttlSeconds: 60 });
+      using countdown = new LeaseCountdown(session, 60);
+      const seen = [];
+      let state = "running";
+      const enter = (next) => () => state !== next && seen.push(state = next);
+      countdown.suspendInDoubt({ suspend: enter("suspended"), resume: enter("running") });
+      for (const step of ["stop", "kill"]) countdown[step].onabort = () => seen.push(step);
+      if (isRevoked) await client.leases.revoke(session.lease);
+      clock.jump(0, jumpMs);
+      await sleep(clock, 130_000);
+      assertEquals(seen, states);
+    }));
+}

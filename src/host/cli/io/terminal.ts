@@ -27,6 +27,11 @@ export interface Terminal {
   env(name: string): string | undefined;
   /** Aborts when the user interrupts the command. */
   readonly signal: AbortSignal;
+  /**
+   * A command sets this to end the process by SIGINT if that signal has interrupted it. A shell
+   * continues its script after Ctrl-C unless the current command dies by the signal.
+   */
+  diesByInterrupt?: boolean;
 }
 
 /** The terminal of this process. */

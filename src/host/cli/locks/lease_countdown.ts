@@ -1,4 +1,5 @@
 import type { Stoppable } from "../../../base/clock.ts";
+import { type ClockReading, msSince, readClocks } from "../../../base/clock_reading.ts";
 import { CommandError } from "../../../base/command_error.ts";
 import type { Session } from "../../../client/mod.ts";
 
@@ -6,11 +7,25 @@ import type { Session } from "../../../client/mod.ts";
 const COUNTDOWN_SHARE_OF_TTL = 1 / 6;
 const COUNTDOWN_MS_MAX = 10_000;
 /** Timers do not count the time in which the machine is suspended, so none is longer than this. */
-const CHECK_MS = 1_000;
+const CHECK_MS = 250;
+/** The wall clock has jumped if it gains this much on the monotonic clock between two checks. */
+const JUMP_MS = 100;
+/** The deadline of the renewal after a jump. A network needs some seconds after a suspend. */
+const RENEWAL_DEADLINE_MS = 10_000;
+
+/** A program that can be kept from running. Either method may be called repeatedly. */
+export interface Suspendable {
+  suspend(): void;
+  resume(): void;
+}
 
 /**
  * Times the steps that end a lock's program before its lease can expire. A late renewal postpones
  * the remaining steps. A revoked lease starts the countdown at once.
+ *
+ * If the wall clock jumps forward, either it was set, and the lease is intact, or the machine was
+ * suspended, and the lease may have expired. Only a renewal can tell, so the countdown sends one
+ * at once. If a step is due before the response, it suspends the program instead.
  */
 export class LeaseCountdown implements Disposable {
   readonly #session: Session;
@@ -18,6 +33,13 @@ export class LeaseCountdown implements Disposable {
   readonly #steps: { readonly shareLeft: number; readonly due: AbortController }[] = [];
   #endAfterLossMs: number | undefined;
   #timer: Stoppable | undefined;
+  #checkedAt: ClockReading;
+  #program: Suspendable | undefined;
+  /** The number of renewals after a jump that await their response. */
+  #pendingRenewals = 0;
+  /** The last of those renewals that succeeded. */
+  #renewal: { readonly ttlMs: number; readonly requestedAt: ClockReading } | undefined;
+  readonly #disposed = new AbortController();
 
   /** Aborts when the program must begin to stop. */
   readonly stop: AbortSignal = this.#step(1);
@@ -28,6 +50,7 @@ export class LeaseCountdown implements Disposable {
 
   constructor(session: Session, ttlSeconds: number) {
     this.#session = session;
+    this.#checkedAt = readClocks(session.client.clock);
     // The server raises a TTL below its minimum.
     const ttlMs = Math.max(ttlSeconds * 1_000, session.remainingMs);
     this.#lengthMs = Math.min(COUNTDOWN_MS_MAX, ttlMs * COUNTDOWN_SHARE_OF_TTL);
@@ -35,7 +58,24 @@ export class LeaseCountdown implements Disposable {
     this.#check();
   }
 
+  /**
+   * Lets the countdown suspend a program while its lease is in doubt, until the result is disposed.
+   * Otherwise the countdown takes its steps as if the time had passed.
+   */
+  suspendInDoubt(program: Suspendable): Disposable {
+    this.#program = program;
+    return {
+      [Symbol.dispose]: () => {
+        this.#program = undefined;
+        // Safety: a program that has ended in doubt must not count as a success.
+        if (this.#pendingRenewals > 0) this.#check();
+        program.resume();
+      },
+    };
+  }
+
   [Symbol.dispose](): void {
+    this.#disposed.abort();
     this.#session.lost.removeEventListener("abort", this.#check);
     this.#timer?.stop();
   }
@@ -47,17 +87,53 @@ export class LeaseCountdown implements Disposable {
   }
 
   readonly #check = (): void => {
-    const { client: { clock }, lost, remainingMs } = this.#session;
-    if (lost.aborted) this.#endAfterLossMs ??= clock.nowMs() + this.#lengthMs;
-    const leftMs = Math.min(remainingMs, (this.#endAfterLossMs ?? Infinity) - clock.nowMs());
+    if (this.#disposed.signal.aborted) return;
+    const { client: { clock }, lost } = this.#session;
     this.#timer?.stop();
-    for (const { shareLeft, due } of this.#steps) {
-      const waitMs = Math.floor(leftMs - shareLeft * this.#lengthMs);
-      if (waitMs > 0) {
-        this.#timer = clock.after(Math.min(waitMs, CHECK_MS), this.#check);
-        return;
-      }
+    const leftMs = this.#leftMs();
+    if (this.#hasJumped() && !lost.aborted) this.#renew();
+    let waitMs = CHECK_MS;
+    for (const { shareLeft, due } of this.#steps.filter(({ due }) => !due.signal.aborted)) {
+      waitMs = Math.floor(leftMs - shareLeft * this.#lengthMs);
+      if (waitMs > 0) break;
+      // The end of the renewal starts the next check.
+      if (this.#pendingRenewals > 0 && this.#program) return this.#program.suspend();
       due.abort(new CommandError("The lock's lease could not be renewed"));
     }
+    if (this.kill.aborted) return;
+    this.#program?.resume();
+    this.#timer = clock.after(Math.min(waitMs, CHECK_MS), this.#check);
   };
+
+  /** The time until the program must have ended. */
+  #leftMs(): number {
+    const { client: { clock }, lost, remainingMs } = this.#session;
+    if (lost.aborted) this.#endAfterLossMs ??= clock.nowMs() + this.#lengthMs;
+    const renewal = this.#renewal;
+    const renewedMs = renewal ? renewal.ttlMs - msSince(renewal.requestedAt, clock) : -Infinity;
+    const afterLossMs = (this.#endAfterLossMs ?? Infinity) - clock.nowMs();
+    return Math.min(Math.max(remainingMs, renewedMs), afterLossMs);
+  }
+
+  #hasJumped(): boolean {
+    const [lastNowMs, lastWallMs] = this.#checkedAt;
+    const [nowMs, wallMs] = this.#checkedAt = readClocks(this.#session.client.clock);
+    return (wallMs - lastWallMs) - (nowMs - lastNowMs) > JUMP_MS;
+  }
+
+  async #renew(): Promise<void> {
+    const { client, lease, lost } = this.#session;
+    const requestedAt = readClocks(client.clock);
+    const signal = AbortSignal.any([lost, this.#disposed.signal]);
+    this.#pendingRenewals++;
+    try {
+      const seconds = await client.leases.renew(lease, { signal, deadlineMs: RENEWAL_DEADLINE_MS });
+      if (seconds > 0) this.#renewal = { ttlMs: seconds * 1_000, requestedAt };
+      else this.#endAfterLossMs ??= client.clock.nowMs() + this.#lengthMs;
+    } catch {
+      // The jump then counts as elapsed time, and `stop` reports the missing renewal.
+    }
+    this.#pendingRenewals--;
+    this.#check();
+  }
 }

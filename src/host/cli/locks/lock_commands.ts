@@ -24,6 +24,10 @@ const TTL_FLAG = numberFlag(
   60,
 );
 
+function hasProgram({ args, rest }: Pick<Invocation, "args" | "rest">): boolean {
+  return args.length + rest.length > 1;
+}
+
 async function lock(invocation: Invocation, client: KvorumClient): Promise<number> {
   const { args: [name, ...words], flags, terminal, rest } = invocation;
   const { signal } = terminal;
@@ -132,8 +136,11 @@ export const LOCK_COMMANDS: readonly Command[] = [
     flags: [TTL_FLAG, ...STORE_FLAGS],
     args: [1, Infinity],
     takesProgram: true,
-    readsInput: ({ args, rest }) => args.length + rest.length > 1,
-    run: (invocation) => withClientOfAnyStore(invocation, (client) => lock(invocation, client)),
+    readsInput: hasProgram,
+    run(invocation) {
+      invocation.terminal.diesByInterrupt = hasProgram(invocation);
+      return withClientOfAnyStore(invocation, (client) => lock(invocation, client));
+    },
   },
   {
     name: "elect",

@@ -1,5 +1,17 @@
-/** Supervises a program on Linux and macOS, with signals. */
-import { type ChildProcess, spawn } from "node:child_process";
+/**
+ * Supervises a program on Linux and macOS, with signals. Four processes take part, and start in
+ * this order:
+ *
+ * 1. The command, which is this process. It renews the lock, lists the program's processes every
+ *    second, and stops them if it is interrupted or cannot renew the lock.
+ * 2. The watchdog, a detached `sh`. It kills those processes if the command dies. It is ready
+ *    before the program starts, so the program is never unguarded. Only a lock needs one.
+ * 3. The program. It stays in the command's process group, so that it can use the terminal.
+ * 4. The group signal detector, an idle `cat`. If it dies, a signal such as Ctrl-C has reached the
+ *    whole group, and the command sends the program no second one. It starts last, so that it
+ *    receives no signal that the program has missed.
+ */
+import { spawn } from "node:child_process";
 import process from "node:process";
 import { reasonOf } from "../../../base/command_error.ts";
 import { sleep } from "../../../base/sleep.ts";
@@ -8,7 +20,8 @@ import { PLATFORM_CLOCK } from "../../../platform/clock.ts";
 import { exitOf } from "../../runtime/child_process.ts";
 import type { LeaseCountdown } from "../locks/lease_countdown.ts";
 import { ProcessTree } from "./process_tree.ts";
-import { ProgramGuard } from "./program_guard.ts";
+import type { StartedProgram } from "./started_program.ts";
+import { Watchdog } from "./watchdog.ts";
 import type { Terminal } from "../io/terminal.ts";
 
 /** How often the processes of a running program are listed, and those of a stopping one. */
@@ -18,48 +31,56 @@ const STOPPING_POLL_MS = 200;
 const QUIET_POLLS = 10;
 
 /**
- * Starts a program and returns its exit code. If it must stop, or a signal kills it, stops all of
- * its processes and waits for them too.
+ * Starts a program and waits until it has exited. If it must stop, or a signal kills it, stops all
+ * of its processes and waits for them too.
  *
  * @param mark Text that is in the program's environment, and in that of no earlier process.
  */
 export async function superviseOnPosix(
-  start: () => Promise<ChildProcess>,
+  start: () => Promise<StartedProgram>,
   mark: string,
   terminal: Terminal,
   countdown?: LeaseCountdown,
-): Promise<number> {
+): Promise<StartedProgram> {
   const signal = countdown ? AbortSignal.any([terminal.signal, countdown.stop]) : terminal.signal;
   await using resources = new AsyncDisposableStack();
-  const guard = resources.use(countdown && new ProgramGuard(mark, terminal));
-  await guard?.arm();
+  const watchdog = resources.use(countdown && new Watchdog(mark, terminal));
+  await watchdog?.waitUntilReady();
   signal.throwIfAborted();
-  const child = await start();
-  guard?.follow(child);
-  // Safety: an earlier witness could receive a signal that the program has missed.
-  const endWitness = startWitness(terminal);
-  resources.defer(async () => void await endWitness());
-  const exited = exitOf(child);
-  const ended = new AbortController();
-  child.on("exit", () => ended.abort());
+  const program = await start();
+  watchdog?.setProgram(program);
+  const endDetector = startGroupSignalDetector(terminal);
+  resources.defer(async () => void await endDetector());
 
-  const ending = AbortSignal.any([signal, ended.signal]);
-  const tree = new ProcessTree(child, mark, ending);
+  const ending = AbortSignal.any([signal, program.ended]);
+  const tree = new ProcessTree(program, mark, ending);
   const kill = () => tree.kill();
-  // Safety: these steps must not wait for a listing, which can be slow or fail.
-  countdown?.stopAll.addEventListener("abort", () => tree.terminateAll());
-  countdown?.kill.addEventListener("abort", kill);
-  const refresh = () => tree.refresh().then(() => guard?.cover(tree.pids));
-  while (!ending.aborted) {
-    await pause(PLATFORM_CLOCK, RUNNING_POLL_MS, ending);
+  const refresh = () => tree.refresh().then(() => watchdog?.setProcesses(tree.pids));
+  const tryRefresh = async () => {
     try {
-      if (!ending.aborted) await refresh();
+      await refresh();
     } catch {
       // The list matters only if the program must stop. A failure that lasts is reported then.
     }
+  };
+  // Safety: these steps must not wait for a listing, which can be slow or fail.
+  countdown?.stopAll.addEventListener("abort", () => tree.terminateAll());
+  countdown?.kill.addEventListener("abort", kill);
+  resources.use(
+    countdown?.suspendInDoubt({
+      suspend() {
+        tree.suspend();
+        tryRefresh();
+      },
+      resume: () => tree.resume(),
+    }),
+  );
+  while (!ending.aborted) {
+    await pause(PLATFORM_CLOCK, RUNNING_POLL_MS, ending);
+    if (!ending.aborted) await tryRefresh();
   }
-  const groupSignal = await endWitness();
-  if (!signal.aborted && !groupSignal && !child.signalCode) return (await exited).code;
+  const groupSignal = await endDetector();
+  if (!signal.aborted && !groupSignal && !(await program.exited).signal) return program;
 
   // A second interrupt exits at once. The lock then expires, so no process may remain.
   process.prependListener("exit", kill);
@@ -73,7 +94,8 @@ export async function superviseOnPosix(
       `kvorum: Cannot list the program's child processes, which may still run: ${reasonOf(error)}`,
     );
   }
-  return (await exited.finally(() => process.off("exit", kill))).code;
+  await program.exited.finally(() => process.off("exit", kill));
+  return program;
 }
 
 /**
@@ -82,8 +104,8 @@ export async function superviseOnPosix(
  *
  * @returns a function that ends it, and returns the signal that had killed it, if any
  */
-function startWitness(terminal: Terminal): () => Promise<string | null> {
-  // Without a witness, every process gets SIGTERM.
+function startGroupSignalDetector(terminal: Terminal): () => Promise<string | null> {
+  // Without a detector, every process gets SIGTERM.
   const report = (error: unknown): null => {
     if (Object(error).code !== "ENOENT") {
       terminal.printError(`kvorum: Cannot run cat: ${reasonOf(error)}`);
@@ -91,10 +113,10 @@ function startWitness(terminal: Terminal): () => Promise<string | null> {
     return null;
   };
   try {
-    const witness = spawn("cat", [], { stdio: ["pipe", "ignore", "ignore"] });
-    const killedBy = exitOf(witness).then(({ signal }) => signal, report);
+    const detector = spawn("cat", [], { stdio: ["pipe", "ignore", "ignore"] });
+    const killedBy = exitOf(detector).then(({ signal }) => signal, report);
     return () => {
-      witness.stdin?.destroy();
+      detector.stdin?.destroy();
       return killedBy;
     };
   } catch (error) {

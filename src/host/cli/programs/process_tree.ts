@@ -4,17 +4,20 @@
  * Why not a process group of its own: the program could no longer open the terminal, as `ssh` and
  * `sudo` do, and Ctrl-Z or a supervisor's SIGKILL to this group would miss it.
  */
-import type { ChildProcess } from "node:child_process";
 import process from "node:process";
 import { listProcesses, type ProcessEntry } from "../../runtime/process_table.ts";
+import { sendSignal, signallable } from "./signals.ts";
+import type { StartedProgram } from "./started_program.ts";
 
 /** A child process and its descendants, including those whose parent has exited. */
 export class ProcessTree {
-  readonly #root: ChildProcess;
+  readonly #root: StartedProgram;
   readonly #mark: string;
   readonly #ending: AbortSignal;
   /** The IDs of the processes that have been told to stop. */
   readonly #signalled = new Set<number>();
+  /** The IDs of the processes that have been suspended; null while the program may run. */
+  #suspended: Set<number> | null = null;
   #members: readonly ProcessEntry[] = [];
   #ownGroup = 0;
 
@@ -22,7 +25,7 @@ export class ProcessTree {
    * @param mark Text that is in the environment of `root` and of no earlier process.
    * @param ending Aborts when the program is cancelled, or `root` has exited.
    */
-  constructor(root: ChildProcess, mark: string, ending: AbortSignal) {
+  constructor(root: StartedProgram, mark: string, ending: AbortSignal) {
     this.#root = root;
     this.#mark = mark;
     this.#ending = ending;
@@ -34,7 +37,7 @@ export class ProcessTree {
    */
   get pids(): number[] {
     const pids = this.#members.map(({ pid }) => pid);
-    return this.#isRootRunning ? [...new Set([this.#root.pid!, ...pids])] : pids;
+    return this.#isRootRunning ? [...new Set([this.#root.pid, ...pids])] : pids;
   }
 
   /**
@@ -48,20 +51,24 @@ export class ProcessTree {
     await this.#list();
     // Safety: if a process starts another and exits during a listing, that shows neither of them.
     if (this.#members.length === 0) await this.#list();
+    // A process may have started another before it was suspended.
+    while (this.#suspendNew()) await this.#list();
   }
 
   async #list(): Promise<void> {
-    const all = await listProcesses(this.#mark);
+    const all = await listProcesses(this.#mark, this.#root.pid);
     const own = all.find(({ pid }) => pid === process.pid);
     if (own === undefined) throw new Error("the list of processes is incomplete");
-    const known = new Set(this.#members.map(({ identity }) => identity));
-    const belongs = ({ pid, identity, isMarked, session }: ProcessEntry) => {
+    const candidates = signallable(all, own);
+    const knownStarts = new Map(this.#members.map(({ pid, startedAt }) => [pid, startedAt]));
+    const belongs = ({ pid, startedAt, isMarked, session }: ProcessEntry) => {
+      const isKnown = knownStarts.get(pid) === startedAt;
       if (pid === this.#root.pid && this.#isRootRunning) return true;
-      if (session === own.session) return isMarked || known.has(identity);
-      return this.#ending.aborted && known.has(identity);
+      if (session === own.session) return isMarked || isKnown;
+      return this.#ending.aborted && isKnown;
     };
-    const members = new Set(all.filter(belongs));
-    const childrenOf = Map.groupBy(all, ({ parent }) => parent);
+    const members = new Set(candidates.filter(belongs));
+    const childrenOf = Map.groupBy(candidates, ({ parent }) => parent);
     // The iteration also visits the members that it adds.
     for (const { pid } of members) {
       for (const child of childrenOf.get(pid) ?? []) members.add(child);
@@ -77,7 +84,7 @@ export class ProcessTree {
   noteGroupSignal(signal: string | null): void {
     for (const { pid, group, ignoresInterrupt, isShell } of this.#members) {
       // After SIGINT, bash continues its script if the current command has handled the signal.
-      const resists = ignoresInterrupt || isShell && pid === this.#root.pid;
+      const resists = ignoresInterrupt || isShell;
       const isStopping = signal === "SIGTERM" || signal === "SIGINT" && !resists;
       if (isStopping && group === this.#ownGroup) this.#signalled.add(pid);
     }
@@ -90,7 +97,7 @@ export class ProcessTree {
   terminateTopmost(): void {
     const pids = new Set(this.pids);
     const orphans = this.#members.filter(({ parent }) => !pids.has(parent)).map(({ pid }) => pid);
-    this.#terminate(this.#isRootRunning ? [this.#root.pid!] : orphans);
+    this.#terminate(this.#isRootRunning ? [this.#root.pid] : orphans);
   }
 
   /** Sends SIGTERM to all that have not been signalled yet. */
@@ -103,8 +110,32 @@ export class ProcessTree {
     for (const pid of this.pids) sendSignal(pid, "SIGKILL");
   }
 
+  /** Sends SIGSTOP to all of them, and to those that `refresh` finds before `resume`. */
+  suspend(): void {
+    this.#suspended ??= new Set();
+    this.#suspendNew();
+  }
+
+  /** Resumes the children first, so that no shell takes its command for a stopped job. */
+  resume(): void {
+    for (const pid of [...this.#suspended ?? []].reverse()) sendSignal(pid, "SIGCONT");
+    this.#suspended = null;
+  }
+
+  /** Returns whether it has suspended another process. */
+  #suspendNew(): boolean {
+    const suspended = this.#suspended;
+    if (suspended === null) return false;
+    const running = this.pids.filter((pid) => !suspended.has(pid));
+    for (const pid of running) {
+      sendSignal(pid, "SIGSTOP");
+      suspended.add(pid);
+    }
+    return running.length > 0;
+  }
+
   get #isRootRunning(): boolean {
-    return this.#root.exitCode === null && this.#root.signalCode === null;
+    return !this.#root.ended.aborted;
   }
 
   #terminate(pids: readonly number[]): void {
@@ -112,15 +143,5 @@ export class ProcessTree {
       if (!this.#signalled.has(pid)) sendSignal(pid, "SIGTERM");
       this.#signalled.add(pid);
     }
-  }
-}
-
-/** Why not `child.kill`: Deno would then report that signal instead of the child's exit code. */
-export function sendSignal(pid: number, signal: string): void {
-  try {
-    process.kill(pid, signal);
-  } catch (error) {
-    // It has exited, or it belongs to another user and can only be awaited.
-    if (!["ESRCH", "EPERM"].includes(Object(error).code)) throw error;
   }
 }

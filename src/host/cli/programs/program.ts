@@ -1,12 +1,10 @@
-import type { ChildProcess } from "node:child_process";
 import process from "node:process";
-import { spawn } from "cross-spawn";
 import { CommandError, reasonOf } from "../../../base/command_error.ts";
 import { callerEnvironment } from "../../runtime/caller_environment.ts";
-import { exitOf } from "../../runtime/child_process.ts";
 import type { LeaseCountdown } from "../locks/lease_countdown.ts";
 import { superviseOnPosix } from "./posix_program.ts";
 import type { Terminal } from "../io/terminal.ts";
+import { startProgram } from "./start_program.ts";
 import { superviseOnWindows } from "./windows_program.ts";
 
 /** Identifies a run of a program, and the runs around it, in the environment of all its processes. */
@@ -30,26 +28,20 @@ export async function runProgram(
   countdown?.stop.throwIfAborted();
   const runId = crypto.randomUUID();
   const runIds = `${process.env[RUN_VARIABLE] ?? ""} ${runId}`.trim();
-  const start = () => startProgram(commandLine, { ...env, [RUN_VARIABLE]: runIds }, terminal);
-  if (process.platform === "win32") return await superviseOnWindows(start, terminal, countdown);
-  return await superviseOnPosix(start, runId, terminal, countdown);
-}
-
-/** Why cross-spawn: on Windows, `npm` is a batch file, whose arguments cmd.exe would interpret. */
-async function startProgram(
-  [file, ...args]: readonly string[],
-  env: Readonly<Record<string, string>>,
-  terminal: Terminal,
-): Promise<ChildProcess> {
-  try {
-    const child = spawn(file, args, {
-      env: { ...callerEnvironment(), ...env },
-      stdio: ["inherit", terminal.isProcessStdio ? "inherit" : "pipe", "inherit"],
+  const [file, ...args] = commandLine;
+  const line = {
+    file,
+    args,
+    env: { ...callerEnvironment(), ...env, [RUN_VARIABLE]: runIds },
+    onOutput: terminal.isProcessStdio ? undefined : (bytes: Uint8Array) => terminal.write(bytes),
+  };
+  const start = () =>
+    startProgram(line).catch((error) => {
+      throw new CommandError(`Cannot run ${file}: ${reasonOf(error)}`);
     });
-    if (child.pid === undefined) await exitOf(child);
-    child.stdout?.on("data", (bytes) => terminal.write(bytes));
-    return child;
-  } catch (error) {
-    throw new CommandError(`Cannot run ${file}: ${reasonOf(error)}`);
-  }
+  const program = process.platform === "win32"
+    ? await superviseOnWindows(start, terminal, countdown)
+    : await superviseOnPosix(start, runId, terminal, countdown);
+  await program.outputEnded;
+  return (await program.exited).code;
 }

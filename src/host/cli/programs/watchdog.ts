@@ -1,64 +1,116 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import process from "node:process";
 import { text } from "node:stream/consumers";
-import { reasonOf } from "../../../base/command_error.ts";
+import { CommandError, reasonOf } from "../../../base/command_error.ts";
+import { waitAtMost } from "../../../client/calls/pause.ts";
+import { PLATFORM_CLOCK } from "../../../platform/clock.ts";
 import { exitOf } from "../../runtime/child_process.ts";
-import { sendSignal } from "./process_tree.ts";
+import { sendSignal } from "./signals.ts";
+import type { StartedProgram } from "./started_program.ts";
 import type { Terminal } from "../io/terminal.ts";
 
 /** Signals that would end this process without a shutdown. */
 const FORWARDED = ["SIGHUP", "SIGQUIT"] as const;
+const READY_TIMEOUT_MS = 30_000;
+
+/**
+ * Defines `may_signal PID`, the rule of `signallable`, for the command whose ID is `$command`. It
+ * reads processes from the directory `$proc`. Without that it uses `ps`, and compares no ages.
+ *
+ * Safety: a process's name can contain line breaks, so only the last line of `stat` is parsed.
+ */
+export const SIGNAL_RULE = `
+if [ -r "$proc/$command/stat" ]; then
+  inspect() {
+    [ -r "$proc/$1/stat" ] || return
+    stat=
+    while read -r row; do stat=$row; done < "$proc/$1/stat"
+    set -- \${stat##*) }
+    parent=$2 session=$4 started=\${20}
+    [ -n "$started" ]
+  }
+else
+  inspect() {
+    set -- $(ps -o ppid= -p "$1")
+    parent=\${1:-0} session= started=0
+  }
+fi
+inspect "$command"
+own_session=$session own_start=$started ancestry=" $command "
+while [ "$parent" -gt 1 ]; do
+  ancestry="$ancestry$parent "
+  inspect "$parent" || break
+done
+may_signal() {
+  case $1 in '' | 0* | 1 | *[!0-9]*) return 1 ;; esac
+  case $ancestry in *" $1 "*) return 1 ;; esac
+  inspect "$1" && [ "$started" -ge "$own_start" ]
+}
+`;
+
 /**
  * When its input closes, kills the processes that the last line lists, and the groups that they
  * lead. On Linux it then kills newer ones: those of this session whose environment contains `$1`.
  * It repeats that search, because a process may start another before it is killed.
- * It closes its output once it has read the session, which it can do only while this process runs.
+ * It closes its output once it has inspected this process, which must still be running then.
  */
 const WATCHDOG = `
 trap '' HUP INT QUIT TERM
-session_of() { read -r stat < "/proc/$1/stat" && set -- \${stat##*) } && echo "$4"; }
-session=$(session_of $PPID)
+proc=/proc command=$PPID
+${SIGNAL_RULE}
 exec > /dev/null
 while read -r line; do pids=$line; done
-for pid in $pids; do kill -KILL "$pid" "-$pid"; done
-[ -n "$session" ] && cd /proc || exit
+for pid in $pids; do may_signal "$pid" && kill -KILL "$pid" "-$pid"; done
+[ -n "$own_session" ] && cd /proc || exit
 for pass in 1 2 3; do
   for file in $(grep -lF -e "$1" [0-9]*/environ); do
     pid=\${file%/environ}
-    [ "$(session_of "$pid")" = "$session" ] && kill -KILL "$pid"
+    may_signal "$pid" && [ "$session" = "$own_session" ] && kill -KILL "$pid"
   done
 done
 `;
 
 /**
  * Keeps a program from outliving this process, which renews its lock. The program receives this
- * process's SIGHUP and SIGQUIT, and a watchdog kills it after a SIGKILL or a crash.
+ * process's SIGHUP and SIGQUIT, and a shell kills it after a SIGKILL or a crash.
  */
-export class ProgramGuard implements AsyncDisposable {
-  readonly #watchdog: ChildProcess;
+export class Watchdog implements AsyncDisposable {
+  readonly #shell: ChildProcess;
   readonly #exited: Promise<unknown>;
   readonly #listeners = new AsyncDisposableStack();
-  #program: ChildProcess | undefined;
+  #program: StartedProgram | undefined;
 
   /** @param mark Text that will be in the environment of the program's processes. */
   constructor(mark: string, terminal: Terminal) {
     // Safety: it is detached, so that it survives a SIGKILL to this process's group.
-    this.#watchdog = spawn("/bin/sh", ["-c", WATCHDOG, "kvorum-watchdog", mark], {
+    this.#shell = spawn("/bin/sh", ["-c", WATCHDOG, "kvorum-watchdog", mark], {
       detached: true,
       stdio: ["pipe", "pipe", "ignore"],
     });
-    this.#exited = exitOf(this.#watchdog).catch((error) =>
+    this.#exited = exitOf(this.#shell).catch((error) =>
       terminal.printError(
         `kvorum: Cannot run /bin/sh, so the program would outlive a crash: ${reasonOf(error)}`,
       )
     );
     // A write fails only if the watchdog is gone, which is no reason to stop the program.
-    this.#watchdog.stdin?.on("error", () => {});
+    this.#shell.stdin?.on("error", () => {});
   }
 
-  /** Waits until the watchdog has read this process's session, then listens for signals. */
-  async arm(): Promise<void> {
-    if (this.#watchdog.pid !== undefined) await text(this.#watchdog.stdout!);
+  /**
+   * Waits until the shell has inspected this process, then listens for signals.
+   * @throws {CommandError} at the timeout
+   */
+  async waitUntilReady(timeoutMs: number = READY_TIMEOUT_MS): Promise<void> {
+    if (this.#shell.pid !== undefined) {
+      let isReady = false;
+      const ready = text(this.#shell.stdout!).then(() => isReady = true);
+      await waitAtMost(PLATFORM_CLOCK, timeoutMs, ready);
+      if (!isReady) {
+        throw new CommandError(
+          `Cannot run the program: its watchdog, /bin/sh, did not start within ${timeoutMs} ms`,
+        );
+      }
+    }
     // Why before the program starts: it can run for a while before its `spawn` returns.
     for (const name of FORWARDED) {
       const forward = () => this.#forward(name);
@@ -67,26 +119,26 @@ export class ProgramGuard implements AsyncDisposable {
     }
   }
 
-  /** Guards a program. Call it in the turn in which `arm` resolves, so that no signal is dropped. */
-  follow(program: ChildProcess): void {
+  /** Call it in the turn in which `waitUntilReady` resolves, so that no signal is dropped. */
+  setProgram(program: StartedProgram): void {
     this.#program = program;
-    this.cover([program.pid!]);
+    this.setProcesses([program.pid]);
   }
 
   /** Replaces the processes that the watchdog would kill. */
-  cover(pids: readonly number[]): void {
-    this.#watchdog.stdin?.write(`${pids.join(" ")}\n`);
+  setProcesses(pids: readonly number[]): void {
+    this.#shell.stdin?.write(`${pids.join(" ")}\n`);
   }
 
   /** Ends the watchdog, and leaves the processes running. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#listeners.disposeAsync();
-    this.#watchdog.kill("SIGKILL");
+    this.#shell.kill("SIGKILL");
     await this.#exited;
   }
 
   #forward(signal: string): void {
     const program = this.#program;
-    if (program?.exitCode === null && !program.signalCode) sendSignal(program.pid!, signal);
+    if (program?.ended.aborted === false) sendSignal(program.pid, signal);
   }
 }

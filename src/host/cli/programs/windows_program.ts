@@ -2,44 +2,46 @@
  * Supervises a program on Windows. Ctrl-C reaches every process of the console, and a signal from
  * another process kills outright. Ref: libuv src/win/process.c, `uv__kill`.
  */
-import { type ChildProcess, execFileSync } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import process from "node:process";
 import { reasonOf } from "../../../base/command_error.ts";
-import { exitOf } from "../../runtime/child_process.ts";
 import type { LeaseCountdown } from "../locks/lease_countdown.ts";
 import type { Terminal } from "../io/terminal.ts";
+import { sendSignal } from "./signals.ts";
+import type { StartedProgram } from "./started_program.ts";
 
 const TASKKILL_TIMEOUT_MS = 5_000;
 
 /**
- * Starts a program and returns its exit code. After Ctrl-C it may clean up. It is killed if its lock
- * is about to expire, or if this process exits at a second Ctrl-C.
+ * Starts a program and waits until it has exited. After Ctrl-C it may clean up. It is killed if its
+ * lock is about to expire, or if this process exits at a second Ctrl-C.
  */
 export async function superviseOnWindows(
-  start: () => Promise<ChildProcess>,
+  start: () => Promise<StartedProgram>,
   terminal: Terminal,
   countdown?: LeaseCountdown,
-): Promise<number> {
+): Promise<StartedProgram> {
   const child = await start();
   const kill = () => killTree(child, terminal);
   countdown?.stop.addEventListener("abort", kill);
   process.prependListener("exit", kill);
   try {
-    return (await exitOf(child)).code;
+    await child.exited;
+    return child;
   } finally {
     process.off("exit", kill);
   }
 }
 
-function killTree(child: ChildProcess, terminal: Terminal): void {
-  if (child.exitCode !== null || child.signalCode !== null) return;
+function killTree(child: StartedProgram, terminal: Terminal): void {
+  if (child.ended.aborted) return;
   // Safety: Windows would search the current directory for a bare name.
   const taskkill = `${process.env.SystemRoot}\\System32\\taskkill.exe`;
   try {
     const args = ["/f", "/t", "/pid", String(child.pid)];
     execFileSync(taskkill, args, { stdio: "ignore", timeout: TASKKILL_TIMEOUT_MS });
   } catch (error) {
-    child.kill("SIGKILL");
+    sendSignal(child.pid, "SIGKILL");
     terminal.printError(
       `kvorum: Cannot kill the program's child processes, which may still run: ${reasonOf(error)}`,
     );

@@ -1,0 +1,32 @@
+import type { ExitStatus } from "../../runtime/child_process.ts";
+
+/** What to run. */
+export interface ProgramLine {
+  readonly file: string;
+  readonly args: string[];
+  /** The whole environment. */
+  readonly env: Record<string, string | undefined>;
+  /** Receives standard output. Without it, the program inherits that stream like the other two. */
+  readonly onOutput: ((bytes: Uint8Array) => void) | undefined;
+}
+
+/** A user's program that has started, in the same form on every runtime. */
+export class StartedProgram {
+  readonly pid: number;
+  /** Resolves when the program has exited. */
+  readonly exited: Promise<ExitStatus>;
+  /** Resolves when `onOutput` has received everything, which a background process can delay. */
+  readonly outputEnded: Promise<unknown> | undefined;
+  readonly #ended = new AbortController();
+
+  constructor(pid: number, exited: Promise<ExitStatus>, outputEnded?: Promise<unknown>) {
+    this.pid = pid;
+    this.exited = exited.finally(() => this.#ended.abort());
+    this.outputEnded = outputEnded;
+  }
+
+  /** Aborts when the program has exited. Its ID may then belong to another process. */
+  get ended(): AbortSignal {
+    return this.#ended.signal;
+  }
+}
