@@ -17,6 +17,19 @@ process.on("SIGTERM", () => stop.abort());
 process.exit(await start([...process.argv.slice(3), "--data=started"], stop.signal));
 `;
 
+const DENO_KV_PROGRAM = `
+import { InProcessMember } from "@kvorum/kvorum/embedded";
+import { openDenoKvLogStore } from "@kvorum/kvorum/storage/deno-kv";
+
+const storage = await openDenoKvLogStore("member.kv");
+const member = await InProcessMember.open({ storage, timing: { electionTimeoutMs: 150 } });
+const client = member.connect();
+await client.put("runs", "");
+console.log("version " + (await client.get("runs")).version);
+await client.close();
+await member.close();
+`;
+
 for (const [source, runtime] of [["a tarball", "Node 22"], ["git", "Bun"]]) {
   Deno.test(`npm installs the library and the command from ${source}`, {
     ignore: runtimesIgnored,
@@ -91,6 +104,14 @@ async function install(t, source, manualRuntime) {
     assert(names.length > 10);
     const imports = names.map((name) => `import "@kvorum/kvorum${name.slice(1)}";`);
     await project.run(node, "--input-type=module", "--eval", imports.join(""));
+  });
+
+  await t.step("./storage/deno-kv works in Deno, and names the alternative elsewhere", async () => {
+    await project.write("deno_kv.mjs", DENO_KV_PROGRAM);
+    const inDeno = () => project.run(Deno.execPath(), "run", "-A", "--unstable-kv", "deno_kv.mjs");
+    assertStringIncludes(await inDeno(), "version 1");
+    assertStringIncludes(await inDeno(), "version 2");
+    await assertRejects(() => project.run(node, "deno_kv.mjs"), Error, "use fileLogStore()");
   });
 
   await t.step(

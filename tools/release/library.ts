@@ -12,7 +12,6 @@ import { deno, esbuild, type Identity, run, writeJson } from "./npm_package.ts";
 export const NOT_ON_NPM: Readonly<Record<string, string>> = {
   "./cli": "the package kvorum has the command",
   "./picture": "it is drawn with Preact, which only the dashboard needs",
-  "./storage/deno-kv": "Deno KV is a part of Deno",
 };
 /** AWS's credential providers belong to the command. The library's `serve()` needs exported keys. */
 const AWS_PROFILE_MODULE = "src/host/server/data/aws_profile";

@@ -46,6 +46,7 @@ export interface DenoKvLogStoreOptions {
  * ```
  */
 export function denoKvLogStore(kv: Deno.Kv, options: DenoKvLogStoreOptions = {}): LogStore {
+  requireDeno();
   const { prefix = PREFIX, description = "the Deno KV database" } = options;
   const store = new JournalLogStore(new DenoKvMedium(kv, prefix, description));
   // Read replicas use this instead of the log, so that instances can share one copy.
@@ -82,7 +83,8 @@ export function denoKvLogStore(kv: Deno.Kv, options: DenoKvLogStoreOptions = {})
  * ```
  */
 export async function openDenoKvLogStore(path?: string): Promise<LogStore> {
-  if (typeof globalThis.Deno?.openKv !== "function") {
+  requireDeno();
+  if (typeof Deno.openKv !== "function") {
     throw new StorageError(
       'Cannot open Deno KV: run Deno with --unstable-kv, or add "unstable": ["kv"] to deno.json',
     );
@@ -95,4 +97,13 @@ export async function openDenoKvLogStore(path?: string): Promise<LogStore> {
   } catch (error) {
     throw explainKvError(error, description);
   }
+}
+
+/** The npm package has this module too, so other runtimes can import it. */
+function requireDeno(): void {
+  if ("Deno" in globalThis) return;
+  throw new StorageError(
+    "Cannot use Deno KV outside Deno: run this program with Deno, or use fileLogStore() of " +
+      "@kvorum/kvorum/storage/file",
+  );
 }
