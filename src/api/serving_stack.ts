@@ -5,7 +5,7 @@
  */
 import { reported } from "./errors.ts";
 import { notFound, TEXT_HEADERS } from "./gateway/not_found.ts";
-import { pathOf } from "./request_url.ts";
+import { routeOf } from "./base_path.ts";
 import type { ServiceSet } from "./served_api.ts";
 import { ChannelServer } from "./websocket/channel_server.ts";
 import type { MultiplexLimits } from "./websocket/limits.ts";
@@ -40,7 +40,7 @@ export class ServingStack<B extends ServiceSet> {
    * Safety: ignores origins. Put it behind `cors/origin_guard.ts` wherever browsers can reach it.
    */
   readonly fetch: FetchHandler = async (request) => {
-    const path = pathOf(request.url);
+    const path = routeOf(request);
     try {
       for (const route of this.#routes) {
         const response = route(path, request);

@@ -10,7 +10,7 @@ import type { RequestHead } from "../../net/http2/request_head.ts";
 import type { FetchHandler } from "../serving_stack.ts";
 import { errorResponse } from "../gateway/responses.ts";
 import type { GrpcLookup } from "../grpc/handlers.ts";
-import { pathOf } from "../request_url.ts";
+import { routeOf } from "../base_path.ts";
 import { requestOrigin } from "./request_origin.ts";
 import { OriginPolicy } from "./origin_policy.ts";
 
@@ -92,8 +92,8 @@ function addCorsHeaders({ headers }: Response, origin: string | null, policy: Or
  * A 403 that any page may read. Without CORS headers, a browser would report only "Failed to
  * fetch".
  */
-export function rejectOrigin({ url }: Request): Response {
-  const response = pathOf(url).startsWith("/v3")
+export function rejectOrigin(request: Request): Response {
+  const response = routeOf(request).startsWith("/v3")
     ? errorResponse(new RpcError(GrpcCode.PERMISSION_DENIED, ORIGIN_DENIED))
     : new Response(`${ORIGIN_DENIED}\n`, { status: 403 });
   response.headers.set("access-control-allow-origin", "*");

@@ -25,6 +25,7 @@ import {
 import type { MessageSchema } from "../../proto/schema.ts";
 import { remoteOf } from "../../base/remote.ts";
 import type { Auditor } from "../audit.ts";
+import { basePathOf } from "../base_path.ts";
 import { ANONYMOUS_CONTEXT } from "../call_context.ts";
 import { requestDecoder } from "../decode_request.ts";
 import { reported } from "../errors.ts";
@@ -203,7 +204,9 @@ export class KvConnect {
     }
     // Relative to the URL that the client opened, so that a proxy's path prefix is kept. The first
     // version takes only absolute URLs.
-    const base = version === 1 ? new URL(request.url).origin + DATABASES_PATH : "./";
+    const base = version === 1
+      ? new URL(request.url).origin + basePathOf(request) + DATABASES_PATH
+      : "./";
     const endpoints = (["strong", "eventual"] satisfies Consistency[]).map((consistency) => ({
       url: `${base}${database.name}/${consistency}`,
       consistency,

@@ -2,6 +2,7 @@
 import { STATUS_CODE } from "@std/http/status";
 import { GrpcCode } from "../../base/rpc_error.ts";
 import type { DatabaseRelayRequest, DatabaseRelayResponse } from "../../proto/database.ts";
+import { basePathOf } from "../base_path.ts";
 import { rpcError, toRpcError } from "../errors.ts";
 import { UNBUFFERED } from "../gateway/responses.ts";
 import { httpStatus } from "../gateway/status.ts";
@@ -29,7 +30,8 @@ export async function forwardKvConnect(
   if (request.method !== "POST") return errorResponse(STATUS_CODE.MethodNotAllowed, NOT_POST);
   const field = (name: string) => request.headers.get(name);
   const relayed = {
-    url: request.url,
+    // The cluster does not know the replica's base path.
+    url: basePathOf(request) === "" ? request.url : new URL(path, request.url).href,
     authorization: field("authorization") ?? "",
     databaseId: field("x-denokv-database-id") ?? field("x-transaction-domain-id") ?? "",
   };

@@ -3,7 +3,7 @@ import { eTag, ifNoneMatch } from "@std/http/etag";
 import { acceptsEncodings } from "@std/http/negotiation";
 import { STATUS_CODE } from "@std/http/status";
 import { methodNotAllowed, notFound } from "../gateway/responses.ts";
-import { pathOf } from "../request_url.ts";
+import { routeOf } from "../base_path.ts";
 import type { FetchHandler } from "../serving_stack.ts";
 import { bundledFile, type SiteReader } from "./bundled_files.ts";
 import { FOLDER_REDIRECT_HASH } from "./folder_redirect.ts";
@@ -63,7 +63,7 @@ built dashboard with <code>--dashboard</code>. This page reloads every two secon
 /** Serves the dashboard's pages and files with `read`, and passes every other request to `rest`. */
 export function withSite(rest: FetchHandler, read: SiteReader = bundledFile): FetchHandler {
   return (request) => {
-    const path = pathOf(request.url);
+    const path = routeOf(request);
     const name = PAGES.get(path) ?? FILE.exec(path)?.[1];
     if (name === undefined || request.method === "OPTIONS") return rest(request);
     return respond(request, path, name, read);

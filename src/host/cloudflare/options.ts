@@ -1,3 +1,4 @@
+import { checkBasePath } from "../../api/base_path.ts";
 import type { StoreEvent } from "../../backend/serverless/events.ts";
 import { checkCacheBytes, PAGED_QUOTA_BYTES } from "../../backend/serverless/paged/page_storage.ts";
 import { rejectUnknownOptions } from "../../platform/unknown_options.ts";
@@ -28,6 +29,8 @@ export interface ObjectOptions {
   readonly allowUnauthenticated?: boolean;
   /** Other origins whose pages may call `fetch`, such as `https://shop.example`, or `*`. */
   readonly cors?: readonly string[];
+  /** The path below which `fetch` serves the store, such as `/kv`. By default, it is the root. */
+  readonly basePath?: string;
   /**
    * The size limit of keys, values and history, at most 8 GiB.
    *
@@ -60,6 +63,7 @@ const NAMES: readonly string[] = [
   "tokensOnly",
   "allowUnauthenticated",
   "cors",
+  "basePath",
   "quotaBytes",
   "cacheBytes",
   "retainedRevisions",
@@ -85,6 +89,7 @@ export function storeOptionsOf(
   }
   const secret = (env as { KVORUM_ROOT_PASSWORD?: string } | undefined)?.KVORUM_ROOT_PASSWORD;
   const { rootPassword = secret, quotaBytes = PAGED_QUOTA_BYTES } = options;
+  checkBasePath(options.basePath);
   checkCacheBytes(options.cacheBytes);
   if (quotaBytes > QUOTA_BYTES_MAX) {
     throw new TypeError(

@@ -1,3 +1,4 @@
+import { checkBasePath, withBasePath } from "../../api/base_path.ts";
 import type { Channel } from "../../net/channel/channel.ts";
 import { KvorumClient } from "../../client/client.ts";
 import { ReadReplicaApi } from "./read_replica_api.ts";
@@ -19,6 +20,8 @@ export interface ServingReplicaOptions extends ReadReplicaOptions {
    * @default {none}
    */
   readonly cors?: readonly string[];
+  /** The path below which `fetch` serves the replica, such as `/kv`. By default, it is the root. */
+  readonly basePath?: string;
 }
 
 /**
@@ -54,9 +57,10 @@ export class ReadReplica implements AsyncDisposable {
   #server: ReadReplicaServer | null = null;
   #closing: Promise<void> | null = null;
 
-  private constructor(cached: CachedReplicator, origins: readonly string[]) {
+  private constructor(cached: CachedReplicator, origins: readonly string[], basePath: string) {
     this.#cached = cached;
     this.#origins = origins;
+    this.fetch = withBasePath(basePath, (request) => this.#serving.fetch(request));
     const { replicator, cluster } = cached;
     const api = new ReadReplicaApi(replicator, cluster.transport, LOCAL_CALLER, serveTxns);
     const served = new InProcessTransport(
@@ -76,8 +80,11 @@ export class ReadReplica implements AsyncDisposable {
    * `status.storageProblem`
    * @throws {TypeError} for an invalid option
    */
-  static async open({ cors = [], ...options }: ServingReplicaOptions): Promise<ReadReplica> {
-    return new ReadReplica(await CachedReplicator.open(options), cors);
+  static async open(
+    { cors = [], basePath, ...options }: ServingReplicaOptions,
+  ): Promise<ReadReplica> {
+    const base = checkBasePath(basePath);
+    return new ReadReplica(await CachedReplicator.open(options), cors, base);
   }
 
   /** The current status. */
@@ -89,7 +96,7 @@ export class ReadReplica implements AsyncDisposable {
    * Serves HTTP and WebSocket clients and other read replicas, as in `Deno.serve(replica.fetch)`. Each
    * client has the same permissions here as at the cluster.
    */
-  readonly fetch = (request: Request): Promise<Response> => this.#serving.fetch(request);
+  readonly fetch: (request: Request) => Promise<Response>;
 
   /** Returns an in-process connection, as an endpoint for `connect` or for another read replica. */
   dial(): Channel {

@@ -2,7 +2,7 @@
 import { guardOrigins } from "../../api/cors/origin_guard.ts";
 import { errorResponse, notFound } from "../../api/gateway/responses.ts";
 import { dataRoutes, probeRoutes } from "../../api/http_protocols.ts";
-import { pathOf } from "../../api/request_url.ts";
+import { routeOf, withBasePath } from "../../api/base_path.ts";
 import type { HttpServiceSet } from "../../api/served_api.ts";
 import {
   type FetchHandler,
@@ -34,14 +34,14 @@ export class OutsideAccess {
   constructor(
     log: SharedLog,
     services: HttpServiceSet,
-    { allowUnauthenticated = false, cors = [] }: Pick<
+    { allowUnauthenticated = false, cors = [], basePath }: Pick<
       StoreOptions,
-      "allowUnauthenticated" | "cors"
+      "allowUnauthenticated" | "cors" | "basePath"
     >,
     host: OutsideHost,
   ) {
     const { clock, machine: { auth } } = log;
-    const dashboard = host.dashboard(({ url }) => Promise.resolve(notFound(pathOf(url))));
+    const dashboard = host.dashboard((request) => Promise.resolve(notFound(routeOf(request))));
     const served = allowUnauthenticated ? services : withoutAnonymousAccess(log, services);
     const retry: FetchHandler = (request) => this.stack.fetch(request);
     this.stack = new ServingStack(served, [
@@ -51,7 +51,7 @@ export class OutsideAccess {
       onFirstUse(probeRoutes),
       () => (_path, request) => dashboard(request),
     ], host.socketLimits);
-    this.fetch = guardOrigins(this.stack.fetch, cors);
+    this.fetch = withBasePath(basePath, guardOrigins(this.stack.fetch, cors));
     this.#isExposed = () => !allowUnauthenticated && !auth.isEnabled;
     auth.observe(() => {
       if (this.#isExposed()) clock.defer(() => this.stack.sockets.disconnect());

@@ -1,3 +1,4 @@
+import { checkBasePath } from "../../api/base_path.ts";
 import { withSite } from "../../api/site/site.ts";
 import { socketRoutes } from "../../api/http_protocols.ts";
 import { createServices, type Services } from "../../api/services/services.ts";
@@ -77,6 +78,7 @@ export interface Store extends AsyncDisposable {
  */
 export async function openStore(options: StoreOptions): Promise<Store> {
   const settings = settingsOf(options);
+  checkBasePath(options.basePath);
   let store: Store | null = null;
   const clients = new InsideClients();
   try {

@@ -11,7 +11,7 @@ import { BodyIntake } from "../../../api/gateway/body_intake.ts";
 import { errorResponse, notFound } from "../../../api/gateway/responses.ts";
 import { dataRoutes, probeRoutes } from "../../../api/http_protocols.ts";
 import { Metrics } from "../../../api/metrics/metric.ts";
-import { pathOf } from "../../../api/request_url.ts";
+import { routeOf, withBasePath } from "../../../api/base_path.ts";
 import type { HttpServiceSet } from "../../../api/served_api.ts";
 import { type FetchHandler, ServingStack } from "../../../api/serving_stack.ts";
 import type { Clock } from "../../../base/clock.ts";
@@ -61,7 +61,7 @@ export class StandIn {
     this.clusterId = prng.id();
     const services = refusingServices(this.clusterId, this.#clock, authenticate, onError);
     const hasAuthentication = options.rootPassword !== undefined || options.tokensOnly === true;
-    const files = dashboard(({ url }) => Promise.resolve(notFound(pathOf(url))));
+    const files = dashboard((request) => Promise.resolve(notFound(routeOf(request))));
     const stack = new ServingStack(services, [
       () => () => hasAuthentication ? null : errorResponse(disabledError()),
       dataRoutes,
@@ -71,7 +71,7 @@ export class StandIn {
       () => (_path, request) => files(request),
     ], SOCKET_LIMITS);
     this.#sockets = new HibernatingSockets(state, stack.sockets, "outside");
-    this.#serve = guardOrigins(stack.fetch, options.cors ?? []);
+    this.#serve = withBasePath(options.basePath, guardOrigins(stack.fetch, options.cors ?? []));
   }
 
   /** Serves an HTTP request. */
