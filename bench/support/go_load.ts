@@ -39,10 +39,11 @@ export interface Target {
   readonly tlsFlags: readonly string[];
 }
 
-/** Compiles the generator to `path`. */
-export async function buildGenerator(path: string): Promise<void> {
+/** Compiles the generator in `folder` to `path`. */
+export async function buildGenerator(path: string, folder = "."): Promise<void> {
   const cwd = fileURLToPath(new URL("../go", import.meta.url));
-  const { code } = await new Deno.Command("go", { args: ["build", "-o", path], cwd }).spawn()
+  const { code } = await new Deno.Command("go", { args: ["build", "-o", path, folder], cwd })
+    .spawn()
     .status;
   if (code !== 0) throw new Error(`go build exited with code ${code}`);
 }

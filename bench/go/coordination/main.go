@@ -1,0 +1,185 @@
+// Loads of watches and locks on etcd's Go client, run by ../../coordination.ts.
+//
+// It mirrors ../../support/coordination_load.ts, which describes the loads and the protocol.
+package main
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"fmt"
+	"log"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+	"go.uber.org/zap"
+)
+
+type load struct {
+	Kind, Key                            string
+	Connections, Callers, Writers, Count int
+	Revision                             int64
+}
+
+var (
+	urls  = os.Args[1:]
+	input = bufio.NewScanner(os.Stdin)
+	value = strings.Repeat("v", 256)
+)
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func must[T any](result T, err error) T {
+	check(err)
+	return result
+}
+
+func times(count int, run func(int)) {
+	var group sync.WaitGroup
+	for i := range count {
+		group.Go(func() { run(i) })
+	}
+	group.Wait()
+}
+
+func connect(url string) *clientv3.Client {
+	client := must(clientv3.New(clientv3.Config{Endpoints: []string{url}, Logger: zap.NewNop()}))
+	must(client.Get(context.Background(), "connected"))
+	return client
+}
+
+// report prints a line, and waits until the benchmark has read the servers' counters.
+func report(line any) {
+	fmt.Println(line)
+	input.Scan()
+}
+
+func watch(ctx context.Context, client *clientv3.Client, it load) clientv3.WatchChan {
+	options := []clientv3.OpOption{clientv3.WithCreatedNotify()}
+	if it.Revision > 0 {
+		options = append(options, clientv3.WithPrefix(), clientv3.WithRev(it.Revision))
+	}
+	responses := client.Watch(ctx, it.Key, options...)
+	<-responses
+	return responses
+}
+
+func receive(responses clientv3.WatchChan, count int) {
+	for count > 0 {
+		response := <-responses
+		check(response.Err())
+		count -= len(response.Events)
+	}
+}
+
+func perSecond(count int, work func()) float64 {
+	report("ready")
+	start := time.Now()
+	work()
+	return float64(count) / time.Since(start).Seconds()
+}
+
+func fanOut(ctx context.Context, writer *clientv3.Client, pool []*clientv3.Client, it load) float64 {
+	watches := make([]clientv3.WatchChan, it.Callers)
+	times(it.Callers, func(i int) { watches[i] = watch(ctx, pool[i%len(pool)], it) })
+	return perSecond(it.Callers*it.Count, func() {
+		var sent atomic.Int64
+		var writing sync.WaitGroup
+		for range it.Writers {
+			writing.Go(func() {
+				for sent.Add(1) <= int64(it.Count) {
+					must(writer.Put(ctx, it.Key, value))
+				}
+			})
+		}
+		times(it.Callers, func(i int) { receive(watches[i], it.Count) })
+		writing.Wait()
+	})
+}
+
+func delay(ctx context.Context, writer, watcher *clientv3.Client, it load) float64 {
+	responses := watch(ctx, watcher, it)
+	report("ready")
+	delays := make([]time.Duration, it.Count)
+	for i := range delays {
+		start := time.Now()
+		var writing sync.WaitGroup
+		writing.Go(func() { must(writer.Put(ctx, it.Key, value)) })
+		receive(responses, 1)
+		delays[i] = time.Since(start)
+		writing.Wait()
+	}
+	slices.Sort(delays)
+	return 1 / delays[len(delays)/2].Seconds()
+}
+
+func locks(ctx context.Context, writer *clientv3.Client, pool []*clientv3.Client, it load) float64 {
+	mutexOf := func(client *clientv3.Client) *concurrency.Mutex {
+		return concurrency.NewMutex(must(concurrency.NewSession(client, concurrency.WithTTL(3600))), it.Key)
+	}
+	gate := mutexOf(writer)
+	check(gate.Lock(ctx))
+	var taken atomic.Int64
+	done := make(chan bool)
+	go times(it.Callers, func(i int) {
+		for mutex := mutexOf(pool[i%len(pool)]); mutex.Lock(ctx) == nil; {
+			if count := taken.Add(1); count == int64(it.Count) {
+				close(done)
+				return
+			} else if count > int64(it.Count) || mutex.Unlock(ctx) != nil {
+				return
+			}
+		}
+	})
+	for must(writer.Get(ctx, it.Key+"/", clientv3.WithPrefix(), clientv3.WithCountOnly())).Count <= int64(it.Callers) {
+		time.Sleep(50 * time.Millisecond)
+	}
+	return perSecond(it.Count, func() {
+		check(gate.Unlock(ctx))
+		<-done
+	})
+}
+
+func run(writer *clientv3.Client, it load) {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	pool := make([]*clientv3.Client, it.Connections)
+	for i := range pool {
+		url := urls[i%len(urls)]
+		if it.Kind == "delay" {
+			url = urls[1]
+		}
+		pool[i] = connect(url)
+		defer pool[i].Close()
+	}
+	switch it.Kind {
+	case "fan-out":
+		report(fanOut(ctx, writer, pool, it))
+	case "catch-up":
+		report(perSecond(it.Count, func() { receive(watch(ctx, pool[0], it), it.Count) }))
+	case "delay":
+		report(delay(ctx, writer, pool[0], it))
+	case "locks":
+		report(locks(ctx, writer, pool, it))
+	}
+}
+
+func main() {
+	writer := connect(urls[0])
+	for input.Scan() {
+		var it load
+		check(json.Unmarshal(input.Bytes(), &it))
+		run(writer, it)
+		fmt.Println("closed")
+	}
+}

@@ -1,0 +1,127 @@
+/**
+ * Loads of watches and locks on a JavaScript client. One process serves all rounds, so it is warm.
+ *
+ * It reads a `Load` as a line of JSON, and prints three lines: "ready" after the set-up, the rate
+ * per second, and "closed". After each of the first two it waits for a line of input.
+ *
+ * coordination_load.ts kvorum|etcd3 SOURCE LEADER_URL FOLLOWER_URL…
+ */
+import process from "node:process";
+import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
+import { type Client, etcd3Client, kvorumClient } from "./coordination_clients.ts";
+import { median } from "./median.ts";
+
+/** One measurement. */
+export interface Load {
+  readonly kind: keyof typeof LOADS;
+  readonly key: string;
+  /** They are spread over the members, starting with the leader. */
+  readonly connections: number;
+  /** The watchers or contenders, which are spread over the connections. */
+  readonly callers: number;
+  /** The puts in flight, on a further connection to the leader. */
+  readonly writers: number;
+  /** The puts, past events or acquisitions. */
+  readonly count: number;
+  readonly revision: number;
+}
+
+const VALUE = "v".repeat(256);
+const [library, source, ...urls] = process.argv.slice(2);
+const input = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
+const LOADS = { "fan-out": fanOut, "catch-up": catchUp, delay, locks };
+
+function times<T>(count: number, run: (i: number) => Promise<T>): Promise<T[]> {
+  return Promise.all(Array.from({ length: count }, (_, i) => run(i)));
+}
+
+async function connect(url: string): Promise<Client> {
+  const client = await (library === "kvorum" ? kvorumClient : etcd3Client)(source, url);
+  await client.count("connected");
+  return client;
+}
+
+async function report(line: unknown): Promise<void> {
+  process.stdout.write(`${line}\n`);
+  await input.next();
+}
+
+async function perSecond(count: number, work: () => Promise<unknown>): Promise<number> {
+  await report("ready");
+  const startMs = performance.now();
+  await work();
+  return 1_000 * count / (performance.now() - startMs);
+}
+
+/** A function that counts events, and a promise that resolves once it has counted `total`. */
+function countdown(total: number): [(count: number) => void, Promise<void>] {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const add = (count: number) => {
+    total -= count;
+    if (total === 0) resolve();
+  };
+  return [add, promise];
+}
+
+/** Events a second, from the first put until every watcher has the last. */
+async function fanOut(pool: Client[], { key, callers, writers, count }: Load): Promise<number> {
+  const [add, received] = countdown(callers * count);
+  await times(callers, (i) => pool[i % pool.length].watch(key, 0, add));
+  let sent = 0;
+  return await perSecond(callers * count, async () => {
+    await times(writers, async () => {
+      while (sent++ < count) await writer.put(key, VALUE);
+    });
+    await received;
+  });
+}
+
+function catchUp([client]: Client[], { key, count, revision }: Load): Promise<number> {
+  const [add, received] = countdown(count);
+  return perSecond(count, () => client.watch(key, revision, add).then(() => received));
+}
+
+/** The inverse of the median time from a put to its event. */
+async function delay([client]: Client[], { key, count }: Load): Promise<number> {
+  let onEvent = () => {};
+  await client.watch(key, 0, () => onEvent());
+  await report("ready");
+  const delaysMs: number[] = [];
+  while (delaysMs.length < count) {
+    const startMs = performance.now();
+    const putting = writer.put(key, VALUE);
+    await new Promise<void>((resolve) => onEvent = resolve);
+    delaysMs.push(performance.now() - startMs);
+    await putting;
+  }
+  return 1_000 / median(delaysMs);
+}
+
+/** Each contender releases the lock at once and waits again. The time starts with a full line. */
+async function locks(pool: Client[], { key, callers, count }: Load): Promise<number> {
+  const openGate = await (await writer.contender(key))();
+  const done = Promise.withResolvers<void>();
+  let taken = 0;
+  times(callers, async (i) => {
+    const acquire = await pool[i % pool.length].contender(key);
+    while (true) {
+      const release = await acquire();
+      if (++taken >= count) return done.resolve();
+      await release();
+    }
+  }).catch(done.reject);
+  while (await writer.count(`${key}/`) <= callers) await sleep(50);
+  return await perSecond(count, () => openGate().then(() => done.promise));
+}
+
+const writer = await connect(urls[0]);
+for await (const line of input) {
+  const load: Load = JSON.parse(line);
+  const urlOf = (i: number) => urls[load.kind === "delay" ? 1 : i % urls.length];
+  const pool = await times(load.connections, (i) => connect(urlOf(i)));
+  await report(await LOADS[load.kind](pool, load));
+  await Promise.all(pool.map((client) => client.close()));
+  process.stdout.write("closed\n");
+}
+process.exit(0);
