@@ -32,6 +32,24 @@ Deno.test("indexedDbDatabase() in Chromium", { ignore: lacks("chromium") }, asyn
     assertEquals(durabilities, ["strict"]);
   });
 
+  await t.step("an idle store reads, and then extends, another's latest write", async () => {
+    const values = await inPage(
+      chromium.page,
+      `await open("idle");
+      const other = await kvorum.openStore({ database: kvorum.indexedDbDatabase({ name: "idle" }) });
+      const values = [];
+      for (let round = 0; round < 2; round++) {
+        await client.increment("n");
+        for (let i = 0; i < 3; i++) await client.get("n");
+        await other.client.increment("n");
+        values.push((await client.get("n")).text());
+      }
+      await Promise.all([store.close(), other.close()]);
+      return values;`,
+    );
+    assertEquals(values, ["2", "4"]);
+  });
+
   await t.step("another tab is elected when the leader's tab closes", async () => {
     const [first, second] = [await newTab("election"), await newTab("election")];
     const campaign = (name: string, ttlSeconds: number) =>

@@ -8,6 +8,7 @@ import {
   canCommitEarly,
   commitEarly,
   isConflict,
+  isWebKitWorker,
   runTransaction,
 } from "../../../../storage/web/early_commit.ts";
 import { TransactionQueue } from "../../../../storage/web/transaction_queue.ts";
@@ -208,12 +209,21 @@ export class Connection {
   }
 }
 
-/** A read has nothing to undo, so it needs no test before it is committed early. */
+/**
+ * A read has nothing to undo, so it needs no test before it is committed early, and its result
+ * holds before the transaction has ended. Only a worker of WebKit waits for that end, because it
+ * must run its transactions one at a time.
+ */
 function read<T>(database: IDBDatabase, requests: Requests<T>): Promise<T> {
-  return run(() => database.transaction(TABLES), (tables) => {
-    const result = requests(tables);
-    commitEarly(tables.head.transaction);
-    return result;
+  return new Promise((resolve, reject) => {
+    run(() => database.transaction(TABLES), (tables) => {
+      const result = Promise.resolve(requests(tables));
+      commitEarly(tables.head.transaction);
+      return result.then((value) => {
+        if (!isWebKitWorker()) resolve(value);
+        return value;
+      });
+    }).then(resolve, reject);
   });
 }
 

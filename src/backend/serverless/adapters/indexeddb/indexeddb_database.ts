@@ -4,10 +4,11 @@ import { REQUEST_BYTES_LIMIT } from "../../../../base/limits.ts";
 import { openChannel } from "../../../../platform/page.ts";
 import * as db from "../../database.ts";
 import type { TabsTail, TracksTabs } from "../../tabs.ts";
+import { Announcer } from "./announcer.ts";
 import { appendEntry, publishPointer, readHead } from "./conditional_writes.ts";
 import { Connection, type Tables } from "./connection.ts";
 import { TabLeases } from "./tab_leases.ts";
-import { withTip } from "./tip.ts";
+import { recordedTip, withTip } from "./tip.ts";
 
 const ENTRIES_PER_READ_MAX = 1_000;
 const MAIL_PER_READ_MAX = 64;
@@ -57,15 +58,33 @@ class IndexedDbDatabase implements TracksTabs {
   onWarning: (error: Error) => void = () => {};
   readonly #name: string;
   readonly #connection: Connection;
+  readonly #announcer: Announcer;
+  /** The last read, if it found no entry and this tab has not learned of one since. */
+  #quietTail: TabsTail | null = null;
 
   constructor(name: string) {
     this.#name = name;
     this.#connection = new Connection(name);
+    this.#announcer = new Announcer(name);
     this.tabs = new TabLeases(name, this.#connection, (error) => this.onWarning(error));
     this.#connection.onEnd = () => this.tabs.onChange();
   }
 
   async read(index: number): Promise<TabsTail> {
+    const quiet = this.#quietTail;
+    if (quiet?.tip?.index === index - 1) {
+      // An unchanged tip proves that there is no new entry, which saves two requests. New mail is
+      // found after the next append, and its sender keeps trying meanwhile.
+      const [tip, abandonedLeases] = await this.tabs.read(recordedTip);
+      const isSame = tip.index === quiet.tip.index && tip.entryId === quiet.tip.entryId;
+      if (isSame && tip.isAtomic) return { ...quiet, abandonedLeases };
+    }
+    const tail = await this.#readTail(index);
+    this.#quietTail = tail.entries.length === 0 ? tail : null;
+    return tail;
+  }
+
+  async #readTail(index: number): Promise<TabsTail> {
     const [[tip, entries, mail], abandonedLeases] = await withTip((requestTip) =>
       this.tabs.read((tables) => {
         const from = IDBKeyRange.lowerBound(index);
@@ -81,12 +100,10 @@ class IndexedDbDatabase implements TracksTabs {
   }
 
   async append(append: db.Append): Promise<db.Appended | null> {
+    this.#quietTail = null;
     const tip = await appendEntry(this.#connection, append);
     if (tip === null) return null;
-    // A channel that stayed open would evict an idle page from the back/forward cache.
-    const channel = openChannel(this.#name);
-    channel.postMessage(tip);
-    channel.close();
+    this.#announcer.announce(tip);
     return { tip };
   }
 
@@ -107,7 +124,10 @@ class IndexedDbDatabase implements TracksTabs {
       channel.close();
       following.stop();
     };
-    channel.onmessage = ({ data }: MessageEvent<db.LogTip>) => onTip(data);
+    channel.onmessage = ({ data }: MessageEvent<db.LogTip>) => {
+      this.#quietTail = null;
+      onTip(data);
+    };
     readHead(this.#connection).then(({ tip }) => {
       if (!isStopped) onTip(tip);
     }, (error) => {
@@ -148,6 +168,7 @@ class IndexedDbDatabase implements TracksTabs {
   }
 
   close(): Promise<void> {
+    this.#announcer.close();
     this.tabs.close();
     this.#connection.close();
     return Promise.resolve();

@@ -36,6 +36,8 @@ export class TabLeases implements Tabs {
   #others: readonly LeaseId[] = [];
   /** Cancels the wait for each of their locks. */
   readonly #waits = new Map<LeaseId, AbortController>();
+  /** Whether the last read found the key of any lease. */
+  #hasFoundKeys = false;
   #followerCount = 0;
   #isUsable: Promise<boolean> | null = null;
   #isSilent = false;
@@ -64,6 +66,13 @@ export class TabLeases implements Tabs {
    * everything that those tabs wrote.
    */
   async read<T>(requests: Requests<T>): Promise<[result: T, abandoned: LeaseId[]]> {
+    if (!this.#hasFoundKeys) {
+      // Looking for one key costs a fraction of `getAll`, even of an empty range.
+      const [result, key] = await this.#connection.read((tables) =>
+        Promise.all([requests(tables), promisifyRequest(tables.head.getKey(allLeaseKeys()))])
+      );
+      if (key === undefined) return [result, []];
+    }
     const readWithLeases = () =>
       this.#connection.read((tables) =>
         Promise.all([
@@ -72,6 +81,7 @@ export class TabLeases implements Tabs {
         ])
       );
     const [first, leases] = await readWithLeases();
+    this.#hasFoundKeys = leases.length > 0;
     const unlocked = await this.#unlocked(leases.filter((lease) => !this.#own.has(lease)));
     if (unlocked.size === 0) return [first, []];
     const [second, remaining] = await readWithLeases();
