@@ -41,6 +41,21 @@ export async function* responsesOf<A>(
   if (stream.failure !== null) throw stream.failure;
 }
 
+/**
+ * Passes a stream's responses to `send` until it ends. All that are ready are sent in one turn, and
+ * so share a frame, unless `send` returns a promise to wait for. The rest stay in the service.
+ */
+export async function sendResponses<A>(
+  stream: Omit<BidiStream<never, A>, "send">,
+  send: (response: A) => Promise<void> | null,
+): Promise<void> {
+  while (!stream.ended) {
+    const response = stream.take();
+    const wait = response === null ? stream.readable() : send(response);
+    if (wait !== null) await wait;
+  }
+}
+
 /** The signature of the method that serves a call, by the call's shape. */
 interface MethodByShape<Q, A> {
   /** A protocol that received the request as protobuf also passes its bytes, for the log. */

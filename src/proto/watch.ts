@@ -1,10 +1,10 @@
 import type { ByteWriter } from "../base/byte_writer.ts";
 import { encodeUtf8 } from "../base/utf8.ts";
 import { mergeField, readMessage, writeFields } from "./codec.ts";
-import { writeMessage, writeNumber } from "./fast_codecs.ts";
-import { HEADER, type ResponseHeader, writeHeader } from "./header.ts";
+import { writeNumber } from "./fast_codecs.ts";
+import { HEADER, ResponseHeader, writeHeader } from "./header.ts";
 import { History } from "./history.ts";
-import { Event } from "./kv.ts";
+import { Event, writeEventField } from "./key_value.ts";
 import { bidiStream, Empty, service } from "./rpc.ts";
 import {
   bool,
@@ -115,8 +115,11 @@ function zeroWatchResponse(): WatchResponse {
 function mergeWatchResponse(response: WatchResponse, reader: WireReader): void {
   while (reader.hasMore) {
     const tag = reader.tag();
-    if (tag === 0x5a) response.events.push(readMessage(Event, reader));
-    else mergeField(WatchResponse, response, tag, reader);
+    if (tag === 0x0a) response.header = readMessage(ResponseHeader, reader, response.header);
+    else if (tag !== 0x5a) mergeField(WatchResponse, response, tag, reader);
+    // Most responses have one event, and the first `push` would reserve room for seventeen.
+    else if (response.events.length === 0) response.events = [readMessage(Event, reader)];
+    else response.events.push(readMessage(Event, reader));
   }
 }
 
@@ -132,7 +135,7 @@ function writeWatchResponse(response: WatchResponse, writer: ByteWriter): void {
     writer.bytes(encodeUtf8(response.cancelReason));
   }
   writeNumber(0x38, response.fragment ? 1 : 0, writer);
-  for (const event of response.events) writeMessage(0x5a, Event, event, writer);
+  for (const event of response.events) writeEventField(0x5a, event, writer);
 }
 
 /**

@@ -9,6 +9,9 @@ import * as WireType from "./wire_type.ts";
  */
 export const MESSAGE_DEPTH_MAX = 260;
 
+/** Joins the halves of an ID. Arithmetic on bigints would allocate at each step. */
+const ID_BITS = /* @__PURE__ */ new DataView(/* @__PURE__ */ new ArrayBuffer(8));
+
 /**
  * Reads protobuf's wire format. One reader serves a message and all its nested messages, through
  * `enter` and `leave`. It is safe on untrusted input: truncated or out-of-range data throws
@@ -78,19 +81,19 @@ export class WireReader {
 
   /** An int64 ID. */
   int64Id(): bigint {
-    this.#varint();
-    return this.#id(this.#high | 0);
+    return this.#idBits().getBigInt64(0);
   }
 
   /** A uint64 ID. */
   uint64Id(): bigint {
-    this.#varint();
-    return this.#id(this.#high);
+    return this.#idBits().getBigUint64(0);
   }
 
-  #id(high: number): bigint {
-    const low = BigInt(this.#low);
-    return high === 0 ? low : BigInt(high) << 32n | low;
+  #idBits(): DataView {
+    this.#varint();
+    ID_BITS.setUint32(0, this.#high);
+    ID_BITS.setUint32(4, this.#low);
+    return ID_BITS;
   }
 
   /** The low 32 bits of a varint, unsigned. */

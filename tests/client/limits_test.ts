@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { MultiplexServer } from "../../src/api/websocket/multiplex_server.ts";
 import { connect, FetchTransport, KvorumError } from "../../src/client/mod.ts";
-import { CREDIT_BYTES } from "../../src/client/limits.ts";
+import { CREDIT_BYTES, CREDIT_BYTES_MAX } from "../../src/client/limits.ts";
 import { decodeRequests } from "../../src/proto/multiplex/frame.ts";
 import type { Channel } from "../../src/net/channel/channel.ts";
 import { LocalMember } from "../support/local_member.ts";
@@ -168,3 +168,27 @@ function counted(channel: Channel, onBytes: (byteLength: number) => void): Chann
     close: (code, reason) => channel.close(code, reason),
   };
 }
+
+Deno.test("Watch bounds its buffer when its consumer stops during a long history", async () => {
+  using server = new MultiplexServer({ backend: new LocalMember() });
+  let receivedBytes = 0;
+  await using client = connect(() => counted(server.connect(), (bytes) => receivedBytes += bytes));
+  const value = new Uint8Array(100_000);
+  for (let i = 0; i < 100; i++) await client.put("k", value);
+  const batches = client.watch("k", { startRevision: 1 })[Symbol.asyncIterator]();
+  assertEquals((await batches.next()).value.revision, 2);
+  for (let i = 0; i < 20; i++) await client.get("other");
+  // One response is being consumed, and the last may exceed the window.
+  assert(receivedBytes < CREDIT_BYTES_MAX + 2 * 1_150_000, `${receivedBytes} bytes came`);
+  for (let i = 3; i <= 101; i++) assertEquals((await batches.next()).value.revision, i);
+});
+
+Deno.test("a closed Watch ends without an error if its client closes next", async () => {
+  using server = new MultiplexServer({ backend: new LocalMember() });
+  const client = connect(() => server.connect());
+  const watch = client.watch("k");
+  await watch.opened();
+  const batches = Array.fromAsync(watch);
+  await Promise.all([watch.close(), client.close()]);
+  assertEquals(await batches, []);
+});

@@ -15,7 +15,7 @@ import { requestDecoder } from "../decode_request.ts";
 import { ERROR_TABLE } from "../error_table.ts";
 import type { Clock } from "../../base/clock.ts";
 import { type OnInternalError, reported, toRpcError } from "../errors.ts";
-import type { BidiStream, ServedAs } from "../contract.ts";
+import { type BidiStream, sendResponses, type ServedAs } from "../contract.ts";
 import type { MessageWriter } from "./message_writer.ts";
 import type { MethodMeter } from "../metrics/grpc_metrics.ts";
 
@@ -197,7 +197,7 @@ export async function serveBidiStream(
   // Not awaited: it ends with the stream and never rejects.
   receiveAll(call, stream, rpc.request, meter);
   try {
-    await sendAll(call, stream, rpc.response, writer, meter);
+    await sendResponses(stream, (response) => writer.send(rpc.response, response, call, meter));
   } finally {
     stream.end();
   }
@@ -238,25 +238,6 @@ async function receiveAll(
     }
   } catch (error) {
     stream.end(call.cancelled === null ? toRpcError(error) : null);
-  }
-}
-
-/** Sends responses at the pace of the client; the rest stay queued in the service. */
-async function sendAll(
-  call: GrpcStreamCall,
-  stream: BidiStream<object, object>,
-  schema: MessageSchema<object>,
-  writer: MessageWriter,
-  meter: MethodMeter,
-): Promise<void> {
-  while (!stream.ended) {
-    const response = stream.take();
-    if (response === null) await stream.readable();
-    else {
-      const drained = writer.send(schema, response, call, meter);
-      // Awaiting costs more than encoding most responses.
-      if (drained !== null) await drained;
-    }
   }
 }
 

@@ -15,8 +15,11 @@ import { MORE } from "../../proto/multiplex/numbers.ts";
 import type { MessageSchema } from "../../proto/schema.ts";
 import { rpcError } from "../errors.ts";
 
-/** A turn's responses are flushed at about this size, so that none waits behind megabytes. */
-const FRAME_BYTES = 262_144;
+/**
+ * A turn's responses are flushed at about this size. The client can then read them while the rest
+ * are encoded, and the buffer stays small enough to be kept.
+ */
+const FRAME_BYTES = 49_152;
 /** A buffer that has grown past this is released: thousands of idle connections must stay cheap. */
 const KEPT_BYTES = 65_536;
 /** Backpressure: above this many unsent bytes, all but tiny messages wait and are sent in parts. */

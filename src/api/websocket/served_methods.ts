@@ -2,14 +2,19 @@
 import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
 import type { Rpc } from "../../proto/rpc.ts";
 import type { CallContext } from "../call_context.ts";
-import { responsesOf, type Served, type ServedAs } from "../contract.ts";
+import { sendResponses, type Served, type ServedAs } from "../contract.ts";
 import { requestDecoder } from "../decode_request.ts";
 import { rpcError } from "../errors.ts";
 
 /** An open stream of either shape. */
 export interface OpenedStream {
-  /** The responses, pulled only as fast as the client reads. */
-  readonly responses: AsyncIterable<object>;
+  /**
+   * Passes each response to `send` until the stream ends or is cancelled. If `send` returns a
+   * promise, the next response is not pulled before that resolves.
+   *
+   * @throws {RpcError} if the server ends the stream
+   */
+  sendAll(send: (response: object) => Promise<void> | null): Promise<void>;
   /** Handles a further request from the client. @throws {RpcError} */
   receive(body: Uint8Array): void;
   /** Cancels the stream. */
@@ -55,8 +60,14 @@ function openerOfServerStream({ rpc, serve }: ServedAs<"serverStream">): ServedS
     open(body, context) {
       const controller = new AbortController();
       const request = decodeRequest(rpc.request, body);
+      const responses = serve(request, { ...context, signal: controller.signal });
       return {
-        responses: serve(request, { ...context, signal: controller.signal }),
+        async sendAll(send) {
+          for await (const response of responses) {
+            if (controller.signal.aborted) break;
+            await send(response);
+          }
+        },
         receive() {
           throw new RpcError(GrpcCode.INVALID_ARGUMENT, `kvorum: ${rpc.name} takes one message`);
         },
@@ -74,7 +85,10 @@ function openerOfBidiStream({ rpc, serve }: ServedAs<"bidiStream">): ServedStrea
       const stream = serve(context);
       stream.send(request);
       return {
-        responses: responsesOf(stream),
+        async sendAll(send) {
+          await sendResponses(stream, send);
+          if (stream.failure !== null) throw stream.failure;
+        },
         receive(further) {
           if (stream.full) {
             throw new RpcError(

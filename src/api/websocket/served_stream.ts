@@ -31,12 +31,12 @@ export class ServedStream {
     let failure: RpcError | null = null;
     try {
       await this.#credited();
-      for await (const response of this.#stream.responses) {
-        if (this.#isCancelled) break;
+      await this.#stream.sendAll((response) => {
         const sent = output.message(response);
-        this.#creditBytes -= typeof sent === "number" ? sent : await sent;
-        await this.#credited();
-      }
+        if (typeof sent !== "number") return this.#spendLater(sent);
+        this.#creditBytes -= sent;
+        return this.#creditBytes > 0 ? null : this.#credited();
+      });
     } catch (thrown) {
       failure = toRpcError(thrown);
     }
@@ -60,6 +60,12 @@ export class ServedStream {
     this.#isCancelled = true;
     this.#stream.cancel();
     this.#wakeUp();
+  }
+
+  async #spendLater(sending: Promise<number>): Promise<void> {
+    const bytes = await sending;
+    this.#creditBytes -= bytes;
+    await this.#credited();
   }
 
   async #credited(): Promise<void> {

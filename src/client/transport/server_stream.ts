@@ -9,7 +9,12 @@ import {
 } from "../../proto/multiplex/frame.ts";
 import type { Rpc } from "../../proto/rpc.ts";
 import type { KvorumError } from "../errors.ts";
-import { CREDIT_BYTES, SNAPSHOT_CREDIT_BYTES } from "../limits.ts";
+import {
+  CREDIT_BYTES,
+  CREDIT_BYTES_MAX,
+  CREDIT_MESSAGES,
+  SNAPSHOT_CREDIT_BYTES,
+} from "../limits.ts";
 import type { ClientStream } from "./transport.ts";
 
 /** Calls `write` with the current connection's frame, or does nothing if there is no connection. */
@@ -17,7 +22,7 @@ export type Send = (write: (writer: ByteWriter) => void) => void;
 
 /**
  * One stream. It buffers requests until there is a connection, and responses until they are read.
- * Backpressure: the server sends only within its credit, so at most the credit plus one message is
+ * Backpressure: the server sends only within its credit, so at most the window plus one message is
  * buffered.
  */
 export class ServerStream<Q extends object, A extends object> implements ClientStream<A, Q> {
@@ -34,12 +39,13 @@ export class ServerStream<Q extends object, A extends object> implements ClientS
   /** Whether the stream has been opened at the server. */
   wasSent = false;
   #messages: (readonly [message: A, byteLength: number])[] = [];
-  /** Bytes that were read and not yet returned as credit. */
-  #takenBytes = 0;
+  /** All credit that was granted, less the bytes that were read. */
+  #unusedBytes: number;
   /** Whether the stream has ended. */
   isOver = false;
   #failure: KvorumError | null = null;
-  #wake = () => {};
+  /** Resolves the `next` that waits for a message. */
+  #deliver: ((message: A | Promise<A | null>) => void) | null = null;
 
   constructor(id: number, method: Rpc<Q, A>, relayed: Relayed | undefined, send: Send) {
     this.#id = id;
@@ -48,19 +54,25 @@ export class ServerStream<Q extends object, A extends object> implements ClientS
     this.#send = send;
     this.isBackup = method.name.endsWith("/Snapshot");
     this.#creditBytes = this.isBackup ? SNAPSHOT_CREDIT_BYTES : CREDIT_BYTES;
+    this.#unusedBytes = this.#creditBytes;
   }
 
-  async next(): Promise<A | null> {
-    while (this.#messages.length === 0) {
-      if (this.#failure !== null) throw this.#failure;
-      if (this.isOver) return null;
-      await new Promise<void>((resolve) => this.#wake = resolve);
-    }
-    const [message, byteLength] = this.#messages.shift() as readonly [A, number];
-    this.#takenBytes += byteLength;
-    if (!this.isOver && this.#takenBytes >= this.#creditBytes / 2) {
-      const bytes = this.#takenBytes;
-      this.#takenBytes = 0;
+  next(): Promise<A | null> {
+    const buffered = this.#messages.shift();
+    if (buffered !== undefined) return Promise.resolve(this.#read(...buffered));
+    if (this.#failure !== null) return Promise.reject(this.#failure);
+    if (this.isOver) return Promise.resolve(null);
+    return new Promise((resolve) => this.#deliver = resolve);
+  }
+
+  /** Counts a message as read, and refills the window once half of it is used. */
+  #read(message: A, byteLength: number): A {
+    this.#unusedBytes -= byteLength;
+    const wideBytes = Math.min(CREDIT_MESSAGES * byteLength, CREDIT_BYTES_MAX);
+    const windowBytes = Math.max(this.#creditBytes, wideBytes);
+    if (!this.isOver && this.#unusedBytes <= windowBytes / 2) {
+      const bytes = windowBytes - this.#unusedBytes;
+      this.#unusedBytes = windowBytes;
       this.#send((writer) => writeCredit(this.#id, bytes, writer));
     }
     return message;
@@ -93,16 +105,20 @@ export class ServerStream<Q extends object, A extends object> implements ClientS
     this.#unsent = [];
   }
 
-  /** Buffers a message from the server. */
+  /** Passes a message from the server to the waiting reader, or buffers it. */
   push(body: Uint8Array): void {
-    this.#messages.push([decode(this.#method.response, body), body.length]);
-    this.#wake();
+    const message = decode(this.#method.response, body);
+    const deliver = this.#deliver;
+    this.#deliver = null;
+    if (deliver === null) this.#messages.push([message, body.length]);
+    else deliver(this.#read(message, body.length));
   }
 
   /** Ends the stream, normally or with a failure. Buffered messages can still be read. */
   end(failure: KvorumError | null = null): void {
     this.isOver = true;
     this.#failure = failure;
-    this.#wake();
+    this.#deliver?.(this.next());
+    this.#deliver = null;
   }
 }

@@ -95,7 +95,8 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   readonly #signal: AbortSignal | undefined;
   readonly #closing = new AbortController();
   readonly #end = () => {
-    this.#closing.abort();
+    // Without a reason, each call would create an error with a stack trace.
+    this.#closing.abort("closed");
     this.#stream?.cancel();
   };
   /** The first undelivered revision; zero until the server has reported where the watch starts. */
@@ -199,7 +200,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
         const createRequest = { ...this.#request, startRevision: this.#nextRevision };
         const stream = this.#stream = this.#transport.open(WATCH.Watch, { createRequest });
         try {
-          let fragments: readonly Event[] = [];
+          let fragments = NO_EVENTS;
           for (let response; (response = await stream.next()) !== null;) {
             const { header, created, canceled, fragment, events } = response;
             if (created && !canceled) {
@@ -219,8 +220,14 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
             isOpened = true;
             fragments = fragments.length === 0 ? events : [...fragments, ...events];
             if (fragment) continue;
-            yield* this.#batchesOf(fragments);
-            fragments = [];
+            for (let from = 0, to = 0; from < fragments.length && !signal.aborted; from = to) {
+              to = endOfRevision(fragments, from);
+              if (revisionOf(fragments[from]) < this.#nextRevision) continue;
+              // A batch counts as delivered once it is yielded.
+              this.#nextRevision = revisionOf(fragments[from]) + 1;
+              yield batchOf(fragments, from, to);
+            }
+            fragments = NO_EVENTS;
           }
         } catch (error) {
           stream.cancel();
@@ -228,10 +235,11 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
           if (!(error instanceof KvorumError && error.retryable)) throw error;
           if (error instanceof TokenRejectedError && !isOpened) throw error;
         }
+        if (signal.aborted) break;
         const pauseMs = attempt === 0 ? 0 : backoffMs(RETRY, attempt - 1);
         const ended = this.#transport.status?.ended;
         await withSignals([signal, ended], (either) => pause(this.#clock, pauseMs, either));
-        ended?.throwIfAborted();
+        if (!signal.aborted) ended?.throwIfAborted();
       }
       this.#signal?.throwIfAborted();
     } catch (error) {
@@ -242,24 +250,11 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
       this.#end();
     }
   }
-
-  /** Groups events by revision. A batch counts as delivered once it is yielded. */
-  *#batchesOf(events: readonly Event[]): Generator<WatchBatch, void, undefined> {
-    for (let from = 0; from < events.length && !this.#closing.signal.aborted;) {
-      const revision = revisionOf(events[from]);
-      let to = from + 1;
-      while (to < events.length && revisionOf(events[to]) === revision) to++;
-      if (revision >= this.#nextRevision) {
-        this.#nextRevision = revision + 1;
-        yield { revision, events: events.slice(from, to).map(toWatchEvent) };
-      }
-      from = to;
-    }
-  }
 }
 
 /** A marker that the watch has been created or has failed. Callers never see it. */
 const OPENED: WatchBatch = { revision: 0, events: [] };
+const NO_EVENTS: readonly Event[] = [];
 /** gRPC status codes. */
 const INVALID_ARGUMENT = 3;
 const PERMISSION_DENIED = 7;
@@ -277,6 +272,18 @@ function cancellationError({ compactRevision, cancelReason }: WatchResponse): Kv
 
 function revisionOf({ kv }: Event): number {
   return kv?.modRevision ?? 0;
+}
+
+/** The index after the last event that has the revision of `events[from]`. */
+function endOfRevision(events: readonly Event[], from: number): number {
+  const revision = revisionOf(events[from]);
+  let to = from + 1;
+  while (to < events.length && revisionOf(events[to]) === revision) to++;
+  return to;
+}
+
+function batchOf(events: readonly Event[], from: number, to: number): WatchBatch {
+  return { revision: revisionOf(events[from]), events: events.slice(from, to).map(toWatchEvent) };
 }
 
 function toWatchEvent({ type, kv, prevKv }: Event): WatchEvent {

@@ -301,7 +301,7 @@ export class WatchStream implements WatcherOwner {
 
   #send(watcher: Watcher, revision: number, events: readonly Event[]): void {
     watcher.quiet = false;
-    this.#push({ ...response(watcher, revision), events });
+    this.#push(response(watcher, revision, events));
   }
 
   #push(response: WatchResponse): void {
@@ -346,7 +346,11 @@ export class WatchStream implements WatcherOwner {
   }
 }
 
-function response(watcher: Pick<Watcher, "id" | "fragment">, revision: number): WatchResponse {
+function response(
+  watcher: Pick<Watcher, "id" | "fragment">,
+  revision: number,
+  events = NO_EVENTS,
+): WatchResponse {
   return {
     watchId: watcher.id,
     revision,
@@ -355,6 +359,6 @@ function response(watcher: Pick<Watcher, "id" | "fragment">, revision: number): 
     compactRevision: 0,
     cancelReason: "",
     fragment: watcher.fragment,
-    events: NO_EVENTS,
+    events,
   };
 }
