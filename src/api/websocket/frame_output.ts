@@ -112,6 +112,8 @@ export class FrameOutput {
       writeHead(id, writer);
       const start = writer.beginPart();
       encode(schema, message, writer);
+      // The writer checks its limit only when it grows, and it may have grown for earlier messages.
+      if (writer.length > writer.bytesMax) throw new FullWriterError();
       const byteLength = writer.length - start;
       writer.endPart(start);
       this.#wrote();

@@ -5,7 +5,7 @@ import { openChannel } from "../../../../platform/page.ts";
 import * as db from "../../database.ts";
 import type { TabsTail, TracksTabs } from "../../tabs.ts";
 import { Announcer } from "./announcer.ts";
-import { appendEntry, publishPointer, readHead } from "./conditional_writes.ts";
+import { appendEntry, publishPointer, readHead, trimLog } from "./conditional_writes.ts";
 import { Connection, type Tables } from "./connection.ts";
 import { TabLeases } from "./tab_leases.ts";
 import { recordedTip, withTip } from "./tip.ts";
@@ -112,7 +112,7 @@ class IndexedDbDatabase implements TracksTabs {
   }
 
   trim(index: number): Promise<void> {
-    return this.#write(({ log }) => log.delete(IDBKeyRange.upperBound(index)));
+    return trimLog(this.#connection, index);
   }
 
   subscribe(onTip: (tip: db.LogTip) => void, onEnd: (error: unknown) => void): Stoppable {
