@@ -7,6 +7,7 @@ import type { ClusterId, LeaseId, MemberId } from "../base/ids.ts";
 import type { Prng } from "../base/prng.ts";
 import type { RpcError } from "../base/rpc_error.ts";
 import type { SliceScheduler } from "../base/slice_scheduler.ts";
+import type { SparedLeases } from "../core/lease/leases.ts";
 import type { Footprint } from "../core/state_machine/footprint.ts";
 import type { Freezer } from "../core/state_machine/freezer.ts";
 import type { Machine } from "../core/state_machine/machine.ts";
@@ -102,6 +103,8 @@ export interface OnDemandState {
   expireBacklog(footprint?: Footprint): Promise<void> | null;
   /** The leases that are due but cannot be expired because the log is read-only, if any. */
   blockedExpiry(): BlockedExpiry | null;
+  /** Implements `QueueState.overdueMs` for the queue entries on these leases. */
+  overdueMs(leases: readonly LeaseId[]): number;
 }
 
 /** A backend that may learn of commits late, unless a request or a watcher waits for them. */
@@ -153,6 +156,8 @@ export interface MakesSpace {
 export interface BlockedExpiry {
   /** These are the leases that end by this reading of the lease clock. */
   readonly endMs: number;
+  /** Safety: the locks among them stay visible, or a waiter would take itself for the holder. */
+  readonly spared: SparedLeases;
   /** Why the expiry cannot be written. */
   readonly error: RpcError;
 }

@@ -1,7 +1,7 @@
 /** Reads on a read-only backend, whose state may hold keys that have expired but cannot be deleted. */
 import type { Backend, BlockedExpiry } from "../../backend/backend.ts";
 import { latin1 } from "../../base/bytes.ts";
-import { dueKeysIn, footprintOfTxn } from "../../core/state_machine/footprint.ts";
+import { dueKeysIn, type Footprint, footprintOfTxn } from "../../core/state_machine/footprint.ts";
 import type { RangeRequest, RangeResponse, TxnRequest } from "../../proto/kv.ts";
 
 /**
@@ -16,8 +16,7 @@ export async function readWithoutExpired(
 ): Promise<RangeResponse> {
   const { revision, limit } = request;
   const isHistory = revision > 0 && revision < backend.machine.store.revision;
-  const expired = isHistory ? [] : dueKeysIn(backend.machine, [request], blocked.endMs);
-  if (expired === null) throw blocked.error;
+  const expired = isHistory ? [] : expiredKeysIn(backend, blocked, [request]);
   if (expired.length === 0) return await read(request);
   const response = await read({ ...request, limit: limit > 0 ? limit + expired.length : 0 });
   const hidden = new Set(expired.map(({ key }) => latin1(key)));
@@ -35,6 +34,16 @@ export async function readWithoutExpired(
 export function refuseExpired(backend: Backend, request: TxnRequest): void {
   const blocked = backend.onDemand?.blockedExpiry();
   if (!blocked) return;
-  const expired = dueKeysIn(backend.machine, footprintOfTxn(request).ranges, blocked.endMs);
-  if (expired === null || expired.length > 0) throw blocked.error;
+  const expired = expiredKeysIn(backend, blocked, footprintOfTxn(request).ranges);
+  if (expired.length > 0) throw blocked.error;
+}
+
+function expiredKeysIn(
+  { machine }: Backend,
+  { endMs, spared, error }: BlockedExpiry,
+  ranges: Footprint["ranges"],
+): { readonly key: Uint8Array }[] {
+  const due = dueKeysIn(machine, ranges, endMs);
+  if (due === null) throw error;
+  return due.filter(({ lease }) => !spared.has(lease));
 }

@@ -48,6 +48,14 @@ export class DatabaseRejectedError extends Error {
   override name = "DatabaseRejectedError";
 }
 
+/** The application has closed the handle that it gave to the store, so the instance must stop. */
+export class HandleClosedError extends DatabaseRejectedError {}
+
+/** Whether a call has failed with a {@linkcode HandleClosedError}. */
+export function isHandleClosed(error: unknown): boolean {
+  return error instanceof RequestRejectedError && error.cause instanceof HandleClosedError;
+}
+
 /** The error for a call on a database object that was closed, which no retry reopens. */
 export function closedError(kind: string): DatabaseRejectedError {
   return new DatabaseRejectedError(
@@ -63,8 +71,11 @@ export function closedError(kind: string): DatabaseRejectedError {
  * ```ts
  * import { LogFullError } from "@kvorum/kvorum/serverless";
  *
- * const error = new LogFullError(1_000);
- * if (!error.message.includes("1000 entries")) throw error;
+ * const CAPACITY = 1_000;
+ *
+ * export function checkRoom(entryCount: number): void {
+ *   if (entryCount >= CAPACITY) throw new LogFullError(CAPACITY);
+ * }
  * ```
  */
 export class LogFullError extends Error {

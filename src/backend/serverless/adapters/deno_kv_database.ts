@@ -2,7 +2,7 @@ import { concatBytes } from "../../../base/bytes.ts";
 import type { Stoppable } from "../../../base/clock.ts";
 import { retryWhileLocked } from "../../../storage/sqlite_retry.ts";
 import * as db from "../database.ts";
-import { rejectCommit, rejectRead } from "./deno_kv_errors.ts";
+import { isRefusal, rejectCommit, rejectRead } from "./deno_kv_errors.ts";
 
 /** Values hold 64 KiB. A shorter page, possibly empty, ends its entry, mail or object. */
 const PAGE_BYTES = 64_000;
@@ -70,6 +70,8 @@ export class DenoKvDatabase implements db.SharedDatabase {
   readonly #log: KvKey;
   readonly #snapshot: KvKey;
   readonly #closed = new AbortController();
+  /** Whether the database has refused a commit, and accepted no probe since. */
+  #isRefusing = false;
 
   /** @param kv Stays open when the store closes. */
   constructor(kv: KvHandle, name?: string) {
@@ -198,10 +200,24 @@ export class DenoKvDatabase implements db.SharedDatabase {
     return Promise.resolve();
   }
 
-  #commit(transaction: KvTransaction): ReturnType<KvTransaction["commit"]> {
-    return retryWhileLocked(() => transaction.commit(), { signal: this.#closed.signal }).catch(
-      rejectCommit,
-    );
+  async #commit(transaction: KvTransaction): ReturnType<KvTransaction["commit"]> {
+    if (this.#isRefusing) await this.#probe();
+    try {
+      return await retryWhileLocked(() => transaction.commit(), { signal: this.#closed.signal });
+    } catch (error) {
+      this.#isRefusing ||= isRefusal(error);
+      rejectCommit(error);
+    }
+  }
+
+  /**
+   * Makes a commit that changes nothing. A refused commit may have taken effect, but one that is
+   * held back after a refused probe has not, so its failure can be reported as permanent.
+   */
+  async #probe(): Promise<void> {
+    const key = [...this.#snapshot, "probe"];
+    await this.#kv.atomic().set(key, 0).delete(key).commit().catch(rejectRead);
+    this.#isRefusing = false;
   }
 
   /** Safety: a commit without checks cannot conflict, so a server that says so has not stored it. */

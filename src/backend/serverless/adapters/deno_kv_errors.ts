@@ -1,19 +1,21 @@
 /** Separates Deno KV's outages from failures that an operator must fix. Its errors have no codes. */
 import { messageOf } from "../../../base/error_message.ts";
-import { DatabaseRejectedError, DatabaseUnavailableError } from "../errors.ts";
+import { DatabaseRejectedError, DatabaseUnavailableError, HandleClosedError } from "../errors.ts";
 
 /** SQLite's messages for a local file. It has rolled the transaction back. */
 const LOCAL =
   /attempt to write a readonly database|database or disk is full|unable to open database/;
 /** A remote database has refused the access token, or the account's quota is used up. */
 const REFUSED = /status[= ](40[123])\b/;
+/** Deno Deploy's message for that quota. */
+const EXHAUSTED = /KV \w+ quota is exhausted/;
 
-/** Throws the store's error for a failed read. */
+/** Throws the store's error for a failed read, or another call that changes nothing. */
 export function rejectRead(cause: unknown): never {
-  const isClosed = cause instanceof Error && cause.name === "BadResource";
-  const problem = isClosed
-    ? "the application has closed its Deno KV handle"
-    : localProblemOf(cause) ?? refusalOf(cause);
+  if (cause instanceof Error && cause.name === "BadResource") {
+    throw new HandleClosedError("the application has closed its Deno KV handle", { cause });
+  }
+  const problem = localProblemOf(cause) ?? refusalOf(cause);
   throw problem === null ? cause : new DatabaseRejectedError(problem, { cause });
 }
 
@@ -26,6 +28,11 @@ export function rejectCommit(cause: unknown): never {
   throw refusal === null ? cause : new DatabaseUnavailableError("Deno KV", cause, refusal);
 }
 
+/** Whether a remote database has refused a call, and so will probably refuse the next. */
+export function isRefusal(cause: unknown): boolean {
+  return refusalOf(cause) !== null;
+}
+
 function localProblemOf(cause: unknown): string | null {
   const match = LOCAL.exec(messageOf(cause));
   return match && `Deno KV reports: ${match[0]}`;
@@ -33,6 +40,8 @@ function localProblemOf(cause: unknown): string | null {
 
 /** The driver's message is left out, because it has the database's URL. */
 function refusalOf(cause: unknown): string | null {
+  const exhausted = EXHAUSTED.exec(messageOf(cause));
+  if (exhausted !== null) return `Deno KV reports: ${exhausted[0]}`;
   const match = REFUSED.exec(messageOf(cause));
   return match && `Deno KV responds with status ${match[1]}; check the access token and the quota`;
 }

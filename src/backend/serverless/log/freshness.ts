@@ -24,6 +24,11 @@ export class Freshness {
     this.ageMsMax = ageMsMax;
   }
 
+  /** The copy holds every entry that was committed before this instant. */
+  get confirmed(): Instant {
+    return this.#confirmed;
+  }
+
   /** The copy holds every entry that was committed more than this long ago. */
   get ageMs(): number {
     return this.#since(this.#confirmed);

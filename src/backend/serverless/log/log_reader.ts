@@ -1,17 +1,19 @@
 import { assert } from "../../../base/assert.ts";
 import { backoffMs } from "../../../base/backoff.ts";
 import type { Stoppable } from "../../../base/clock.ts";
-import type { LogTail, Mail } from "../database.ts";
-import { fallsBehind, isDatabaseFailure, StoreDataError } from "../errors.ts";
+import { BYTES_PER_READ_MAX, type LogTail, type Mail } from "../database.ts";
+import { fallsBehind, isDatabaseFailure, isHandleClosed, StoreDataError } from "../errors.ts";
 import type { LogContext } from "./context.ts";
 import type { Instant } from "./freshness.ts";
 import { historyChanged } from "./log_state.ts";
-import { loadSnapshot } from "../snapshots/snapshots.ts";
+import { loadSnapshot, measureSnapshot } from "../snapshots/snapshots.ts";
 
 /** A second read may overlap the first, so that a request does not wait behind a poll. */
 const READS_IN_FLIGHT_MAX = 2;
 /** A read fails after this many snapshots, each outdated once loaded, so that its caller's timeout applies. */
 const GAPS_PER_READ_MAX = 8;
+/** A read compares the log with the snapshot once this many pages have not reached the tip. */
+const PAGES_BEFORE_COMPARING = 2;
 /** Requests wait for the retry, so its delay stays well below their timeout. */
 const RETRY = { minMs: 20, maxMs: 500 };
 
@@ -21,6 +23,8 @@ interface ReaderContext extends LogContext {
   onTail(tail: LogTail, started: Instant): void;
   /** A snapshot has replaced the state. */
   onRestored(): void;
+  /** Whether to apply every entry that the database still has, even if a snapshot costs less. */
+  mustReplay(): boolean;
 }
 
 /** Applies what other instances have appended. */
@@ -49,6 +53,11 @@ export class LogReader {
   /** Whether a read is in flight or about to start. */
   get isReading(): boolean {
     return this.#inFlight > 0 || this.#next !== null;
+  }
+
+  /** Whether the last read has failed. */
+  get isFailing(): boolean {
+    return this.#failures > 0;
   }
 
   /**
@@ -103,7 +112,7 @@ export class LogReader {
       this.#failures = 0;
       waiting.resolve();
     } catch (error) {
-      if (!isDatabaseFailure(error)) fail(error);
+      if (!isDatabaseFailure(error) || isHandleClosed(error)) fail(error);
       freshness.fail();
       this.#retryAtMs = clock.nowMs() + backoffMs(RETRY, this.#failures++, prng);
       waiting.reject(error);
@@ -128,7 +137,7 @@ export class LogReader {
 
   async #readToTip(): Promise<void> {
     const { database, state, freshness } = this.#context;
-    for (let gapCount = 0;;) {
+    for (let gapCount = 0, pageCount = 0;;) {
       const knownIndex = state.index;
       const started = freshness.now();
       const tail = await database.read(knownIndex + 1);
@@ -137,14 +146,29 @@ export class LogReader {
       if (this.applyTail(tail, started)) return;
       // Entries that the state could not apply, or a tip without them, follow a trimmed part of the log.
       const readIndex = tip?.index ?? entries.at(-1)?.index ?? Infinity;
-      if (state.index >= readIndex) continue;
-      if (++gapCount > GAPS_PER_READ_MAX) throw fallsBehind(database.kind);
-      await this.#skipGap();
+      if (state.index < readIndex) {
+        if (++gapCount > GAPS_PER_READ_MAX) throw fallsBehind(database.kind);
+        await this.#skipToSnapshot();
+      } else if (++pageCount === PAGES_BEFORE_COMPARING && gapCount === 0) {
+        await this.#skipIfCheaper();
+      }
     }
   }
 
-  /** Loads the snapshot that covers the trimmed entries. */
-  async #skipGap(): Promise<void> {
+  /** Loads the snapshot if that costs less than the log up to it. A round trip counts as one page. */
+  async #skipIfCheaper(): Promise<void> {
+    const { database, engine, state, mustReplay } = this.#context;
+    if (!database.keepsReplacedSnapshots || mustReplay()) return;
+    const snapshot = await measureSnapshot(database, engine.heldSegments());
+    if (snapshot === null || mustReplay()) return;
+    const logPages = (snapshot.weight - state.weight) / BYTES_PER_READ_MAX;
+    const snapshotCost = snapshot.byteLength / BYTES_PER_READ_MAX + snapshot.roundTrips;
+    // Each page of the log takes a round trip of its own.
+    if (snapshotCost < 2 * logPages) await this.#skipToSnapshot();
+  }
+
+  /** Loads the current snapshot, which must be ahead of the state. */
+  async #skipToSnapshot(): Promise<void> {
     // A download that is under way may be older than this gap. The caller reads again either way.
     if (this.#restoring !== null) return await this.#restoring;
     try {

@@ -1,3 +1,4 @@
+import type { LeaseId } from "../../../base/ids.ts";
 import { REQUEST_TIMEOUT_BASE_MS } from "../../../base/limits.ts";
 import type { Footprint } from "../../../core/state_machine/footprint.ts";
 import { type BlockedExpiry, NO_LEASES, type OnDemandState } from "../../backend.ts";
@@ -47,7 +48,8 @@ export class ReadBarrier implements OnDemandState {
     const { database, reader, clock } = this.#context;
     const startedMs = clock.nowMs();
     const deadlineAtMs = startedMs + REQUEST_TIMEOUT_BASE_MS;
-    let error = this.failFast();
+    // A database that fails only its commits still serves reads.
+    let error = reader.isFailing ? this.failFast() : database.stopped;
     while (error === null) {
       try {
         await reader.catchUp();
@@ -85,9 +87,14 @@ export class ReadBarrier implements OnDemandState {
   /** Implements `OnDemandState.expireBacklog`. */
   expireBacklog(footprint?: Footprint): Promise<void> | null {
     const { database, leases, freshness } = this.#context;
-    if (!leases.isBacklogged || !this.#isOverdue) return null;
+    if (!(leases.isBacklogged || this.#isStalled) || !this.#isOverdue) return null;
     const servesThroughOutage = database.isFailing && freshness.isBestEffort;
     return servesThroughOutage ? null : this.#linearizeUnlessOutage(footprint);
+  }
+
+  /** Whether the last append has failed, but may still take effect, so that no key can be hidden. */
+  get #isStalled(): boolean {
+    return this.#context.writer.failure instanceof DatabaseUnavailableError;
   }
 
   get #isOverdue(): boolean {
@@ -104,7 +111,12 @@ export class ReadBarrier implements OnDemandState {
   blockedExpiry(): BlockedExpiry | null {
     const { writer: { failure }, leases, leaseClock } = this.#context;
     if (!(failure instanceof RequestRejectedError) || !leases.isDue()) return null;
-    return { endMs: leaseClock.endMs(), error: failure };
+    return { endMs: leaseClock.endMs(), spared: leases.locks, error: failure };
+  }
+
+  /** Implements `OnDemandState.overdueMs`. */
+  overdueMs(ids: readonly LeaseId[]): number {
+    return this.#context.leases.locks.overdueMs(ids);
   }
 
   /** The error of a request during an outage. The request starts a read that may find it over. */
@@ -125,12 +137,15 @@ export class ReadBarrier implements OnDemandState {
     const { database, writer, leases, leaseClock, clock } = this.#context;
     const nowMs = leaseClock.nowMs();
     // Reads continue on a read-only database. The services hide the keys: see `blockedExpiry`.
-    while (!writer.isRejected && leases.holdsUp(footprint, Math.min(nowMs, leaseClock.nowMs()))) {
+    const mustWait = () =>
+      !writer.isRejected &&
+      leases.holdsUp(footprint, Math.min(nowMs, leaseClock.nowMs()), this.#isStalled);
+    while (mustWait()) {
       if (clock.nowMs() > deadlineAtMs) throw timedOut();
       await writer.nextAttempt();
-      const error = database.stopped ?? (writer.isRejected ? null : writer.failure);
-      if (error !== null) throw error;
+      if (database.stopped !== null) throw database.stopped;
+      if (writer.failure !== null && mustWait()) throw writer.failure;
     }
-    if (leases.isBacklogged) writer.wake();
+    if (leases.isBacklogged || this.#isStalled) writer.wake();
   }
 }

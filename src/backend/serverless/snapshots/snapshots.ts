@@ -110,6 +110,27 @@ export async function loadSnapshot(
   return null;
 }
 
+/** What loading a snapshot would take. */
+interface SnapshotCost extends Pick<Position, "weight"> {
+  /** The size of the segments to download. */
+  readonly byteLength: number;
+  readonly roundTrips: number;
+}
+
+/** Measures the current snapshot for an instance that holds some segments. Null if it is gone. */
+export async function measureSnapshot(
+  database: SharedDatabase,
+  held: Snapshot["segments"],
+): Promise<SnapshotCost | null> {
+  const pointer = await database.readSnapshot();
+  const manifest = pointer && await readManifest(database, pointer);
+  if (manifest === null) return null;
+  const ids = segmentsBeyond(manifest, held);
+  // The pointer and the manifest come first, and the header comes with the segments.
+  const roundTrips = 2 + Math.ceil((1 + ids.length) / DOWNLOADS_MAX);
+  return { weight: manifest.weight, byteLength: bytesOfSegments(ids), roundTrips };
+}
+
 /** Publishes a new store's first snapshot. Returns false if the store exists. */
 export async function createSnapshot(
   database: SharedDatabase,
@@ -188,11 +209,19 @@ export function segmentBytesOf({ segments }: Snapshot): number {
 
 /** Implements `Replacement.byteLength`. It takes the two headers to be of one size. */
 function replacedBytes(previous: Manifest, next: Snapshot): number {
-  const keptIds = new Set(next.segments.map(({ id }) => id));
-  const droppedIds = previous.objects.slice(1).map(idOf).filter((id) => !keptIds.has(id));
-  // The second field of a segment's ID is its length.
-  const droppedBytes = droppedIds.reduce((sum, id) => sum + Number(id.split("-")[1]), 0);
+  const droppedBytes = bytesOfSegments(segmentsBeyond(previous, next.segments));
   return droppedBytes + next.header.length + Math.max(0, next.weight - previous.weight);
+}
+
+/** The IDs of a manifest's segments that are not among `others`. */
+function segmentsBeyond({ objects }: Manifest, others: Snapshot["segments"]): string[] {
+  const otherIds = new Set(others.map(({ id }) => id));
+  return objects.slice(1).map(idOf).filter((id) => !otherIds.has(id));
+}
+
+/** The second field of a segment's ID is its length. */
+function bytesOfSegments(ids: readonly string[]): number {
+  return ids.reduce((sum, id) => sum + Number(id.split("-")[1]), 0);
 }
 
 /** Deletes the entries and objects that no snapshot from `oldest` through `current` needs. */

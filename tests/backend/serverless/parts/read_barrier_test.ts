@@ -28,6 +28,7 @@ function setUp(
     freshness: { ageMs, ageMsMax: 1_000, isBestEffort },
     reader: {
       isReading: false,
+      isFailing: true,
       error: null as Error | null,
       refresh: () => calls.push("prefetch"),
       catchUp: () => take("read", context.reader.error),
@@ -41,6 +42,7 @@ function setUp(
     leaseClock: { nowMs: () => clock.nowMs(), endMs: () => 77 },
     leases: {
       isBacklogged: false,
+      locks: new Set(),
       isDue: (nowMs = clock.nowMs()) => nowMs >= dueAtMs,
       holdsUp: (_footprint, nowMs) => nowMs >= dueAtMs && calls.length < 20,
     },
@@ -91,7 +93,7 @@ Deno.test("a failed expiry fails the read, but a read-only database serves it", 
     return Promise.resolve();
   };
   await barrier.linearize();
-  assertEquals(barrier.blockedExpiry(), { endMs: 77, error: REJECTION });
+  assertEquals(barrier.blockedExpiry(), { endMs: 77, spared: new Set(), error: REJECTION });
 });
 
 Deno.test("a read waits for a backlog only if its leases are overdue", async () => {

@@ -1,0 +1,120 @@
+import type { LeaseId } from "../../base/ids.ts";
+import { folderOf, isQueueKey } from "../../base/queue_key.ts";
+
+/** The estimated memory of one entry, if it has a lease and a folder to itself. */
+const ENTRY_BYTES = 640;
+
+/** A queue entry. Its key is Latin-1 text. */
+export interface IndexedEntry {
+  readonly keyText: string;
+  /** Zero until its folder is first searched. */
+  createRevision: number;
+}
+
+/** The entries whose keys differ only after their last slash. */
+interface Folder {
+  /** By creation revision. */
+  readonly sorted: IndexedEntry[];
+  /** A lease table learns no revisions, so a new entry waits here for the next search. */
+  readonly added: Set<IndexedEntry>;
+}
+
+/** Which entries of a folder a search returns. */
+export interface QueueSearch {
+  /** The bounds of their creation revisions, both inclusive. */
+  readonly from: number;
+  readonly through: number;
+  readonly countMax: number;
+  /** Whether the newest are returned if there are more, or else the oldest. */
+  readonly prefersNewest: boolean;
+  createRevisionOf(keyText: string): number;
+}
+
+/**
+ * The queue entries (`base/queue_key.ts`) among the attached keys. It finds a waiter's neighbours
+ * without scanning the line, or the data that shares its prefix. It is derived, and never stored.
+ */
+export class QueueIndex {
+  readonly #byLease = new Map<LeaseId, Map<string, IndexedEntry>>();
+  readonly #folders = new Map<string, Folder>();
+  #entryCount = 0;
+
+  /** The estimated memory that the index uses. */
+  get heapBytes(): number {
+    return this.#entryCount * ENTRY_BYTES;
+  }
+
+  /** The leases that have an entry. */
+  leases(): Iterable<LeaseId> {
+    return this.#byLease.keys();
+  }
+
+  /** Adds a key that was attached to a lease, if it is a queue entry. Returns whether it is. */
+  add(lease: LeaseId, keyText: string): boolean {
+    if (!isQueueKey(keyText, lease)) return false;
+    const entry = { keyText, createRevision: 0 };
+    this.#byLease.set(lease, (this.#byLease.get(lease) ?? new Map()).set(keyText, entry));
+    const name = folderOf(keyText);
+    const folder = this.#folders.get(name) ?? { sorted: [], added: new Set() };
+    this.#folders.set(name, folder);
+    folder.added.add(entry);
+    this.#entryCount++;
+    return true;
+  }
+
+  /** Removes a key that was detached from a lease, if it is a queue entry. */
+  remove(lease: LeaseId, keyText: string): void {
+    const entries = this.#byLease.get(lease);
+    const entry = entries?.get(keyText);
+    if (entries === undefined || entry === undefined) return;
+    entries.delete(keyText);
+    if (entries.size === 0) this.#byLease.delete(lease);
+    const name = folderOf(keyText);
+    const { sorted, added } = this.#folders.get(name)!;
+    if (!added.delete(entry)) {
+      sorted.splice(sorted.indexOf(entry, countBefore(sorted, entry.createRevision)), 1);
+    }
+    if (sorted.length + added.size === 0) this.#folders.delete(name);
+    this.#entryCount--;
+  }
+
+  /** Removes all entries of a lease. */
+  removeLease(lease: LeaseId): void {
+    for (const keyText of this.#byLease.get(lease)?.keys() ?? []) this.remove(lease, keyText);
+  }
+
+  /** Removes all entries. */
+  clear(): void {
+    this.#byLease.clear();
+    this.#folders.clear();
+    this.#entryCount = 0;
+  }
+
+  /** Finds entries of one folder, and returns them oldest first. */
+  search(name: string, search: QueueSearch): IndexedEntry[] {
+    const folder = this.#folders.get(name);
+    if (folder === undefined) return [];
+    const { sorted, added } = folder;
+    for (const entry of added) entry.createRevision = search.createRevisionOf(entry.keyText);
+    for (const entry of [...added].sort((a, b) => a.createRevision - b.createRevision)) {
+      sorted.splice(countBefore(sorted, entry.createRevision + 1), 0, entry);
+    }
+    added.clear();
+    const start = countBefore(sorted, search.from);
+    const end = countBefore(sorted, search.through + 1);
+    return search.prefersNewest
+      ? sorted.slice(Math.max(start, end - search.countMax), end)
+      : sorted.slice(start, Math.min(end, start + search.countMax));
+  }
+}
+
+/** The number of entries that were created before a revision. */
+function countBefore(sorted: readonly IndexedEntry[], revision: number): number {
+  let [low, high] = [0, sorted.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (sorted[middle].createRevision < revision) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
