@@ -6,6 +6,7 @@ import { mergeField, readMessage, writeField } from "./codec.ts";
 import { writeBytes, writeId, writeMessage, writeNumber } from "./fast_codecs.ts";
 import { HEADER, type ResponseHeader, writeHeader } from "./header.ts";
 import { KeyValue, readKeyValue, writeKeyValue } from "./key_value.ts";
+import { QueueRead, QueueState } from "./queue_read.ts";
 import { RangeSample } from "./range_sample.ts";
 import { Done, serverStream, service, unary } from "./rpc.ts";
 import {
@@ -91,6 +92,8 @@ export interface RangeRequest {
   maxCreateRevision: number;
   /** Not in etcd: requests only some of the keys. */
   sample?: RangeSample;
+  /** Not in etcd: requests only the entries of a lock's queue. */
+  queue?: QueueRead;
 }
 export const RangeRequest: MessageSchema<RangeRequest> = new MessageSchema<RangeRequest>({
   key: bytes(1),
@@ -107,6 +110,7 @@ export const RangeRequest: MessageSchema<RangeRequest> = new MessageSchema<Range
   minCreateRevision: int64Clamped(12),
   maxCreateRevision: int64Clamped(13),
   sample: message(100, () => RangeSample),
+  queue: message(101, () => QueueRead),
 }, { zero: zeroRange, merge: mergeRange, write: writeRange });
 
 /** The response to {@linkcode RangeRequest}. */
@@ -117,12 +121,15 @@ export interface RangeResponse {
   more: boolean;
   /** The number of keys in the range, regardless of the limit. */
   count: number;
+  /** Not in etcd: may be set if the request has `queue`. */
+  queue?: QueueState;
 }
 export const RangeResponse: MessageSchema<RangeResponse> = new MessageSchema<RangeResponse>({
   header: HEADER,
   kvs: repeated(message(2, () => KeyValue)),
   more: bool(3),
   count: int64(4),
+  queue: message(100, () => QueueState),
 }, { zero: zeroRangeResponse, merge: mergeRangeResponse, write: writeRangeResponse });
 
 /** One part of a streamed range response. */
@@ -333,7 +340,8 @@ function writeRange(range: RangeRequest, writer: ByteWriter): void {
   writeNumber(0x58, range.maxModRevision, writer);
   writeNumber(0x60, range.minCreateRevision, writer);
   writeNumber(0x68, range.maxCreateRevision, writer);
-  if (range.sample !== undefined) writeField(RangeRequest.fields.at(-1)!, range.sample, writer);
+  if (range.sample !== undefined) writeField(RangeRequest.fields.at(-2)!, range.sample, writer);
+  if (range.queue !== undefined) writeField(RangeRequest.fields.at(-1)!, range.queue, writer);
 }
 
 function zeroRangeResponse(): RangeResponse {
@@ -353,6 +361,9 @@ function writeRangeResponse(response: RangeResponse, writer: ByteWriter): void {
   for (const kv of response.kvs) writeKeyValue(0x12, kv, writer);
   writeNumber(0x18, response.more ? 1 : 0, writer);
   writeNumber(0x20, response.count, writer);
+  if (response.queue !== undefined) {
+    writeField(RangeResponse.fields.at(-1)!, response.queue, writer);
+  }
 }
 
 function zeroPut(): PutRequest {

@@ -42,6 +42,7 @@ import { isHeadroomTxn } from "../../proto/headroom.ts";
 import { proposeInHeadroom } from "./headroom.ts";
 import { putCost, reclaimSpaceOrThrow, txnCost, waitForCompaction } from "./quota.ts";
 import { checkWriteBytes } from "./byte_limits.ts";
+import { queueFilter, readIndexedQueue, withQueueState } from "./queue_reads.ts";
 import { readWithoutExpired, refuseExpired } from "./expired_keys.ts";
 import { responseHeader } from "./header.ts";
 import { LongReads } from "./long_reads.ts";
@@ -144,16 +145,20 @@ export class KvService {
     if (!isOneKey && !store.tree.isOrdered) await this.order(context);
     const begin = () => {
       const pass = store.beginRange(request);
-      const mayShorten = context.acceptsShortPages && typeof pass !== "string";
-      return mayShorten ? pass.shortenTo(this.#backend.dataLimits.readBytesMax) : pass;
+      if (typeof pass === "string") return pass;
+      if (request.queue) pass.filterBy(queueFilter(request));
+      if (context.acceptsShortPages) pass.shortenTo(this.#backend.dataLimits.readBytesMax);
+      return pass;
     };
+    const indexed = request.queue && readIndexedQueue(this.#backend.machine, request);
     const read = isOneKey
       ? this.#reads.readKey(() => store.range(request), abortCheckOf(context))
-      : this.#reads.read(begin, abortCheckOf(context));
+      : indexed ?? this.#reads.read(begin, abortCheckOf(context));
     const result = read instanceof Promise ? await read : read;
     if (typeof result === "string") throw rpcError(result);
     const header = responseHeader(this.#backend, result.revision);
-    return { header, ...rangeResponse(this.#reads.keep(result)) };
+    const response = { header, ...rangeResponse(this.#reads.keep(result)) };
+    return request.queue ? withQueueState(this.#backend, response) : response;
   }
 
   /**

@@ -122,6 +122,8 @@ export interface SharedDatabase {
    * the store's size. `read` must then limit its result to a few megabytes.
    */
   readonly keepsReplacedSnapshots?: boolean;
+  /** Set it for a file on this machine. Replaced snapshots then take a quarter of the store's size. */
+  readonly isLocal?: boolean;
   /** Set by the store. The adapter calls it for a problem that an operator should fix. */
   onWarning?: (error: Error) => void;
   /** Reads the entries from `index` on, the tip and the mailbox in one transaction. */

@@ -173,14 +173,17 @@ class LeasingTransport implements ClientTransport {
     }
   }
 
-  async #get(request: RangeRequest, options: CallOptions): Promise<RangeResponse> {
+  async #get(request: RangeRequest, given: CallOptions): Promise<RangeResponse> {
     const name = latin1(request.key);
     const known = this.#owned.get(name);
     if (known?.isCached) return rangeOf(known);
-    const session = await this.#owned.openSession(options);
+    const { clock } = this.#client;
+    const deadlineAtMs = clock.nowMs() + given.deadlineMs;
+    const session = await this.#owned.openSession(given);
+    const options = { ...given, deadlineMs: Math.max(0, deadlineAtMs - clock.nowMs()) };
     if (session === null) return await this.#read(request, options);
     const owned = this.#owned.getOrAdd(name);
-    if (owned.mayAcquire(this.#client.clock.nowMs())) {
+    if (owned.mayAcquire(clock.nowMs())) {
       return await this.#acquire(session, name, owned, request, options);
     }
     const store = owned.beginRead();

@@ -3,9 +3,14 @@
  * that this client owns, and `OwnedKey` holds one cached value. `leasing.ts` intercepts the calls.
  */
 import { concatBytes, latin1, latin1Bytes } from "../../base/bytes.ts";
+import { abortable } from "../../platform/abortable.ts";
+import { warnOnce } from "../../platform/warnings.ts";
+import { waitAtMost } from "../calls/pause.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import { KvorumError, OutcomeUnknownError } from "../errors.ts";
+import { CLEANUP_MS } from "../limits.ts";
 import { endSession, Session } from "../recipes/sessions/session.ts";
+import { withWaitLimits } from "../recipes/wait.ts";
 import { compare, op } from "../kv/txn.ts";
 import type { Watch, WatchEvent } from "../watch/watch.ts";
 import type { KeyValue } from "../../proto/kv.ts";
@@ -17,6 +22,15 @@ import type { KeyValue } from "../../proto/kv.ts";
 export const REVOKE = "REVOKE";
 /** The pause after a session could not be opened. */
 const RETRY_MS = 2_000;
+
+/**
+ * The name of a key that a session owns for as long as it lasts, and that holds no data.
+ *
+ * Safety: it is named like a queue entry, so a serverless store times the lease as it does a lock's.
+ */
+function markerOf({ lease }: Session): string {
+  return `~session/${lease.toString(16)}`;
+}
 
 /** The session's TTL and the cache's capacity. */
 export interface OwnedKeysOptions {
@@ -96,7 +110,7 @@ export class OwnedKeys {
     if (this.#isClosed || this.#isOpening || clock.nowMs() < this.#retryAtMs) return null;
     this.#isOpening = true;
     try {
-      return await this.#openSession(wait);
+      return await withWaitLimits(this.#client, wait, null, (signal) => this.#openSession(signal));
     } catch (error) {
       if (!(error instanceof KvorumError)) throw error;
       this.#retryAtMs = clock.nowMs() + RETRY_MS;
@@ -111,6 +125,12 @@ export class OwnedKeys {
     this.#keys.delete(name);
     const session = this.#session;
     if (session === null || since === 0) return Promise.resolve();
+    if (name === markerOf(session)) {
+      // A write to a range covers the marker, and nothing may stay cached without it.
+      this.#clear();
+      this.#retryAtMs = this.#client.clock.nowMs() + RETRY_MS;
+      return this.#run(endSession(session));
+    }
     return this.deleteOwnerKey(session, name, since);
   }
 
@@ -123,18 +143,18 @@ export class OwnedKeys {
     await Promise.all(this.#tasks);
   }
 
-  async #openSession({ signal, deadlineMs }: WaitOptions): Promise<Session | null> {
+  async #openSession(signal: AbortSignal): Promise<Session | null> {
     const expired = this.#session;
     this.#clear();
-    if (expired !== null) await endSession(expired);
+    if (expired !== null) await abortable(endSession(expired), signal);
     const session = await Session.open(this.#client, {
       ttlSeconds: this.#options.ttlSeconds,
       signal,
-      deadlineMs,
     });
     try {
-      const watch = this.#client.watch({ prefix: this.#prefix }, { signal: session.lost });
-      await watch.opened();
+      const options = { startRevision: await this.#mark(session, signal), signal: session.lost };
+      const watch = this.#client.watch({ prefix: this.#prefix }, options);
+      await abortable(watch.opened(), signal);
       if (!this.#isClosed) {
         this.#session = session;
         this.#run(this.#follow(session, watch));
@@ -142,11 +162,26 @@ export class OwnedKeys {
       }
       await watch.close();
     } catch (error) {
-      await endSession(session);
+      await waitAtMost(this.#client.clock, CLEANUP_MS, endSession(session));
       throw error;
     }
     await endSession(session);
     return null;
+  }
+
+  /** Puts the session's marker. Returns the revision to watch from, or zero for the next. */
+  async #mark(session: Session, signal: AbortSignal): Promise<number> {
+    const marker = this.ownerKeyOf(latin1Bytes(markerOf(session)));
+    try {
+      return (await this.#client.put(marker, "", { lease: session.lease, signal })).revision + 1;
+    } catch (error) {
+      if (Object(error).code !== "PERMISSION_DENIED") throw error;
+      warnOnce(
+        'leasing may not write "~session/" below its prefix, so on a serverless store ' +
+          "its cache depends on wall clocks",
+      );
+      return 0;
+    }
   }
 
   #clear(): void {

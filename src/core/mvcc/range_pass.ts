@@ -25,6 +25,9 @@ export function sizeOfKeys(keyCount: number, byteCount: number): number {
   return byteCount + KEY_OVERHEAD_BYTES * keyCount;
 }
 
+/** Whether a record belongs in a result. */
+export type RecordFilter = (segment: Segment, offset: number) => boolean;
+
 /**
  * Executes a range in steps: fetch, filter, sort, then apply the limit. The result reflects one
  * moment even if the store changes between steps. `count` covers the whole interval, regardless of
@@ -36,6 +39,7 @@ export class RangePass implements Pass<RangeResult> {
   readonly #scan: KeyScan;
   #fetchMax: number;
   #pageBytesMax = Infinity;
+  #filter: RecordFilter | null = null;
   /** Whether the count needs no scan: it is in the result, or `#pastCount` will find it. */
   readonly #countIsKnown: boolean;
   readonly #pastCount: PastCount | null;
@@ -96,6 +100,12 @@ export class RangePass implements Pass<RangeResult> {
     return this;
   }
 
+  /** Leaves out records before the limit applies. A range that stops at its limit ignores this. */
+  filterBy(filter: RecordFilter): this {
+    if (this.#fetchMax === Infinity) this.#filter = filter;
+    return this;
+  }
+
   /** The number of keys held for the result. */
   get keyCount(): number {
     return this.#kvs.length;
@@ -129,7 +139,7 @@ export class RangePass implements Pass<RangeResult> {
 
   readonly #take: VisitRecord = (segment, offset) => {
     if (!this.#countIsKnown) this.#result.count++;
-    if (this.#kvs.length < this.#fetchMax) {
+    if (this.#kvs.length < this.#fetchMax && (this.#filter?.(segment, offset) ?? true)) {
       const kv = selectRecord(this.#request, segment, offset);
       if (kv !== null) this.#hold(kv);
     }

@@ -57,6 +57,7 @@ export class SqlDatabase implements SalvagedDatabase {
   readonly entryBytesMax = BLOB_BYTES_MAX;
   readonly hasOneClock = true;
   readonly keepsReplacedSnapshots = true;
+  readonly isLocal = true;
   /** Null unless the store may be paged. */
   readonly pages: SqlPages | null;
   readonly loader: PagedLoader | undefined;

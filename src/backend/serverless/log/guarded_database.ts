@@ -35,6 +35,7 @@ export class GuardedDatabase implements db.SharedDatabase {
   readonly openTimeoutMs: number | undefined;
   readonly hasCostlyReads: boolean;
   readonly keepsReplacedSnapshots: boolean;
+  readonly isLocal: boolean;
   /** Whether the adapter has `appendOrdered`. */
   readonly ordersAppends: boolean;
   /** Why the instance has stopped, or null while it runs. */
@@ -57,6 +58,7 @@ export class GuardedDatabase implements db.SharedDatabase {
     this.openTimeoutMs = inner.openTimeoutMs;
     this.hasCostlyReads = inner.hasCostlyReads ?? false;
     this.keepsReplacedSnapshots = !this.isExclusive && (inner.keepsReplacedSnapshots ?? false);
+    this.isLocal = inner.isLocal ?? false;
     this.ordersAppends = inner.appendOrdered !== undefined;
     inner.onWarning = (error) => onEvent({ type: "databaseWarning", error });
     this.#inner = inner;

@@ -12,6 +12,8 @@ const KEPT_MS_BASE = 30_000;
 const SLOW_BYTES_PER_MS = 1_000;
 /** Replaced data takes at most this many times the store's size. One compaction can replace all segments. */
 const KEPT_STORES_MAX = 2;
+/** The same in a local file, which loads far faster than it can be written, and does not shrink. */
+const LOCAL_KEPT_STORES_MAX = 1 / 4;
 /** The replaced manifest's name, then `atMs` and `byteLength`. */
 const NOTE = /^(\d+\/manifest-[0-9a-f]{1,16})-replaced-(\d+)-(\d+)$/;
 
@@ -25,12 +27,17 @@ export interface Replacement {
   readonly byteLength: number;
 }
 
+/** The space that replaced data may take beside a store of this size, which includes its history. */
+export function keptBytesMaxOf(storeBytes: number, isLocal: boolean): number {
+  return storeBytes * (isLocal ? LOCAL_KEPT_STORES_MAX : KEPT_STORES_MAX);
+}
+
 /** The name of the note about a replacement, or null if it is too large to outlive the next snapshot. */
 export function noteOf(
   { manifest, atMs, byteLength }: Replacement,
-  storeBytes: number,
+  keptBytesMax: number,
 ): string | null {
-  if (byteLength >= KEPT_STORES_MAX * storeBytes) return null;
+  if (byteLength >= keptBytesMax) return null;
   return `${manifest}-replaced-${Math.floor(atMs)}-${byteLength}`;
 }
 
@@ -47,6 +54,7 @@ export function oldestKept(
   latest: Replacement,
   objects: Iterable<string>,
   storeBytes: number,
+  keptBytesMax: number,
 ): Pick<SnapshotPointer, "generation" | "manifest"> {
   const byGeneration = new Map<number, Replacement>();
   for (const name of objects) {
@@ -59,7 +67,7 @@ export function oldestKept(
     });
   }
   const sinceMs = latest.atMs - KEPT_MS_BASE - storeBytes / SLOW_BYTES_PER_MS;
-  let freeBytes = KEPT_STORES_MAX * storeBytes - latest.byteLength;
+  let freeBytes = keptBytesMax - latest.byteLength;
   let { manifest } = latest;
   for (let generation = parseInt(manifest);; generation--) {
     const earlier = byGeneration.get(generation - 1);

@@ -19,7 +19,13 @@ import type { SnapshotSegment } from "../../../core/mvcc/snapshot.ts";
 import type { SharedDatabase, SnapshotPointer } from "../database.ts";
 import { readSigned, readText, seal, unseal, writeSigned, writeText } from "../entry.ts";
 import { DatabaseUnavailableError, fallsBehind, StoreDataError } from "../errors.ts";
-import { isNote, noteOf, oldestKept, type Replacement } from "./replaced_snapshots.ts";
+import {
+  isNote,
+  keptBytesMaxOf,
+  noteOf,
+  oldestKept,
+  type Replacement,
+} from "./replaced_snapshots.ts";
 
 /** Objects that are read at once. Each has up to about 1 MiB. */
 const DOWNLOADS_MAX = 16;
@@ -168,13 +174,16 @@ export async function saveSnapshot(
   const replacement: Replacement | null = keepsReplaced && isWhole
     ? { manifest: previous.manifest, atMs: clockMs, byteLength: replacedBytes(manifest, snapshot) }
     : null;
-  const note = replacement && noteOf(replacement, storeBytes);
+  const keptBytesMax = keptBytesMaxOf(storeBytes, database.isLocal ?? false);
+  const note = replacement && noteOf(replacement, keptBytesMax);
   const succession = { reusable, note, beforePublish };
   const published = await publish(database, snapshot, previous.generation + 1, prng, succession);
   if (published === null) return false;
   if (listing.status === "rejected") throw listing.reason;
 
-  const oldest = replacement === null ? previous : oldestKept(replacement, stored, storeBytes);
+  const oldest = replacement === null
+    ? previous
+    : oldestKept(replacement, stored, storeBytes, keptBytesMax);
   const content = oldest.generation === previous.generation
     ? { index: previous.index, objects: reusable }
     : await readManifest(database, oldest);

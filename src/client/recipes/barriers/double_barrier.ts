@@ -3,13 +3,9 @@ import { checkString } from "../../calls/arguments.ts";
 import { KvorumError } from "../../errors.ts";
 import type { KeyValue } from "../../kv/key_value.ts";
 import { compare, op } from "../../kv/txn.ts";
-import {
-  inQueue,
-  isSharedId,
-  leaveAndRethrow,
-  type QueueEntry,
-  sharedQueue,
-} from "../locks/key_queue.ts";
+import { noteRelease } from "../locks/entry_users.ts";
+import { abandonEntry, inQueue, isSharedId, sharedQueue } from "../locks/key_queue.ts";
+import type { QueueEntry } from "../locks/turns.ts";
 import { type Session, SessionLostError } from "../sessions/session.ts";
 import { firstOf, nextChange, type RecipeOptions, withWaitLimits } from "../wait.ts";
 
@@ -39,11 +35,13 @@ export class DoubleBarrier implements AsyncDisposable {
   readonly key: string;
   readonly #session: Session;
   readonly #name: string;
+  readonly #token: number;
   /** The revision at which the barrier opened. Invariant: later entries belong to another round. */
   readonly #openedRevision: number;
 
-  private constructor(session: Session, name: string, key: string, openedRevision: number) {
-    this.key = key;
+  private constructor(session: Session, name: string, entry: QueueEntry, openedRevision: number) {
+    this.key = entry.key;
+    this.#token = entry.token;
     this.#session = session;
     this.#name = name;
     this.#openedRevision = openedRevision;
@@ -66,7 +64,7 @@ export class DoubleBarrier implements AsyncDisposable {
     const toQueue = () => sharedQueue(session, name, "waiters", "waiters/");
     return inQueue(session, toQueue, "", options, async (entry, signal) => {
       const opened = await untilOpened(session, name, count, entry, signal);
-      return new DoubleBarrier(session, name, entry.key, opened);
+      return new DoubleBarrier(session, name, entry, opened);
     });
   }
 
@@ -82,11 +80,13 @@ export class DoubleBarrier implements AsyncDisposable {
    */
   leave(options: RecipeOptions = {}): Promise<void> {
     const session = this.#session;
+    noteRelease(session, this.key, this.#token);
     return withWaitLimits(session.client, options, session.lost, async (signal) => {
       try {
         await this.#leave(signal);
       } catch (error) {
-        await leaveAndRethrow(session, this.key, error);
+        await abandonEntry(session, this.key);
+        throw error;
       }
     });
   }

@@ -5,14 +5,9 @@ import { KvorumError } from "../../errors.ts";
 import type { KeyValue } from "../../kv/key_value.ts";
 import { compare, op } from "../../kv/txn.ts";
 import { abortOnReturn } from "../../watch/abort_on_return.ts";
-import {
-  isQueueEntry,
-  leaveQueue,
-  queueEntries,
-  type QueueEntry,
-  singleQueue,
-  waitForFront,
-} from "./key_queue.ts";
+import { leaveQueue, singleQueue, waitForFront } from "./key_queue.ts";
+import { queueRange, readLine } from "./queue_reads.ts";
+import type { QueueEntry } from "./turns.ts";
 import type { Session } from "../sessions/session.ts";
 import { nextChange, type RecipeOptions } from "../wait.ts";
 
@@ -157,7 +152,9 @@ export function observeLeader(
       const modRevision = leader?.modRevision ?? 0;
       if (modRevision !== last) yield leader;
       last = modRevision;
-      await nextChange(client, { prefix: `${name}/` }, { startRevision: revision + 1, signal });
+      // Later candidates, and data below the name, cannot replace a leader.
+      const watched = leader?.key ?? { prefix: `${name}/` };
+      await nextChange(client, watched, { startRevision: revision + 1, signal });
     }
   });
 }
@@ -167,12 +164,7 @@ async function leaderNow(
   name: string,
   options: WaitOptions,
 ): Promise<{ leader: KeyValue | null; revision: number }> {
-  const prefix = `${checkString(name)}/`;
-  const oldest = await client.range({ prefix }, { sortBy: "create", limit: 1, ...options });
-  const leader = oldest.kvs.find((kv) => isQueueEntry(kv, prefix));
-  if (leader !== undefined || !oldest.more) {
-    return { leader: leader ?? null, revision: oldest.revision };
-  }
-  const { kvs, revision } = await queueEntries(client, prefix, prefix, options);
-  return { leader: kvs[0] ?? null, revision };
+  const range = queueRange(checkString(name));
+  const { entries, revision } = await readLine(client, range, { limit: 1 }, options);
+  return { leader: entries[0] ?? null, revision };
 }

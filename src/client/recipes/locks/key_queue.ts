@@ -1,19 +1,17 @@
 /**
  * The waiting queue behind locks, semaphores and elections. Each waiter has a key on its session's
  * lease, and creation revisions give the order. The layout is etcd's, so its clients share the
- * queue.
+ * queue. This file enters and leaves it, and `turns.ts` waits in it.
  *
  * Ref: etcd client/v3/concurrency, client/v3/experimental/recipes/rwmutex.go.
  */
 import { checkNames, checkString } from "../../calls/arguments.ts";
-import type { KvorumClient, WaitOptions } from "../../client.ts";
+import { waitAtMost } from "../../calls/pause.ts";
 import type { Data } from "../../data.ts";
 import { KvorumError } from "../../errors.ts";
-import { toInterval } from "../../kv/key_range.ts";
-import type { KeyValue } from "../../kv/key_value.ts";
-import { wholeRange } from "../../kv/large_ranges.ts";
-import type { RangeResult } from "../../kv/results.ts";
+import type { PutResult, RangeResult } from "../../kv/results.ts";
 import { compare, op } from "../../kv/txn.ts";
+import { CLEANUP_MS } from "../../limits.ts";
 import { afterDeletes, deleteOwnKey } from "../sessions/clean_up.ts";
 import {
   checkSession,
@@ -21,40 +19,17 @@ import {
   SessionLostError,
   withSessionLease,
 } from "../sessions/session.ts";
-import {
-  busyIfTimedOut,
-  firstOf,
-  nextChange,
-  outlastOverload,
-  type RecipeOptions,
-  uniqueName,
-  withWaitLimits,
-} from "../wait.ts";
+import { outlastOverload, type RecipeOptions, uniqueName, withWaitLimits } from "../wait.ts";
+import { beginAcquire, endAcquire, isInUse, noteRelease } from "./entry_users.ts";
+import { type QueueRange, queueRange } from "./queue_reads.ts";
+import { type QueueEntry, untilFront } from "./turns.ts";
+
+export { isQueueEntry } from "./queue_reads.ts";
 
 /** A queue, as one session sees it. */
-export interface KeyQueue {
+export interface KeyQueue extends QueueRange {
   /** The session's key. */
   readonly key: string;
-  /** The prefix of the keys that can block this one. */
-  readonly prefix: string;
-  /** The part of the prefix that is the recipe's name, with its slash. */
-  readonly root: string;
-}
-
-/** A session's entry in a queue. */
-export interface QueueEntry extends KeyQueue {
-  /** The revision that created the key. Entries with a smaller one are ahead. */
-  readonly token: number;
-  /** Whether the session was already in the queue. */
-  readonly existed: boolean;
-  /** What was ahead when it entered, or null if that takes another read. */
-  readonly ahead: Ahead | null;
-}
-
-/** The entry directly ahead of another at a revision, if there is one. */
-interface Ahead {
-  readonly blocker?: KeyValue | undefined;
-  readonly revision: number;
 }
 
 /** A session, or the lease that it is about to have. */
@@ -62,8 +37,8 @@ type Entrant = Pick<Session, "client" | "lease">;
 
 /** A queue with one entry per session, as used by locks and elections. */
 export function singleQueue(session: Entrant, name: string): KeyQueue {
-  const prefix = `${checkString(name)}/`;
-  return { key: prefix + session.lease.toString(16), prefix, root: prefix };
+  const range = queueRange(checkString(name));
+  return { ...range, key: range.prefix + session.lease.toString(16) };
 }
 
 /**
@@ -79,7 +54,9 @@ export function sharedQueue(session: Session, name: string, kind: string, ahead 
 }
 
 /**
- * Enters a queue and calls `run`. If that fails or is cancelled, the entry is deleted.
+ * Enters a queue and calls `run`. If that fails, is cancelled or returns null, the entry is
+ * deleted, unless another call of the session uses it.
+ *
  * @param toQueue Called after the session has been validated.
  * @throws {SessionLostError} if the session is lost meanwhile
  */
@@ -95,15 +72,23 @@ export async function inQueue<T>(
   checkNames(options, []);
   const queue = toQueue();
   return await withWaitLimits(session.client, options, session.lost, async (signal) => {
-    await afterDeletes(session, queue.key, signal);
+    const { key } = queue;
+    let refusedToken: number | undefined;
+    let heldToken: number | null = null;
+    // Safety: this comes first, so that no failed call starts a delete after `afterDeletes`.
+    beginAcquire(session, key);
     try {
+      await afterDeletes(session, key, signal);
       const entry = await withSessionLease(enter(session, queue, value, signal));
       const result = await run(entry, signal);
       // Safety: the process may have been suspended while the response was on its way.
       if (!session.isLive) throw new SessionLostError();
+      if (result === null) refusedToken = entry.token;
+      else heldToken = entry.token;
       return result;
-    } catch (error) {
-      return await leaveAndRethrow(session, queue.key, error);
+    } finally {
+      endAcquire(session, key, heldToken);
+      if (!isInUse(session, key)) await abandonEntry(session, key, refusedToken);
     }
   });
 }
@@ -140,107 +125,14 @@ export async function putEntry(
   value: Data,
   signal: AbortSignal,
 ): Promise<QueueEntry> {
-  const { key, prefix, root } = queue;
-  const put = op.put(key, value, { lease, previous: true });
-  const newest = { sortBy: "create", descending: true, limit: 2 } as const;
-  // Only a read with values shows leases, which tell entries from data. Values may be too large for
-  // the stored response of a retry, so they are read only if all are empty, as those of a lock are.
-  const { rangeEnd } = toInterval({ prefix });
+  const { key, prefix } = queue;
+  // Every member applies this transaction, and a count is the only read that scans no keys.
   const { revision, results } = await client.txn()
-    .when({ wire: { ...compare.value(prefix, "==", "").wire, rangeEnd } })
-    .do(put, op.range({ prefix }, newest))
-    .otherwise(put, op.range({ prefix }, { ...newest, keysOnly: true }))
+    .do(op.put(key, value, { lease, previous: true }), op.range({ prefix }, { countOnly: true }))
     .commit({ signal });
-  const [{ previous }, { kvs }] = results;
+  const [{ previous }, { count }] = results as [PutResult, RangeResult];
   const token = previous?.createRevision ?? revision;
-  const other = kvs.find(({ createRevision }) => createRevision !== token);
-  const isKnown = other === undefined || previous === null && isQueueEntry(other, root);
-  const ahead = isKnown ? { blocker: other, revision } : null;
-  return { ...queue, token, existed: previous !== null, ahead };
-}
-
-/**
- * Waits until no entry is ahead.
- * @throws {SessionLostError} if the entry has been deleted
- * @throws {LockBusyError} if the caller's deadline passes behind another entry
- */
-export async function untilFront(
-  session: Session,
-  entry: QueueEntry,
-  signal: AbortSignal,
-): Promise<void> {
-  const look = (from: QueueEntry) =>
-    outlastOverload(session.client, signal, () => lookAhead(session, from, signal));
-  let { blocker, revision } = await look(entry);
-  try {
-    while (blocker !== undefined) {
-      const options = { without: "puts", startRevision: revision + 1 } as const;
-      await firstOf(
-        signal,
-        [blocker.key, entry.key].map((key) => (signal) =>
-          nextChange(session.client, key, { ...options, signal })
-        ),
-      );
-      ({ blocker, revision } = await look({ ...entry, ahead: null }));
-    }
-  } catch (error) {
-    throw busyIfTimedOut(session.client, error);
-  }
-}
-
-/**
- * Finds the entry directly ahead, if there is one.
- * @throws {SessionLostError} if this entry has been deleted
- */
-export async function lookAhead(
-  { client }: Session,
-  { key, prefix, root, token, ahead: known }: QueueEntry,
-  signal: AbortSignal,
-): Promise<Ahead> {
-  if (known !== null) return known;
-  const earlier = { maxCreateRevision: token - 1 };
-  const ahead = op.range({ prefix }, { ...earlier, sortBy: "create", descending: true, limit: 1 });
-  const { results, revision } = await client.txn().do(ahead, op.get(key)).commit({ signal });
-  const [{ kvs, more }, own] = results as [RangeResult, KeyValue | null];
-  // Safety: the queue may be empty because this session's key has expired too.
-  if (own?.createRevision !== token) throw new SessionLostError();
-  const blocker = kvs.find((kv) => isQueueEntry(kv, root));
-  if (blocker !== undefined || !more) return { blocker, revision };
-  const all = await queueEntries(client, prefix, root, { ...earlier, signal });
-  // Safety: an entry that exists after that read also existed during it.
-  if ((await client.get(key, { signal }))?.createRevision !== token) throw new SessionLostError();
-  return { blocker: all.kvs.at(-1), revision: all.revision };
-}
-
-/** Reads the entries below `prefix`, oldest first, however much other data is below it. */
-export async function queueEntries(
-  client: KvorumClient,
-  prefix: string,
-  root: string,
-  options: WaitOptions & { readonly maxCreateRevision?: number },
-): Promise<{ kvs: KeyValue[]; revision: number }> {
-  const { kvs, revision } = await wholeRange(
-    client,
-    { prefix },
-    options,
-    (kv) => isQueueEntry(kv, root),
-  );
-  return { kvs: kvs.toSorted((a, b) => a.createRevision - b.createRevision), revision };
-}
-
-/**
- * Whether a key below a queue's prefix is an entry of that queue, and not data or a recipe with a
- * longer name. Read without `keysOnly`, which leaves leases out.
- *
- * Safety: it must recognize every etcd client's keys. They are named after their lease, in
- * hexadecimal (Go, the lock service) or decimal (npm's etcd3), or are those of a read-write lock.
- */
-export function isQueueEntry({ name, lease }: KeyValue, prefix: string): boolean {
-  if (lease === 0n) return false;
-  const id = name.slice(prefix.length);
-  const isNamedAfterLease = [BigInt.asIntN(64, lease), BigInt.asUintN(64, lease)]
-    .some((number) => id === number.toString(16) || id === number.toString());
-  return isNamedAfterLease || /^(read|write)\//.test(id) && isSharedId(id.replace(/^\w+\//, ""));
+  return { ...queue, token, otherCount: key.startsWith(prefix) ? count - 1 : count };
 }
 
 /** Whether a key's last segment was made by {@linkcode sharedQueue}, or by etcd's equivalent. */
@@ -250,23 +142,22 @@ export function isSharedId(id: string): boolean {
 
 /** Deletes the entry, unless it is already gone. */
 export function leaveQueue(session: Session, { key, token }: QueueEntry): Promise<void> {
+  noteRelease(session, key, token);
   return deleteOwnKey(session, key, compare.createRevision(key, "==", token));
 }
 
 /**
- * Deletes the entry after a failure, and rethrows the error. It compares the lease, since without a
- * response the key's creation revision is unknown.
+ * Deletes the entry after a failure. The caller's deadline may have passed, so it waits only briefly.
+ *
+ * @param token Leave it out after an error, since the key's creation revision may then be unknown.
  */
-export async function leaveAndRethrow(
-  session: Session,
-  key: string,
-  error: unknown,
-): Promise<never> {
-  try {
-    await deleteOwnKey(session, key, compare.lease(key, "==", session.lease));
-  } catch (second) {
+export async function abandonEntry(session: Session, key: string, token?: number): Promise<void> {
+  const isOwn = token === undefined
+    ? compare.lease(key, "==", session.lease)
+    : compare.createRevision(key, "==", token);
+  const deleting = deleteOwnKey(session, key, isOwn).catch((error) => {
     // The delete continues in the background.
-    if (!(second instanceof KvorumError)) throw second;
-  }
-  throw error;
+    if (!(error instanceof KvorumError)) throw error;
+  });
+  await waitAtMost(session.client.clock, CLEANUP_MS, deleting);
 }

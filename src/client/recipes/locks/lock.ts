@@ -2,12 +2,12 @@ import {
   inQueue,
   type KeyQueue,
   leaveQueue,
-  lookAhead,
-  type QueueEntry,
   sharedQueue,
   singleQueue,
   waitForFront,
 } from "./key_queue.ts";
+import { readPastOverdue } from "./queue_reads.ts";
+import { type QueueEntry, readAhead } from "./turns.ts";
 import type { Session } from "../sessions/session.ts";
 import type { RecipeOptions } from "../wait.ts";
 
@@ -80,9 +80,10 @@ function tryQueue(
   options: RecipeOptions,
 ): Promise<QueueEntry | null> {
   return inQueue(session, toQueue, "", options, async (entry, signal) => {
-    if (!(await lookAhead(session, entry, signal)).blocker) return entry;
-    if (!entry.existed) await leaveQueue(session, entry);
-    return null;
+    const { client } = session;
+    const read = () => readAhead(client, entry, 1, signal);
+    const { entries } = await readPastOverdue(client, { ...options, signal }, read);
+    return entries.length === 0 ? entry : null;
   });
 }
 

@@ -14,6 +14,7 @@ import {
   untilEnded,
 } from "../sessions/hold.ts";
 import { Lock } from "../locks/lock.ts";
+import { queueRange, readLine } from "../locks/queue_reads.ts";
 import { runScheduledJob } from "./running_schedules.ts";
 import { type MissedRuns, Timetable } from "./timetable.ts";
 
@@ -114,7 +115,7 @@ export async function schedule(
           const waitMs = await timetable.runNext(session, { signal, key, token }, handle);
           if (waitMs > keepMs) return round.abort();
           const hasRun = waitMs === 0;
-          if (hasRun && await isAwaited(client, name, signal)) return round.abort();
+          if (hasRun && await isAwaited(client, name, token, signal)) return round.abort();
           await sleepThroughSuspension(clock, waitMs, signal);
           signal.throwIfAborted();
         }
@@ -123,14 +124,15 @@ export async function schedule(
   });
 }
 
-/** Whether another caller may be waiting for the lock that this schedule holds. */
+/** Whether another caller is waiting for the lock that this schedule holds. */
 async function isAwaited(
   client: KvorumClient,
   name: string,
+  token: number,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const { count } = await client.range({ prefix: `${name}/` }, { countOnly: true, signal });
-  return count > 1;
+  const behind = { minCreateRevision: token + 1, limit: 1 };
+  return (await readLine(client, queueRange(name), behind, { signal })).entries.length > 0;
 }
 
 /** Like `pause`, but also counts the time for which the host is suspended. */

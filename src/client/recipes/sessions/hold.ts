@@ -12,9 +12,10 @@ import { pause, waitAtMost } from "../../calls/pause.ts";
 import { isIdentityExpired, KvorumError } from "../../errors.ts";
 import { writeBehindGrants } from "../../leases/new_lease.ts";
 import { cleanUp } from "./clean_up.ts";
-import { putEntry, type QueueEntry, singleQueue } from "../locks/key_queue.ts";
+import { putEntry, singleQueue } from "../locks/key_queue.ts";
+import type { QueueEntry } from "../locks/turns.ts";
 import { endSession, Session, SessionLostError, withSessionLease } from "./session.ts";
-import { outlastOverload, type RecipeOptions, withWaitLimits } from "../wait.ts";
+import { aborted, outlastOverload, type RecipeOptions, withWaitLimits } from "../wait.ts";
 import { CLEANUP_MS, SESSION_RETRY_MS, TTL_SECONDS } from "../../limits.ts";
 import { isAbortOf, linkSignals, withSignals } from "../../calls/signals.ts";
 
@@ -170,12 +171,19 @@ export async function runInSessions(
         if (!isTransient(error, ended.signal)) throw error;
       } finally {
         ended.release();
-        if (session !== null) await endSession(session);
+        if (session !== null) await endUnlessCancelled(session, signal);
       }
       // A fixed pause is enough: the client backs off while the cluster is unreachable.
       await pause(clock, SESSION_RETRY_MS, over);
     }
   });
+}
+
+/** Ends a session. Once `signal` has aborted, it waits only briefly for an unreachable cluster. */
+async function endUnlessCancelled(session: Session, signal?: AbortSignal): Promise<void> {
+  const ending = endSession(session);
+  await withSignals([signal], (linked) => Promise.race([ending, aborted(linked)]));
+  if (signal?.aborted) await waitAtMost(session.client.clock, CLEANUP_MS, ending);
 }
 
 /**

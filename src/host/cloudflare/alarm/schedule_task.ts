@@ -1,6 +1,6 @@
 import type { KvorumClient } from "../../../client/client.ts";
 import { runWhileHeld } from "../../../client/recipes/sessions/hold.ts";
-import { lookAhead, type QueueEntry } from "../../../client/recipes/locks/key_queue.ts";
+import { isAtFront, type QueueEntry } from "../../../client/recipes/locks/turns.ts";
 import type { Run, ScheduleOptions } from "../../../client/recipes/schedules/schedule.ts";
 import type { Session } from "../../../client/recipes/sessions/session.ts";
 import { Timetable } from "../../../client/recipes/schedules/timetable.ts";
@@ -49,7 +49,7 @@ export class ScheduleTask implements DeclaredTask {
     };
     let holder: Session | null = null;
     const acquire = async (session: Session, entry: QueueEntry, signal: AbortSignal) => {
-      if ((await lookAhead(session, entry, signal)).blocker === undefined) holder = session;
+      if (await isAtFront(session, entry, signal)) holder = session;
     };
     const options = ttlSeconds === undefined ? {} : { ttlSeconds };
     await runWhileHeld(client, this.#key, options, { waits: false, acquire }, async (held) => {

@@ -10,7 +10,7 @@ import {
   tryLock,
 } from "../../../../src/client/mod.ts";
 import { callHandler, isTransient } from "../../../../src/client/recipes/sessions/hold.ts";
-import { isQueueEntry } from "../../../../src/client/recipes/locks/key_queue.ts";
+import { isQueueEntry } from "../../../../src/client/recipes/locks/queue_reads.ts";
 import { leaseAgeMs, serverWallMs } from "../../../../src/client/recipes/server_clock.ts";
 import { CLOCK } from "../../../../src/proto/clock.ts";
 import { countBelow, turn, until, withClient } from "../fixture.ts";

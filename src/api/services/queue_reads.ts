@@ -1,0 +1,64 @@
+/** Serves `RangeRequest.queue`, with which a lock reads its line without the data beside it. */
+import type { Backend } from "../../backend/backend.ts";
+import { equalBytes, latin1, latin1Bytes, prefixEnd } from "../../base/bytes.ts";
+import { folderOf, isQueueKey, queueFolders } from "../../base/queue_key.ts";
+import type { RecordFilter } from "../../core/mvcc/range_pass.ts";
+import { NO_LEASE, type RangeResult } from "../../core/mvcc/results.ts";
+import type { Machine } from "../../core/state_machine/machine.ts";
+import { type RangeRequest, type RangeResponse, SortOrder, SortTarget } from "../../proto/kv.ts";
+
+/** The index is read in one step, so a request for more entries is served by a scan in slices. */
+const INDEXED_ENTRIES_MAX = 2_048;
+
+/** Selects the entries of a request's queue in a scan. */
+export function queueFilter({ key }: RangeRequest): RecordFilter {
+  const folders = queueFolders(latin1(key));
+  return (segment, offset) => {
+    const lease = segment.lease(offset);
+    if (lease === NO_LEASE) return false;
+    const keyText = latin1(segment.key(offset));
+    return isQueueKey(keyText, lease) && folders.includes(folderOf(keyText));
+  };
+}
+
+/** Gives the result of that scan from the index of queues, or null if the index cannot. */
+export function readIndexedQueue(
+  { store, leases: { queues } }: Machine,
+  request: RangeRequest,
+): RangeResult | null {
+  if (queues === undefined || !fitsIndex(request)) return null;
+  const { key, rangeEnd, limit, sortOrder, minCreateRevision, maxCreateRevision } = request;
+  const get = (keyText: string) => store.get(latin1Bytes(keyText))!;
+  const search = {
+    from: minCreateRevision,
+    through: maxCreateRevision || Infinity,
+    countMax: limit + 1,
+    prefersNewest: sortOrder === SortOrder.DESCEND,
+    createRevisionOf: (keyText: string) => get(keyText).createRevision,
+  };
+  const direction = search.prefersNewest ? -1 : 1;
+  const entries = queueFolders(latin1(key)).flatMap((folder) => queues.search(folder, search))
+    .sort((a, b) => direction * (a.createRevision - b.createRevision));
+  return {
+    revision: store.revision,
+    kvs: entries.slice(0, limit).map(({ keyText }) => get(keyText)),
+    more: entries.length > limit,
+    count: store.tree.countAlive({ start: key, end: rangeEnd }),
+  };
+}
+
+/** Safety: the index returns keys of the whole prefix, so permissions must have been checked for it. */
+function fitsIndex(request: RangeRequest): boolean {
+  const { key, rangeEnd, limit, sortTarget, sortOrder } = request;
+  const isWholePrefix = latin1(key).endsWith("/") && equalBytes(rangeEnd, prefixEnd(key));
+  const isByAge = sortTarget === SortTarget.CREATE && sortOrder !== SortOrder.NONE;
+  const isPlain = request.revision === 0 && !request.keysOnly && !request.countOnly &&
+    request.minModRevision === 0 && request.maxModRevision === 0;
+  return isWholePrefix && isByAge && isPlain && limit > 0 && limit <= INDEXED_ENTRIES_MAX;
+}
+
+/** Adds `RangeResponse.queue`, if one of the entries is overdue. */
+export function withQueueState({ onDemand }: Backend, response: RangeResponse): RangeResponse {
+  const overdueMs = onDemand?.overdueMs(response.kvs.map(({ lease }) => lease)) ?? 0;
+  return overdueMs === 0 ? response : { ...response, queue: { overdueMs } };
+}

@@ -1,0 +1,50 @@
+/**
+ * The calls of a session that use one queue entry. A session has one key per lock, so its calls
+ * share that key.
+ *
+ * Safety: a failed call may delete the key only if no other call holds or awaits the lock with it.
+ */
+
+/** The calls that use one key. */
+interface Users {
+  pendingCount: number;
+  /** The token with which a call has acquired the lock, until it is released. */
+  heldToken: number | null;
+}
+
+/** By session, and by key. */
+const sessions = /* @__PURE__ */ new WeakMap<object, Map<string, Users>>();
+
+/** Records that a call begins to acquire a lock. */
+export function beginAcquire(session: object, key: string): void {
+  update(session, key, (users) => users.pendingCount++);
+}
+
+/** Records the end of that call. @param token Null if it has not acquired the lock. */
+export function endAcquire(session: object, key: string, token: number | null): void {
+  update(session, key, (users) => {
+    users.pendingCount--;
+    if (token !== null) users.heldToken = Math.max(token, users.heldToken ?? 0);
+  });
+}
+
+/** Records that the entry with this token is being deleted. */
+export function noteRelease(session: object, key: string, token: number): void {
+  update(session, key, (users) => {
+    if (users.heldToken === token) users.heldToken = null;
+  });
+}
+
+/** Whether a call holds or awaits a lock with this key. */
+export function isInUse(session: object, key: string): boolean {
+  return sessions.get(session)?.has(key) ?? false;
+}
+
+function update(session: object, key: string, change: (users: Users) => void): void {
+  const byKey = sessions.get(session) ?? new Map<string, Users>();
+  sessions.set(session, byKey);
+  const users = byKey.get(key) ?? { pendingCount: 0, heldToken: null };
+  change(users);
+  if (users.pendingCount === 0 && users.heldToken === null) byKey.delete(key);
+  else byKey.set(key, users);
+}

@@ -1,0 +1,112 @@
+/** Reads the entries of a queue, and leaves out the data that shares its prefix. */
+import { isKeyOfQueue } from "../../../base/queue_key.ts";
+import { KV, type RangeResponse } from "../../../proto/kv.ts";
+import { pause } from "../../calls/pause.ts";
+import { withSignals } from "../../calls/signals.ts";
+import type { KvorumClient, WaitOptions } from "../../client.ts";
+import { isTooMuchData } from "../../errors.ts";
+import type { KeyValue } from "../../kv/key_value.ts";
+import { wholeRange } from "../../kv/large_ranges.ts";
+import { rangeRequest } from "../../kv/operation.ts";
+import { toRangeResult } from "../../kv/results.ts";
+
+/** How often a caller checks whether an overdue entry has been renewed or deleted. */
+const OVERDUE_POLL_MS = 500;
+/** The time that a caller allows for its requests after an overdue entry has ended. */
+const OVERDUE_SPARE_MS = 1_000;
+
+/** Where a queue's entries are. */
+export interface QueueRange {
+  /** The prefix of the entries that matter to the caller. */
+  readonly prefix: string;
+  /** The part of the prefix that is the recipe's name, with its slash. */
+  readonly root: string;
+}
+
+/** Which entries to read, in order of creation. */
+interface Selection {
+  readonly limit: number;
+  readonly descending?: boolean;
+  readonly minCreateRevision?: number;
+  readonly maxCreateRevision?: number;
+}
+
+/** Consecutive entries of a queue at one revision. */
+export interface Line {
+  readonly entries: readonly KeyValue[];
+  /** Whether the limit left entries out. */
+  readonly more: boolean;
+  readonly revision: number;
+  /** See `QueueState.overdueMs`. */
+  readonly overdueMs: number;
+}
+
+/** The range of all entries of the queue `name`. */
+export function queueRange(name: string): QueueRange {
+  return { prefix: `${name}/`, root: `${name}/` };
+}
+
+/** Whether a key below `root` is an entry of that queue. `keysOnly` would leave its lease out. */
+export function isQueueEntry({ name, lease }: KeyValue, root: string): boolean {
+  return isKeyOfQueue(name, lease, root);
+}
+
+/** Reads entries linearizably. */
+export async function readLine(
+  client: KvorumClient,
+  { prefix, root }: QueueRange,
+  selection: Selection,
+  wait: WaitOptions,
+): Promise<Line> {
+  const isEntry = (kv: KeyValue) => isQueueEntry(kv, root);
+  const toRequest = () => ({
+    ...rangeRequest({ prefix }, { ...selection, sortBy: "create" }),
+    queue: {},
+  });
+  const toResult = (response: RangeResponse) => ({
+    ...toRangeResult(response),
+    overdueMs: response.queue?.overdueMs ?? 0,
+  });
+  try {
+    const { kvs, more, revision, overdueMs } = await client.call(
+      KV.Range,
+      toRequest,
+      toResult,
+      wait,
+    );
+    const entries = kvs.filter(isEntry);
+    if (!more || entries.length === selection.limit) return { entries, more, revision, overdueMs };
+  } catch (error) {
+    if (!isTooMuchData(error)) throw error;
+  }
+
+  // A server that ignores `queue`, such as etcd, has returned data in place of entries.
+  const { limit, descending, ...bounds } = selection;
+  const { kvs, revision } = await wholeRange(client, { prefix }, { ...bounds, ...wait }, isEntry);
+  const entries = kvs.toSorted((a, b) => a.createRevision - b.createRevision);
+  if (descending) entries.reverse();
+  return { entries: entries.slice(0, limit), more: kvs.length > limit, revision, overdueMs: 0 };
+}
+
+/**
+ * Repeats a read while its entries are overdue, unless they would outlast `deadlineMs`.
+ *
+ * Why: a new serverless instance keeps a crashed holder's entry for one TTL. A caller that starts
+ * its own instance and does not wait would therefore be refused every time.
+ */
+export async function readPastOverdue(
+  { clock, status }: KvorumClient,
+  { signal, deadlineMs = Infinity }: WaitOptions,
+  read: () => Promise<Line>,
+): Promise<Line> {
+  const deadlineAtMs = clock.nowMs() + deadlineMs;
+  let line = await read();
+  const endMs = clock.nowMs() + line.overdueMs + OVERDUE_SPARE_MS;
+  if (endMs > deadlineAtMs) return line;
+  while (line.overdueMs > 0 && clock.nowMs() + line.overdueMs < endMs) {
+    const pauseMs = Math.min(OVERDUE_POLL_MS, line.overdueMs);
+    await withSignals([signal, status.ended], (ended) => pause(clock, pauseMs, ended));
+    line = await read();
+  }
+  return line;
+}

@@ -1,0 +1,125 @@
+/**
+ * Waits for an entry's turn in a queue. A lock is a semaphore with one permit.
+ *
+ * A waiter reads the entries nearest to its own. If those are all that are ahead, it watches them
+ * leave, and needs no further read. Otherwise it waits until a few of them are left, and reads
+ * again. Its cost therefore does not grow with the line.
+ *
+ * Safety: an entry that is created later is behind, so the entries ahead can only leave. One watch
+ * reports their deletions and that of the waiter's own entry, in order and by whole revisions. The
+ * waiter thus knows the line at each revision, as a read at that revision would show it.
+ */
+import { equalBytes } from "../../../base/bytes.ts";
+import type { KvorumClient } from "../../client.ts";
+import { toBytes } from "../../data.ts";
+import { CompactedError } from "../../errors.ts";
+import { type Session, SessionLostError } from "../sessions/session.ts";
+import { busyIfTimedOut, outlastOverload } from "../wait.ts";
+import { untilAnyLeaves, watchDeletions } from "./departures.ts";
+import { type Line, type QueueRange, readLine } from "./queue_reads.ts";
+
+/** With at most this many waiters ahead, their events cost less than another read and watch. */
+const SHORT_LINE_WAITERS = 8;
+/** In a long line, a waiter reads again this many turns before its own, so no hand-over waits. */
+const EARLY_TURNS = 2;
+
+/** A session's entry in a queue. Only entries below its `prefix` can block it. */
+export interface QueueEntry extends QueueRange {
+  readonly key: string;
+  /** The revision that created the key. Entries with a smaller one are ahead. */
+  readonly token: number;
+  /** The other keys below the prefix when it entered, which bounds the number of entries ahead. */
+  readonly otherCount: number;
+}
+
+/**
+ * Waits until no entry is ahead.
+ * @throws {SessionLostError} if the entry has been deleted
+ * @throws {LockBusyError} if the caller's deadline passes behind another entry
+ */
+export function untilFront(
+  session: Session,
+  entry: QueueEntry,
+  signal: AbortSignal,
+): Promise<void> {
+  return untilPermitted(1, session, entry, signal);
+}
+
+/** Like {@linkcode untilFront}, but waits until fewer than `permits` entries are ahead. */
+export async function untilPermitted(
+  permits: number,
+  { client }: Session,
+  entry: QueueEntry,
+  signal: AbortSignal,
+): Promise<void> {
+  const limit = permits + SHORT_LINE_WAITERS;
+  const read = () => outlastOverload(client, signal, () => readAhead(client, entry, limit, signal));
+  if (entry.otherCount < permits) return;
+  let line = await read();
+  try {
+    while (line.entries.length >= permits) {
+      if (await followLine(client, permits, entry, line, signal) === "permitted") return;
+      line = await read();
+    }
+  } catch (error) {
+    throw busyIfTimedOut(client, error);
+  }
+}
+
+/** Whether no entry is ahead. @throws {SessionLostError} if the entry has been deleted */
+export async function isAtFront(
+  { client }: Session,
+  entry: QueueEntry,
+  signal: AbortSignal,
+): Promise<boolean> {
+  return (await readAhead(client, entry, 1, signal)).entries.length === 0;
+}
+
+/**
+ * Reads the entries ahead, nearest first: all of them, or at least `limit`.
+ * @throws {SessionLostError} if the entry has been deleted
+ */
+export async function readAhead(
+  client: KvorumClient,
+  entry: QueueEntry,
+  limit: number,
+  signal: AbortSignal,
+): Promise<Line> {
+  const { key, prefix, token, otherCount } = entry;
+  if (otherCount === 0) return { entries: [], more: false, revision: token, overdueMs: 0 };
+  const nearest = { maxCreateRevision: token, descending: true, limit: limit + 1 };
+  const line = await readLine(client, entry, nearest, { signal });
+  // A reader's entry is outside its prefix. If it exists after the read, it existed during it.
+  const own = key.startsWith(prefix) ? line.entries[0] : await client.get(key, { signal });
+  // Safety: the line may be short because this session's key has expired too.
+  if (own?.createRevision !== token) throw new SessionLostError();
+  return { ...line, entries: line.entries.filter((kv) => kv !== own) };
+}
+
+/** Waits until events prove that the entry has a permit, or until the line must be read again. */
+async function followLine(
+  client: KvorumClient,
+  permits: number,
+  { key }: QueueEntry,
+  { entries, more, revision }: Line,
+  signal: AbortSignal,
+): Promise<"permitted" | "unknown"> {
+  try {
+    if (more) {
+      // No permit is free for this waiter while all of these remain.
+      const awaited = entries.slice(EARLY_TURNS, EARLY_TURNS + permits);
+      await untilAnyLeaves(client, awaited, revision, signal);
+      return "unknown";
+    }
+    const [own, ahead] = [toBytes(key), entries.map((kv) => kv.key)];
+    const remaining = new Set(entries.map(({ name }) => name));
+    for await (const { events } of watchDeletions(client, [own, ...ahead], revision, signal)) {
+      if (events.some(({ kv }) => equalBytes(kv.key, own))) throw new SessionLostError();
+      for (const { kv } of events) remaining.delete(kv.name);
+      if (remaining.size < permits) return "permitted";
+    }
+  } catch (error) {
+    if (!(error instanceof CompactedError)) throw error;
+  }
+  return "unknown";
+}
