@@ -49,7 +49,9 @@ async function requestsDuring(member: LocalMember, run: () => Promise<unknown>):
 
 async function ownedKeys(plain: KvorumClient): Promise<string[]> {
   const { kvs } = await plain.range({ prefix: PREFIX });
-  return kvs.map(({ name }) => name.slice(PREFIX.length));
+  return kvs.map(({ name }) => name.slice(PREFIX.length)).filter((name) =>
+    !name.startsWith("~session/")
+  );
 }
 
 Deno.test("leasing() serves owned keys from memory, including missing ones", () =>
@@ -66,7 +68,7 @@ Deno.test("leasing() serves owned keys from memory, including missing ones", () 
       }
     });
     assertEquals(requested, 0);
-    assertEquals((await client.range("k")).revision, 3, "one put and one acquisition");
+    assertEquals((await client.range("k")).revision, 4, "one put, the marker and one acquisition");
     const { proposed } = member;
     await Promise.all([1, 2, 3].map(() => client.get("new")));
     assertEquals(member.proposed - proposed, 1, "the key is acquired once");
@@ -212,7 +214,7 @@ Deno.test("leasing() retries a release until it succeeds, and reports no unknown
 Deno.test("leasing() reads its own writes, and keeps ownership", () =>
   withFixture(async ({ member, plain, cached }) => {
     const client = cached();
-    assertEquals((await client.range("k")).revision, 2);
+    assertEquals((await client.range("k")).revision, 3);
     assertEquals(await requestsDuring(member, () => client.put("k", "1")), 1);
     await assertRejects(() => client.put("k", "2", { lease: 7n }), KvorumError, "lease not found");
     const { proposed } = member;
@@ -638,4 +640,17 @@ Deno.test("leasing() returns bytes that the caller may modify", () =>
     const client = cached();
     for (let i = 0; i < 3; i++) (await client.get("k"))?.value.fill(0);
     assertEquals((await client.get("k"))?.text(), "hello");
+  }));
+
+Deno.test("leasing() drops its whole cache for a write that covers its session's marker", () =>
+  withFixture(async ({ plain, cached }) => {
+    for (const isOwnWrite of [true, false]) {
+      const owner = cached();
+      await owner.get("k");
+      await (isOwnWrite ? owner : cached()).delete({ from: "x" });
+      assertEquals((await plain.range({ prefix: PREFIX })).kvs, []);
+      await plain.put("k", `${isOwnWrite}`);
+      assertEquals((await owner.get("k"))?.text(), `${isOwnWrite}`);
+      await owner.close();
+    }
   }));

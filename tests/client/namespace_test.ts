@@ -77,7 +77,8 @@ Deno.test("namespaced() applies to a cache's transactions and to a feed of all k
     await cached.get("k");
     const outcome = await cached.txn().do(op.put("k", "1"), op.get("k")).commit();
     assertEquals(outcome.results[1]?.name, "k");
-    assertEquals(await namesOf(outside), ["app/k", "app/leasing/k", "k"]);
+    const marker = `app/leasing/~session/${(await outside.leases.list())[0].toString(16)}`;
+    assertEquals(await namesOf(outside), ["app/k", "app/leasing/k", marker, "k"]);
 
     const openRequest = create(FeedOpenRequest, { spans: [] });
     const feed = inside.transport.open(FEED.Follow, { openRequest });

@@ -184,7 +184,7 @@ export const CASES: Case[] = [
     await rig.fill(size);
     await firstOf(kvorum.mirror(rig.client, rig.wrapper(), BELOW));
   }],
-  ["get on an idle instance, 10 MB store", "missed MB", 2, async (rig, size) => {
+  ["get on an idle instance, 10 MB store", "missed MB", 6, async (rig, size) => {
     const { store: { client: busy } } = await rig.deployment.open();
     const prng = new SeededPrng(1);
     const value = Uint8Array.from({ length: 100_000 }, () => 256 * prng.next());

@@ -16,6 +16,8 @@ export const SIMULATORS: Readonly<Record<string, () => Promise<Simulator>>> = {
   },
   "shared-log": async () =>
     oneOf((await import("../backend/serverless/simulation.ts")).sharedLogs("sample")),
+  "lock-clocks": async () =>
+    oneOf((await import("../backend/serverless/lock_clocks.ts")).LOCK_CLOCKS),
   "ordered-appends": async () =>
     (await import("../backend/serverless/ordered_simulation.ts")).ORDERED_APPENDS,
   "paged": async () =>

@@ -249,3 +249,29 @@ test("the snapshot after a rejected one waits for the cleanup", {}, async (it) =
     ["snapshotFailed", "snapshotSaved"],
   );
 });
+
+test("an idle instance skips a burst by the snapshot, unless it has a watcher", {}, async (it) => {
+  const lose = (method) => method === "subscribe" ? { ...NEAR, lost: "response" } : NEAR;
+  const [idle, writer] = [await it.start(), await it.start()];
+  const watching = await it.open({ fate: lose });
+  await watching.store.client.watch("hot").opened();
+  it.database.trim = () => Promise.resolve();
+  watching.clock.pause(3_500);
+  for (let i = 0; i < 300; i++) await writer.put("hot", VALUE.subarray(0, 65_536));
+  await writer.log.runDue();
+  idle.calls.length = 0;
+  await idle.log.linearize();
+  assertEquals(idle.log.machine.hash(), writer.log.machine.hash());
+  assertLess(idle.calls.length, 12);
+  assertEquals((await watching.store.client.get("hot")).version, 300);
+  assertEquals(watching.events, []);
+});
+
+test("a local file keeps little replaced data", { isLocal: true }, async (it) => {
+  const { entries, objects } = it.database;
+  const writer = await it.start();
+  await write(it, writer, 80);
+  const storeBytes = writer.events.findLast(({ type }) => type === "snapshotSaved").byteLength;
+  const usedBytes = payloadBytes([...entries.values(), ...objects.values()]);
+  assertLess(usedBytes, 1.25 * storeBytes + 1_048_576);
+});

@@ -1,4 +1,4 @@
-import { assertEquals, assertRejects, assertThrows } from "@std/assert";
+import { assertEquals, assertRejects, assertStringIncludes, assertThrows } from "@std/assert";
 import { DenoKvDatabase } from "../../../src/backend/serverless/adapters/deno_kv_database.ts";
 import {
   rejectCommit,
@@ -8,7 +8,7 @@ import {
   DatabaseRejectedError,
   DatabaseUnavailableError,
 } from "../../../src/backend/serverless/errors.ts";
-import { KvorumError } from "../../../src/client/mod.ts";
+import { KvorumError, OutcomeUnknownError } from "../../../src/client/mod.ts";
 import { openStore } from "../../../src/host/serverless/mod.ts";
 
 Deno.test("openStore() names a closed Deno KV handle instead of retrying", async () => {
@@ -58,4 +58,33 @@ Deno.test("DenoKvDatabase takes a conflict of a commit without checks for a fail
   const bytes = Uint8Array.of(1);
   await assertRejects(() => database.putObject("1/a", bytes), Error, "conflict");
   await assertRejects(() => database.post({ id: "a", bytes, isBarrier: true }), Error, "conflict");
+});
+
+Deno.test("closing a Deno KV handle ends the store and its watches", async () => {
+  const kv = await Deno.openKv(":memory:");
+  await using store = await openStore({ kv, pollIntervalMs: 10, onEvent() {} });
+  const watch = store.client.watch("k");
+  await watch.opened();
+  kv.close();
+  await assertRejects(() => Array.fromAsync(watch), KvorumError, "closed its Deno KV");
+  assertStringIncludes((await store.closed).message, "closed its Deno KV");
+});
+
+Deno.test("an exhausted write quota is a permanent failure until commits succeed again", async () => {
+  using kv = await Deno.openKv(":memory:");
+  await using store = await openStore({ kv, onEvent() {} });
+  const { client } = store;
+  await client.put("k", "1");
+  const atomic = kv.atomic.bind(kv);
+  const commit = () => Promise.reject(new TypeError("KV writes quota is exhausted."));
+  kv.atomic = () => Object.assign(atomic(), { commit });
+  await assertRejects(() => client.put("k", "2"), OutcomeUnknownError, "quota is exhausted");
+  const error = await assertRejects(() => client.put("k", "3"), KvorumError, "quota is exhausted");
+  assertEquals([error.name, error.code, error.retryable], [
+    "KvorumError",
+    "FAILED_PRECONDITION",
+    false,
+  ]);
+  kv.atomic = atomic;
+  assertEquals((await client.put("k", "4", { previous: true })).previous.text(), "1");
 });

@@ -45,14 +45,17 @@ Deno.test("instances of 0.3.0 run beside new ones, also after row security is en
   assertEquals(store.events.filter((event) => !event.startsWith("snapshot")), []);
 });
 
-for (const kind of ["PostgreSQL", "SQLite"]) {
-  Deno.test(`instances of 0.7.0 share a large store with new ones on ${kind}`, {
+const PAIRS = ["0.7.0", "0.8.0"].flatMap((
+  release,
+) => [[release, "PostgreSQL"], [release, "SQLite"]]);
+for (const [release, kind] of PAIRS) {
+  Deno.test(`instances of ${release} share a large store with new ones on ${kind}`, {
     ignore: postgresIgnored || !hasHistory,
   }, async () => {
     await using server = kind === "SQLite" ? null : await PostgresServer.create("fsync=off");
     await using stores = new AsyncDisposableStack();
     const path = `${tempDirectory()}/app.db`;
-    const roots = [(await cachedRelease(RELEASES["0.7.0"])).root, ROOT];
+    const roots = [(await cachedRelease(RELEASES[release])).root, ROOT];
     const failures: unknown[] = [];
     const open = async (root: string) => {
       const load = (folder) => import(pathToFileURL(`${root}/src/${folder}/mod.ts`).href);
@@ -89,6 +92,13 @@ for (const kind of ["PostgreSQL", "SQLite"]) {
       delete loser.database.append;
       delete loser.database.appendOrdered;
     }
+    // The older release applies the revocation with which this one ends a crashed holder's lock.
+    const { id } = await old.client.leases.grant(2);
+    await old.client.put(`lock/${id.toString(16)}`, "", { lease: id });
+    await lock(current.client, "lock", async ({ key }) => {
+      const { kvs } = await old.client.range({ prefix: "lock/" });
+      assertEquals(kvs.map(({ name }) => name), [key]);
+    });
     assertEquals(failures, []);
   });
 }

@@ -7,9 +7,9 @@
  * - Automatic compaction beside the workloads, whose final checks replay the whole history. The busy
  *   store and `ordered_simulation.ts` compact.
  * - Large stores, and clocks beyond `clockSkewMs`, beside the workloads. The first would multiply a run's
- *   cost, and the second may end a lock early. Both have a variant of their own.
+ *   cost, and the second may expire a key early. Both have a variant of their own.
  * - A full database beside the workloads, which expect no refusal. The last variant has one.
- * - Clocks over 30 s apart, which a store takes for a clock that was set: see `clocks_test.ts`.
+ * - Clocks over 30 s apart, which a store takes for a clock that was set: see `lock_clocks.ts`.
  * - The workloads `openKv`, `rules` and `bulk`, and authentication. They add cost but no path through the
  *   log, and the contract suite runs those workloads on real databases.
  * - Faults of the instance that the checkers read from, and of the sleeper, which may serve a stale

@@ -33,12 +33,22 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "a semaphore admits one holder too many",
-    file: "client/recipes/locks/semaphore.ts",
-    search: "if (ahead.length < permits) return;",
-    replace: "if (ahead.length <= permits) return;",
+    file: "client/recipes/locks/turns.ts",
+    search: "line.entries.length >= permits",
+    replace: "line.entries.length > permits",
     caughtBy: [
       "client/recipes/locks/lock_call_test.ts",
       "semaphore() grants its permits in arrival order",
+    ],
+  },
+  {
+    name: "a rate limit counts on a shorter limit's lease",
+    file: "client/recipes/rate_limits/rate_limit.ts",
+    search: "return ttlSeconds >= perSeconds;",
+    replace: "return true;",
+    caughtBy: [
+      "client/recipes/rate_limits/rate_window_test.ts",
+      "the lease of a shorter limit's new window",
     ],
   },
   {

@@ -94,8 +94,8 @@ export const GUARD_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "a lock is granted after its entry has expired during a long read",
-    file: "client/recipes/locks/key_queue.ts",
-    search: "(await client.get(key, { signal }))?.createRevision !== token",
+    file: "client/recipes/locks/turns.ts",
+    search: "own?.createRevision !== token",
     replace: "false",
     caughtBy: [
       "client/recipes/locks/key_queue_test.ts",

@@ -73,13 +73,6 @@ export const LOG_HISTORY_MUTANTS: readonly Mutant[] = [
     caughtBy: ["backend/serverless/clocks_test.ts", "short-lived instances whose clocks differ"],
   },
   {
-    name: "steps of a wall clock add up",
-    file: "backend/serverless/log/lease_clock.ts",
-    search: "stepMs > LAG_MS_MAX",
-    replace: "false",
-    caughtBy: ["backend/serverless/clocks_test.ts", "steps back and forth"],
-  },
-  {
     name: "leases follow a slow gateway",
     file: "backend/serverless/adapters/bucket/clock_offset.ts",
     search: "isSlower && this.#isConfirmed",

@@ -4,6 +4,7 @@ import { CLOUDFLARE_MUTANTS } from "./cloudflare_mutants.ts";
 import { EMBEDDED_MUTANTS } from "./embedded_mutants.ts";
 import { GUARD_MUTANTS } from "./guard_mutants.ts";
 import { JOB_MUTANTS } from "./job_mutants.ts";
+import { LOCK_MUTANTS } from "./lock_mutants.ts";
 import { LOG_HISTORY_MUTANTS } from "./log_history_mutants.ts";
 import { MACHINE_MUTANTS } from "./machine_mutants.ts";
 import { MEMBER_MUTANTS } from "./member_mutants.ts";
@@ -29,6 +30,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...NET_MUTANTS,
   ...SERVERLESS_MUTANTS,
   ...ORDERED_APPEND_MUTANTS,
+  ...LOCK_MUTANTS,
   ...LOG_HISTORY_MUTANTS,
   ...CLOUDFLARE_MUTANTS,
   ...GUARD_MUTANTS,

@@ -116,9 +116,16 @@ export const SERVERLESS_MUTANTS: readonly Mutant[] = [
   {
     name: "a read of many keys overtakes a backlog of expiries",
     file: "backend/serverless/log/lease_expiry.ts",
-    search: "ids === null || ids.length > 0",
-    replace: "ids !== null && ids.length > 0",
+    search: "ids === undefined || ids.length > 0",
+    replace: "ids !== undefined && ids.length > 0",
     caughtBy: ["backend/serverless/expiry_backlog_test.ts", "a read of too many ranges"],
+  },
+  {
+    name: "a read sees a due lease while commits fail",
+    file: "backend/serverless/memory_engine.ts",
+    search: "...keys.map(({ lease }) => lease)",
+    replace: "",
+    caughtBy: ["backend/serverless/failed_commits_test.ts", "only a read that can see a due lease"],
   },
   {
     name: "a linearizable read skips the database",
@@ -183,7 +190,7 @@ export const SERVERLESS_MUTANTS: readonly Mutant[] = [
   {
     name: "a sooner lease does not move the alarm",
     file: "backend/serverless/log/lease_expiry.ts",
-    search: "this.#soonestMs >= this.#reportedMs",
+    search: "this.#nextEndMs >= this.#reportedMs",
     replace: "this.#reportedMs !== Infinity",
     caughtBy: [
       "backend/serverless/sleeping_test.ts",

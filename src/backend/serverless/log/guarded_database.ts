@@ -27,6 +27,14 @@ const OUTAGE_MEMORY_MS = 2_000;
 /** A rejection is reported at most this often. */
 const WARNING_INTERVAL_MS = 60_000;
 
+/** The state of `ABANDONED_CALLS_MAX` for one kind of call. */
+interface Throttle {
+  abandonedCount: number;
+  startedMs: number;
+  /** The error of the last call, if it failed in an outage. */
+  error: DatabaseUnavailableError | null;
+}
+
 /** Gives every call of an adapter a timeout and one error type, and tracks outages. */
 export class GuardedDatabase implements db.SharedDatabase {
   readonly kind: string;
@@ -46,8 +54,9 @@ export class GuardedDatabase implements db.SharedDatabase {
   /** Rejects a call in flight. */
   readonly #aborts = new Set<(error: Error) => void>();
   #outage: { readonly sinceMs: number; readonly error: DatabaseUnavailableError } | null = null;
-  #abandonedCount = 0;
-  #startedMs = 0;
+  /** Appends have their own limit, so that reads continue while only commits hang. */
+  readonly #appends: Throttle = { abandonedCount: 0, startedMs: 0, error: null };
+  readonly #others: Throttle = { abandonedCount: 0, startedMs: 0, error: null };
   #failedMs = 0;
   #warnedMs = -Infinity;
 
@@ -90,11 +99,11 @@ export class GuardedDatabase implements db.SharedDatabase {
   }
 
   append(append: db.Append): Promise<db.Appended | null> {
-    return this.#call(CALL_MS_MAX, () => this.#inner.append(append));
+    return this.#call(CALL_MS_MAX, () => this.#inner.append(append), this.#appends);
   }
 
   appendOrdered(append: db.Append): Promise<db.LogTail | null> {
-    return this.#call(CALL_MS_MAX, () => this.#inner.appendOrdered!(append));
+    return this.#call(CALL_MS_MAX, () => this.#inner.appendOrdered!(append), this.#appends);
   }
 
   post(mail: db.Mail): Promise<void> {
@@ -147,15 +156,19 @@ export class GuardedDatabase implements db.SharedDatabase {
     return this.#aborts.size > 0 || this.#clock.nowMs() - this.#failedMs < OUTAGE_MEMORY_MS;
   }
 
-  async #call<T>(timeoutMs: number, start: () => Promise<T>): Promise<T> {
+  async #call<T>(
+    timeoutMs: number,
+    start: () => Promise<T>,
+    throttle: Throttle = this.#others,
+  ): Promise<T> {
     if (this.stopped !== null) throw this.stopped;
-    const isThrottled = this.#abandonedCount >= ABANDONED_CALLS_MAX &&
-      this.#clock.nowMs() - this.#startedMs < PROBE_INTERVAL_MS;
-    if (isThrottled && this.#outage !== null) {
+    const isThrottled = throttle.abandonedCount >= ABANDONED_CALLS_MAX &&
+      this.#clock.nowMs() - throttle.startedMs < PROBE_INTERVAL_MS;
+    if (isThrottled && throttle.error !== null) {
       this.#failedMs = this.#clock.nowMs();
-      throw this.#outage.error;
+      throw throttle.error;
     }
-    const startedMs = this.#startedMs = this.#clock.nowMs();
+    const startedMs = throttle.startedMs = this.#clock.nowMs();
     if (this.#outage !== null && !this.#isOutageCurrent) {
       this.#outage = { ...this.#outage, sinceMs: startedMs };
     }
@@ -169,18 +182,20 @@ export class GuardedDatabase implements db.SharedDatabase {
           timer = this.#clock.after(CALL_MS_MAX, onTimeout);
           return;
         }
-        this.#abandonedCount++;
-        const onSettled = () => this.#abandonedCount--;
+        throttle.abandonedCount++;
+        const onSettled = () => throttle.abandonedCount--;
         call.then(onSettled, onSettled);
         abort(new Error(`no response within ${timeoutMs} ms`));
       };
       timer = this.#clock.after(timeoutMs, onTimeout);
       const result = await Promise.race([call, aborted]);
       if (this.#outage !== null) this.#onEvent({ type: "databaseRecovered" });
-      this.#outage = null;
+      this.#outage = throttle.error = this.#others.error = null;
       return result;
     } catch (cause) {
-      throw this.stopped ?? this.#noteFailure(cause, startedMs);
+      const error = this.stopped ?? this.#noteFailure(cause, startedMs);
+      throttle.error = error instanceof DatabaseUnavailableError ? error : null;
+      throw error;
     } finally {
       timer?.stop();
       this.#aborts.delete(abort);

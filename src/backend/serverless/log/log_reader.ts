@@ -14,6 +14,8 @@ const READS_IN_FLIGHT_MAX = 2;
 const GAPS_PER_READ_MAX = 8;
 /** A read compares the log with the snapshot once this many pages have not reached the tip. */
 const PAGES_BEFORE_COMPARING = 2;
+/** After a commit has failed, a read that takes this long shows that reads are affected too. */
+const LATE_MS = 500;
 /** Requests wait for the retry, so its delay stays well below their timeout. */
 const RETRY = { minMs: 20, maxMs: 500 };
 
@@ -55,9 +57,10 @@ export class LogReader {
     return this.#inFlight > 0 || this.#next !== null;
   }
 
-  /** Whether the last read has failed. */
+  /** Whether the last read has failed, or seems to hang. */
   get isFailing(): boolean {
-    return this.#failures > 0;
+    const isLate = this.#inFlight > 0 && this.#context.clock.nowMs() - this.startedMs > LATE_MS;
+    return this.#failures > 0 || isLate;
   }
 
   /**

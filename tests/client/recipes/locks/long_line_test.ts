@@ -6,6 +6,7 @@ import {
   FetchTransport,
   lock,
   LockBusyError,
+  namespaced,
   semaphore,
 } from "../../../../src/client/mod.ts";
 import { TestCluster } from "../../../../src/testing/mod.ts";
@@ -142,13 +143,17 @@ Deno.test("semaphore() is busy if its deadline passes while it reads the line ag
     await until(async () => await countBelow(client, "l/") === 12);
     const neighbour = assertRejects(() => enter(client, { signal: leave.signal }));
     await until(async () => await countBelow(client, "l/") === 13);
+    ahead.push(enter(client), enter(client));
+    await until(async () => await countBelow(client, "l/") === 15);
 
     const cost = { requests: 0, keys: 0, watches: 0, events: 0 };
     const last = metered(connect(), cost);
     const failed = assertRejects(() => enter(last, { deadlineMs: 1_000 }), LockBusyError);
     await until(() => cost.watches > 0);
     const reading = Promise.withResolvers();
-    last.range = (_range, { signal }) => {
+    const call = last.call.bind(last);
+    last.call = (_method, _request, _toResult, { signal }) => {
+      last.call = call;
       reading.resolve();
       return new Promise((_, reject) => signal.onabort = () => reject(signal.reason));
     };
@@ -158,3 +163,26 @@ Deno.test("semaphore() is busy if its deadline passes while it reads the line ag
     release.resolve();
     await Promise.all(ahead);
   }));
+
+Deno.test("semaphore() shares watches among the wrappers of a connection", async () => {
+  const hold = (client, run) => semaphore(namespaced(client, "l/"), "s", { permits: 3 }, run);
+  const { watches } = await costPerWaiter(hold, 50, 1);
+  assert(watches < 2, `${watches} watches per waiter`);
+});
+
+Deno.test("semaphore() leaves a connection its streams, however many lines it waits in", () =>
+  withClient(async ({ client, connect }) => {
+    const cost = { requests: 0, keys: 0, watches: 0, events: 0 };
+    const waiter = metered(connect(), cost);
+    const leases = await Promise.all(numbers(120).map(() => client.leases.grant(60)));
+    const calls = [];
+    for (const name of numbers(20)) {
+      await Promise.all(leases.map(({ id }) => client.put(`${name}/${id}`, "", { lease: id })));
+      const before = cost.watches;
+      calls.push(semaphore(waiter, `${name}`, { permits: 100 }, () => name));
+      await until(() => cost.watches > before);
+    }
+    assertEquals(cost.watches, 1_010);
+    for (const { id } of leases.slice(0, 21)) await client.leases.revoke(id);
+    assertEquals(await Promise.all(calls), numbers(20));
+  }, LEVEL_FIRST));

@@ -165,3 +165,11 @@ Deno.test("rateLimit() does not take the store's minimum TTL for a longer limit"
     assertEquals(brief(await charge(client, { perSeconds: 1 })), [true, 9]);
     assertEquals((await client.range({ prefix: "r" })).count, 1);
   }));
+
+Deno.test("rateLimit() does not count a call on the lease of a shorter limit's new window", () =>
+  withClient(async ({ client }) => {
+    // The shorter limit has counted its first call, and has yet to mark the window as lasting.
+    await client.put("r", "", { lease: (await client.leases.grant(2)).id });
+    assertEquals((await charge(client, { perSeconds: 60 })).isAllowed, true);
+    assertEquals((await client.leases.state((await client.get("r")).lease)).ttlSeconds, 60);
+  }));

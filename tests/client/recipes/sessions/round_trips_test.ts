@@ -64,7 +64,7 @@ Deno.test("A lease grant shares the round trip of its write", () =>
     for (const [action, trips] of rows) assertEquals(await tripsOf(action), trips, `${action}`);
   }));
 
-Deno.test("lock() learns its predecessor when it enters the queue", () =>
+Deno.test("lock() reads the line once", () =>
   withClient(async ({ client, connect }) => {
     const waiter = connect();
     const tripsOf = recorder(waiter);
@@ -74,7 +74,7 @@ Deno.test("lock() learns its predecessor when it enters the queue", () =>
       waiting = tripsOf(() => lock(waiter, "l", () => {}));
       await until(async () => await countBelow(client, "l/") === 2);
     });
-    assertEquals(await waiting, ["LeaseGrant+Txn", "Txn", "LeaseRevoke"]);
+    assertEquals(await waiting, ["LeaseGrant+Txn", "Range", "LeaseRevoke"]);
   }));
 
 const GRANTS = {

@@ -1,0 +1,126 @@
+/**
+ * Instances contend for a lock, crash and pause, while every wall clock is wrong and steps: their
+ * own, the database's and those of a bucket's gateways.
+ *
+ * An instance that starts during a run relies on clocks that are within five minutes. Runs with
+ * larger errors therefore start all their instances first.
+ */
+import { assertEquals } from "@std/assert";
+import { KvorumError, lead, lock, semaphore, tryLock } from "../../../src/client/mod.ts";
+import type { Store } from "../../../src/host/serverless/mod.ts";
+import type { SimClock } from "../../../src/testing/simulator/sim_clock.ts";
+import type { Simulator } from "../../sweep/simulator.ts";
+import { ModelBucket } from "./bucket/model_bucket.ts";
+import { Deployment, NEAR, OrderedDeployment } from "./deployment.ts";
+
+const TTL = { ttlSeconds: 4 };
+const DURATION_MS = 50_000;
+const CONTENDERS = 4;
+const YEAR_MS = 365 * 86_400_000;
+
+const RECIPES = [
+  (client, run) => lock(client, "name", TTL, run),
+  (client, run) => tryLock(client, "name", TTL, run),
+  (client, run) => semaphore(client, "name", { ...TTL, permits: 1 }, run),
+  (client, run) => {
+    const stop = new AbortController();
+    const options = { ...TTL, signal: stop.signal };
+    return lead(client, "name", options, (held) => run(held).then(() => stop.abort()));
+  },
+];
+
+interface Process {
+  readonly store: Store;
+  readonly clock: SimClock;
+}
+
+async function start(it: Deployment, aheadMs: number): Promise<Process> {
+  const { prng } = it.world;
+  if (it instanceof ModelBucket) {
+    const opening = it.openInstance({ aheadMs, slotCount: 64 });
+    return { clock: it.clocks.at(-1)!, store: await opening };
+  }
+  const fate = () => prng.chance(0.01) ? { ...NEAR, requestMs: prng.next() * 3_000 } : NEAR;
+  return await it.open({ aheadMs, fate });
+}
+
+/** @param errorMsMax How far each clock may be from the true time. */
+async function contend(it: Deployment, errorMsMax: number): Promise<string[]> {
+  const { prng } = it.world;
+  const events: string[] = [];
+  const errorMs = () =>
+    Math.round((2 * prng.next() - 1) * [5_000, 40_000, errorMsMax][prng.between(0, 3)]);
+  const stepping = it.clock.every(1_700, () => {
+    if (it instanceof OrderedDeployment) it.database.behindMs = errorMs();
+    if (it instanceof ModelBucket) it.gatewaysAheadMs = [errorMs(), errorMs()];
+  });
+  const startStepping = async () => {
+    const process = await start(it, errorMs());
+    const { clock } = process;
+    clock.every(2_300, () => clock.jump(0, it.clock.wallMs() + errorMs() - clock.wallMs()));
+    return process;
+  };
+  const startsLate = errorMsMax < YEAR_MS;
+  const spares: Process[] = [];
+  while (!startsLate && spares.length < 2 * CONTENDERS) spares.push(await startStepping());
+
+  const holders = new Set<{ signal: AbortSignal; clock: SimClock }>();
+  const endMs = it.world.nowMs + DURATION_MS;
+  /** Returns whether the process has crashed. */
+  const takeTurn = async ({ store, clock }: Process) => {
+    const crashed = Promise.withResolvers<boolean>();
+    const run = async ({ signal }) => {
+      const isHeld = [...holders].some(({ signal, clock }) => !signal.aborted && !clock.isPaused);
+      events.push(isHeld ? "overlap" : "held");
+      const holder = { signal, clock };
+      holders.add(holder);
+      if (prng.chance(0.1)) clock.pause(prng.next() * 6_000);
+      await it.sleep(prng.next() * 7_000);
+      holders.delete(holder);
+      if (!prng.chance(0.3)) return;
+      events.push("crashed");
+      clock.kill();
+      crashed.resolve(true);
+    };
+    const call = RECIPES[prng.between(0, RECIPES.length)](store.client, run).catch((error) => {
+      if (!(error instanceof KvorumError)) throw error;
+    });
+    const late = it.sleep(endMs + 120_000 - it.world.nowMs).then(() => events.push("stuck"));
+    return await Promise.race([call.then(() => false), crashed.promise, late]);
+  };
+  await Promise.all(Array.from({ length: CONTENDERS }, async () => {
+    while (it.world.nowMs < endMs) {
+      const process = startsLate ? await startStepping() : spares.pop();
+      if (process === undefined) return;
+      const hasCrashed = await takeTurn(process);
+      if (startsLate) process.clock.kill();
+      else if (!hasCrashed) spares.unshift(process);
+      await it.sleep(prng.next() * 1_000);
+    }
+  }));
+  stepping.stop();
+  return events;
+}
+
+function simulatorOf(Kind: typeof Deployment, errorMsMax: number): Simulator {
+  return {
+    requiredEvents: ["held", "crashed"],
+    run: (seed) =>
+      new Kind(seed).run(async (it) => {
+        const events = await contend(it, errorMsMax);
+        assertEquals(events.filter((event) => event === "overlap" || event === "stuck"), []);
+        return { digest: `${it.world.eventCount} ${events}`, events };
+      }),
+  };
+}
+
+/** The simulation on each kind of database. */
+export const LOCK_CLOCKS: Record<string, Simulator> = {
+  "running instances": simulatorOf(Deployment, YEAR_MS),
+  "running instances and a database clock": simulatorOf(OrderedDeployment, YEAR_MS),
+  "running instances in a bucket": simulatorOf(ModelBucket, YEAR_MS),
+  "new instances": simulatorOf(Deployment, 140_000),
+  "new instances and a database clock": simulatorOf(OrderedDeployment, 140_000),
+  // Until the next response, a step of an instance's clock adds to the error of a gateway's.
+  "new instances in a bucket": simulatorOf(ModelBucket, 45_000),
+};

@@ -1,0 +1,200 @@
+/** The rules of lease time in a shared log, one at a time. `lock_clocks.ts` combines them. */
+import { assert, assertAlmostEquals, assertEquals, assertLess } from "@std/assert";
+import { defragment } from "../../../src/client/admin/maintenance.ts";
+import { leasing, Lock, lock, Session, tryLock } from "../../../src/client/mod.ts";
+import { Deployment, NEAR, OrderedDeployment } from "./deployment.ts";
+
+const HOUR_MS = 3_600_000;
+
+function test(name: string, scenario: (it: Deployment) => Promise<void>, Kind = Deployment) {
+  Deno.test(name, () => new Kind().run(scenario));
+}
+
+async function open(it: Deployment, options = {}) {
+  const instance = await it.open(options);
+  return { ...instance, client: instance.store.client };
+}
+
+/** Starts an instance that holds the lock with a TTL of 10 s. */
+async function hold(it: Deployment, options = {}) {
+  const instance = await open(it, options);
+  const session = await Session.open(instance.client, { ttlSeconds: 10 });
+  await Lock.acquire(session, "name");
+  return { ...instance, session };
+}
+
+async function crashHolder(it: Deployment): Promise<void> {
+  (await hold(it)).clock.kill();
+}
+
+const isHeld = async (client) => (await client.range({ prefix: "name/" })).kvs.length > 0;
+const acquires = async (client, options = {}) =>
+  (await tryLock(client, "name", options, () => {})).isAcquired;
+
+async function durationOf(it: Deployment, run: () => Promise<unknown>): Promise<number> {
+  const startMs = it.world.nowMs;
+  await run();
+  return it.world.nowMs - startMs;
+}
+
+test("a running instance keeps a renewed lock, whatever its date", async (it) => {
+  const { client } = await open(it, { aheadMs: 24 * HOUR_MS });
+  const { session } = await hold(it);
+  for (let i = 0; i < 30; i++) {
+    assertLess(await durationOf(it, async () => assert(!await acquires(client))), 100);
+    await it.sleep(1_000);
+  }
+  assert(session.isLive);
+});
+
+test("a new instance keeps a lock whose date passed under five minutes ago", async (it) => {
+  await hold(it);
+  const { client, clock } = await open(it, { aheadMs: 299_000 });
+  assert(await isHeld(client));
+  clock.jump(0, HOUR_MS);
+  // The next renewal ends the wait.
+  assertLess(await durationOf(it, async () => assert(!await acquires(client))), 4_000);
+});
+
+test("clocks that keep correcting each other do not age a lock in a snapshot", async (it) => {
+  const { client } = await hold(it);
+  for (let i = 0; i < 8; i++) {
+    await (await open(it, { aheadMs: 100_000 })).client.put("any", "");
+    await client.get("any");
+    await client.put("any", "");
+  }
+  await defragment(client);
+  assert(await isHeld((await open(it)).client));
+});
+
+test("a snapshot that hides a renewal restarts a lock's TTL", async (it) => {
+  const { client: holder } = await hold(it);
+  const { client, events } = await open(it);
+  await it.sleep(15_000);
+  await defragment(holder);
+  assert(await isHeld(client));
+  assertEquals(events.map(({ type }) => type), ["snapshotLoaded"]);
+});
+
+for (const kind of ["renewal", "lock"]) {
+  test(`a late append ends no lease behind a missed ${kind}`, async (it) => {
+    const { client: holder } = await open(it);
+    let requestMs = NEAR.requestMs;
+    const fate = (method) => method.startsWith("append") ? { ...NEAR, requestMs } : NEAR;
+    const { id } = await holder.leases.grant(10);
+    const enter = (client) => client.put(`name/${id.toString(16)}`, "", { lease: id });
+    if (kind === "renewal") await enter(holder);
+    const { client: late, clock } = await open(it, { fate });
+    await it.sleep(2_000);
+    const { client: other } = await open(it);
+    // Only the late instance takes the lease for ended: by its countdown, or by a wrong date.
+    it.database.behindMs = kind === "renewal" ? 20_000 : -20_000;
+    if (kind === "renewal") await it.sleep(8_100);
+    // The step makes it read the database's clock before it appends.
+    clock.jump(0, 1_000);
+    requestMs = 500;
+    const putting = late.put("any", "");
+    await it.sleep(100);
+    if (kind === "lock") it.database.behindMs = 0;
+    await (kind === "renewal" ? other.leases.renew(id) : enter(other));
+    if (kind === "lock") it.database.behindMs = -20_000;
+    await putting;
+    assert(await isHeld(other));
+  }, OrderedDeployment);
+}
+
+test("a read-only database shows a lock that is past its date", async (it) => {
+  const { client: holder, session } = await hold(it);
+  await holder.put("code", "", { ttlSeconds: 10 });
+  it.database.isReadOnly = true;
+  const { client } = await open(it, { aheadMs: 20_000 });
+  assertEquals([await client.get("code"), await isHeld(client)], [null, true]);
+  assertEquals((await client.leases.state(session.lease)).ttlSeconds, 10);
+});
+
+test("the entries of etcd's clients are locks, and other keys keep their dates", async (it) => {
+  const { client } = await open(it);
+  const locks = [
+    (id) => `a/${id.toString(16)}`,
+    (id) => `b/election/${id}`,
+    () => "c/write/1700000000000000000",
+  ];
+  for (const keyOf of [...locks, (id) => `d/code-${id}`, () => "e/12"]) {
+    const { id } = await client.leases.grant(10);
+    await client.put(keyOf(id), "", { lease: id });
+  }
+  await client.put("f", "", { ttlSeconds: 10 });
+  await it.sleep(11_000);
+  const { kvs } = await (await open(it)).client.range({ all: true });
+  assertEquals(kvs.map(({ name }) => name[0]), ["a", "b", "c"]);
+});
+
+test("a fast clock does not let a write pass a cache", async (it) => {
+  const lose = (method) => method === "subscribe" ? { ...NEAR, lost: "response" } : NEAR;
+  const cached = leasing((await open(it, { fate: lose })).client, "owners/");
+  assertEquals(await cached.get("k"), null);
+  await it.sleep(10_000);
+  const { client } = await open(it, { aheadMs: 200_000 });
+  await leasing(client, "owners/").put("k", "new");
+  assertEquals((await cached.get("k"))?.text(), "new");
+});
+
+for (const aheadMs of [0, 20_000, -HOUR_MS]) {
+  test(`a waiter gets a crashed holder's lock after its TTL (${aheadMs} ms)`, async (it) => {
+    await crashHolder(it);
+    const { client } = await open(it, { aheadMs });
+    assertAlmostEquals(await durationOf(it, () => lock(client, "name", () => {})), 10_100, 100);
+  });
+}
+
+const CALLS = {
+  tryLock: async ({ client }) => assert(await acquires(client)),
+  tryAcquire: async ({ client }) => {
+    await (await Lock.tryAcquire(await Session.open(client), "name")).release();
+  },
+  runDue: ({ store }) => store.runDue(),
+};
+for (const [name, call] of Object.entries(CALLS)) {
+  test(`${name}() on a new instance waits one TTL for an overdue lock`, async (it) => {
+    await crashHolder(it);
+    await it.sleep(60_000);
+    const instance = await open(it);
+    assertAlmostEquals(await durationOf(it, () => call(instance)), 10_100, 100);
+    assert(!await isHeld(instance.client));
+  });
+}
+
+test("tryLock() does not wait for a lock that outlasts its deadline, or has time left", async (it) => {
+  await crashHolder(it);
+  for (const options of [{}, { deadlineMs: 5_000 }]) {
+    const { client } = await open(it);
+    assertLess(await durationOf(it, async () => assert(!await acquires(client, options))), 100);
+    await it.sleep(60_000);
+  }
+});
+
+for (
+  const [title, settings, idleMs] of [
+    ["five minutes after its date", {}, 310_100],
+    ["at its date if the store has one clock", { hasOneClock: true }, 10_100],
+    ["at its date if the store has one owner", { isExclusive: true }, 10_600],
+  ] as const
+) {
+  test(`a new or idle instance ends a lock ${title}`, async (it) => {
+    Object.assign(it.database, settings);
+    for (const isNew of [true, false]) {
+      const idle = await open(it);
+      await crashHolder(it);
+      await it.sleep(idleMs);
+      assert(!await isHeld((isNew ? await open(it) : idle).client));
+    }
+  });
+}
+
+test("an alarm is set for the end of a lock's countdown", async (it) => {
+  await crashHolder(it);
+  await it.sleep(5_000);
+  let dueMs = 0;
+  const { clock } = await open(it, { onDue: (atMs) => dueMs = atMs });
+  assertAlmostEquals(dueMs - clock.wallMs(), 10_000, 50);
+});

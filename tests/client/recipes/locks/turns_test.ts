@@ -1,0 +1,148 @@
+/** How a waiter learns of its turn, and what a failed call leaves behind. */
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import {
+  leaderOf,
+  Leadership,
+  Lock,
+  lock,
+  op,
+  ReadLock,
+  SessionLostError,
+  tryLock,
+  WriteLock,
+} from "../../../../src/client/mod.ts";
+import { KV } from "../../../../src/proto/kv.ts";
+import { countBelow, watched, withClient } from "../fixture.ts";
+import { intercept, keysIn } from "../intercept.ts";
+
+/** Starts to acquire a lock, and returns once the call has opened its watch. */
+async function startWaiting(kind, session, options = {}) {
+  const { transport } = session.client;
+  const [open, opened] = [transport.open, Promise.withResolvers()];
+  transport.open = (...args) => {
+    transport.open = open;
+    opened.resolve();
+    return transport.open(...args);
+  };
+  const acquiring = kind.acquire(session, "l", options);
+  await opened.promise;
+  return { acquiring };
+}
+
+Deno.test("a hand-over takes no request of the waiter", () =>
+  withClient(async ({ client, connect, sessions }) => {
+    const [first, second] = await sessions(2);
+    const { key } = await Lock.acquire(first, "l");
+    const { acquiring } = await startWaiting(Lock, second);
+    const restore = intercept(client, () => Promise.reject(new Error("a request was made")));
+    await connect().delete(key);
+    const held = await acquiring.finally(restore);
+    assertEquals((await leaderOf(client, "l")).name, held.key);
+  }));
+
+Deno.test("a waiter stays behind the holder when its neighbour gives up", () =>
+  withClient(async ({ sessions, pass }) => {
+    const [first, second, third] = await sessions(3);
+    const held = await Lock.acquire(first, "l");
+    const neighbour = await startWaiting(Lock, second);
+    const { acquiring } = await startWaiting(Lock, third);
+    const state = watched(acquiring);
+    await Promise.all([assertRejects(() => neighbour.acquiring), second.close()]);
+    await pass(1_000);
+    assert(!state.isSettled);
+    await held.release();
+    await acquiring;
+  }));
+
+Deno.test("a waiter whose entry is deleted together with the holder's gets no lock", () =>
+  withClient(async ({ client, sessions }) => {
+    const [first, second] = await sessions(2);
+    for (const kind of [Lock, ReadLock, WriteLock]) {
+      await WriteLock.acquire(first, "l");
+      const { acquiring } = await startWaiting(kind, second);
+      const rejected = assertRejects(() => acquiring, SessionLostError);
+      await client.delete({ prefix: "l/" });
+      await rejected;
+    }
+  }));
+
+const SECOND_CALLS = {
+  acquire: (session, options) => Lock.acquire(session, "l", options),
+  tryAcquire: (session, options) => Lock.tryAcquire(session, "l", options),
+  campaign: (session, options) => Leadership.campaign(session, "l", "", options),
+};
+for (const [name, call] of Object.entries(SECOND_CALLS)) {
+  Deno.test(`a failed ${name}() keeps the lock that its session holds`, () =>
+    withClient(async ({ client, sessions }) => {
+      const [session] = await sessions(1);
+      const callAndAbort = () => {
+        const stop = new AbortController();
+        const restore = intercept(client, async (_method, _request, send) => {
+          restore();
+          await send();
+          stop.abort();
+          throw stop.signal.reason;
+        });
+        return assertRejects(() => call(session, { signal: stop.signal }), DOMException);
+      };
+      const held = await Lock.acquire(session, "l");
+      await callAndAbort();
+      assertEquals((await client.get(held.key))?.createRevision, held.token);
+      await held.release();
+      await callAndAbort();
+      assertEquals(await countBelow(client, "l/"), 0);
+    }));
+}
+
+Deno.test("the last of a session's waiting calls deletes their entry", () =>
+  withClient(async ({ client, sessions }) => {
+    const [first, second] = await sessions(2);
+    await Lock.acquire(first, "l");
+    const calls = [];
+    for (const stop of [new AbortController(), new AbortController()]) {
+      calls.push({ stop, ...await startWaiting(Lock, second, { signal: stop.signal }) });
+    }
+    for (const { stop, acquiring } of calls) {
+      assertEquals(await countBelow(client, "l/"), 2);
+      stop.abort();
+      await assertRejects(() => acquiring, DOMException);
+    }
+    assertEquals(await countBelow(client, "l/"), 1);
+  }));
+
+const fill = (client, name) =>
+  client.txn().do(...Array.from({ length: 50 }, (_, i) => op.put(`l/${name}${i}`, "data")))
+    .commit();
+
+Deno.test("lock() receives none of the data below its name", () =>
+  withClient(async ({ client }) => {
+    await fill(client, "");
+    let keyCount = 0;
+    intercept(client, async (_method, _request, send) => {
+      const response = await send();
+      keyCount += keysIn(response);
+      return response;
+    });
+    await lock(client, "l", () => {});
+    assertEquals(keyCount, 1);
+  }));
+
+Deno.test("locks find their line among data on a server that returns both", () =>
+  withClient(async ({ client, sessions, pass }) => {
+    intercept(client, (method, request, send) => {
+      if (method === KV.Range) delete request.queue;
+      return send();
+    });
+    const [first, second] = await sessions(2);
+    await fill(client, "old");
+    const held = await Lock.acquire(first, "l");
+    await fill(client, "new");
+    assertEquals((await leaderOf(client, "l")).name, held.key);
+    assertEquals((await tryLock(client, "l", () => {})).isAcquired, false);
+    const { acquiring } = await startWaiting(Lock, second);
+    const state = watched(acquiring);
+    await pass(500);
+    assert(!state.isSettled);
+    await held.release();
+    await acquiring;
+  }));
