@@ -1,4 +1,4 @@
-/** Waits for entries to leave a queue. The waiters of one connection share a watch per entry. */
+/** Waits for entries to leave a queue. */
 import { compareBytes, concatBytes } from "../../../base/bytes.ts";
 import { scopeOf } from "../../calls/call_scope.ts";
 import { withSignals } from "../../calls/signals.ts";
@@ -46,23 +46,34 @@ export async function untilAnyLeaves(
   revision: number,
   signal: AbortSignal,
 ): Promise<void> {
+  const keys = entries.map(({ key }) => key);
+  const names = new Set(entries.map(({ name }) => name));
+  for await (const { events } of watchDeletions(client, keys, revision, signal)) {
+    if (events.some(({ kv }) => names.has(kv.name))) return;
+  }
+}
+
+/**
+ * Like {@linkcode untilAnyLeaves}, whose one watch also receives the events of all keys between the
+ * entries. This uses a watch per entry, which the waiters of a connection share.
+ */
+export function untilAnyLeavesShared(
+  client: KvorumClient,
+  entries: readonly KeyValue[],
+  revision: number,
+  signal: AbortSignal,
+): Promise<void> {
   const watched = departuresOf(client);
   const addedCount = entries.filter((entry) => !watched.has(idOf(entry))).length;
   // The watch of the line would take one stream too.
   const isAffordable = addedCount <= 1 || watched.size + addedCount <= SHARED_WATCHES_MAX;
   const hasStreams = isAffordable && entries.length <= WAITER_WATCHES_MAX &&
     !client.status.hasFewStreams;
-  if (hasStreams) {
-    return await firstOf(
-      signal,
-      entries.map((entry) => (signal) => untilLeaves(client, entry, revision, signal)),
-    );
-  }
-  const keys = entries.map(({ key }) => key);
-  const names = new Set(entries.map(({ name }) => name));
-  for await (const { events } of watchDeletions(client, keys, revision, signal)) {
-    if (events.some(({ kv }) => names.has(kv.name))) return;
-  }
+  if (!hasStreams) return untilAnyLeaves(client, entries, revision, signal);
+  return firstOf(
+    signal,
+    entries.map((entry) => (signal) => untilLeaves(client, entry, revision, signal)),
+  );
 }
 
 /** Names are relative to a namespace, so the revision and the lease tell equal ones apart. */

@@ -1,6 +1,7 @@
 import { atLeast, checkNames } from "../../calls/arguments.ts";
 import type { KvorumClient } from "../../client.ts";
 import { type Held, type HoldOptions, runWhileHeld } from "../sessions/hold.ts";
+import { untilAnyLeavesShared } from "./departures.ts";
 import { untilPermitted } from "./turns.ts";
 
 /** Options of {@linkcode semaphore}. */
@@ -40,8 +41,9 @@ export async function semaphore<T>(
     throw new TypeError("Cannot use both permits and places: use permits");
   }
   const count = atLeast(1, permits as number, places === undefined ? "permits" : "places");
+  const admission = { permits: Math.ceil(count), untilAnyLeaves: untilAnyLeavesShared };
   return await runWhileHeld(client, name, rest, {
     waits: true,
-    acquire: (session, entry, signal) => untilPermitted(Math.ceil(count), session, entry, signal),
+    acquire: (session, entry, signal) => untilPermitted(admission, session, entry, signal),
   }, run);
 }

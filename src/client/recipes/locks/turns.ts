@@ -32,6 +32,13 @@ export interface QueueEntry extends QueueRange {
   readonly otherCount: number;
 }
 
+/** What differs between a lock and a semaphore. */
+interface Admission {
+  readonly permits: number;
+  /** How a waiter far back in the line watches one entry per permit. */
+  readonly untilAnyLeaves: typeof untilAnyLeaves;
+}
+
 /**
  * Waits until no entry is ahead.
  * @throws {SessionLostError} if the entry has been deleted
@@ -42,23 +49,24 @@ export function untilFront(
   entry: QueueEntry,
   signal: AbortSignal,
 ): Promise<void> {
-  return untilPermitted(1, session, entry, signal);
+  return untilPermitted({ permits: 1, untilAnyLeaves }, session, entry, signal);
 }
 
 /** Like {@linkcode untilFront}, but waits until fewer than `permits` entries are ahead. */
 export async function untilPermitted(
-  permits: number,
+  admission: Admission,
   { client }: Session,
   entry: QueueEntry,
   signal: AbortSignal,
 ): Promise<void> {
+  const { permits } = admission;
   const limit = permits + SHORT_LINE_WAITERS;
   const read = () => outlastOverload(client, signal, () => readAhead(client, entry, limit, signal));
   if (entry.otherCount < permits) return;
   let line = await read();
   try {
     while (line.entries.length >= permits) {
-      if (await followLine(client, permits, entry, line, signal) === "permitted") return;
+      if (await followLine(client, admission, entry, line, signal) === "permitted") return;
       line = await read();
     }
   } catch (error) {
@@ -99,7 +107,7 @@ export async function readAhead(
 /** Waits until events prove that the entry has a permit, or until the line must be read again. */
 async function followLine(
   client: KvorumClient,
-  permits: number,
+  { permits, untilAnyLeaves }: Admission,
   { key }: QueueEntry,
   { entries, more, revision }: Line,
   signal: AbortSignal,
