@@ -203,7 +203,10 @@ test("a close during a stalled cleanup reports no failed snapshot", {}, async (i
   fillWithReplaced(it);
   it.database.listObjects = () => new Promise(() => {});
   await assertRejects(() => writer.put("key", "v"), Error, "the disk is full");
+  const startMs = it.world.nowMs;
+  await writer.log.runDue();
   await writer.log.close();
+  assertLess(it.world.nowMs - startMs, 1_100);
   await it.sleep(100);
   assertEquals(writer.events.filter(({ type }) => type === "snapshotFailed"), []);
 });

@@ -10,6 +10,8 @@ const OVERDUE_INTERVALS = 3;
 const EARLY_INTERVALS = 1 / 4;
 /** While the database accepts no entry, an instance looks for space to free this often. */
 const FREE_INTERVAL_MS = 10_000;
+/** Callers wait for that cleanup until it is this old. The next rejected write starts it again. */
+const FREE_WAIT_MS = 1_000;
 
 /** What the schedule needs of its instance. */
 interface ScheduleContext extends LogContext {
@@ -31,6 +33,8 @@ export class SnapshotSchedule {
   readonly #context: ScheduleContext;
   #saving: Promise<void> | null = null;
   #freeing: Promise<void> | null = null;
+  /** Resolves when that cleanup has ended, or has run for `FREE_WAIT_MS`. */
+  #freedOrStalled: Promise<void> | null = null;
   /** When the last search for space started, unless this instance has appended since. */
   #freedMs = -Infinity;
   #isDue = false;
@@ -104,13 +108,20 @@ export class SnapshotSchedule {
     if (!database.keepsReplacedSnapshots || this.#freeing !== null) return;
     if (clock.nowMs() - this.#freedMs < FREE_INTERVAL_MS) return;
     this.#freedMs = clock.nowMs();
-    this.#freeing = this.#dropReplaced().finally(() => this.#freeing = null);
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const timer = clock.after(FREE_WAIT_MS, resolve);
+    this.#freedOrStalled = promise;
+    this.#freeing = this.#dropReplaced().finally(() => {
+      this.#freeing = null;
+      timer.stop();
+      resolve();
+    });
   }
 
-  /** Resolves when no snapshot or cleanup is in progress. */
+  /** Resolves when no snapshot is in progress, and any cleanup has ended or stalled. */
   async idle(): Promise<void> {
     await this.#saving;
-    await this.#freeing;
+    await this.#freedOrStalled;
   }
 
   /** Starts no further early snapshot. */
@@ -142,7 +153,8 @@ export class SnapshotSchedule {
         this.#failure = { error: asRequestError(error) };
         onEvent({ type: "snapshotFailed", error });
         if (mayBeFull(error)) this.freeSpace();
-        await this.#freeing;
+        // The next snapshot needs the space.
+        await (this.#isDue ? this.#freeing : this.#freedOrStalled);
       }
     }
     this.#saving = null;
