@@ -136,6 +136,13 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     caughtBy: ["client/recipes/locks/turns_test.ts", "when its neighbour gives up"],
   },
   {
+    name: "a part of a long line hands a lock over",
+    file: "client/recipes/locks/turns.ts",
+    search: "return !more;",
+    replace: "return true;",
+    caughtBy: ["client/recipes/locks/turns_test.ts", "one holder at a time in a long line"],
+  },
+  {
     name: "a deleted waiter gets the lock",
     file: "client/recipes/locks/turns.ts",
     search: "equalBytes(kv.key, own)",

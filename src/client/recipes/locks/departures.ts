@@ -1,10 +1,8 @@
-/** Waits for entries to leave a queue. */
-import { compareBytes, concatBytes } from "../../../base/bytes.ts";
+/** Waits for entries to leave a queue. The waiters of one connection share a watch per entry. */
 import { scopeOf } from "../../calls/call_scope.ts";
 import { withSignals } from "../../calls/signals.ts";
 import type { KvorumClient } from "../../client.ts";
 import type { KeyValue } from "../../kv/key_value.ts";
-import type { Watch } from "../../watch/watch.ts";
 import { aborted, firstOf, nextChange } from "../wait.ts";
 
 /** A waiter for more entries opens one watch of the line, and so also receives others' events. */
@@ -22,54 +20,25 @@ interface Departure {
 /** By connection, and by `idOf` an entry. */
 const departures = /* @__PURE__ */ new WeakMap<object, Map<string, Departure>>();
 
-/** Watches the deletions after `revision` in the smallest range that holds all of `keys`. */
-export function watchDeletions(
-  client: KvorumClient,
-  keys: readonly Uint8Array[],
-  revision: number,
-  signal: AbortSignal,
-): Watch {
-  const sorted = keys.toSorted(compareBytes);
-  const range = { from: sorted[0], to: concatBytes([sorted.at(-1)!, Uint8Array.of(0)]) };
-  return client.watch(range, { without: "puts", startRevision: revision + 1, signal });
-}
-
 /**
- * Resolves when one of the entries has been deleted. If a compaction may have hidden that, it
- * resolves too, or throws a `CompactedError`.
+ * Resolves when one of the entries has been deleted, or a compaction may have hidden that. Returns
+ * null if the connection cannot afford the watches.
  *
  * @param revision One at which all of them existed.
  */
-export async function untilAnyLeaves(
+export function untilAnyLeaves(
   client: KvorumClient,
   entries: readonly KeyValue[],
   revision: number,
   signal: AbortSignal,
-): Promise<void> {
-  const keys = entries.map(({ key }) => key);
-  const names = new Set(entries.map(({ name }) => name));
-  for await (const { events } of watchDeletions(client, keys, revision, signal)) {
-    if (events.some(({ kv }) => names.has(kv.name))) return;
-  }
-}
-
-/**
- * Like {@linkcode untilAnyLeaves}, whose one watch also receives the events of all keys between the
- * entries. This uses a watch per entry, which the waiters of a connection share.
- */
-export function untilAnyLeavesShared(
-  client: KvorumClient,
-  entries: readonly KeyValue[],
-  revision: number,
-  signal: AbortSignal,
-): Promise<void> {
+): Promise<void> | null {
   const watched = departuresOf(client);
   const addedCount = entries.filter((entry) => !watched.has(idOf(entry))).length;
   // The watch of the line would take one stream too.
   const isAffordable = addedCount <= 1 || watched.size + addedCount <= SHARED_WATCHES_MAX;
   const hasStreams = isAffordable && entries.length <= WAITER_WATCHES_MAX &&
     !client.status.hasFewStreams;
-  if (!hasStreams) return untilAnyLeaves(client, entries, revision, signal);
+  if (!hasStreams) return null;
   return firstOf(
     signal,
     entries.map((entry) => (signal) => untilLeaves(client, entry, revision, signal)),

@@ -1,7 +1,7 @@
 import { atLeast, checkNames } from "../../calls/arguments.ts";
 import type { KvorumClient } from "../../client.ts";
 import { type Held, type HoldOptions, runWhileHeld } from "../sessions/hold.ts";
-import { untilAnyLeavesShared } from "./departures.ts";
+import { untilAnyLeaves } from "./departures.ts";
 import { untilPermitted } from "./turns.ts";
 
 /** Options of {@linkcode semaphore}. */
@@ -41,7 +41,7 @@ export async function semaphore<T>(
     throw new TypeError("Cannot use both permits and places: use permits");
   }
   const count = atLeast(1, permits as number, places === undefined ? "permits" : "places");
-  const admission = { permits: Math.ceil(count), untilAnyLeaves: untilAnyLeavesShared };
+  const admission = { permits: Math.ceil(count), untilAnyLeaves };
   return await runWhileHeld(client, name, rest, {
     waits: true,
     acquire: (session, entry, signal) => untilPermitted(admission, session, entry, signal),

@@ -9,13 +9,13 @@
  * reports their deletions and that of the waiter's own entry, in order and by whole revisions. The
  * waiter thus knows the line at each revision, as a read at that revision would show it.
  */
-import { equalBytes } from "../../../base/bytes.ts";
+import { compareBytes, concatBytes, equalBytes } from "../../../base/bytes.ts";
 import type { KvorumClient } from "../../client.ts";
 import { toBytes } from "../../data.ts";
 import { CompactedError } from "../../errors.ts";
 import { type Session, SessionLostError } from "../sessions/session.ts";
 import { busyIfTimedOut, outlastOverload } from "../wait.ts";
-import { untilAnyLeaves, watchDeletions } from "./departures.ts";
+import type { untilAnyLeaves } from "./departures.ts";
 import { type Line, type QueueRange, readLine } from "./queue_reads.ts";
 
 /** With at most this many waiters ahead, their events cost less than another read and watch. */
@@ -35,8 +35,8 @@ export interface QueueEntry extends QueueRange {
 /** What differs between a lock and a semaphore. */
 interface Admission {
   readonly permits: number;
-  /** How a waiter far back in the line watches one entry per permit. */
-  readonly untilAnyLeaves: typeof untilAnyLeaves;
+  /** Watches entries one by one. In a long line, one watch of them all would see many others. */
+  readonly untilAnyLeaves?: typeof untilAnyLeaves;
 }
 
 /**
@@ -49,7 +49,7 @@ export function untilFront(
   entry: QueueEntry,
   signal: AbortSignal,
 ): Promise<void> {
-  return untilPermitted({ permits: 1, untilAnyLeaves }, session, entry, signal);
+  return untilPermitted({ permits: 1 }, session, entry, signal);
 }
 
 /** Like {@linkcode untilFront}, but waits until fewer than `permits` entries are ahead. */
@@ -66,7 +66,7 @@ export async function untilPermitted(
   let line = await read();
   try {
     while (line.entries.length >= permits) {
-      if (await followLine(client, admission, entry, line, signal) === "permitted") return;
+      if (await followLine(client, admission, entry, line, signal)) return;
       line = await read();
     }
   } catch (error) {
@@ -104,30 +104,37 @@ export async function readAhead(
   return { ...line, entries: line.entries.filter((kv) => kv !== own) };
 }
 
-/** Waits until events prove that the entry has a permit, or until the line must be read again. */
+/** Returns true when events prove that the entry has a permit, and false to read the line again. */
 async function followLine(
   client: KvorumClient,
   { permits, untilAnyLeaves }: Admission,
   { key }: QueueEntry,
   { entries, more, revision }: Line,
   signal: AbortSignal,
-): Promise<"permitted" | "unknown"> {
+): Promise<boolean> {
+  // No permit is free for this waiter while `permits` of these remain.
+  const awaited = more ? entries.slice(EARLY_TURNS, EARLY_TURNS + permits) : entries;
+  const leaving = more && untilAnyLeaves?.(client, awaited, revision, signal);
+  if (leaving) return await leaving.then(() => false);
+
+  const own = toBytes(key);
+  const keys = awaited.map((kv) => kv.key);
+  if (!more) keys.push(own);
+  keys.sort(compareBytes);
+  const range = { from: keys[0], to: concatBytes([keys.at(-1)!, Uint8Array.of(0)]) };
+  const options = { without: "puts", startRevision: revision + 1, signal } as const;
+  const remaining = new Set(awaited.map(({ name }) => name));
   try {
-    if (more) {
-      // No permit is free for this waiter while all of these remain.
-      const awaited = entries.slice(EARLY_TURNS, EARLY_TURNS + permits);
-      await untilAnyLeaves(client, awaited, revision, signal);
-      return "unknown";
-    }
-    const [own, ahead] = [toBytes(key), entries.map((kv) => kv.key)];
-    const remaining = new Set(entries.map(({ name }) => name));
-    for await (const { events } of watchDeletions(client, [own, ...ahead], revision, signal)) {
-      if (events.some(({ kv }) => equalBytes(kv.key, own))) throw new SessionLostError();
-      for (const { kv } of events) remaining.delete(kv.name);
-      if (remaining.size < permits) return "permitted";
+    for await (const { events } of client.watch(range, options)) {
+      for (const { kv } of events) {
+        if (equalBytes(kv.key, own)) throw new SessionLostError();
+        remaining.delete(kv.name);
+      }
+      // Safety: the events prove nothing about entries that the read has left out.
+      if (remaining.size < permits) return !more;
     }
   } catch (error) {
     if (!(error instanceof CompactedError)) throw error;
   }
-  return "unknown";
+  return false;
 }

@@ -146,3 +146,12 @@ Deno.test("locks find their line among data on a server that returns both", () =
     await held.release();
     await acquiring;
   }));
+
+Deno.test("lock() has one holder at a time in a long line", () =>
+  withClient(async ({ client }) => {
+    const isOldest = async ({ key }) => (await leaderOf(client, "l")).name === key;
+    const results = await Promise.all(
+      Array.from({ length: 30 }, () => lock(client, "l", isOldest)),
+    );
+    assertEquals(results, Array(30).fill(true));
+  }));
