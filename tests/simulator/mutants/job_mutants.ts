@@ -363,14 +363,11 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
-    name: "a crashed job runs beside another queue's isolated one",
-    file: "client/recipes/jobs/worker/slots.ts",
-    search: "if (isBlocked)",
-    replace: "if (false)",
-    caughtBy: [
-      "client/recipes/jobs/job_slots_test.ts",
-      "an isolated job runs beside no crashed job of the client's other queues",
-    ],
+    name: "a job is blamed for the crash of another queue",
+    file: "client/recipes/jobs/worker/isolation.ts",
+    search: 'scope === "client" ? attempts : undefined',
+    replace: "attempts",
+    caughtBy: ["client/recipes/jobs/job_recovery_test.ts", "takes no job of another queue"],
   },
   {
     name: "a job passes items that its worker has not read",

@@ -240,7 +240,7 @@ async function workOn(
     else if (gracePeriodMs < Infinity) graceTimer = client.clock.after(gracePeriodMs, abort);
   });
   interrupt.signal.addEventListener("abort", () => graceTimer?.stop());
-  const slots = new JobSlots(client, concurrency, policy.attempts);
+  const slots = new JobSlots(client, concurrency);
   const fallback = { untilMs: client.knowsJobs ? -Infinity : Infinity };
   const context = {
     keys,

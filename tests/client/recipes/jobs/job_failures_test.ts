@@ -39,7 +39,9 @@ for (
         }
         await process.transport.close();
         for (const lease of await client.leases.list()) await client.leases.revoke(lease);
-        if (hasCrashed) assert(++crashes <= Math.max(2, attempts), `${crashes} crashes`);
+        // Beside other queues, a job first runs alone in the whole client after three crashes.
+        const blamedCrash = queues.length > 1 ? 4 : 2;
+        if (hasCrashed) assert(++crashes <= Math.max(blamedCrash, attempts), `${crashes} crashes`);
       }
       assertEquals(texts(await deadLetters(client)), ["bad"]);
     }));

@@ -162,9 +162,10 @@ Deno.test("a crash counts as an attempt of a delayed job, a retry and a job with
     suspend(1_000);
     await crash(fixture);
     assertEquals((await queue.get("a")).attempts, 2);
-    await work(queue, { ...failing, attempts: 2 }, () => {});
+    await crash(fixture, undefined, { attempts: 3 });
+    await work(queue, { ...failing, attempts: 3 }, () => {});
     const { state, attempts } = await queue.get("a");
-    assertEquals([state, attempts], ["dead", 2]);
+    assertEquals([state, attempts], ["dead", 3]);
   }));
 
 Deno.test("a worker returns to Next after a job that only a comparison can claim", () =>

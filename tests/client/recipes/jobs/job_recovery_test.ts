@@ -13,14 +13,19 @@ const QUIET = { ttlSeconds: 600, reportStranded: false, onError() {} };
 const times = (count, make) => Promise.all(Array.from({ length: count }, make));
 const isClaim = (method, request) => method === JOBS.Next || puts(request, "__q/hands/");
 
-/** A worker that runs until it is disposed. So does each job with the value "long". */
+/** A worker that runs until it is disposed. So do the jobs "long" and "filler", until `finish`. */
 function startWorker(client, options = {}) {
-  const [stop, started] = [new AbortController(), []];
+  const [stop, started, ends] = [new AbortController(), [], {}];
   const working = work(client, "q", { ...QUIET, ...options, signal: stop.signal }, (job) => {
     started.push(`${job.item} ${job.attempt}`);
-    if (job.item.text() === "long") return aborted(job.signal);
+    if (!/long|filler/.test(job.item)) return;
+    return Promise.race([aborted(job.signal), new Promise((end) => ends[job.item] = end)]);
   });
-  return { started, [Symbol.asyncDispose]: () => (stop.abort(), working) };
+  return {
+    started,
+    finish: (text) => ends[text](),
+    [Symbol.asyncDispose]: () => (stop.abort(), working),
+  };
 }
 
 Deno.test("a job reaches a handler however many of its claims are lost in outages", () =>
@@ -109,105 +114,109 @@ Deno.test("a worker with a long job keeps working after a claim with an unknown 
     assertEquals(worker.started, ["long 1", "a 1", "b 1"]);
   }));
 
-Deno.test("only the worker that has claimed a job that must run alone drains", () =>
-  withEachClaimer(async (fixture) => {
-    const { client, connect, pass } = fixture;
-    const queue = new Queue(client, "q");
-    const options = { attempts: 2, concurrency: 2 };
-    await queue.enqueue("victim");
-    await crash(fixture, undefined, { ...QUIET, ...options });
-    await queue.enqueue("long");
-    {
-      await using draining = startWorker(connect(), options);
-      await until(() => draining.started.length === 1);
-      for (const text of ["long", "a", "b"]) await queue.enqueue(text);
-      await using other = startWorker(connect(), options);
-      await until(async () => (await pass(100), other.started.length === 3));
-      assertEquals([draining.started, other.started], [["long 1"], ["long 1", "a 1", "b 1"]]);
+const PAIRS = { attempts: 2, concurrency: 2 };
+
+/** Interrupts the job "victim" beside two workers that each run a long job and have a free slot. */
+async function interruptBesideBusyWorkers(fixture) {
+  const { client, connect, pass } = fixture;
+  const queue = new Queue(client, "q");
+  const { id } = await queue.enqueueJob("victim");
+  const [workers, stack] = [[], new AsyncDisposableStack()];
+  await crash(fixture, async () => {
+    for (let i = 0; i < 2; i++) {
+      for (const text of ["long", "filler"]) await queue.enqueue(text);
+      workers.push(stack.use(startWorker(connect(), PAIRS)));
+      await until(() => workers[i].started.length === 2);
     }
-    const [{ item, attempt }] = await take(client, 1, options);
-    assertEquals([item.text(), attempt], ["victim", 2]);
-  }));
-
-Deno.test("several jobs that must run alone make only one worker drain", () =>
-  withEachClaimer(async (fixture) => {
-    const { client, connect, pass } = fixture;
-    const queue = new Queue(client, "q");
-    const options = { attempts: 2, concurrency: 4 };
-    await times(3, () => queue.enqueue("long"));
-    await crash(fixture, undefined, { ...QUIET, ...options });
-    await using first = startWorker(connect(), options);
-    await until(() => first.started.length === 1);
-    await queue.enqueue("new");
-    await using other = startWorker(connect(), options);
-    await until(async () => (await pass(100), other.started.length === 1));
-    assertEquals([first.started, other.started], [["long 2"], ["new 1"]]);
-  }));
-
-/** Interrupts three jobs of `q`, while `process` runs a job of another queue alone until `finish`. */
-async function interruptBesideOtherQueue(fixture, process) {
-  const { client } = fixture;
-  await times(3, () => new Queue(client, "q").enqueue("old"));
-  await crash(fixture, undefined, { ...QUIET, concurrency: 3 });
-  await new Queue(client, "videos").enqueue("video");
-  const [started, finished] = [Promise.withResolvers(), Promise.withResolvers()];
-  const options = { ...QUIET, attempts: 2, untilEmpty: true };
-  const victim = fixture.connect();
-  await new Promise((runs) => work(victim, "videos", options, () => new Promise(runs)));
-  await victim.transport.close();
-  await client.leases.revoke((await client.range({ prefix: "__videos/hands/" })).kvs[0].lease);
-  const working = work(process, "videos", options, () => (started.resolve(), finished.promise));
-  await started.promise;
-  return { finish: () => (finished.resolve(), working) };
+    for (const worker of workers) worker.finish("filler");
+  }, QUIET);
+  await until(async () => (await pass(100), await client.get("__q/.drain") !== null));
+  return Object.assign(stack, { queue, id, workers });
 }
 
-Deno.test("jobs that wait for another queue's recovery stop neither new jobs nor other workers", () =>
+Deno.test("an idle worker takes a job that must run alone from busy ones", () =>
   withEachClaimer(async (fixture) => {
     const { client, connect, pass } = fixture;
-    const process = connect();
-    const video = await interruptBesideOtherQueue(fixture, process);
-    await new Queue(client, "q").enqueue("new");
-    await using blocked = startWorker(process);
-    await until(async () => (await pass(100), blocked.started.length === 1));
-    await using other = startWorker(connect());
-    await until(async () => (await pass(500), other.started.length === 3));
-    assertEquals([blocked.started, other.started], [["new 1"], ["old 2", "old 2", "old 2"]]);
-    await video.finish();
+    await using _busy = await interruptBesideBusyWorkers(fixture);
+    await using idle = startWorker(connect(), PAIRS);
+    await until(async () => (await pass(100), await client.get("__q/.drain") === null));
+    assertEquals(idle.started, ["victim 2"]);
   }));
 
-Deno.test("a blocked worker leaves its delayed jobs to an idle one", () =>
+Deno.test("if all workers are busy, one drains for a job that must run alone", () =>
   withEachClaimer(async (fixture) => {
-    const { connect, pass } = fixture;
-    const passSeconds = async (seconds) => {
-      for (let i = 0; i < 10 * seconds; i++) await pass(100);
-    };
-    const process = connect();
-    const video = await interruptBesideOtherQueue(fixture, process);
-    await using blocked = startWorker(process, { concurrency: 3 });
-    await passSeconds(10);
-    await using other = startWorker(connect());
-    await passSeconds(20);
-    assertEquals([blocked.started.length, other.started.length], [0, 3]);
-    await video.finish();
+    await using busy = await interruptBesideBusyWorkers(fixture);
+    const hasRun = (job) => ({ started }) => started.includes(job);
+    for (const text of ["a", "b", "c"]) await busy.queue.enqueue(text);
+    await until(async () => (await fixture.pass(100), busy.workers.some(hasRun("c 1"))));
+    const draining = busy.workers.find(({ started }) => started.length === 2);
+    draining.finish("long");
+    await until(async () => (await fixture.pass(100), hasRun("victim 2")(draining)));
   }));
 
-Deno.test("untilEmpty waits for the jobs that another queue's recovery has delayed", () =>
+Deno.test("a job that waits to run alone does not start after its cancellation", () =>
   withEachClaimer(async (fixture) => {
-    const { connect, pass } = fixture;
-    const [process, run] = [connect(), []];
-    const video = await interruptBesideOtherQueue(fixture, process);
-    let hasEnded = false;
-    const working = work(process, "q", { ...QUIET, untilEmpty: true }, (job) => void run.push(job))
-      .finally(() => hasEnded = true);
-    let requestCount = 0;
-    intercept(process, (_method, _request, send) => (requestCount++, send()));
-    for (let i = 0; i < 240; i++) await pass(500);
-    assertEquals([hasEnded, run], [false, []]);
-    assert(requestCount < 300, `${requestCount} requests in two minutes`);
-    await video.finish();
-    await until(async () => (await pass(100), hasEnded));
-    await working;
-    assertEquals(run.map(({ attempt }) => attempt), [2, 2, 2]);
+    const { client, pass } = fixture;
+    await using busy = await interruptBesideBusyWorkers(fixture);
+    await busy.queue.cancel({ id: busy.id });
+    for (const worker of busy.workers) worker.finish("long");
+    await until(async () => (await pass(100), await countBelow(client, "__q/") === 0));
+    assertEquals(busy.workers.map(({ started }) => started.length), [2, 2]);
+  }));
+
+Deno.test("idle workers run a batch of jobs that must run alone in parallel", () =>
+  withEachClaimer(async (fixture) => {
+    const { client, connect, pass } = fixture;
+    const options = { attempts: 2, concurrency: 4 };
+    await times(3, () => new Queue(client, "q").enqueue("long"));
+    await crash(fixture, undefined, { ...QUIET, ...options });
+    await using stack = new AsyncDisposableStack();
+    const workers = await times(3, () => stack.use(startWorker(connect(), options)));
+    await until(async () => (await pass(100), workers.every(({ started }) => started.length > 0)));
+    assertEquals(workers.map(({ started }) => started), Array(3).fill(["long 2"]));
+  }));
+
+Deno.test("a job that kills its process takes no job of another queue with it", () =>
+  withEachClaimer(async ({ client, connect, pass }) => {
+    for (const name of ["q", "harmless"]) await new Queue(client, name).enqueue(name);
+    let isFinished = false;
+    for (let starts = 0; !isFinished || (await deadLetters(client)).length === 0; starts++) {
+      assert(starts < 8, "The crashes do not end");
+      const [process, running] = [connect(), new Map()];
+      for (const name of ["harmless", "q"]) {
+        work(
+          process,
+          name,
+          { ...QUIET, attempts: 1 },
+          () => new Promise((end) => running.set(name, end)),
+        );
+      }
+      for (let tenths = 0; tenths < 60 && !running.has("q"); tenths++) {
+        await pass(100);
+        if (tenths !== 30 || !running.has("harmless")) continue;
+        isFinished = true;
+        running.get("harmless")();
+      }
+      await pass(100);
+      await process.transport.close();
+      for (const lease of await client.leases.list()) await client.leases.revoke(lease);
+    }
+    assertEquals(await countBelow(client, "__harmless/"), 0);
+  }));
+
+Deno.test("a job that runs alone after one crash does not pause its client's other queues", () =>
+  withEachClaimer(async (fixture) => {
+    const { client, connect, pass } = fixture;
+    await new Queue(client, "q").enqueue("long");
+    await crash(fixture);
+    const [process, stop] = [connect(), new AbortController()];
+    const mailing = work(process, "mails", { ...QUIET, signal: stop.signal }, () => stop.abort());
+    await using worker = startWorker(process, PAIRS);
+    await until(() => worker.started.length === 1);
+    await new Queue(client, "mails").enqueue("mail");
+    await until(async () => (await pass(100), stop.signal.aborted));
+    await mailing;
+    assertEquals(worker.started, ["long 2"]);
   }));
 
 Deno.test("a job that is cancelled just before it starts alone leaves no dead letter", () =>

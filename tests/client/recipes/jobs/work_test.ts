@@ -167,7 +167,7 @@ Deno.test("work() makes a dead letter of a job that crashes its workers", () =>
     const { client } = fixture;
     const queue = new Queue(client, "q");
     for (const text of ["fatal", "next"]) await queue.enqueue(text);
-    for (let i = 0; i < 2; i++) await crash(fixture);
+    for (let i = 0; i < 2; i++) await crash(fixture, undefined, { attempts: 2 });
     assertEquals(texts(await take(client, 1, { attempts: 2, onError() {} })), ["next"]);
     const [{ id, item, attempts }] = await deadLetters(client);
     assertEquals([item.text(), attempts], ["fatal", 2]);

@@ -9,6 +9,7 @@
  *     __name/.dead/ID          record of a dead letter
  *     __name/.ids/JOB_ID       the ID of the unfinished job that was enqueued with this `jobId`
  *     __name/.failed/JOB_ID/ID empty; the newest job with this `jobId` (percent-encoded) is dead
+ *     __name/.drain            on the lease of the worker that makes room for an isolated job
  *     __name/.trace/ITEM       the tracing context of an item's producer
  *
  * For a job that began as an item, ID is `ITEM.REVISION`: a priority queue reuses an item's key, but
@@ -114,6 +115,7 @@ export class JobKeys {
   readonly retry: string;
   readonly dead: string;
   readonly ids: string;
+  readonly drain: string;
   readonly legacy: LegacyClaims;
   /** The records below `retry` that are ready to run, by priority. */
   readonly ready: KeyInterval;
@@ -129,6 +131,7 @@ export class JobKeys {
     this.retry = `${this.prefix}.retry/`;
     this.dead = `${this.prefix}.dead/`;
     this.ids = `${this.prefix}.ids/`;
+    this.drain = `${this.prefix}.drain`;
     this.legacy = new LegacyClaims(this.prefix);
     this.ready = { from: `${this.retry}0.`, to: `${this.retry}0/` };
     this.scheduled = { from: `${this.retry}00`, to: `${this.retry}:` };

@@ -3,6 +3,7 @@ import { assert } from "../../../../base/assert.ts";
 import { backoffMs } from "../../../../base/backoff.ts";
 import type { KeyValue } from "../../../kv/key_value.ts";
 import { compare, type Comparison, op, type Operation } from "../../../kv/txn.ts";
+import { type Session, untilLost, withSessionLease } from "../../sessions/session.ts";
 import type { JobKeys, JobRecord, StoredJob } from "../layout/keys.ts";
 import type { Choice } from "../layout/nested_txn.ts";
 
@@ -48,14 +49,12 @@ export interface ClaimChoice extends Choice {
  * Claims a job.
  * @param movesValue Whether this request also carries the value out of the queue. Otherwise the item
  * stays in place until the worker has copied it, so that an item of any size can be claimed.
- * @param isIsolated Whether no other job will run beside it.
  */
 export function claimChoice(
   keys: JobKeys,
   { id, state, kv, record: before }: Candidate,
   lease: bigint,
   movesValue: boolean,
-  isIsolated: boolean,
 ): ClaimChoice {
   // Whether `kv` is the item itself, and not a record.
   const isNew = state === "queued";
@@ -70,7 +69,7 @@ export function claimChoice(
     releasedAfter: undefined,
     after: undefined,
     postponed: undefined,
-    isolatedAttempt: isIsolated ? attempts : undefined,
+    isolatedAttempt: undefined,
   };
   const conditions = [compare.modRevision(kv.key, "==", kv.modRevision)];
   const operations: Operation<unknown>[] = [
@@ -82,6 +81,18 @@ export function claimChoice(
   if (movesValue) operations.push(op.put(keys.partOf(id, 0), kv.value));
   const claim = { id, record, item: movesValue ? kv : null, hasOnePart: movesValue };
   return { conditions, operations, claim };
+}
+
+/** Claims a job with a request of its own. Returns null if the job has changed meanwhile. */
+export async function claimOne(
+  session: Session,
+  keys: JobKeys,
+  job: Candidate,
+): Promise<Claim | null> {
+  const { conditions, operations, claim } = claimChoice(keys, job, session.lease, false);
+  const txn = session.client.txn().when(...conditions).do(...operations);
+  const { succeeded, revision } = await withSessionLease(txn.commit(untilLost(session)));
+  return succeeded ? { ...claim!, token: revision } : null;
 }
 
 /**

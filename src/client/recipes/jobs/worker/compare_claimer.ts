@@ -28,7 +28,6 @@ import { priorityOf } from "../layout/queue_items.ts";
 import { isTooLarge } from "../../server_errors.ts";
 import { type Session, untilLost, withSessionLease } from "../../sessions/session.ts";
 import { compare, op, type Operation } from "../../../kv/txn.ts";
-import type { JobSlots } from "./slots.ts";
 import { isTracing, traceOf } from "../layout/traces.ts";
 
 /** Other items that a claim tries if another worker has taken the first. */
@@ -57,7 +56,7 @@ export class CompareClaimer implements Claimer {
   readonly #head: JobHead;
   readonly #session: Session;
   readonly #keys: JobKeys;
-  readonly #slots: JobSlots;
+  readonly #concurrency: number;
   /** The jobs that this session has claimed and not yet settled. */
   readonly #held = new Set<string>();
   /** Candidates per wanted job. It follows the number of workers that race for the same ones. */
@@ -71,10 +70,10 @@ export class CompareClaimer implements Claimer {
   #blockedRounds = 0;
   #blockedUntilMs = -Infinity;
 
-  constructor(session: Session, keys: JobKeys, slots: JobSlots) {
+  constructor(session: Session, keys: JobKeys, concurrency: number) {
     this.#session = session;
     this.#keys = keys;
-    this.#slots = slots;
+    this.#concurrency = concurrency;
     this.#head = new JobHead(session, keys);
   }
 
@@ -119,7 +118,7 @@ export class CompareClaimer implements Claimer {
       if (!isTooLarge(error) || limit === 1) throw error;
       this.#divisor *= 2;
     }
-    const read = this.#head.read(this.#slots.count * this.#lookahead, true);
+    const read = this.#head.read(this.#concurrency * this.#lookahead, true);
     const { revision, results } = await client.txn().do(...read.operations).commit(wait);
     await read.apply(revision, results, this.#held);
   }
@@ -186,7 +185,7 @@ export class CompareClaimer implements Claimer {
     // Without competitors, one read of the head lasts for several rounds.
     const isUncontested = this.#lookahead === 1 && chains.length > 0;
     const returnsNoJob = outcomes.every(({ type }) => type === "done");
-    const coversNextRound = head.covers(chains.length + Math.min(this.#slots.count, batchMax));
+    const coversNextRound = head.covers(chains.length + Math.min(this.#concurrency, batchMax));
     const keepsView = isUncontested && returnsNoJob && coversNextRound && !isScanned;
     const read = isEnding || keepsView ? null : this.#readHead(isScanned);
     const { revision, results } = await withSessionLease(
@@ -233,13 +232,7 @@ export class CompareClaimer implements Claimer {
       const { length } = candidate.kv.value;
       const movesValue = candidate.hasValue && length <= Math.min(INLINE_BYTES_MAX, bytesLeft);
       if (movesValue) bytesLeft -= length;
-      const choice = claimChoice(
-        this.#keys,
-        candidate,
-        this.#session.lease,
-        movesValue,
-        this.#slots.runsOneAtATime,
-      );
+      const choice = claimChoice(this.#keys, candidate, this.#session.lease, movesValue);
       (chains[i % first.length] ??= []).push(...this.#choicesFor(candidate, choice, ending));
     });
     return chains;
@@ -287,7 +280,7 @@ export class CompareClaimer implements Claimer {
    * That needs competitors to read equally far, so the size is a power of two.
    */
   #readHead(isScanned: boolean): HeadRead {
-    const { count } = this.#slots;
+    const count = this.#concurrency;
     if (this.#lookahead === 1) return this.#head.read(count, isScanned);
     const { prng } = this.#session.client;
     return this.#head.read(

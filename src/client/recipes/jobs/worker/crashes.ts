@@ -25,6 +25,22 @@ export function recoveryOf(record: JobRecord, attemptsMax: number): Recovery | n
   return hasReachedHandler && crashedAttempt >= attemptsMax ? "exhausted" : "isolate";
 }
 
+/** Where no other job may run beside one: in its own worker, or in all workers of its client. */
+export type Scope = "worker" | "client";
+
+/** After this many crashes of unknown cause, a job is worth pausing the client's other queues. */
+const SHARED_CRASHES_MAX = 3;
+
+/** Where a claimed job must run alone, if at all. */
+export function scopeOf(
+  record: JobRecord,
+  attemptsMax: number,
+  sharesClient: boolean,
+): Scope | null {
+  if (recoveryOf(record, attemptsMax) !== "isolate") return null;
+  return sharesClient && (record.sharedCrashes ?? 0) < SHARED_CRASHES_MAX ? "worker" : "client";
+}
+
 /** The record with which a job returns to the queue after its claim has expired. */
 export function afterCrash(record: JobRecord, attemptsMax: number): JobRecord {
   const { attempts, releasedAfter, isolatedAttempt, sharedCrashes = 0 } = record;
@@ -32,8 +48,8 @@ export function afterCrash(record: JobRecord, attemptsMax: number): JobRecord {
   if (wasReleased) return record;
   const recovery = recoveryOf(record, attemptsMax);
   const wasAlone = isolatedAttempt === attempts;
-  // A worker sets `isolatedAttempt` before it starts a job that must run alone.
-  const wasWaiting = recovery === "isolate" && !wasAlone;
+  // A worker sets `startedAttempt` before it starts a job that must run alone.
+  const wasWaiting = recovery === "isolate" && !wasAlone && record.startedAttempt !== attempts;
   if (wasWaiting || recovery === "exhausted") return withoutAttempt(record);
   const crashed = { ...record, crashedAttempt: attempts, isolatedAttempt: undefined };
   if (wasAlone) return { ...crashed, crashedAlone: true };

@@ -7,6 +7,7 @@ import { type Session, SessionLostError, untilLost } from "../../sessions/sessio
 import { isLastAttempt, type JobKeys, type JobRecord } from "../layout/keys.ts";
 import { nested } from "../layout/nested_txn.ts";
 import { type Claim, isHeld, isRecordUnchanged } from "./claims.ts";
+import type { Scope } from "./crashes.ts";
 import type { Outcome } from "./outcomes.ts";
 
 /** How often a worker sends the start of an isolated attempt while the outcome stays unknown. */
@@ -24,9 +25,10 @@ export async function attemptInIsolation(
   session: Session,
   keys: JobKeys,
   claim: Claim,
+  scope: Scope,
   runHandler: () => Promise<Outcome>,
 ): Promise<Outcome> {
-  const recording = recordStart(session, keys, claim);
+  const recording = recordStart(session, keys, claim, scope);
   try {
     await waitAtMost(session.client.clock, session.remainingMs / 2, recording);
   } catch (error) {
@@ -41,17 +43,18 @@ export async function attemptInIsolation(
   return { ...outcome, claim: { ...started, record } };
 }
 
-/** Records that a job is about to run alone, so that a crash from now on counts against it. */
+/** A crash after this record counts against the job, unless another queue may have caused it. */
 async function recordStart(
   session: Session,
   keys: JobKeys,
   claim: Claim,
+  scope: Scope,
 ): Promise<Claim> {
   const key = keys.active + claim.id;
   const { attempts } = claim.record;
   const record: JobRecord = {
     ...claim.record,
-    isolatedAttempt: attempts,
+    isolatedAttempt: scope === "client" ? attempts : undefined,
     startedAttempt: attempts,
   };
   const txn = session.client.txn().when(isHeld(keys, claim)).do(

@@ -27,7 +27,6 @@ import type { Claimer, IdleWatch, QueueStatus, Round } from "./claimer.ts";
 import { BATCH_MAX, type Claim, hasSuccessor } from "./claims.ts";
 import { beforeRepeatedJobId, type Outcome, outcomeOps } from "./outcomes.ts";
 import { CompareClaimer } from "./compare_claimer.ts";
-import type { JobSlots } from "./slots.ts";
 import { HOLD_OFF } from "./steps.ts";
 import { JobWait } from "./wait.ts";
 
@@ -48,7 +47,6 @@ export interface NextFallback {
 export class NextClaimer implements Claimer {
   readonly #session: Session;
   readonly #keys: JobKeys;
-  readonly #slots: JobSlots;
   readonly #fallback: NextFallback;
   readonly #queue: Uint8Array;
   readonly #compare: CompareClaimer;
@@ -63,13 +61,12 @@ export class NextClaimer implements Claimer {
   #canWait = true;
   #waitsSinceClaim = 0;
 
-  constructor(session: Session, keys: JobKeys, slots: JobSlots, fallback: NextFallback) {
+  constructor(session: Session, keys: JobKeys, concurrency: number, fallback: NextFallback) {
     this.#session = session;
     this.#keys = keys;
-    this.#slots = slots;
     this.#fallback = fallback;
     this.#queue = toBytes(keys.name);
-    this.#compare = new CompareClaimer(session, keys, slots);
+    this.#compare = new CompareClaimer(session, keys, concurrency);
   }
 
   async send(round: Round): Promise<Claim[]> {
@@ -156,7 +153,7 @@ export class NextClaimer implements Claimer {
       limit: Math.min(free, NEXT_JOBS_MAX),
       lease,
       nowMs: Math.floor(client.clock.wallMs()),
-      isIsolated: this.#slots.runsOneAtATime,
+      isIsolated: false,
     };
     return operations.length === 0 ? request : { ...request, txn: txnRequest([], operations) };
   }
@@ -173,8 +170,7 @@ export class NextClaimer implements Claimer {
       dueMs: dueMs || Infinity,
       blockedRounds: 0,
       blockedUntilMs: -Infinity,
-      // A blocked worker would take the wake-up for each job that it has delayed.
-      canWait: this.#canWait && !this.#slots.isBlocked,
+      canWait: this.#canWait,
     };
   }
 

@@ -2,11 +2,11 @@
 import { CompactedError } from "../../../errors.ts";
 import { compare, op, type Operation } from "../../../kv/txn.ts";
 import { isTooLarge } from "../../server_errors.ts";
-import { type Session, untilLost, withSessionLease } from "../../sessions/session.ts";
+import { type Session, untilLost } from "../../sessions/session.ts";
 import type { JobKeys, StoredJob } from "../layout/keys.ts";
 import { nested } from "../layout/nested_txn.ts";
 import { claimedJobsIn, readClaimsOps } from "../layout/states.ts";
-import { BATCH_MAX, claimChoice } from "./claims.ts";
+import { BATCH_MAX, claimOne } from "./claims.ts";
 import { afterCrash } from "./crashes.ts";
 import { outcomeOps, requeueOps } from "./outcomes.ts";
 import { withItem } from "./value.ts";
@@ -67,12 +67,8 @@ async function convertLegacyJob(
   keys: JobKeys,
   job: StoredJob,
 ): Promise<Operation<unknown>[]> {
-  const candidate = { ...job, state: "queued", hasValue: false } as const;
-  const choice = claimChoice(keys, candidate, session.lease, false, false);
-  const txn = session.client.txn().when(...choice.conditions).do(...choice.operations);
-  const { succeeded, revision } = await withSessionLease(txn.commit(untilLost(session)));
-  if (!succeeded) return [];
-  const claim = { ...choice.claim!, token: revision };
+  const claim = await claimOne(session, keys, { ...job, state: "queued", hasValue: false });
+  if (claim === null) return [];
   const copied = await withItem(session, keys, claim);
   return [outcomeOps(keys, { type: "released", claim: copied ?? claim })];
 }

@@ -8,6 +8,8 @@ import type { IdleWatch, QueueStatus } from "./claimer.ts";
 export const HOLD_OFF = { minMs: 50, maxMs: 1_000 };
 /** A worker that has sent no request for this long ends its session, and so stops renewing a lease. */
 const IDLE_MS = 2_000;
+/** A worker that drains checks this often whether the job still needs it. */
+const DRAIN_MS = 1_000;
 /** With `untilEmpty`, a worker stops waiting for items that others are copying after so many rounds. */
 const BLOCKED_ROUNDS_MAX = 4;
 
@@ -43,6 +45,7 @@ export interface Situation {
   /** Whether this session has jobs that are running or about to. */
   readonly isRunning: boolean;
   readonly hasFreeSlot: boolean;
+  readonly isDraining: boolean;
   /** Whether the worker has slept since its last request. */
   readonly hasWaited: boolean;
   readonly lastRoundAtMs: number;
@@ -50,7 +53,7 @@ export interface Situation {
   readonly untilEmpty: boolean;
   /** Whether a job that has replaced one of this worker's is still postponed. */
   readonly awaitsSuccessor: boolean;
-  /** When the last job that the worker has delayed for another queue is due, by the wall clock. */
+  /** When the last job that the worker has returned for lack of room is due, by the wall clock. */
   readonly delayedUntilMs: number;
   readonly status: QueueStatus | null;
   readonly watch: Omit<IdleWatch, "failure" | "wake" | "read" | "close"> | null;
@@ -66,6 +69,7 @@ export function nextStep(situation: Situation): Step {
   // A race lasts until the worker claims a job, or has nothing left to try.
   const active = state === "racing" ? "racing" : "busy";
   if (hasOutcomes) return claimAfter(0, active);
+  if (situation.isDraining) return claimAfter(situation.lastRoundAtMs + DRAIN_MS - nowMs, active);
   if (!hasFreeSlot) return claimAfter(Infinity, active);
   if (status === null) return claimAfter(0, active);
 

@@ -10,7 +10,6 @@
  * 5. If the lease expires first, the job is _interrupted_. The first worker that notices makes it ready
  *    again (`recovery.ts`), and it continues at step 2. `crashes.ts` decides whether it then runs alone.
  */
-import { assert } from "../../../../base/assert.ts";
 import { backoffMs } from "../../../../base/backoff.ts";
 import { OutcomeUnknownError } from "../../../errors.ts";
 import type { KeyValue } from "../../../kv/key_value.ts";
@@ -21,7 +20,8 @@ import { isLastAttempt, type JobKeys } from "../layout/keys.ts";
 import type { Claimer, IdleState, IdleWatch, QueueStatus } from "./claimer.ts";
 import type { Claim } from "./claims.ts";
 import type { Outcome } from "./outcomes.ts";
-import { recoveryOf, withoutAttempt } from "./crashes.ts";
+import { type Scope, scopeOf, withoutAttempt } from "./crashes.ts";
+import { continueDrain, type Drain } from "./drain.ts";
 import { SLEEP_MS_MAX } from "./due.ts";
 import type { JobHandler } from "./handler.ts";
 import { attemptInIsolation } from "./isolation.ts";
@@ -37,6 +37,8 @@ const WATCHED_ROUNDS_MAX = 16;
 const UNKNOWN_ROUNDS_MAX = 3;
 /** Such a round may still be applied later, so the session looks for its claims again this often. */
 const LOST_CLAIMS_INTERVAL_MS = 10_000;
+/** A busy worker delays the isolated jobs that it returns, or it would claim them again at once. */
+const RETURN_DELAY_MS = 500;
 
 /** What the workers of one call of `work` share across sessions. */
 export interface WorkerContext {
@@ -83,8 +85,11 @@ export class JobWorker {
   #lastRoundAtMs = 0;
   /** The jobs that it has run, and whose successors are still postponed for them. */
   #predecessors: readonly string[] = [];
-  /** When the last job that it has delayed for another queue is due, by the wall clock. */
+  /** When the last job that it has returned for lack of room is due, by the wall clock. */
   #delayedUntilMs = -Infinity;
+  #drain: Drain | null = null;
+  /** One after an isolated job, because a crash leaves many of those in a row. */
+  #claimsMax = Infinity;
 
   /** @param signal Aborts when the session is lost or the worker is stopped. */
   constructor(session: Session, signal: AbortSignal, context: WorkerContext) {
@@ -93,7 +98,7 @@ export class JobWorker {
     this.#context = context;
     this.#keys = context.keys;
     this.#slots = context.slots;
-    this.#claimer = new NextClaimer(session, context.keys, context.slots, context.fallback);
+    this.#claimer = new NextClaimer(session, context.keys, context.slots.count, context.fallback);
   }
 
   /**
@@ -109,8 +114,8 @@ export class JobWorker {
       while (!lost.aborted) {
         this.#failure ??= this.#watch?.failure ?? null;
         if (this.#signal.aborted || this.#failure !== null) this.#state = "stopping";
-        this.#startOrRelease();
-        const status = this.#claimer.status();
+        if (this.#state === "stopping") this.#endDrain();
+        const status = this.#status();
         const step = nextStep(this.#situation(status));
         this.#state = step.state;
         if (step.state === "idle") this.#busyRounds = 0;
@@ -134,11 +139,21 @@ export class JobWorker {
         }
       }
     } finally {
-      // Their claims end with the session.
-      this.#slots.takeWaiting();
+      this.#endDrain();
       await this.#closeWatch();
     }
     throw this.#failure === null ? lost.reason : this.#failure.error;
+  }
+
+  /** Whether idle workers go first, because they can start the jobs that this one has returned. */
+  get #yields(): boolean {
+    const sinceDueMs = this.#session.client.clock.wallMs() - this.#delayedUntilMs;
+    return this.#unfinished.size > 0 && sinceDueMs < HOLD_OFF.maxMs;
+  }
+
+  #status(): QueueStatus | null {
+    const status = this.#claimer.status();
+    return status?.canWait && this.#yields ? { ...status, canWait: false } : status;
   }
 
   #situation(status: QueueStatus | null): Situation {
@@ -150,10 +165,10 @@ export class JobWorker {
       hasOutcomes: this.#outcomes.length > 0,
       isRunning: this.#unfinished.size > 0,
       hasFreeSlot: this.#slots.free > 0,
+      isDraining: this.#drain !== null,
       hasWaited: this.#hasWaited,
       lastRoundAtMs: this.#lastRoundAtMs,
-      // Other workers go first, because they may be able to start the jobs that this one has delayed.
-      holdOffMs: this.#slots.isBlocked ? HOLD_OFF.maxMs : this.#holdOffMs,
+      holdOffMs: this.#yields ? HOLD_OFF.maxMs : this.#holdOffMs,
       untilEmpty: this.#context.untilEmpty,
       awaitsSuccessor: this.#predecessors.length > 0,
       delayedUntilMs: this.#delayedUntilMs,
@@ -196,7 +211,7 @@ export class JobWorker {
     const ended = this.#possiblePredecessors();
     const round = {
       outcomes: this.#outcomes,
-      free: mayClaim ? this.#slots.free : 0,
+      free: mayClaim ? Math.min(this.#slots.free, this.#claimsMax) : 0,
       hasWaited: this.#hasWaited,
       mustScan: this.#watch?.mustScan,
       findsSuccessors: ended.length > 0,
@@ -208,6 +223,7 @@ export class JobWorker {
       if (!isEnding) {
         await asOperation("promote jobs", () => claimer.prepare());
         if (this.#needsRecovery()) await asOperation("recover jobs", () => this.#recover());
+        if (claims.length === 0 && this.#drain !== null) await this.#continueDrain(this.#drain);
       }
     } catch (error) {
       return this.#onFailedRound(error);
@@ -216,7 +232,7 @@ export class JobWorker {
     this.#hasWaited = false;
     this.#lastRoundAtMs = this.#session.client.clock.nowMs();
     this.#predecessors = ended.filter((id) => claimer.mayHaveSuccessor(id));
-    const status = claimer.status();
+    const status = this.#status();
     if (this.#watch === null) return;
     if (status !== null) this.#watch.read(status.revision, status.isScanned);
     // An exclusive watch must not take a wake-up that the worker cannot use, and replaces any other.
@@ -271,39 +287,62 @@ export class JobWorker {
     this.hasClaimed = true;
     this.#state = "busy";
     this.#lostRaces = this.#holdOffMs = 0;
-    for (const claim of claims) this.#unfinished.add(claim);
-    this.#slots.add(claims);
-    this.#startOrRelease();
-  }
-
-  /** Starts the claimed jobs that may run now. A worker that is stopping returns them instead. */
-  #startOrRelease(): void {
-    if (this.#state !== "stopping") {
-      for (const { claim, delayMs } of this.#slots.takeBlocked()) this.#delay(claim, delayMs);
-      return this.#slots.start(this.#runJob, this.#outcomes.length > 0);
+    const dueMs = Math.max(this.#session.client.clock.wallMs(), this.#delayedUntilMs) +
+      RETURN_DELAY_MS;
+    // Invariant: each claimed job starts or returns now, so none waits while another worker is idle.
+    for (const claim of claims) {
+      const slots = this.#slots;
+      const scope = scopeOf(claim.record, this.#context.attemptsMax, slots.sharesClient);
+      if (slots.free === 0) this.#outcomes.push({ type: "released", claim });
+      else if (scope === null || this.#isEmpty(scope)) this.#start(claim, scope);
+      else {
+        const record = withoutAttempt(claim.record);
+        this.#delayedUntilMs = Math.ceil(dueMs);
+        this.#outcomes.push({
+          type: "retry",
+          claim: { ...claim, record },
+          dueMs: Math.ceil(dueMs),
+        });
+        this.#drain ??= { id: claim.id, scope };
+      }
     }
-    for (const claim of this.#slots.takeWaiting()) this.#finish(claim, { type: "released", claim });
+    if (this.#drain !== null) this.#slots.reserve(this.#drain.scope);
   }
 
-  /** Returns a job to the queue for later, without counting its attempt. */
-  #delay(claim: Claim, delayMs: number): void {
-    const dueMs = Math.ceil(this.#session.client.clock.wallMs()) + delayMs;
-    this.#delayedUntilMs = Math.max(this.#delayedUntilMs, dueMs);
-    const record = withoutAttempt(claim.record);
-    this.#finish(claim, { type: "retry", claim: { ...claim, record }, dueMs });
+  /** A crash would also count against the jobs whose outcomes are not recorded yet. */
+  #isEmpty(scope: Scope): boolean {
+    return this.#outcomes.length === 0 && this.#slots.isEmpty(scope);
   }
 
-  readonly #runJob = (claim: Claim): Promise<void> =>
-    this.#attempt(claim).catch(this.#fail).then((outcome) => this.#finish(claim, outcome));
-
-  /** @param outcome Undefined if the worker has failed. The job then returns when the session ends. */
-  #finish(claim: Claim, outcome: Outcome | undefined): void {
-    const wasUnfinished = this.#unfinished.delete(claim);
-    assert(wasUnfinished, "Every claim ends once");
-    if (outcome !== undefined) this.#outcomes.push(outcome);
+  async #continueDrain(drain: Drain): Promise<void> {
+    const result = await continueDrain(
+      this.#session,
+      this.#keys,
+      drain,
+      this.#isEmpty(drain.scope),
+    );
+    if (result === "waiting") return;
+    this.#endDrain();
+    this.#accept(result);
   }
 
-  async #attempt(claim: Claim): Promise<Outcome> {
+  #endDrain(): void {
+    if (this.#drain !== null) this.#slots.reserve(null);
+    this.#drain = null;
+  }
+
+  #start(claim: Claim, scope: Scope | null): void {
+    this.#claimsMax = scope === null ? Infinity : 1;
+    this.#unfinished.add(claim);
+    const attempt = this.#attempt(claim, scope).catch(this.#fail).then((outcome) => {
+      this.#unfinished.delete(claim);
+      // If the worker has failed, the job has no outcome, and returns when the session ends.
+      if (outcome !== undefined) this.#outcomes.push(outcome);
+    });
+    this.#slots.occupy(attempt, scope);
+  }
+
+  async #attempt(claim: Claim, scope: Scope | null): Promise<Outcome> {
     // Its worker has crashed or stopped, and it was cancelled or has a successor.
     if (isLastAttempt(claim.record)) return { type: "done", claim };
     const loaded = await this.#load(claim).catch((error) => {
@@ -313,10 +352,9 @@ export class JobWorker {
     });
     if (loaded === undefined) return { type: "released", claim };
     if (loaded === null) return { type: "done", claim };
-    const mustRunAlone = recoveryOf(claim.record, this.#context.attemptsMax) === "isolate";
     const run = () => this.#runHandler(loaded);
-    return await (mustRunAlone
-      ? attemptInIsolation(this.#session, this.#keys, loaded, run)
+    return await (scope
+      ? attemptInIsolation(this.#session, this.#keys, loaded, scope, run)
       : run());
   }
 

@@ -10,7 +10,9 @@ export const nameOf = (item) => decodeUtf8(item.value.subarray(0, 16)).trim();
 /** The queue lists the same jobs as the model, with the same states and attempts. */
 export async function compareStates(queue, model, clock) {
   // Workers keep postponing these, so a list may miss or repeat them.
-  const isPostponed = (name) => isClaimed(model.jobs.get(name)?.after);
+  const isPostponed = (name) =>
+    isClaimed(model.jobs.get(name)?.after) ||
+    model.isPassedAround(model.jobs.get(name)) && !model.jobs.get(name).isLast;
   const stored = new Map();
   for (const state of ["waiting", "delayed", "active", "dead"]) {
     for await (const { item, attempts } of queue.list(state)) {
@@ -31,11 +33,16 @@ export async function compareStates(queue, model, clock) {
   assertEquals(stored, expected);
 }
 
-/** No worker rests while it could start a job. Only one that holds a job may drain. */
+/**
+ * No worker rests while it could start a job. A busy one cannot start a job that must run alone,
+ * and the holder of the drain key may rest while such a job waits.
+ */
 export function checkProgress(model, workers, ready) {
-  for (const worker of workers.filter(({ isCutOff }) => !isCutOff)) {
-    const held = model.runningOn(worker).length === 0 ? model.heldBy(worker) : [];
-    const [job] = model.hasRoom(worker) ? ready : held;
+  const ordinary = ready.filter((job) => !model.isPassedAround(job));
+  for (const worker of workers.filter((it) => !it.isCutOff && model.hasRoom(it))) {
+    const isBusy = model.runningOn(worker).length > 0;
+    if (isBusy && worker.isDraining && ordinary.length < ready.length) continue;
+    const [job] = isBusy ? ordinary : ready;
     assert(job === undefined, `${worker.name} is idle, and ${job?.name} waits`);
   }
 }

@@ -3,7 +3,7 @@
 import { assert, assertEquals } from "@std/assert";
 
 /**
- * A `held` job is claimed but has not started: it must run alone, or the response was lost. A `dying`
+ * A `held` job is claimed but has not started, because the response was lost. A `dying`
  * one is claimed only to become a dead letter.
  */
 export const isClaimed = (job) => ["running", "held", "dying"].includes(job?.state);
@@ -28,6 +28,7 @@ export class QueueModel {
       job.after = holder;
     } else if (holder !== undefined) {
       job.after = holder.after;
+      if (this.isPassedAround(holder)) job.round = null;
       this.remove(holder);
     }
     // A successor loses its place each time it is postponed.
@@ -49,12 +50,12 @@ export class QueueModel {
 
   requeue(job) {
     const fresh = { attempts: 0, shared: 0, dueMs: 0, isLast: false, crash: null, round: null };
-    Object.assign(job, fresh, { state: "waiting", hasFailed: false });
+    Object.assign(job, fresh, { state: "waiting" });
     if (job.jobId !== undefined && !this.#holders.has(job.jobId)) this.#holders.set(job.jobId, job);
   }
 
   hold(job, worker) {
-    assert(worker.isCutOff || this.mustRunAlone(job), `${worker.name} does not start ${job.name}`);
+    assert(worker.isCutOff, `${worker.name} does not start ${job.name}`);
     Object.assign(job, { state: "held", worker, after: undefined, round: null });
   }
 
@@ -62,16 +63,14 @@ export class QueueModel {
   release(job, isCopied) {
     job.state = "waiting";
     // The store cannot tell a lost claim from a crash, unless the start would have left a mark.
-    const isAlone = job.worker.concurrency === 1;
-    const isKnownUnstarted = this.isExhausted(job) || this.mustRunAlone(job) && !isAlone;
-    job.hasUncountedClaim = !job.worker.isCutOff || !isCopied || isKnownUnstarted;
+    const isKnownUnstarted = this.isExhausted(job) || this.mustRunAlone(job);
+    job.hasUncountedClaim = !isCopied || isKnownUnstarted;
     if (job.hasUncountedClaim) return;
     job.attempts++;
-    this.#crash(job, isAlone, false);
+    this.#crash(job, false);
   }
 
-  #crash(job, isAlone, isStartRecorded) {
-    job.isKnownToHaveRun = isStartRecorded || job.hasFailed;
+  #crash(job, isAlone) {
     job.crash = isAlone ? "alone" : "shared";
     if (!isAlone) job.shared++;
   }
@@ -101,11 +100,9 @@ export class QueueModel {
     if (how === "succeed" || job.isLast && how !== "crash") return this.remove(job);
     if (isFinal) return this.remove(job, "dead");
     job.state = "waiting";
-    if (how === "fail") Object.assign(job, { dueMs: retryMs, crash: null, hasFailed: true });
+    if (how === "fail") Object.assign(job, { dueMs: retryMs, crash: null });
     if (how === "stop") job.attempts--;
-    if (how === "crash") {
-      this.#crash(job, job.mustBeAlone || job.worker.concurrency === 1, job.mustBeAlone);
-    }
+    if (how === "crash") this.#crash(job, job.mustBeAlone);
   }
 
   /** A worker has claimed a job that crashed on its last attempt. */
@@ -135,7 +132,7 @@ export class QueueModel {
   }
 
   isExhausted(job) {
-    return job.crash === "alone" && job.isKnownToHaveRun && job.attempts >= this.attempts;
+    return job.crash === "alone" && job.attempts >= this.attempts;
   }
 
   mustRunAlone({ crash, shared, attempts }, attempt = attempts + 1) {
@@ -144,7 +141,12 @@ export class QueueModel {
 
   /** Whether the end of a running job lets its worker start one that must run alone. */
   isLastBeforeIsolation({ worker }) {
-    return this.runningOn(worker).length === 1 && this.heldBy(worker).length > 0;
+    return this.runningOn(worker).length === 1 && worker.isDraining;
+  }
+
+  /** Whether busy workers keep claiming the job, and return it at once with a short delay. */
+  isPassedAround(job) {
+    return job?.state === "waiting" && this.mustRunAlone(job) && !this.isExhausted(job);
   }
 
   runningOn(worker) {

@@ -12,10 +12,11 @@
  * - A crash or stop in the middle of a request: the model must know the worker's jobs. An outage leaves
  *   the store in the same state as such a crash.
  * - The check of order in a round where several workers have room or a claim loses its first choice,
- *   and for held jobs: handlers then start in another order than the queue's.
+ *   and for jobs that must run alone: handlers then start in another order than the queue's.
  * - The order of retries, returned and delayed jobs, successors and the jobs of one round within a
  *   priority, and of a due job against one without a priority: it depends on timing, or is not promised.
  * - The listed state of a successor while its predecessor runs: workers keep moving it.
+ * - The listed state of a job that waits to run alone: busy workers keep claiming and returning it.
  * - The moment at which a cancelled job is deleted after a crash: no handler shows it.
  * - The progress of a worker that is cut off: it can make none.
  * - Delays from the producer whose clock is ahead: each would last 360 rounds.
@@ -48,6 +49,8 @@ import { goesBefore, QueueModel } from "./model.ts";
 
 /** Longer than a lease's expiry, a backoff, a successor's delay and a hold-off together. */
 const ROUND_MS = 10_000;
+/** A busy worker returns a job that must run alone within this time, a few requests. */
+const RETURN_MS = 20;
 const EXPIRY_MS = 2_000;
 const TTL_SECONDS = 60;
 const BACKOFF_MS = 2_000;
@@ -213,7 +216,8 @@ export class Simulation {
     // Workers that race may start jobs out of order, and so may one whose first choice is gone.
     if (claimants.length > 1 || this.#hasLostClaim) return;
     for (const waiting of readyBefore.filter(({ name }) => ready.some((it) => it.name === name))) {
-      const passing = started.find((job) => job.state !== "held" && goesBefore(waiting, job));
+      if (model.isPassedAround(waiting)) continue;
+      const passing = started.find((job) => !model.isPassedAround(job) && goesBefore(waiting, job));
       assert(passing === undefined, `${passing?.name} has passed ${waiting.name}`);
     }
   }
@@ -242,6 +246,9 @@ export class Simulation {
   }
 
   async #findHeldJobs() {
+    const drain = await this.#producer.get("__q/.drain");
+    for (const it of this.#workers) it.isDraining = drain !== null && it.lease === drain.lease;
+    if (drain !== null) this.#count("workers that drain");
     const { kvs } = await this.#producer.range({ prefix: "__q/hands/" });
     for (const job of this.#model.where(({ state }) => state === "waiting")) {
       const id = this.#ids.get(job.name);
@@ -249,10 +256,15 @@ export class Simulation {
       // The record counts the claim until a worker has requeued the job.
       job.hasUncountedClaim &&= await this.#producer.get(`__q/.active/${id}`) !== null;
       if (claim === undefined) continue;
-      this.#model.hold(job, this.#workers.find(({ lease }) => lease === claim.lease));
+      const worker = this.#workers.find(({ lease }) => lease === claim.lease);
+      if (!worker.isCutOff && this.#model.isPassedAround(job)) {
+        await this.#sleep(RETURN_MS);
+        const later = await this.#producer.get(claim.key);
+        if (later?.createRevision !== claim.createRevision) continue;
+      }
+      this.#model.hold(job, worker);
       job.isCopied = (await this.#producer.get(`__q/.active/${id}`)).json().source === undefined;
       this.trace.push(`  ${job.worker.name} holds ${job.name}`);
-      if (!job.worker.isCutOff) this.#count("workers that drain");
     }
   }
 
@@ -333,6 +345,8 @@ export class Simulation {
     }
     this.#calls.push(() => {
       if (!isRemoved) this.#model.mayHaveDiscarded(job);
+      // A job that is cancelled just as a busy worker returns it counts as claimed, and is deleted.
+      if (!isRemoved && this.#model.isPassedAround(job)) this.#model.remove(job);
       assertEquals(isRemoved, this.#model.cancel(job), `cancel ${job.name}`);
     });
   }
@@ -413,7 +427,9 @@ export class Simulation {
   }
 
   #beginsOutage({ cutOffFrom }, request) {
-    if (cutOffFrom === "start") return puts(request, "__q/.active/");
+    if (cutOffFrom === "start") {
+      return puts(request, "__q/.active/") && !puts(request, "__q/hands/");
+    }
     const finishesByNext = request.finished?.length > 0 && this.#member.machine.level >= JOBS_LEVEL;
     return finishesByNext || deletes(request, "__q/hands/");
   }
