@@ -40,6 +40,7 @@ export interface ObjectStorage extends AlarmStorage {
 export interface ObjectState {
   readonly storage: ObjectStorage;
   blockConcurrencyWhile<T>(work: () => T | Promise<T>): Promise<T>;
+  abort(reason?: string, options?: { readonly retryAlarm?: boolean }): void;
   acceptWebSocket(socket: ObjectSocket, tags: string[]): void;
   getWebSockets(tag: string): ObjectSocket[];
   setWebSocketAutoResponse(pair: unknown): void;

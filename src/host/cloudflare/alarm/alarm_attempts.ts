@@ -1,3 +1,4 @@
+import { backoffMs } from "../../../base/backoff.ts";
 import { PLATFORM_CLOCK } from "../../../platform/clock.ts";
 import type { ObjectStorage } from "../platform.ts";
 import { ObjectNote } from "../store/object_notes.ts";
@@ -68,7 +69,7 @@ export class AlarmAttempts {
   }
 
   #write(alarmMs: number, count: number, { hasThrown }: Pick<Attempts, "hasThrown">): void {
-    const delayMs = Math.min(RETRY.minMs * 2 ** (count - 1), RETRY.maxMs);
+    const delayMs = backoffMs(RETRY, count - 1);
     this.#current = { alarmMs, count, retryAtMs: PLATFORM_CLOCK.wallMs() + delayMs, hasThrown };
     // The handler must also run if storage is full, since it may free space.
     this.#note.write(this.#current, this.#onError);

@@ -130,6 +130,14 @@ export class ObjectAlarm {
     await this.#context.storage.setAlarm(this.#armedMs);
   }
 
+  /** Sets the next alarm for all tasks but one, which resets the object without a retry. */
+  async setForOthers(resetting: AlarmTask): Promise<void> {
+    const others = [...this.#budgets.keys()].filter((task) => task !== resetting);
+    const dueMs = Math.min(...others.map((it) => this.#running.has(it) ? 0 : this.#dueMsOf(it)));
+    const delayMs = Math.max(1, Math.ceil(dueMs - this.#context.clock.wallMs()));
+    if (dueMs < Infinity) await this.setSpare(Math.min(delayMs, DELAY_MS_MAX));
+  }
+
   /** Ends the retry delay of a task that has new work. */
   skipRetryDelay({ name }: AlarmTask): void {
     if (this.#retryAtMs.delete(name)) this.#saveRetries();
@@ -199,7 +207,9 @@ export class ObjectAlarm {
     const dueMs = Math.min(this.#nextAlarmMs(), guestDueMs);
     if (this.#armedMs === null || dueMs === Infinity) return;
     const nowMs = this.#context.clock.wallMs();
-    const atMs = Math.min(Math.max(dueMs, nowMs), nowMs + DELAY_MS_MAX);
+    // The platform drops a fraction, so the alarm would ring early. Setting it to the same
+    // millisecond again would then have no effect.
+    const atMs = Math.min(Math.ceil(Math.max(dueMs, nowMs)), nowMs + DELAY_MS_MAX);
     if (this.#armedMs <= atMs + ROUNDING_MS && this.#armedMs > nowMs - OVERDUE_MS) return;
     this.#armedMs = atMs;
     try {

@@ -9,28 +9,41 @@ import type { AlarmTask, ObjectAlarm } from "./object_alarm.ts";
 /** After a retry has reset the object, the other tasks resume this much later. */
 const RESUME_MS = 1_000;
 
+/**
+ * Whether the stored time has fired. It then reads as unset, but stays stored for a retry.
+ *
+ * - `none`: it has not, or the subclass has set or deleted the alarm since.
+ * - `hook`: it has, and ends when `onAlarm` returns.
+ * - `override`: it has, and ends when the subclass's `alarm` returns.
+ */
+type Firing = "none" | "hook" | "override";
+
+/**
+ * The call of `onAlarm`. A subclass that replaces a fired alarm is still owed that call.
+ *
+ * - `idle`: none is pending.
+ * - `owed`: the subclass's `alarm` has begun for the time `atMs`, and `onAlarm` has yet to.
+ * - `running`: `onAlarm` runs.
+ * - `returned`: `onAlarm` has returned inside the subclass's `alarm`.
+ */
+type HookCall =
+  | { readonly kind: "idle" | "running" | "returned" }
+  | { readonly kind: "owed"; readonly atMs: number };
+
 /** The alarm that a subclass sets with `ctx.storage.setAlarm`, as one task of the platform's alarm. */
 export class SubclassAlarm implements AlarmTask, AlarmStorage {
   readonly name = "onAlarm";
   /** Whether the subclass overrides `alarm`, which the platform calls only when an invocation begins. */
   needsOwnInvocation = false;
-  /** Whether `onAlarm` runs. */
-  isRunning = false;
   readonly #note: ObjectNote<number>;
   readonly #attempts: AlarmAttempts;
   readonly #alarm: ObjectAlarm;
   readonly #onAlarm: () => void | Promise<void>;
   #storedMs = Infinity;
-  /** The time that was due when this invocation began, until `onAlarm` has been called for it. */
-  #owedMs = Infinity;
-  /** Whether the subclass's `alarm` runs for the stored time. That stays stored until it returns. */
-  #isInOverride = false;
-  /** Whether `onAlarm` has returned inside the subclass's `alarm`. */
-  #hasRung = false;
-  /** Whether the alarm has fired, and the subclass has not set or deleted it since. */
-  #isRinging = false;
-  /** The ringing alarm that the subclass has replaced, which a rollback may bring back. */
-  #replaced: { readonly atMs: number; readonly isInOverride: boolean } | null = null;
+  #firing: Firing = "none";
+  #call: HookCall = { kind: "idle" };
+  /** The fired alarm that the subclass has replaced, which a rollback may bring back. */
+  #replaced: { readonly atMs: number; readonly firing: Firing } | null = null;
 
   constructor(
     storage: ObjectStorage,
@@ -45,7 +58,8 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
   }
 
   get dueMs(): number {
-    return Math.min(this.#owedMs, Math.max(this.#storedMs, this.#attempts.retryAtMs));
+    const owedMs = this.#call.kind === "owed" ? this.#call.atMs : Infinity;
+    return Math.min(owedMs, Math.max(this.#storedMs, this.#attempts.retryAtMs));
   }
 
   get runsAlone(): boolean {
@@ -54,7 +68,17 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
 
   /** Whether this invocation has yet to call `onAlarm`. */
   get isOwed(): boolean {
-    return this.#owedMs < Infinity;
+    return this.#call.kind === "owed";
+  }
+
+  /** Whether `onAlarm` runs. */
+  get isRunning(): boolean {
+    return this.#call.kind === "running";
+  }
+
+  /** Whether a reset of the object would repeat the current alarm. */
+  get hasFired(): boolean {
+    return this.#firing !== "none";
   }
 
   /** Reads the stored time. */
@@ -65,8 +89,9 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
 
   /** Forgets the alarm, because storage is being deleted or belongs to another instance. */
   clear(): void {
-    this.#storedMs = this.#owedMs = Infinity;
-    this.#isRinging = this.#isInOverride = false;
+    this.#storedMs = Infinity;
+    this.#firing = "none";
+    if (!this.isRunning) this.#call = { kind: "idle" };
     this.#replaced = null;
     this.#attempts.load(Infinity);
   }
@@ -85,42 +110,48 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
     this.load();
     if (this.isRunning || this.#storedMs > PLATFORM_CLOCK.wallMs()) return 0;
     const retryCount = await this.#beginAttempt();
-    if (retryCount === null) return 0;
-    this.#owedMs = this.#storedMs;
-    this.#isRinging = this.#isInOverride = true;
-    this.#hasRung = false;
+    if (retryCount === null || this.isRunning) return 0;
+    this.#firing = "override";
+    this.#call = { kind: "owed", atMs: this.#storedMs };
     return retryCount;
   }
 
   /** Call it when the subclass's `alarm` has returned. Returns whether that has unset the alarm. */
   overrideReturned(): boolean {
     this.#resumeIfRolledBack();
-    const isDone = this.#isInOverride && this.#hasRung;
-    this.#isInOverride = false;
+    if (this.#firing !== "override") return false;
+    const isDone = this.#call.kind === "returned";
     if (isDone) this.#store(null);
+    else this.#firing = "hook";
     return isDone;
   }
 
   /** Call it when the subclass's `alarm` has thrown. The alarm is retried, even after `super.alarm()`. */
   overrideFailed(): void {
     this.#resumeIfRolledBack();
-    if (this.#isInOverride) this.#attempts.fail(this.#storedMs);
-    this.#owedMs = Infinity;
-    this.#isInOverride = false;
-    this.#isRinging &&= this.isRunning;
+    if (this.#firing === "override") {
+      this.#attempts.fail(this.#storedMs);
+      this.#firing = "hook";
+    }
+    this.#restUnlessRunning();
   }
 
   /** Call it after the subclass's `alarm`. */
   endInvocation(): void {
     // `onAlarm` has not run, because it is in the retry delay of an earlier throw.
     if (this.isOwed) this.#attempts.clear();
-    this.#owedMs = Infinity;
-    this.#isRinging &&= this.isRunning;
+    this.#restUnlessRunning();
+  }
+
+  #restUnlessRunning(): void {
+    if (this.isRunning) return;
+    this.#firing = "none";
+    this.#call = { kind: "idle" };
   }
 
   // deno-lint-ignore require-await -- like the platform's method, it rejects instead of throwing
   async getAlarm(): Promise<number | null> {
-    if (this.#isRinging) return null;
+    if (this.hasFired) return null;
     const atMs = this.#note.read();
     // A rollback may have brought back the ringing alarm.
     return atMs === this.#replaced?.atMs ? null : atMs;
@@ -131,7 +162,8 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
     if (!(atMs > 0 && atMs < Infinity)) {
       throw new TypeError(`Cannot set the alarm: expected a time after 1970, got ${atMs}`);
     }
-    this.#replace(atMs);
+    // The platform keeps whole milliseconds.
+    this.#replace(Math.trunc(atMs));
     // Why: `transactionSync` may roll the time back. This reads it after that, and before `loading`
     // sets the platform's alarm, which an object without a store would adopt after a restart.
     const rereading = Promise.resolve().then(() => this.load());
@@ -164,22 +196,21 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
   /** Calls `onAlarm` if the alarm is due, for a subclass that calls `alarm` inside a critical section. */
   async ringIfDue(): Promise<void> {
     this.load();
-    const isDue = this.isOwed || (!this.#isRinging && this.dueMs <= PLATFORM_CLOCK.wallMs());
+    const isDue = this.isOwed || (!this.hasFired && this.dueMs <= PLATFORM_CLOCK.wallMs());
     if (isDue && !this.isRunning) await this.ring();
   }
 
   /** Calls `onAlarm`, and then unsets the alarm unless the subclass has set it again. */
   async ring(): Promise<void> {
     assert(!this.isRunning, "onAlarm runs once at a time");
-    if (!this.isOwed) this.#isRinging = true;
-    this.#owedMs = Infinity;
-    this.isRunning = true;
+    if (!this.isOwed && !this.hasFired) this.#firing = "hook";
+    this.#call = { kind: "running" };
     try {
       await unlessHung(PLATFORM_CLOCK, this.#onAlarm);
       this.#resumeIfRolledBack();
       // A handler that has deleted all storage must leave none behind.
-      const isUnchanged = this.#isRinging && this.#note.read() !== null;
-      if (this.#isInOverride) this.#hasRung = true;
+      const isUnchanged = this.hasFired && this.#note.read() !== null;
+      if (this.#firing === "override") this.#call = { kind: "returned" };
       else if (isUnchanged) this.#store(null);
       this.load();
     } catch (error) {
@@ -188,8 +219,8 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
       this.#attempts.clear();
       throw error;
     } finally {
-      this.isRunning = false;
-      this.#isRinging = this.#isInOverride;
+      if (this.isRunning) this.#call = { kind: "idle" };
+      if (this.#firing === "hook") this.#firing = "none";
     }
   }
 
@@ -207,12 +238,9 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
 
   /** Sets or deletes the alarm for the subclass. A new alarm has no attempts, even at the same time. */
   #replace(atMs: number | null): void {
-    if (this.#isRinging) {
-      this.#replaced = { atMs: this.#storedMs, isInOverride: this.#isInOverride };
-    }
+    if (this.hasFired) this.#replaced = { atMs: this.#storedMs, firing: this.#firing };
     if (atMs === this.#replaced?.atMs) this.#replaced = null;
     this.#store(atMs);
-    this.#isInOverride = false;
     this.#attempts.load(this.#storedMs);
     this.#attempts.clear();
   }
@@ -223,13 +251,12 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
     this.#replaced = null;
     if (replaced === null || this.#note.read() !== replaced.atMs) return;
     this.load();
-    this.#isRinging = true;
-    this.#isInOverride = replaced.isInOverride;
+    this.#firing = replaced.firing;
   }
 
   #store(atMs: number | null): void {
     this.#note.write(atMs);
     this.#storedMs = atMs ?? Infinity;
-    this.#isRinging = false;
+    this.#firing = "none";
   }
 }

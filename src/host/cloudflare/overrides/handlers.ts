@@ -4,6 +4,9 @@ import { warnOnce } from "../../../platform/warnings.ts";
 import type { ObjectTasks } from "../alarm/object_tasks.ts";
 import { TICKET_HEADER, TICKET_URL } from "../binding_protocol.ts";
 
+/** A property by which a function is recognised through a proxy. */
+const ORIGINAL = Symbol("kvorum.original");
+
 /** The methods that a subclass may override. */
 interface AlarmHandlers {
   alarm(info?: { readonly retryCount: number }): Promise<void>;
@@ -16,7 +19,9 @@ interface AlarmHandlers {
  */
 export function warnOfReplacedHandlers(object: AlarmHandlers, alarm: AlarmHandlers["alarm"]): void {
   const { name } = object.constructor;
-  if (object.alarm !== alarm) {
+  // Instrumentation such as Sentry's wraps the method in a proxy, which still calls it.
+  Reflect.set(alarm, ORIGINAL, alarm);
+  if (Object(object.alarm)[ORIGINAL] !== alarm) {
     warnOnce(
       `${name} sets alarm as a class field or by assignment. Jobs and schedules do not run unless ` +
         "that function calls the one that it replaces; define the method onAlarm() instead",

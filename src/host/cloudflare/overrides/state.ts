@@ -15,7 +15,7 @@ export function overrideState(
 ): () => void {
   const { storage } = state;
   const { subclassAlarm } = tasks;
-  const { blockConcurrencyWhile } = state;
+  const { abort, blockConcurrencyWhile } = state;
   const { getAlarm, setAlarm, deleteAlarm, transaction, deleteAll } = storage;
 
   // Why: an object has one alarm, and the subclass's must not replace the store's.
@@ -46,8 +46,19 @@ export function overrideState(
     await Promise.all([deleteAll.call(storage, options), stopping]);
   };
 
+  // Why: the platform would drop the shared alarm, and keep the subclass's, which is a stored time.
+  // A reset discards unsynced writes, so it must wait until both are corrected.
+  state.abort = (reason, options) => {
+    const endsAlarm = options?.retryAlarm === false && subclassAlarm.hasFired;
+    if (!endsAlarm || sections.transaction !== null) return abort.call(state, reason);
+    const reset = () => abort.call(state, reason, options);
+    Promise.all([subclassAlarm.deleteAlarm(), tasks.alarm.setForOthers(subclassAlarm)])
+      .then(() => storage.sync()).finally(reset);
+    throw new Error(reason);
+  };
+
   return () => {
-    Object.assign(state, { blockConcurrencyWhile });
+    Object.assign(state, { abort, blockConcurrencyWhile });
     Object.assign(storage, { getAlarm, setAlarm, deleteAlarm, transaction, deleteAll });
   };
 }

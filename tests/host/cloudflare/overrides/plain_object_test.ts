@@ -10,7 +10,12 @@ const ORDERS = Array.from(
   { length: 30 },
   (_, at) => ["order", ENDS[at % ENDS.length], at === 0],
 );
-const ALARM_RUNS = [["again", "done"], ["throw", "again", "later"], ["reset", "done"], ["undo"]];
+const ALARM_RUNS = [["again", "done"], ["throw", "again", "later"], ["reset", "done"], ["undo"], [
+  "fraction",
+  "fraction",
+  "fraction",
+  "later",
+], ["quit"]];
 
 async function start() {
   const classes = ["PlainHook", "KvorumHook", "PlainOverride", "KvorumOverride", "FailsOnce"];
@@ -51,7 +56,7 @@ Deno.test(
   "a subclass's alarms run the same on KvorumObject as on DurableObject",
   { ignore },
   async () => {
-    const { workerd, reports, compare } = await start();
+    const { workerd, call, reports, compare } = await start();
     await using _ = workerd;
     const objects = ["Hook/hook", "Override/override", "Override/super"];
     await Promise.all(objects.flatMap((prefix) =>
@@ -59,6 +64,10 @@ Deno.test(
         const object = `${prefix}-${ends[0]}`;
         await compare(object, ["arm", ends]);
         await until(() => reports(`rang ${object.split("/")[1]}`).length >= 2);
+        // A call that overlaps a reset fails.
+        for (const base of ends[0] === "quit" ? ["Plain", "Kvorum"] : []) {
+          await until(async () => (await call(base + object, ["hasRestarted"]))[0] === true);
+        }
         await compare(object, ["contents"]);
       })
     ));

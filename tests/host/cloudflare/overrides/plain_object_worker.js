@@ -112,7 +112,12 @@ const shopOn = (Base) =>
       await this.setPlatformAlarm(atMs);
     }
 
+    hasRestarted() {
+      return !this.hasRung;
+    }
+
     async ring(retryCount) {
+      this.hasRung = true;
       const [end, ...ends] = await this.storage.get("ends");
       const seen = [end, await this.storage.getAlarm(), retryCount];
       await this.storage.put({ ends, [`run ${ends.length}`]: seen });
@@ -120,7 +125,12 @@ const shopOn = (Base) =>
       if (end === "throw") throw new Error("expected");
       if (end === "reset") this.ctx.abort("reset");
       if (end === "again") await this.storage.setAlarm(Date.now() + 1);
-      if (end === "later") await this.storage.setAlarm(NEXT_CENTURY_MS);
+      if (end === "fraction") await this.storage.setAlarm(Date.now() + 20.99);
+      if (end === "quit") {
+        report(`rang ${this.ctx.id.name}`);
+        this.ctx.abort("quit", { retryAlarm: false });
+      }
+      if (end === "later") await this.storage.setAlarm(NEXT_CENTURY_MS + 0.5);
       if (end === "undo") {
         await this.storage.transaction(async (transaction) => {
           await this.storage.setAlarm(NEXT_CENTURY_MS);
