@@ -156,6 +156,7 @@ export class MaintenanceService {
    */
   async *snapshot(_request: Empty, context: CallContext): AsyncGenerator<SnapshotResponse> {
     await this.#backend.lateCommits?.catchUp();
+    this.#options.onBackup?.();
     yield* snapshotMessages(this.#backend, context, this.#options);
   }
 

@@ -11,6 +11,8 @@ import type { Backend } from "../../backend/backend.ts";
 export interface SnapshotOptions {
   /** A native hash, which is several times faster than the portable one. */
   readonly createSha256: () => StreamingHash;
+  /** Called as a backup begins. */
+  readonly onBackup: () => void;
   /** Writes etcd's format, for gRPC clients. */
   readonly exportToEtcd: typeof exportToEtcd;
 }

@@ -1,4 +1,5 @@
 /** Opens an instance of an object's store. The open store and its guests differ only by their role. */
+import { warnOfOwnTables } from "./own_tables.ts";
 import { BodyIntake } from "../../../api/gateway/body_intake.ts";
 import { createServices, type Services } from "../../../api/services/services.ts";
 import type { FetchHandler } from "../../../api/serving_stack.ts";
@@ -63,6 +64,7 @@ export async function openInstance(
       // The log enforces the limit, with an error that names it.
       requestBytesMax: REQUEST_BYTES_LIMIT,
       createSha256,
+      onBackup: () => warnOfOwnTables(storage),
       intake: new BodyIntake(clock, INTAKE_BYTES_MAX),
       deriveHash: options.tokensOnly ? deriveNoHash : (...input) => deriveHash(...input, clock),
       ...!options.tokensOnly && { failureStore: failureStoreOf(storage, reportError) },
