@@ -9,6 +9,7 @@ import type { KeyValue } from "./key_value.ts";
 import { PAGE_SIZE } from "../limits.ts";
 import { isInKeyOrder, type RangeOptions } from "./operation.ts";
 import type { DeleteResult, RangeResult } from "./results.ts";
+import { asWholeWrite } from "../calls/whole_write.ts";
 
 /** The keys in one delete: few enough that it does not delay other clients noticeably. */
 const PART_KEYS_MAX = 10_000;
@@ -41,7 +42,10 @@ export async function deleteAll(
   checkNames(options, []);
   let count = 0;
   const wait = boundWait(client, options);
-  for await (const { deleted } of deleteInParts(client, range, wait)) count += deleted;
+  const deleteParts = async () => {
+    for await (const { deleted } of deleteInParts(client, range, wait)) count += deleted;
+  };
+  await asWholeWrite(client, deleteParts());
   return count;
 }
 

@@ -21,4 +21,6 @@ export interface ClientContext {
   readonly storeId?: () => string | undefined;
   /** The fallback that the short-lived clients of one store share. */
   readonly keysFallback?: () => KeysFallback | undefined;
+  /** Keeps the client and its host alive until a write of several steps has ended. */
+  readonly keepAlive?: (operation: Promise<unknown>) => void;
 }

@@ -137,6 +137,11 @@ export class ConnectionStatus extends EventTarget {
     return this.#context.transaction?.() ?? null;
   }
 
+  /** @internal See `ClientContext.keepAlive`. */
+  keepAlive(operation: Promise<unknown>): void {
+    this.#context.keepAlive?.(operation);
+  }
+
   /** @internal */
   get hasFewStreams(): boolean {
     return this.#context.hasFewStreams ?? false;

@@ -46,6 +46,8 @@ export class RetryLoop<Q, A> {
   readonly #calls = new Set<Call<Q, A>>();
   /** The calls that wait for their first attempt, in order. */
   readonly #unsent = new Set<Call<Q, A>>();
+  /** The calls that wait for a retry, with its time. */
+  readonly #retries = new Map<Call<Q, A>, number>();
   #isScheduled = false;
 
   constructor(clock: Clock, policy: RetryPolicy, sender: Sender<Q, A>) {
@@ -93,10 +95,20 @@ export class RetryLoop<Q, A> {
     if (!this.#calls.has(call)) return;
     const next = this.#policy.afterFailure(call, error);
     if (typeof next !== "number") return call.reject(next);
-    call.retryTimer = this.#clock.after(next - this.#clock.nowMs(), () => {
-      // A retry must not queue behind writes that wait for it to leave the window.
-      this.#sender.send([call]);
-    });
+    this.#retries.set(call, next);
+    call.retryTimer = this.#clock.after(next - this.#clock.nowMs(), () => this.#retryDue(next));
+  }
+
+  /** Sends all retries that are due together, so that a failed batch stays one request. */
+  #retryDue(timerMs: number): void {
+    const nowMs = Math.max(timerMs, this.#clock.nowMs());
+    const due = [...this.#retries].filter(([, atMs]) => atMs <= nowMs).map(([call]) => call);
+    for (const call of due) {
+      call.retryTimer?.stop();
+      this.#retries.delete(call);
+    }
+    // A retry must not queue behind writes that wait for it to leave the window.
+    this.#sender.send(due);
   }
 
   /** Fails the calls that have not ended, or only the reads among them. */
@@ -109,6 +121,7 @@ export class RetryLoop<Q, A> {
   #forget(call: Call<Q, A>): void {
     this.#calls.delete(call);
     this.#unsent.delete(call);
+    this.#retries.delete(call);
     call.retryTimer?.stop();
     this.#writes.settle(call.sequence);
     // Writes may have been waiting for this one to leave the window.

@@ -92,15 +92,15 @@ export const CLOUDFLARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "an object's client serves a second tenant from the first one's store",
-    file: "host/cloudflare/client/stub_function.ts",
+    file: "host/cloudflare/client/legacy_stub_function.ts",
     search: "if (!isAllowed)",
     replace: "if (false)",
     caughtBy: ["host/cloudflare/client/tenants_test.ts", "connectObject() keeps tenants apart"],
   },
   {
     name: "an object's client batches the jobs of two tenants",
-    file: "host/cloudflare/client/request_transport.ts",
-    search: "part?.choice?.otherScopes() ?? ",
+    file: "host/cloudflare/client/legacy_stub_function.ts",
+    search: "choice.otherScopes() ?? ",
     replace: "",
     caughtBy: ["host/cloudflare/client/tenants_test.ts", "connectObject() keeps tenants apart"],
   },
@@ -146,7 +146,7 @@ export const CLOUDFLARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "a lost context chooses the object named undefined",
-    file: "host/cloudflare/client/stub_function.ts",
+    file: "host/cloudflare/client/legacy_stub_function.ts",
     search: 'id.name === "undefined"',
     replace: "false",
     caughtBy: ["host/cloudflare/client/tenants_test.ts", "connectObject() keeps tenants apart"],
@@ -193,9 +193,9 @@ export const CLOUDFLARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "a second tenant passes once the first one's choice has changed",
-    file: "host/cloudflare/client/stub_function.ts",
-    search: "wanted.has(id)",
-    replace: "id !== this.#objectId",
+    file: "host/cloudflare/client/legacy_stub_function.ts",
+    search: "=> id !== null && wanted.has(id)",
+    replace: "=> id !== null && id !== this.#objectId",
     caughtBy: ["host/cloudflare/client/tenants_test.ts", "connectObject() keeps tenants apart"],
   },
   {

@@ -36,6 +36,7 @@ import { CHOICES_MAX, firstChoice } from "./layout/nested_txn.ts";
 import { type EnqueueOptions, Producer } from "./producer/producer.ts";
 import { HEAD_SIZE } from "./layout/queue_items.ts";
 import { type AdoptOptions, adoptStranded } from "./producer/stranded_jobs.ts";
+import { asWholeWrite } from "../../calls/whole_write.ts";
 
 /** Where a queue keeps its codec for `work`, also for that of another copy of the library. */
 export const QUEUE_CODEC: unique symbol = /* @__PURE__ */ Symbol.for("kvorum.queueCodec");
@@ -173,7 +174,10 @@ export abstract class ItemQueue {
   async cancel(job: JobRef, options: WaitOptions = {}): Promise<boolean> {
     warnOfNames(options, []);
     const wait = sharedDeadline(this.client, options);
-    return await asOperation("cancel job", () => cancelJob(this.client, this.#keys, job, wait));
+    return await asOperation(
+      "cancel job",
+      () => asWholeWrite(this.client, cancelJob(this.client, this.#keys, job, wait)),
+    );
   }
 
   /**
@@ -191,7 +195,7 @@ export abstract class ItemQueue {
     const [dueMs, wait] = [dueMsOf(client, options), sharedDeadline(client, options)];
     return await asOperation(
       "reschedule job",
-      () => rescheduleJob(client, this.#keys, job, dueMs, wait),
+      () => asWholeWrite(this.client, rescheduleJob(client, this.#keys, job, dueMs, wait)),
     );
   }
 
@@ -201,7 +205,10 @@ export abstract class ItemQueue {
    * @returns the number of removed jobs
    */
   purge(options: PurgeOptions = {}): Promise<number> {
-    return asOperation("purge jobs", () => purgeJobs(this.client, this.#keys, options));
+    return asOperation(
+      "purge jobs",
+      () => asWholeWrite(this.client, purgeJobs(this.client, this.#keys, options)),
+    );
   }
 
   /**

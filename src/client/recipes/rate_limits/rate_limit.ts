@@ -21,6 +21,7 @@ import {
 } from "./rate_window.ts";
 import { wasOutlasted, windowClock } from "./rate_clock.ts";
 import { type Batched, writeInOrder } from "../write_batcher.ts";
+import { asWholeWrite } from "../../calls/whole_write.ts";
 
 /** The pause after callers with a cost have raced for the key. */
 const CONFLICT = { minMs: 2, maxMs: 200 };
@@ -118,16 +119,20 @@ export async function rateLimit(
   }
   const limit = { key: checkString(name), count, perSeconds };
   if (cost === 1 || peek || cost > count) {
-    return await decide(client, limit, cost, peek, sharedDeadline(client, wait));
+    return await asWholeWrite(
+      client,
+      decide(client, limit, cost, peek, sharedDeadline(client, wait)),
+    );
   }
   // A cost needs a compare-and-swap. If N such calls raced, they would send about N² requests.
   const payload: Charge = { cost };
-  await writeInOrder(client, limit.key, {
+  const charging = writeInOrder(client, limit.key, {
     kind: `${count} per ${perSeconds} s`,
     write: (batch, wait) => decideTogether(client, limit, batch, wait),
     payload,
     byteLength: 0,
   }, wait);
+  await asWholeWrite(client, charging);
   return payload.permit as TimedPermit;
 }
 

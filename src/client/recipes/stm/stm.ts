@@ -12,6 +12,7 @@ import { CompactedError, KvorumError } from "../../errors.ts";
 import { pause } from "../../calls/pause.ts";
 import { asOperation } from "../../tracing/trace_context.ts";
 import { compare, type Comparison, op, type Operation } from "../../kv/txn.ts";
+import { asWholeWrite } from "../../calls/whole_write.ts";
 
 /** Options of {@linkcode transact}. */
 export interface TransactOptions extends RecipeOptions {
@@ -71,7 +72,7 @@ export function transact<T>(
   apply: (memory: TransactionalMemory) => T | Promise<T>,
   options: TransactOptions = {},
 ): Promise<Transacted<T>> {
-  return withWaitLimits(client, options, null, async (signal) => {
+  const transacting = withWaitLimits(client, options, null, async (signal) => {
     warnOfNames(options, ["isolation", "prefetch"]);
     const turn = new Turn(client);
     try {
@@ -80,6 +81,7 @@ export function transact<T>(
       turn.end();
     }
   });
+  return asWholeWrite(client, transacting);
 }
 
 /** A commit gets this long even at the deadline, since a shorter wait leaves its outcome unknown. */

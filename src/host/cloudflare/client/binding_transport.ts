@@ -1,5 +1,5 @@
 import { assert } from "../../../base/assert.ts";
-import type { Clock } from "../../../base/clock.ts";
+import type { Clock, Stoppable } from "../../../base/clock.ts";
 import { REQUEST_BYTES_MAX } from "../../../base/limits.ts";
 import type { Prng } from "../../../base/prng.ts";
 import { closedError, errorFromStatus, KvorumError } from "../../../client/errors.ts";
@@ -32,6 +32,8 @@ export const OBJECT_CONTEXT: ClientContext = {
 const ADDRESS = "endpoint 1";
 /** A batch grows to this size, far below the 32 MiB of an RPC message. A larger call travels alone. */
 const BATCH_BYTES_MAX = 1_048_576;
+/** An unused socket stays open this long, because one wait often follows another. */
+const UNUSED_SOCKET_MS = 1_000;
 
 /** A request and the number of its method. */
 interface EncodedRequest {
@@ -43,7 +45,7 @@ type EncodedCall = Call<EncodedRequest, Uint8Array>;
 
 /**
  * Sends the calls of one turn to a store's object in one RPC, and retries them like the other transports.
- * Streams and calls that wait for other clients use a WebSocket, which opens on first use.
+ * Streams and calls that wait for other clients use a WebSocket, which is open only while in use.
  */
 export class BindingTransport implements ClientTransport {
   readonly status: ConnectionStatus;
@@ -53,7 +55,10 @@ export class BindingTransport implements ClientTransport {
   readonly #prng: Prng;
   readonly #loop: RetryLoop<EncodedRequest, Uint8Array>;
   #client = 0n;
-  #socket: MultiplexTransport | null = null;
+  #socket: { readonly transport: MultiplexTransport; readonly endpoints: Endpoints } | null = null;
+  /** The streams and calls on the socket. */
+  readonly #users = new Set<object>();
+  #unusedTimer: Stoppable | null = null;
   /** Why the last attempt to open the socket failed, if a retry cannot help. */
   #refusal: KvorumError | null = null;
 
@@ -86,7 +91,8 @@ export class BindingTransport implements ClientTransport {
     options.signal?.throwIfAborted();
     if (this.status.state === "closed") throw closedError();
     if (method.waits) {
-      return await this.#openSocket().call(method, request, toResult, options).catch(this.#explain);
+      const calling = this.#openSocket().call(method, request, toResult, options);
+      return await calling.catch(this.#explain).finally(this.#useSocket(calling));
     }
     const bytes = encodeToBytes(method.request, request);
     // The store would reject it too, but only after it had taken the object's memory.
@@ -101,16 +107,28 @@ export class BindingTransport implements ClientTransport {
   open<Q extends object, A extends object>(method: Rpc<Q, A>, request: Q): ClientStream<A, Q> {
     if (this.status.state === "closed") return failedStream(closedError());
     const stream = this.#openSocket().open(method, request);
+    const release = this.#useSocket(stream);
     return {
-      next: () => stream.next().catch(this.#explain),
+      next: async () => {
+        let message: A | null = null;
+        try {
+          return message = await stream.next().catch(this.#explain);
+        } finally {
+          if (message === null) release();
+        }
+      },
       send: (further) => stream.send(further),
-      cancel: () => stream.cancel(),
+      cancel() {
+        stream.cancel();
+        release();
+      },
     };
   }
 
   async close({ finishesWrites = false } = {}): Promise<void> {
     this.#loop.close(finishesWrites);
-    await this.#socket?.close();
+    this.#unusedTimer?.stop();
+    await this.#socket?.transport.close();
     this.status.closed();
   }
 
@@ -120,7 +138,28 @@ export class BindingTransport implements ClientTransport {
     throw isDenied ? this.#refusal ?? error : error;
   };
 
+  /**
+   * Keeps the socket open until the result is called. An open socket and its pings would keep a
+   * caller that is a Durable Object awake, and billed. A link inside the store's object has neither.
+   */
+  #useSocket(user: object): () => void {
+    this.#unusedTimer?.stop();
+    this.#users.add(user);
+    return () => {
+      if (!this.#users.delete(user) || this.#users.size > 0) return;
+      if (this.#link.silenceTimeoutMs === Infinity || this.status.state === "closed") return;
+      this.#unusedTimer = this.#clock.after(UNUSED_SOCKET_MS, () => this.#closeSocket());
+    };
+  }
+
+  #closeSocket(): void {
+    this.#socket?.endpoints.detach(new ConnectionStatus(this.#clock, OBJECT_CONTEXT));
+    this.#socket?.transport.close();
+    this.#socket = null;
+  }
+
   #openSocket(): MultiplexTransport {
+    if (this.#socket !== null) return this.#socket.transport;
     const dial = () => {
       this.#refusal = null;
       return this.#link.dial().catch((error) => {
@@ -128,8 +167,9 @@ export class BindingTransport implements ClientTransport {
         throw error;
       });
     };
-    return this.#socket ??= new MultiplexTransport({
-      endpoints: new Endpoints([() => new BindingChannel(dial)], this.#prng, this.status),
+    const endpoints = new Endpoints([() => new BindingChannel(dial)], this.#prng, this.status);
+    const transport = new MultiplexTransport({
+      endpoints,
       clock: this.#clock,
       connectTimeoutMs: 3 * RESPONSE_TIMEOUT_MS,
       silenceTimeoutMs: this.#link.silenceTimeoutMs,
@@ -138,6 +178,8 @@ export class BindingTransport implements ClientTransport {
       login: null,
       storeId: this.#link.objectId,
     });
+    this.#socket = { transport, endpoints };
+    return transport;
   }
 
   /** Sends a batch. It never rejects: a failure goes to the calls. */

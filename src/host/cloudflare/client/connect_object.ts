@@ -17,7 +17,7 @@ import {
 } from "./object_namespace.ts";
 import { type ObjectStub, RenewableStub, requireStub } from "./object_stub.ts";
 import { RequestTransport } from "./request_transport.ts";
-import { warnOfSecondObject } from "./stub_function.ts";
+import { transportOfFunction } from "./legacy_stub_function.ts";
 
 /** An object may use 30 s of CPU time between two requests. Ref: developers.cloudflare.com/durable-objects/platform/limits */
 const RESTORE_PING_MS = 10_000;
@@ -81,7 +81,7 @@ export function connectObject(
 ): KvorumClient {
   if (isNamespace(source)) return connectByName(source, nameOrOptions, namespaceOptions);
   const transport = typeof source === "function"
-    ? new RequestTransport(warnOfSecondObject(source), { choosesObject: true })
+    ? transportOfFunction(source)
     : new RequestTransport(requireStub(source));
   const options = (nameOrOptions ?? {}) as ConnectObjectOptions;
   // Safety: credentials must not be ignored, since the caller would expect restricted access.

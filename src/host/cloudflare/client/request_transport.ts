@@ -16,7 +16,6 @@ import { currentRequestScope, failedStream } from "../../serverless/request_scop
 import { BindingTransport, OBJECT_CONTEXT } from "./binding_transport.ts";
 import { stubLink } from "./object_link.ts";
 import { misuseError, type ObjectStub, RenewableStub } from "./object_stub.ts";
-import { FirstChoice, streamAfter } from "./stub_function.ts";
 import { activeSpan, keepAliveFor } from "./workers_module.ts";
 
 /** How many requests can be found without their span. Each that is tried in vain costs an exception. */
@@ -26,15 +25,22 @@ const RECENT_REQUESTS_MAX = 4;
 const NO_REQUEST = "there is no request while the Worker's module loads; call it in a handler";
 const OTHER_REQUEST = "this is a watch or stream that another request opened; open one per request";
 
+/** How the calls of one request reach their object. */
+export interface Route extends Pick<ClientTransport, "call" | "open" | "close"> {
+  /** See `ClientContext.scopes`. */
+  scopes(): WeakMap<object, object>;
+}
+
+/** Runs in a request as it first uses the client, and returns the route for its calls. */
+type WrapRoute = (route: Route, objectId: string) => Route;
+
 /** The part of a client that belongs to one request of the Worker. */
 interface RequestPart {
   isCurrent(): boolean;
   readonly stub: RenewableStub;
-  /** Null unless the client has a function that chooses its object. */
-  readonly choice: FirstChoice | null;
-  readonly transport: BindingTransport;
-  /** See `ClientContext.scopes`. */
-  readonly scopes: WeakMap<object, object>;
+  readonly route: Route;
+  /** The writes of several steps that are in progress. */
+  readonly operations: Set<Promise<unknown>>;
   /** The calls in progress that the client repeats as other calls if the store's level is too low. */
   readonly attempts: Set<Promise<unknown>>;
 }
@@ -46,26 +52,23 @@ interface RequestPart {
 export class RequestTransport implements ClientTransport {
   readonly status: ConnectionStatus = new ConnectionStatus(PLATFORM_CLOCK, {
     ...OBJECT_CONTEXT,
-    scopes: () => {
-      const part = this.#currentPart();
-      return part?.choice?.otherScopes() ?? part?.scopes ?? null;
-    },
+    scopes: () => this.#currentPart()?.route.scopes() ?? null,
     storeId: () => this.#currentPart()?.stub.objectId,
     keysFallback: () => this.#keysFallback,
+    keepAlive: (operation) => this.#keepAlive(operation),
   });
   readonly reachesOwner = true;
   readonly #source: ObjectStub | (() => ObjectStub);
-  /** The source, if it may return different objects. */
-  readonly #choose: (() => ObjectStub) | null;
+  readonly #wrap: WrapRoute;
   /** The latest request comes first. */
   readonly #parts: RequestPart[] = [];
   /** Finds a request of any age, in a span in which it has used the client before. */
   readonly #partsBySpan = new WeakMap<object, RequestPart>();
   #keysFallback: KeysFallback | undefined;
 
-  constructor(source: ObjectStub | (() => ObjectStub), { choosesObject = false } = {}) {
+  constructor(source: ObjectStub | (() => ObjectStub), wrap: WrapRoute = (route) => route) {
     this.#source = source;
-    this.#choose = choosesObject && typeof source === "function" ? source : null;
+    this.#wrap = wrap;
     try {
       // A stub belongs to the request that passes it, and a function chooses its object now.
       this.#currentPart();
@@ -82,9 +85,7 @@ export class RequestTransport implements ClientTransport {
   ): Promise<R> {
     const part = this.#currentPart();
     if (part === null) throw misuseError(NO_REQUEST);
-    const send = () => part.transport.call(method, request, toResult, options);
-    const checked = part.choice?.check();
-    const calling = checked ? checked.then(send) : send();
+    const calling = part.route.call(method, request, toResult, options);
     // A read counts too, because a write may follow it.
     if (!method.waits) keepAliveFor(calling);
     if (method.path !== KEYS.Txn.path) return await calling;
@@ -95,9 +96,7 @@ export class RequestTransport implements ClientTransport {
   open<Q extends object, A extends object>(method: Rpc<Q, A>, request: Q): ClientStream<A, Q> {
     const part = this.#currentPart();
     if (part === null) return failedStream(misuseError(NO_REQUEST));
-    const open = () => part.transport.open(method, request);
-    const checked = part.choice?.check();
-    const stream = checked ? streamAfter(checked, open) : open();
+    const stream = part.route.open(method, request);
     return {
       next: () => part.isCurrent() ? stream.next() : Promise.reject(misuseError(OTHER_REQUEST)),
       send(further) {
@@ -113,13 +112,25 @@ export class RequestTransport implements ClientTransport {
   /** Writes that have started still finish. So do the calls of other requests, which it cannot reach. */
   async close(): Promise<void> {
     const part = this.#findPart(this.#parts);
-    if (part?.choice) await part.choice.idle();
+    if (part === undefined || part.operations.size === 0) return await this.#closePart(part);
+    // The response need not wait for them, and one of them may be the caller.
+    keepAliveFor(Promise.allSettled(part.operations).then(() => this.#closePart(part)));
+  }
+
+  #keepAlive(operation: Promise<unknown>): void {
+    const operations = this.#currentPart()?.operations.add(operation);
+    if (operations === undefined) return;
+    const forget = () => operations.delete(operation);
+    keepAliveFor(operation.then(forget, forget));
+  }
+
+  async #closePart(part: RequestPart | undefined): Promise<void> {
     if (part !== undefined && part.attempts.size > 0) {
       await Promise.allSettled(part.attempts);
       // Their repetitions start before this timer ends.
       await sleep(PLATFORM_CLOCK, 0);
     }
-    await part?.transport.close({ finishesWrites: true });
+    await part?.route.close();
     this.status.closed();
   }
 
@@ -145,15 +156,14 @@ export class RequestTransport implements ClientTransport {
     this.#keysFallback = sharedKeysFallback(stub.objectId);
     const link = stubLink(stub);
     const transport = new BindingTransport(link, PLATFORM_CLOCK, PLATFORM_PRNG, this.status);
-    const choice = this.#choose && new FirstChoice(this.#choose, stub.objectId);
-    this.#parts.unshift({
-      isCurrent,
-      stub,
-      choice,
-      transport,
-      scopes: new WeakMap(),
-      attempts: new Set(),
-    });
+    const scopes = new WeakMap<object, object>();
+    const route = this.#wrap({
+      call: (...args) => transport.call(...args),
+      open: (method, request) => transport.open(method, request),
+      close: () => transport.close({ finishesWrites: true }),
+      scopes: () => scopes,
+    }, stub.objectId);
+    this.#parts.unshift({ isCurrent, stub, route, operations: new Set(), attempts: new Set() });
     this.#parts.splice(REQUESTS_MAX);
     return this.#parts[0];
   }

@@ -9,6 +9,9 @@ import { BindingTransport } from "../../../../src/host/cloudflare/client/binding
 import { create } from "../../../../src/proto/codec.ts";
 import { KV } from "../../../../src/proto/kv.ts";
 import * as ChannelCode from "../../../../src/proto/multiplex/channel_code.ts";
+import { MultiplexServer } from "../../../../src/api/websocket/multiplex_server.ts";
+import { connect } from "../../../../src/client/mod.ts";
+import { LocalMember } from "../../../support/local_member.ts";
 import { TurningClock } from "../../../support/manual_clock.ts";
 import { turn } from "../../../support/until.ts";
 
@@ -190,4 +193,44 @@ Deno.test("BindingChannel sends copies, and closes its socket even if that opens
   open.sendTextPing();
   open.close(ChannelCode.TooSlow, "");
   assertEquals(seen, [ChannelCode.Normal, Uint8Array.of(1), "ping", ChannelCode.TooSlow]);
+});
+
+Deno.test("BindingTransport retries a failed batch as one call", async () => {
+  const { batches, get, pass } = setUp();
+  const reads = Array.from({ length: 1_500 }, () => get());
+  await pass(0);
+  batches[0].reject(LOST);
+  await pass(1_000);
+  assertEquals(batches.map(({ calls }) => calls.length), [1_500, 1_500]);
+  batches[1].resolve(reads.map(() => OK));
+  assertEquals(new Set(await Promise.all(reads)), new Set(["ok"]));
+});
+
+Deno.test("BindingTransport closes its socket while no stream uses it", async () => {
+  using server = new MultiplexServer({ backend: new LocalMember() });
+  let openCount = 0;
+  const dial = () => {
+    const channel = server.connect();
+    const close = channel.close.bind(channel);
+    openCount++;
+    channel.close = (...args) => (openCount--, close(...args));
+    return Promise.resolve(channel);
+  };
+  const clock = new TurningClock();
+  const transport = new BindingTransport(
+    { dial, silenceTimeoutMs: 60_000 },
+    clock,
+    new SeededPrng(1),
+  );
+  await using client = connect([], { transport, clock });
+  for (let round = 0; round < 2; round++) {
+    const watches = [client.watch("a"), client.watch("b")];
+    for (const watch of watches) await watch.opened();
+    for (const watch of watches) {
+      assertEquals(openCount, 1);
+      await watch.close();
+      clock.advance(2_000);
+    }
+    assertEquals([openCount, client.status.state], [0, "connected"]);
+  }
 });

@@ -18,6 +18,11 @@ Deno.test("connectObject() outlives a request", { ignore }, async (t) => {
     await until(async () => `${await act("forgotten")}` === "20,40");
   });
 
+  await t.step("so are writes of several steps, also if their client closes", async () => {
+    for (let n = 0; n < 4; n++) await act("forgetSteps", n);
+    await until(async () => await act("countSteps") === 12);
+  });
+
   await t.step(
     "a client in a module variable serves consecutive and concurrent requests",
     async () => {
@@ -108,5 +113,9 @@ Deno.test("connectObject() outlives a request", { ignore }, async (t) => {
     // The client still notices that a tenant's own store is a new one.
     assertEquals(await act("lockTenant", "bob"), ["bob", 3]);
     assertEquals(await act("useAroundReset", "abortAllDurableObjects"), ["kept", "kept"]);
+  });
+
+  await t.step("a random choice among 1,000 objects keeps the request's first", async () => {
+    assertEquals(await act("chooseAmongMany"), ["20", true]);
   });
 });

@@ -5,6 +5,7 @@ import { lock, Queue, snapshot, transact } from "@kvorum/kvorum";
 import { connectObject, deleteObject, restoreObject } from "@kvorum/kvorum/cloudflare/client";
 import { openKv } from "@kvorum/kvorum/kv";
 import { KvorumObject } from "@kvorum/kvorum/cloudflare/slim";
+import { SeededPrng } from "../../../../src/base/prng.ts";
 import { TICKET_HEADER, TICKET_URL } from "../../../../src/host/cloudflare/binding_protocol.ts";
 
 export class Store extends KvorumObject {
@@ -129,6 +130,26 @@ const ACTIONS = {
     await using client = connectObject(newStub());
     client.put(`forgotten/closed/${n}`, "");
     client.put(`forgotten/expiring/${n}`, "", { ttlSeconds: 600 });
+  },
+  async forgetSteps([n]) {
+    await using client = connectObject(newStub());
+    for (const [name, each] of Object.entries({ shared, client })) {
+      transact(each, async (memory) => {
+        await memory.get("k");
+        // No call is in flight meanwhile, as between two attempts.
+        await scheduler.wait(50);
+        memory.put(`steps/${name}/${n}`, "");
+      });
+    }
+    new Queue(client, "steps").enqueue("job");
+  },
+  countSteps: async () => (await shared.range({ prefix: "steps/" })).count,
+  async chooseAmongMany() {
+    const prng = new SeededPrng(1);
+    let draws = 0;
+    const client = connectObject(() => (draws++, env.Store.getByName(`${prng.between(0, 1_000)}`)));
+    for (let i = 0; i < 20; i++) await client.increment("n");
+    return [(await client.get("n")).text(), draws < 21 * 400];
   },
   async lockTenant([name]) {
     tenant = name;

@@ -35,6 +35,7 @@ import { isWriting, type WriteBatch, writeInOrder } from "../../write_batcher.ts
 import { JobKeys, type TraceHeaders } from "../layout/keys.ts";
 import { currentTrace, sweepOldTracesOp, sweepTraces } from "../layout/traces.ts";
 import { nested } from "../layout/nested_txn.ts";
+import { asWholeWrite } from "../../../calls/whole_write.ts";
 
 /** A traced item takes two operations. Counting it as this large keeps a batch within 50 of them. */
 const TRACED_ITEM_BYTES_MIN = 20_972;
@@ -104,7 +105,7 @@ export class Producer<T> {
     const isDuplicate = jobId !== undefined && isWriting(client, retry, jobId);
     const lane = dueMs === null && !replaces && !isDuplicate ? below : retry;
     const call = { kind, write, payload, byteLength, subject: jobId };
-    return writeInOrder(client, lane, call, options);
+    return asWholeWrite(client, writeInOrder(client, lane, call, options));
   }
 
   /** An operation whose result is false for a duplicate. */

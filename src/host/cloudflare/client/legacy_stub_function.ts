@@ -1,5 +1,6 @@
 /**
  * The deprecated form of `connectObject`, whose function may choose another object in each request.
+ * Programs for releases before 0.8 need it.
  *
  * If it returns a second object within one request, there are two possible causes. Another request may
  * have changed a shared variable, and the first object is still the right one. Or the caller has entered
@@ -10,16 +11,38 @@ import { messageOf } from "../../../base/error_message.ts";
 import type { ClientStream } from "../../../client/transport/transport.ts";
 import { warnOnce } from "../../../platform/warnings.ts";
 import { misuseError, type ObjectStub, requireStub } from "./object_stub.ts";
+import { RequestTransport } from "./request_transport.ts";
 
 const FIX = "create a client for each object with connectObject(namespace, name)";
 const KEEPS_FIRST = `The request keeps its first object; ${FIX}`;
 /** A function that returns one object this often in a row does not choose at random. */
 const DRAWS_MIN = 32;
-/** A random choice among 64 objects misses one of them this often in a row once in ten million times. */
+/** A sample of a random choice has this many draws. */
+const SAMPLE_DRAWS = 64;
+/** Two contexts that both return this many of the same objects share a pool, and are no tenants. */
+const POOL_MIN = 8;
+/** A function that returns a new object this often in a row never repeats itself. */
 const DRAWS_MAX = 1_024;
 
+/** The transport of `connectObject(choose)`, which checks each call against the first choice. */
+export function transportOfFunction(source: () => ObjectStub): RequestTransport {
+  const choose = warnOfSecondObject(source);
+  return new RequestTransport(choose, (route, objectId) => {
+    const choice = new FirstChoice(choose, objectId);
+    return {
+      call: (...args) => choice.check()?.then(() => route.call(...args)) ?? route.call(...args),
+      open(method, request) {
+        const [checked, open] = [choice.check(), () => route.open(method, request)];
+        return checked ? streamAfter(checked, open) : open();
+      },
+      close: () => choice.idle().then(route.close),
+      scopes: () => choice.otherScopes() ?? route.scopes(),
+    };
+  });
+}
+
 /** Wraps a client's function, to warn as soon as it has returned two objects. */
-export function warnOfSecondObject(choose: () => ObjectStub): () => ObjectStub {
+function warnOfSecondObject(choose: () => ObjectStub): () => ObjectStub {
   let firstId: string | undefined;
   return () => {
     const stub = requireStub(choose());
@@ -34,7 +57,7 @@ export function warnOfSecondObject(choose: () => ObjectStub): () => ObjectStub {
 }
 
 /** The object that the function chose first in one request. */
-export class FirstChoice {
+class FirstChoice {
   readonly #choose: () => ObjectStub;
   readonly #objectId: string;
   readonly #inFirstContext = captureContext();
@@ -93,9 +116,20 @@ export class FirstChoice {
     // A function that never repeats itself, as with `newUniqueId`, means no object in particular.
     const isRandom = wanted.has(this.#objectId) || wanted.size === DRAWS_MAX;
     const followsVariable = () => [...this.#choices()].every((id) => id !== null && wanted.has(id));
-    if (!isRandom && !followsVariable()) return false;
+    if (!isRandom && !this.#sharesPool(wanted) && !followsVariable()) return false;
     warnOnce(`The function of connectObject returned two objects in one request. ${KEEPS_FIRST}`);
     return true;
+  }
+
+  /** Whether the function draws from the caller's pool of objects in the current context too. */
+  #sharesPool(wanted: ReadonlySet<string | null>): boolean {
+    if (wanted.size < POOL_MIN) return false;
+    const shared = new Set<string>();
+    for (let draw = 0; draw < DRAWS_MAX && shared.size < POOL_MIN; draw++) {
+      const id = this.#chosenId();
+      if (id !== null && wanted.has(id)) shared.add(id);
+    }
+    return shared.size === POOL_MIN;
   }
 
   /** The objects that the function returns in the current context, up to the request's first. */
@@ -104,6 +138,7 @@ export class FirstChoice {
     for (let draw = 1; draw <= DRAWS_MAX && !ids.has(this.#objectId); draw++) {
       ids.add(this.#chosenId());
       if (draw === DRAWS_MIN && ids.size === 1) break;
+      if (draw >= SAMPLE_DRAWS && ids.size >= POOL_MIN && ids.size < draw) break;
     }
     return ids;
   }
@@ -123,7 +158,7 @@ export class FirstChoice {
 }
 
 /** A stream that opens once a check has passed. */
-export function streamAfter<A, Q>(
+function streamAfter<A, Q>(
   checked: Promise<void>,
   open: () => ClientStream<A, Q>,
 ): ClientStream<A, Q> {
