@@ -190,7 +190,7 @@ export class Simulation {
     for (const worker of this.#workers) worker.losesResponse = false;
   }
 
-  /** A job whose claim was lost returns to the front of its priority, unseen by any handler. */
+  /** A job returns to the front of its priority if its claim was lost, or beside an isolated one. */
   #noteReturnedJobs(request) {
     const keys = new JobKeys("q");
     for (const job of this.#model.where(({ round }) => round !== null)) {
@@ -385,7 +385,8 @@ export class Simulation {
       }
       const response = await send();
       this.#count("keys read", keysIn(response));
-      if (puts(request, "__q/.retry/0.")) this.#noteReturnedJobs(request);
+      const txn = request.txn ?? request;
+      if (puts(txn, "__q/.retry/0.")) this.#noteReturnedJobs(txn);
       if (worker.losesResponse && (method === JOBS.Next || puts(request, "__q/hands/"))) {
         worker.losesResponse = false;
         this.#count("lost responses");
