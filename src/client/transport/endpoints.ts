@@ -27,7 +27,6 @@ interface Server {
 export class Endpoints {
   /** Receives the outcome of each attempt. */
   status: ConnectionStatus;
-  #onUserChange = () => {};
   #servers: readonly Server[];
   readonly #configuredCount: number;
   readonly #webSocket: ((url: string) => WebSocket) | undefined;
@@ -150,17 +149,6 @@ export class Endpoints {
     const rounds = Math.floor(++this.#failures / this.count);
     this.status.disconnected(rounds > 0);
     return rounds === 0 ? 0 : backoffMs(REDIAL, rounds, this.#prng);
-  }
-
-  /** Sets the transport's listener for the status's event `userchange`. */
-  onUserChange(listener: () => void): void {
-    this.status.addEventListener("userchange", this.#onUserChange = listener);
-  }
-
-  /** Reports to another status from now on, so that the transport can close without its client. */
-  detach(replacement: ConnectionStatus): void {
-    this.status.removeEventListener("userchange", this.#onUserChange);
-    this.status = replacement;
   }
 }
 

@@ -81,7 +81,7 @@ export class MultiplexTransport implements ClientTransport {
     this.#leaderSearch = options.leaderSearch &&
       new options.leaderSearch(this.#endpoints.count, this.#clock, this);
     // Safety: the cluster deduplicates a write only for the user that first sent it.
-    this.#endpoints.onUserChange(() => this.#abandonWrites(userChangedError()));
+    this.status.addEventListener("userchange", () => this.#abandonWrites(userChangedError()));
     this.#connect();
     this.#checkAfter(CHECK_MS);
   }

@@ -55,7 +55,7 @@ export class BindingTransport implements ClientTransport {
   readonly #prng: Prng;
   readonly #loop: RetryLoop<EncodedRequest, Uint8Array>;
   #client = 0n;
-  #socket: { readonly transport: MultiplexTransport; readonly endpoints: Endpoints } | null = null;
+  #socket: { readonly transport: MultiplexTransport; close(): void } | null = null;
   /** The streams and calls on the socket. */
   readonly #users = new Set<object>();
   #unusedTimer: Stoppable | null = null;
@@ -153,8 +153,7 @@ export class BindingTransport implements ClientTransport {
   }
 
   #closeSocket(): void {
-    this.#socket?.endpoints.detach(new ConnectionStatus(this.#clock, OBJECT_CONTEXT));
-    this.#socket?.transport.close();
+    this.#socket?.close();
     this.#socket = null;
   }
 
@@ -167,7 +166,10 @@ export class BindingTransport implements ClientTransport {
         throw error;
       });
     };
-    const endpoints = new Endpoints([() => new BindingChannel(dial)], this.#prng, this.status);
+    // A transport listens to the status with which it starts, and closes the one with which it ends.
+    // The client outlives its sockets, so they report to its status only in between.
+    const ownStatus = new ConnectionStatus(this.#clock, OBJECT_CONTEXT);
+    const endpoints = new Endpoints([() => new BindingChannel(dial)], this.#prng, ownStatus);
     const transport = new MultiplexTransport({
       endpoints,
       clock: this.#clock,
@@ -178,7 +180,12 @@ export class BindingTransport implements ClientTransport {
       login: null,
       storeId: this.#link.objectId,
     });
-    this.#socket = { transport, endpoints };
+    endpoints.status = this.status;
+    const close = () => {
+      endpoints.status = ownStatus;
+      transport.close();
+    };
+    this.#socket = { transport, close };
     return transport;
   }
 
