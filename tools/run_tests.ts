@@ -40,6 +40,9 @@ const PRELOADS = [
 /** How long to read on after `deno test` exits. A server that a test leaked may hold the pipe. */
 const DRAIN_MS = 5_000;
 
+/** How many of the slowest processes are listed again at the end. */
+const SLOWEST_COUNT = 10;
+
 /** The time limit of a test in the background, which may get only a tenth of a core. */
 const BACKGROUND_ENV = { KVORUM_TEST_SECONDS: Deno.env.get("KVORUM_TEST_SECONDS") ?? "3600" };
 
@@ -158,6 +161,10 @@ async function runAll(jobs: readonly Job[], entries: string, isVerbose: boolean)
   await pool(jobs.filter((job) => !runsAlone(job) && !runsInBackground(job)).values());
   await worker(jobs.filter(runsAlone));
   await Promise.all([pool(simulations), background]);
+  if (runs.length > SLOWEST_COUNT) {
+    const slowest = runs.toSorted((a, b) => b.seconds - a.seconds).slice(0, SLOWEST_COUNT);
+    say(["\nThe slowest processes:", ...slowest.map(timeLine)].join("\n"));
+  }
   for (const { job, failed, output } of runs) {
     if (failed === 0) continue;
     const commands = replayCommands(job, output).map((command) => `  ${command}`);

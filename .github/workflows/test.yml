@@ -44,6 +44,33 @@ jobs:
           node-version: 24
       - run: npx -y deno@2.9.6 task ok checks
 
+  tiers:
+    if: github.event_name != 'schedule'
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: [slow, soak, runtimes]
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    container:
+      # .ci/install needs root on Debian. Some tests mount a disk, and count on orphans being reaped.
+      image: golang:1.26-bookworm
+      options: --privileged --init --shm-size=2g --volume=/dev:/dev
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+          # The upgrade tests run the releases from the history.
+          fetch-depth: 0
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: bash .ci/run ${{ matrix.stage }}
+
   sweep:
     if: github.event_name == 'schedule'
     runs-on: ubuntu-latest
