@@ -48,7 +48,7 @@ export async function withStore<T>(
     if (!error.message.includes(cause)) {
       throw new CommandError(`${error.message}. The database's last failure: ${cause}`);
     }
-    if (!error.message.includes("before the deadline")) throw error;
+    if (!(error instanceof KvorumError && error.code === "DEADLINE_EXCEEDED")) throw error;
     throw new CommandError(`${error.message}. Raise --command-timeout`);
   }
 }

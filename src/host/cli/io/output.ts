@@ -123,6 +123,6 @@ export function explain(error: KvorumError): string {
   const advice = TEXT_ADVICE.find(([part]) => message.includes(part)) ??
     SERVER_ADVICE.find(([condition]) => reportsCondition(message, condition));
   if (advice !== undefined) return `${message}: ${advice[1]}`;
-  if (!/^no (response|snapshot) (before|by) the deadline/.test(message)) return message;
+  if (error.code !== "DEADLINE_EXCEEDED") return message;
   return `${message}. Check --endpoints and --command-timeout`;
 }
