@@ -103,5 +103,17 @@ export type MemberEvent =
     readonly peer: MemberId;
     readonly index: number;
   }
+  | {
+    /** This member changed the membership without an operator's call, as with `peers`. */
+    readonly type: "membershipChanged";
+    /** A member is added as a learner, and an update changes its peer URLs. */
+    readonly change: "add" | "remove" | "promote" | "update";
+    readonly memberId: MemberId;
+    readonly name: string;
+    /** The new URLs of an added or updated member. */
+    readonly peerUrls: readonly string[];
+    /** False if no response arrived, so that the change may or may not have been applied. */
+    readonly isConfirmed: boolean;
+  }
   | { readonly type: "removed" }
   | { readonly type: "failed"; readonly error: Error };

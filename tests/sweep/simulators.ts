@@ -9,6 +9,7 @@ export const SIMULATORS: Readonly<Record<string, () => Promise<Simulator>>> = {
   "read-replicas": async () => (await raft()).READ_REPLICAS,
   "counters": async () => (await import("../simulator/counters.ts")).COUNTERS,
   "embedded": async () => (await import("../host/embedded/simulation/simulation.ts")).EMBEDDED,
+  "peers": async () => (await import("../host/embedded/simulation/peers_simulation.ts")).PEERS,
   "clients": async () => (await import("../chaos/simulated_environment.ts")).CLIENTS,
   "jobs": async () => {
     const jobs = await import("../client/recipes/jobs/simulation/simulate.ts");

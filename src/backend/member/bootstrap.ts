@@ -4,7 +4,12 @@ import { configurationOf, sortedIds } from "../../core/raft/configuration.ts";
 import type { Segment, SnapshotManifest } from "../../core/raft/snapshot.ts";
 import { StorageError } from "../../storage/errors.ts";
 import type { LogStore } from "../../storage/log_store.ts";
-import { encodeIdentity, type InitialMember, type MemberIdentity } from "./membership/identity.ts";
+import {
+  encodeIdentity,
+  type InitialMember,
+  type MemberIdentity,
+  storedIdentity,
+} from "./membership/identity.ts";
 import { manifestOf } from "./snapshots/snapshot_keeper.ts";
 
 /**
@@ -53,7 +58,7 @@ export async function bootstrapFromSnapshot(
 ): Promise<void> {
   const recovered = await storage.open();
   try {
-    if (recovered.identity !== null || recovered.snapshot !== null) {
+    if (storedIdentity(recovered.identity) !== null || recovered.snapshot !== null) {
       throw new StorageError(
         "Cannot restore the backup: the storage holds data. Use empty storage",
       );

@@ -50,6 +50,7 @@ import type { MemoryUse } from "./maintenance/memory_guard.ts";
 import { resign, transferLeadership } from "./leadership.ts";
 import { SUPPORTED_LEVEL_CALL } from "./membership/levels.ts";
 import { publishAttributes } from "./membership/publish.ts";
+import { encodeUrlCheck, serveUrlChecks, URL_CHECK_CALL } from "./membership/url_check.ts";
 import { untilReady } from "./readiness.ts";
 import type { MemberCounts, MemberStatus } from "../status.ts";
 
@@ -401,10 +402,15 @@ export class Member implements Backend, AsyncDisposable {
 
   /** Makes one round trip to a peer. @throws {MemberError} if the peer does not respond */
   async ping(to: MemberId): Promise<void> {
-    const stopped = this.#stopped();
-    if (stopped !== null) throw stopped;
-    const options = { deadlineAtMs: this.#deadlineAtMs(), isIdempotent: false, to };
-    await this.#loop.calls.call(SUPPORTED_LEVEL_CALL, EMPTY_BYTES, options);
+    await this.#call(SUPPORTED_LEVEL_CALL, EMPTY_BYTES, {}, to);
+  }
+
+  /**
+   * Has the peer `by` dial a URL.
+   * @throws {MemberError} unless the peer has reached this member there
+   */
+  async confirmPeerUrl(by: MemberId, url: string): Promise<void> {
+    await this.#call(URL_CHECK_CALL, encodeUrlCheck(this.memberId, url), {}, by);
   }
 
   /** Request counters since the member was opened. */
@@ -433,6 +439,7 @@ export class Member implements Backend, AsyncDisposable {
 
   #registerCalls(): void {
     const { calls, changes } = this.#loop;
+    serveUrlChecks(calls, this.#parts.transport);
     for (const method of ["members/change", "members/force"]) {
       calls.handle(method, async (body) => {
         const changed = changes.change(decodeMembershipChanges(body), method === "members/force");
@@ -447,6 +454,7 @@ export class Member implements Backend, AsyncDisposable {
     method: string,
     body: Uint8Array,
     { signal }: WaitOptions,
+    to?: MemberId,
   ): Promise<Uint8Array> {
     const stopped = this.#stopped();
     if (stopped !== null) return Promise.reject(stopped);
@@ -454,6 +462,7 @@ export class Member implements Backend, AsyncDisposable {
     return this.#loop.calls.call(method, body, {
       deadlineAtMs,
       isIdempotent: false,
+      ...(to === undefined ? {} : { to }),
       ...(signal === undefined ? {} : { signal }),
     });
   }

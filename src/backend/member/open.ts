@@ -15,8 +15,20 @@ import type { PeerTransport } from "../../net/peer/peer_transport.ts";
 import { generateStorageIdentity } from "./membership/generate_storage_identity.ts";
 import { whyUnreadable } from "./validation/entry_check.ts";
 import { bootstrapSnapshot, initialMemberRecords } from "./bootstrap.ts";
-import { decodeIdentity, encodeIdentity, type MemberIdentity } from "./membership/identity.ts";
-import { DEFAULT_TIMING, type MemberOptions, TICKS_PER_HEARTBEAT, type Timing } from "./options.ts";
+import {
+  decodeIdentity,
+  encodeIdentity,
+  encodeReservation,
+  type MemberIdentity,
+  storedIdentity,
+} from "./membership/identity.ts";
+import {
+  DEFAULT_TIMING,
+  type MemberOptions,
+  TICKS_PER_HEARTBEAT,
+  type Timing,
+  type UnusedStorage,
+} from "./options.ts";
 import type { LeaseClock } from "./leases/lease_clock.ts";
 import { recoverLeaseClock } from "./leases/lease_keeper.ts";
 import { Proposals } from "./proposals.ts";
@@ -58,8 +70,9 @@ export async function openParts(options: MemberOptions): Promise<OpenedParts> {
   const { storage, clock } = options;
   const recovered = await storage.open(Math.floor(clock.wallMs()));
   try {
-    const identity = await identify(options, recovered);
-    if (recovered.snapshot !== null && recovered.hardState.term === 0) {
+    const known = storedIdentity(recovered.identity);
+    const identity = await identify(options, recovered, known);
+    if (known !== null && known.initialMembers.length > 0 && recovered.hardState.term === 0) {
       await options.checkBootstrap?.(identity);
     }
     const timing = { ...DEFAULT_TIMING, ...options.timing };
@@ -121,10 +134,10 @@ export async function openParts(options: MemberOptions): Promise<OpenedParts> {
 async function identify(
   { storage, bootstrap }: MemberOptions,
   recovered: RecoveredLog,
+  known: MemberIdentity | null,
 ): Promise<MemberIdentity> {
   let identity: MemberIdentity;
-  if (recovered.identity !== null) {
-    const known = decodeIdentity(recovered.identity);
+  if (known !== null) {
     const { id, publicKey } = known.storageIdentity;
     if (publicKey.length > 0) return known;
     identity = { ...known, storageIdentity: await generateStorageIdentity(id) };
@@ -135,12 +148,25 @@ async function identify(
         "The storage holds an interrupted restore: delete it and restore again",
       );
     }
-    const initial = typeof bootstrap === "function" ? await bootstrap() : bootstrap;
+    const initial = typeof bootstrap === "function"
+      ? await bootstrap(unusedStorage(storage, recovered))
+      : bootstrap;
     const storageIdentity = initial.storageIdentity ?? await generateStorageIdentity();
     identity = { ...initial, storageIdentity };
   }
   await storage.saveIdentity(encodeIdentity(identity));
   return identity;
+}
+
+function unusedStorage(storage: LogStore, { identity }: RecoveredLog): UnusedStorage {
+  return {
+    reserved: identity && decodeIdentity(identity).storageIdentity,
+    async reserve() {
+      const storageIdentity = await generateStorageIdentity();
+      await storage.saveIdentity(encodeReservation(storageIdentity));
+      return storageIdentity;
+    },
+  };
 }
 
 /**

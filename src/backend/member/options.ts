@@ -33,6 +33,14 @@ export interface Bootstrap {
   readonly initialMembers: readonly InitialMember[];
 }
 
+/** Storage that belongs to no cluster. */
+export interface UnusedStorage {
+  /** The keys that an earlier start has reserved, if any. */
+  readonly reserved: StorageIdentity | null;
+  /** Generates new keys and stores them durably. The storage still counts as unused. */
+  reserve(): Promise<StorageIdentity>;
+}
+
 /** The attributes that a member publishes to the cluster once it is ready. */
 export interface Attributes {
   readonly name: string;
@@ -47,10 +55,10 @@ export interface MemberOptions {
   readonly clock: Clock;
   readonly prng: Prng;
   /** The identity for unused storage, or a function that is called only in that case. */
-  readonly bootstrap: Bootstrap | (() => Promise<Bootstrap>);
+  readonly bootstrap: Bootstrap | ((storage: UnusedStorage) => Promise<Bootstrap>);
   /**
-   * Called before the first start of an initial member that already has a snapshot, as after a
-   * restore. It throws to prevent the start.
+   * Called for an initial member whose identity was stored earlier, as by a restore, at every start
+   * until it has had a term. It throws to prevent the start.
    */
   readonly checkBootstrap?: (identity: MemberIdentity) => void | Promise<void>;
   /**

@@ -9,22 +9,27 @@ import type { KvorumClient } from "../../client/client.ts";
 import { connect } from "../../client/connect.ts";
 import type { ConnectOptions } from "../../client/transport/open_transport.ts";
 import { upgradeToWebSocket } from "../../net/channel/web_socket_upgrade.ts";
-import type { Channel } from "../../net/channel/channel.ts";
+import { type Channel, channelPair } from "../../net/channel/channel.ts";
 import { PortChannel } from "../../net/channel/port_channel.ts";
 import { AcceptedWebSocket } from "../../net/channel/web_socket_channel.ts";
-import { MemberError } from "../../backend/errors.ts";
+import { routeOf, withBasePath } from "../../api/base_path.ts";
+import { PLATFORM_CLOCK } from "../../platform/clock.ts";
+import { PLATFORM_PRNG } from "../../platform/prng.ts";
 import type { Member } from "../../backend/member/member.ts";
 import type { MemberStatus } from "../../backend/status.ts";
 import { PEER_PATH } from "../../net/peer/hello.ts";
 import { MEMBERS_PATH, respondWithoutData } from "../membership/member_list.ts";
-import { isPeerUrl } from "./cluster/peer_urls.ts";
-import type { Peers } from "./cluster/peers.ts";
+import { isPeerUrl } from "../membership/peer_urls.ts";
+import { LEARNERS_MAX } from "../membership/own_changes.ts";
+import { withoutRepeats } from "../membership/problem_reports.ts";
+import { groupStart } from "./cluster/group_start.ts";
+import type { PeerSettings } from "./cluster/peers.ts";
+import type { StartMode } from "./cluster/start_mode.ts";
+import { StaticStart } from "./legacy/static_start.ts";
+import { refuseChannel, respondWhileWaiting, waitingStatus } from "./waiting.ts";
 import { type OpenedMember, openMember } from "./open_member.ts";
-import { checkOptions, type EmbeddedOptions } from "./options.ts";
+import { checkOptions, type EmbeddedOptions, peersOf } from "./options.ts";
 import { credentialOf, PEER_REFUSAL, PeerSecret } from "../membership/peer_secret.ts";
-
-/** Members may join at the same time, and a join that was abandoned must not block the next. */
-const LEARNERS_MAX = 8;
 
 /** The position of a log entry. Two entries at the same position are identical. */
 export interface LogPosition {
@@ -57,49 +62,49 @@ export interface LogPosition {
  * ```
  */
 export class InProcessMember implements AsyncDisposable {
-  readonly #member: Member;
-  readonly #stack: ServingStack<Services>;
   readonly #origins: OriginPolicy;
   readonly #fetch: FetchHandler;
-  readonly #peers: Peers;
-  readonly #secret: PeerSecret | null;
+  readonly #settings: PeerSettings;
+  readonly #mode: StartMode;
+  readonly #onError: (error: Error) => void;
+  readonly #closing: AbortController;
+  readonly #ready = Promise.withResolvers<boolean>();
+  readonly #closed = Promise.withResolvers<Error | undefined>();
+  /** Resolves when the member and its background tasks have ended. */
+  readonly #ended: Promise<void>;
+  /** Null while a member with `peers` waits for a cluster. */
+  #opened: OpenedMember | null = null;
+  /** Null until a member with `peers` votes. */
+  #stack: ServingStack<Services> | null = null;
 
   private constructor(
-    { member, peers }: OpenedMember,
-    secret: PeerSecret | null,
+    options: EmbeddedOptions,
     origins: readonly string[],
-    onError: (error: Error) => void,
+    settings: PeerSettings,
+    mode: StartMode,
+    opening: Promise<OpenedMember>,
+    closing: AbortController,
   ) {
-    this.#member = member;
-    this.#peers = peers;
-    this.#secret = secret;
-    const services = createServices(member, {
-      learnersMax: LEARNERS_MAX,
-      acceptsPeerUrls: (urls) => urls.every((url) => isPeerUrl(url) || isEtcdPeerUrl(url)),
-      onInternalError: ({ cause }, operation) =>
-        onError(new Error(`Internal error in ${operation}: ${cause}`, { cause })),
-    });
-    this.#stack = new ServingStack(services, [
-      dataRoutes,
-      socketRoutes(upgradeToWebSocket),
-      probeRoutes,
-      () => (path, request) => this.#servePeer(path, request),
-    ]);
+    this.#settings = settings;
+    this.#mode = mode;
+    this.#onError = options.onError ?? logError;
+    this.#closing = closing;
     this.#origins = new OriginPolicy({ origins });
-    this.#fetch = guardOrigins(this.#stack.fetch, origins);
+    const guarded = guardOrigins((request) => this.#route(request), origins);
+    this.#fetch = withBasePath(options.basePath, guarded);
     // Lets a server take the method alone, as in `Deno.serve(member.fetch)`.
     this.fetch = this.fetch.bind(this);
-    member.closed.then((failure) => {
-      peers.stop();
-      this.#stack.close();
-      const isRemoved = failure instanceof MemberError && failure.reason === "removed";
-      if (failure !== undefined && !isRemoved) onError(failure);
-    });
+    this.#ended = opening.then(
+      (opened) => this.#run(opened),
+      (error) => this.#end(error === closing.signal.reason ? undefined : error),
+    );
   }
 
   /**
    * Opens the storage and starts the member. It does not wait for a leader; the first call does. With
-   * `join` and empty storage, it waits until the cluster has added the member.
+   * `join` and empty storage, it waits until the cluster has added the member. With `peers`, it waits
+   * for no peer: serve {@linkcode InProcessMember.fetch}, and then await
+   * {@linkcode InProcessMember.ready}.
    *
    * After an invalid option, the caller still owns the storage. Pass it to `open` again, or call its
    * `close`, which unlocks a Deno KV file.
@@ -110,18 +115,30 @@ export class InProcessMember implements AsyncDisposable {
    */
   static async open(options: EmbeddedOptions): Promise<InProcessMember> {
     checkOptions(options);
-    const { clientUrls = [], cors = [], peerSecret } = options;
-    const onError = options.onError ?? logError;
-    const secret = peerSecret === undefined ? null : new PeerSecret([peerSecret].flat());
-    const own = clientUrls.flatMap((url) => URL.parse(url)?.origin ?? []);
-    const origins = [...cors, ...own];
-    const opened = await openMember(options, secret, onError);
-    return new InProcessMember(opened, secret, origins, onError);
+    const { clientUrls = [], cors = [] } = options;
+    const origins = [...cors, ...clientUrls.flatMap((url) => URL.parse(url)?.origin ?? [])];
+    const settings = settingsOf(options);
+    const peers = peersOf(options);
+    const closing = new AbortController();
+    const mode = peers === null
+      ? await StaticStart.create(options, settings)
+      : groupStart({ ...settings, peers, peerUrls: options.peerUrls ?? [] }, closing.signal);
+    const opening = openMember(options, settings, mode);
+    await Promise.race([opening, mode.waitsForPeers]);
+    return new InProcessMember(options, origins, settings, mode, opening, closing);
   }
 
-  /** The member's current view of itself and its cluster. */
+  /** The member's current view of itself and its cluster. Its IDs are 0 until it has a cluster. */
   get status(): MemberStatus {
-    return this.#member.status();
+    return this.#opened?.member.status() ?? waitingStatus();
+  }
+
+  /**
+   * Resolves with true once the member has caught up with a leader and, with `peers`, votes.
+   * Resolves with false if it stops first. It has no timeout.
+   */
+  get ready(): Promise<boolean> {
+    return this.#ready.promise;
   }
 
   /**
@@ -132,7 +149,7 @@ export class InProcessMember implements AsyncDisposable {
     const entries: LogPosition[] = [];
     const { lastIndex } = this.status;
     for (let index = Math.max(0, lastIndex - count) + 1; index <= lastIndex; index++) {
-      const term = this.#member.termAt(index);
+      const term = this.#opened?.member.termAt(index);
       if (term !== undefined) entries.push({ index, term });
     }
     return entries;
@@ -140,7 +157,7 @@ export class InProcessMember implements AsyncDisposable {
 
   /** Resolves when the member stops: with the failure, or with undefined after `close`. */
   get closed(): Promise<Error | undefined> {
-    return this.#member.closed;
+    return this.#closed.promise;
   }
 
   /** Returns an in-process client with root rights. Close it before the member. */
@@ -150,7 +167,10 @@ export class InProcessMember implements AsyncDisposable {
 
   /** Opens an in-process connection for `connect()`. It has root rights until it logs in. */
   dial(): Channel {
-    return this.#stack.sockets.connect();
+    if (this.#stack !== null) return this.#stack.sockets.connect();
+    const [ours, theirs] = channelPair();
+    refuseChannel(ours);
+    return theirs;
   }
 
   /**
@@ -176,7 +196,8 @@ export class InProcessMember implements AsyncDisposable {
    * synchronously after the upgrade.
    */
   accept(client: WebSocket | MessagePort): void {
-    this.#stack.sockets.attach(accepted(client));
+    if (this.#stack === null) refuseChannel(accepted(client));
+    else this.#stack.sockets.attach(accepted(client));
   }
 
   /**
@@ -186,9 +207,10 @@ export class InProcessMember implements AsyncDisposable {
    * @param protocol The request's `Sec-WebSocket-Protocol` header.
    */
   isPeer(protocol: string | null | undefined): boolean {
-    if (this.#secret?.accepts(protocol)) return true;
-    this.#peers.problems.report(
-      this.#secret === null
+    const { secret, report } = this.#settings;
+    if (secret?.accepts(protocol)) return true;
+    report(
+      secret === null
         ? "This member refused a peer, because the option peerSecret is not set. Give every member the same one"
         : "This member refused a peer whose secret is missing or wrong. Give every member the same peerSecret",
     );
@@ -202,7 +224,8 @@ export class InProcessMember implements AsyncDisposable {
    * private.
    */
   acceptPeer(peer: WebSocket | MessagePort): void {
-    this.#peers.mesh.accept(accepted(peer));
+    if (this.#opened === null) refuseChannel(accepted(peer));
+    else this.#opened.peers.mesh.accept(accepted(peer));
   }
 
   /**
@@ -212,37 +235,85 @@ export class InProcessMember implements AsyncDisposable {
    * @throws {TypeError} if there is no such member
    */
   connectPeer(port: MessagePort, name: string): void {
-    const id = this.#peers.idOf(name);
+    const id = this.#opened?.peers.idOf(name);
     if (id === undefined) throw new TypeError(`Cannot connect to "${name}": no such member`);
-    this.#peers.mesh.connect(new PortChannel(port, false), id);
+    this.#opened?.peers.mesh.connect(new PortChannel(port, false), id);
   }
 
   /** Transfers leadership if it leads, then closes all connections and the storage. Idempotent. */
   async close(): Promise<void> {
-    this.#stack.close();
-    await this.#member.close();
-    await this.#peers.stop();
+    this.#closing.abort();
+    this.#stack?.close();
+    await this.#opened?.member.close();
+    await this.#ended;
+  }
+
+  async #run(opened: OpenedMember): Promise<void> {
+    const { member, peers, mayServe } = this.#opened = opened;
+    if (this.#closing.signal.aborted) await member.close();
+    else if (mayServe === null || await mayServe) {
+      this.#stack = this.#servingStack(member);
+      this.#ready.resolve(member.ready);
+    }
+    const failure = await member.closed;
+    const stopping = peers.stop();
+    this.#end(failure);
+    await stopping;
+  }
+
+  #end(failure: Error | undefined): void {
+    this.#closing.abort();
+    this.#stack?.close();
+    this.#ready.resolve(false);
+    this.#closed.resolve(failure);
+    if (failure !== undefined) this.#onError(failure);
+  }
+
+  #servingStack(member: Member): ServingStack<Services> {
+    const services = createServices(member, {
+      learnersMax: LEARNERS_MAX,
+      acceptsPeerUrls: (urls) => urls.every((url) => isPeerUrl(url) || isEtcdPeerUrl(url)),
+      onInternalError: ({ cause }, operation) =>
+        this.#onError(new Error(`Internal error in ${operation}: ${cause}`, { cause })),
+    });
+    return new ServingStack(services, [
+      dataRoutes,
+      socketRoutes(upgradeToWebSocket),
+      probeRoutes,
+      () => (path, request) => this.#servePeer(path, request),
+    ]);
+  }
+
+  #route(request: Request): Promise<Response> {
+    if (this.#stack !== null) return this.#stack.fetch(request);
+    const path = routeOf(request);
+    const hasStopped = this.#closing.signal.aborted;
+    return Promise.resolve(this.#servePeer(path, request) ?? respondWhileWaiting(path, hasStopped));
   }
 
   #servePeer(path: string, request: Request): Response | Promise<Response> | null {
     if (path !== PEER_PATH && path !== MEMBERS_PATH) return null;
+    const { secret } = this.#settings;
     // A program without a secret may accept its peers itself, and they then request the list here.
-    if (path === MEMBERS_PATH && this.#secret === null) return null;
-    if (!this.isPeer(credentialOf(request))) {
-      if (this.#secret === null) return null;
-      // A member that has never had a leader must not keep the others from starting their cluster.
-      if (path === MEMBERS_PATH && this.#member.term === 0) return respondWithoutData();
-      return new Response(PEER_REFUSAL, { status: 403 });
-    }
-    return path === PEER_PATH ? this.#upgradePeer(request) : this.#peers.listResponse();
+    if (path === MEMBERS_PATH && secret === null) return null;
+    const isPeer = this.isPeer(credentialOf(request));
+    if (secret === null) return null;
+    const response = path === MEMBERS_PATH ? this.#mode.respond(request, isPeer) : null;
+    if (response !== null) return response;
+    if (!isPeer) return new Response(PEER_REFUSAL, { status: 403 });
+    if (path === PEER_PATH) return this.#upgradePeer(request);
+    return this.#opened?.peers.listResponse() ?? respondWithoutData();
   }
 
   #upgradePeer(request: Request): Response {
     const protocol = request.headers.get("sec-websocket-protocol") ?? "";
-    if (this.#peers.mesh.isFull) return new Response("Not accepting peers.\n", { status: 503 });
+    const mesh = this.#opened?.peers.mesh;
+    if (mesh === undefined || mesh.isFull) {
+      return new Response("Not accepting peers.\n", { status: 503 });
+    }
     const upgraded = upgradeToWebSocket(request, protocol);
     if (upgraded === null) return new Response("Peers connect by WebSocket.\n", { status: 426 });
-    if ("channel" in upgraded) this.#peers.mesh.accept(upgraded.channel);
+    if ("channel" in upgraded) mesh.accept(upgraded.channel);
     else this.acceptPeer(upgraded.socket);
     return upgraded.response;
   }
@@ -251,6 +322,19 @@ export class InProcessMember implements AsyncDisposable {
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
+}
+
+function settingsOf(options: EmbeddedOptions): PeerSettings {
+  const { name = "default", clock = PLATFORM_CLOCK, prng = PLATFORM_PRNG, peerSecret } = options;
+  const onError = options.onError ?? logError;
+  return {
+    name,
+    clock,
+    prng,
+    secret: peerSecret === undefined ? null : new PeerSecret([peerSecret].flat()),
+    report: withoutRepeats(clock, (problem) => onError(new Error(problem))),
+    onEvent: options.onEvent ?? (() => {}),
+  };
 }
 
 function accepted(other: WebSocket | MessagePort): Channel {

@@ -20,5 +20,11 @@ export * from "../../storage/common_exports.ts";
 export { InProcessMember, type LogPosition } from "./in_process_member.ts";
 export type { EmbeddedMember, EmbeddedOptions, JoinOptions } from "./options.ts";
 export type { BackupSource } from "../../backend/serverless/snapshots/backup_source.ts";
-export { forceNewCluster, restoreMember, type RestoreMemberOptions } from "./recovery.ts";
+export {
+  createCluster,
+  forceNewCluster,
+  readLastEntry,
+  restoreMember,
+  type RestoreMemberOptions,
+} from "./recovery.ts";
 export * from "./deprecated.ts";

@@ -1,3 +1,4 @@
+import { checkBasePath } from "../../api/base_path.ts";
 import type { Clock } from "../../base/clock.ts";
 import { LEVEL, LEVEL_FIRST } from "../../base/level.ts";
 import type { Prng } from "../../base/prng.ts";
@@ -9,7 +10,7 @@ import type { MemberEvent } from "../../backend/status.ts";
 import type { MaintenanceOptions } from "../../backend/member/maintenance/maintenance.ts";
 import type { LogStore } from "../../storage/log_store.ts";
 import type { OlderLogStore } from "../../storage/older_log_store.ts";
-import { isPeerUrl } from "./cluster/peer_urls.ts";
+import { isPeerUrl } from "../membership/peer_urls.ts";
 
 /** An initial member of a cluster. */
 export interface EmbeddedMember {
@@ -46,11 +47,27 @@ export interface EmbeddedOptions {
   readonly name?: string;
   /**
    * Where peers dial this member, such as `https://a.example`. If this option is set and the cluster has
-   * other URLs, the member replaces them. Clients can read these URLs, so put no secret in them.
+   * other URLs, the member replaces them once a peer has reached it here. Clients can read these
+   * URLs, so put no secret in them.
    *
    * @default {those in its entry of `members`}
    */
   readonly peerUrls?: readonly string[];
+  /**
+   * The peer URLs of the cluster's members, the same on each. Empty members form a cluster once
+   * every entry says that it is empty. Later, an empty member joins, and replaces a disconnected
+   * member with its name. It requires `name`, `peerUrls` and `peerSecret`.
+   *
+   * A function discovers the URLs, as from DNS. It never forms a cluster: call `createCluster` once.
+   * The values "sockets" and "ports" are deprecated, and ignored.
+   *
+   * @default {none}
+   */
+  readonly peers?:
+    | readonly string[]
+    | (() => readonly string[] | Promise<readonly string[]>)
+    | "sockets"
+    | "ports";
   /**
    * On empty storage, joins this cluster and becomes a voter, instead of starting a new cluster. A member
    * that has joined ignores it, so the same program can restart.
@@ -93,6 +110,12 @@ export interface EmbeddedOptions {
    */
   readonly cors?: readonly string[];
   /**
+   * The path below which `fetch` serves clients and peers, such as `/kv`. Peer URLs then include it.
+   *
+   * @default {the root}
+   */
+  readonly basePath?: string;
+  /**
    * Heartbeat, election and snapshot intervals.
    *
    * @default {etcd's defaults}
@@ -134,8 +157,6 @@ export interface EmbeddedOptions {
    * @default {console.error}
    */
   readonly onError?: (error: Error) => void;
-  /** @deprecated Ignored: a member accepts peers over both WebSockets and message ports. */
-  readonly peers?: "sockets" | "ports";
 }
 
 /** Validates the options. @throws {TypeError} naming the invalid option */
@@ -144,6 +165,8 @@ export function checkOptions(options: EmbeddedOptions): void {
   checkStorage(options.storage);
   if (name !== undefined) checkString(name);
   checkPeerUrls(options.peerUrls ?? []);
+  checkBasePath(options.basePath);
+  checkPeers(options);
   checkJoin(options);
   const level = options.featureLevel ?? LEVEL;
   if (!Number.isInteger(level) || level < LEVEL_FIRST || level > LEVEL) {
@@ -169,6 +192,34 @@ export function ownPeerUrls(
   return peerUrls ?? members?.find((member) => member.name === name)?.peerUrls;
 }
 
+/** The option `peers`, or null if it is absent or has a value that is ignored. */
+export function peersOf(
+  { peers }: EmbeddedOptions,
+): Exclude<EmbeddedOptions["peers"], string | undefined> | null {
+  return peers === "sockets" || peers === "ports" ? null : peers ?? null;
+}
+
+function checkPeers(options: EmbeddedOptions): void {
+  const peers = peersOf(options);
+  if (peers === null) return;
+  if (typeof peers !== "function") {
+    checkPeerUrls(peers, "peers");
+    if (peers.length === 0) throw new TypeError("Invalid option peers: the list is empty");
+  }
+  if (options.members !== undefined || options.join !== undefined) {
+    throw new TypeError("The option peers replaces members and join: remove them");
+  }
+  if (!options.name) {
+    throw new TypeError("The option peers requires a name that no other member has");
+  }
+  if (!options.peerUrls?.length) {
+    throw new TypeError("The option peers requires peerUrls, where the others dial this member");
+  }
+  if (options.peerSecret === undefined) {
+    throw new TypeError("The option peers requires a peerSecret, the same on every member");
+  }
+}
+
 function checkStorage(storage: EmbeddedOptions["storage"]): void {
   if (storage instanceof Promise) {
     throw new TypeError(
@@ -182,9 +233,9 @@ function checkStorage(storage: EmbeddedOptions["storage"]): void {
   }
 }
 
-function checkPeerUrls(urls: readonly string[]): void {
+function checkPeerUrls(urls: readonly string[], option = "peerUrls"): void {
   if (Array.isArray(urls) && urls.every((url) => typeof url === "string" && isPeerUrl(url))) return;
-  throw new TypeError("Invalid option peerUrls: must be an array of http, https, ws or wss URLs");
+  throw new TypeError(`Invalid option ${option}: must be an array of http, https, ws or wss URLs`);
 }
 
 function checkJoin(options: EmbeddedOptions): void {

@@ -1,12 +1,17 @@
-/** Prepares the storage of a stopped member for a new cluster, from a backup or from its own data. */
+/** Prepares the storage of a stopped member for a new cluster: empty, restored or forced. */
 import { bootstrapFromSnapshot } from "../../backend/member/bootstrap.ts";
+import { generateStorageIdentity } from "../../backend/member/membership/generate_storage_identity.ts";
+import { encodeIdentity, storedIdentity } from "../../backend/member/membership/identity.ts";
 import { readWholeBackup } from "../../backend/serverless/snapshots/whole_backup.ts";
 import type { BackupSource } from "../../backend/serverless/snapshots/backup_source.ts";
 import { Machine } from "../../core/state_machine/machine.ts";
+import { StorageError } from "../../storage/errors.ts";
 import { asLogStore } from "../../storage/older_log_store.ts";
 import { dropOtherMembers } from "../membership/force_new_cluster.ts";
+import { clusterIdFor, memberIdFor } from "../membership/peers/ids.ts";
 import { BUMP_REVISION_MAX, bumpRevision, restoredIdentity } from "../membership/restore.ts";
 import { embeddedBootstrap } from "./bootstrap.ts";
+import type { LogPosition } from "./in_process_member.ts";
 import { checkOptions, type EmbeddedOptions } from "./options.ts";
 
 /** Options of {@linkcode restoreMember}. Open the member with the same ones afterwards. */
@@ -100,4 +105,76 @@ export async function forceNewCluster(
     options.peerUrls ?? null,
     new Machine(),
   );
+}
+
+/**
+ * Reads the position of a stopped member's last log entry. It opens and closes the storage. Among
+ * the survivors of a lost majority, force the one with the highest term, and then the highest index.
+ *
+ * @returns Term 0 and index 0 for storage without a log.
+ *
+ * @example Read the position of empty storage
+ * ```ts
+ * import { readLastEntry } from "@kvorum/kvorum/embedded";
+ * import { fileLogStore } from "@kvorum/kvorum/storage/file";
+ *
+ * const directory = await Deno.makeTempDir();
+ * const { term, index } = await readLastEntry({ storage: fileLogStore(directory) });
+ * console.log(term, index); // 0 0
+ * await Deno.remove(directory, { recursive: true });
+ * ```
+ */
+export async function readLastEntry(
+  options: Pick<EmbeddedOptions, "storage">,
+): Promise<LogPosition> {
+  checkOptions(options);
+  const storage = asLogStore(options.storage);
+  try {
+    const { entries, snapshot } = await storage.open();
+    const { term = 0, index = 0 } = entries.at(-1) ?? snapshot?.manifest ?? {};
+    return { term, index };
+  } finally {
+    await storage.close();
+  }
+}
+
+/**
+ * Makes empty storage the first member of a new cluster, for a `peers` function, which never forms
+ * one. It opens and closes the storage. Call it once, as an operator's step: a program that calls
+ * it at every start would create a second cluster after the loss of its disk.
+ *
+ * @throws {StorageError} if the storage already belongs to a cluster
+ *
+ * @example Prepare the first member
+ * ```ts
+ * import { createCluster } from "@kvorum/kvorum/embedded";
+ * import { fileLogStore } from "@kvorum/kvorum/storage/file";
+ *
+ * const directory = await Deno.makeTempDir();
+ * await createCluster({ storage: fileLogStore(directory), name: "a" });
+ * await Deno.remove(directory, { recursive: true });
+ * ```
+ */
+export async function createCluster(
+  options: Required<Pick<EmbeddedOptions, "storage" | "name">>,
+): Promise<void> {
+  checkOptions(options);
+  const { name } = options;
+  if (!name) throw new TypeError("createCluster requires the name of the first member");
+  const storage = asLogStore(options.storage);
+  try {
+    const { identity, snapshot } = await storage.open();
+    if (storedIdentity(identity) !== null || snapshot !== null) {
+      throw new StorageError("Cannot create a cluster: the storage already belongs to one");
+    }
+    const storageIdentity = await generateStorageIdentity();
+    const memberId = memberIdFor(name, storageIdentity.id);
+    const initialMembers = [{ id: memberId, name, peerUrls: [], isLearner: false }];
+    const clusterId = clusterIdFor(initialMembers);
+    await storage.saveIdentity(
+      encodeIdentity({ clusterId, memberId, storageIdentity, initialMembers }),
+    );
+  } finally {
+    await storage.close();
+  }
 }

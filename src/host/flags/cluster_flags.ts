@@ -1,4 +1,4 @@
-import { formatId, type MemberId } from "../../base/ids.ts";
+import { formatId, type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import type { InitialMember } from "../../backend/member/membership/identity.ts";
 import { memberIdOf } from "../../backend/member/membership/member_id.ts";
 import type { ReadMode } from "../../core/raft/options.ts";
@@ -13,6 +13,7 @@ import {
 } from "./flags.ts";
 import type { FlagNote } from "../../net/tls/settings.ts";
 import { defaultHost, isWildcard, parseListenUrl, parseUrls } from "./listen_url.ts";
+import { parsePeers, parsePeerUrls, PEERS_FLAG } from "./peers_flag.ts";
 
 /** Ref: etcd embed/config.go. */
 const HEARTBEATS_PER_ELECTION_MIN = 5;
@@ -21,6 +22,7 @@ const READ_MODES = { "read-index": "readIndex", lease: "lease" } as const;
 
 /** The flags for membership and consensus. */
 export const CLUSTER_FLAGS: readonly FlagSpec[] = [
+  PEERS_FLAG,
   textFlag(
     "listen-peer-urls",
     "Comma-separated URLs to listen on for peers.",
@@ -69,6 +71,8 @@ export const CLUSTER_FLAGS: readonly FlagSpec[] = [
 
 /** The parsed cluster flags. */
 export interface ClusterSettings {
+  /** The URLs of `--peers`, or null without it. With it, there are no initial members. */
+  readonly peers: readonly string[] | null;
   readonly listenPeerUrls: readonly string[];
   readonly advertisePeerUrls: readonly string[];
   readonly initialMembers: readonly InitialMember[];
@@ -88,12 +92,18 @@ export interface ClusterSettings {
 /** Reads the flags of the member with this name. @throws {CommandError} */
 export async function parseCluster(flags: FlagValues, name: string): Promise<ClusterSettings> {
   const listenPeerUrls = parseUrls("listen-peer-urls", flags.get("listen-peer-urls"));
-  const advertisePeerUrls = advertisedPeerUrls(flags, listenPeerUrls);
+  const peers = parsePeers(flags);
+  const advertisePeerUrls = peers === null
+    ? advertisedPeerUrls(flags, listenPeerUrls)
+    : groupPeerUrls(flags, listenPeerUrls);
   const clusterToken = flags.get("discovery-token") || flags.get("initial-cluster-token");
   return {
     listenPeerUrls,
     advertisePeerUrls,
-    ...await parseMembers(flags, name, advertisePeerUrls, clusterToken),
+    peers,
+    ...peers === null
+      ? await parseMembers(flags, name, advertisePeerUrls, clusterToken)
+      : { initialMembers: [], memberId: NO_MEMBER },
     namesMembers: flags.isGiven("initial-cluster") || flags.isGiven("initial-advertise-peer-urls"),
     clusterToken,
     joinsExisting: flags.oneOf("initial-cluster-state", ["new", "existing"]) === "existing",
@@ -115,6 +125,14 @@ function advertisedPeerUrls(flags: FlagValues, listenUrls: readonly string[]): r
   if (host === null) return parseUrls(name, flags.get(name));
   const { isSecure, port } = parseListenUrl(name, listenUrls[0]);
   return [`${isSecure ? "https" : "http"}://${host}:${port}`];
+}
+
+/** The same with `--peers`, where a member that listens on specific addresses advertises those. */
+function groupPeerUrls(flags: FlagValues, listenUrls: readonly string[]): readonly string[] {
+  const name = "initial-advertise-peer-urls";
+  if (flags.isGiven(name)) return parsePeerUrls(name, flags.get(name));
+  if (isWildcard(listenUrls[0])) return advertisedPeerUrls(flags, listenUrls);
+  return parsePeerUrls("listen-peer-urls", listenUrls.join());
 }
 
 function parseTiming(flags: FlagValues) {

@@ -65,7 +65,7 @@ export function isHttps(url: string): boolean {
 
 /** Whether a URL has a wildcard address. */
 export function isWildcard(url: string): boolean {
-  return WILDCARD_HOSTS.includes(parseListenUrl("listen-client-urls", url).hostname);
+  return hostsOf([url]).some((host) => WILDCARD_HOSTS.includes(host));
 }
 
 /**

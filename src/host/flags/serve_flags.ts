@@ -39,6 +39,7 @@ import {
 } from "./level_flag.ts";
 import { isHttps, isWildcard } from "./listen_url.ts";
 import { LOG_FLAGS, type LogLevel, parseLogLevel, parseLogOutputs } from "./log_flags.ts";
+import { requirePeerAuthentication } from "./peers_flag.ts";
 import { parseSecure, SECURE_FLAGS, secureDefaults, type SecureSettings } from "./secure_flags.ts";
 import {
   parseSharedPort,
@@ -140,6 +141,10 @@ export async function parseServeOptions(
   const shared = await parseSharedPort(flags, cluster.listenPeerUrls, clientPort);
   const peersAreSecure = shared.ownPeerUrls.some(isHttps);
   const peerTls = parseTls(flags, "peer-", peersAreSecure, `${storage.dataDir}/fixtures/peer`);
+  if (cluster.peers !== null) {
+    const urls = [...cluster.listenPeerUrls, ...cluster.advertisePeerUrls, ...cluster.peers];
+    requirePeerAuthentication(shared.peerSecrets, peerTls, urls);
+  }
   return {
     name,
     featureLevel,

@@ -3,7 +3,7 @@ import { configurationOf } from "../../core/raft/configuration.ts";
 import { EntryKind } from "../../core/raft/entry.ts";
 import type { Machine } from "../../core/state_machine/machine.ts";
 import { initialMemberRecords } from "../../backend/member/bootstrap.ts";
-import { decodeIdentity, encodeIdentity } from "../../backend/member/membership/identity.ts";
+import { encodeIdentity, storedIdentity } from "../../backend/member/membership/identity.ts";
 import { clusterIdOf } from "../../backend/member/membership/member_id.ts";
 import { manifestOf } from "../../backend/member/snapshots/snapshot_keeper.ts";
 import { StorageError } from "../../storage/errors.ts";
@@ -30,8 +30,8 @@ export async function dropOtherMembers(
 ): Promise<string[]> {
   const { identity: identityBytes, snapshot, entries: kept, hardState } = await storage.open();
   try {
-    if (identityBytes === null) throw new StorageError(NOT_A_MEMBER);
-    const identity = decodeIdentity(identityBytes);
+    const identity = storedIdentity(identityBytes);
+    if (identity === null) throw new StorageError(NOT_A_MEMBER);
     await loadSnapshot(
       machine,
       snapshot?.manifest ?? null,

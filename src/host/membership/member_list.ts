@@ -1,4 +1,3 @@
-import { clusterIdOf } from "../../backend/member/membership/member_id.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { type ClusterId, formatId, type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import { LEVEL_FIRST } from "../../base/level.ts";
@@ -6,6 +5,7 @@ import type { MemberRecord } from "../../core/state_machine/member.ts";
 import type { Member } from "../../backend/member/member.ts";
 import type { Bootstrap } from "../../backend/member/options.ts";
 import type { Roster } from "../../backend/member/membership/roster.ts";
+import { startsEmpty } from "./stored_identity.ts";
 
 /** The path at which a member serves the member list to peers without data. */
 export const MEMBERS_PATH = "/kvorum/members";
@@ -22,13 +22,10 @@ export function respondWithoutData(): Promise<Response> {
 }
 
 /** The response to peers before a member opens. A restored one shows that it has data, but no members. */
-export async function respondBeforeStart(
-  { clusterId, initialMembers }: Bootstrap,
-): Promise<Response> {
-  const isRestored = clusterId !== await clusterIdOf(initialMembers.map(({ id }) => id));
-  if (!isRestored) return await respondWithoutData();
+export async function respondBeforeStart(identity: Bootstrap): Promise<Response> {
+  if (await startsEmpty(identity)) return await respondWithoutData();
   return Response.json({
-    cluster_id: formatId(clusterId),
+    cluster_id: formatId(identity.clusterId),
     index: 0,
     has_writes: true,
     members: [],

@@ -1,6 +1,6 @@
 import { equalBytes } from "../../base/bytes.ts";
 import { toHex } from "../../base/hex.ts";
-import { sha256 } from "../../base/sha256.ts";
+import { hmac, sha256 } from "../../base/sha256.ts";
 import { encodeUtf8 } from "../../base/utf8.ts";
 
 /** Long enough to resist guessing on a public port. */
@@ -18,6 +18,8 @@ export const PEER_REFUSAL = "The peer secret is missing or wrong.\n";
 export class PeerSecret {
   /** What this member presents: a digest of the first secret, which is a valid header token. */
   readonly credential: string;
+  /** The signing keys, which the credential does not reveal. */
+  readonly #keys: readonly Uint8Array[];
   readonly #accepted: readonly Uint8Array[];
 
   /**
@@ -33,6 +35,18 @@ export class PeerSecret {
     );
     this.credential = credentials[0];
     this.#accepted = credentials.map(digestOf);
+    this.#keys = secrets.map((secret) => digestOf(`kvorum peer key ${secret}`));
+  }
+
+  /** Signs a text with the first secret. */
+  sign(text: string): string {
+    return signatureOf(this.#keys[0], text);
+  }
+
+  /** Whether any of the secrets gives a text this signature. */
+  hasSigned(text: string, signature: string): boolean {
+    const shown = digestOf(signature);
+    return this.#keys.some((key) => equalBytes(digestOf(signatureOf(key, text)), shown));
   }
 
   /** Whether a credential is accepted. Comparing digests leaks nothing through timing. */
@@ -46,6 +60,10 @@ export class PeerSecret {
 export function credentialOf({ headers }: Request): string | undefined {
   return headers.get("sec-websocket-protocol") ??
     headers.get("authorization")?.replace(/^Bearer /, "");
+}
+
+function signatureOf(key: Uint8Array, text: string): string {
+  return toHex(hmac(key, encodeUtf8(text)));
 }
 
 function digestOf(text: string): Uint8Array {

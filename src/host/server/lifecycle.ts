@@ -14,21 +14,25 @@ export function logNotes(logger: Logger, notes: readonly FlagNote[]): void {
   for (const { msg, ...fields } of notes) logger.log("warn", "server/flags", msg, fields);
 }
 
-/**
- * Resolves when the server should stop: on the signal, at the end of standard input if
- * `--exit-with-stdin` is set, or with the backend's own failure.
- */
+/** Aborts with `signal`, or at the end of standard input if `--exit-with-stdin` is set. */
+export function shutdownSignal(options: ServeOptions, signal: AbortSignal): AbortSignal {
+  if (!options.exitsWithStdin) return signal;
+  const ended = new AbortController();
+  const onEnd = () => ended.abort();
+  // The content of standard input is discarded.
+  process.stdin.once("end", onEnd).once("error", onEnd).resume();
+  return AbortSignal.any([signal, ended.signal]);
+}
+
+/** Resolves when the server should stop: on the signal, or with the backend's own failure. */
 export async function untilShutdown(
   backend: { readonly closed: Promise<Error | undefined> },
-  options: ServeOptions,
   signal: AbortSignal,
 ): Promise<Error | undefined> {
   const stop = Promise.withResolvers<undefined>();
   const onStop = () => stop.resolve(undefined);
   if (signal.aborted) onStop();
   signal.addEventListener("abort", onStop, { once: true });
-  // The content of standard input is discarded.
-  if (options.exitsWithStdin) process.stdin.once("end", onStop).once("error", onStop).resume();
   return await Promise.race([stop.promise, backend.closed]);
 }
 
@@ -38,7 +42,7 @@ export async function untilShutdown(
  */
 export async function openWhenReady(
   clients: ClientPorts,
-  backend: Host & Pick<Backend, "machine">,
+  backend: Pick<Host, "ready"> & Pick<Backend, "machine">,
   options: ServeOptions,
   logger: Logger,
   prepare: () => void | Promise<void>,

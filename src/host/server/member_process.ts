@@ -25,14 +25,21 @@ export class MemberProcess {
   readonly #child: ChildProcess;
   /** Resolves after the listener has received all output and the exit. */
   readonly ended: Promise<void>;
+  #failure: string | null = null;
 
   constructor({ path, args }: ProcessCommand, listener: ProcessListener) {
     this.#child = spawn(path, args, { stdio: ["pipe", "ignore", "pipe"] });
     this.ended = this.#follow(listener);
   }
 
-  /** Requests a graceful shutdown. */
-  stop(): void {
+  /**
+   * Requests a graceful shutdown.
+   *
+   * @param failure The error that the listener receives as the member's last output.
+   */
+  stop(failure: string | null = null): void {
+    if (this.#failure !== null) return;
+    this.#failure = failure;
     if (CAN_SIGNAL) this.#child.kill("SIGTERM");
     else this.#child.stdin!.destroy();
   }
@@ -53,7 +60,7 @@ export class MemberProcess {
       lastOutput = `Cannot start a member: ${messageOf(error)}`;
     }
     this.#child.stdin!.destroy();
-    listener.onExit(status, lastOutput);
+    listener.onExit(status, this.#failure ?? lastOutput);
   }
 }
 

@@ -3,6 +3,8 @@
  */
 import { existsSync } from "node:fs";
 import type { MemberIdentity } from "../../backend/member/membership/identity.ts";
+import type { Roster } from "../../backend/member/membership/roster.ts";
+import { copiedStorageMessage, isOtherMachine } from "../membership/stored_identity.ts";
 import { holdsData, openStorage } from "./data/data_directory.ts";
 import { dropOtherMembers } from "../membership/force_new_cluster.ts";
 import { CommandError } from "../../base/command_error.ts";
@@ -47,6 +49,20 @@ export function checkRestoredMembers(options: ServeOptions, restored: MemberIden
       "again with this member's --config-file, or its --name, --initial-cluster and " +
       "--initial-advertise-peer-urls. To run the smaller cluster, remove the others from the flags",
   );
+}
+
+/** Rejects data under both another name and other peer URLs. etcd's flags may change either one. */
+export function rejectCopiedData(
+  { name, advertisePeerUrls, namesMembers, joinsExisting }: ServeOptions,
+  { memberId }: MemberIdentity,
+  roster: Roster,
+): void {
+  const stored = roster.get(memberId);
+  const hasPeers = roster.list().length > 1 || joinsExisting;
+  if (stored === undefined || !namesMembers || !hasPeers) return;
+  if (isOtherMachine(stored, name, advertisePeerUrls)) {
+    throw new CommandError(copiedStorageMessage(stored.name, name));
+  }
 }
 
 /** Applies `--force-new-cluster`, if it is set. */

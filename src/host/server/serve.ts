@@ -4,7 +4,7 @@ import { sleep } from "../../base/sleep.ts";
 import { formatId } from "../../base/ids.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { PLATFORM_PRNG } from "../../platform/prng.ts";
-import type { Bootstrap, MemberOptions } from "../../backend/member/options.ts";
+import type { Bootstrap, MemberOptions, UnusedStorage } from "../../backend/member/options.ts";
 import type { MaintenanceOptions } from "../../backend/member/maintenance/maintenance.ts";
 import { Member } from "../../backend/member/member.ts";
 import { VERSION } from "../../version.ts";
@@ -45,9 +45,22 @@ import { NOTIFY_SOCKET } from "../runtime/service_manager.ts";
 import { PEER_PATHS, peerSecretOf, requirePeerSecret } from "./peers/peer_gate.ts";
 import { withDiscoveredMembers } from "./peers/discovery.ts";
 import { PeerPort } from "./peers/peer_port.ts";
+import { auditChange, peerGroupOf, withGroup } from "./peers/server_group.ts";
+import type { PeerGroup } from "../membership/peers/peer_group.ts";
 import { parseServeOptions, type ServeOptions } from "../flags/serve_flags.ts";
-import { applyForceNewCluster, checkAuthority, checkRestoredMembers } from "./recovery.ts";
-import { logNotes, notifyServiceManager, openWhenReady, untilShutdown } from "./lifecycle.ts";
+import {
+  applyForceNewCluster,
+  checkAuthority,
+  checkRestoredMembers,
+  rejectCopiedData,
+} from "./recovery.ts";
+import {
+  logNotes,
+  notifyServiceManager,
+  openWhenReady,
+  shutdownSignal,
+  untilShutdown,
+} from "./lifecycle.ts";
 import { RUNTIME_TITLE } from "../runtime/runtime.ts";
 import { prepareRuntime } from "./program.ts";
 import { SERVER_CLOCK } from "./server_clock.ts";
@@ -101,15 +114,16 @@ export async function serve(
   const logger = createLogger(options.logLevel, outputs.write);
   using _console = logConsole(logger);
   if (memory !== null) logSmallContainer(logger, limits, memory.storeBytes);
+  const stop = shutdownSignal(options, signal);
   try {
     const notifySocket = environment(NOTIFY_SOCKET) ?? "";
     const machine = { onLeaseGrowth: leaseHeapWatch(limits, logger, outputs.startWriting) };
-    if (options.backend === null) return await run(options, logger, signal, notifySocket, machine);
+    if (options.backend === null) return await run(options, logger, stop, notifySocket, machine);
     const { serveBackend } = await import("./serve_backend.ts");
-    return await serveBackend(options, options.backend, logger, signal, notifySocket, machine);
+    return await serveBackend(options, options.backend, logger, stop, notifySocket, machine);
   } catch (error) {
     // The signal arrived while the member was waiting for other members.
-    if (signal.aborted && error === signal.reason) return 0;
+    if (stop.aborted && error === stop.reason) return 0;
     // The log may be the only output of this process that is collected.
     logger.log("error", "server/serve", "cannot run the member", { error: reasonOf(error) });
     throw error;
@@ -155,41 +169,44 @@ async function run(
   const metrics = new ServerMetrics(connections);
   port.onBytes = (...bytes) => metrics.countBytes(...bytes);
   port.onSendFailure = (peer, count) => metrics.countSendFailures(peer, count);
+  const group = peerGroupOf(options, logger, (event) => {
+    logMemberEvent(logger, member.memberId, event);
+    auditChange(audit, member, event);
+  }, signal);
   const listen = (handler: FetchHandler) => {
-    const fetch = requirePeerSecret(secret, handler);
+    const fetch = requirePeerSecret(secret, withGroup(group, handler));
     peers.serve({ grpc: () => null, fetch });
     if (options.sharesPort) clients.servePeers(PEER_PATHS, fetch);
   };
-  const onAbsent = (url: string) =>
-    logger.log(
-      "warn",
-      "server/serve",
-      "bootstrap delayed: an initial member is unreachable",
-      { url },
-    );
-  const checkBootstrap = async (identity: Bootstrap) => {
+  const onDelay = (url: string, cause: string) =>
+    logger.log("warn", "server/serve", `bootstrap delayed: ${cause}`, { url });
+  const listenBeforeStart = (identity: Bootstrap) =>
     listen(({ url }) =>
       pathOf(url) === MEMBERS_PATH ? respondBeforeStart(identity) : respondWithoutData()
     );
+  const checkBootstrap = async (identity: Bootstrap) => {
+    listenBeforeStart(identity);
     await rejectBootstrapIfKnown(
       identity,
       options.peerTls,
       PLATFORM_CLOCK,
-      onAbsent,
+      onDelay,
       signal,
       port.credential,
     );
     await rejectBootstrapIfDialled(identity, PLATFORM_CLOCK, listen, signal);
   };
-  const bootstrap = async () => {
+  const bootstrap = async (storage: UnusedStorage) => {
     listen(respondWithoutData);
+    if (group !== null) return await group.bootstrap(storage);
     const known = await withDiscoveredMembers(options, logger, signal);
     return await bootstrapOf(known, checkBootstrap, signal, port.credential);
   };
-  await using member = await openMember(options, port, logger, metrics, {
+  await using member: Member = await openMember(options, port, group, logger, metrics, {
     machine,
     bootstrap,
     checkBootstrap: (restored) => {
+      if (group !== null) return group.checkBootstrap(restored, () => listenBeforeStart(restored));
       checkRestoredMembers(options, restored);
       return checkBootstrap(restored);
     },
@@ -220,19 +237,28 @@ async function run(
     makeTokens(member),
     health.problems,
   );
-  clients.serve(secure === null ? handlers : withoutCalls(handlers));
-  const ended = untilShutdown(member, options, signal);
-  const opened = openWhenReady(clients, member, options, logger, async () => {
-    await secure?.requireAuthentication(member, streams.signal);
-    clients.serve(handlers);
-  }).then(async (isOpen) => {
+  // With `--peers`, the ports report "starting" until the member votes.
+  const promoted = group?.start(member, port.mesh) ?? null;
+  if (promoted === null) clients.serve(secure === null ? handlers : withoutCalls(handlers));
+  const ended = untilShutdown(member, signal);
+  const ready = promoted ?? member.ready;
+  const opened = openWhenReady(
+    clients,
+    { ready, machine: member.machine },
+    options,
+    logger,
+    async () => {
+      await secure?.requireAuthentication(member, streams.signal);
+      clients.serve(handlers);
+    },
+  ).then(async (isOpen) => {
     if (isOpen && notifySocket !== "") await notifyServiceManager(notifySocket, logger);
     if (isOpen) await secure?.announce();
   });
   const promotion = secure?.requestPromotion(member, streams.signal);
   const addressUpdate = secure?.updatePeerUrls(member, streams.signal);
   const refresh = refreshMembersUntilReady(options, member, port);
-  const watch = watchLeader(PLATFORM_CLOCK, member, port, logger);
+  const watch = watchLeader(PLATFORM_CLOCK, member, port, logger, group !== null);
   const reminder = PLATFORM_CLOCK.every(DAY_MS, noteFiles);
   const { storage, dataDir } = options;
   const dataWatch = await watchData(PLATFORM_CLOCK, storage, dataDir, () => {
@@ -252,13 +278,14 @@ async function run(
   await Promise.all([left, member.resign()]);
   await member.close();
   await drained;
-  await Promise.all([refresh, opened, promotion, addressUpdate]);
+  await Promise.all([refresh, opened, promotion, addressUpdate, group?.stop()]);
   return failure === undefined ? 0 : 1;
 }
 
 async function openMember(
   options: ServeOptions,
   port: PeerPort,
+  group: PeerGroup | null,
   logger: Logger,
   metrics: ServerMetrics,
   hooks: Pick<MemberOptions, "bootstrap" | "checkBootstrap" | "machine">,
@@ -291,7 +318,11 @@ async function openMember(
         "local-member-id": formatId(self),
       };
       logger.log("info", "server/serve", "member identity loaded", fields);
-      logNotes(logger, noteKnownMembers(options, self, roster.list()));
+      if (group !== null) group.checkStorage(identity, roster);
+      else {
+        logNotes(logger, noteKnownMembers(options, self, roster.list()));
+        rejectCopiedData(options, identity, roster);
+      }
       return port.open(identity, roster);
     },
     clock: SERVER_CLOCK,

@@ -80,7 +80,7 @@ export async function serveBackend(
   if (notifySocket !== "") await notifyServiceManager(notifySocket, logger);
   const timers = [PLATFORM_CLOCK.every(DAY_MS, noteFiles)];
   if (compaction?.mode === "periodic") timers.push(compactPeriodically(log, compaction, logger));
-  const failure = await untilShutdown(log, options, signal);
+  const failure = await untilShutdown(log, signal);
   for (const timer of timers) timer.stop();
   logger.log("info", "server/serve", "stopping", { "cluster-id": formatId(log.clusterId) });
   streams.abort();

@@ -18,7 +18,7 @@ import type { ExitStatus } from "../runtime/child_process.ts";
 import { prepareRuntime } from "./program.ts";
 import { reasonOf } from "../../base/command_error.ts";
 import { DATA_GONE } from "./data/data_directory.ts";
-import { JOINING } from "./peers/join.ts";
+import { JOINING, OTHER_CLUSTER } from "./peers/join.ts";
 import { checkClusterLayout } from "./local_cluster_data.ts";
 import { type LogLine, MemberProcess } from "./member_process.ts";
 import { type ProcessCommand, serveProcess } from "./serve_process.ts";
@@ -148,6 +148,9 @@ class LocalCluster {
         }
         this.#leader = plan.name;
         return;
+      case `bootstrap delayed: ${OTHER_CLUSTER}`:
+        // The other members stay, so this one would wait forever. It must join them instead.
+        return this.#running.get(plan)?.stop(`Cannot bootstrap: ${OTHER_CLUSTER}`);
       case PIN_TOO_LOW:
         return printError(`${plan.name}: ${line.msg}`);
       case DATA_GONE:

@@ -14,6 +14,7 @@ import type { Admit, Hello, Identity } from "./hello.ts";
 import { type Channel, CONNECTION_REFUSED } from "../channel/channel.ts";
 import { type ConnectionEnd, type ConnectionOwner, PeerConnection } from "./peer_connection.ts";
 import { PeerDialler } from "./peer_dialler.ts";
+import { probePeer } from "./peer_probe.ts";
 import { KeyProofs, type Proofs } from "./handshake.ts";
 import {
   CONNECTIONS_MAX,
@@ -61,6 +62,10 @@ export interface PeerMeshOptions {
 /** A peer's dialler and connections. */
 interface Peer {
   dialler: PeerDialler | null;
+  /** Its URLs in the member list. */
+  urls: readonly string[];
+  /** Where it was last found, if its URLs lack that address. */
+  suggestedUrl: string | null;
   dialledUrl: string;
   dialled: PeerConnection | null;
   accepted: PeerConnection | null;
@@ -92,6 +97,8 @@ export class PeerMesh implements PeerTransport, ConnectionOwner {
   readonly #handshaking = new Set<PeerConnection>();
   /** Connections with messages to flush. */
   readonly #dirty = new Set<PeerConnection>();
+  /** The channels of the probes in progress. */
+  readonly #probes = new Set<Channel>();
   readonly #events: TransportEvents;
   #listener: PeerListener | null = null;
   #ticker: Stoppable | null = null;
@@ -144,17 +151,53 @@ export class PeerMesh implements PeerTransport, ConnectionOwner {
     }
   }
 
+  /** Dials a member at this URL too, beside those in the member list. */
+  suggestUrl(id: MemberId, url: string): void {
+    if (this.#isClosing || !this.#members.has(id) || id === this.identity.memberId) return;
+    const peer = this.#peerOf(id);
+    peer.suggestedUrl = url;
+    this.#setUrls(id, peer, peer.urls);
+    if (!this.isConnected(id)) peer.dialler?.hurry();
+  }
+
+  /** Whether a connection to the peer is open. */
+  isConnected(id: MemberId): boolean {
+    return this.#openConnectionOf(id) !== null;
+  }
+
+  async probe(id: MemberId, url: string): Promise<string | null> {
+    const { dial, admit } = this.#options;
+    if (dial === undefined || this.#isClosing) return "this member does not dial";
+    const channel = dial(url);
+    this.#probes.add(channel);
+    try {
+      return await probePeer(this, channel, id, admit);
+    } finally {
+      this.#probes.delete(channel);
+    }
+  }
+
   #peerOf(id: MemberId): Peer {
     let peer = this.#peers.get(id);
     if (!peer) {
-      peer = { dialler: null, dialledUrl: "", dialled: null, accepted: null };
+      peer = {
+        dialler: null,
+        urls: [],
+        suggestedUrl: null,
+        dialledUrl: "",
+        dialled: null,
+        accepted: null,
+      };
       this.#peers.set(id, peer);
     }
     return peer;
   }
 
-  #setUrls(id: MemberId, peer: Peer, urls: readonly string[]): void {
+  #setUrls(id: MemberId, peer: Peer, listed: readonly string[]): void {
     const { dial } = this.#options;
+    peer.urls = listed;
+    if (listed.some((url) => url === peer.suggestedUrl)) peer.suggestedUrl = null;
+    const urls = peer.suggestedUrl === null ? listed : [peer.suggestedUrl, ...listed];
     if (urls.length === 0 || dial === undefined) {
       peer.dialler?.stop();
       peer.dialler = null;
@@ -339,6 +382,7 @@ export class PeerMesh implements PeerTransport, ConnectionOwner {
       peer.dialler?.stop();
       peer.dialler = null;
     }
+    for (const channel of this.#probes) channel.close(CloseCode.Closing, "the member is closing");
     const released = new Promise<void>((resolve) => this.#onAllReleased = resolve);
     for (const connection of this.#held) {
       connection.flush();

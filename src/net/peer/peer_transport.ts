@@ -33,6 +33,8 @@ export interface PeerTransport {
   flush?(): void;
   /** Replaces the set of peers: new ones are dialled, connections to removed ones are closed. */
   setPeers(peers: readonly PeerAddress[]): void;
+  /** Dials a URL once. Resolves with null if the member `id` is there, or else with the reason. */
+  probe?(id: MemberId, url: string): Promise<string | null>;
   /** Closes all connections and waits for them. Idempotent. */
   close(): Promise<void>;
 }

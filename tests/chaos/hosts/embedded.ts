@@ -4,10 +4,13 @@ import { node } from "../../runtimes/runtimes.ts";
 import { installedPackage } from "../../support/bundle_program.ts";
 import type { Program } from "../../support/local_cluster.ts";
 import { cachedRelease, PREVIOUS, RELEASES, ROOT } from "../../upgrade/releases.ts";
-import type { Host } from "../host.ts";
+import type { Host, Stage } from "../host.ts";
+import { loseOneDisk, remove } from "./membership.ts";
 import { Cluster, CLUSTER_FAULTS } from "./raft.ts";
+import { type Server, started, upgrade } from "./servers.ts";
 
 const PROGRAM = fileURLToPath(new URL("embedded_program.mjs", import.meta.url));
+const SERVING = "serving client traffic";
 
 /** Runs the program on the source at `root`, as JSR serves it. */
 function onDeno(root: string): Program {
@@ -20,27 +23,99 @@ async function onNode(): Promise<Program> {
   return [await node(), path];
 }
 
+async function erase({ disk }: Cluster, servers: readonly Server[]): Promise<void> {
+  await Promise.all(servers.map((server) => server.kill()));
+  await disk!.shell(`rm -rf ${servers.map(({ process }) => process.name).join(" ")}`);
+}
+
+/** The faults that change the members. Only a lost majority needs an operator. */
+const PEERS_FAULTS: Partial<Host<Cluster>["faults"]> = {
+  async storageErased(cluster) {
+    const leader = await cluster.leader();
+    await erase(cluster, [leader]);
+    await leader.restart();
+  },
+  async growth(cluster, stage) {
+    const others = cluster.stores.slice(1);
+    for (const server of others) {
+      await remove(server, stage);
+      await erase(cluster, [server]);
+      // A removed member is right to exit.
+      server.takeProblems();
+    }
+    await Promise.all(others.map((server) => server.restart()));
+  },
+  async twoDisksLost(cluster, { findings }) {
+    const leader = await cluster.leader();
+    const followers = cluster.stores.filter((server) => server !== leader);
+    await erase(cluster, followers);
+    const starts = followers.map(({ process }) => process.lines.length);
+    const untilLogged = (text: string) =>
+      Promise.all(followers.map(({ process }, i) => process.line(text, starts[i])));
+    await Promise.all(followers.map((server) => server.spawn()));
+    await untilLogged("call forceNewCluster");
+    if (followers.some(({ process }, i) => process.lines.includes(SERVING, starts[i]))) {
+      findings.report("an emptied member served without a majority");
+    }
+    leader.flags = ["--force-new-cluster"];
+    await leader.restart();
+    leader.flags = [];
+    await untilLogged(SERVING);
+  },
+};
+
+/**
+ * @param previousRole If the previous release takes part, it either founds the cluster from a member
+ * list, or takes over a member of a cluster that `peers` has formed, as in a rollback.
+ */
 function embeddedHost(
   storage: string,
   title: string,
   program: () => Program | Promise<Program>,
+  previousRole: "founder" | "rollback",
 ): Host<Cluster> {
+  let current: Program;
+  const commandWith = (flags: readonly string[]): Server["commandOf"] => async (isPrevious) =>
+    isPrevious
+      ? [...onDeno((await cachedRelease(RELEASES[PREVIOUS])).root), "--static"]
+      : [...current, ...flags];
+
+  /** Replaces a disk with `join`, and then switches to `peers` one member at a time. */
+  async function leaveMemberList(cluster: Cluster, stage: Stage): Promise<void> {
+    await loseOneDisk(cluster, stage);
+    for (const server of cluster.stores) {
+      server.commandOf = commandWith([]);
+      await server.restart();
+    }
+  }
+
   return {
     name: `embedded-${storage}`,
     title,
-    async start(options) {
-      const current = await program();
-      const commandOf = async (isPrevious: boolean) =>
-        isPrevious ? onDeno((await cachedRelease(RELEASES[PREVIOUS])).root) : current;
-      return await Cluster.start(3, ["--storage", storage], options, commandOf);
+    async start({ withPreviousRelease }) {
+      current = await program();
+      const isStatic = withPreviousRelease && previousRole === "founder";
+      const commandOf = commandWith(isStatic ? ["--static"] : []);
+      const options = { withPreviousRelease: isStatic };
+      const cluster = await Cluster.start(3, ["--storage", storage], options, commandOf);
+      if (isStatic || !withPreviousRelease) return cluster;
+      cluster.stores[0].isPrevious = true;
+      return await started(cluster, () => cluster.stores[0].restart());
     },
-    faults: CLUSTER_FAULTS,
+    faults: {
+      ...CLUSTER_FAULTS,
+      ...PEERS_FAULTS,
+      async previousRelease(cluster, stage) {
+        await upgrade(cluster, stage);
+        if (previousRole === "founder") await leaveMemberList(cluster, stage);
+      },
+    },
     survivesErasure: true,
   };
 }
 
 /** The hosts of this file. */
 export const EMBEDDED_HOSTS: readonly Host[] = [
-  embeddedHost("deno-kv", "Embedded members on Deno KV", () => onDeno(ROOT)),
-  embeddedHost("file", "Embedded members on Node.js and files", onNode),
+  embeddedHost("deno-kv", "Embedded members on Deno KV", () => onDeno(ROOT), "rollback"),
+  embeddedHost("file", "Embedded members on Node.js and files", onNode, "founder"),
 ];

@@ -1,6 +1,7 @@
 /**
  * A program with an embedded member. It takes the flags of `kvorum serve`, so that both hosts share their
- * faults. The previous release runs it too.
+ * faults. It uses the option `peers`, or with `--static` the options `members` and `join`. The previous
+ * release runs it too.
  */
 import * as kvorum from "@kvorum/kvorum/embedded";
 import { nodeHandlers } from "@kvorum/kvorum/http-server";
@@ -27,8 +28,9 @@ if (has("force-new-cluster")) await kvorum.forceNewCluster({ storage: await open
 const member = await kvorum.InProcessMember.open({
   storage: await openStorage(),
   name: flag("name"),
-  members,
-  join: has("initial-cluster-state") ? { endpoints } : undefined,
+  ...has("static")
+    ? { members, join: has("initial-cluster-state") ? { endpoints } : undefined }
+    : { peers: endpoints, peerUrls: [flag("listen-peer-urls")] },
   peerSecret: "the secret of the contract suite",
   featureLevel: Number(process.env.ETCD_FEATURE_LEVEL) || undefined,
   timing: { snapshotEntries: Number(flag("snapshot-count")) },

@@ -34,7 +34,7 @@ export async function growth(cluster: Cluster, stage: Stage): Promise<void> {
   await join(cluster, others, stage);
 }
 
-/** Starts members on empty disks with the first day's member list. They must stop without serving. */
+/** Starts members on empty disks with the first day's member list. They must not serve. */
 async function startAsNew(
   cluster: Cluster,
   servers: readonly Server[],
@@ -50,7 +50,8 @@ async function startAsNew(
     server.flags = [];
     await server.spawn();
     await stage.until(`${name} to stop`, () => hasLogged(/kvorum member add|^stopped: .* join/));
-    await server.process.exited();
+    // A server beside another cluster waits instead of exiting.
+    await server.kill();
     if (hasLogged(/serving client traffic/)) stage.findings.report(`${name} served an empty store`);
     await erase();
     // The member was right to stop.
@@ -70,7 +71,8 @@ function untilListed({ kvorum, truth, until }: Stage, what: string, isDone, chan
   });
 }
 
-function remove({ process: { name } }: Server, stage: Stage): Promise<void> {
+/** Removes a member from its cluster. */
+export function remove({ process: { name } }: Server, stage: Stage): Promise<void> {
   const find = (members) => members.find((member) => member.name === name);
   const change = (members) => stage.kvorum.memberRemove(stage.truth, find(members).id);
   return untilListed(stage, `the removal of ${name}`, (members) => !find(members), change);

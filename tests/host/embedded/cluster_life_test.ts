@@ -358,3 +358,86 @@ test(
     assertStringIncludes(await a.stopped(), "runs as another cluster");
   },
 );
+
+test(
+  "a member with join starts no cluster that a refused start has stored",
+  async (all, a, b, c) => {
+    await bootstrap(all, a);
+    for (const program of [b, c]) await program.start({ joins: [a] });
+    await all.untilVoters(a, b, c);
+    const { memberId } = a.member.status;
+    a.loseDisk();
+    await a.start();
+    await a.stopped();
+    await all.sleep(5_000);
+    await kvorum.memberRemove(all.connect(b), memberId);
+    await a.start({ joins: [b] });
+    assertEquals(await read(all, a), "unavailable");
+    assertStringIncludes(a.failure, "holds no data: delete it");
+  },
+);
+
+test("a cluster survives the rollback of wrong peerUrls", async (all, a, b, c) => {
+  await bootstrap(all, a, b, c);
+  for (const program of [a, b, c]) {
+    await program.start({ peerUrls: [`https://wrong.${program.name}.test`] });
+    await program.reported(`at its peer URL https://wrong.${program.name}.test`);
+  }
+  await Promise.all([a, b, c].map((program) => program.start()));
+  assertEquals(await read(all, a), "v");
+});
+
+test("a member may change its name, but a copy of its disk is refused", async (all, a, b, c, d) => {
+  await bootstrap(all, a, b, c);
+  d.copyDisk(c.disk.memory);
+  for (const options of [{}, { joins: [a] }, { name: "b", peerUrls: undefined }]) {
+    await d.start(options);
+    assertStringIncludes(d.failure ?? "", 'the storage belongs to member "c"');
+  }
+  await c.start({ name: "renamed" });
+  await all.untilVoters(a, b, { ...c, name: "renamed" });
+});
+
+test("a learner is promoted after join.endpoints have gone down", async (all, a, b, c, d) => {
+  await bootstrap(all, a, b, c);
+  await d.start({ joins: [a] });
+  a.kill();
+  await all.sleep(10_000);
+  assertEquals(await read(all, d), "v");
+});
+
+test("one of two members that join under one name leaves", async (all, a, b, c) => {
+  await bootstrap(all, a);
+  const name = "the same name";
+  all.isLost = (bytes) => new TextDecoder().decode(bytes).includes(name);
+  for (const program of [b, c]) await program.start({ joins: [a], name });
+  all.isLost = () => false;
+  await all.until("one to stop", () => (b.failure ?? c.failure) !== null);
+  await all.untilVoters(a, { ...b.failure === null ? b : c, name });
+  assertStringIncludes(
+    [b, c].flatMap(({ reports }) => reports).join(),
+    "another member has the name",
+  );
+});
+
+test("a removed member reports its removal", async (all, a, b, c) => {
+  await bootstrap(all, a, b, c);
+  await kvorum.memberRemove(all.connect(a), c.member.status.memberId);
+  assertEquals(await c.reported("removed from the cluster"), await c.stopped());
+});
+
+test("readLastEntry() shows that a longer log can be the older one", async (all, a, b, c) => {
+  await bootstrap(all, a, b, c);
+  const deposed = [a, b, c].find(({ member }) => member.status.role === "leader");
+  const other = deposed === a ? b : a;
+  const client = all.connect(deposed);
+  deposed.side = 1;
+  for (let i = 0; i < 8; i++) {
+    await assertRejects(() => client.put("k", "lost", { deadlineMs: 60 }));
+  }
+  await all.sleep(5_000);
+  await all.connect(other).put("k", "acknowledged");
+  for (const program of [a, b, c]) program.kill();
+  const [older, newer] = await Promise.all([deposed, other].map(kvorum.readLastEntry));
+  assertEquals([older.index > newer.index, older.term < newer.term], [true, true]);
+});

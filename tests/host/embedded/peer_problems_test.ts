@@ -1,5 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { PeerProblems } from "../../../src/host/embedded/cluster/peer_problems.ts";
+import { withoutRepeats } from "../../../src/host/membership/problem_reports.ts";
 import { turn } from "../../client/recipes/fixture.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 
@@ -9,7 +10,7 @@ async function reportsAfter(reason: string, { hasLeader = true, isLearner = true
   const stop = new AbortController();
   const context = { clock, signal: stop.signal, roster: new Map([[4n, { name: "d", isLearner }]]) };
   const reports: string[] = [];
-  const problems = new PeerProblems(context, ({ message }) => reports.push(message));
+  const problems = new PeerProblems(context, withoutRepeats(clock, (text) => reports.push(text)));
   const watching = problems.watch(() => hasLeader);
   problems.onEvent({ type: "misbehaved", peer: 4n, reason });
   problems.onEvent({ type: "connected", peer: 4n, dialled: true });

@@ -25,7 +25,7 @@ Deno.test("the client ports open only after a ready backend has been prepared", 
 
 Deno.test("untilShutdown() honours a signal that came during startup", async () => {
   const outcome = track(
-    untilShutdown({ closed: new Promise(() => {}) }, {} as never, AbortSignal.abort()),
+    untilShutdown({ closed: new Promise(() => {}) }, AbortSignal.abort()),
   );
   await settle();
   assertEquals(outcome, { state: "resolved", value: undefined });

@@ -10,6 +10,7 @@ import { MACHINE_MUTANTS } from "./machine_mutants.ts";
 import { MEMBER_MUTANTS } from "./member_mutants.ts";
 import { NET_MUTANTS } from "./net_mutants.ts";
 import { ORDERED_APPEND_MUTANTS } from "./ordered_append_mutants.ts";
+import { PEERS_MUTANTS } from "./peers_mutants.ts";
 import { RAFT_MUTANTS } from "./raft_mutants.ts";
 import { READ_REPLICA_MUTANTS } from "./read_replica_mutants.ts";
 import { SERVERLESS_MUTANTS } from "./serverless_mutants.ts";
@@ -22,6 +23,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...STORAGE_MUTANTS,
   ...MEMBER_MUTANTS,
   ...EMBEDDED_MUTANTS,
+  ...PEERS_MUTANTS,
   ...MACHINE_MUTANTS,
   ...AUTH_MUTANTS,
   ...READ_REPLICA_MUTANTS,

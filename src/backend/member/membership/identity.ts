@@ -37,17 +37,36 @@ export interface MemberIdentity {
 }
 
 const VERSION = 2;
+/** The same layout, for storage that has its keys but belongs to no cluster yet. */
+const VERSION_RESERVED = 3;
 /** The format of releases whose storages had a random ID and no keys. */
 const VERSION_WITHOUT_KEYS = 1;
 
 /** Encodes an identity for {@linkcode LogStore.saveIdentity}. */
 export function encodeIdentity(identity: MemberIdentity): Uint8Array {
+  return encode(VERSION, identity);
+}
+
+/** Encodes the keys of storage that belongs to no cluster yet, in the place of an identity. */
+export function encodeReservation(storageIdentity: StorageIdentity): Uint8Array {
+  const identity = { clusterId: 0n, memberId: 0n, storageIdentity, initialMembers: [] };
+  return encode(VERSION_RESERVED, identity);
+}
+
+/** The stored identity, or null if the storage belongs to no cluster. */
+export function storedIdentity(bytes: Uint8Array | null): MemberIdentity | null {
+  if (bytes === null) return null;
+  const identity = decodeIdentity(bytes);
+  return bytes[0] === VERSION_RESERVED ? null : identity;
+}
+
+function encode(version: number, identity: MemberIdentity): Uint8Array {
   const { id, formerId, publicKey, privateKey } = identity.storageIdentity;
   assert(id.length === STORAGE_ID_BYTES, "Storage ID has the wrong length");
   assert(publicKey.length === STORAGE_KEY_BYTES, "Storage public key has the wrong length");
   assert(privateKey.length === STORAGE_KEY_BYTES, "Storage private key has the wrong length");
   const writer = new ByteWriter();
-  writer.byte(VERSION);
+  writer.byte(version);
   writer.uint64(identity.clusterId);
   writer.uint64(identity.memberId);
   writer.raw(id);
@@ -67,7 +86,7 @@ export function encodeIdentity(identity: MemberIdentity): Uint8Array {
 }
 
 /**
- * Decodes the output of {@linkcode encodeIdentity}. The keys are empty for the keyless format.
+ * Decodes an identity or a reservation. The keys are empty for the keyless format.
  * @throws {MalformedBytesError} for any other input.
  */
 export function decodeIdentity(bytes: Uint8Array): MemberIdentity {
@@ -77,13 +96,13 @@ export function decodeIdentity(bytes: Uint8Array): MemberIdentity {
   }
   const reader = new ByteReader(bytes, 0, bodyEnd);
   const version = reader.byte();
-  if (version !== VERSION && version !== VERSION_WITHOUT_KEYS) {
+  if (![VERSION, VERSION_WITHOUT_KEYS, VERSION_RESERVED].includes(version)) {
     throw new MalformedBytesError(`Cannot read a member identity of version ${version}`);
   }
   const clusterId = reader.uint64();
   const memberId = reader.uint64();
   const id = reader.raw(STORAGE_ID_BYTES).slice();
-  const storageIdentity = version === VERSION
+  const storageIdentity = version !== VERSION_WITHOUT_KEYS
     ? {
       id,
       formerId: reader.bytes().slice(),

@@ -49,6 +49,7 @@ export const CALLERS: ReadonlyMap<string, readonly PeerRole[]> = new Map([
   ["members/change", ALL],
   ["members/force", VOTERS],
   ["members/list", ALL],
+  ["members/reach", ALL],
   ["hash", ALL],
   ["hash/compaction", ALL],
   ["level/known", ALL],

@@ -2,7 +2,6 @@ import type { MemberIdentity } from "../../../backend/member/membership/identity
 import type { Roster } from "../../../backend/member/membership/roster.ts";
 import type { Clock } from "../../../base/clock.ts";
 import { formatId, type MemberId } from "../../../base/ids.ts";
-import type { ListResponse } from "./list_request.ts";
 
 /** What the parts of this folder know about their member. */
 export interface ClusterContext {
@@ -11,10 +10,6 @@ export interface ClusterContext {
   readonly clock: Clock;
   /** Aborts when the member has stopped. */
   readonly signal: AbortSignal;
-  /** Whether the member's store has ever had a key. */
-  hasWrites(): Promise<boolean>;
-  /** Requests the member list of the peer at these URLs. */
-  requestList(peerUrls: readonly string[]): Promise<ListResponse>;
   /** Runs a task in the background. If it rejects, the member stops with that error. */
   run(task: () => Promise<void>): void;
 }

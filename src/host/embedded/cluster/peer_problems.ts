@@ -3,13 +3,10 @@ import type { MemberId } from "../../../base/ids.ts";
 import { pause } from "../../../client/calls/pause.ts";
 import { CloseCode } from "../../../net/peer/close_code.ts";
 import type { TransportEvent } from "../../../net/peer/transport_event.ts";
+import type { Report } from "../../membership/problem_reports.ts";
 import { explainRefusal } from "./advice.ts";
 import { type ClusterContext, describePeer } from "./context.ts";
 
-/** The least time between two reports of one problem. */
-const REPEAT_MS = 60_000;
-/** The most problems to report in that time. A peer can claim any number of IDs. */
-const REPORTS_MAX = 32;
 /** A start or an election is over within this time. */
 const SETTLE_MS = 5_000;
 
@@ -27,27 +24,15 @@ const TRANSIENT_CODES: readonly number[] = [
  */
 export class PeerProblems {
   readonly #context: ClusterContext;
-  readonly #onError: (error: Error) => void;
-  readonly #reportedAtMs = new Map<string, number>();
+  readonly #report: Report;
   /** The last transient problem with each member since it was connected. */
   readonly #transient = new Map<MemberId, string>();
   /** Learners that acted as voters. A reconnection keeps the entry: the transport omits repeats. */
   readonly #learners = new Map<MemberId, string>();
 
-  constructor(context: ClusterContext, onError: (error: Error) => void) {
+  constructor(context: ClusterContext, report: Report) {
     this.#context = context;
-    this.#onError = onError;
-  }
-
-  /** Reports a problem, unless one of its kind was reported recently. */
-  report(problem: string, kind: string = problem): void {
-    const nowMs = this.#context.clock.nowMs();
-    for (const [earlier, atMs] of this.#reportedAtMs) {
-      if (nowMs - atMs >= REPEAT_MS) this.#reportedAtMs.delete(earlier);
-    }
-    if (this.#reportedAtMs.has(kind) || this.#reportedAtMs.size >= REPORTS_MAX) return;
-    this.#reportedAtMs.set(kind, nowMs);
-    this.#onError(new Error(problem));
+    this.#report = report;
   }
 
   /** Reports or notes the problem that an event shows. */
@@ -63,7 +48,7 @@ export class PeerProblems {
         // A member redials only after its connection has closed. A program may replace a port at any time.
         if (!event.dialled || event.code !== CloseCode.Replaced) break;
         if (!roster.get(event.peer)?.peerUrls.length) break;
-        this.report(
+        this.#report(
           "Another process runs as this member. Both vote, which can lose data: stop the one that " +
             "runs on copied storage",
         );
@@ -71,7 +56,8 @@ export class PeerProblems {
       case "dialFailed":
         this.#note(
           event.peer,
-          `This member cannot connect to ${peer} (${event.reason}). Check that it runs, serves ` +
+          `This member cannot connect to ${peer}${event.url && ` at ${event.url}`} ` +
+            `(${event.reason}). Check that it runs, serves ` +
             "member.fetch at its peerUrls, and has the same peerSecret",
         );
         break;
@@ -79,7 +65,7 @@ export class PeerProblems {
         const problem = `This member rejected a message from ${peer}: ${event.reason}`;
         // A member that missed a promotion treats the voter as a learner until it refreshes its list.
         if (event.reason.endsWith(faultOfRole("learner"))) this.#learners.set(event.peer, problem);
-        else this.report(problem);
+        else this.#report(problem);
         break;
       }
       case "refused":
@@ -88,7 +74,7 @@ export class PeerProblems {
           ? `This member refused ${peer}: ${explainRefusal(event.code, event.peer)}`
           : `This member was refused by ${peer}: ${explainRefusal(event.code, identity.memberId)}`;
         if (TRANSIENT_CODES.includes(event.code)) this.#note(event.peer, problem);
-        else this.report(problem);
+        else this.#report(problem);
       }
     }
   }
@@ -102,7 +88,7 @@ export class PeerProblems {
       }
       for (const [id, problem] of [...this.#transient, ...this.#learners]) {
         if (roster.get(id) === undefined) this.#transient.delete(id);
-        else if (!hadLeader && !hasLeader()) this.report(`No leader is known. ${problem}`);
+        else if (!hadLeader && !hasLeader()) this.#report(`No leader is known. ${problem}`);
       }
       hadLeader = hasLeader();
     }

@@ -7,8 +7,8 @@ import { operationsOf } from "../../../proto/keys.ts";
 import { type Entry, EntryKind } from "../../../core/raft/entry.ts";
 import { whyUnreadable } from "../../../backend/member/validation/entry_check.ts";
 import {
-  decodeIdentity,
   type MemberIdentity,
+  storedIdentity,
 } from "../../../backend/member/membership/identity.ts";
 import type { Medium } from "../../../storage/journal/medium.ts";
 import { withoutRecoverySteps } from "../../../storage/journal/object_record.ts";
@@ -60,11 +60,10 @@ export async function withStoredMember<T>(
  */
 async function readStoredMember(medium: Medium): Promise<StoredMember> {
   const stored = await readStoredLog(medium);
-  const identityBytes = stored.meta?.identity ?? null;
-  if (identityBytes === null) {
+  const identity = storedIdentity(stored.meta?.identity ?? null);
+  if (identity === null) {
     throw new CommandError(`${medium.description} holds no member data`);
   }
-  const identity = decodeIdentity(identityBytes);
   const machine = watchedMachine();
   await loadSnapshot(machine, stored.manifest, async (segment) => {
     const bytes = await readStoredSegment(medium, segment);

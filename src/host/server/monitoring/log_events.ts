@@ -70,6 +70,14 @@ export function logMemberEvent(logger: Logger, self: MemberId, event: MemberEven
         index: event.index,
         advice: "check whether its data was rolled back or its disk ignores fsync",
       });
+    case "membershipChanged":
+      return log("info", "changed the membership", {
+        change: event.change,
+        "member-id": formatId(event.memberId),
+        name: event.name,
+        "peer-urls": event.peerUrls,
+        confirmed: event.isConfirmed,
+      });
     case "removed":
       return log("error", REMOVED, {});
     case "failed": {

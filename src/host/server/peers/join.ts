@@ -1,4 +1,4 @@
-/** Fetches the member lists by which `membership/first_start.ts` lets a server join or bootstrap. */
+/** Fetches the member lists by which `membership/legacy/first_start.ts` lets a server join or bootstrap. */
 import type { FetchHandler } from "../../../api/serving_stack.ts";
 import { PLATFORM_CLOCK } from "../../../platform/clock.ts";
 import { messageOf } from "../../../base/error_message.ts";
@@ -12,7 +12,8 @@ import {
   conflictWith,
   DIAL_WAIT_MS,
   expectedAt,
-} from "../../membership/first_start.ts";
+} from "../../membership/legacy/first_start.ts";
+import { startsEmpty } from "../../membership/stored_identity.ts";
 import { PEER_REFUSAL } from "../../membership/peer_secret.ts";
 import type { Bootstrap } from "../../../backend/member/options.ts";
 import type { Member } from "../../../backend/member/member.ts";
@@ -56,6 +57,16 @@ const UNREACHABLE_TIMEOUT_MS = 30_000;
  * The same for a loopback address, where members start almost together and a developer is waiting.
  */
 const UNREACHABLE_LOOPBACK_TIMEOUT_MS = 3_000;
+
+/** The interval at which a member of another cluster is polled. */
+const OTHER_CLUSTER_POLL_MS = 500;
+/** Why a bootstrap waits for such a member. `kvorum start` looks for it in the log. */
+export const OTHER_CLUSTER: string =
+  "a member in --initial-cluster already runs in a cluster without this one. " +
+  `Replace that member too, or run kvorum member add and start this one with ${JOINING}`;
+
+/** Reports why a bootstrap waits for the initial member at a URL. */
+type OnDelay = (url: string, cause: string) => void;
 
 /** A member's identity in the cluster that it joins. */
 export interface Membership {
@@ -125,10 +136,11 @@ export async function findMembership(
 
 /**
  * Rejects a bootstrap, empty or from a backup, if the list of another initial member shows a
- * {@linkcode Conflict}.
+ * {@linkcode Conflict}. It waits for a member of another cluster, because an operator may be
+ * replacing that cluster one member at a time, under a new token.
  *
  * @param bootstrap The identity that this member would take.
- * @param onAbsent Called once for each initial member that is unreachable at first.
+ * @param onDelay Called once for each initial member and cause.
  * @param signal Aborts the wait; its reason is thrown.
  * @throws {CommandError} if another member reports such a conflict, or is still opening its data
  */
@@ -136,29 +148,48 @@ export async function rejectBootstrapIfKnown(
   bootstrap: Bootstrap,
   peerTls: ServeOptions["peerTls"],
   clock: Clock,
-  onAbsent: (url: string) => void,
+  onDelay: OnDelay,
   signal: AbortSignal,
   credential = "",
 ): Promise<void> {
-  const poll = (url: string) =>
-    pollInitialMember(url, peerTls, clock, onAbsent, signal, credential);
-  const requests = urlsOfOthers(bootstrap).map(poll);
-  for (const response of await Promise.all(requests)) {
-    if (response === STARTING) {
-      throw new CommandError(
-        "Cannot bootstrap: another initial member is still opening its data; retry when it is ready",
-      );
+  const isEmpty = await startsEmpty(bootstrap);
+  const foreignUrls = new Set<string>();
+  const onAbsent = (url: string) => {
+    if (foreignUrls.size === 0) onDelay(url, "an initial member is unreachable");
+  };
+  const poll = async (url: string) => {
+    const response = await pollInitialMember(url, peerTls, clock, onAbsent, signal, credential);
+    return { url, response };
+  };
+  while (true) {
+    for (const { url, response } of await Promise.all(urlsOfOthers(bootstrap).map(poll))) {
+      if (response === STARTING) {
+        throw new CommandError(
+          "Cannot bootstrap: another initial member is still opening its data; retry when it is ready",
+        );
+      }
+      // Safety: silence does not show that a member of another cluster is gone. It may be restarting.
+      if (typeof response === "string" && response !== WITHOUT_DATA) continue;
+      const conflict = response === WITHOUT_DATA
+        ? null
+        : conflictWith(response, bootstrap, isEmpty);
+      if (conflict === null) foreignUrls.delete(url);
+      else if (conflict !== "other cluster") throw conflictError(conflict, bootstrap.memberId);
+      // An operator may restore one member at a time, beside the rest of the old cluster.
+      else if (isEmpty && !foreignUrls.has(url)) {
+        foreignUrls.add(url);
+        onDelay(url, OTHER_CLUSTER);
+      }
     }
-    if (typeof response === "string") continue;
-    const isRestored = bootstrap.storageIdentity !== undefined;
-    const conflict = conflictWith(response, bootstrap, !isRestored);
-    // An operator may restore one member at a time under a new token, beside the rest of the old cluster.
-    if (conflict === "other cluster" && isRestored) continue;
-    if (conflict !== null) throw conflictError(conflict, bootstrap.memberId);
+    if (foreignUrls.size === 0) return;
+    await sleep(clock, OTHER_CLUSTER_POLL_MS);
   }
 }
 
-function conflictError(conflict: Conflict, memberId: MemberId): CommandError {
+function conflictError(
+  conflict: Exclude<Conflict, "other cluster">,
+  memberId: MemberId,
+): CommandError {
   if (conflict === "lost data") return lostData(memberId);
   if (conflict === "not restored") {
     return new CommandError(
@@ -166,11 +197,9 @@ function conflictError(conflict: Conflict, memberId: MemberId): CommandError {
         "member's data directory, and run kvorum snapshot restore with the same file",
     );
   }
-  const cause = conflict === "removed"
-    ? "the cluster exists and this member was removed"
-    : "a member in --initial-cluster already runs in a cluster without this one";
   return new CommandError(
-    `Cannot bootstrap: ${cause}. Run kvorum member add, then start it with ${JOINING}`,
+    "Cannot bootstrap: the cluster exists and this member was removed. Run kvorum member add, " +
+      `then start it with ${JOINING}`,
   );
 }
 

@@ -75,6 +75,7 @@ export function watchLeader(
   member: { status(): Pick<MemberStatus, "leader" | "role" | "term"> },
   port: { missing(): MissingMember[] },
   logger: Logger,
+  hasPeersFlag = false,
 ): Stoppable {
   // A normal election is not logged: the leader must be missing at two checks in a row.
   let hadLeader = false;
@@ -86,7 +87,9 @@ export function watchLeader(
         role,
         "raft-term": term,
         "missing-members": port.missing(),
-        "if-they-were-replaced": REPLACED_ADVICE,
+        "if-they-were-replaced": hasPeersFlag
+          ? "list the current members in --peers"
+          : REPLACED_ADVICE,
       };
       logger.log(
         "warn",

@@ -7,6 +7,7 @@
 import { crc32 } from "node:zlib";
 import { pathOf } from "../../../api/request_url.ts";
 import { requestOrigin } from "../../../api/cors/request_origin.ts";
+import { assert } from "../../../base/assert.ts";
 import type { Clock } from "../../../base/clock.ts";
 import { formatId, type MemberId } from "../../../base/ids.ts";
 import type { Prng } from "../../../base/prng.ts";
@@ -77,6 +78,12 @@ export class PeerPort {
       onSendFailure: (peer, count) => this.onSendFailure(peer, count),
       onEvent: (event) => this.#log(withLookupCause(event)),
     });
+    return this.#transport;
+  }
+
+  /** The transport that {@linkcode PeerPort.open} has created. */
+  get mesh(): PeerMesh {
+    assert(this.#transport !== null, "The peer port is not open");
     return this.#transport;
   }
 

@@ -1,4 +1,5 @@
 /** Programs with an embedded member each, on simulated disks and sockets, in virtual time. */
+import { nextTick } from "node:process";
 import { sleep } from "../../../../src/base/sleep.ts";
 import {
   connect,
@@ -10,6 +11,8 @@ import {
   memberList,
 } from "../../../../src/host/embedded/mod.ts";
 import { PeerSecret } from "../../../../src/host/membership/peer_secret.ts";
+import { canonicalUrl } from "../../../../src/host/membership/peer_urls.ts";
+import type { MemoryDisk } from "../../../../src/storage/memory/memory_disk.ts";
 import { memoryLogStore } from "../../../../src/storage/memory/memory_log_store.ts";
 import { SimulatedLink } from "../../../../src/testing/simulated_link.ts";
 import { SimClock } from "../../../../src/testing/simulator/sim_clock.ts";
@@ -23,7 +26,7 @@ const DISK = { syncMinMs: 1, syncMaxMs: 20, hasSharedDisks: false };
 const WAIT_MS_MAX = 120_000;
 
 /** Each program presents a secret of its own, which tells the network whose socket it is. */
-const secretOf = (name: string) => name.repeat(32);
+export const secretOf = (name: string): string => name.repeat(32);
 
 /** One machine. Its disk survives its process. */
 export class Program {
@@ -42,6 +45,10 @@ export class Program {
   servesList = true;
   /** How long a request for its member list takes. */
   listDelayMs = 4;
+  /** Programs on different sides of a partition lose all messages to each other. */
+  side = 0;
+  /** Whether the current process has reported that it is ready. */
+  isReady = false;
   readonly #all: Programs;
 
   constructor(all: Programs, name: string) {
@@ -76,6 +83,7 @@ export class Program {
       ...options,
     }).then((member) => {
       clock.run(() => this.member = member);
+      member.ready.then((isReady) => clock.run(() => this.isReady = isReady));
       member.closed.then(fail);
     }, fail);
   }
@@ -83,6 +91,7 @@ export class Program {
   /** Cuts the power. */
   kill(): void {
     this.member = null;
+    this.isReady = false;
     this.clock.kill();
     this.disk?.memory.crash(this.#all.prng);
   }
@@ -91,6 +100,20 @@ export class Program {
     this.kill();
     this.disk = new SimDisk(this.#all.world, this.name, DISK);
     this.disk.onCrashStep = () => this.kill();
+  }
+
+  /** Replaces the disk with a copy of another, as cloning a machine does. */
+  copyDisk(image: MemoryDisk): void {
+    this.loseDisk();
+    const memory = Object.assign(image.clone(), { onOperation: this.disk.memory.onOperation });
+    Object.assign(this.disk, { memory });
+  }
+
+  /** Waits for a report that contains `text`, and returns it. */
+  async reported(text: string): Promise<string> {
+    const find = () => this.reports.find((report) => report.includes(text));
+    await this.#all.until(`${this.name} to report "${text}"`, () => find() !== undefined);
+    return find()!;
   }
 
   /** Waits for the member to stop or to refuse to open, and returns the reason. */
@@ -110,10 +133,15 @@ export class Programs {
   readonly links: SimulatedLink[] = [];
   /** Selects the messages between members that never arrive. */
   isLost: (bytes: Uint8Array) => boolean = () => false;
+  /** The further delay of an HTTP request or response on its way. */
+  delayMs: (from: Program, to: Program | undefined) => number = () => 0;
+  /** Sees each HTTP exchange between members, as a proxy does, and returns the response's body. */
+  relay: (url: string, request: RequestInit, response: string) => string = (...args) => args[2];
 
   constructor(seed = 1) {
     this.world = new World(seed);
-    this.world.eventRounds = 60;
+    this.world.eventRounds = 2;
+    this.world.drainMicrotasks = () => new Promise((resolve) => nextTick(resolve));
     this.prng = this.world.prng;
     this.clock = this.newClock();
     this.list = NAMES.map((name) => new Program(this, name));
@@ -151,6 +179,16 @@ export class Programs {
     });
   }
 
+  /** Waits until the member list has the current URL of each of these programs. */
+  async untilUrls(...programs: readonly Program[]): Promise<void> {
+    await using client = this.connect(...programs);
+    await this.until("the new URLs", async () => {
+      const members = await memberList(client, { deadlineMs: WAIT_MS_MAX });
+      const urlsOf = (name) => members.find((it) => it.name === name)?.peerUrls.map(canonicalUrl);
+      return programs.every(({ name, url }) => urlsOf(name)?.join() === canonicalUrl(url));
+    });
+  }
+
   sleep(ms: number): Promise<void> {
     return sleep(this.clock, ms);
   }
@@ -174,7 +212,7 @@ export class Programs {
       WebSocket: new Proxy(SimSocket, {
         construct: (_, [url, [secret]]) => this.#dial(url, secret),
       }),
-      fetch: (url, { headers }) => this.#fetch(url, headers),
+      fetch: (url, request) => this.#fetch(url, request),
     };
     for (const [name, value] of Object.entries(globals)) {
       const real = Object.getOwnPropertyDescriptor(globalThis, name)!;
@@ -199,20 +237,40 @@ export class Programs {
   }
 
   #dial(url: string, credential: string): SimSocket {
-    const { clock } = this.list.find((it) => it.credential === credential)!;
-    const socket = new SimSocket(clock, (bytes) => this.isLost(bytes));
-    const listener = clock.isDead ? undefined : this.#listenerAt(url);
+    const dialler = this.list.find((it) => it.credential === credential)!;
+    const listener = dialler.clock.isDead ? undefined : this.#listenerAt(url);
+    const isLost = (bytes) => dialler.side !== listener?.side || this.isLost(bytes);
+    const socket = new SimSocket(dialler.clock, isLost);
     if (!listener?.member.isPeer(credential)) socket.close(1006, "the connection failed");
     else listener.member.acceptPeer(socket.connectTo(listener.clock));
     return socket;
   }
 
-  async #fetch(url: string, headers: HeadersInit): Promise<Response> {
-    await this.sleep(this.#listenerAt(url)?.listDelayMs ?? 4);
+  #fetch(url: string, { signal, ...request }: RequestInit): Promise<Response> {
+    const sender = this.list.find((it) => request.headers.authorization.endsWith(it.credential))!;
+    const { clock } = sender;
+    return new Promise((resolve, reject) => {
+      if (clock.isDead) return;
+      signal!.addEventListener("abort", () => reject(signal!.reason));
+      this.#deliver(sender, url, request).then(
+        (response) => response && clock.run(() => resolve(response)),
+        (error) => clock.run(() => reject(error)),
+      );
+    });
+  }
+
+  /** Returns null if a partition drops the request. It may arrive long after its sender has died. */
+  async #deliver(sender: Program, url: string, request: RequestInit): Promise<Response | null> {
+    const addressee = this.#listenerAt(url);
+    await this.sleep((addressee?.listDelayMs ?? 4) + this.delayMs(sender, addressee));
     const listener = this.#listenerAt(url);
     if (listener === undefined) throw new TypeError("connection refused");
+    if (listener.side !== sender.side) return null;
     if (!listener.servesList) return new Response("Not found", { status: 404 });
-    return await listener.member.fetch(new Request(url, { headers }));
+    const response = await listener.member.fetch(new Request(url, request));
+    const text = this.relay(url, request, await response.text());
+    await this.sleep(this.delayMs(listener, sender));
+    return new Response(text, response);
   }
 }
 

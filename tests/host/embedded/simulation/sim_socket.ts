@@ -35,7 +35,7 @@ export class SimSocket {
   }
 
   send(bytes: Uint8Array): void {
-    if (this.#isLost(bytes)) return;
+    if (this.#isLost(bytes) || this.#other === null) return;
     const [other, data] = [this.#other!, bytes.slice().buffer];
     if (!this.#clock.isDead) other.#arrive(() => other.onmessage?.({ data }));
   }

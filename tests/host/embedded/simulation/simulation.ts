@@ -36,6 +36,8 @@ class Life {
   async run(): Promise<void> {
     const [first, ...others] = this.#members;
     await first.start();
+    // Before its first term, its storage is that of a refused start, which `join` rejects.
+    await first.member!.ready;
     const writing = this.#write();
     const living = async () => {
       await this.#join(others);

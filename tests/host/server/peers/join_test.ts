@@ -105,16 +105,32 @@ Deno.test("rejectBootstrapIfKnown() rejects a member that has run in the cluster
   );
 });
 
-Deno.test("rejectBootstrapIfKnown() rejects an empty start beside another running cluster", async () => {
+Deno.test("rejectBootstrapIfKnown() waits until a member of another cluster is replaced", async () => {
   const members = [{ id: "2", name: "b", peer_urls: [], is_learner: false, has_started: true }];
+  let respond = () => Response.json({ cluster_id: "ff", index: 7, members });
   const at = { hostname: "127.0.0.1", port: 0, onListen: () => {} };
-  await using other = Deno.serve(at, () => Response.json({ cluster_id: "ff", index: 7, members }));
+  await using other = Deno.serve(at, () => respond());
   const initialMembers = [{ id: 2n, peerUrls: [`http://127.0.0.1:${other.addr.port}`] }];
-  const empty = { clusterId: 1n, memberId: 1n, initialMembers };
+  const empty = { clusterId: await clusterIdOf([2n]), memberId: 1n, initialMembers };
+  const clock = new ManualClock();
+  const causes: string[] = [];
+  const { signal } = new AbortController();
   const check = (own) =>
-    rejectBootstrapIfKnown(own, null, PLATFORM_CLOCK, () => {}, new AbortController().signal);
-  await assertRejects(() => check(empty), CommandError, "a cluster without this one");
-  await check({ ...empty, storageIdentity: await generateStorageIdentity() });
+    rejectBootstrapIfKnown(own, null, clock, (_url, cause) => causes.push(cause), signal);
+  const restored = { ...empty, clusterId: 7n };
+  await check(restored);
+
+  let hasPassed = false;
+  const checking = check(empty).then(() => hasPassed = true);
+  const down = () => new Response("Bad gateway", { status: 502 });
+  for (const next of [respond, down, down, down, respondWithoutData]) {
+    await until(() => hasPassed || clock.timers === 1);
+    assertEquals(hasPassed, false);
+    respond = next;
+    clock.advance(60_000);
+  }
+  await checking;
+  assertEquals(causes.map((cause) => cause.includes("a cluster without this one")), [true]);
 });
 
 Deno.test("rejectBootstrapIfKnown() rejects an empty start beside a restored member's start", async () => {
@@ -127,7 +143,10 @@ Deno.test("rejectBootstrapIfKnown() rejects an empty start beside a restored mem
   const check = (own) =>
     rejectBootstrapIfKnown(own, null, PLATFORM_CLOCK, () => {}, new AbortController().signal);
   for (starting of [empty, restored]) await check(starting);
-  await assertRejects(() => check(empty), CommandError, "snapshot restore with the same file");
+  const restarted = { ...empty, storageIdentity: await generateStorageIdentity() };
+  for (const own of [empty, restarted]) {
+    await assertRejects(() => check(own), CommandError, "snapshot restore with the same file");
+  }
 });
 
 Deno.test("rejectBootstrapIfKnown() waits a bounded time for an unreachable member", async () => {

@@ -4,8 +4,8 @@ import { pause } from "../../../client/calls/pause.ts";
 import { CloseCode } from "../../../net/peer/close_code.ts";
 import type { TransportEvent } from "../../../net/peer/transport_event.ts";
 import { warnOnce } from "../../../platform/warnings.ts";
-import { DIAL_WAIT_MS } from "../../membership/first_start.ts";
-import type { ClusterContext } from "./context.ts";
+import { DIAL_WAIT_MS } from "../../membership/legacy/first_start.ts";
+import type { GuardContext } from "./context.ts";
 
 /** How often the extra members are asked for their cluster. */
 const POLL_MS = 1_000;
@@ -17,14 +17,14 @@ const POLL_MS = 1_000;
  * use two stores, and a lock can have a holder in each.
  */
 export class ExtraMembers {
-  readonly #context: ClusterContext;
+  readonly #context: GuardContext;
   readonly #listed: readonly InitialMember[];
   /** The listed members that have connected as another cluster since they were last asked. */
   readonly #foreign = new Set<MemberId>();
   /** Those that have done so and still run. A member that dials others has no quorum alone. */
   readonly #runningForeign = new Set<MemberId>();
 
-  constructor(context: ClusterContext, listed: readonly InitialMember[]) {
+  constructor(context: GuardContext, listed: readonly InitialMember[]) {
     this.#context = context;
     this.#listed = listed;
   }

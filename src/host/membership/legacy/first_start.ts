@@ -1,12 +1,12 @@
 /**
- * How a member enters a cluster, for `kvorum serve` and for embedded members. This file decides whether
- * a member without data may bootstrap or join. `admission.ts` decides which peers may connect, and
- * `restore.ts` and `force_new_cluster.ts` start a new cluster from old data. Each host fetches the
- * member lists, and words its errors for its own flags or options.
+ * Decides whether a member without data may bootstrap or join through etcd's flags, or the options
+ * `members` and `join` of releases up to 0.8.0. These start a cluster with a majority, so they must
+ * guess that a silent peer has no data. `../peers/` does not, and never imports this folder.
  */
-import type { Bootstrap } from "../../backend/member/options.ts";
-import type { MemberId } from "../../base/ids.ts";
-import type { MemberList } from "./member_list.ts";
+import type { Bootstrap } from "../../../backend/member/options.ts";
+import type { MemberId } from "../../../base/ids.ts";
+import type { MemberList } from "../member_list.ts";
+import { sameUrls } from "../peer_urls.ts";
 
 /** How long a member listens for peers that expect it. They redial at least every 1.5 s. */
 export const DIAL_WAIT_MS = 1_600;
@@ -58,9 +58,4 @@ export function expectedAt(
   const own = members.find((member) => sameUrls(member.peerUrls, peerUrls));
   if (own === undefined || peerUrls.length === 0) return null;
   return { id: own.id, hasStarted: startedIds.includes(own.id) };
-}
-
-/** Whether two lists have the same URLs, in any order. */
-export function sameUrls(some: readonly string[], others: readonly string[]): boolean {
-  return some.toSorted().join() === others.toSorted().join();
 }

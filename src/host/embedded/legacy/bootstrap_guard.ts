@@ -2,9 +2,10 @@ import type { MemberId } from "../../../base/ids.ts";
 import { pause } from "../../../client/calls/pause.ts";
 import { CloseCode } from "../../../net/peer/close_code.ts";
 import type { TransportEvent } from "../../../net/peer/transport_event.ts";
-import { conflictWith, DIAL_WAIT_MS } from "../../membership/first_start.ts";
+import { conflictWith, DIAL_WAIT_MS } from "../../membership/legacy/first_start.ts";
 import { stopError, type StopReason } from "./advice.ts";
-import { type ClusterContext, describePeer } from "./context.ts";
+import { describePeer } from "../cluster/context.ts";
+import type { GuardContext } from "./context.ts";
 
 /**
  * Keeps a member that started without data from forming a second cluster.
@@ -17,7 +18,7 @@ import { type ClusterContext, describePeer } from "./context.ts";
  * members have started, no refusal stops any of them.
  */
 export class BootstrapGuard {
-  readonly #context: ClusterContext;
+  readonly #context: GuardContext;
   readonly #hasPeerUrls: boolean;
   /** The initial members that have not admitted this one yet. */
   readonly #awaited: Set<MemberId>;
@@ -27,7 +28,7 @@ export class BootstrapGuard {
   #isHolding = false;
 
   /** @param peerUrls The option of that name. */
-  constructor(context: ClusterContext, peerUrls: readonly string[]) {
+  constructor(context: GuardContext, peerUrls: readonly string[]) {
     const { initialMembers, memberId } = context.identity;
     this.#context = context;
     this.#hasPeerUrls = peerUrls.length > 0;

@@ -7,7 +7,7 @@ import {
   WITHOUT_DATA,
 } from "../../membership/member_list.ts";
 import { PEER_REFUSAL, type PeerSecret } from "../../membership/peer_secret.ts";
-import { httpUrl } from "./peer_urls.ts";
+import { httpUrl } from "../../membership/peer_urls.ts";
 
 /** A peer's member list, or the reason why it sent none. */
 export type ListResponse =

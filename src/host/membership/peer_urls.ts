@@ -1,5 +1,5 @@
-/** The peer URLs of embedded members. Unlike a server's, they may lack a port or have a path. */
-import { webSocketUrl } from "../../../net/channel/web_socket_channel.ts";
+/** The peer URLs of embedded members and of `--peers`. Unlike etcd's, they may lack a port or have a path. */
+import { webSocketUrl } from "../../net/channel/web_socket_channel.ts";
 
 const DEFAULT_PORTS: Readonly<Record<string, number>> = { "http:": 80, "https:": 443 };
 
@@ -19,4 +19,9 @@ export function canonicalUrl(text: string): string {
 /** The HTTP address of a path below a peer URL. */
 export function httpUrl(peerUrl: string, path: string): string {
   return webSocketUrl(peerUrl, path).replace(/^ws/, "http");
+}
+
+/** Whether two lists have the same URLs, in any order. */
+export function sameUrls(some: readonly string[], others: readonly string[]): boolean {
+  return some.toSorted().join() === others.toSorted().join();
 }

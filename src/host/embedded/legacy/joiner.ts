@@ -11,11 +11,11 @@ import { type ErrorCode, KvorumError } from "../../../client/errors.ts";
 import { pause } from "../../../client/calls/pause.ts";
 import type { MemberRecord } from "../../../core/state_machine/member.ts";
 import { CLUSTER, type MemberListResponse } from "../../../proto/cluster.ts";
-import { expectedAt, type ExpectedMember } from "../../membership/first_start.ts";
+import { expectedAt, type ExpectedMember } from "../../membership/legacy/first_start.ts";
 import type { MemberList } from "../../membership/member_list.ts";
 import type { JoinOptions } from "../options.ts";
 import { stopError } from "./advice.ts";
-import { canonicalUrl } from "./peer_urls.ts";
+import { canonicalUrl } from "../../membership/peer_urls.ts";
 
 const TIMEOUT_MS = 60_000;
 /** The deadline of one call, and the delay before the next attempt. */
@@ -23,8 +23,8 @@ const CALL_MS = 5_000;
 const RETRY_MS = 250;
 /** How often a list must show lost data. The responder may not have applied the removal yet. */
 const LOST_DATA_LISTS = 8;
-/** A learner reports why it is not promoted after this time. */
-const PROMOTION_MS = 15_000;
+/** A learner reports why it has no member list after this time. */
+const REPORT_AFTER_MS = 15_000;
 /** Errors that no retry can fix. */
 const PERMANENT_CODES: readonly ErrorCode[] = [
   "INVALID_ARGUMENT",
@@ -45,7 +45,7 @@ interface Self {
 }
 
 /**
- * Joins a cluster with an operator's calls: add a learner, let it catch up, promote it.
+ * Joins a cluster as a learner, with an operator's calls. `becomeVoter` then has it promoted.
  *
  * Each step follows from the cluster's member list and this member's storage, so it continues after a
  * crash or a lost response. A learner does not count toward the quorum, so a join that never finishes
@@ -74,7 +74,8 @@ export class Joiner {
   async #add(client: KvorumClient): Promise<Bootstrap> {
     const { clock } = this.#self;
     const endMs = clock.nowMs() + (this.#options.timeoutMs ?? TIMEOUT_MS);
-    for (let lostDataCount = 0;; await sleep(clock, RETRY_MS)) {
+    let lostDataCount = 0;
+    while (true) {
       try {
         const list = await this.#list(client);
         const { id, hasStarted } = this.#findSelf(list) ?? await this.#addLearner(client);
@@ -86,43 +87,37 @@ export class Joiner {
           throw new KvorumError(error.code, explain(error), { cause: error });
         }
       }
+      await sleep(clock, RETRY_MS);
     }
   }
 
   /**
-   * Resolves when the member is a voter or has stopped.
-   * @param onMembers Called when {@linkcode Joiner.members} is new, until the member has its own table.
+   * Resolves when the member has its own member table or has stopped.
+   * @param onMembers Called when {@linkcode Joiner.members} is new.
    */
-  async promote(
+  async followList(
     member: Member,
     signal: AbortSignal,
     onMembers: () => void,
     report: (problem: string, kind?: string) => void,
   ): Promise<void> {
     const { clock } = this.#self;
-    const { memberId: id, machine: { members } } = member;
     const startMs = clock.nowMs();
-    // A restarted member knows its role only once it has applied its log.
-    if (members.size > 0) await member.ready;
-    const isJoining = (): boolean => !signal.aborted && (members.size === 0 || member.isLearner);
+    const isJoining = (): boolean => !signal.aborted && member.machine.members.size === 0;
     if (!isJoining()) return;
     await this.#withClient(async (client) => {
-      for (; isJoining(); await pause(clock, RETRY_MS, signal)) {
+      while (isJoining()) {
         try {
-          if (members.size === 0) {
-            const { clusterId } = await this.#list(client, signal);
-            if (clusterId === member.clusterId) onMembers();
-            else report("Cannot join: this storage began to join another cluster. Delete it");
-          } else if (members.get(id)?.instanceId.length) {
-            // Safety: the cluster must know a voter's storage, or empty storage could take its ID.
-            await client.call(CLUSTER.MemberPromote, () => ({ id }), () => {}, { signal });
-          }
+          const { clusterId } = await this.#list(client, signal);
+          if (clusterId === member.clusterId) onMembers();
+          else report("Cannot join: this storage began to join another cluster. Delete it");
         } catch (error) {
           if (!isJoining()) return;
           if (!(error instanceof KvorumError)) throw error;
-          const isLate = clock.nowMs() - startMs >= PROMOTION_MS;
+          const isLate = clock.nowMs() - startMs >= REPORT_AFTER_MS;
           if (isLate || PERMANENT_CODES.includes(error.code)) report(explain(error), error.code);
         }
+        await pause(clock, RETRY_MS, signal);
       }
     });
   }

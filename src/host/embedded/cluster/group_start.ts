@@ -1,0 +1,46 @@
+import { PeerGroup } from "../../membership/peers/peer_group.ts";
+import type { GroupSettings, Wording } from "../../membership/peers/settings.ts";
+import type { PeerSettings } from "./peers.ts";
+import type { StartMode } from "./start_mode.ts";
+
+const WORDING: Wording = {
+  peers: "the option peers",
+  peerUrls: "peerUrls",
+  peerSecret: "peerSecret",
+  force: "call forceNewCluster for the one with the newest readLastEntry",
+};
+
+/**
+ * Starts a member by the option `peers`.
+ *
+ * @param closing Aborts when the program closes the member.
+ */
+export function groupStart(
+  settings: PeerSettings & Pick<GroupSettings, "peers" | "peerUrls">,
+  closing: AbortSignal,
+): StartMode {
+  const group = new PeerGroup({ ...settings, wording: WORDING, post }, closing);
+  const waiting = Promise.withResolvers<void>();
+  return {
+    hooks: {
+      bootstrap(storage) {
+        waiting.resolve();
+        return group.bootstrap(storage);
+      },
+      checkBootstrap: (identity) => group.checkBootstrap(identity, waiting.resolve),
+    },
+    waitsForPeers: waiting.promise,
+    attach: ({ context }) => group.checkStorage(context.identity, context.roster),
+    start(member, { mesh, context }) {
+      context.run(() => member.closed.then(() => group.stop()));
+      return group.start(member, mesh);
+    },
+    respond: (request, isPeer) => isPeer && request.method === "POST" ? group.serve(request) : null,
+  };
+}
+
+async function post(url: string, request: RequestInit): Promise<{ status: number; text: string }> {
+  // A WebSocket follows no redirect, so a URL that needs one is no peer URL.
+  const response = await fetch(url, { ...request, method: "POST", redirect: "manual" });
+  return { status: response.status, text: await response.text() };
+}

@@ -1,0 +1,16 @@
+import type { Member } from "../../../backend/member/member.ts";
+import type { MemberOptions } from "../../../backend/member/options.ts";
+import type { Peers } from "./peers.ts";
+
+/** How an embedded member enters its cluster: by `peers`, or by `members` and `join`. */
+export interface StartMode {
+  readonly hooks: Pick<MemberOptions, "bootstrap" | "checkBootstrap" | "holdStart">;
+  /** Resolves if the member cannot open until its program serves the requests of peers. */
+  readonly waitsForPeers: Promise<void>;
+  /** Called before the member connects to any peer. It throws to prevent the start. */
+  attach(peers: Peers): void;
+  /** Starts the background tasks. Returns null if the member may serve at once, or else whether. */
+  start(member: Member, peers: Peers): Promise<boolean> | null;
+  /** Serves a request for the member list's path, or returns null for the usual response. */
+  respond(request: Request, isPeer: boolean): Promise<Response> | null;
+}

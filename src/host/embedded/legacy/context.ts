@@ -1,0 +1,10 @@
+import type { ClusterContext } from "../cluster/context.ts";
+import type { ListResponse } from "./list_request.ts";
+
+/** What the checks against a second cluster know about their member. */
+export interface GuardContext extends ClusterContext {
+  /** Whether the member's store has ever had a key. */
+  hasWrites(): Promise<boolean>;
+  /** Requests the member list of the peer at these URLs. */
+  requestList(peerUrls: readonly string[]): Promise<ListResponse>;
+}

@@ -1,0 +1,70 @@
+import { CommandError } from "../../base/command_error.ts";
+import type { TlsSettings } from "../../net/tls/settings.ts";
+import { type FlagSpec, type FlagValues, partsOf, textFlag } from "./flags.ts";
+import { isHttps } from "./listen_url.ts";
+
+/** The flag with which members manage their own membership. */
+export const PEERS_FLAG: FlagSpec = textFlag(
+  "peers",
+  "Comma-separated peer URLs of the members, the same on each. They form a cluster, admit new " +
+    "members and replace emptied ones. Requires a peer secret or peer certificates.",
+);
+
+/** Flags that select another way into a cluster. */
+const RIVAL_FLAGS = ["initial-cluster", "discovery-token", "join"];
+
+/**
+ * Reads the URLs of a member with `--peers`. They may have the path of a reverse proxy.
+ *
+ * @throws {CommandError} if one is invalid
+ */
+export function parsePeerUrls(flag: string, text: string): string[] {
+  const urls = partsOf(text);
+  if (urls.length === 0) throw new CommandError(`--${flag} needs at least one URL`);
+  for (const url of urls) {
+    if (/^https?:\/\/[^@?#]+$/.test(url) && URL.canParse(url)) continue;
+    throw new CommandError(
+      `Invalid URL "${url}" in --${flag}: expected http://host:port or https://host:port`,
+    );
+  }
+  return urls;
+}
+
+/**
+ * Reads `--peers`. Returns null without it.
+ *
+ * @throws {CommandError} if it is invalid, or contradicts another flag
+ */
+export function parsePeers(flags: FlagValues): string[] | null {
+  // Safety: an empty value, as of an unset shell variable, must not start a cluster of one.
+  if (!flags.isGiven("peers")) return null;
+  const rival = flags.boolean("secure") ? "secure" : RIVAL_FLAGS.find((name) => flags.get(name));
+  if (rival !== undefined) throw new CommandError(`Give either --peers or --${rival}, not both`);
+  if (flags.get("initial-cluster-state") === "existing") {
+    throw new CommandError("--peers decides whether to join: remove --initial-cluster-state");
+  }
+  if (!flags.isGiven("name") || flags.get("name") === "") {
+    throw new CommandError("--peers requires a --name that no other member has");
+  }
+  return parsePeerUrls("peers", flags.get("peers"));
+}
+
+/**
+ * Safety: any process that a member with `--peers` accepts as a peer can become a voter.
+ *
+ * @param urls Where the member listens for peers, and where it dials them.
+ * @throws {CommandError} unless a secret or a private CA authenticates the peers
+ */
+export function requirePeerAuthentication(
+  secrets: readonly string[],
+  tls: TlsSettings | null,
+  urls: readonly string[],
+): void {
+  if (secrets.length > 0) return;
+  const { requiresClientCert, trustedCaFile, isSelfSigned } = tls?.files ?? {};
+  if (requiresClientCert && trustedCaFile && !isSelfSigned && urls.every(isHttps)) return;
+  throw new CommandError(
+    "--peers requires authenticated peers: set ETCD_PEER_SECRET or --peer-secret-file, or use " +
+      "only https:// peer URLs with --peer-client-cert-auth and --peer-trusted-ca-file",
+  );
+}

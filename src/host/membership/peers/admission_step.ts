@@ -1,0 +1,61 @@
+/** Decides the next membership change for an empty member that wants to join. */
+import { assert } from "../../../base/assert.ts";
+import type { MemberId } from "../../../base/ids.ts";
+import type { MemberRecord } from "../../../core/state_machine/member.ts";
+import type { MembershipChange } from "../../../core/state_machine/membership_change.ts";
+import { LEARNERS_MAX, releaseOf } from "../own_changes.ts";
+import { canonicalUrl } from "../peer_urls.ts";
+import { memberIdFor } from "./ids.ts";
+
+/** What the admitting member knows. */
+export interface AdmissionFacts {
+  /** The member that has responded to a challenge at each of its peer URLs. */
+  readonly newcomer: MemberRecord;
+  readonly wasRemoved: boolean;
+  readonly members: readonly MemberRecord[];
+  /** The members that were neither connected nor responding before that challenge. */
+  readonly absentIds: readonly MemberId[];
+  /** The length of the admitting member's fixed list, or 0 if it has none. */
+  readonly listLength: number;
+}
+
+/** A change to propose, or the result of the request. */
+export type AdmissionStep = MembershipChange | "admitted" | "used" | "name taken" | "short list";
+
+/** Decides one step. Each follows from the member table alone, so any voter can take the next. */
+export function admissionStep(facts: AdmissionFacts): AdmissionStep {
+  const { newcomer, members, listLength } = facts;
+  const { id, name, peerUrls, instanceId } = newcomer;
+  assert(id === memberIdFor(name, instanceId), "A newcomer's ID must follow from its storage");
+  if (facts.wasRemoved) return "used";
+  const known = members.find((member) => member.id === id);
+  // Safety: a member that has started may have voted, and this storage does not remember it.
+  if (known !== undefined) return hasStarted(known) ? "used" : "admitted";
+
+  const predecessors = predecessorsOf(newcomer, members);
+  if (predecessors.some(({ id }) => !facts.absentIds.includes(id))) return "name taken";
+  // Safety: the listed members form a new cluster if all lose their disks. They must be a majority,
+  // or the old cluster would keep serving beside it.
+  const size = members.length - predecessors.length + 1;
+  if (listLength > 0 && size >= 2 * listLength) return "short list";
+  if (predecessors.length > 0) return { kind: "remove", id: predecessors[0].id };
+  return releaseOf(peerUrls, members) ??
+    { kind: "addLearner", id, peerUrls, instanceId, learnersMax: LEARNERS_MAX };
+}
+
+/** The members whose place a newcomer takes: its namesakes, and one that was added for its URL. */
+export function predecessorsOf(
+  { name, peerUrls }: MemberRecord,
+  members: readonly MemberRecord[],
+): MemberRecord[] {
+  return members.filter((member) => {
+    if (member.name !== "") return member.name === name;
+    if (member.instanceId.length > 0) return member.id === memberIdFor(name, member.instanceId);
+    return member.peerUrls.some((url) => peerUrls.includes(canonicalUrl(url)));
+  });
+}
+
+/** A founder has its name from the start, and a learner its storage ID. */
+function hasStarted({ name, instanceId }: MemberRecord): boolean {
+  return name !== "" && instanceId.length > 0;
+}

@@ -1,0 +1,96 @@
+/** Gathers the facts for `admission_step.ts`, and proposes the change that it decides. */
+import { MemberError } from "../../../backend/errors.ts";
+import type { MemberId } from "../../../base/ids.ts";
+import type { MemberRecord } from "../../../core/state_machine/member.ts";
+import { proposeChange } from "../own_changes.ts";
+import { isPeerUrl, sameUrls } from "../peer_urls.ts";
+import { admissionStep, predecessorsOf } from "./admission_step.ts";
+import type { RunningContext } from "./context.ts";
+import { memberIdFor } from "./ids.ts";
+import type { Message, Profile } from "./messages.ts";
+
+type Verdict = Pick<Message, "kind" | "text">;
+
+/** Takes one step toward admitting the sender of a request. */
+export async function admit(context: RunningContext, sender: Profile): Promise<Verdict> {
+  const { member, contacts, wording } = context;
+  const { members, level } = member.machine;
+  const { self: newcomer } = sender;
+  if (!isValid(newcomer)) return refusal("its name, ID or peer URLs are invalid");
+  if (sender.levelMax < level) {
+    return refusal(`the cluster is at feature level ${level}. Run the same release as its members`);
+  }
+  try {
+    await member.linearize();
+  } catch (error) {
+    if (error instanceof MemberError) return refusal(error.message);
+    throw error;
+  }
+  // The challenge comes last, so that a delayed request cannot remove its sender's successor.
+  const absentIds = await absentAmong(context, predecessorsOf(newcomer, members.list()));
+  const problem = await challenge(context, newcomer);
+  if (problem !== null) return refusal(`${problem}. Correct this member's ${wording.peerUrls}`);
+  const step = admissionStep({
+    newcomer,
+    wasRemoved: members.wasRemoved(newcomer.id),
+    members: members.list(),
+    absentIds,
+    listLength: contacts.list.length,
+  });
+  switch (step) {
+    case "admitted":
+    case "used":
+      return { kind: step, text: "" };
+    case "name taken":
+      return refusal("a running member has the same name. Stop that one, or rename this one");
+    case "short list":
+      return refusal(`${wording.peers} must list a majority of the members. Extend it on each`);
+  }
+  const failure = await proposeChange(context, step, members.get(step.id)?.name || newcomer.name);
+  if (failure === null) {
+    return { kind: step.kind === "addLearner" ? "admitted" : "progress", text: "" };
+  }
+  return refusal(`${failure.message}. Start every member, or remove those that are gone for good`);
+}
+
+function isValid({ id, name, instanceId, peerUrls }: MemberRecord): boolean {
+  return name !== "" && id === memberIdFor(name, instanceId) && peerUrls.length > 0 &&
+    peerUrls.every(isPeerUrl);
+}
+
+async function absentAmong(
+  { member, mesh, exchange, own }: RunningContext,
+  members: readonly MemberRecord[],
+): Promise<MemberId[]> {
+  const absentIds: MemberId[] = [];
+  for (const { id, peerUrls } of members) {
+    // A member that was only just admitted responds, but is not connected yet.
+    const responses = await Promise.all(
+      peerUrls.filter(isPeerUrl).map((url) => exchange.request(url, "profile", own.profile())),
+    );
+    const responds = responses.some((one) => one.kind !== "failed" && one.profile.self.id === id);
+    if (!responds && id !== member.memberId && !mesh.isConnected(id)) absentIds.push(id);
+  }
+  return absentIds;
+}
+
+/** Checks that the newcomer runs at its URLs now, has the secret, and wants to join this cluster. */
+async function challenge(
+  { member, exchange, own }: RunningContext,
+  { id, peerUrls }: MemberRecord,
+): Promise<string | null> {
+  for (const url of peerUrls) {
+    const response = await exchange.request(url, "profile", own.profile());
+    if (response.kind === "failed") return response.text;
+    const { state, clusterId, self } = response.profile;
+    if (self.id !== id || !sameUrls(self.peerUrls, peerUrls)) {
+      return `another process responds at ${url}`;
+    }
+    if (state !== "empty" || clusterId !== member.clusterId) return `${url} is no longer joining`;
+  }
+  return null;
+}
+
+function refusal(text: string): Verdict {
+  return { kind: "refused", text };
+}

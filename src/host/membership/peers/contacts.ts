@@ -1,0 +1,82 @@
+import { messageOf } from "../../../base/error_message.ts";
+import { pause } from "../../../client/calls/pause.ts";
+import { canonicalUrl, isPeerUrl } from "../peer_urls.ts";
+import type { Exchange, Failure } from "./exchange.ts";
+import type { Profile } from "./messages.ts";
+import type { GroupSettings } from "./settings.ts";
+
+/** The most URLs to remember beside the list, far above the size of any cluster. */
+const LEARNED_MAX = 64;
+/** A survey continues without the result of a `peers` function after this time. */
+const DISCOVERY_TIMEOUT_MS = 10_000;
+
+/** The result of one request to every known URL. */
+export interface Survey {
+  /** The profiles, by the canonical URL that responded. */
+  readonly profiles: ReadonlyMap<string, Profile>;
+  readonly failures: readonly Failure[];
+}
+
+/** The URLs at which members may run: those of `peers`, and those that members have named. */
+export class Contacts {
+  /** The fixed list, canonical and sorted. Empty if a function supplies the peers. */
+  readonly list: readonly string[];
+  readonly #settings: GroupSettings;
+  readonly #exchange: Exchange;
+  readonly #stopped: AbortSignal;
+  readonly #learned = new Set<string>();
+
+  constructor(settings: GroupSettings, exchange: Exchange, stopped: AbortSignal) {
+    const { peers } = settings;
+    this.list = typeof peers === "function" ? [] : [...new Set(peers.map(canonicalUrl))].sort();
+    this.#settings = settings;
+    this.#exchange = exchange;
+    this.#stopped = stopped;
+  }
+
+  /** Includes these URLs in later surveys. */
+  learn(urls: readonly string[]): void {
+    for (const url of urls.filter(isPeerUrl)) {
+      if (this.#learned.size < LEARNED_MAX) this.#learned.add(canonicalUrl(url));
+    }
+  }
+
+  /** Requests the profile at every known URL. */
+  async survey(own: Profile): Promise<Survey> {
+    const urls = new Set([...await this.#listed(), ...this.#learned]);
+    // Safety: an empty member keeps the URLs of members, so that their silence prevents a new
+    // cluster even if they are not listed.
+    if (own.state === "member") this.#learned.clear();
+    const profiles = new Map<string, Profile>();
+    const failures: Failure[] = [];
+    await Promise.all([...urls].map(async (url) => {
+      // A process behind NAT or a proxy often cannot dial its own public address.
+      if (own.self.peerUrls.includes(url)) return void profiles.set(url, own);
+      const response = await this.#exchange.request(url, "profile", own);
+      if (response.kind === "failed") failures.push(response);
+      else profiles.set(url, response.profile);
+    }));
+    return { profiles, failures: failures.sort((a, b) => a.text < b.text ? -1 : 1) };
+  }
+
+  async #listed(): Promise<readonly string[]> {
+    const { peers, clock, report } = this.#settings;
+    if (typeof peers !== "function") return this.list;
+    const settled = new AbortController();
+    const signal = AbortSignal.any([settled.signal, this.#stopped]);
+    try {
+      const urls = await Promise.race([peers(), pause(clock, DISCOVERY_TIMEOUT_MS, signal)]);
+      if (Array.isArray(urls) && urls.every(isPeerUrl)) return urls.map(canonicalUrl);
+      if (this.#stopped.aborted) return [];
+      report(
+        "The function peers must return an array of http, https, ws or wss URLs within " +
+          `${DISCOVERY_TIMEOUT_MS} ms`,
+      );
+    } catch (error) {
+      report(`The function peers failed: ${messageOf(error)}`, "discovery");
+    } finally {
+      settled.abort();
+    }
+    return [];
+  }
+}

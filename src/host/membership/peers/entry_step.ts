@@ -1,0 +1,109 @@
+/**
+ * Decides how an empty member enters a cluster. No clock takes part: silence means waiting.
+ *
+ * Forming takes two surveys. A member that finds every entry of its list empty proposes the cluster
+ * of exactly these storages, and it forms that cluster once every entry proposes the same one.
+ *
+ * Safety: one survey would not do, because its responses are not from one instant. A member could
+ * say "empty", then form a cluster and serve, before a delayed request finds the others emptied.
+ * A proposal shows that its member was still empty when all the proposed storages existed.
+ */
+import type { InitialMember } from "../../../backend/member/membership/identity.ts";
+import { assert } from "../../../base/assert.ts";
+import { type ClusterId, NO_MEMBER } from "../../../base/ids.ts";
+import type { Survey } from "./contacts.ts";
+import { clusterIdFor } from "./ids.ts";
+import type { Profile } from "./messages.ts";
+
+/** Why an empty member can neither form nor join a cluster. */
+export type Obstacle =
+  | "silence"
+  | "no leader"
+  | "two clusters"
+  /** A peer is about to start a restored or created cluster. */
+  | "prepared"
+  /** A function supplies the peers, and it may show only some. */
+  | "discovery"
+  | "not listed"
+  | "other list"
+  | "same name";
+
+/** What an empty member does next. */
+export type EntryStep =
+  | { readonly kind: "wait"; readonly obstacle: Obstacle; readonly urls: readonly string[] }
+  | { readonly kind: "propose"; readonly clusterId: ClusterId }
+  | {
+    readonly kind: "form";
+    readonly clusterId: ClusterId;
+    readonly founders: readonly InitialMember[];
+  }
+  | { readonly kind: "join"; readonly clusterId: ClusterId; readonly url: string };
+
+/** A profile, and the URL that responded with it. */
+type Peer = Profile & { readonly url: string };
+
+/** Decides the next step from a survey. */
+export function entryStep(own: Profile, { profiles, failures }: Survey): EntryStep {
+  assert(own.state === "empty", "Only an empty member enters a cluster");
+  const peers = Array.from(profiles, ([url, profile]): Peer => ({ ...profile, url }))
+    .sort((a, b) => a.url < b.url ? -1 : 1);
+  const members = peers.filter(({ state }) => state === "member");
+  if (members.length > 0) return joinStep(own, members);
+  const prepared = peers.filter(({ state }) => state === "prepared");
+  if (prepared.length > 0) return wait("prepared", prepared);
+  if (own.list.length === 0) return wait("discovery", []);
+  if (failures.length > 0) return wait("silence", []);
+  return formStep(own, peers.filter(({ url }) => own.list.includes(url)));
+}
+
+function formStep(own: Profile, listed: readonly Peer[]): EntryStep {
+  const differing = listed.filter(({ list }) => list.join(" ") !== own.list.join(" "));
+  if (differing.length > 0) return wait("other list", differing);
+  const namesakes = listed.filter((peer) =>
+    listed.some((other) => other !== peer && other.self.name === peer.self.name)
+  );
+  if (namesakes.length > 0) return wait("same name", namesakes);
+  if (!listed.some(({ self }) => self.id === own.self.id)) return wait("not listed", []);
+  // Safety: behind one load balancer's URL, each member could find only itself.
+  if (listed.length === 1 && !own.self.peerUrls.includes(listed[0].url)) {
+    return wait("not listed", []);
+  }
+  // The peers have reached a founder at its entry, which is not proved of its own peer URLs.
+  const founders = listed.map(({ url, self: { id, name } }) => {
+    return { id, name, peerUrls: [url], isLearner: false };
+  });
+  const clusterId = clusterIdFor(founders);
+  const isAgreed = listed.every((peer) => peer.clusterId === clusterId);
+  return isAgreed ? { kind: "form", clusterId, founders } : { kind: "propose", clusterId };
+}
+
+function joinStep(own: Profile, members: readonly Peer[]): EntryStep {
+  // A member that a forced cluster has dropped may still run, but it has no leader.
+  const led = members.filter(({ leader }) => leader !== NO_MEMBER);
+  const candidates = led.length > 0 ? led : members;
+  const { clusterId } = candidates[0];
+  if (candidates.some((peer) => peer.clusterId !== clusterId)) {
+    return wait("two clusters", candidates);
+  }
+  if (candidates.every((peer) => awaitsFounder(peer, own))) {
+    const founders = candidates[0].founders.map(({ id, name, peerUrls }) => {
+      return { id, name, peerUrls, isLearner: false };
+    });
+    return { kind: "form", clusterId, founders };
+  }
+  // The leader may still run without `peers`. Any other voter forwards the changes to it.
+  const admitter = led.find(({ self, leader }) => self.id === leader) ??
+    led.find(({ self }) => !self.isLearner);
+  if (admitter === undefined) return wait("no leader", members);
+  return { kind: "join", clusterId, url: admitter.url };
+}
+
+/** Whether a peer formed its cluster with this very storage, which has not started in it yet. */
+function awaitsFounder({ founders, members }: Profile, { self }: Profile): boolean {
+  const founder = founders.find(({ id }) => id === self.id);
+  return founder?.instanceId.length === 0 && members.some(({ id }) => id === self.id);
+}
+
+function wait(obstacle: Obstacle, peers: readonly Peer[]): EntryStep {
+  return { kind: "wait", obstacle, urls: peers.map(({ url }) => url) };
+}

@@ -1,0 +1,131 @@
+/**
+ * Carries the messages of the `peers` protocol over HTTP, which unlike a WebSocket shows why a
+ * request failed.
+ *
+ * Safety: a response is signed together with its request, which holds a random challenge. So it is
+ * fresh, and comes from a process that has the secret itself, not only the header that a proxy may
+ * have logged. A request can be replayed, so it only ever prompts its receiver to send a challenge.
+ */
+import { MalformedBytesError } from "../../../base/byte_reader.ts";
+import { messageOf } from "../../../base/error_message.ts";
+import { toHex } from "../../../base/hex.ts";
+import { randomBytes } from "../../../base/prng.ts";
+import { decodeUtf8 } from "../../../base/utf8.ts";
+import { decodeBase64, encodeBase64 } from "../../../proto/base64.ts";
+import { LIST_TIMEOUT_MS, MEMBERS_PATH } from "../member_list.ts";
+import { PEER_REFUSAL } from "../peer_secret.ts";
+import { httpUrl } from "../peer_urls.ts";
+import { decodeMessage, encodeMessage, type Message, type Profile } from "./messages.ts";
+import type { GroupSettings } from "./settings.ts";
+
+const VERSION = "kvorum-peers/1";
+const CHALLENGE_BYTES = 16;
+/** A profile with a hundred members is a tenth of this. */
+const REQUEST_LENGTH_MAX = 262_144;
+/** An admission waits for two requests of its own and for a membership change. */
+const TIMEOUTS_MS = { profile: LIST_TIMEOUT_MS, admit: 15_000 } as const;
+
+/** Why a URL gave no message. */
+export interface Failure {
+  readonly kind: "failed";
+  /** The dialled URL and the cause. */
+  readonly text: string;
+  /** Whether only an operator can fix it. */
+  readonly isPermanent: boolean;
+}
+
+/** Sends and serves signed messages. */
+export class Exchange {
+  readonly #settings: GroupSettings;
+  readonly #stopped: AbortSignal;
+
+  constructor(settings: GroupSettings, stopped: AbortSignal) {
+    this.#settings = settings;
+    this.#stopped = stopped;
+  }
+
+  /** Sends a request to the process at a peer URL. It never rejects. */
+  async request(
+    peerUrl: string,
+    kind: keyof typeof TIMEOUTS_MS,
+    profile: Profile,
+  ): Promise<Message | Failure> {
+    const { clock, prng, secret, post, wording } = this.#settings;
+    const url = httpUrl(peerUrl, MEMBERS_PATH);
+    const failure = (cause: string, isPermanent = false): Failure => {
+      return { kind: "failed", text: `${url} ${cause}`, isPermanent };
+    };
+    if (this.#stopped.aborted) return failure("was not dialled, because this member has stopped");
+    const body = this.#seal({ kind, text: toHex(randomBytes(prng, CHALLENGE_BYTES)), profile }, "");
+    const headers: Record<string, string> = {};
+    if (secret !== null) headers.authorization = `Bearer ${secret.credential}`;
+    const timeout = new AbortController();
+    const timer = clock.after(TIMEOUTS_MS[kind], () => timeout.abort());
+    const signal = AbortSignal.any([this.#stopped, timeout.signal]);
+    try {
+      const { status, text } = await post(url, { body, headers, signal });
+      const response = text === PEER_REFUSAL ? "wrong secret" : this.#open(text, body);
+      if (typeof response !== "string") return response;
+      if (response === "wrong secret") return failure(`has another ${wording.peerSecret}`, true);
+      return failure(`responds with status ${status}, not as a member with ${wording.peers}`);
+    } catch (error) {
+      if (signal.aborted) return failure(`did not respond within ${TIMEOUTS_MS[kind]} ms`);
+      // Node's `fetch` says only "fetch failed", and gives the reason as the cause.
+      return failure(`is unreachable (${messageOf(Object(error).cause ?? error)})`);
+    } finally {
+      timer.stop();
+    }
+  }
+
+  /** Serves a request. */
+  async serve(request: Request, handle: (request: Message) => Promise<Message>): Promise<Response> {
+    let body: string;
+    try {
+      body = await readBody(request);
+    } catch (error) {
+      return new Response(`Cannot read the request: ${messageOf(error)}\n`, { status: 400 });
+    }
+    const message = this.#open(body, "");
+    if (message === "wrong secret") return new Response(PEER_REFUSAL, { status: 403 });
+    if (message === "malformed") return new Response("Not a peer's request.\n", { status: 400 });
+    return new Response(this.#seal(await handle(message), body));
+  }
+
+  /** @param request The request that this message responds to, or "". */
+  #seal(message: Message, request: string): string {
+    const payload = encodeBase64(encodeMessage(message));
+    return `${VERSION} ${payload} ${this.#settings.secret?.sign(signed(payload, request)) ?? ""}`;
+  }
+
+  #open(text: string, request: string): Message | "wrong secret" | "malformed" {
+    const { secret } = this.#settings;
+    const [version, payload = "", signature = ""] = text.split(" ", 3);
+    const bytes = version === VERSION ? decodeBase64(payload) : undefined;
+    if (bytes === undefined) return "malformed";
+    if (secret?.hasSigned(signed(payload, request), signature) === false) return "wrong secret";
+    try {
+      return decodeMessage(bytes);
+    } catch (error) {
+      if (error instanceof MalformedBytesError) return "malformed";
+      throw error;
+    }
+  }
+}
+
+function signed(payload: string, request: string): string {
+  return `${VERSION} ${payload} ${request}`;
+}
+
+/** Reads an ASCII body. Returns "" for one that is too long. */
+async function readBody({ body }: Request): Promise<string> {
+  if (body === null) return "";
+  const reader = body.getReader();
+  let text = "";
+  while (text.length <= REQUEST_LENGTH_MAX) {
+    const chunk = await reader.read();
+    if (chunk.done) return text;
+    text += decodeUtf8(chunk.value);
+  }
+  await reader.cancel();
+  return "";
+}

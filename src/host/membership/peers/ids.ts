@@ -1,0 +1,23 @@
+/** The IDs of members and clusters that `peers` starts. */
+import type { InitialMember } from "../../../backend/member/membership/identity.ts";
+import { toHex } from "../../../base/hex.ts";
+import { type ClusterId, formatId, type MemberId } from "../../../base/ids.ts";
+import { sha256 } from "../../../base/sha256.ts";
+import { encodeUtf8 } from "../../../base/utf8.ts";
+
+/**
+ * Safety: the ID follows from the storage, so an emptied member never takes the ID under which it
+ * has voted. It also identifies the name of a learner that has not published one yet.
+ */
+export function memberIdFor(name: string, storageId: Uint8Array): MemberId {
+  return idOf(["member", name, toHex(storageId)]);
+}
+
+/** Covers all that the first snapshot holds, so founders with one ID write the same snapshot. */
+export function clusterIdFor(founders: readonly InitialMember[]): ClusterId {
+  return idOf(["cluster", ...founders.map(({ id, peerUrls }) => [formatId(id), ...peerUrls])]);
+}
+
+function idOf(parts: readonly unknown[]): bigint {
+  return BigInt(`0x${toHex(sha256(encodeUtf8(JSON.stringify(parts))).subarray(0, 8))}`) || 1n;
+}

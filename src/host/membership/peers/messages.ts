@@ -1,0 +1,113 @@
+/** The messages of the `peers` protocol. A reader ignores bytes after the fields that it knows. */
+import { ByteReader, MalformedBytesError } from "../../../base/byte_reader.ts";
+import { ByteWriter } from "../../../base/byte_writer.ts";
+import type { ClusterId, MemberId } from "../../../base/ids.ts";
+import {
+  type MemberRecord,
+  readMember,
+  readTexts,
+  writeMember,
+  writeTexts,
+} from "../../../core/state_machine/member.ts";
+
+/** The cluster ID of an empty member that has chosen none. */
+export const NO_CLUSTER: ClusterId = 0n;
+
+const STATES = [
+  // Its storage belongs to no cluster.
+  "empty",
+  // Its storage holds a new one-member cluster, as after a restore, which has not started.
+  "prepared",
+  "member",
+] as const;
+
+const KINDS = [
+  // Requests the receiver's profile, or responds with it.
+  "profile",
+  // Requests that the receiver's cluster add the sender. One of the rest is the response.
+  "admit",
+  "admitted",
+  // The cluster made one change for the sender, which requests the next at once.
+  "progress",
+  // The sender's ID has been in use, so its storage is an old copy and needs a new key.
+  "used",
+  "refused",
+] as const;
+
+/** What a process says about itself. */
+export interface Profile {
+  readonly state: typeof STATES[number];
+  /** Its ID and storage ID, with the name and the peer URLs of its options. */
+  readonly self: MemberRecord;
+  /** Its cluster. For an empty member, the cluster that it is willing to form or join. */
+  readonly clusterId: ClusterId;
+  /** Its fixed list, canonical and sorted. Empty if a function supplies its peers. */
+  readonly list: readonly string[];
+  /** The highest feature level that its release supports. */
+  readonly levelMax: number;
+  readonly leader: MemberId;
+  /** The applied index that `members` reflects. */
+  readonly index: number;
+  readonly members: readonly MemberRecord[];
+  /** If it is a founder: all founders, with the storage IDs of those that have started. */
+  readonly founders: readonly MemberRecord[];
+}
+
+/** A request or a response. */
+export interface Message {
+  readonly kind: typeof KINDS[number];
+  /** A request's random challenge, or the cause of a refusal. */
+  readonly text: string;
+  readonly profile: Profile;
+}
+
+/** Encodes a message. */
+export function encodeMessage({ kind, text, profile }: Message): Uint8Array {
+  const writer = new ByteWriter();
+  writeTexts(writer, [kind, text, profile.state]);
+  writeMember(writer, profile.self);
+  writer.uint64(profile.clusterId);
+  writeTexts(writer, profile.list);
+  writer.varint(profile.levelMax);
+  writer.uint64(profile.leader);
+  writer.varint(profile.index);
+  for (const members of [profile.members, profile.founders]) {
+    writer.varint(members.length);
+    for (const member of members) writeMember(writer, member);
+  }
+  return writer.copy();
+}
+
+/**
+ * Decodes a message.
+ *
+ * @throws {MalformedBytesError} if the bytes are not one
+ */
+export function decodeMessage(bytes: Uint8Array): Message {
+  const reader = new ByteReader(bytes);
+  const [kind, text, state] = readTexts(reader);
+  const profile: Profile = {
+    state: oneOf(STATES, state),
+    self: readMember(reader),
+    clusterId: reader.uint64(),
+    list: readTexts(reader),
+    levelMax: reader.varint(),
+    leader: reader.uint64(),
+    index: reader.varint(),
+    members: readMembers(reader),
+    founders: readMembers(reader),
+  };
+  return { kind: oneOf(KINDS, kind), text, profile };
+}
+
+function readMembers(reader: ByteReader): MemberRecord[] {
+  const members: MemberRecord[] = [];
+  for (let left = reader.varint(); left > 0; left--) members.push(readMember(reader));
+  return members;
+}
+
+function oneOf<T extends string>(known: readonly T[], text: string): T {
+  const found = known.find((one) => one === text);
+  if (found === undefined) throw new MalformedBytesError("Unknown kind of peer message");
+  return found;
+}

@@ -1,0 +1,166 @@
+/**
+ * The option `peers` and the flag `--peers`, with which identical programs form, heal and grow a
+ * cluster. A host calls {@linkcode PeerGroup} from the hooks of `Member.open`, and passes it the
+ * requests of peers.
+ *
+ * Processes exchange profiles (`messages.ts`, `exchange.ts`) at the URLs that they know
+ * (`contacts.ts`). An empty member forms or joins a cluster (`entry_step.ts`, `entrance.ts`). A
+ * running one admits others (`admission_step.ts`, `admit.ts`), and finds those that have moved
+ * (`locate.ts`). Timers only pace retries and reports.
+ */
+import type { Member } from "../../../backend/member/member.ts";
+import type { MemberIdentity } from "../../../backend/member/membership/identity.ts";
+import type { Roster } from "../../../backend/member/membership/roster.ts";
+import type { Bootstrap, UnusedStorage } from "../../../backend/member/options.ts";
+import { assert } from "../../../base/assert.ts";
+import { NO_MEMBER } from "../../../base/ids.ts";
+import { pause } from "../../../client/calls/pause.ts";
+import type { PeerMesh } from "../../../net/peer/peer_mesh.ts";
+import { StorageError } from "../../../storage/errors.ts";
+import { becomeVoter } from "../promotion.ts";
+import { readdress } from "../readdress.ts";
+import { copiedStorageMessage, startsEmpty, unusedBootstrapMessage } from "../stored_identity.ts";
+import { admit } from "./admit.ts";
+import { Contacts } from "./contacts.ts";
+import type { GroupContext, RunningContext } from "./context.ts";
+import { Entrance } from "./entrance.ts";
+import { Exchange } from "./exchange.ts";
+import { memberIdFor } from "./ids.ts";
+import { locateMembers, surveyCluster } from "./locate.ts";
+import type { Message, Profile } from "./messages.ts";
+import { OwnProfile } from "./own_profile.ts";
+import type { GroupSettings } from "./settings.ts";
+
+/** How often a member compares its peer URLs with the stored ones, which a peer may release. */
+const URL_CHECK_MS = 2_000;
+/** How often a new voter checks whether its peers have applied its promotion. */
+const PROMOTION_CHECK_MS = 100;
+
+/** One process's part in a cluster that manages its own membership. */
+export class PeerGroup {
+  readonly #context: GroupContext;
+  readonly #stopped = new AbortController();
+  #stored: Pick<RunningContext, "identity" | "roster"> | null = null;
+  #running: RunningContext | null = null;
+  readonly #tasks: Promise<void>[] = [];
+
+  /** @param cancelled Stops the group. A wait for a cluster then throws its reason. */
+  constructor(settings: GroupSettings, cancelled: AbortSignal) {
+    const signal = AbortSignal.any([this.#stopped.signal, cancelled]);
+    const exchange = new Exchange(settings, signal);
+    const contacts = new Contacts(settings, exchange, signal);
+    const own = new OwnProfile(settings, contacts.list);
+    this.#context = { ...settings, signal, exchange, contacts, own };
+  }
+
+  /** Implements `MemberOptions.bootstrap`. It waits for peers, without a timeout. */
+  bootstrap(storage: UnusedStorage): Promise<Bootstrap> {
+    return new Entrance(this.#context).enter(storage);
+  }
+
+  /**
+   * Implements `MemberOptions.checkBootstrap`.
+   *
+   * @param onWait Called before it waits for peers.
+   * @throws {StorageError} if the storage would start an empty cluster without an agreement
+   */
+  async checkBootstrap(identity: MemberIdentity, onWait?: () => void): Promise<void> {
+    if (await startsEmpty(identity)) {
+      throw new StorageError(unusedBootstrapMessage(this.#context.wording.peers));
+    }
+    if (identity.initialMembers.length !== 1) return;
+    this.#checkName(identity, identity.initialMembers[0].name);
+    onWait?.();
+    await new Entrance(this.#context).confirmAlone(identity);
+  }
+
+  /**
+   * Call from `MemberOptions.connect`.
+   *
+   * @throws {StorageError} if the storage belongs to a member with another name
+   */
+  checkStorage(identity: MemberIdentity, roster: Roster): void {
+    this.#checkName(identity, roster.get(identity.memberId)?.name ?? "");
+    this.#stored = { identity, roster };
+  }
+
+  /**
+   * Starts the background tasks. If one fails, the member stops with its error.
+   *
+   * @returns Null for a voter, which may serve at once. Otherwise it resolves with true once the
+   * member votes, or with false if it stops first.
+   */
+  start(member: Member, mesh: PeerMesh): Promise<boolean> | null {
+    assert(this.#stored !== null, "A member must check its storage before it starts");
+    const context = this.#running = { ...this.#context, ...this.#stored, member, mesh };
+    const { identity, roster, own, signal } = context;
+    own.setRunning(member, identity, roster);
+    member.closed.then(() => this.#stopped.abort());
+    const run = (task: Promise<void>): Promise<void> =>
+      task.catch((error) => {
+        member.fail(error);
+        this.#stopped.abort();
+      });
+    const promotion = run(becomeVoter(context, context.name));
+    this.#tasks.push(promotion, run(locateMembers(context)), run(keepUrls(context)));
+    if (roster.get(member.memberId)?.isLearner === false) return null;
+    const voting = run(promotion.then(() => untilCounted(context)));
+    this.#tasks.push(voting);
+    return voting.then(() => !signal.aborted);
+  }
+
+  /** Serves a peer's POST request for the member list's path. */
+  async serve(request: Request): Promise<Response> {
+    const { own, exchange, signal } = this.#context;
+    if (!own.isKnown || signal.aborted) return new Response("starting\n", { status: 503 });
+    return await exchange.serve(request, (message) => this.#respond(message));
+  }
+
+  /** Ends the background tasks, and waits for them. Close the member first. */
+  async stop(): Promise<void> {
+    this.#stopped.abort();
+    await Promise.all(this.#tasks);
+  }
+
+  async #respond({ kind, profile }: Message): Promise<Message> {
+    const { own, contacts } = this.#context;
+    if (profile.state !== "empty") contacts.learn(profile.self.peerUrls);
+    if (kind !== "admit") return { kind: "profile", text: "", profile: own.profile() };
+    if (this.#running === null) {
+      return { kind: "refused", text: "it has no cluster", profile: own.profile() };
+    }
+    return { ...await admit(this.#running, profile), profile: own.profile() };
+  }
+
+  /** @param storedName Empty for a learner that has not published its name. */
+  #checkName({ memberId, storageIdentity }: MemberIdentity, storedName: string): void {
+    const { name } = this.#context;
+    if (storedName === name) return;
+    if (storedName === "" && memberId === memberIdFor(name, storageIdentity.id)) return;
+    throw new StorageError(copiedStorageMessage(storedName, name));
+  }
+}
+
+/**
+ * Waits until the peers that follow the leader have applied this member's promotion. A rolling
+ * deployment may erase the leader next, and a peer requests no vote from what it takes for a learner.
+ */
+async function untilCounted(context: RunningContext): Promise<void> {
+  const { member, clock, signal } = context;
+  const lags = ({ clusterId, leader, members, self }: Profile): boolean =>
+    clusterId === member.clusterId && leader !== NO_MEMBER && !self.isLearner &&
+    !members.some(({ id, isLearner }) => id === member.memberId && !isLearner);
+  while (!signal.aborted) {
+    const { profiles } = await surveyCluster(context);
+    const isVoter = member.machine.members.get(member.memberId)?.isLearner === false;
+    if (isVoter && ![...profiles.values()].some(lags)) return;
+    await pause(clock, PROMOTION_CHECK_MS, signal);
+  }
+}
+
+async function keepUrls(context: RunningContext): Promise<void> {
+  while (!context.signal.aborted) {
+    await readdress(context, context.peerUrls);
+    await pause(context.clock, URL_CHECK_MS, context.signal);
+  }
+}

@@ -1,0 +1,34 @@
+import type { MemberEvent } from "../../../backend/status.ts";
+import type { Clock } from "../../../base/clock.ts";
+import type { Prng } from "../../../base/prng.ts";
+import type { PeerSecret } from "../peer_secret.ts";
+import type { Report } from "../problem_reports.ts";
+
+/** How a host names its options and procedures in a report. */
+export interface Wording {
+  readonly peers: string;
+  readonly peerUrls: string;
+  readonly peerSecret: string;
+  /** The step that makes a survivor the only member of a new cluster. */
+  readonly force: string;
+}
+
+/** What a host gives to this folder. */
+export interface GroupSettings {
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+  /** A fixed list of peer URLs, or a function that discovers some. */
+  readonly peers: readonly string[] | (() => readonly string[] | Promise<readonly string[]>);
+  /** Null only if TLS authenticates the peers in both directions. */
+  readonly secret: PeerSecret | null;
+  readonly clock: Clock;
+  readonly prng: Prng;
+  readonly wording: Wording;
+  readonly report: Report;
+  readonly onEvent: (event: MemberEvent) => void;
+  /** Sends an HTTP POST request. */
+  readonly post: (
+    url: string,
+    request: { body: string; headers: Record<string, string>; signal: AbortSignal },
+  ) => Promise<{ readonly status: number; readonly text: string }>;
+}

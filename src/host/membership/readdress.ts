@@ -1,0 +1,65 @@
+import { MemberError } from "../../backend/errors.ts";
+import { NO_MEMBER } from "../../base/ids.ts";
+import { pause } from "../../client/calls/pause.ts";
+import type { MemberRecord } from "../../core/state_machine/member.ts";
+import { type ChangeContext, proposeChange, releaseOf } from "./own_changes.ts";
+import { canonicalUrl, sameUrls } from "./peer_urls.ts";
+
+const RETRY_MS = 1_000;
+
+/**
+ * Resolves when the cluster has the member's peer URLs, or the member has stopped. A member that
+ * has moved still reaches its peers, over the connections that it dials.
+ *
+ * Safety: URLs are committed only after a peer has reached the member there. Otherwise a deployment
+ * with wrong URLs would leave no member able to dial another, and no quorum to correct them.
+ */
+export async function readdress(context: ChangeContext, given: readonly string[]): Promise<void> {
+  const { member, signal } = context;
+  const peerUrls = given.map(canonicalUrl).sort();
+  if (!await member.ready) return;
+  while (!signal.aborted) {
+    const own = member.machine.members.get(member.memberId);
+    if (own === undefined || sameUrls(own.peerUrls.map(canonicalUrl), peerUrls)) return;
+    if (!own.isLearner && member.leader !== NO_MEMBER) await proposeUrls(context, peerUrls);
+    await pause(member.clock, RETRY_MS, signal);
+  }
+}
+
+async function proposeUrls(context: ChangeContext, peerUrls: readonly string[]): Promise<void> {
+  const { memberId: id, machine: { members } } = context.member;
+  const others = (): MemberRecord[] => members.list().filter((other) => other.id !== id);
+  const voters = others().filter(({ isLearner }) => !isLearner);
+  const reached: string[] = [];
+  for (const url of peerUrls) {
+    // A sole voter needs no peer to correct its URLs later.
+    if (voters.length === 0 || await isReached(context, voters, url)) reached.push(url);
+  }
+  if (reached.length === 0 && peerUrls.length > 0) return;
+  const change = releaseOf(reached, others()) ?? { kind: "update", id, peerUrls };
+  const failure = await proposeChange(context, change, members.get(change.id)?.name ?? "");
+  // Every other reason passes with an election or with the change in progress.
+  if (failure?.reason === "peer url exists") {
+    context.report(`Cannot change the peer URLs to ${peerUrls}: another member has one of them`);
+  }
+}
+
+async function isReached(
+  { member, signal, report }: ChangeContext,
+  voters: readonly MemberRecord[],
+  url: string,
+): Promise<boolean> {
+  try {
+    await Promise.any(voters.map(({ id }) => member.confirmPeerUrl(id, url)));
+    return true;
+  } catch (error) {
+    const causes = (error as AggregateError).errors.map((cause, i) => {
+      if (!(cause instanceof MemberError)) throw cause;
+      return `${JSON.stringify(voters[i].name)}: ${cause.message}`;
+    });
+    const problem = `No peer has reached this member at its peer URL ${url} ` +
+      `(${causes.join("; ")}). Correct the URL, or make it reachable`;
+    if (!signal.aborted) report(problem, `unreached ${url}`);
+    return false;
+  }
+}

@@ -1,0 +1,41 @@
+/** What a member's stored identity says about the data beside it, and about its owner. */
+import type { InitialMember } from "../../backend/member/membership/identity.ts";
+import { clusterIdOf } from "../../backend/member/membership/member_id.ts";
+import type { Bootstrap } from "../../backend/member/options.ts";
+import { canonicalUrl } from "./peer_urls.ts";
+
+/**
+ * Whether a static member list gave this identity to an empty store. The ID of a restored, forced
+ * or agreed cluster depends on more than its members.
+ *
+ * Safety: before its first term, such a member has no data, and may have been refused. So it must
+ * pass the checks for empty storage again at every start.
+ */
+export async function startsEmpty({ clusterId, initialMembers }: Bootstrap): Promise<boolean> {
+  return clusterId === await clusterIdOf(initialMembers.map(({ id }) => id));
+}
+
+/** The error for a member that may only join, on storage for which {@linkcode startsEmpty} holds. */
+export function unusedBootstrapMessage(option: string): string {
+  return `An earlier start without ${option} prepared this storage for a new, empty cluster. It ` +
+    "holds no data: delete it, and start the member again";
+}
+
+/** Whether a process has neither the name nor an address of the member whose storage it opens. */
+export function isOtherMachine(
+  stored: Pick<InitialMember, "name" | "peerUrls">,
+  name: string,
+  peerUrls: readonly string[],
+): boolean {
+  if (stored.name === "" || stored.name === name) return false;
+  const storedUrls = stored.peerUrls.map(canonicalUrl);
+  return !peerUrls.some((url) => storedUrls.includes(canonicalUrl(url)));
+}
+
+/** The error for storage that is opened under another member's name. */
+export function copiedStorageMessage(storedName: string, name: string): string {
+  const owner = storedName === "" ? "another member" : `member ${JSON.stringify(storedName)}`;
+  return `Cannot start as ${JSON.stringify(name)}: the storage belongs to ${owner}. A copy would ` +
+    "vote as the original, which can lose data. Start a new member on empty storage, or this one " +
+    "under its stored name";
+}
