@@ -1,24 +1,25 @@
 /**
  * One member of a Raft cluster on Deno KV files, with a page that holds a browser replica. Start it
- * three times with the same PEER_SECRET; docs/hosts/embedding.md has the steps.
+ * three times with the same PEERS and PEER_SECRET; docs/hosts/embedding.md has the steps.
  *
  *     deno run -A demo/cluster.ts a 127.0.0.1:8001
- *     deno run -A demo/cluster.ts b 127.0.0.1:8002 --join 127.0.0.1:8001
- *     deno run -A demo/cluster.ts c 127.0.0.1:8003 --join 127.0.0.1:8001
+ *     deno run -A demo/cluster.ts b 127.0.0.1:8002
+ *     deno run -A demo/cluster.ts c 127.0.0.1:8003
  */
 import { InProcessMember, restoreMember } from "@kvorum/kvorum/embedded";
 import { openDenoKvLogStore } from "@kvorum/kvorum/storage/deno-kv";
 import { parseArgs } from "node:util";
 import { servePage } from "./cluster_page/serve.ts";
 
-const { positionals: [name, address], values: { join, restore } } = parseArgs({
-  options: { join: { type: "string" }, restore: { type: "string" } },
+const { positionals: [name, address], values: { restore } } = parseArgs({
+  options: { restore: { type: "string" } },
   allowPositionals: true,
 });
+const peers = Deno.env.get("PEERS")?.split(",");
 const peerSecret = Deno.env.get("PEER_SECRET");
-if (address === undefined || peerSecret === undefined) {
+if (address === undefined || peers === undefined || peerSecret === undefined) {
   throw new Error(
-    "Usage: PEER_SECRET=… cluster.ts NAME HOST:PORT [--join HOST:PORT] [--restore FILE]",
+    "Usage: PEERS=URL,… PEER_SECRET=… cluster.ts NAME HOST:PORT [--restore FILE]",
   );
 }
 const { origin, hostname, port } = new URL(`http://${address}`);
@@ -36,11 +37,13 @@ const member = await InProcessMember.open({
   ...self,
   storage: await openDenoKvLogStore(path),
   peerSecret,
-  join: join === undefined ? undefined : { endpoints: join },
+  peers,
+  onError: ({ message }) => console.error(message),
 });
 Deno.serve(
   { hostname, port: Number(port) },
   (request) => servePage(request) ?? member.fetch(request),
 );
 Deno.addSignalListener("SIGINT", () => member.close());
+if (Deno.build.os !== "windows") Deno.addSignalListener("SIGTERM", () => member.close());
 Deno.exit(await member.closed === undefined ? 0 : 1);

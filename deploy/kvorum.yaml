@@ -29,6 +29,9 @@ initial-advertise-peer-urls: http://127.0.0.1:2380
 
 # ---- Cluster bootstrap ----
 
+# For members that form and heal their cluster automatically, replace the three settings below with
+# `peers` and `peer-secret-file`. See docs/operate/cluster.md.
+
 # The initial members; use the same list on each. Read only at the first start.
 initial-cluster: a=http://127.0.0.1:2380
 # initial-cluster: a=http://10.0.0.1:2380,b=http://10.0.0.2:2380,c=http://10.0.0.3:2380

@@ -1,6 +1,6 @@
 /** The embedding guide's steps with `demo/cluster.ts`, word for word, under writes and a contended lock. */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { connect, KvorumError, Lock, memberList, Session } from "../../src/client/mod.ts";
+import { connect, Lock, memberList, Session } from "../../src/client/mod.ts";
 import { run } from "../../tools/release/npm_package.ts";
 import { shellBlock } from "../e2e/documented_commands.ts";
 import { installedEnvironment } from "../package/installed.ts";
@@ -8,8 +8,8 @@ import { ROOT } from "../package/project.ts";
 import { ChromiumPage } from "../support/chromium.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { ServerProcess } from "../support/local_cluster.ts";
+import { startLoad } from "../support/lock_load.ts";
 import { lacks } from "../support/programs.ts";
-import { sleep } from "../support/sleep.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { until } from "../support/until.ts";
 
@@ -63,28 +63,6 @@ class Terminals {
   }
 }
 
-/** Writes new keys and tries the held lock until it is disposed. */
-function startLoad(client, rival: Session, acknowledged: string[]) {
-  let isOver = false;
-  const running = (async () => {
-    for (let n = 0; !isOver; n++, await sleep(50)) {
-      try {
-        await client.put(`load/${n}`, "");
-        acknowledged.push(`load/${n}`);
-        assertEquals(await Lock.tryAcquire(rival, "report"), null, "The lock has two holders");
-      } catch (error) {
-        if (!(error instanceof KvorumError)) throw error;
-      }
-    }
-  })();
-  return {
-    [Symbol.asyncDispose]() {
-      isOver = true;
-      return running;
-    },
-  };
-}
-
 Deno.test("the embedding guide's cluster keeps its writes and its lock through every step", {
   ignore: lacks("chromium"),
 }, async () => {
@@ -95,25 +73,23 @@ Deno.test("the embedding guide's cluster keeps its writes and its lock through e
   const acknowledged: string[] = [];
 
   await terminals.follow("Run a cluster");
-  await terminals.follow("Start one member");
+  await terminals.follow("Start three members");
   await using holder = await Session.open(client, { ttlSeconds: 600 });
   await using rival = await Session.open(client, { ttlSeconds: 600 });
   assert(await Lock.tryAcquire(holder, "report"));
   {
     await using _load = startLoad(client, rival, acknowledged);
-    await terminals.follow("Join two");
-    await untilThreeVoters();
-    assertMatch(await terminals.follow("Join two", 1), /(started.*){3}/s);
+    assertMatch(await terminals.follow("Start three members", 1), /(started.*){3}/s);
 
     await terminals.kill("a");
-    assertEquals(await terminals.follow("Kill the leader"), "greeting\nhello\n");
-    await terminals.follow("Kill the leader", 1);
+    assertEquals(await terminals.follow("Kill a member"), "greeting\nhello\n");
+    await terminals.follow("Kill a member", 1);
 
     const { id } = (await memberList(client)).find(({ name }) => name === "c")!;
-    await terminals.type(`export ID=${id.toString(16)}`);
-    await terminals.kill("c");
+    assertEquals((await terminals.members.get("c")!.end("SIGTERM")).code, 0);
     await client.put("a and b form a quorum", "");
     await terminals.follow("Replace a disk");
+    await until(async () => (await memberList(client)).every((member) => member.id !== id), 200);
     await untilThreeVoters();
   }
   await terminals.follow("Back up and restore");

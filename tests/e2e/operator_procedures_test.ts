@@ -120,9 +120,10 @@ Deno.test("etcd.md: discovery", { ignore: lacks("etcdctl") }, async () => {
   assertEquals(await members[2].keys(), ["a"]);
 });
 
-Deno.test("cluster.md: static bootstrap", async () => {
+Deno.test("cluster.md: cluster bootstrap", async () => {
   await using all = machines(3);
   const block = shellBlock("operate/cluster.md", "Cluster bootstrap");
+  for (const { dir } of all) fs.writeFileSync(`${dir}/peer-secret`, "0123456789abcdef".repeat(4));
   for (const [i, machine] of all.entries()) await machine.run(forMachine(block, i, "abc"[i]));
   await Promise.all(all.map(({ server }) => server.line("ready to serve")));
   await all[0].put("a");

@@ -1,0 +1,230 @@
+/** `kvorum serve --peers` as real processes. */
+import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import fs from "node:fs";
+import * as kvorum from "../../src/client/mod.ts";
+import { parseServeOptions } from "../../src/host/flags/serve_flags.ts";
+import { Authority, writeFiles } from "../support/certificate_authority.ts";
+import { freePorts } from "../support/free_ports.ts";
+import { KVORUM, LocalCluster, ServerProcess } from "../support/local_cluster.ts";
+import { startLoad } from "../support/lock_load.ts";
+import { tempDirectory } from "../support/temp_directory.ts";
+import { until } from "../support/until.ts";
+
+const SECRET = `--peer-secret=${"0123456789abcdef".repeat(2)}`;
+const NAMES = "abcde";
+
+function newUrls(scheme = "http"): Record<string, string> {
+  return Object.fromEntries(
+    freePorts(5).map((port, i) => [NAMES[i], `${scheme}://127.0.0.1:${port}`]),
+  );
+}
+
+/** Five machines that run one command line, which lists the first three. Each letter is a name. */
+class Machines {
+  readonly dir = tempDirectory();
+  readonly clientUrls = newUrls();
+  readonly servers: Record<string, ServerProcess> = {};
+  peerUrls = newUrls();
+  flags = [SECRET];
+  usesEtcdFlags = false;
+
+  spawn(name: string, flags = this.flags): ServerProcess {
+    const server = this.servers[name] = new ServerProcess(name, this.clientUrls[name], [
+      `--name=${name}`,
+      `--data-dir=${this.dir}/${name}`,
+      `--audit-log-path=${this.dir}/${name}.audit`,
+      `--listen-client-urls=${this.clientUrls[name]}`,
+      `--listen-peer-urls=${this.peerUrls[name]}`,
+      ...this.usesEtcdFlags
+        ? [
+          `--initial-advertise-peer-urls=${this.peerUrls[name]}`,
+          `--initial-cluster=${[..."abc"].map((listed) => `${listed}=${this.peerUrls[listed]}`)}`,
+        ]
+        : [`--peers=${[..."abc"].map((listed) => this.peerUrls[listed])}`],
+      ...flags,
+    ]);
+    server.start();
+    return server;
+  }
+
+  async start(names: string): Promise<void> {
+    await Promise.all([...names].map((name) => this.spawn(name).line("ready to serve")));
+  }
+
+  async kill(names: string): Promise<void> {
+    const running = [...names].map((name) => this.servers[name]).filter((it) => it?.isRunning);
+    await Promise.all(running.map((server) => server.end("SIGKILL")));
+  }
+
+  async erase(names: string): Promise<void> {
+    await this.kill(names);
+    for (const name of names) fs.rmSync(`${this.dir}/${name}`, { recursive: true });
+  }
+
+  /** Waits until the cluster lists exactly these voters, at their current addresses. */
+  async untilVoters(client: kvorum.KvorumClient, names: string): Promise<void> {
+    const expected = [...names].map((name) => [name, this.peerUrls[name], false]).join();
+    await until(async () => {
+      const members = await kvorum.memberList(client);
+      return members.map((it) => [it.name, it.peerUrls, it.isLearner]).sort().join() === expected;
+    }, 100);
+  }
+
+  async statusOf(name: string, path: string): Promise<number> {
+    const response = await fetch(this.clientUrls[name] + path);
+    await response.body?.cancel();
+    return response.status;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.kill(NAMES);
+  }
+}
+
+Deno.test("one command line forms, heals and grows a cluster under writes and a held lock", async () => {
+  await using all = new Machines();
+  const [a] = [all.spawn("a"), all.spawn("b", [`${SECRET}x`])];
+  await a.line(`${all.peerUrls.b}/kvorum/members has another peer secret`);
+  assertEquals([await all.statusOf("a", "/livez"), await all.statusOf("a", "/readyz")], [200, 503]);
+  assertEquals((await all.servers.b.end("SIGTERM")).code, 0);
+  await all.start("bc");
+
+  const login = { user: "root", password: "a long password", deadlineMs: 60_000 };
+  await using client = kvorum.connect(Object.values(all.clientUrls), login);
+  await new kvorum.Users(client).add("root", login.password);
+  await new kvorum.Users(client).grant("root", "root");
+  await kvorum.authEnable(client);
+  await using holder = await kvorum.Session.open(client, { ttlSeconds: 600 });
+  await using rival = await kvorum.Session.open(client, { ttlSeconds: 600 });
+  assert(await kvorum.Lock.tryAcquire(holder, "report"));
+  const acknowledged: string[] = [];
+  {
+    await using _load = startLoad(client, rival, acknowledged);
+    for (const name of "abc") {
+      await all.erase(name);
+      await all.start(name);
+    }
+
+    await all.kill("bc");
+    fs.cpSync(`${all.dir}/c`, `${all.dir}/d`, { recursive: true });
+    assertEquals((await all.spawn("d").exited()).code, 1);
+    await all.servers.d.line('the storage belongs to member "c"');
+    const etcdFlags = [
+      "--name=d",
+      `--data-dir=${all.dir}/d`,
+      `--listen-client-urls=${all.clientUrls.d}`,
+      `--listen-peer-urls=${all.peerUrls.d}`,
+      `--initial-advertise-peer-urls=${all.peerUrls.d}`,
+    ];
+    all.servers.d = new ServerProcess("d", "", etcdFlags);
+    all.servers.d.start();
+    await all.servers.d.line('the storage belongs to member "c"');
+    await all.servers.d.exited();
+    await all.erase("d");
+
+    [all.peerUrls.b, all.peerUrls.c] = [all.peerUrls.c, all.peerUrls.b];
+    await all.start("bc");
+    await all.untilVoters(client, "abc");
+    await all.kill("abc");
+    all.peerUrls = newUrls();
+    await all.start("abc");
+    await all.untilVoters(client, "abc");
+
+    // A write needs both a and b from here on, so the survivor has every acknowledged one.
+    await all.erase("c");
+    await client.put("a has caught up", "");
+    await all.erase("b");
+    await Promise.all([..."bc"].map((name) => all.spawn(name).line("--force-new-cluster")));
+    for (const name of "abc") assertEquals(await all.statusOf(name, "/readyz"), 503);
+    await all.kill("a");
+    await all.spawn("a", [SECRET, "--force-new-cluster"]).line("ready to serve");
+    await all.start("de");
+  }
+  await using later = kvorum.connect(all.clientUrls.e, login);
+  await all.untilVoters(later, NAMES);
+  const stored = (await later.range({ prefix: "load/" })).kvs.map(({ name }) => name);
+  assert(acknowledged.length > 0);
+  assertEquals(acknowledged.filter((key) => !stored.includes(key)), []);
+  await using session = await kvorum.Session.open(later);
+  assertEquals(await kvorum.Lock.tryAcquire(session, "report"), null);
+
+  assertStringIncludes(await all.servers.e.line("changed the membership"), '"promote"');
+  const audit = [...NAMES].map((name) => fs.readFileSync(`${all.dir}/${name}.audit`)).join("");
+  for (const call of ["Add", "Remove", "Promote", "Update"]) {
+    assert(audit.includes(`"user":"(peers)","address":"","call":"Cluster/Member${call}"`), call);
+  }
+});
+
+Deno.test("a cluster without a secret switches to --peers one member at a time", async () => {
+  await using all = Object.assign(new Machines(), { usesEtcdFlags: true, flags: [] });
+  await all.start("abc");
+  await using client = kvorum.connect(all.clientUrls.a, { deadlineMs: 60_000 });
+  await until(async () =>
+    (await kvorum.memberList(client)).every((it) => it.clientUrls.length > 0)
+  );
+  await client.put("k", "v");
+  Object.assign(all, { usesEtcdFlags: false, flags: [SECRET] });
+  for (const name of "abc") {
+    await all.kill(name);
+    await all.start(name);
+  }
+  await all.erase("a");
+  await all.start("a");
+  assertEquals((await client.get("k"))?.text(), "v");
+});
+
+Deno.test("peer certificates serve in place of the secret", async () => {
+  await using all = new Machines();
+  const authority = await Authority.create("test");
+  const files = await writeFiles(tempDirectory(), await authority.issue(), authority);
+  all.peerUrls = newUrls("https");
+  all.flags = [
+    `--peer-cert-file=${files.certFile}`,
+    `--peer-key-file=${files.keyFile}`,
+    `--peer-trusted-ca-file=${files.trustedCaFile}`,
+    "--peer-client-cert-auth",
+  ];
+  await all.start("abcd");
+  await using client = kvorum.connect(all.clientUrls.d, { deadlineMs: 60_000 });
+  await all.untilVoters(client, "abcd");
+
+  const plain = ["--name=a", `--peers=${all.peerUrls.a}`, ...all.flags];
+  await assertRejects(() => parseServeOptions(plain, () => undefined), Error, "authenticated");
+});
+
+Deno.test("--peers is rejected without a name or authentication, or beside its rivals", async () => {
+  const valid = ["--name=a", "--peers=https://a.example/store", SECRET];
+  for (
+    const [args, message] of [
+      [valid.slice(1), "requires a --name"],
+      [valid.slice(0, 2), "requires authenticated peers"],
+      [["--name=a", "--peers="], "at least one URL"],
+      [["--name=a", "--peers=a=http://a:2380"], "Invalid URL"],
+      [[...valid, "--initial-cluster=a=http://a:2380"], "not both"],
+      [[...valid, "--initial-cluster-state=existing"], "remove --initial-cluster-state"],
+      [[...valid, "--secure"], "not both"],
+    ]
+  ) await assertRejects(() => parseServeOptions(args, () => undefined), Error, message);
+});
+
+Deno.test("a waiting member exits with its standard input", async () => {
+  await using all = new Machines();
+  assertEquals((await all.spawn("a", [SECRET, "--exit-with-stdin"]).exited()).code, 0);
+});
+
+Deno.test("etcd's flags replace a cluster in place under a new token", async () => {
+  await using cluster = new LocalCluster(3);
+  await cluster.start();
+  const [first, , last] = cluster.members;
+  await using old = kvorum.connect(last.clientUrl, { deadlineMs: 60_000 });
+  await until(async () => (await kvorum.memberList(old)).every((it) => it.clientUrls.length > 0));
+  await old.put("k", "old");
+  for (const member of cluster.members) {
+    await member.end("SIGKILL");
+    fs.rmSync(cluster.dataDir(member), { recursive: true });
+    member.start([...KVORUM, "--initial-cluster-token=new"]);
+    if (member !== last) await member.line("already runs in a cluster without this one");
+  }
+  await using client = kvorum.connect(first.clientUrl, { deadlineMs: 60_000 });
+  assertEquals((await client.put("k", "new")).revision, 2);
+});
