@@ -207,6 +207,13 @@ Deno.test("--peers is rejected without a name or authentication, or beside its r
   ) await assertRejects(() => parseServeOptions(args, () => undefined), Error, message);
 });
 
+Deno.test("a script's own ETCD_PEERS beside --initial-cluster gets only a warning", async () => {
+  const list = "default=http://localhost:2380";
+  const environment = (name) => name === "ETCD_PEERS" ? list : undefined;
+  const { peers, notes } = await parseServeOptions([`--initial-cluster=${list}`], environment);
+  assertEquals([peers, notes.map(({ msg }) => msg.includes("ETCD_PEERS"))], [null, [true]]);
+});
+
 Deno.test("a waiting member exits with its standard input", async () => {
   await using all = new Machines();
   assertEquals((await all.spawn("a", [SECRET, "--exit-with-stdin"]).exited()).code, 0);

@@ -13,7 +13,7 @@ import {
 } from "./flags.ts";
 import type { FlagNote } from "../../net/tls/settings.ts";
 import { defaultHost, isWildcard, parseListenUrl, parseUrls } from "./listen_url.ts";
-import { parsePeers, parsePeerUrls, PEERS_FLAG } from "./peers_flag.ts";
+import { parsePeerUrls, PEERS_FLAG } from "./peers_flag.ts";
 
 /** Ref: etcd embed/config.go. */
 const HEARTBEATS_PER_ELECTION_MIN = 5;
@@ -90,9 +90,12 @@ export interface ClusterSettings {
 }
 
 /** Reads the flags of the member with this name. @throws {CommandError} */
-export async function parseCluster(flags: FlagValues, name: string): Promise<ClusterSettings> {
+export async function parseCluster(
+  flags: FlagValues,
+  name: string,
+  peers: readonly string[] | null = null,
+): Promise<ClusterSettings> {
   const listenPeerUrls = parseUrls("listen-peer-urls", flags.get("listen-peer-urls"));
-  const peers = parsePeers(flags);
   const advertisePeerUrls = peers === null
     ? advertisedPeerUrls(flags, listenPeerUrls)
     : groupPeerUrls(flags, listenPeerUrls);

@@ -13,6 +13,22 @@ export const PEERS_FLAG: FlagSpec = textFlag(
 /** Flags that select another way into a cluster. */
 const RIVAL_FLAGS = ["initial-cluster", "discovery-token", "join"];
 
+/** The warning for a setting that {@linkcode ignoresPeers} selects. */
+export const PEERS_IGNORED = "ETCD_PEERS or the key peers ignored: other settings name the cluster";
+
+/**
+ * Whether a variable or a configuration key gives `peers` beside a rival flag. Releases up to 0.8.0
+ * ignored both, and scripts often keep their `--initial-cluster` in a variable of that name.
+ */
+export function ignoresPeers(flags: FlagValues, args: readonly string[]): boolean {
+  const isArgument = args.some((arg) => /^--?peers(=|$)/.test(arg));
+  return flags.isGiven("peers") && !isArgument && rivalOf(flags) !== undefined;
+}
+
+function rivalOf(flags: FlagValues): string | undefined {
+  return flags.boolean("secure") ? "secure" : RIVAL_FLAGS.find((name) => flags.get(name));
+}
+
 /**
  * Reads the URLs of a member with `--peers`. They may have the path of a reverse proxy.
  *
@@ -38,7 +54,7 @@ export function parsePeerUrls(flag: string, text: string): string[] {
 export function parsePeers(flags: FlagValues): string[] | null {
   // Safety: an empty value, as of an unset shell variable, must not start a cluster of one.
   if (!flags.isGiven("peers")) return null;
-  const rival = flags.boolean("secure") ? "secure" : RIVAL_FLAGS.find((name) => flags.get(name));
+  const rival = rivalOf(flags);
   if (rival !== undefined) throw new CommandError(`Give either --peers or --${rival}, not both`);
   if (flags.get("initial-cluster-state") === "existing") {
     throw new CommandError("--peers decides whether to join: remove --initial-cluster-state");

@@ -39,7 +39,12 @@ import {
 } from "./level_flag.ts";
 import { isHttps, isWildcard } from "./listen_url.ts";
 import { LOG_FLAGS, type LogLevel, parseLogLevel, parseLogOutputs } from "./log_flags.ts";
-import { requirePeerAuthentication } from "./peers_flag.ts";
+import {
+  ignoresPeers,
+  parsePeers,
+  PEERS_IGNORED,
+  requirePeerAuthentication,
+} from "./peers_flag.ts";
 import { parseSecure, SECURE_FLAGS, secureDefaults, type SecureSettings } from "./secure_flags.ts";
 import {
   parseSharedPort,
@@ -135,7 +140,8 @@ export async function parseServeOptions(
   const name = flags.get("name");
   const gates = parseFeatureGates(flags);
   const storage = parseStorage(flags, name, gates.comparesCompactions);
-  const cluster = await parseCluster(flags, name);
+  const arePeersIgnored = ignoresPeers(flags, args);
+  const cluster = await parseCluster(flags, name, arePeersIgnored ? null : parsePeers(flags));
   const clientPort = parseClientPort(flags);
   const clientTls = parseClientTls(flags, clientPort, storage.dataDir);
   const shared = await parseSharedPort(flags, cluster.listenPeerUrls, clientPort);
@@ -171,6 +177,7 @@ export async function parseServeOptions(
         ? noteUnknownVariables(environment, specs)
         : noteConfigFile(file, args, environment),
       ...unsupported,
+      ...arePeersIgnored ? [{ msg: PEERS_IGNORED }] : [],
       ...gates.gateNotes,
       ...flags.clamped,
       ...[...clientPort.advertiseUrls, ...cluster.advertisePeerUrls].filter(isWildcard)
