@@ -38,6 +38,7 @@ const member = await InProcessMember.open({
   storage: await openDenoKvLogStore(path),
   peerSecret,
   peers,
+  // deno-lint-ignore no-console -- a report needs no stack trace
   onError: ({ message }) => console.error(message),
 });
 Deno.serve(
