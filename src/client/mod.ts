@@ -83,7 +83,7 @@ export { DoubleBarrier } from "./recipes/barriers/double_barrier.ts";
 export { leaderOf, Leadership, observeLeader } from "./recipes/locks/election.ts";
 export type { Held, HoldOptions, MaybeOptions } from "./recipes/sessions/hold.ts";
 export { lead, type Leading, type LeadOptions } from "./recipes/locks/lead.ts";
-export { type KeysByName, Live } from "./recipes/live/live.ts";
+export { type KeysByName, Live, type LiveOptions } from "./recipes/live/live.ts";
 export { liveConfiguration } from "./recipes/live/live_configuration.ts";
 export { HeldLock, Lock, ReadLock, WriteLock } from "./recipes/locks/lock.ts";
 export { lock, tryLock, type TryLockResult } from "./recipes/locks/lock_call.ts";
@@ -156,15 +156,15 @@ export type { StandardSchema, Validation, ValidationIssue } from "./wrappers/sta
 export {
   bytesCodec,
   type Codec,
+  type ExtendedTypedKeys,
   jsonCodec,
   typed,
   type TypedBatch,
   type TypedEvent,
   type TypedKeys,
-  type TypedKeyValue,
   type TypedOptions,
-  type Untyped,
 } from "./wrappers/typed.ts";
+export type { TypedKeyValue, Untyped } from "./wrappers/typed_entry.ts";
 export {
   type Access,
   authDisable,

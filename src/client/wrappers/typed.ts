@@ -1,4 +1,5 @@
 import { messageOf } from "../../base/error_message.ts";
+import { warnOnce } from "../../platform/warnings.ts";
 import { invalidArgument, warnOfNames } from "../calls/arguments.ts";
 import type { KvorumClient, PageOptions, TimedPutOptions, WaitOptions } from "../client.ts";
 import { type Data, toBytes, toText } from "../data.ts";
@@ -7,6 +8,9 @@ import type { KeyValue } from "../kv/key_value.ts";
 import { wholeRange } from "../kv/large_ranges.ts";
 import type { GetOptions, RangeOptions } from "../kv/operation.ts";
 import { checkedBy, type StandardSchema } from "./standard_schema.ts";
+import { TypedEntry, type TypedKeyValue } from "./typed_entry.ts";
+import { TypedList } from "./typed_list.ts";
+import { Live, type LiveOptions } from "../recipes/live/live.ts";
 import { abortOnReturn } from "../watch/abort_on_return.ts";
 import type { WatchOptions } from "../watch/watch.ts";
 
@@ -86,22 +90,6 @@ export const bytesCodec: Codec<Uint8Array> = {
   decode: (bytes) => bytes,
 };
 
-/** The properties of {@linkcode KeyValue} that do not depend on the value's type. */
-export type Untyped =
-  | "key"
-  | "name"
-  | "createRevision"
-  | "modRevision"
-  | "version"
-  | "lease"
-  | "toJSON";
-
-/** A key with its decoded value. */
-export interface TypedKeyValue<T> extends Pick<KeyValue, Untyped> {
-  /** The decoded value. */
-  readonly value: T;
-}
-
 /** A change to one key, with its decoded value. */
 export interface TypedEvent<T> {
   /** The kind of change. */
@@ -120,7 +108,7 @@ export interface TypedBatch<T> {
   readonly events: readonly TypedEvent<T>[];
 }
 
-/** Typed access to keys, returned by {@linkcode typed}. */
+/** Typed reads, writes and watches. */
 export interface TypedKeys<T, I = T> {
   /** The codec. In a transaction, pass `codec.encode(value)` to `op.put`. */
   readonly codec: Codec<T, I>;
@@ -146,11 +134,21 @@ export interface TypedKeys<T, I = T> {
   watch(range: KeyRange, options?: WatchOptions): AsyncGenerator<TypedBatch<T>, void, undefined>;
 }
 
+/** Typed access to keys, returned by {@linkcode typed}. */
+export interface ExtendedTypedKeys<T, I = T> extends TypedKeys<T, I> {
+  /**
+   * Creates a live view of a range, in key order. An entry keeps its identity until its key changes.
+   * A key that cannot be decoded is reported and left out, and the view continues.
+   */
+  live(range: KeyRange, options?: LiveOptions): Promise<Live<readonly TypedKeyValue<T>[]>>;
+}
+
 /** Options of {@linkcode typed}. */
 export interface TypedOptions {
   /**
-   * Called for each key that `range`, `entries` or `watch` cannot decode; the key is then skipped.
-   * @default {the read fails}
+   * Called for each key that `range`, `entries`, `watch` or `live` cannot decode; the key is then
+   * skipped.
+   * @default {the read fails, and a live view logs a warning}
    */
   readonly onInvalid?: (error: unknown, kv: KeyValue) => void;
 }
@@ -178,7 +176,7 @@ export function typed<T, I = T>(
   client: KvorumClient,
   type: Codec<T, I> | StandardSchema<I, T> = jsonCodec<T>() as unknown as Codec<T, I>,
   options: TypedOptions = {},
-): TypedKeys<T, I> {
+): ExtendedTypedKeys<T, I> {
   warnOfNames(options, ["onInvalid"]);
   const { onInvalid } = options;
   const codec = codecOf(type);
@@ -219,7 +217,19 @@ export function typed<T, I = T>(
           if (events.length > 0) yield { revision: batch.revision, events };
         }
       }),
+    live(range, options) {
+      const list = new TypedList((bytes) => codec.decode(bytes), onInvalid ?? warnOfInvalid);
+      return Live.follow(client, range, (keys) => list.update(keys).entries, options);
+    },
   };
+}
+
+/** The decoder's error may quote the value, so it is not logged. */
+function warnOfInvalid(_error: unknown, { modRevision }: KeyValue): void {
+  warnOnce(
+    `a live view skips the key written at revision ${modRevision}, because it cannot decode the ` +
+      "value; pass onInvalid to typed() to get the key and the cause",
+  );
 }
 
 /** A codec as it is, or a codec that stores JSON and validates it against a schema. */
@@ -263,30 +273,5 @@ function checkReadable(data: Data, decode: (bytes: Uint8Array) => unknown): Data
       `Cannot store a value that could not be read back (${advice}): ${messageOf(cause)}`,
       { cause },
     );
-  }
-}
-
-class TypedEntry<T> implements TypedKeyValue<T> {
-  readonly key: Uint8Array;
-  readonly name: string;
-  readonly value: T;
-  readonly createRevision: number;
-  readonly modRevision: number;
-  readonly version: number;
-  readonly lease: bigint;
-
-  constructor(kv: KeyValue, value: T) {
-    this.key = kv.key;
-    this.name = kv.name;
-    this.value = value;
-    this.createRevision = kv.createRevision;
-    this.modRevision = kv.modRevision;
-    this.version = kv.version;
-    this.lease = kv.lease;
-  }
-
-  toJSON(): Readonly<Record<string, unknown>> {
-    const { key: _, lease, ...rest } = this;
-    return { ...rest, lease: lease.toString(16) };
   }
 }

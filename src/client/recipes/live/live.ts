@@ -1,4 +1,6 @@
 import { backoffMs } from "../../../base/backoff.ts";
+import { warnOnce } from "../../../platform/warnings.ts";
+import { checkWait, warnOfNames } from "../../calls/arguments.ts";
 import type { KvorumClient } from "../../client.ts";
 import { pause } from "../../calls/pause.ts";
 import type { KeyRange } from "../../kv/key_range.ts";
@@ -6,6 +8,7 @@ import type { KeyValue } from "../../kv/key_value.ts";
 import { type LinkedSignal, linkSignals } from "../../calls/signals.ts";
 import { applyUpdate, watchState } from "../../watch/state_watch.ts";
 import { isTransient } from "../sessions/hold.ts";
+import { type RecipeOptions, withWaitLimits } from "../wait.ts";
 import { RETRY } from "../../limits.ts";
 import { KvorumError } from "../../errors.ts";
 
@@ -15,6 +18,18 @@ import { KvorumError } from "../../errors.ts";
  */
 export type KeysByName = ReadonlyMap<string, KeyValue>;
 
+/** Options of a live view. */
+export interface LiveOptions {
+  /** Closes the view. Before the first value, the call rejects with the signal's reason. */
+  readonly signal?: AbortSignal;
+  /**
+   * Timeout (ms) for the first value. Each request also has the client's own timeout.
+   *
+   * @default {none}
+   */
+  readonly deadlineMs?: number;
+}
+
 /**
  * A live view: a value computed from a key range and updated on every change, with a `change` event.
  * During an outage it keeps its last value; the status of the client or replica reports the cause. It
@@ -23,7 +38,7 @@ export type KeysByName = ReadonlyMap<string, KeyValue>;
  * When the user loses access to the range, a browser replica's user changes or signs out, or an
  * in-process store stops, the value becomes that of an empty range and subscribers are notified.
  *
- * In React: `useSyncExternalStore(live.subscribe, live.getSnapshot)`.
+ * For a user interface, `@kvorum/kvorum/react` and `@kvorum/kvorum/stores` open and close views.
  *
  * @example Count waiting jobs
  * ```ts
@@ -49,6 +64,7 @@ export class Live<T> extends EventTarget implements AsyncDisposable {
   #watching: LinkedSignal | null = null;
   #value: T | undefined = undefined;
   #hasValue = false;
+  #revision = 0;
 
   /**
    * Programs call {@linkcode Live.follow} instead.
@@ -80,17 +96,44 @@ export class Live<T> extends EventTarget implements AsyncDisposable {
 
   /**
    * Creates a view of a key range and waits for its first value.
-   * @param toValue Computes the value after each change. If it throws, the view ends.
+   * @param toValue Computes the value after each change. If it throws, the view ends and logs a
+   * warning. A view of `typed` skips an invalid value instead.
    * @throws {KvorumError} if the keys cannot be read
    */
   static async follow<T>(
     client: KvorumClient,
     range: KeyRange,
     toValue: (keys: KeysByName) => T,
+    options: LiveOptions = {},
   ): Promise<Live<T>> {
+    warnOfNames(options, []);
+    checkWait(options);
+    options.signal?.throwIfAborted();
     const live = new Live(client, range, toValue);
-    await live.until(() => true);
+    const caller = linkSignals(options.signal);
+    caller.signal.addEventListener("abort", () => {
+      live.#closing.abort(caller.signal.reason);
+      live.close();
+    });
+    live.ended.addEventListener("abort", caller.release);
+    await untilStarted(client, live, options, () => true);
     return live;
+  }
+
+  /**
+   * False before the first value, and after the view has dropped its keys.
+   * @internal
+   */
+  get hasValue(): boolean {
+    return this.#hasValue;
+  }
+
+  /**
+   * The revision of the value.
+   * @internal
+   */
+  get revision(): number {
+    return this.#revision;
   }
 
   /** The current value. */
@@ -116,15 +159,20 @@ export class Live<T> extends EventTarget implements AsyncDisposable {
   /**
    * Waits until the value satisfies a predicate.
    * @returns that value
-   * @throws the reason of `ended` if the view ends first
+   * @throws the reason of `ended` if the view ends first, or that of `signal` if it aborts
    */
-  async until(predicate: (value: T) => boolean): Promise<T> {
+  async until(
+    predicate: (value: T) => boolean,
+    options: { readonly signal?: AbortSignal } = {},
+  ): Promise<T> {
     while (!this.#hasValue || !predicate(this.value)) {
+      options.signal?.throwIfAborted();
       this.ended.throwIfAborted();
       const listening = new AbortController();
       const { signal } = listening;
       await new Promise((resolve) => {
         this.addEventListener("change", resolve, { signal });
+        options.signal?.addEventListener("abort", resolve, { signal });
         this.ended.addEventListener("abort", resolve, { signal });
       });
       listening.abort();
@@ -153,7 +201,8 @@ export class Live<T> extends EventTarget implements AsyncDisposable {
         for await (const update of watchState(client, range, { signal })) {
           if (signal.aborted) break;
           applyUpdate(keys, update);
-          const value = this.#toValue(keys);
+          const value = this.#compute(keys);
+          this.#revision = update.revision;
           // Subscribers compare values by identity, and `keys` is changed in place.
           this.#value = value === keys ? new Map(keys) as T : value;
           this.#hasValue = hasStarted = true;
@@ -169,6 +218,22 @@ export class Live<T> extends EventTarget implements AsyncDisposable {
         release();
         if (client.status.failure !== null) this.#clear();
       }
+    }
+  }
+
+  #compute(keys: KeysByName): T {
+    try {
+      return this.#toValue(keys);
+    } catch (error) {
+      // Subscribers get no error, so the view would appear to be current. The error's own text may
+      // quote a value, and is not logged.
+      if (this.#hasValue) {
+        warnOnce(
+          "the function of a live view threw, which ends the view; see its ended.reason, or use " +
+            "typed().live(), which skips invalid values",
+        );
+      }
+      throw error;
     }
   }
 
@@ -188,5 +253,21 @@ export class Live<T> extends EventTarget implements AsyncDisposable {
       this.#closing.abort(error);
     }
     this.dispatchEvent(new Event("change"));
+  }
+}
+
+/** Waits for the first value that `isStarted` accepts. A failure closes the view. */
+export async function untilStarted<T>(
+  client: KvorumClient,
+  live: Live<T>,
+  options: RecipeOptions,
+  isStarted: (value: T) => boolean,
+): Promise<void> {
+  try {
+    await withWaitLimits(client, options, null, (signal) => live.until(isStarted, { signal }));
+  } catch (error) {
+    // Not awaited: during an outage, revoking a session would outlast the caller's deadline.
+    live.close();
+    throw error;
   }
 }

@@ -1,7 +1,7 @@
 import { checkString } from "../../calls/arguments.ts";
 import type { KvorumClient } from "../../client.ts";
 import type { KeyValue } from "../../kv/key_value.ts";
-import { Live } from "./live.ts";
+import { Live, type LiveOptions } from "./live.ts";
 
 /**
  * Returns a live view of settings, one key each: with the prefix `web/`, `{ port: 80 }` reads `web/port`.
@@ -29,6 +29,7 @@ export function liveConfiguration<T extends object>(
   client: KvorumClient,
   prefix: string,
   defaults: T,
+  options: LiveOptions = {},
 ): Promise<Live<Readonly<T>>> {
   checkString(prefix, "prefix");
   return Live.follow(client, { prefix }, (keys) => {
@@ -37,7 +38,7 @@ export function liveConfiguration<T extends object>(
       return [name, kv === undefined ? fallback : settingOf(kv, fallback)];
     });
     return Object.freeze(Object.fromEntries(settings)) as Readonly<T>;
-  });
+  }, options);
 }
 
 /** Parses a setting as the type of its default. Returns the default if that fails. */

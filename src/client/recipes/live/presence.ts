@@ -1,9 +1,12 @@
-import { checkNames, checkString } from "../../calls/arguments.ts";
+import { checkNames, checkString, checkWait } from "../../calls/arguments.ts";
+import { pause } from "../../calls/pause.ts";
 import type { KvorumClient } from "../../client.ts";
+import { SESSION_RETRY_MS } from "../../limits.ts";
 import { isTransient, runInSessions } from "../sessions/hold.ts";
-import { Live } from "./live.ts";
+import type { Session } from "../sessions/session.ts";
+import { Live, untilStarted } from "./live.ts";
 import { endpointsIn, Registration, type ServiceEndpoint } from "./services.ts";
-import { aborted, uniqueName } from "../wait.ts";
+import { uniqueName } from "../wait.ts";
 
 /** Options of {@linkcode Presence.join}. */
 export interface PresenceOptions {
@@ -13,11 +16,20 @@ export interface PresenceOptions {
    * @default {10}
    */
   readonly ttlSeconds?: number;
+  /** Cancels the join. It has no effect once the participant has joined. */
+  readonly signal?: AbortSignal;
+  /**
+   * Timeout (ms) for the join.
+   *
+   * @default {the client's deadlineMs}
+   */
+  readonly deadlineMs?: number;
 }
 
 /**
  * One participant of a group, with a live list of all participants in `value`. Each one's data is
- * its `metadata`. A disconnected participant rejoins automatically.
+ * its `metadata`. A participant rejoins automatically after a disconnection, or if its key is
+ * deleted. `T` is the type of that data, which is not validated.
  *
  * It uses the keys of {@linkcode Registration}, so it also lists the servers of a service.
  *
@@ -27,19 +39,20 @@ export interface PresenceOptions {
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
- * await using ann = await Presence.join(cluster.client, "room/7", { name: "Ann" });
- * await using bob = await Presence.join(cluster.client, "room/7", { name: "Bob" });
+ * type User = { name: string; isTyping?: boolean };
+ * await using ann = await Presence.join<User>(cluster.client, "room/7", { name: "Ann" });
+ * await using bob = await Presence.join<User>(cluster.client, "room/7", { name: "Bob" });
  *
  * await bob.update({ name: "Bob", isTyping: true });
  * const both = await ann.until((others) => others.length === 2);
- * console.log(both.map(({ metadata }) => metadata));
+ * console.log(both.map(({ metadata }) => metadata.name));
  * ```
  */
-export class Presence extends Live<readonly ServiceEndpoint[]> {
+export class Presence<T = unknown> extends Live<readonly ServiceEndpoint<T>[]> {
   /** This participant's `address` in the list. */
   readonly id: string;
   readonly #client: KvorumClient;
-  #data: unknown;
+  #data: T;
   #registration: Registration | null = null;
   #publishing: Promise<void> | null = null;
   /** The next write, shared by all updates made while the current one is in flight. */
@@ -48,22 +61,20 @@ export class Presence extends Live<readonly ServiceEndpoint[]> {
   private constructor(
     client: KvorumClient,
     group: string,
-    data: unknown,
-    options: PresenceOptions,
+    data: T,
+    options: Pick<PresenceOptions, "ttlSeconds">,
   ) {
     const id = uniqueName(client);
     super(
       client,
       { prefix: `${group}/` },
-      (keys) => endpointsIn(keys, `${group}/`),
+      (keys) => endpointsIn(keys, `${group}/`) as ServiceEndpoint<T>[],
       (signal) =>
-        runInSessions(client, { ...options, signal }, async (session, signal) => {
-          const metadata = this.#data;
-          this.#registration = await Registration.register(session, group, id, { metadata });
-          // Publish an update that was made during the registration.
-          if (this.#data !== metadata) await this.update(this.#data);
-          await aborted(signal);
-        }),
+        runInSessions(
+          client,
+          { ...options, signal },
+          (session, signal) => this.#stay(session, group, signal),
+        ),
     );
     this.id = id;
     this.#client = client;
@@ -71,24 +82,50 @@ export class Presence extends Live<readonly ServiceEndpoint[]> {
   }
 
   /**
-   * Joins a group until it is closed. Throws a `KvorumError` if the server rejects the registration.
+   * Joins a group until it is closed. After a failure, the participant does not join later.
+   *
+   * @throws {KvorumError} if the server rejects the registration, or is unreachable until the deadline
    */
-  static async join(
+  static async join<T = unknown>(
     client: KvorumClient,
     group: string,
-    data: unknown = null,
+    data: NoInfer<T> = null as T,
     options: PresenceOptions = {},
-  ): Promise<Presence> {
+  ): Promise<Presence<T>> {
     checkNames(options, ["ttlSeconds"]);
-    const presence = new Presence(client, checkString(group, "place"), data, options);
-    await presence.until((others) => others.some(({ address }) => address === presence.id));
+    checkWait(options);
+    const { signal, deadlineMs = client.deadlineMs, ...lease } = options;
+    signal?.throwIfAborted();
+    const presence = new Presence<T>(client, checkString(group, "place"), data, lease);
+    await untilStarted(client, presence, { ...options, deadlineMs }, () => presence.#isListed);
     return presence;
   }
 
   /** Replaces this participant's data, at once or after reconnecting. */
-  update(data: unknown): Promise<void> {
+  update(data: T): Promise<void> {
     this.#data = data;
     return this.#next ??= this.#publishNext();
+  }
+
+  /** Registers, and does so again whenever the key is deleted, until the signal aborts. */
+  async #stay(session: Session, group: string, signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      const metadata = this.#data;
+      this.#registration = await Registration.register(session, group, this.id, {
+        metadata,
+        signal,
+      });
+      const { revision } = this.#registration;
+      // Publish an update that was made during the registration.
+      if (this.#data !== metadata) await this.update(this.#data);
+      await this.until(() => this.revision >= revision && !this.#isListed, { signal });
+      // Another client may delete the key whenever it appears, so the writes are spaced.
+      await pause(this.#client.clock, SESSION_RETRY_MS, signal);
+    }
+  }
+
+  get #isListed(): boolean {
+    return this.value.some(({ address }) => address === this.id);
   }
 
   /** Writes one update at a time: of two in flight, the older could be applied last. */

@@ -1,4 +1,5 @@
 import { checkString } from "../../calls/arguments.ts";
+import { sharedDeadline } from "../../calls/deadline.ts";
 import type { KvorumClient, WaitOptions } from "../../client.ts";
 import { KvorumError } from "../../errors.ts";
 import type { KeyValue } from "../../kv/key_value.ts";
@@ -11,13 +12,13 @@ import { checkSession, type Session, withSessionLease } from "../sessions/sessio
 import { withWaitLimits } from "../wait.ts";
 
 /** One registered address of a service. */
-export interface ServiceEndpoint {
+export interface ServiceEndpoint<T = unknown> {
   /** The key of the registration. */
   readonly key: string;
   /** The address, such as `10.0.0.7:8080`. */
   readonly address: string;
   /** The registered metadata, or null. */
-  readonly metadata: unknown;
+  readonly metadata: T;
   /** The registration's lease, or zero if it is permanent. */
   readonly lease: bigint;
 }
@@ -55,10 +56,16 @@ export interface RegisterOptions extends WaitOptions {
 export class Registration implements AsyncDisposable {
   /** The key of the registration. */
   readonly key: string;
+  /**
+   * The revision that wrote the key.
+   * @internal
+   */
+  readonly revision: number;
   readonly #session: Session;
   readonly #address: string;
 
-  private constructor(session: Session, key: string, address: string) {
+  private constructor(session: Session, key: string, address: string, revision: number) {
+    this.revision = revision;
     this.key = key;
     this.#session = session;
     this.#address = address;
@@ -78,11 +85,17 @@ export class Registration implements AsyncDisposable {
     const { client, lease, lost } = session;
     lost.throwIfAborted();
     const key = `${checkString(service, "service")}/${checkString(address, "address")}`;
+    const wait = sharedDeadline(client, options);
     await withWaitLimits(client, options, lost, (signal) => afterDeletes(session, key, signal));
-    await withSessionLease(client.put(key, valueOf(address, metadata), { ...options, lease }));
+    const rest = options.deadlineMs === undefined
+      ? options
+      : { ...options, deadlineMs: wait.deadlineMs };
+    const { revision } = await withSessionLease(
+      client.put(key, valueOf(address, metadata), { ...rest, lease }),
+    );
     // A listener added to `lost` after this would never fire.
     lost.throwIfAborted();
-    return new Registration(session, key, address);
+    return new Registration(session, key, address, revision);
   }
 
   /** Aborts when the session, and so the registration, is lost. */

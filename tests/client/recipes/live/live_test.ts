@@ -1,8 +1,14 @@
 import { assertEquals, assertRejects, assertStrictEquals } from "@std/assert";
-import { KvorumError, Live, liveConfiguration, Presence } from "../../../../src/client/mod.ts";
+import {
+  KvorumError,
+  Live,
+  liveConfiguration,
+  Presence,
+  typed,
+} from "../../../../src/client/mod.ts";
 import { CommandKind } from "../../../../src/proto/command.ts";
 import { MemberError } from "../../../../src/backend/errors.ts";
-import { countBelow, testOnBoth, until, withClient } from "../fixture.ts";
+import { countBelow, testOnBoth, until, watched, withClient } from "../fixture.ts";
 
 testOnBoth("liveConfiguration() has each setting with its default's type", async ({ client }) => {
   const defaults = { port: 80, greeting: "hi", isOpen: false, hosts: ["a"], limits: { rate: 1 } };
@@ -128,4 +134,69 @@ Deno.test("Live keeps binary keys, and keys with a byte order mark, apart", () =
     await client.put("last", "");
     const keys = await live.until((keys) => keys.has("last"));
     assertEquals([keys.size, keys.get("ka").text(), keys.get("k\uFFFD").text()], [259, "", "text"]);
+  }));
+
+Deno.test("Live.follow() ends with its signal, before and after the first value", () =>
+  withClient(async ({ client }) => {
+    const stop = new AbortController();
+    const follow = () => Live.follow(client, "a", (keys) => keys.size, { signal: stop.signal });
+    const started = await follow();
+    const starting = follow();
+    stop.abort(new RangeError("mine"));
+    await assertRejects(() => starting, RangeError, "mine");
+    await assertRejects(follow, RangeError, "mine");
+    await assertRejects(() => started.until(() => false), RangeError, "mine");
+  }));
+
+Deno.test("A typed view is in key order, and continues past an invalid value", () =>
+  withClient(async ({ client }) => {
+    const invalid = [];
+    const numbers = typed(client, undefined, { onInvalid: (_, kv) => invalid.push(kv.name) });
+    await numbers.put("\u{1F600}", 3);
+    await using view = await numbers.live({ all: true });
+    const [first] = view.value;
+    await client.put("broken", "{");
+    // UTF-16 would sort this key after the emoji.
+    await numbers.put("\uFF21", 2);
+    await numbers.put("a", 1);
+    await view.until(({ length }) => length === 3);
+    assertEquals([view.value.map(({ value }) => value), invalid], [[1, 2, 3], ["broken"]]);
+    assertStrictEquals(view.value[2], first);
+    await numbers.put("broken", 0);
+    assertEquals((await view.until(({ length }) => length === 4))[1].value, 0);
+  }));
+
+Deno.test("Presence.join() gives up while writes fail, and does not join later", () =>
+  withClient(async ({ client, member, pass }) => {
+    const { propose } = member;
+    member.propose = () => Promise.reject(new MemberError("no leader", ""));
+    const stop = new AbortController();
+    const joins = [{ signal: stop.signal }, { deadlineMs: 1_000 }, {}]
+      .map((options) => Presence.join(client, "room", null, options));
+    const states = joins.map(watched);
+    await pass(500);
+    stop.abort(new RangeError("mine"));
+    await pass(1_000);
+    assertEquals(states.map(({ isSettled }) => isSettled), [true, true, false]);
+    await pass(client.deadlineMs);
+    await assertRejects(() => joins[0], RangeError, "mine");
+    for (const join of joins.slice(1)) await assertRejects(() => join, KvorumError, "timed out");
+    member.propose = propose;
+    await pass(5_000);
+    assertEquals(await countBelow(client, "room/"), 0);
+  }));
+
+Deno.test("Presence outlasts the signal of its join, and rejoins when its key is deleted", () =>
+  withClient(async ({ client, pass }) => {
+    const stop = new AbortController();
+    await using ann = await Presence.join(client, "room", "here", { signal: stop.signal });
+    stop.abort();
+    await pass(3_000);
+    assertEquals((await client.get(ann.value[0].key)).version, 1);
+    for (const data of ["back", "back again"]) {
+      await client.delete({ prefix: "room/" });
+      await ann.update(data);
+      await pass(3_000);
+      assertEquals(ann.value.map(({ metadata }) => metadata), [data]);
+    }
   }));

@@ -1,0 +1,75 @@
+import { compareBytes, equalBytes } from "../../base/bytes.ts";
+import type { KeyValue } from "../kv/key_value.ts";
+import { TypedEntry, type TypedKeyValue } from "./typed_entry.ts";
+
+/** One version of a key, with its entry or the reason why it has none. */
+interface Decoded<T> {
+  readonly kv: KeyValue;
+  readonly entry: TypedKeyValue<T> | null;
+  readonly error: Error | null;
+}
+
+/** The valid keys in key order, and the error of an invalid one. */
+interface DecodedList<T> {
+  readonly entries: readonly TypedKeyValue<T>[];
+  readonly error: Error | null;
+}
+
+/**
+ * Decodes the keys of a live view, each version once. User interfaces compare by identity, so an
+ * unchanged entry or list stays the same object, also after the view has reloaded.
+ */
+export class TypedList<T> {
+  readonly #decode: (bytes: Uint8Array) => T;
+  readonly #onInvalid: ((error: unknown, kv: KeyValue) => void) | undefined;
+  readonly #decoded = new Map<string, Decoded<T>>();
+  #entries: readonly TypedKeyValue<T>[] = [];
+
+  constructor(
+    decode: (bytes: Uint8Array) => T,
+    onInvalid?: (error: unknown, kv: KeyValue) => void,
+  ) {
+    this.#decode = decode;
+    this.#onInvalid = onInvalid;
+  }
+
+  /** Returns the list for the view's current keys. */
+  update(keys: ReadonlyMap<string, KeyValue>): DecodedList<T> {
+    for (const name of this.#decoded.keys()) {
+      if (!keys.has(name)) this.#decoded.delete(name);
+    }
+    const entries: TypedKeyValue<T>[] = [];
+    let error: Error | null = null;
+    for (const [name, kv] of keys) {
+      let decoded = this.#decoded.get(name);
+      if (decoded === undefined || !isSameVersion(decoded.kv, kv)) {
+        decoded = this.#decodeKey(kv);
+        this.#decoded.set(name, decoded);
+      }
+      if (decoded.entry !== null) entries.push(decoded.entry);
+      error ??= decoded.error;
+    }
+    entries.sort((a, b) => compareBytes(a.key, b.key));
+    const isUnchanged = entries.length === this.#entries.length &&
+      entries.every((entry, i) => entry === this.#entries[i]);
+    if (!isUnchanged) this.#entries = entries;
+    return { entries: this.#entries, error };
+  }
+
+  #decodeKey(kv: KeyValue): Decoded<T> {
+    try {
+      return { kv, entry: new TypedEntry(kv, this.#decode(kv.value)), error: null };
+    } catch (cause) {
+      this.#onInvalid?.(cause, kv);
+      const message = `Cannot decode the value written at revision ${kv.modRevision}`;
+      return { kv, entry: null, error: new TypeError(message, { cause }) };
+    }
+  }
+}
+
+/** A restored cluster uses revisions again, so equal revisions do not prove equal contents. */
+function isSameVersion(a: KeyValue, b: KeyValue): boolean {
+  if (a === b) return true;
+  return a.modRevision === b.modRevision && a.createRevision === b.createRevision &&
+    a.version === b.version && a.lease === b.lease && equalBytes(a.value, b.value);
+}
