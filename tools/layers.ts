@@ -129,6 +129,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   "src/host/flags": { platform: "server", packages: ["yaml"] },
   "src/host/membership": { platform: "web" },
   "src/host/membership/admission.ts": { platform: "web", isSimulated: true },
+  "src/host/react": { platform: "web", packages: ["react", "@types/react"] },
   "src/host/read_replica": { platform: "web", isSimulated: true },
   "src/host/server/data/aws_profile.ts": {
     platform: "server",

@@ -31,6 +31,7 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   "src/host/browser/": "Deno has no IndexedDB, and no tabs",
   "src/dashboard/picture/": "it is drawn on a page",
   "src/host/http_server/bun.ts": "it needs Bun",
+  "src/host/react/": "a hook runs only in a renderer",
   "src/host/server/serve.ts": "it serves at fixed ports until it is interrupted",
   "src/host/server/start.ts": "it starts processes at fixed ports",
   "src/backend/serverless/adapters/bucket/": "it needs a server with S3's API",

@@ -100,7 +100,7 @@ async function install(t, source, manualRuntime) {
 
   await t.step("every export of the library loads", async () => {
     const names = Object.keys(denoJson.exports)
-      .filter((name) => !(name in NOT_ON_NPM) && !/worker|cloudflare(\/slim)?$/.test(name));
+      .filter((name) => !(name in NOT_ON_NPM) && !/worker|react|cloudflare(\/slim)?$/.test(name));
     assert(names.length > 10);
     const imports = names.map((name) => `import "@kvorum/kvorum${name.slice(1)}";`);
     await project.run(node, "--input-type=module", "--eval", imports.join(""));

@@ -19,7 +19,8 @@ const NO_AWS_PROFILE = `export function loadAwsProfile() {
   throw new Error("set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or run the kvorum command, which also finds profiles and roles");
 }
 `;
-const AWS_PACKAGE = /^@(aws-sdk|smithy)\//;
+/** The packages of those providers, and React, which must be the application's own copy. */
+const NOT_DEPENDENCIES = /^(@(aws-sdk|smithy)\/|(@types\/)?react@)/;
 /** An import of `@std`, except in the example of a doc comment. */
 const STD_IMPORT = /^(?! *\* ).*\b(?:from |import\()"(@(?:std\/|jsr\/std__)[^"]+)"/gm;
 /** The client checks for WebSocket itself, and pages should not pay for {@linkcode RUNTIME_CHECK}. */
@@ -113,7 +114,7 @@ export async function buildLibrary(root: string, directory: string): Promise<Inn
   await Deno.remove(modules, { recursive: true });
 
   const sources = [...names.map((name) => config.exports[name]), "src/server/main.ts"];
-  const used = await packagesIn(root, sources, AWS_PACKAGE);
+  const used = await packagesIn(root, sources, NOT_DEPENDENCIES);
   const needed = used.filter(({ name }) => Object.hasOwn(config.imports, name));
   await writeLicenses(directory, used.filter(({ name }) => /^(@jsr\/std__|deno-std$)/.test(name)));
   await writeJson(`${directory}/package.json`, {
@@ -137,6 +138,10 @@ export async function buildLibrary(root: string, directory: string): Promise<Inn
     },
     imports: { "#site": SITE_IMPORT },
     dependencies: Object.fromEntries(needed.map(({ name, version }) => [name, `^${version}`])),
+    // npm refuses to install beside an optional peer of another version, so a narrower range would
+    // also reject projects that never import the hooks.
+    peerDependencies: { react: "*" },
+    peerDependenciesMeta: { react: { optional: true } },
   });
   await Deno.copyFile(`${root}/LICENSE`, `${directory}/LICENSE`);
   await copyGuide(root, directory);

@@ -24,6 +24,16 @@ const SOURCE_MAP_COMMENT = /^\/\/# sourceMappingURL=.*\.map$/m;
 const DEFINES_PAGES = /\bvar EMBEDDED_SITE ?=/;
 /** Bundlers also read `sideEffects` in a checkout, where any module may have them. */
 const SOURCES = ["**/*.ts", "**/*.tsx"];
+/** The fields that package.json repeats from the library's manifest. */
+const SHARED_FIELDS = [
+  "type",
+  "imports",
+  "sideEffects",
+  "dependencies",
+  "bundleDependencies",
+  "peerDependencies",
+  "peerDependenciesMeta",
+];
 
 checkArguments(import.meta.url);
 const root = Deno.cwd();
@@ -91,7 +101,7 @@ async function dropInnerManifest(): Promise<void> {
   for (const name of inner.bundleDependencies) {
     inner.dependencies[name] = inner.dependencies[name].replace("^", "");
   }
-  for (const field of ["type", "imports", "sideEffects", "dependencies", "bundleDependencies"]) {
+  for (const field of SHARED_FIELDS) {
     const expected = JSON.stringify(inner[field]);
     assert(JSON.stringify(outer[field]) === expected, `package.json needs "${field}": ${expected}`);
   }

@@ -1,0 +1,68 @@
+import { pause } from "../calls/pause.ts";
+import type { KvorumClient } from "../client.ts";
+import { SESSION_RETRY_MS } from "../limits.ts";
+import type { Live } from "../recipes/live/live.ts";
+import { isTransient } from "../recipes/sessions/hold.ts";
+import { aborted } from "../recipes/wait.ts";
+import { withSignals } from "../calls/signals.ts";
+import { type LiveState, loading, settled } from "./live_store.ts";
+
+/** A live view as the source of a store. */
+interface ViewSource<T> {
+  /** The value while there is no view. */
+  readonly empty: T;
+  readonly open: () => Promise<Live<T>>;
+  readonly set: (state: LiveState<T>) => void;
+}
+
+/**
+ * Reports a view's values and failures until the signal aborts. A component cannot repeat a call, so
+ * a failed view is reopened: soon after an outage, and after a refusal once the login may differ.
+ */
+export async function followView<T>(
+  client: KvorumClient,
+  source: ViewSource<T>,
+  signal: AbortSignal,
+): Promise<void> {
+  const { clock, status } = client;
+  while (!signal.aborted) {
+    try {
+      await reportValues(await source.open(), source, signal);
+    } catch (error) {
+      source.set(settled(source.empty, error as Error));
+      if (status.ended.aborted) return;
+      await withSignals(
+        [signal, status.ended],
+        (over) =>
+          isTransient(error, over) ? pause(clock, SESSION_RETRY_MS, over) : nextLogin(status, over),
+      );
+    }
+  }
+}
+
+/** Reports each value until the signal aborts. It throws if the view ends before that. */
+async function reportValues<T>(
+  live: Live<T>,
+  { empty, set }: ViewSource<T>,
+  signal: AbortSignal,
+): Promise<void> {
+  const report = () => set(live.hasValue ? settled(live.value) : loading(empty));
+  live.subscribe(report);
+  report();
+  try {
+    await withSignals([signal, live.ended], aborted);
+    live.ended.throwIfAborted();
+  } finally {
+    await live.close();
+  }
+}
+
+/** Resolves when the client has reconnected, its user has changed, or the signal aborts. */
+async function nextLogin(status: EventTarget, signal: AbortSignal): Promise<void> {
+  const happened = new AbortController();
+  for (const type of ["connected", "userchange"]) {
+    status.addEventListener(type, () => happened.abort(), { signal: happened.signal });
+  }
+  await withSignals([signal, happened.signal], aborted);
+  happened.abort();
+}

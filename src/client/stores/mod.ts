@@ -1,0 +1,14 @@
+/**
+ * Keys, lists, presence, locks and the connection's state as stores for a user interface. A store
+ * works while it has subscribers. `@kvorum/kvorum/react` wraps each one in a hook, and Vue or Svelte
+ * need a few lines.
+ *
+ * @module
+ */
+import "../../base/dispose.ts";
+
+export { connectionStore } from "./connection_store.ts";
+export { keyStore, listStore, type ValueType } from "./key_stores.ts";
+export type { LiveState, LiveStore } from "./live_store.ts";
+export { lockStore, type LockStoreOptions } from "./lock_store.ts";
+export { type PresenceStore, presenceStore } from "./presence_store.ts";

@@ -1,0 +1,161 @@
+// @ts-types="@types/react"
+import { useEffect, useMemo } from "react";
+import type {
+  ConnectionState,
+  Data,
+  Held,
+  KeyRange,
+  KvorumClient,
+  PresenceOptions,
+  ServiceEndpoint,
+  TypedKeyValue,
+} from "../../client/mod.ts";
+import { type LiveState, loading, settled } from "../../client/stores/live_store.ts";
+import {
+  connectionStore,
+  keyStore,
+  listStore,
+  lockStore,
+  type LockStoreOptions,
+  presenceStore,
+  type ValueType,
+} from "../../client/stores/mod.ts";
+import { rangeId } from "../../client/stores/shared_range.ts";
+import { useStore } from "./use_store.ts";
+
+/** A client that keeps its identity between renders. Without one, a hook is loading. */
+export type OptionalClient = KvorumClient | null | undefined;
+
+const NO_VALUE = /* @__PURE__ */ loading(null);
+const NO_ENTRIES = /* @__PURE__ */ loading([]);
+const NO_LOCK = /* @__PURE__ */ settled(null);
+const CONNECTING = /* @__PURE__ */ loading<ConnectionState>("connecting");
+
+/**
+ * Returns the decoded value of one key, which is null if the key is missing or invalid.
+ *
+ * @param type A codec or schema. Defaults to JSON without validation.
+ *
+ * @example Show a setting
+ * ```ts
+ * import type { KvorumClient } from "@kvorum/kvorum";
+ * import { useKey } from "@kvorum/kvorum/react";
+ *
+ * export function Title({ client }: { client: KvorumClient }) {
+ *   return useKey<string>(client, "board/title").value ?? "Untitled";
+ * }
+ * ```
+ */
+export function useKey<T = unknown>(
+  client: OptionalClient,
+  key: Data,
+  type?: ValueType<T>,
+): LiveState<T | null> {
+  const store = useMemo(() => client && keyStore(client, key, type), [client, rangeId(key), type]);
+  return useStore(store, NO_VALUE);
+}
+
+/**
+ * Returns the entries of a range, in key order. Components with the same client and range share a
+ * watch. A key that cannot be decoded is left out and sets `error`, and the others stay current.
+ *
+ * @param type A codec or schema. Define it outside the component, or each render decodes every key.
+ * Defaults to JSON without validation.
+ *
+ * @example List cards
+ * ```ts
+ * import type { KvorumClient } from "@kvorum/kvorum";
+ * import { useList } from "@kvorum/kvorum/react";
+ *
+ * export function Cards({ client }: { client: KvorumClient }) {
+ *   const cards = useList<{ title: string }>(client, { prefix: "cards/" });
+ *   return cards.isLoading ? "Loading" : cards.value.map(({ value }) => value.title).join(", ");
+ * }
+ * ```
+ */
+export function useList<T = unknown>(
+  client: OptionalClient,
+  range: KeyRange,
+  type?: ValueType<T>,
+): LiveState<readonly TypedKeyValue<T>[]> {
+  const id = rangeId(range);
+  const store = useMemo(() => client && listStore(client, range, type), [client, id, type]);
+  return useStore(store, NO_ENTRIES);
+}
+
+/**
+ * Joins a group, and returns all its participants, this one included. Each one's data is its
+ * `metadata`. A render with other `data` publishes it.
+ *
+ * @example Show who is in a room
+ * ```ts
+ * import type { KvorumClient } from "@kvorum/kvorum";
+ * import { usePresence } from "@kvorum/kvorum/react";
+ *
+ * export function Room({ client, name }: { client: KvorumClient; name: string }) {
+ *   const room = usePresence(client, "room/7", { name });
+ *   return room.value.map(({ metadata }) => metadata.name).join(", ");
+ * }
+ * ```
+ */
+export function usePresence<T>(
+  client: OptionalClient,
+  group: string,
+  data: T,
+  options: Pick<PresenceOptions, "ttlSeconds"> = {},
+): LiveState<readonly ServiceEndpoint<T>[]> {
+  const store = useMemo(
+    () => client && presenceStore(client, group, data, options),
+    [client, group, options.ttlSeconds],
+  );
+  useEffect(() => store?.update(data), [store, data]);
+  return useStore(store, NO_ENTRIES);
+}
+
+/**
+ * Waits for a lock, and holds it until the component unmounts or `name` changes. The value has the
+ * fencing token, and is null unless the lock is held. A lost lock sets `error` to a
+ * `SessionLostError`; to acquire it again, mount the component again.
+ *
+ * @param name The lock's name, or null to hold none.
+ *
+ * @example Let one user edit at a time
+ * ```ts
+ * import type { KvorumClient } from "@kvorum/kvorum";
+ * import { useLock } from "@kvorum/kvorum/react";
+ *
+ * export function Editor({ client }: { client: KvorumClient }) {
+ *   const { value: held, error } = useLock(client, "locks/card-1");
+ *   return held ? `Editing with token ${held.token}` : error ? "The lock is lost" : "Waiting";
+ * }
+ * ```
+ */
+export function useLock(
+  client: OptionalClient,
+  name: string | null,
+  options: LockStoreOptions = {},
+): LiveState<Held | null> {
+  const store = useMemo(
+    () => client && name !== null ? lockStore(client, name, options) : null,
+    [client, name, options.ttlSeconds, options.deadlineMs],
+  );
+  return useStore(store, name === null ? NO_LOCK : NO_VALUE);
+}
+
+/**
+ * Returns the state of the connection to the cluster. For a browser replica, that is the worker's
+ * connection, and a sign-out in any tab makes it `closed`. While it is `lost`, `error` has the cause.
+ *
+ * @example Show an offline indicator
+ * ```ts
+ * import type { KvorumClient } from "@kvorum/kvorum";
+ * import { useConnection } from "@kvorum/kvorum/react";
+ *
+ * export function Indicator({ client }: { client: KvorumClient }) {
+ *   return useConnection(client).value === "connected" ? "Live" : "Offline";
+ * }
+ * ```
+ */
+export function useConnection(client: OptionalClient): LiveState<ConnectionState> {
+  return useStore(useMemo(() => client && connectionStore(client), [client]), CONNECTING);
+}

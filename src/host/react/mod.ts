@@ -1,0 +1,19 @@
+/**
+ * Hooks for React 18 or later, and for Preact's compatibility layer. Each returns
+ * `{ value, isLoading, error }`, works while its component is mounted, and is loading during
+ * server-side rendering. They wrap the stores of `@kvorum/kvorum/stores`.
+ *
+ * A hook accepts any client, or null while the page has none.
+ *
+ * @module
+ */
+export type { LiveState, LockStoreOptions, ValueType } from "../../client/stores/mod.ts";
+export {
+  type OptionalClient,
+  useConnection,
+  useKey,
+  useList,
+  useLock,
+  usePresence,
+} from "./hooks.ts";
+export { useBrowserReplica } from "./use_browser_replica.ts";

@@ -1,0 +1,21 @@
+// @ts-types="@types/react"
+import { useSyncExternalStore } from "react";
+import type { LiveState, LiveStore } from "../../client/stores/live_store.ts";
+
+const subscribeToNothing = () => () => {};
+
+/**
+ * Subscribes a component to a store.
+ * @param fallback The state without a store, on the server and during hydration. It is a constant.
+ */
+export function useStore<T>(
+  store: LiveStore<T> | null | undefined,
+  fallback: LiveState<T>,
+): LiveState<T> {
+  const getFallback = () => fallback;
+  return useSyncExternalStore(
+    store?.subscribe ?? subscribeToNothing,
+    store?.getSnapshot ?? getFallback,
+    getFallback,
+  );
+}

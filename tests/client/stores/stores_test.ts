@@ -1,0 +1,163 @@
+import { assertEquals, assertInstanceOf, assertStrictEquals } from "@std/assert";
+import { z } from "zod";
+import { MemberError } from "../../../src/backend/errors.ts";
+import { authEnable, SessionLostError, Users } from "../../../src/client/mod.ts";
+import {
+  connectionStore,
+  keyStore,
+  listStore,
+  lockStore,
+  presenceStore,
+} from "../../../src/client/stores/mod.ts";
+import { TestCluster } from "../../../src/testing/mod.ts";
+import { countBelow, turn, until, withClient } from "../recipes/fixture.ts";
+import { countStreams } from "./count_streams.ts";
+
+/** Subscribes as a component does, which sees a state only when it is notified. */
+function mount(store) {
+  const shown = { ...store.getSnapshot(), renders: 0 };
+  const unmount = store.subscribe(() => Object.assign(shown, store.getSnapshot()).renders++);
+  return Object.assign(shown, { unmount, [Symbol.dispose]: unmount });
+}
+
+const valuesOf = (list) => list.value.map(({ value }) => value);
+
+Deno.test("listStore() shares a watch, which ends with its last subscriber", () =>
+  withClient(async ({ client }) => {
+    const streams = countStreams(client);
+    await client.put("n/b", "2");
+    mount(listStore(client, "never loaded")).unmount();
+    const first = mount(listStore(client, { prefix: "n/" }));
+    await until(() => !first.isLoading);
+    const second = mount(listStore(client, { from: "n/", to: "n0" }, z.number()));
+    assertEquals(valuesOf(second), [2]);
+    first.unmount();
+    await client.put("n/a", "1");
+    await until(() => second.value.length === 2);
+    assertEquals([valuesOf(first), valuesOf(second), streams.opened], [[2], [1, 2], 1]);
+    second.unmount();
+    await until(() => streams.open.size === 0);
+    assertEquals(listStore(client, { prefix: "n/" }).getSnapshot().isLoading, true);
+  }));
+
+Deno.test("listStore() reports an invalid value until it is deleted", () =>
+  withClient(async ({ client }) => {
+    using list = mount(listStore(client, { all: true }, z.number()));
+    await client.put("a", '"text"');
+    await client.put("b", "2");
+    await until(() => list.value.length === 1);
+    const { value, error } = list;
+    assertEquals(error.message, "Cannot decode the value written at revision 2");
+    await client.delete("a");
+    await until(() => list.error === null);
+    assertStrictEquals(list.value, value);
+  }));
+
+Deno.test("listStore() drops its keys when the user changes or the client closes", () =>
+  withClient(async ({ client, pass }) => {
+    await client.put("a", "1");
+    using list = mount(listStore(client, { all: true }));
+    await until(() => !list.isLoading);
+    client.status.userChanged();
+    assertEquals([list.value, list.isLoading], [[], true]);
+    await pass(1_000);
+    await until(() => list.value.length === 1);
+    await client.close();
+    await until(() => list.error !== null);
+    assertEquals([list.value, list.error.message], [[], "the client is closed"]);
+  }));
+
+Deno.test("keyStore() does not notify when the same value is written again", () =>
+  withClient(async ({ client }) => {
+    using key = mount(keyStore(client, "a"));
+    await until(() => !key.isLoading);
+    assertEquals(key.value, null);
+    for (const json of ["[1]", "[1]", "[1]", "false"]) await client.put("a", json);
+    await until(() => key.value === false);
+    assertEquals(key.renders, 3);
+  }));
+
+Deno.test("lockStore() hands the lock to the next store with a higher token", () =>
+  withClient(async ({ client }) => {
+    const first = mount(lockStore(client, "card"));
+    await until(() => first.value !== null);
+    const second = mount(lockStore(client, "card"));
+    await until(async () => await countBelow(client, "card/") === 2);
+    assertEquals([second.value, second.isLoading], [null, true]);
+    first.unmount();
+    await until(() => second.value !== null);
+    assertEquals([first.value.signal.aborted, second.value.token > first.value.token], [
+      true,
+      true,
+    ]);
+    second.unmount();
+    await until(async () => await countBelow(client, "card/") === 0);
+  }));
+
+Deno.test("lockStore() reports a lost lock at once, and does not acquire it again", () =>
+  withClient(async ({ client, pass }) => {
+    const losses = [
+      async ({ key }) => await client.leases.revoke((await client.get(key)).lease),
+      () => client.status.userChanged(),
+    ];
+    for (const lose of losses) {
+      using editor = mount(lockStore(client, "card"));
+      await until(() => editor.value !== null);
+      let valueAtLoss;
+      editor.value.signal.addEventListener("abort", () => valueAtLoss = editor.value);
+      await lose(editor.value);
+      await pass(10_000);
+      assertInstanceOf(editor.error, SessionLostError);
+      assertEquals([valueAtLoss, editor.renders, await countBelow(client, "card/")], [null, 2, 0]);
+    }
+  }));
+
+Deno.test("presenceStore() joins after an outage, publishes changes, and leaves", () =>
+  withClient(async ({ client, member, pass }) => {
+    const { propose } = member;
+    member.propose = () => Promise.reject(new MemberError("no leader", ""));
+    const store = presenceStore(client, "room", ["first"]);
+    const room = mount(store);
+    await pass(client.deadlineMs + 3_000);
+    assertEquals(room.error.code, "DEADLINE_EXCEEDED");
+    store.update(["second"]);
+    member.propose = propose;
+    await pass(5_000);
+    assertEquals([room.error, room.value.map(({ metadata }) => metadata)], [null, [["second"]]]);
+
+    member.propose = () => Promise.reject(new MemberError("request too large", ""));
+    store.update(["second"]);
+    await pass(500);
+    assertEquals(room.error, null);
+    store.update(["large"]);
+    await until(() => room.error !== null);
+    member.propose = propose;
+    store.update(["third"]);
+    await until(() => room.error === null && room.value[0].metadata[0] === "third");
+    room.unmount();
+    await until(async () => await countBelow(client, "room/") === 0);
+  }));
+
+Deno.test("A refused store reports the cause, and loads after the next connection", async () => {
+  await using cluster = await TestCluster.start({ members: 1 });
+  const users = new Users(cluster.client);
+  for (const name of ["root", "ann"]) await users.add(name, "secret");
+  await users.grant("root", "root");
+  await cluster.client.put("a", "1");
+  await authEnable(cluster.client);
+  const client = cluster.connect({ user: "ann", password: "secret" });
+  using connection = mount(connectionStore(client));
+  using key = mount(keyStore(client, "a"));
+  await until(() => key.error !== null);
+  assertEquals([key.error.code, connection.value], ["PERMISSION_DENIED", "connected"]);
+  await users.grant("ann", "root");
+  await cluster.stop(0);
+  await until(() => connection.value === "lost");
+  assertEquals(connection.error.code, "UNAVAILABLE");
+  await cluster.restart(0);
+  await until(() => key.value === 1);
+  assertEquals([key.error, connection.value, connection.error], [null, "connected", null]);
+  await client.close();
+  await turn();
+  assertEquals(connection.value, "closed");
+});
