@@ -5,6 +5,9 @@ import { PortChannel } from "../../net/channel/port_channel.ts";
 import { KvorumClient } from "../../client/client.ts";
 import { KvorumError } from "../../client/errors.ts";
 import { pause } from "../../client/calls/pause.ts";
+import { USER_LEAVING_EVENT } from "../../client/recipes/live/live.ts";
+import { setUpstreamState } from "../../client/stores/upstream.ts";
+import type { ConnectionState } from "../../client/transport/connection_status.ts";
 import { abortable } from "../../platform/abortable.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import * as ChannelCode from "../../proto/multiplex/channel_code.ts";
@@ -23,6 +26,7 @@ import { recordSignIn } from "./recent_owners.ts";
 import {
   eraseAfterSignOut,
   hasLaterSignIn,
+  isCopyOfLaterSignIn,
   isStillSignedIn,
   signOutBrowserReplica,
   untilSignOutIsDurable,
@@ -37,6 +41,8 @@ import { identify, type OwnerChange, tryStorage } from "./tab_user.ts";
 import { WorkerScript } from "./worker_script.ts";
 
 const SIGNED_OUT = "the user has signed out";
+/** A worker reports `catching up` both while it connects and offline. It is offline after this long. */
+const CONNECTING_MS_MAX = 1_000;
 
 /**
  * A tab's handle on a read replica that runs in a worker of this tab or of another one. Created by
@@ -64,7 +70,7 @@ export class BrowserReplica implements AsyncDisposable {
   readonly #closed: Promise<void>;
   #isOpen = false;
   #isSignedOut = false;
-  /** Whether that sign-out and another sign-in both happened while the page was suspended. */
+  /** Whether that sign-out and another sign-in both happened while the page was not running. */
   #isSuperseded = false;
   /** Resolves when the listeners have been told of the sign-out. */
   #signOutReported: Promise<void> | null = null;
@@ -83,6 +89,8 @@ export class BrowserReplica implements AsyncDisposable {
   #upstreamProblem = "";
   #status: WorkerStatus = emptyStatus("catching up", "the replica is opening");
   #statusAtMs = 0;
+  /** The time of the first status since the last `live` one. */
+  #notLiveSinceMs: number | null = null;
 
   private constructor(options: TabOptions) {
     this.#options = options;
@@ -241,14 +249,27 @@ export class BrowserReplica implements AsyncDisposable {
     const wasClosing = this.#closing.signal.aborted;
     this.#closing.abort();
     this.#status = emptyStatus("closed", SIGNED_OUT);
+    // Safety: the listeners must wait, but the user's data must not. Later calls find no worker.
+    this.#election = null;
+    this.#link?.close(ChannelCode.Unavailable, SIGNED_OUT);
+    this.client.status.dispatchEvent(new Event(USER_LEAVING_EVENT));
     this.#signOutReported = this.#reportSignOut(wasClosing);
+  }
+
+  /** Whether the erasure is complete, and this tab would now erase the copy of a later sign-in. */
+  async #hasLaterSignIn(): Promise<boolean> {
+    const { name } = this.#options;
+    if (this.#wasSuspended) return await hasLaterSignIn(name, this.#signIn);
+    // Safety: if storage fails or is blocked, the copy is erased.
+    const check = () => isCopyOfLaterSignIn(name, this.#signIn, this.#database);
+    return await tryStorage(this.#options, new AbortController().signal, check) ?? false;
   }
 
   /** Ends the client's calls and views and calls `onStatus`, all of which run the application's code. */
   async #reportSignOut(wasClosing: boolean): Promise<void> {
     const { name } = this.#options;
     try {
-      this.#isSuperseded = this.#wasSuspended && await hasLaterSignIn(name, this.#signIn);
+      this.#isSuperseded = await this.#hasLaterSignIn();
       if (!this.#isSuperseded) await untilSignOutIsDurable(name, this.#database);
     } catch (error) {
       this.#options.onError(error as Error);
@@ -274,11 +295,21 @@ export class BrowserReplica implements AsyncDisposable {
     }
     this.#upstreamProblem = status.reason && `the replica is offline: ${status.reason}`;
     this.client.status.servedBy(status.clusterId);
+    if (status.state === "live") this.#notLiveSinceMs = null;
+    else this.#notLiveSinceMs ??= this.#statusAtMs;
+    setUpstreamState(this.client.status, this.#upstreamState());
     try {
       if (this.#isOpen) this.#options.onStatus?.(this.status);
     } catch (error) {
       this.#options.onError(error as Error);
     }
+  }
+
+  #upstreamState(): ConnectionState {
+    if (this.#isSignedOut) return "closed";
+    if (this.#notLiveSinceMs === null) return "connected";
+    const isBrief = this.#statusAtMs - this.#notLiveSinceMs < CONNECTING_MS_MAX;
+    return isBrief && this.#status.state !== "refused" ? "connecting" : "lost";
   }
 
   #dial(): Channel {

@@ -11,7 +11,7 @@
 import { holdLock, isStorageBlocked, openChannel } from "../../platform/page.ts";
 import { sessionOf, signOutRecordOf } from "./names.ts";
 
-/** Reaches this page's own replicas where the browser blocks channels. An event's type is the name. */
+/** Reaches this page's own replicas before the call returns. An event's type is the name. */
 const localSignOuts = /* @__PURE__ */ new EventTarget();
 
 /** A tab's part in a session. */
@@ -34,7 +34,7 @@ export async function joinSession(name: string, member: SessionMember): Promise<
   const work = async (signal: AbortSignal, hasLocks: boolean) => {
     const channel = openChannel(sessionOf(name));
     channel.onmessage = onSignOut;
-    if (!hasLocks) localSignOuts.addEventListener(name, onSignOut, { signal });
+    localSignOuts.addEventListener(name, onSignOut, { signal });
     try {
       const records = await signOutRecords(name);
       known ??= records;

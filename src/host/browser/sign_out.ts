@@ -3,7 +3,7 @@
  * that was open resumes. That holds wherever the calling page leaves, because of this order:
  *
  * 1. Before the call returns, it writes a note, requests the deletion of the sign-in records, and tells
- *    the other tabs (`session.ts`). They stop their workers.
+ *    every tab (`session.ts`). They disconnect their clients and stop their workers.
  * 2. It marks each copy for erasure (`erasure.ts`), and removes the note.
  * 3. It erases each copy, and then that copy's marker.
  *
@@ -16,9 +16,9 @@ import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { holdLock, isStorageBlocked, type LockLoss } from "../../platform/page.ts";
 import { completesSoon, databaseNames, deleteDatabase, eraseDatabase } from "./databases.ts";
 import { deleteStoredData, workersStopped } from "./forget.ts";
-import { DEFAULT_NAME, ownersDatabaseOf, sessionOf } from "./names.ts";
+import { databaseOf, DEFAULT_NAME, ownersDatabaseOf, sessionOf } from "./names.ts";
 import { checkEnvironment } from "./options.ts";
-import { deleteUnusedOwners, signInRecords } from "./recent_owners.ts";
+import { deleteUnusedOwners, recentOwners, signInRecords } from "./recent_owners.ts";
 import { markCopies, markCopy, resumeErasure } from "./erasure.ts";
 import { announceSignOut, recordSignOut } from "./session.ts";
 import { hasSignOutNote, writeSignOutNote } from "./sign_out_note.ts";
@@ -99,6 +99,20 @@ async function stopTabsAndErase(name: string, onMarked: () => void): Promise<voi
 export async function hasLaterSignIn(name: string, record: string | null): Promise<boolean> {
   const records = await signInRecords(name);
   return !hasSignOutNote(name) && records.length > 0 && records.every((it) => it !== record);
+}
+
+/**
+ * Whether a copy belongs to a sign-in that followed the sign-out, which a frozen tab learns of late.
+ * @param record The tab's own sign-in record.
+ */
+export async function isCopyOfLaterSignIn(
+  name: string,
+  record: string | null,
+  database: string | null,
+): Promise<boolean> {
+  if (record === null || running.has(name) || hasSignOutNote(name)) return false;
+  if (!await hasLaterSignIn(name, record)) return false;
+  return (await recentOwners(name)).some(({ owner }) => databaseOf(name, owner) === database);
 }
 
 /**

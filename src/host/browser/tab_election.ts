@@ -11,7 +11,12 @@ import type { ReplicaWorker } from "./replica_worker.ts";
 import { WorkerWatchdog } from "./worker_watchdog.ts";
 import type { WorkerStatus } from "./status.ts";
 import type { OwnerChange, TabUser } from "./tab_user.ts";
-import { handshake, outdatedWorkerError } from "./worker_handshake.ts";
+import {
+  handshake,
+  outdatedWorkerError,
+  WorkerStartError,
+  WorkerTimeoutError,
+} from "./worker_handshake.ts";
 import type { WorkerScript } from "./worker_script.ts";
 
 /** How long a worker that is not live waits for its token before the other tabs try theirs. */
@@ -20,13 +25,12 @@ const TOKEN_WAIT_MS = 3_000;
 const CLOSE_MS_MAX = 5_000;
 /** How long after its `open` a worker's first status may arrive. */
 const FIRST_STATUS_WAIT_MS = 3_000;
+/** How long a tab that has the script in memory waits for the one from the network. */
+const DOWNLOAD_WAIT_MS = 3_000;
 /** Delays before a tab restarts a worker that has failed. */
 export const RESTART = { minMs: 500, maxMs: 10_000 };
 /** Delays before a tab whose token was rejected takes over from another rejected worker. */
 const RETAKE = { minMs: 4_000, maxMs: 60_000 };
-
-/** The worker's script could not be loaded or run. */
-class WorkerStartError extends Error {}
 
 /** The events of a {@linkcode TabElection}. */
 export interface TabElectionListener {
@@ -253,18 +257,28 @@ export class TabElection {
 
   /** Runs the worker until the signal aborts. */
   async #run(signal: AbortSignal): Promise<void> {
+    const script = this.#script;
     try {
-      await this.#runScript(this.#options.worker, signal);
+      await this.#runScript(script.url, signal, script.savedUrl ? DOWNLOAD_WAIT_MS : undefined);
     } catch (error) {
-      const { savedUrl } = this.#script;
-      if (!(error instanceof WorkerStartError) || savedUrl === null) throw error;
-      await this.#runScript(savedUrl, signal);
+      if (!(error instanceof WorkerStartError) || script.savedUrl === null) throw error;
+      await this.#runScript(script.savedUrl, signal).catch((savedError) => {
+        // A policy may forbid `blob:` workers, and the network may only have been slow.
+        const mayLoad = error instanceof WorkerTimeoutError &&
+          savedError instanceof WorkerStartError;
+        if (!mayLoad) throw savedError;
+        return this.#runScript(script.url, signal);
+      });
     } finally {
       this.#takeoverToken = null;
     }
   }
 
-  async #runScript(source: string | URL, signal: AbortSignal): Promise<void> {
+  async #runScript(
+    source: string | URL,
+    signal: AbortSignal,
+    startTimeoutMs?: number,
+  ): Promise<void> {
     if (signal.aborted) return;
     const { name, endpoints, worker: url, maxAgeMs, onError } = this.#options;
     const { select, user = "", password = "" } = this.#options;
@@ -284,7 +298,7 @@ export class TabElection {
     try {
       // Reading a missing property is a call that every release since 0.3.0 responds to.
       const ping = Reflect.get(remote, "ping") as PromiseLike<unknown>;
-      await Promise.race([handshake(worker, url, ping, signal), broken]);
+      await Promise.race([handshake(worker, url, ping, signal, startTimeoutMs), broken]);
       hasStarted = true;
       if (signal.aborted) return;
       const { owner, predecessor, nextToken } = this.#user;

@@ -5,6 +5,12 @@ import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 /** How long a worker script may take to load and respond. */
 const START_TIMEOUT_MS = 30_000;
 
+/** The worker's script could not be loaded or run. */
+export class WorkerStartError extends Error {}
+
+/** The worker's script has neither failed nor responded. */
+export class WorkerTimeoutError extends WorkerStartError {}
+
 /** The error for a worker script of a release whose messages this page cannot read. */
 export function outdatedWorkerError(url: string | URL): Error {
   return new Error(
@@ -22,6 +28,7 @@ export async function handshake(
   url: string | URL,
   firstCall: PromiseLike<unknown>,
   signal: AbortSignal,
+  timeoutMs: number = START_TIMEOUT_MS,
 ): Promise<void> {
   // Only a worker of 0.2.0, which does not use comlink, replies to this message. It has no effect.
   const { port1, port2 } = new MessageChannel();
@@ -30,12 +37,12 @@ export async function handshake(
     port1.onmessage = () => reject(outdatedWorkerError(url));
   });
   const done = new AbortController();
-  const timeout = pause(PLATFORM_CLOCK, START_TIMEOUT_MS, AbortSignal.any([signal, done.signal]));
+  const timeout = pause(PLATFORM_CLOCK, timeoutMs, AbortSignal.any([signal, done.signal]));
   try {
     const hasResponded = await Promise.race([firstCall.then(() => true), outdated, timeout]);
     if (hasResponded || signal.aborted) return;
-    throw new Error(
-      `The worker ${url} did not respond within ${START_TIMEOUT_MS / 1_000} s: check that this ` +
+    throw new WorkerTimeoutError(
+      `The worker ${url} did not respond within ${timeoutMs / 1_000} s: check that this ` +
         "URL is reachable and serves the bundled browser/worker",
     );
   } finally {

@@ -2,6 +2,7 @@
 import { assertEquals } from "@std/assert";
 import { authEnable, connect, issueToken, Users } from "../../../src/client/mod.ts";
 import { inPage } from "../../backend/serverless/indexeddb/site.ts";
+import { bundleProgram } from "../../support/bundle_program.ts";
 import { ChromiumPage } from "../../support/chromium.ts";
 import { Firefox } from "../../support/firefox.ts";
 import { lacks } from "../../support/programs.ts";
@@ -86,6 +87,68 @@ async function checkLeaving(t: Deno.TestContext, site: LifeSite, tab: Tab): Prom
       assertEquals(await inPage(tab, "await kvorum.signOutBrowserReplica(); return seen;"), null);
     });
   }
+
+  for (const call of ["replica.signOut()", "kvorum.signOutBrowserReplica()"]) {
+    await t.step(`${call} ends reads, writes and views before it returns`, async () => {
+      const script = `${openReplica(site.clientUrl, "mail/", `token: "${token}"`)}
+        const signingOut = ${call};
+        const keys = view.value;
+        const calls = await Promise.allSettled([
+          replica.client.get("mail/1", { serializable: true }),
+          replica.client.put("mail/2", "late"),
+        ]);
+        await signingOut;
+        await replica.close();
+        const client = kvorum.connect("${site.clientUrl}", { token: "${token}", deadlineMs: 60000 });
+        const late = await client.get("mail/2").finally(() => client.close());
+        return [keys, ...calls.map(({ status }) => status), late];`;
+      assertEquals(await inPage(tab, script), ["", "rejected", "rejected", null]);
+    });
+  }
+
+  await t.step("a relative endpoint follows the page's base element", async () => {
+    const script = `const base = document.head.appendChild(document.createElement("base"));
+      base.href = "/app/";
+      const dialled = new Set();
+      const webSocket = (url) => (dialled.add(new URL(url).pathname), new WebSocket(url));
+      for (const endpoint of ["./kv", "//" + location.host + "/other"]) {
+        await kvorum.connect(endpoint, { webSocket }).close();
+      }
+      base.remove();
+      return [...dialled];`;
+    assertEquals(await inPage(tab, script), ["/app/kv/kvorum/v1", "/other/kvorum/v1"]);
+  });
+
+  await t.step(
+    "a worker starts from memory on a silent network, with its URL as the base",
+    async () => {
+      const source = await bundleProgram(new URL("relative_worker.ts", import.meta.url));
+      const headers = { "content-type": "text/javascript", "cache-control": "no-store" };
+      site.routes.set("/app/worker.js", () => new Response(source, { headers }));
+      await inPage(
+        tab,
+        `const { createObjectURL } = URL;
+      globalThis.savedScripts = 0;
+      URL.createObjectURL = (blob) => (savedScripts++, createObjectURL(blob));
+      const options = { worker: "app/worker.js", endpoints: ["${site.clientUrl}"], token: "${token}" };
+      globalThis.first = await kvorum.openBrowserReplica(options);
+      globalThis.second = await kvorum.openBrowserReplica(options);
+      globalThis.reports = new BroadcastChannel("dialled");
+      reports.onmessage = ({ data }) => globalThis.report = data;`,
+      );
+      await untilEquals(tab, "savedScripts", 2);
+      const silence = Promise.withResolvers<void>();
+      site.routes.set("/app/worker.js", () => silence.promise.then(() => new Response()));
+      try {
+        await inPage(tab, "await first.close();");
+        await untilEquals(tab, "second.isHolder && second.status.state", "live");
+        await untilEquals(tab, "globalThis.report", "blob: /app/kv/kvorum/v1");
+      } finally {
+        silence.resolve();
+        await inPage(tab, "await second.close();");
+      }
+    },
+  );
 
   await t.step("an endpoint may be a path or a URL object", async () => {
     const script = `const dialled = [];

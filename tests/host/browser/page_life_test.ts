@@ -197,6 +197,22 @@ Deno.test("a page's life in Chromium", { ignore: lacks("chromium") }, async (t) 
       await untilEquals(newer, COPY_COUNT, 0);
     });
 
+    await t.step("a frozen tab that resumes keeps the copy of a later sign-in", async () => {
+      await using frozen = await older.context().newPage();
+      await frozen.goto(site.url);
+      for (const tab of [newer, frozen]) await inPage(tab, openReplica(site.clientUrl, "mail/"));
+      const process = await chromium.processOf(frozen);
+      Deno.kill(process, "SIGSTOP");
+      try {
+        const signIn = openReplica(site.clientUrl, "mail/");
+        await inPage(newer, `await replica.signOut(); ${signIn} await replica.close();`);
+      } finally {
+        Deno.kill(process, "SIGCONT");
+      }
+      await untilEquals(frozen, "replica.status.state + view.value", "closed");
+      assertEquals(await inPage(frozen, `await replica.close(); return ${COPY_COUNT};`), 1);
+    });
+
     await t.step("an error names a policy that forbids WebSockets", async () => {
       await newer.goto(`${site.url}?content-security-policy=connect-src ${site.clientUrl}`);
       await inPage(newer, `globalThis.client = kvorum.connect("${site.clientUrl}");`);

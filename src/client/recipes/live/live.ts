@@ -18,6 +18,12 @@ import { KvorumError } from "../../errors.ts";
  */
 export type KeysByName = ReadonlyMap<string, KeyValue>;
 
+/**
+ * An event of a client's status that makes views drop their keys without calling their subscribers.
+ * A sign-out dispatches it at once, and `userchange` when a subscriber may safely leave the page.
+ */
+export const USER_LEAVING_EVENT = "userleaving";
+
 /** Options of a live view. */
 export interface LiveOptions {
   /** Closes the view. Before the first value, the call rejects with the signal's reason. */
@@ -65,6 +71,8 @@ export class Live<T> extends EventTarget implements AsyncDisposable {
   #value: T | undefined = undefined;
   #hasValue = false;
   #revision = 0;
+  /** Whether the keys were dropped, and the subscribers have yet to be told. */
+  #owesChange = false;
 
   /**
    * Programs call {@linkcode Live.follow} instead.
@@ -80,6 +88,7 @@ export class Live<T> extends EventTarget implements AsyncDisposable {
     super();
     this.#toValue = toValue;
     this.#status = client.status;
+    this.#status.addEventListener(USER_LEAVING_EVENT, this.#onUserLeaving);
     this.#status.addEventListener("userchange", this.#onUserChange);
     const { signal, release } = linkSignals(this.#closing.signal, client.status.ended);
     signal.addEventListener("abort", release);
@@ -182,6 +191,7 @@ export class Live<T> extends EventTarget implements AsyncDisposable {
 
   /** Stops updating the value. */
   async close(): Promise<void> {
+    this.#status.removeEventListener(USER_LEAVING_EVENT, this.#onUserLeaving);
     this.#status.removeEventListener("userchange", this.#onUserChange);
     this.#closing.abort();
     await this.#done;
@@ -242,8 +252,20 @@ export class Live<T> extends EventTarget implements AsyncDisposable {
     this.#clear();
   };
 
-  /** Replaces the value with that of an empty range. `until` does not accept it. */
+  readonly #onUserLeaving = () => {
+    this.#watching?.abort();
+    this.#dropKeys();
+  };
+
   #clear(): void {
+    this.#dropKeys();
+    if (!this.#owesChange) return;
+    this.#owesChange = false;
+    this.dispatchEvent(new Event("change"));
+  }
+
+  /** Replaces the value with that of an empty range. `until` does not accept it. */
+  #dropKeys(): void {
     if (!this.#hasValue) return;
     this.#hasValue = false;
     this.#value = undefined;
@@ -252,7 +274,7 @@ export class Live<T> extends EventTarget implements AsyncDisposable {
     } catch (error) {
       this.#closing.abort(error);
     }
-    this.dispatchEvent(new Event("change"));
+    this.#owesChange = true;
   }
 }
 

@@ -1,0 +1,17 @@
+/** The global in which a worker that was started from memory finds its script's original URL. */
+export const SCRIPT_URL_GLOBAL = "kvorumScriptUrl";
+
+interface Scope {
+  readonly document?: { readonly baseURI?: string };
+  readonly location?: { readonly href: string };
+  readonly [SCRIPT_URL_GLOBAL]?: string;
+}
+
+/**
+ * The URL against which `fetch` resolves a relative one, or undefined outside pages and workers.
+ * Nothing resolves against a `blob:` URL, so a worker from memory uses its original one.
+ */
+export function baseUrl(): string | undefined {
+  const scope = globalThis as Scope;
+  return scope.document?.baseURI ?? scope[SCRIPT_URL_GLOBAL] ?? scope.location?.href;
+}
