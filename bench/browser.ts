@@ -1,8 +1,8 @@
 /**
- * A read replica in Chromium: script sizes, the time to load 10,000 keys from the server and from
+ * A read replica in Chromium: script sizes, the time to load its keys from the server and from
  * IndexedDB, and local reads per second in the worker and in the page.
  *
- * deno task bench browser
+ * deno task bench browser [KEYS]    at least 10,000, which is the default
  */
 import { brotliCompressSync, gzipSync } from "node:zlib";
 import { connect } from "../src/client/mod.ts";
@@ -13,7 +13,7 @@ import { say } from "../tools/say.ts";
 import type { BrowserFigures } from "./support/browser_page.ts";
 import { median } from "./support/median.ts";
 
-const KEYS = 10_000;
+const KEYS = Math.max(10_000, Number(Deno.args[0] ?? 0));
 const BATCH = 100;
 const ROUNDS = 5;
 const PAGE = new URL("support/browser_page.ts", import.meta.url);

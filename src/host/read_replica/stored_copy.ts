@@ -66,6 +66,11 @@ export interface EncodedCopy {
 const PART_BYTES_MIN = 1_024;
 /** Restore steps per slice; enough for most copies. */
 const STEPS_AT_ONCE = 32;
+/**
+ * A copy with up to this many keys opens before they are sorted, because a read of one key needs no
+ * order. A read of a range completes the sort at once, which would block the thread in a larger copy.
+ */
+const UNSORTED_KEYS_MAX = 200_000;
 const NO_CONFIGURATION = {
   voters: [],
   outgoing: [],
@@ -163,7 +168,7 @@ export async function restoreCopy(
   const pass = store.beginRestore(descriptor.store, segments.map((bytes) => ({ bytes })));
   const step = () => {
     for (let i = 0; i < STEPS_AT_ONCE; i++) {
-      if (pass.step() && pass.tree.order()) return true;
+      if (pass.step() && (pass.table.size <= UNSORTED_KEYS_MAX || pass.tree.order())) return true;
       // Of a stored copy, only the leased keys pass through the heap.
       onLoading?.(pass.leased.length);
     }
@@ -171,6 +176,8 @@ export async function restoreCopy(
   };
   if (step() === null) await slices.finish(step);
   store.endRestore(pass);
+  // deno-lint-ignore kvorum/no-silent-catch -- the replica has closed, or the next read of a range fails too
+  slices.finish(() => pass.tree.order() || null).catch(() => {});
   const copy = new Copy(store, {
     keys: new KeySet(descriptor.spans),
     header: descriptor.header as ResponseHeader,
