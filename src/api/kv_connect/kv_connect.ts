@@ -72,6 +72,8 @@ interface Opened {
 interface KvConnectOptions {
   readonly backend: Backend;
   readonly intake: BodyIntake;
+  /** Shared with the database service, so that both count towards one quota. */
+  readonly writes?: DatabaseWrites;
   /** Aborts when the server stops. */
   readonly signal: AbortSignal | undefined;
   /** Receives every request. */
@@ -87,8 +89,7 @@ interface KvConnectOptions {
  * response. A 5xx is therefore returned only when nothing was applied.
  */
 export class KvConnect {
-  /** Shared with the database service, so that both count towards one quota. */
-  readonly writes: DatabaseWrites;
+  readonly #writes: DatabaseWrites;
   readonly #options: KvConnectOptions;
   readonly #access: DatabaseAccess;
   readonly #writer = new ByteWriter(4_096);
@@ -96,7 +97,8 @@ export class KvConnect {
   constructor(options: KvConnectOptions) {
     this.#options = options;
     this.#access = new DatabaseAccess(options.backend);
-    this.writes = new DatabaseWrites(options.backend, options.signal, options.onInternalError);
+    this.#writes = options.writes ??
+      new DatabaseWrites(options.backend, options.signal, options.onInternalError);
   }
 
   /** Serves a request for a path below {@linkcode DATABASES_PATH}. The promise never rejects. */
@@ -242,7 +244,7 @@ export class KvConnect {
     opened.message = write;
     checkAtomicWrite(write);
     const asSent = reading.hasUnknown ? null : body;
-    const { failedChecks, revision } = await this.writes.write(opened.database, write, asSent);
+    const { failedChecks, revision } = await this.#writes.write(opened.database, write, asSent);
     const { SUCCESS, CHECK_FAILURE } = AtomicWriteStatus;
     const isDone = failedChecks.length === 0;
     return this.#encode(AtomicWriteOutput, {

@@ -14,6 +14,12 @@ import type { KvConnect } from "./kv_connect.ts";
 /** A read may return 64 MiB; smaller messages let the stream's flow control work. */
 const CHUNK_BYTES = 262_144;
 
+/** Serves the requests that read replicas relay. */
+export type Relay = (
+  request: DatabaseRelayRequest,
+  context: CallContext,
+) => AsyncIterable<DatabaseRelayResponse>;
+
 /** Serves a relayed request: first the status, then the body in chunks. */
 export async function* serveRelayed(
   kvConnect: KvConnect,

@@ -51,8 +51,8 @@ import { invalidRequest, rpcError } from "../errors.ts";
 import type { Guarded } from "../contract.ts";
 import { secretHash, tokenText } from "../kv_connect/database_access.ts";
 import { DatabaseSizes } from "../kv_connect/database_sizes.ts";
-import type { KvConnect } from "../kv_connect/kv_connect.ts";
-import { serveRelayed } from "../kv_connect/relay.ts";
+import type { DatabaseWrites } from "../kv_connect/database_writes.ts";
+import type { Relay } from "../kv_connect/relay.ts";
 import type { Backend } from "../../backend/backend.ts";
 import { TooMuchDataError } from "./byte_limits.ts";
 import { CLIENT_TOKEN, DatabaseEntries, hasClientToken } from "./database_entries.ts";
@@ -75,16 +75,16 @@ export class DatabaseService {
   readonly #backend: Backend;
   readonly #kv: Guarded<typeof KV>;
   readonly #sizes: DatabaseSizes;
-  readonly #kvConnect: KvConnect;
+  readonly #relay: Relay;
   readonly #entries: DatabaseEntries;
 
-  constructor(backend: Backend, kv: Guarded<typeof KV>, kvConnect: KvConnect) {
+  constructor(backend: Backend, kv: Guarded<typeof KV>, writes: DatabaseWrites, relay: Relay) {
     this.#backend = backend;
     this.#kv = kv;
     this.#sizes = new DatabaseSizes(backend);
-    this.#kvConnect = kvConnect;
+    this.#relay = relay;
     const prepare = (name: string, context: CallContext) => this.#prepare(name, context);
-    this.#entries = new DatabaseEntries(backend, kvConnect.writes, prepare);
+    this.#entries = new DatabaseEntries(backend, writes, prepare);
   }
 
   /** Reads entries for `openKv`. */
@@ -99,7 +99,7 @@ export class DatabaseService {
 
   /** Serves a KV Connect request that a read replica forwards. */
   relay(request: DatabaseRelayRequest, context: CallContext): AsyncIterable<DatabaseRelayResponse> {
-    return serveRelayed(this.#kvConnect, request, context);
+    return this.#relay(request, context);
   }
 
   /** Creates a database, and returns its first token. */

@@ -2,6 +2,7 @@
  * etcd's services and Kvorum's additions, one class per service, independent of any protocol.
  * `createServices` builds them on a `Backend` and wraps each in its access rules.
  */
+import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
 import { AUTH } from "../../proto/auth.ts";
 import { CLOCK } from "../../proto/clock.ts";
 import { CLUSTER } from "../../proto/cluster.ts";
@@ -38,12 +39,14 @@ import { Guard } from "../auth/guard.ts";
 import { Logins } from "../auth/logins.ts";
 import type { Tokens } from "../auth/tokens.ts";
 import { BodyIntake } from "../gateway/body_intake.ts";
+import { DatabaseWrites } from "../kv_connect/database_writes.ts";
 import { KvConnect } from "../kv_connect/kv_connect.ts";
+import { type Relay, serveRelayed } from "../kv_connect/relay.ts";
 import { type Histogram, Metrics } from "../metrics/metric.ts";
 import { memberMetrics } from "../metrics/member_metrics.ts";
 import { memberHealth } from "../probes.ts";
 import type { Backend } from "../../backend/backend.ts";
-import type { HttpServiceSet } from "../served_api.ts";
+import type { HttpServiceSet, ServiceSet } from "../served_api.ts";
 import { AuthService, type PasswordOptions } from "./auth_service.ts";
 import { ClockService } from "./clock_service.ts";
 import { type ClusterOptions, ClusterService } from "./cluster_service.ts";
@@ -62,8 +65,8 @@ import { TokenService } from "./token_service.ts";
 import { withWakeUp } from "./wake_up.ts";
 import { WatchService } from "./watch_service.ts";
 
-/** The services of one backend, as a `ServingStack` serves them. */
-export interface Services extends HttpServiceSet {
+/** The services of one backend, as a `ServingStack` serves them over channels. */
+export interface CallServices extends ServiceSet {
   readonly kv: Guarded<typeof KV>;
   readonly keys: Guarded<typeof KEYS>;
   readonly jobs: Guarded<typeof JOBS>;
@@ -80,11 +83,19 @@ export interface Services extends HttpServiceSet {
   readonly clock: Guarded<typeof CLOCK>;
   readonly tokens: Guarded<typeof TOKENS>;
   readonly logins: Logins;
+  readonly databaseWrites: DatabaseWrites;
+  /** Aborts when the services are closed. */
+  readonly closed: AbortSignal;
+}
+
+/** The services with what the HTTP protocols need. */
+export interface Services extends CallServices, HttpServiceSet {
+  readonly logins: Logins;
   readonly kvConnect: KvConnect;
 }
 
 /** Options of {@linkcode createServices}. */
-interface ServiceOptions
+export interface ServiceOptions
   extends
     ClusterOptions,
     KvLimits,
@@ -108,6 +119,25 @@ export function createServices(
   backend: Backend,
   options: Partial<ServiceOptions> = {},
 ): Services {
+  const relay: Relay = (request, context) => serveRelayed(kvConnect, request, context);
+  const calls = createCallServices(backend, options, relay);
+  const { kv, onInternalError, databaseWrites: writes, closed: signal } = calls;
+  const { intake = new BodyIntake(backend.clock), auditor } = options;
+  const { metrics = new Metrics(() => memberMetrics(backend)) } = options;
+  const kvConnect = new KvConnect({ backend, intake, writes, signal, auditor, onInternalError });
+  return { ...calls, health: memberHealth(backend, kv), intake, metrics, kvConnect };
+}
+
+function refuseRelay(): never {
+  throw new RpcError(GrpcCode.UNIMPLEMENTED, "kvorum: this store does not serve KV Connect");
+}
+
+/** Creates the services for a host without HTTP, whose bundle then leaves those protocols out. */
+export function createCallServices(
+  backend: Backend,
+  options: Partial<ServiceOptions>,
+  relay: Relay = refuseRelay,
+): CallServices {
   const guard = new Guard(backend, options.auditor);
   const logins = new Logins(backend, options.tokens, options.auditor);
   const unguardedKv = new KvService(backend, options, options.writeSeconds);
@@ -116,19 +146,15 @@ export function createServices(
   const feed = new FeedService(backend, options.auditor);
   const lease = guard.protect(LEASE, LEASE_ACCESS, new LeaseService(backend));
   const queue = new KeyQueue(kv, watch, lease);
-  const { intake = new BodyIntake(backend.clock), onInternalError = () => {}, auditor } = options;
-  const { metrics = new Metrics(() => memberMetrics(backend)) } = options;
+  const { onInternalError = () => {} } = options;
   const stop = new AbortController();
-  const { signal } = stop;
-  const kvConnect = new KvConnect({ backend, intake, signal, auditor, onInternalError });
-  const databases = new DatabaseService(backend, kv, kvConnect);
+  const databaseWrites = new DatabaseWrites(backend, stop.signal, onInternalError);
+  const databases = new DatabaseService(backend, kv, databaseWrites, relay);
   const services = {
     host: backend,
-    health: memberHealth(backend, kv),
-    intake,
-    metrics,
     onInternalError,
-    kvConnect,
+    databaseWrites,
+    closed: stop.signal,
     slices: backend.slices,
     kv,
     keys: guard.protect(KEYS, KEYS_ACCESS, new KeysService(backend, unguardedKv)),
@@ -160,7 +186,7 @@ export function createServices(
 }
 
 /** Pairs every call with its method. */
-function servedBy(services: Omit<Services, "served">): readonly Served[] {
+function servedBy(services: Omit<CallServices, "served">): readonly Served[] {
   return [
     ...serve(KV, services.kv),
     ...serve(KEYS, services.keys),

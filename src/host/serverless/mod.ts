@@ -34,5 +34,7 @@ export {
 } from "../../backend/serverless/errors.ts";
 export type { StoreEvent } from "../../backend/serverless/events.ts";
 export type { StoreLocation, StoreOptions } from "../../backend/serverless/options.ts";
+export type { LocalStore } from "./instance.ts";
+export { openLocalStore } from "./local_store.ts";
 export { type Salvage, salvageStore } from "./salvage.ts";
 export { openStore, type Store } from "./store.ts";

@@ -1,6 +1,6 @@
 import { INTERNAL_CONTEXT } from "../../api/call_context.ts";
 import { rpcError } from "../../api/errors.ts";
-import type { Services } from "../../api/services/services.ts";
+import type { CallServices } from "../../api/services/services.ts";
 import { ensureTokenSecret } from "../../api/services/token_service.ts";
 import { type Backend, NO_LEASES } from "../../backend/backend.ts";
 import type { StoreEvent } from "../../backend/serverless/events.ts";
@@ -30,7 +30,7 @@ type Notice = keyof typeof NOTICES;
  */
 export async function applyRootPassword(
   backend: Backend,
-  services: Services,
+  services: CallServices,
   password: string | undefined,
   onEvent: (event: StoreEvent) => void,
 ): Promise<void> {
@@ -59,7 +59,7 @@ export async function applyRootPassword(
 /** Hashes and writes only if the option or root's password has changed since the last record. */
 async function reconcile(
   backend: Backend,
-  services: Services,
+  services: CallServices,
   password: string,
 ): Promise<Notice | null> {
   const { auth } = backend.machine;
@@ -95,7 +95,7 @@ async function reconcile(
 
 async function isRootPassword(
   backend: Backend,
-  { auth }: Services,
+  { auth }: CallServices,
   password: string,
 ): Promise<boolean> {
   if (!hasPassword(backend)) return false;
@@ -114,7 +114,7 @@ async function isRootPassword(
  */
 async function enableAuthentication(
   backend: Backend,
-  { auth }: Services,
+  { auth }: CallServices,
   password: string,
 ): Promise<number | null> {
   try {

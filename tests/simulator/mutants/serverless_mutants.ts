@@ -413,7 +413,7 @@ export const SERVERLESS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "a client with empty credentials has full access",
-    file: "host/serverless/store.ts",
+    file: "host/serverless/instance.ts",
     search: "some((name) => name in options)",
     replace: "some((name) => options[name])",
     caughtBy: [

@@ -1,0 +1,149 @@
+/** An instance of a serverless store with its own clients. `store.ts` adds outside access. */
+import type { CallServices, ServiceOptions } from "../../api/services/services.ts";
+import { ServingStack } from "../../api/serving_stack.ts";
+import { frameBytesMaxFor } from "../../api/websocket/limits.ts";
+import { REQUEST_BYTES_LIMIT } from "../../base/limits.ts";
+import { KvorumClient } from "../../client/client.ts";
+import { type ConnectOptions, openTransport } from "../../client/transport/open_transport.ts";
+import { Login } from "../../proto/login.ts";
+import { forCaller } from "./caller_error.ts";
+import {
+  type ExtendedDatabase,
+  settingsOf,
+  type StoreOptions,
+} from "../../backend/serverless/options.ts";
+import { InsideClients } from "./inside_clients.ts";
+import { currentRequestScope, scopedTransport } from "./request_scope.ts";
+import { applyRootPassword } from "./root_user.ts";
+import { SharedLog } from "../../backend/serverless/shared_log.ts";
+
+/** One instance of a serverless store, for clients in this program. */
+export interface LocalStore extends AsyncDisposable {
+  /** A client inside this instance. It has full access and needs no login. */
+  readonly client: KvorumClient;
+  /**
+   * Resolves when the instance has stopped: with its failure, or with undefined after `close`. After a
+   * failure, its clients' calls, watches and recipes reject with `FAILED_PRECONDITION` and that `cause`.
+   */
+  readonly closed: Promise<Error | undefined>;
+  /** The time (ms since 1970) before which no lease that this instance knows expires, or null. */
+  readonly nextDueMs: number | null;
+  /**
+   * Expires the leases that are due. Every request does so too, so a host needs it only to delete keys
+   * on time while the instance sleeps.
+   *
+   * @throws {KvorumError} if the database is unavailable or rejects the write
+   */
+  runDue(): Promise<void>;
+  /**
+   * Creates another client inside this instance. It has the rights of `user` or `token`, or full access
+   * if the options name neither. Close it before the store.
+   *
+   * @throws {TypeError} if the options name credentials that are empty or undefined
+   */
+  connect(options?: ConnectOptions): KvorumClient;
+  /** Closes its clients and all connections, and stops the instance. Exiting without it is safe. */
+  close(): Promise<void>;
+}
+
+/** The services of an instance, and the stack that serves them to outside clients, if any. */
+interface Serving {
+  readonly services: CallServices;
+  readonly outside?: { close(): void };
+}
+
+/** Opens an instance. It fails as `openStore` does, and also returns the result of `serve`. */
+export async function openInstance<S extends Serving>(
+  options: StoreOptions,
+  serve: (log: SharedLog, options: Partial<ServiceOptions>) => S,
+): Promise<readonly [LocalStore, S]> {
+  const settings = settingsOf(options);
+  let store: LocalStore | null = null;
+  const clients = new InsideClients();
+  try {
+    const log = await SharedLog.open({
+      ...settings,
+      onEvent(event) {
+        // `closed` resolves only after the database has closed, which may take long.
+        if (event.type === "failed") clients.fail(event.error);
+        settings.onEvent(event);
+      },
+    });
+    const serving = serve(log, {
+      // The log enforces the limit, with an error that names it.
+      requestBytesMax: REQUEST_BYTES_LIMIT,
+      onInternalError: (error) =>
+        settings.onEvent({ type: "internalError", error: error.cause ?? error }),
+    });
+    store = serveStore(log, serving, clients, settings.database);
+    await applyRootPassword(log, serving.services, options.rootPassword, settings.onEvent);
+    return [store, serving];
+  } catch (error) {
+    await store?.close();
+    throw forCaller("open the store", error);
+  }
+}
+
+function serveStore(
+  log: SharedLog,
+  { services, outside }: Serving,
+  clients: InsideClients,
+  { tabs }: ExtendedDatabase,
+): LocalStore {
+  const { clock, prng } = log;
+  const inside = new ServingStack(services, [], {
+    frameBytesMax: frameBytesMaxFor(REQUEST_BYTES_LIMIT),
+    callBytesMax: 2 * REQUEST_BYTES_LIMIT,
+    // A connection in memory cannot break silently, so neither end needs a timer.
+    silenceCheckMs: Infinity,
+  });
+  const checkScope = currentRequestScope();
+  const connectInside = (given: ConnectOptions = {}) => {
+    const caller = callerOf(given);
+    const { transport, ...settings } = openTransport(
+      () => inside.sockets.connect(caller),
+      { clock, prng, silenceTimeoutMs: Infinity, ...given },
+      null,
+      { advice: () => "check that the store's database responds" },
+    );
+    const scoped = checkScope === null ? transport : scopedTransport(transport, checkScope);
+    const client = new KvorumClient(scoped, settings);
+    // A transport from the options leads to another store.
+    if (given.transport !== undefined) return client;
+    if (tabs) client.shutdown.tieLease = (...lease) => tabs.tie(...lease);
+    clients.add(transport);
+    return client;
+  };
+  const client = connectInside();
+  const stopServing = () => [outside, inside].forEach((stack) => stack?.close());
+  const close = async () => {
+    try {
+      await client.close();
+    } finally {
+      clients.close();
+      stopServing();
+      await log.close();
+    }
+  };
+  return {
+    client,
+    closed: log.closed.finally(stopServing),
+    get nextDueMs() {
+      return log.nextDueMs;
+    },
+    runDue: () =>
+      log.runDue().catch((error) => {
+        throw clients.failure ?? forCaller("expire leases", error);
+      }),
+    connect: connectInside,
+    close,
+    [Symbol.asyncDispose]: close,
+  };
+}
+
+/** Safety: a client with credentials never has full access, even if they are missing or not checked. */
+function callerOf(options: ConnectOptions): number {
+  if (!["user", "password", "token"].some((name) => name in options)) return Login.Internal;
+  if (options.user || options.token) return Login.Anonymous;
+  throw new TypeError("Cannot connect: user or token must not be empty; omit both for full access");
+}
