@@ -23,6 +23,8 @@ const NO_AWS_PROFILE = `export function loadAwsProfile() {
 const NOT_DEPENDENCIES = /^(@(aws-sdk|smithy)\/|(@types\/)?react@)/;
 /** An import of `@std`, except in the example of a doc comment. */
 const STD_IMPORT = /^(?! *\* ).*\b(?:from |import\()"(@(?:std\/|jsr\/std__)[^"]+)"/gm;
+/** The doc comment of a class member, which esbuild keeps. Editors read it from the declarations. */
+const MEMBER_COMMENT = /^ +\/\*\*(?:[^*]|\*(?!\/))*\*\/\n/gm;
 /** The client checks for WebSocket itself, and pages should not pay for {@linkcode RUNTIME_CHECK}. */
 const CLIENT = [".", "./client"];
 /** Names the minimum version on import, instead of failing later on a missing function. */
@@ -101,7 +103,8 @@ export async function buildLibrary(root: string, directory: string): Promise<Inn
   );
   for (const { name } of Deno.readDirSync(`${directory}/shared`)) {
     const path = `${directory}/shared/${name}`;
-    await Deno.writeTextFile(path, withPureNamespaces(await Deno.readTextFile(path)));
+    const script = await Deno.readTextFile(path);
+    await Deno.writeTextFile(path, withPureNamespaces(script).replace(MEMBER_COMMENT, ""));
   }
   await keepTypes(modules, `${directory}/types`, entries.map(({ module }) => `${module}.d.ts`));
   for (const { name, script, module } of entries) {
