@@ -7,6 +7,7 @@ import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
 import type { BytesHandler } from "../../net/http2/bytes_exchange.ts";
 import type { GrpcHandler } from "../../net/http2/grpc/handler.ts";
 import type { RequestHead } from "../../net/http2/request_head.ts";
+import { MULTIPLEX_PATH } from "../../proto/multiplex/numbers.ts";
 import type { FetchHandler } from "../serving_stack.ts";
 import { errorResponse } from "../gateway/responses.ts";
 import type { GrpcLookup } from "../grpc/handlers.ts";
@@ -61,12 +62,26 @@ export function guardPages(
     if (request.method === "OPTIONS") return new Response(null, { headers: ANY_ORIGIN_HEADERS });
     const page = requestOrigin(request, isSecure);
     if (page === null && !policy.allowsAll) return await handler(request);
-    if (page !== null && !policy.allows(page, request.url, isSecure)) return refuse(request);
+    if (page !== null && !policy.allows(page, request.url, isSecure)) {
+      return isReachabilityProbe(request) ? new Response(null, { status: 204 }) : refuse(request);
+    }
     const response = await handler(request);
     // The runtime owns the headers of an upgrade response.
     if (response.status !== 101) addCorsHeaders(response, request.headers.get("origin"), policy);
     return response;
   };
+}
+
+/**
+ * Whether a page of another origin only checks that the server is reachable, as the client does after
+ * it has abandoned a connection. That request names no origin, so even an allowed page would log a 403.
+ *
+ * Safety: it reaches no handler, and the page cannot read the response.
+ */
+function isReachabilityProbe(request: Request): boolean {
+  const { method, headers } = request;
+  return method === "HEAD" && routeOf(request) === MULTIPLEX_PATH &&
+    headers.get("sec-fetch-mode") === "no-cors" && headers.get("sec-fetch-site") !== "same-origin";
 }
 
 /**

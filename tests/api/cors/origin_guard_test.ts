@@ -180,3 +180,14 @@ Deno.test("guardPages() sets CORS headers for allowed origins", async () => {
   const { send } = setUp({ origins: [friend] });
   assertEquals((await send(url, { origin: friend })).headers.get("vary"), "accept, origin");
 });
+
+Deno.test("guardPages() responds to the client's probe without an error, and serves nothing", async () => {
+  const { send, served } = setUp();
+  const probe = { ...site("same-site", "empty"), "sec-fetch-mode": "no-cors" };
+  const statusOf = async (method, path) =>
+    (await send(`http://localhost${path}`, probe, method)).status;
+  assertEquals(await statusOf("HEAD", "/kvorum/v1"), 204);
+  assertEquals(await statusOf("GET", "/kvorum/v1"), 403);
+  assertEquals(await statusOf("HEAD", "/metrics"), 403);
+  assertEquals(served, []);
+});
