@@ -44,10 +44,11 @@ export async function buildSite(root: string, directory: string): Promise<void> 
   await Deno.mkdir(directory, { recursive: true });
   const make = async ([name, entry]: [string, string]) =>
     await write(directory, name, await bundle(root, entry));
-  await installBundler();
-  await Promise.all(Object.entries(SCRIPTS).map(make));
+  // The style sheet is written first, because the page that shows the build's status uses it.
   const styles = STYLES.map((name) => Deno.readTextFile(new URL(import.meta.resolve(name))));
   await write(directory, "style.css", (await Promise.all(styles)).join("\n"));
+  await installBundler();
+  await Promise.all(Object.entries(SCRIPTS).map(make));
   // The pages are written last, so that their scripts exist once they do.
   const page = await Deno.readTextFile(`${root}/src/dashboard/page.html`);
   for (const [name, script] of Object.entries(PAGES)) {

@@ -40,9 +40,14 @@ function statusPage(heading: string, body: string): string {
 <meta http-equiv="refresh" content="2">
 ${MARK}
 <title>Kvorum</title>
+<link rel="stylesheet" href="style.css">
+<link rel="icon" href="data:,">
+<header><strong>Kvorum</strong></header>
+<main class="guide"><section>
 <h1>${heading}</h1>
 <p>Kvorum is running and serves clients.</p>
 ${body}
+</section></main>
 </html>
 `;
 }

@@ -16,6 +16,7 @@ import { HealthPanel, OutageNotice } from "./live/health_panel.tsx";
 import { LiveCluster } from "./live/live_cluster.ts";
 import { OverviewPage, useReport } from "./live/overview_page.tsx";
 import { useTabReplica } from "./live/tab_replica.tsx";
+import { LocksPage } from "./locks/locks_page.tsx";
 import type { PageProps } from "./page_props.ts";
 import { useLiveScene } from "./picture/scene.ts";
 import { DashboardSession, type Principal } from "./session/session.ts";
@@ -39,6 +40,7 @@ function pagesOf({ isRoot }: Principal): Page[] {
   const shared = [
     { name: "", title: "Overview", Content: OverviewPage },
     { name: "keys", title: "Keys", Content: KeysPage },
+    { name: "locks", title: "Locks", Content: LocksPage },
     { name: "jobs", title: "Jobs", Content: JobsPage },
     { name: "leases", title: "Leases", Content: LeasesPage },
   ];

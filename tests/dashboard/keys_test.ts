@@ -8,6 +8,7 @@ import {
   connect,
   Lock,
   op,
+  Presence,
   PriorityQueue,
   Queue,
   ReadLock,
@@ -257,6 +258,7 @@ Deno.test("findQueues() finds queues of each kind among many other keys", async 
     "zip/10115/0000000000000007",
     "__settings/taken/seats",
   ]);
+  await using _participant = await Presence.join(client, "room");
   await new Queue(client, "app/mails").enqueue("");
   await new PriorityQueue(client, "urgent").enqueue("", 1);
   await new Queue(client, "later").enqueue("", { runAt: new Date("2100-01-01Z") });

@@ -5,6 +5,7 @@ import type { ChromiumPage } from "../support/chromium.ts";
 const PICTURES = Deno.env.get("KVORUM_SCREENSHOTS");
 
 const DOCUMENTED = [
+  "board",
   "dashboard",
   "databases",
   "jobs",

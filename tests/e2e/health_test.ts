@@ -78,8 +78,13 @@ Deno.test("A cluster reports its health problems", { ignore: lacks("chromium") }
     await using session = await Session.open(client, { ttlSeconds: 60 });
     const lock = await Lock.acquire(session, "jobs/<b>");
     const id = session.lease.toString(16);
+    await page.getByRole("link", { name: "Locks" }).click();
+    await page.getByRole("table", { name: "jobs/<b>" })
+      .getByRole("row", { name: `Holder ${id} ${lock.token}` }).waitFor();
+    await page.getByLabel("Lock name").fill("other");
+    await page.keyboard.press("Enter");
+    await page.getByText("This lock is free.").waitFor();
     await page.getByRole("link", { name: "Leases" }).click();
-    await page.getByRole("row", { name: `jobs/<b> ${id} ${lock.token} 0` }).waitFor();
     await page.getByRole("row", { name: new RegExp(`^${id} \\d+ of 60 s jobs/`) }).waitFor();
     await page.getByRole("link", { name: "Overview" }).click();
     await page.getByRole("button", { name: "Start read replica" }).click();

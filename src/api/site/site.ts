@@ -44,6 +44,9 @@ const HEADERS: Readonly<Record<string, string>> = {
 
 /** The script of the placeholder page below. */
 const RELOAD = "setTimeout(() => location.reload(), 2000)";
+/** Its style sheet. */
+const STYLE =
+  "body { font: 1rem/1.5 system-ui; max-width: 40rem; margin: 4rem auto; padding: 1rem }";
 
 /** The placeholder that is served until the dashboard is built. */
 const MISSING = `<!doctype html>
@@ -52,6 +55,7 @@ const MISSING = `<!doctype html>
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <meta name="color-scheme" content="light dark">
 <title>Kvorum</title>
+<style>${STYLE}</style>
 <h1>The dashboard is not built yet</h1>
 <p>Kvorum is running. <code>deno task start</code> builds the dashboard in the background, which can
 take a minute. Otherwise run <code>deno task build</code> in the checkout, or pass the folder of a
@@ -98,13 +102,17 @@ function takesGzip(request: Request): boolean {
   return request.headers.has("accept-encoding") && acceptsEncodings(request, "gzip") === "gzip";
 }
 
+/** The source expression by which a content security policy allows an inline script or style. */
+async function hashSource(text: string): Promise<string> {
+  const digest = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(text));
+  return `'sha256-${btoa(String.fromCharCode(...new Uint8Array(digest)))}'`;
+}
+
 async function missing(isHead: boolean): Promise<Response> {
-  const digest = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(RELOAD));
-  const hash = btoa(String.fromCharCode(...new Uint8Array(digest)));
   const headers = {
     ...HEADERS,
-    "content-security-policy":
-      `default-src 'none'; script-src 'sha256-${hash}'; frame-ancestors 'none'`,
+    "content-security-policy": `default-src 'none'; script-src ${await hashSource(RELOAD)}; ` +
+      `style-src ${await hashSource(STYLE)}; frame-ancestors 'none'`,
     "content-type": TYPES.html,
   };
   return new Response(isHead ? null : MISSING, { status: STATUS_CODE.NotFound, headers });

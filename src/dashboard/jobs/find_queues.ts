@@ -53,12 +53,15 @@ export async function findQueues(
   return [...names].sort();
 }
 
-/** The queue of a waiting job without a priority. Such a key is written once. */
-function queueOfTimedItem({ name, version }: KeyValue): string | undefined {
+/**
+ * The queue of a waiting job without a priority. Such a key is written once. The keys of presence and
+ * of read-write locks have the same shape, but also a lease.
+ */
+function queueOfTimedItem({ name, version, lease }: KeyValue): string | undefined {
   const [, queue, time] = TIMED_ITEM.exec(name) ?? [];
   const atMs = Number(time);
   const isPlausible = atMs >= ENQUEUED_AT_MS_MIN && atMs <= Date.now() + CLOCK_SKEW_MS_MAX;
-  return version === 1 && isPlausible ? queue : undefined;
+  return version === 1 && lease === 0n && isPlausible ? queue : undefined;
 }
 
 /** Reads a sample of the keys of each folder. */

@@ -1,5 +1,4 @@
 import { formatId } from "../../base/ids.ts";
-import { toText } from "../../client/data.ts";
 import { type KvorumClient, KvorumError } from "../../client/mod.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { readKeys } from "../keys/key_listing.ts";
@@ -11,7 +10,8 @@ const LEASES_MAX = 50;
 export const SCANNED_KEYS_MAX = 10_000;
 /** The interval at which the page reads leases again. */
 export const LEASES_POLL_MS = 3_000;
-const WAIT = { deadlineMs: 3_000 };
+/** The options of each polled request. */
+export const WAIT = { deadlineMs: 3_000 };
 
 /** A lease and its keys. */
 export interface LeaseRow {
@@ -23,24 +23,12 @@ export interface LeaseRow {
   readonly keys: readonly Uint8Array[] | null;
 }
 
-/** A lock or an election. */
-export interface LockRow {
-  readonly name: string;
-  /** The holder's lease ID, in hexadecimal. */
-  readonly holder: string;
-  /** The holder's value: the proposal in an election, and usually empty in a lock. */
-  readonly value: string;
-  readonly token: number;
-  readonly waiterCount: number;
-}
-
-/** The first leases that the user may inspect, and the locks that they hold or wait for. */
+/** The first leases that the user may inspect. */
 export interface LeaseOverview {
   readonly leaseCount: number;
   /** Whether only the first {@linkcode SCANNED_KEYS_MAX} readable keys were checked for leases. */
   readonly isPartial: boolean;
   readonly leases: readonly LeaseRow[];
-  readonly locks: readonly LockRow[];
 }
 
 /**
@@ -61,16 +49,7 @@ export async function readLeases(
   const leases = (await permitted(
     ids.slice(0, LEASES_MAX).map((id) => readLease(client, id, keysByLease?.get(id))),
   )).filter(({ remainingSeconds }) => remainingSeconds >= 0);
-  // As in etcd, each contender for the lock NAME owns the key NAME/LEASE.
-  const names = leases.flatMap(({ id, keys }) =>
-    (keys ?? []).map(toText).filter((key) => key.endsWith(`/${id}`)).map((key) =>
-      key.slice(0, -id.length - 1)
-    )
-  );
-  const locks = [...new Set(names)].sort().slice(0, LEASES_MAX).map((name) =>
-    readLock(client, name)
-  );
-  return { leaseCount: ids.length, isPartial, leases, locks: (await permitted(locks)).flat() };
+  return { leaseCount: ids.length, isPartial, leases };
 }
 
 /** Reads a lease, with its keys unless they are `known`. One that has ended has negative time left. */
@@ -110,21 +89,8 @@ async function leasesOfKeys(client: KvorumClient, readable: readonly Span[]) {
   return { keysByLease, isPartial: kvs.length > SCANNED_KEYS_MAX };
 }
 
-/** The oldest contender holds the lock. */
-async function readLock(client: KvorumClient, name: string): Promise<LockRow[]> {
-  const options = { ...WAIT, sortBy: "create", limit: 1 } as const;
-  const { kvs, count } = await client.range({ prefix: `${name}/` }, options);
-  return kvs.map((kv) => ({
-    name,
-    holder: formatId(kv.lease),
-    value: kv.text().slice(0, 80),
-    token: kv.createRevision,
-    waiterCount: count - 1,
-  }));
-}
-
 /** The results of the reads that the user's roles allow. */
-async function permitted<T>(reads: readonly Promise<T>[]): Promise<T[]> {
+export async function permitted<T>(reads: readonly Promise<T>[]): Promise<T[]> {
   return (await Promise.allSettled(reads)).flatMap((read) => {
     if (read.status === "fulfilled") return [read.value];
     if (read.reason instanceof KvorumError && read.reason.code === "PERMISSION_DENIED") return [];

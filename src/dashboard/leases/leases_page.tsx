@@ -1,10 +1,11 @@
 /** The Leases page. The address holds the open `lease`. */
-import type { ComponentChildren, VNode } from "preact";
+import type { VNode } from "preact";
 import { keyToText } from "../keys/key_text.ts";
 import type { PageProps } from "../page_props.ts";
 import { readableRanges } from "../session/permitted_ranges.ts";
 import { usePolledQuery } from "../ui/hooks.ts";
 import { hrefOf } from "../ui/route.ts";
+import { Table } from "../ui/table.tsx";
 import { formatExact } from "../ui/units.ts";
 import { LeasePane } from "./lease_pane.tsx";
 import { type LeaseRow, LEASES_POLL_MS, readLeases, SCANNED_KEYS_MAX } from "./leases.ts";
@@ -12,29 +13,19 @@ import { type LeaseRow, LEASES_POLL_MS, readLeases, SCANNED_KEYS_MAX } from "./l
 /** How many of a lease's keys are named. */
 const KEYS_MAX = 3;
 
-/** The locks with their holders, and the leases with their keys, as far as the user may read them. */
+/** The leases with their keys, as far as the user may read them. */
 export function LeasesPage({ client, principal, params }: PageProps): VNode {
   const read = () => readLeases(client, readableRanges({ all: true }, principal));
   const { data, problem, refresh } = usePolledQuery(read, [client, principal], LEASES_POLL_MS);
-  const { leases = [], locks = [], leaseCount = 0, isPartial = false } = data ?? {};
+  const { leases = [], leaseCount = 0, isPartial = false } = data ?? {};
   return (
     <main>
       {params.lease !== undefined && (
         <LeasePane key={params.lease} client={client} id={params.lease} onRevoked={refresh} />
       )}
       <section class="leases" aria-labelledby="leases-title">
-        <h2 id="leases-title">Locks and leases</h2>
+        <h2 id="leases-title">Leases</h2>
         {problem !== "" && <p class="news failed">Cannot refresh: {problem}</p>}
-        <Table
-          label="Locks and elections"
-          headings={["Lock or election", "Holder's lease", "Fencing token", "Waiting"]}
-          rows={locks.map(({ name, holder, value, token, waiterCount }) => [
-            name,
-            [linkTo(holder), value !== "" && ` (${value})`],
-            `${token}`,
-            `${waiterCount}`,
-          ])}
-        />
         <Table
           label="Leases"
           headings={["Lease", "Time left", "Keys"]}
@@ -47,7 +38,7 @@ export function LeasesPage({ client, principal, params }: PageProps): VNode {
         {leases.length > 0 && <p class="hint">Select a lease to see its keys or revoke it.</p>}
         {data !== null && leaseCount === 0 && <p class="hint">No leases.</p>}
         {leaseCount > leases.length && (
-          <p class="hint">Showing {leases.length} of {leaseCount} leases, and their locks.</p>
+          <p class="hint">Showing {leases.length} of {leaseCount} leases.</p>
         )}
         {isPartial && (
           <p class="hint">
@@ -68,26 +59,4 @@ function keysOf({ keys }: LeaseRow): string {
   if (keys === null) return "too many to list";
   const named = keys.slice(0, KEYS_MAX).map(keyToText).join(", ");
   return keys.length > KEYS_MAX ? `${named} and ${keys.length - KEYS_MAX} more` : named || "–";
-}
-
-interface TableProps {
-  readonly label: string;
-  readonly headings: readonly string[];
-  readonly rows: readonly (readonly ComponentChildren[])[];
-}
-
-function Table({ label, headings, rows }: TableProps): VNode | null {
-  if (rows.length === 0) return null;
-  return (
-    <table aria-label={label}>
-      <thead>
-        <tr>{headings.map((text) => <th key={text} scope="col">{text}</th>)}</tr>
-      </thead>
-      <tbody>
-        {rows.map((cells, row) => (
-          <tr key={row}>{cells.map((text, i) => <td key={i}>{text}</td>)}</tr>
-        ))}
-      </tbody>
-    </table>
-  );
 }

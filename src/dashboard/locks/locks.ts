@@ -1,0 +1,72 @@
+/** Finds locks and elections through the keys of leases, because they are registered nowhere. */
+import { formatId } from "../../base/ids.ts";
+import { toText } from "../../client/data.ts";
+import type { KvorumClient } from "../../client/mod.ts";
+import { isQueueEntry } from "../../client/recipes/locks/key_queue.ts";
+import { type LeaseRow, parseLeaseId, permitted, readLeases, WAIT } from "../leases/leases.ts";
+import type { Span } from "../session/permitted_ranges.ts";
+
+/** Each lock costs a request, so only this many are read. */
+const LOCKS_MAX = 50;
+/** The keys that are read of each lock. */
+const LINE_MAX = 20;
+const VALUE_LENGTH_MAX = 80;
+const SHARED_KEY = /^([^]+)\/(?:read|write)\/\d{19,}$/;
+
+/** A session that holds a lock or waits for it. */
+export interface Contender {
+  /** In hexadecimal. */
+  readonly lease: string;
+  /** The proposal in an election, and usually empty in a lock. */
+  readonly value: string;
+  readonly token: number;
+  readonly isHolder: boolean;
+}
+
+/** A lock or an election. */
+export interface LockLine {
+  readonly name: string;
+  /** The first contenders, oldest first. */
+  readonly contenders: readonly Contender[];
+  /** How many newer keys under its name were not read. */
+  readonly unreadCount: number;
+}
+
+/** Returns the locks of the leases that the Leases page lists, and whether there may be others. */
+export async function findLocks(
+  client: KvorumClient,
+  readable: readonly Span[],
+): Promise<{ locks: LockLine[]; isPartial: boolean }> {
+  const { leases, leaseCount, isPartial } = await readLeases(client, readable);
+  const names = [...new Set(leases.flatMap(lockNamesOf))].sort();
+  const locks = await permitted(names.slice(0, LOCKS_MAX).map((name) => readLock(client, name)));
+  return { locks, isPartial: isPartial || leaseCount > leases.length || names.length > LOCKS_MAX };
+}
+
+/** As in etcd, each contender for the lock NAME owns the key NAME/LEASE. */
+function lockNamesOf({ id, keys }: LeaseRow): string[] {
+  const suffixes = [`/${id}`, `/${parseLeaseId(id)}`];
+  return (keys ?? []).map(toText).flatMap((key) => {
+    const suffix = suffixes.find((each) => key.endsWith(each));
+    return suffix === undefined ? SHARED_KEY.exec(key)?.[1] ?? [] : key.slice(0, -suffix.length);
+  });
+}
+
+/** Reads one lock. Its oldest contender holds it, as do all readers ahead of the first writer. */
+export async function readLock(client: KvorumClient, name: string): Promise<LockLine> {
+  const prefix = `${name}/`;
+  const { kvs, count } = await client.range({ prefix }, {
+    ...WAIT,
+    sortBy: "create",
+    limit: LINE_MAX,
+  });
+  const entries = kvs.filter((kv) => isQueueEntry(kv, prefix));
+  const firstWriter = entries.findIndex((kv) => !kv.name.startsWith(`${prefix}read/`));
+  const contenders = entries.map((kv, i) => ({
+    lease: formatId(kv.lease),
+    value: kv.text().slice(0, VALUE_LENGTH_MAX),
+    token: kv.createRevision,
+    isHolder: i === 0 || firstWriter === -1 || i < firstWriter,
+  }));
+  return { name, contenders, unreadCount: count - kvs.length };
+}

@@ -1,0 +1,74 @@
+/** The Locks page. The address holds the `name` of a lock that is shown alone. */
+import type { VNode } from "preact";
+import { LEASES_POLL_MS } from "../leases/leases.ts";
+import type { PageProps } from "../page_props.ts";
+import { readableRanges } from "../session/permitted_ranges.ts";
+import { usePolledQuery } from "../ui/hooks.ts";
+import { hrefOf } from "../ui/route.ts";
+import { Table } from "../ui/table.tsx";
+import { plural } from "../ui/units.ts";
+import { findLocks, type LockLine, readLock } from "./locks.ts";
+
+/** Each lock with its holder and its line of waiters, as far as the user may read them. */
+export function LocksPage({ client, principal, params: { name } }: PageProps): VNode {
+  const read = async () =>
+    name === undefined
+      ? await findLocks(client, readableRanges({ all: true }, principal))
+      : { locks: [await readLock(client, name)], isPartial: false };
+  const { data, problem } = usePolledQuery(read, [client, principal, name], LEASES_POLL_MS);
+  return (
+    <main>
+      <section class="leases locks" aria-labelledby="locks-title">
+        <h2 id="locks-title">Locks and elections</h2>
+        <form class="actions" onSubmit={openByName}>
+          <input
+            key={name}
+            name="lock"
+            aria-label="Lock name"
+            placeholder="All locks"
+            defaultValue={name}
+          />
+          <button type="submit">Show</button>
+        </form>
+        {problem !== "" && <p class="news failed">Cannot refresh: {problem}</p>}
+        {data?.locks.map((lock) => <Line key={lock.name} {...lock} />)}
+        {data?.locks.length === 0 && <p class="hint">No held locks were found.</p>}
+        {!!data?.locks.length && (
+          <p class="hint">To release a lock, select its holder's lease and revoke it.</p>
+        )}
+        {data?.isPartial && (
+          <p class="hint">Not all leases were checked. Enter a name to see any other lock.</p>
+        )}
+      </section>
+    </main>
+  );
+}
+
+function openByName(event: SubmitEvent): void {
+  event.preventDefault();
+  const name = String(new FormData(event.currentTarget as HTMLFormElement).get("lock"));
+  location.hash = hrefOf("locks", { name: name || undefined });
+}
+
+function Line({ name, contenders, unreadCount }: LockLine): VNode {
+  const holderCount = contenders.filter(({ isHolder }) => isHolder).length;
+  return (
+    <>
+      <h3>{name}</h3>
+      <Table
+        label={name}
+        headings={["Place", "Lease", "Fencing token"]}
+        rows={contenders.map(({ lease, value, token, isHolder }, i) => [
+          isHolder ? <strong key="place">Holder</strong> : `Waiter ${i - holderCount + 1}`,
+          [
+            <a key="lease" href={hrefOf("leases", { lease })}>{lease}</a>,
+            value !== "" && ` (${value})`,
+          ],
+          `${token}`,
+        ])}
+      />
+      {contenders.length + unreadCount === 0 && <p class="hint">This lock is free.</p>}
+      {unreadCount > 0 && <p class="hint">Not shown: {plural(unreadCount, "newer key")}.</p>}
+    </>
+  );
+}
