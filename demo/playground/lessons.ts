@@ -11,12 +11,14 @@ interface Lesson {
   readonly why: string;
   /** Whether an application uses the cluster during this step. */
   readonly showsApplication?: boolean;
+  /** Whether the step is about a read replica. Its panel then has the buttons, and decides when it is done. */
+  readonly showsReplica?: boolean;
   /** The text of the button that calls `act`, in place of "Do it for me". */
   readonly actLabel?: string;
   /** Does the task for the user. */
   readonly act?: (playground: Playground, now: Moment, write: OnWrite) => void | Promise<void>;
   /** Whether the expected change has happened since the lesson began. */
-  readonly isDone: (began: Moment, now: Moment) => boolean;
+  readonly isDone?: (began: Moment, now: Moment) => boolean;
 }
 
 /** What an application gets, and then how Raft provides it. Ref: Ongaro's thesis, chapter 3. */
@@ -87,6 +89,13 @@ export const LESSONS: readonly Lesson[] = [
       "and all logs match again.",
     act: (playground) => playground.healAll(),
     isDone: (_began, now) => now.links.every(({ isCut }) => !isCut) && isConverged(now),
+  },
+  {
+    title: "Read offline",
+    task: "This page keeps a replica of one key. Cut it off, change the key, and reconnect.",
+    why:
+      "Offline, the replica served its last copy. Then it fetched the change that it had missed.",
+    showsReplica: true,
   },
 ];
 

@@ -4,7 +4,7 @@ import { type Channel, connect, type KvorumClient, portChannel } from "@kvorum/k
 import type { MemberOptions, MemberWorker, Report } from "./member_worker.ts";
 
 /** The close code that tells a client to reconnect. */
-const UNAVAILABLE = 4503;
+export const UNAVAILABLE = 4503;
 
 /** The events of a {@linkcode MemberProcess}. */
 export interface MemberProcessListener {
@@ -89,6 +89,17 @@ export class MemberProcess {
       this.#listener.onFailure(reason);
     });
     return port1;
+  }
+
+  /** Opens a further connection, which is closed when the member is killed. It must be running. */
+  openChannel(): Channel {
+    const run = this.#run;
+    if (run === null) throw new Error(`Cannot connect to ${this.#options.name}: it is stopped`);
+    const { port1, port2 } = new MessageChannel();
+    const channel = portChannel(port1);
+    run.remote.accept(transfer(port2, [port2]));
+    run.ended.then((reason) => channel.close(UNAVAILABLE, reason));
+    return channel;
   }
 
   /** Terminates the worker abruptly. */

@@ -7,7 +7,7 @@ import {
   unheard,
 } from "@kvorum/kvorum/picture";
 import { proxy, type Remote, transfer, wrap } from "comlink";
-import { type KvorumClient, KvorumError, moveLeader } from "@kvorum/kvorum/client";
+import { type Channel, type KvorumClient, KvorumError, moveLeader } from "@kvorum/kvorum/client";
 import { Links } from "./links.ts";
 import type { NetworkWorker } from "./network_worker.ts";
 import type { Report } from "./member_worker.ts";
@@ -184,6 +184,11 @@ export class Playground implements AsyncDisposable {
   /** A client of one member. It survives that member's restarts. */
   client(name: string): KvorumClient {
     return this.#member(name).client;
+  }
+
+  /** Opens a connection to a running member. */
+  openChannel(name: string): Channel {
+    return this.#member(name).openChannel();
   }
 
   /**

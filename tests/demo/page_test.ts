@@ -38,7 +38,8 @@ Deno.test("The playground page teaches Raft and is accessible", { ignore }, asyn
 
   await t.step("opens with a lock and a job that survive the leader", async () => {
     const application = page.locator(".application");
-    await application.getByText("running, attempt 1").waitFor();
+    await page.getByRole("button", { name: "Kill the leader", disabled: false }).waitFor();
+    assertStringIncludes(await application.innerText(), "running, attempt 1");
     const [token] = /token \d+/.exec(await application.innerText())!;
     assertStringIncludes(await code(), 'lock(client, "billing"');
     assertStringIncludes(await page.locator(".task").innerText(), "in this page");
@@ -52,14 +53,27 @@ Deno.test("The playground page teaches Raft and is accessible", { ignore }, asyn
     assertStringIncludes(await application.innerText(), `still held, with fencing ${token}`);
     await member(/stopped/).waitFor();
     assertEquals(await cutOff(), []);
+    assertEquals(await page.locator(".feed li", { hasText: /__|billing/ }).count(), 0);
     await picture(page, "playground_opening");
   });
+
+  const readOffline = async () => {
+    await press("Cut it off");
+    await press("Change the key");
+    await page.getByText("Cluster visits = 1").waitFor();
+    await page.getByText("Replica visits = 0, read offline").waitFor();
+    assertEquals(await cutOff(), []);
+    await picture(page, "playground_replica", true);
+    await press("Reconnect");
+    await page.getByText("Replica visits = 1, live").waitFor();
+  };
 
   await t.step("leads through all lessons, on one laptop screen", async () => {
     await press("Next");
     await press("Next");
     for (let last = await heading(); last !== "Tour complete"; last = await heading()) {
-      await press("Do it for me");
+      if (last === "Read offline") await readOffline();
+      else await press("Do it for me");
       await page.locator(".lesson .task.done").waitFor();
       assertEquals(await cutOff(), []);
       if (last === "Partition the network") await picture(page, "playground");

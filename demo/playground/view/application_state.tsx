@@ -9,10 +9,14 @@ export interface ApplicationStateProps {
   readonly moment: Moment;
   /** Whether the job may finish. */
   readonly isDone: boolean;
+  /** Called once the lock is held and the job runs. */
+  readonly onRunning: () => void;
 }
 
 /** Runs the tour's application while it is shown, and lists its lock and its job. */
-export function ApplicationState({ playground, moment, isDone }: ApplicationStateProps): VNode {
+export function ApplicationState(
+  { playground, moment, isDone, onRunning }: ApplicationStateProps,
+): VNode {
   const [view, setView] = useState(STARTING);
   const [jobEnds] = useState(() => Promise.withResolvers<void>());
   const [member, setMember] = useState<string | null>(null);
@@ -21,6 +25,10 @@ export function ApplicationState({ playground, moment, isDone }: ApplicationStat
   if (member === null && leader !== null) {
     setMember(playground.running.find((name) => name !== leader.name) ?? null);
   }
+  const isRunning = view.job !== STARTING.job;
+  useEffect(() => {
+    if (isRunning) onRunning();
+  }, [isRunning]);
   if (isDone) jobEnds.resolve();
   useEffect(() => {
     if (member === null) return;

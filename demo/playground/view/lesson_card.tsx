@@ -5,6 +5,7 @@ import { LESSONS } from "../lessons.ts";
 import type { Playground } from "../playground.ts";
 import type { OnWrite } from "../writes.ts";
 import { ApplicationState } from "./application_state.tsx";
+import { ReplicaLesson } from "./replica_lesson.tsx";
 
 export interface LessonCardProps {
   readonly playground: Playground;
@@ -17,6 +18,7 @@ export function LessonCard({ playground, moment, onWrite }: LessonCardProps): VN
   const [step, setStep] = useState(0);
   const [began, setBegan] = useState(moment);
   const [isDone, setDone] = useState(false);
+  const [isApplicationRunning, setApplicationRunning] = useState(false);
   const lesson = LESSONS[step];
   if (lesson === undefined) return <Ending onAgain={() => go(0)} />;
 
@@ -24,9 +26,10 @@ export function LessonCard({ playground, moment, onWrite }: LessonCardProps): VN
     setStep(to);
     setBegan(moment);
     setDone(false);
+    setApplicationRunning(false);
   }
 
-  if (!isDone && lesson.isDone(began, moment)) setDone(true);
+  if (!isDone && lesson.isDone?.(began, moment)) setDone(true);
   return (
     <section class="lesson" aria-labelledby="lesson-title">
       <ol class="steps" aria-label={`Step ${step + 1} of ${LESSONS.length}`}>
@@ -36,12 +39,24 @@ export function LessonCard({ playground, moment, onWrite }: LessonCardProps): VN
       </ol>
       <h2 id="lesson-title">{lesson.title}</h2>
       {lesson.task !== "" && <p class={isDone ? "task done" : "task"}>{lesson.task}</p>}
-      {lesson.showsApplication && <ApplicationState {...{ playground, moment, isDone }} />}
+      {lesson.showsApplication && (
+        <ApplicationState
+          {...{ playground, moment, isDone }}
+          onRunning={() => setApplicationRunning(true)}
+        />
+      )}
+      {lesson.showsReplica && (
+        <ReplicaLesson
+          playground={playground}
+          onDone={() => setDone(true)}
+        />
+      )}
       <p class="why" aria-live="polite">{isDone || lesson.task === "" ? lesson.why : ""}</p>
       <div class="actions">
         {!isDone && lesson.act !== undefined && (
           <button
             type="button"
+            disabled={lesson.showsApplication && !isApplicationRunning}
             onClick={() => lesson.act?.(playground, moment, onWrite)}
           >
             {lesson.actLabel ?? "Do it for me"}
