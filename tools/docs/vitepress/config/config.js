@@ -22,7 +22,24 @@ function slugify(heading) {
   );
 }
 
-function extendMarkdown({ renderer: { rules }, utils }) {
+/** Gives each cell of a table its column's heading, which a phone shows beside it. */
+function labelCells({ tokens }) {
+  let headings = [];
+  let column = 0;
+  for (const [at, token] of tokens.entries()) {
+    if (token.type === "table_open") headings = [];
+    if (token.type === "tr_open") column = 0;
+    if (token.type === "th_open") {
+      headings.push(tokens[at + 1].children.map(({ content }) => content).join(""));
+    }
+    if (token.type !== "td_open") continue;
+    const heading = headings[column++];
+    if (heading) token.attrSet("data-column", heading);
+  }
+}
+
+function extendMarkdown({ core, renderer: { rules }, utils }) {
+  core.ruler.push("label_cells", labelCells);
   const { fence, code_inline: inlineCode, text } = rules;
   // Vue would evaluate what stands between double braces.
   rules.code_inline = (...args) => inlineCode(...args).replace("<code", "<code v-pre");
@@ -36,7 +53,7 @@ function extendMarkdown({ renderer: { rules }, utils }) {
 
 export default {
   title: "Kvorum",
-  description: "Locks, jobs, schedules, configuration and rate limits across processes.",
+  description: "etcd for the Web platform: consistent keys, watches and locks.",
   lang: "en",
   base,
   head: [["link", { rel: "icon", href: ICON }]],
