@@ -1,26 +1,21 @@
 /** The page: a sign-in form, and the signed-in user's cart from a browser replica. */
 import {
   type BrowserReplica,
-  type KeyValue,
-  Live,
   openBrowserReplica,
   OutcomeUnknownError,
   type ReadReplicaStatus,
   signOutBrowserReplica,
   StorageLockedError,
 } from "@kvorum/kvorum/browser";
+import { listStore } from "@kvorum/kvorum/stores";
 import { render, type VNode } from "preact";
 import { useSyncExternalStore } from "preact/compat";
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useMemo, useState } from "preact/hooks";
 
 /** The key in localStorage of the signed-in user's name. Other tabs follow its changes. */
 const USER = "cart-user";
 
-interface OpenCart {
-  readonly replica: BrowserReplica;
-  readonly items: Live<KeyValue[]>;
-  readonly prefix: string;
-}
+const TEXT = { decode: (bytes: Uint8Array) => new TextDecoder().decode(bytes) };
 
 /** Without a timeout, one hung request would delay all later ones to the same URL. */
 const TIMEOUT_MS = 5_000;
@@ -67,27 +62,17 @@ function forgetUser(): Promise<void> {
   return signOutBrowserReplica();
 }
 
-async function openCart(user: string, onStatus: (s: ReadReplicaStatus) => void): Promise<OpenCart> {
-  const prefix = `cart/${user}/`;
-  const replica = await openBrowserReplica({
+async function openCart(
+  prefix: string,
+  onStatus: (s: ReadReplicaStatus) => void,
+): Promise<BrowserReplica> {
+  return await openBrowserReplica({
     worker: "/worker.js",
     endpoints: JSON.parse(await request("/endpoints")),
     select: { prefix },
     token,
     onStatus,
   });
-  try {
-    const inOrder = (a: KeyValue, b: KeyValue) => a.createRevision - b.createRevision;
-    const items = await Live.follow(
-      replica.client,
-      { prefix },
-      (keys) => [...keys.values()].sort(inOrder),
-    );
-    return { replica, items, prefix };
-  } catch (error) {
-    await replica.close();
-    throw error;
-  }
 }
 
 /** Runs an action and shows its failure. Resolves to whether it succeeded. */
@@ -136,14 +121,15 @@ function App(): VNode {
 }
 
 function Cart({ user, attempt }: { readonly user: string; readonly attempt: Attempt }): VNode {
-  const [cart, setCart] = useState<OpenCart | null>(null);
+  const prefix = `cart/${user}/`;
+  const [cart, setCart] = useState<BrowserReplica | null>(null);
   const [status, setStatus] = useState<ReadReplicaStatus | null>(null);
   const [hasFailed, setFailed] = useState(false);
   useEffect(() => {
-    const opening = openCart(user, setStatus);
+    const opening = openCart(prefix, setStatus);
     attempt(() => opening.then(setCart)).then((isOpen) => setFailed(!isOpen));
     // deno-lint-ignore kvorum/no-silent-catch -- `attempt` has shown a failure to open
-    return () => void opening.then(({ replica }) => replica.close(), () => {});
+    return () => void opening.then((replica) => replica.close(), () => {});
   }, []);
   if (hasFailed) return <button type="button" onClick={() => location.reload()}>Try again</button>;
   if (cart === null || status === null) return <p role="status">Loading your cart…</p>;
@@ -157,7 +143,7 @@ function Cart({ user, attempt }: { readonly user: string; readonly attempt: Atte
             ageText(status.ageMs)
           }; you can change it once you are back online.`}
       </p>
-      <Items {...cart} isLive={isLive} attempt={attempt} />
+      <Items replica={cart} prefix={prefix} isLive={isLive} attempt={attempt} />
     </>
   );
 }
@@ -168,14 +154,21 @@ function ageText(ageMs: number): string {
   return minutes === 0 ? "from a moment ago" : `from ${minutes} min ago`;
 }
 
-interface ItemsProps extends OpenCart {
+interface ItemsProps {
+  readonly replica: BrowserReplica;
+  readonly prefix: string;
   /** Writes need a connection, so their buttons are disabled without one. */
   readonly isLive: boolean;
   readonly attempt: Attempt;
 }
 
-function Items({ replica: { client }, items, prefix, isLive, attempt }: ItemsProps): VNode {
-  const kvs = useSyncExternalStore(items.subscribe, items.getSnapshot);
+function Items({ replica: { client }, prefix, isLive, attempt }: ItemsProps): VNode {
+  const items = useMemo(() => listStore(client, { prefix }, TEXT), [client, prefix]);
+  const { value, isLoading, error } = useSyncExternalStore(items.subscribe, items.getSnapshot);
+  if (isLoading || error) {
+    return <p class="hint">{error ? explain(error) : "Loading your cart…"}</p>;
+  }
+  const kvs = value.toSorted((a, b) => a.createRevision - b.createRevision);
   const add = (item: string) => attempt(() => client.put(prefix + crypto.randomUUID(), item));
   return (
     <>
@@ -184,10 +177,10 @@ function Items({ replica: { client }, items, prefix, isLive, attempt }: ItemsPro
       <ul>
         {kvs.map((kv) => (
           <li key={kv.name}>
-            <span>{kv.text()}</span>
+            <span>{kv.value}</span>
             <button
               type="button"
-              aria-label={`Remove ${kv.text()}`}
+              aria-label={`Remove ${kv.value}`}
               disabled={!isLive}
               onClick={() => attempt(() => client.delete(kv.key))}
             >

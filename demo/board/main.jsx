@@ -1,0 +1,25 @@
+import worker from "@kvorum/kvorum/browser/worker?worker&url";
+import { useBrowserReplica } from "@kvorum/kvorum/react";
+import { StrictMode } from "react";
+import { createRoot } from "react-dom/client";
+import { Board } from "./board.jsx";
+import { Form } from "./form.jsx";
+import { signIn, signOut, token } from "./session.js";
+
+function App({ user }) {
+  const replica = useBrowserReplica({ worker, endpoints: ["/kv"], token });
+  return (
+    <>
+      {replica.error && <p role="alert">Cannot open the board: {replica.error.message}</p>}
+      {replica.value && <Board client={replica.value.client} user={user} />}
+      <button type="button" onClick={signOut}>Sign out</button>
+    </>
+  );
+}
+
+const user = localStorage.getItem("user");
+createRoot(document.getElementById("app")).render(
+  <StrictMode>
+    {user === null ? <Form label="Name" button="Sign in" onSubmit={signIn} /> : <App user={user} />}
+  </StrictMode>,
+);

@@ -1,0 +1,39 @@
+/** A project that has the packed package and the frameworks that the manual uses with it. */
+import { cpSync } from "node:fs";
+import { dirname } from "node:path";
+import { installedTarball } from "../package/installed.ts";
+import { npmPackage } from "../runtimes/npm_program.ts";
+import { tempDirectory } from "../support/temp_directory.ts";
+
+/** Each package with its version, and the peers that must be installed beside it. */
+const PACKAGES = {
+  "hono": ["4.13.28"],
+  "preact": ["11.3.0"],
+  "react-dom": ["19.3.1", "react@19.3.1"],
+  "svelte": ["5.63.0"],
+  "vite-plugin-pwa": ["2.0.0", "vite@8.4.6"],
+  "vue": ["3.5.48"],
+  "zod": ["4.6.7"],
+};
+
+/** Returns a new directory in which the tarball and these packages are installed. */
+export async function webProject(...names: (keyof typeof PACKAGES)[]): Promise<string> {
+  const project = tempDirectory();
+  const modules = `${project}/node_modules`;
+  const installed = `${(await installedTarball()).project}/node_modules/@kvorum`;
+  cpSync(installed, `${modules}/@kvorum`, { recursive: true });
+  const dependencies = { "@kvorum/kvorum": "*" };
+  for (const name of names) {
+    const [version, ...peers] = PACKAGES[name];
+    const cached = dirname(await npmPackage(name, version, peers));
+    for (const each of [name, ...peers.map((peer) => peer.split("@")[0])]) {
+      await Deno.symlink(`${cached}/${each}`, `${modules}/${each}`);
+      dependencies[each] = "*";
+    }
+  }
+  await Deno.writeTextFile(
+    `${project}/package.json`,
+    JSON.stringify({ type: "module", dependencies }),
+  );
+  return project;
+}
