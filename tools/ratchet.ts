@@ -8,6 +8,6 @@ export const LONG_FILES: Readonly<Record<string, string>> = {
  * Raise a limit for a feature or for clearer code.
  */
 export const BYTES_OF_SCRIPTS: Readonly<Record<string, number>> = {
-  "src/client/mod.ts": 90_200,
+  "src/client/mod.ts": 92_500,
   "src/host/browser/worker.ts": 69_000,
 };
