@@ -85,6 +85,8 @@ export type { Held, HoldOptions, MaybeOptions } from "./recipes/sessions/hold.ts
 export { lead, type Leading, type LeadOptions } from "./recipes/locks/lead.ts";
 export { type KeysByName, Live, type LiveOptions } from "./recipes/live/live.ts";
 export { liveConfiguration } from "./recipes/live/live_configuration.ts";
+export { liveList, type LiveListOptions } from "./recipes/live/live_list.ts";
+export type { ValueType } from "./wrappers/typed_list.ts";
 export { HeldLock, Lock, ReadLock, WriteLock } from "./recipes/locks/lock.ts";
 export { lock, tryLock, type TryLockResult } from "./recipes/locks/lock_call.ts";
 export { ItemQueue, PriorityQueue, Queue } from "./recipes/jobs/queue.ts";
@@ -156,7 +158,6 @@ export type { StandardSchema, Validation, ValidationIssue } from "./wrappers/sta
 export {
   bytesCodec,
   type Codec,
-  type ExtendedTypedKeys,
   jsonCodec,
   typed,
   type TypedBatch,

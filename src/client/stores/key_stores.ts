@@ -2,15 +2,11 @@ import { equalBytes } from "../../base/bytes.ts";
 import type { KvorumClient } from "../client.ts";
 import { type Data, toBytes } from "../data.ts";
 import type { KeyRange } from "../kv/key_range.ts";
-import type { StandardSchema } from "../wrappers/standard_schema.ts";
-import { type Codec, codecOf, jsonCodec } from "../wrappers/typed.ts";
+import type { Codec } from "../wrappers/typed.ts";
 import type { TypedKeyValue } from "../wrappers/typed_entry.ts";
-import { TypedList } from "../wrappers/typed_list.ts";
+import { decoderOf, TypedList, type ValueType } from "../wrappers/typed_list.ts";
 import { isSameState, type LiveState, type LiveStore } from "./live_store.ts";
 import { type RangeKeys, sharedRange } from "./shared_range.ts";
-
-/** Decodes stored values: a codec, or a Standard Schema such as Zod's, which validates JSON. */
-export type ValueType<T> = Pick<Codec<T>, "decode"> | StandardSchema<unknown, T>;
 
 /**
  * Returns a store of a range's entries, in key order. Stores with the same client and range share a
@@ -66,10 +62,6 @@ export function keyStore<T = unknown>(
   return decodedStore(source, rememberingLast(decoderOf(type)), ([entry]) => entry?.value ?? null);
 }
 
-function decoderOf<T>(type: ValueType<T> = jsonCodec<T>()): Pick<Codec<T>, "decode"> {
-  return codecOf(type as Codec<T, unknown> | StandardSchema<unknown, T>);
-}
-
 /** Decodes equal bytes to the same object, so that writing a value again causes no render. */
 function rememberingLast<T>(decoder: Pick<Codec<T>, "decode">): Pick<Codec<T>, "decode"> {
   let last: { readonly bytes: Uint8Array; readonly value: T } | null = null;
@@ -88,8 +80,7 @@ function decodedStore<T, V>(
   type: ValueType<T> | undefined,
   select: (entries: readonly TypedKeyValue<T>[]) => V,
 ): LiveStore<V> {
-  const decoder = decoderOf(type);
-  const list = new TypedList((bytes) => decoder.decode(bytes));
+  const list = new TypedList(type);
   let decodedFrom: LiveState<RangeKeys> | null = null;
   let state: LiveState<V> | null = null;
   const getSnapshot = (): LiveState<V> => {

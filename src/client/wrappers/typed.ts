@@ -1,5 +1,4 @@
 import { messageOf } from "../../base/error_message.ts";
-import { warnOnce } from "../../platform/warnings.ts";
 import { invalidArgument, warnOfNames } from "../calls/arguments.ts";
 import type { KvorumClient, PageOptions, TimedPutOptions, WaitOptions } from "../client.ts";
 import { type Data, toBytes, toText } from "../data.ts";
@@ -9,8 +8,6 @@ import { wholeRange } from "../kv/large_ranges.ts";
 import type { GetOptions, RangeOptions } from "../kv/operation.ts";
 import { checkedBy, type StandardSchema } from "./standard_schema.ts";
 import { TypedEntry, type TypedKeyValue } from "./typed_entry.ts";
-import { TypedList } from "./typed_list.ts";
-import { Live, type LiveOptions } from "../recipes/live/live.ts";
 import { abortOnReturn } from "../watch/abort_on_return.ts";
 import type { WatchOptions } from "../watch/watch.ts";
 
@@ -108,7 +105,7 @@ export interface TypedBatch<T> {
   readonly events: readonly TypedEvent<T>[];
 }
 
-/** Typed reads, writes and watches. */
+/** Typed access to keys, returned by {@linkcode typed}. */
 export interface TypedKeys<T, I = T> {
   /** The codec. In a transaction, pass `codec.encode(value)` to `op.put`. */
   readonly codec: Codec<T, I>;
@@ -134,27 +131,18 @@ export interface TypedKeys<T, I = T> {
   watch(range: KeyRange, options?: WatchOptions): AsyncGenerator<TypedBatch<T>, void, undefined>;
 }
 
-/** Typed access to keys, returned by {@linkcode typed}. */
-export interface ExtendedTypedKeys<T, I = T> extends TypedKeys<T, I> {
-  /**
-   * Creates a live view of a range, in key order. An entry keeps its identity until its key changes.
-   * A key that cannot be decoded is reported and left out, and the view continues.
-   */
-  live(range: KeyRange, options?: LiveOptions): Promise<Live<readonly TypedKeyValue<T>[]>>;
-}
-
 /** Options of {@linkcode typed}. */
 export interface TypedOptions {
   /**
-   * Called for each key that `range`, `entries`, `watch` or `live` cannot decode; the key is then
-   * skipped.
-   * @default {the read fails, and a live view logs a warning}
+   * Called for each key that `range`, `entries` or `watch` cannot decode; the key is then skipped.
+   * @default {the read fails}
    */
   readonly onInvalid?: (error: unknown, kv: KeyValue) => void;
 }
 
 /**
- * Wraps a client so that values are encoded and decoded automatically.
+ * Wraps a client so that values are encoded and decoded automatically. For a live view of such
+ * values, use `liveList`.
  *
  * @param type A codec, or a Standard Schema such as Zod's or Valibot's. With a schema, values are
  * stored as JSON and validated on both writes and reads. `put` rejects a value that could not be
@@ -176,7 +164,7 @@ export function typed<T, I = T>(
   client: KvorumClient,
   type: Codec<T, I> | StandardSchema<I, T> = jsonCodec<T>() as unknown as Codec<T, I>,
   options: TypedOptions = {},
-): ExtendedTypedKeys<T, I> {
+): TypedKeys<T, I> {
   warnOfNames(options, ["onInvalid"]);
   const { onInvalid } = options;
   const codec = codecOf(type);
@@ -217,19 +205,7 @@ export function typed<T, I = T>(
           if (events.length > 0) yield { revision: batch.revision, events };
         }
       }),
-    live(range, options) {
-      const list = new TypedList((bytes) => codec.decode(bytes), onInvalid ?? warnOfInvalid);
-      return Live.follow(client, range, (keys) => list.update(keys).entries, options);
-    },
   };
-}
-
-/** The decoder's error may quote the value, so it is not logged. */
-function warnOfInvalid(_error: unknown, { modRevision }: KeyValue): void {
-  warnOnce(
-    `a live view skips the key written at revision ${modRevision}, because it cannot decode the ` +
-      "value; pass onInvalid to typed() to get the key and the cause",
-  );
 }
 
 /** A codec as it is, or a codec that stores JSON and validates it against a schema. */

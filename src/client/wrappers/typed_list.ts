@@ -1,6 +1,16 @@
 import { compareBytes, equalBytes } from "../../base/bytes.ts";
 import type { KeyValue } from "../kv/key_value.ts";
+import type { StandardSchema } from "./standard_schema.ts";
+import { type Codec, codecOf, jsonCodec } from "./typed.ts";
 import { TypedEntry, type TypedKeyValue } from "./typed_entry.ts";
+
+/** Decodes stored values: a codec, or a Standard Schema such as Zod's, which validates JSON. */
+export type ValueType<T> = Pick<Codec<T>, "decode"> | StandardSchema<unknown, T>;
+
+/** The decoder of a type, which is JSON by default. */
+export function decoderOf<T>(type: ValueType<T> = jsonCodec<T>()): Pick<Codec<T>, "decode"> {
+  return codecOf(type as Codec<T, unknown> | StandardSchema<unknown, T>);
+}
 
 /** One version of a key, with its entry or the reason why it has none. */
 interface Decoded<T> {
@@ -20,16 +30,16 @@ interface DecodedList<T> {
  * unchanged entry or list stays the same object, also after the view has reloaded.
  */
 export class TypedList<T> {
-  readonly #decode: (bytes: Uint8Array) => T;
+  readonly #decoder: Pick<Codec<T>, "decode">;
   readonly #onInvalid: ((error: unknown, kv: KeyValue) => void) | undefined;
   readonly #decoded = new Map<string, Decoded<T>>();
   #entries: readonly TypedKeyValue<T>[] = [];
 
   constructor(
-    decode: (bytes: Uint8Array) => T,
+    type: ValueType<T> | undefined,
     onInvalid?: (error: unknown, kv: KeyValue) => void,
   ) {
-    this.#decode = decode;
+    this.#decoder = decoderOf(type);
     this.#onInvalid = onInvalid;
   }
 
@@ -58,7 +68,7 @@ export class TypedList<T> {
 
   #decodeKey(kv: KeyValue): Decoded<T> {
     try {
-      return { kv, entry: new TypedEntry(kv, this.#decode(kv.value)), error: null };
+      return { kv, entry: new TypedEntry(kv, this.#decoder.decode(kv.value)), error: null };
     } catch (cause) {
       this.#onInvalid?.(cause, kv);
       const message = `Cannot decode the value written at revision ${kv.modRevision}`;

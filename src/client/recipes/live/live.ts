@@ -106,7 +106,7 @@ export class Live<T> extends EventTarget implements AsyncDisposable {
   /**
    * Creates a view of a key range and waits for its first value.
    * @param toValue Computes the value after each change. If it throws, the view ends and logs a
-   * warning. A view of `typed` skips an invalid value instead.
+   * warning. `liveList` skips an invalid value instead.
    * @throws {KvorumError} if the keys cannot be read
    */
   static async follow<T>(
@@ -240,7 +240,7 @@ export class Live<T> extends EventTarget implements AsyncDisposable {
       if (this.#hasValue) {
         warnOnce(
           "the function of a live view threw, which ends the view; see its ended.reason, or use " +
-            "typed().live(), which skips invalid values",
+            "liveList, which skips invalid values",
         );
       }
       throw error;

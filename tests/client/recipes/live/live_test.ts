@@ -3,6 +3,7 @@ import {
   KvorumError,
   Live,
   liveConfiguration,
+  liveList,
   Presence,
   typed,
 } from "../../../../src/client/mod.ts";
@@ -148,12 +149,13 @@ Deno.test("Live.follow() ends with its signal, before and after the first value"
     await assertRejects(() => started.until(() => false), RangeError, "mine");
   }));
 
-Deno.test("A typed view is in key order, and continues past an invalid value", () =>
+Deno.test("liveList() is in key order, and continues past an invalid value", () =>
   withClient(async ({ client }) => {
     const invalid = [];
-    const numbers = typed(client, undefined, { onInvalid: (_, kv) => invalid.push(kv.name) });
+    const numbers = typed(client);
+    const onInvalid = (_, kv) => invalid.push(kv.name);
     await numbers.put("\u{1F600}", 3);
-    await using view = await numbers.live({ all: true });
+    await using view = await liveList(client, { all: true }, numbers.codec, { onInvalid });
     const [first] = view.value;
     await client.put("broken", "{");
     // UTF-16 would sort this key after the emoji.
