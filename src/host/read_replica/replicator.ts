@@ -319,9 +319,17 @@ export class Replicator {
     const before = this.#copy;
     this.#copy = copy;
     before?.retire(copy === null);
+    if (copy?.store.tree.isOrdered === false) this.#sortKeys(copy);
     // The next copy may never reach the awaited revisions.
     if (copy === null) this.#cutOff();
     if (this.#state !== "closed") this.#options.onChange();
+  }
+
+  /** Sorts the keys of a stored copy, which opens without waiting for that. */
+  #sortKeys({ store }: Copy): void {
+    this.slices.finish(() => store.tree.order() || null).catch((error) => {
+      if (this.#state !== "closed") this.report(error);
+    });
   }
 
   #failed(error: unknown): void {

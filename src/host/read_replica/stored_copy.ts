@@ -176,8 +176,6 @@ export async function restoreCopy(
   };
   if (step() === null) await slices.finish(step);
   store.endRestore(pass);
-  // deno-lint-ignore kvorum/no-silent-catch -- the replica has closed, or the next read of a range fails too
-  slices.finish(() => pass.tree.order() || null).catch(() => {});
   const copy = new Copy(store, {
     keys: new KeySet(descriptor.spans),
     header: descriptor.header as ResponseHeader,
