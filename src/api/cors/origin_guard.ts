@@ -19,7 +19,7 @@ import { OriginPolicy } from "./origin_policy.ts";
 export const ORIGIN_DENIED = "kvorum: this web origin is not allowed; add it to --cors";
 
 /** The methods and headers that etcd allows, plus those that our client sends. */
-const ANY_ORIGIN_HEADERS = headersFor("*");
+const ANY_ORIGIN_HEADERS = /* @__PURE__ */ headersFor("*");
 
 /** Headers that keep other sites from embedding a response as an image, script or frame. */
 const SAME_ORIGIN_HEADERS: Readonly<Record<string, string>> = {

@@ -1,5 +1,6 @@
 /** Which requests a store's Durable Object admits. */
 import { assertEquals } from "@std/assert";
+import { connect } from "../../../src/client/mod.ts";
 import { runtimesIgnored as ignore } from "../../runtimes/runtimes.ts";
 import { bundleProgram } from "../../support/bundle_program.ts";
 import { Workerd } from "./workerd.ts";
@@ -34,6 +35,16 @@ Deno.test("KvorumObject guards the access of its binding", { ignore }, async (t)
     assertEquals(headers.get("access-control-allow-origin"), "https://shop.example");
     assertEquals(JSON.parse(text).message, "etcdserver: user name is empty");
     assertEquals((await range("https://other.example")).status, 403);
+  });
+
+  await t.step("a client logs in over a WebSocket below basePath", async () => {
+    await using client = connect(workerd.urlOf("Secure/a"), {
+      user: "root",
+      password: "secret",
+      deadlineMs: 60_000,
+    });
+    await client.put("below", "a path");
+    assertEquals((await client.get("below")).text(), "a path");
   });
 
   await t.step("a client does not retry a call to an overloaded object", async () => {

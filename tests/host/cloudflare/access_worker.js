@@ -7,7 +7,7 @@ performance.now = () => now() + aheadMs;
 
 export class Secure extends KvorumObject {
   constructor(state, env) {
-    super(state, env, { cors: ["https://shop.example"] });
+    super(state, env, { cors: ["https://shop.example"], basePath: "/objects/Secure/a" });
   }
 }
 
@@ -42,7 +42,7 @@ export default {
   async fetch(request, env) {
     const [, kind, name, path] = /^\/(\w+)\/Secure\/(\w+)(.*)/.exec(new URL(request.url).pathname);
     const stub = env.Secure.getByName(name);
-    if (kind === "objects") return await stub.fetch(new Request(`http://store${path}`, request));
+    if (kind === "objects") return await stub.fetch(request);
     return Response.json(await ACTIONS[path.slice(1)](stub, await request.text()) ?? null);
   },
 };

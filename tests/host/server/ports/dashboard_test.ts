@@ -99,11 +99,16 @@ Deno.test("withDashboard() explains how to build a missing site", async () => {
   ]);
   const text = await response.text();
   assertStringIncludes(text, "deno task build");
-  // The policy allows only the script that polls for the build.
-  const script = new TextEncoder().encode(/<script>(.*)<\/script>/.exec(text)?.[1]);
-  const hash = new Uint8Array(await crypto.subtle.digest("SHA-256", script)).toBase64();
+  // The policy allows only the page's style, and the script that polls for the build.
+  const sourceOf = async (tag: string) => {
+    const bytes = new TextEncoder().encode(new RegExp(`<${tag}>(.*)</${tag}>`).exec(text)?.[1]);
+    return `${tag}-src 'sha256-${
+      new Uint8Array(await crypto.subtle.digest("SHA-256", bytes)).toBase64()
+    }'`;
+  };
+  const [script, style] = [await sourceOf("script"), await sourceOf("style")];
   assertEquals(
     response.headers.get("content-security-policy"),
-    `default-src 'none'; script-src 'sha256-${hash}'; frame-ancestors 'none'`,
+    `default-src 'none'; ${script}; ${style}; frame-ancestors 'none'`,
   );
 });
