@@ -8,7 +8,7 @@
 import { concatBytes, equalBytes, latin1 } from "../../base/bytes.ts";
 import { REQUEST_BYTES_MAX, TXN_OPERATIONS_MAX } from "../../base/limits.ts";
 import { compare, type KeyValue, type KvorumClient, op } from "../../client/mod.ts";
-import { isQueueEntry } from "../../client/recipes/locks/key_queue.ts";
+import { isQueueEntry } from "../../client/recipes/locks/queue_reads.ts";
 import { isTooLarge } from "../../client/recipes/server_errors.ts";
 import { contains, editableRanges, readableRanges } from "../session/permitted_ranges.ts";
 import type { Principal } from "../session/session.ts";

@@ -2,7 +2,7 @@
 import { formatId } from "../../base/ids.ts";
 import { toText } from "../../client/data.ts";
 import type { KvorumClient } from "../../client/mod.ts";
-import { isQueueEntry } from "../../client/recipes/locks/key_queue.ts";
+import { isQueueEntry } from "../../client/recipes/locks/queue_reads.ts";
 import { type LeaseRow, parseLeaseId, permitted, readLeases, WAIT } from "../leases/leases.ts";
 import type { Span } from "../session/permitted_ranges.ts";
 

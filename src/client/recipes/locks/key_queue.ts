@@ -24,8 +24,6 @@ import { beginAcquire, endAcquire, isInUse, noteRelease } from "./entry_users.ts
 import { type QueueRange, queueRange } from "./queue_reads.ts";
 import { type QueueEntry, untilFront } from "./turns.ts";
 
-export { isQueueEntry } from "./queue_reads.ts";
-
 /** A queue, as one session sees it. */
 export interface KeyQueue extends QueueRange {
   /** The session's key. */
