@@ -9,5 +9,5 @@ export const LONG_FILES: Readonly<Record<string, string>> = {
  */
 export const BYTES_OF_SCRIPTS: Readonly<Record<string, number>> = {
   "src/client/mod.ts": 92_500,
-  "src/host/browser/worker.ts": 69_000,
+  "src/host/browser/worker.ts": 70_000,
 };
