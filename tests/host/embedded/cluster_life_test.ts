@@ -382,6 +382,7 @@ test("a cluster survives the rollback of wrong peerUrls", async (all, a, b, c) =
   for (const program of [a, b, c]) {
     await program.start({ peerUrls: [`https://wrong.${program.name}.test`] });
     await program.reported(`at its peer URL https://wrong.${program.name}.test`);
+    await all.sleep(5_000);
   }
   await Promise.all([a, b, c].map((program) => program.start()));
   assertEquals(await read(all, a), "v");
