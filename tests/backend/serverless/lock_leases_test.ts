@@ -84,14 +84,17 @@ for (const kind of ["renewal", "lock"]) {
     const { id } = await holder.leases.grant(10);
     const enter = (client) => client.put(`name/${id.toString(16)}`, "", { lease: id });
     if (kind === "renewal") await enter(holder);
-    const { client: late, clock } = await open(it, { fate });
+    // Its put skips the refresh of a request, as if the lease had ended just after that.
+    const late = await it.start({ fate });
     await it.sleep(2_000);
     const { client: other } = await open(it);
+    // A log's first ordered entry has no effect behind a missed one.
+    await other.put("any", "");
     // Only the late instance takes the lease for ended: by its countdown, or by a wrong date.
     it.database.behindMs = kind === "renewal" ? 20_000 : -20_000;
     if (kind === "renewal") await it.sleep(8_100);
     // The step makes it read the database's clock before it appends.
-    clock.jump(0, 1_000);
+    late.clock.jump(0, 1_000);
     requestMs = 500;
     const putting = late.put("any", "");
     await it.sleep(100);
