@@ -60,7 +60,10 @@ Deno.test("the manual's site", { ignore: lacks("chromium") }, async (t) => {
         ["metrics", "etcd_server_has_leader</code></td><td>gauge</td>"],
         ["limits", "REQUEST_BYTES_MAX</code></td><td>1,572,864</td>"],
       ]
-    ) assertStringIncludes(Deno.readTextFileSync(`${site}/reference/${page}.html`), text);
+    ) {
+      const html = Deno.readTextFileSync(`${site}/reference/${page}.html`);
+      assertStringIncludes(html.replaceAll(/ data-column="[^"]*"/g, ""), text);
+    }
   });
 
   await using server = Deno.serve(

@@ -1,5 +1,5 @@
 /**
- * The paths that the messages and deployment files of 0.5.0 name. Each holds only a link to its
+ * The paths that earlier releases had, or named in their messages. Each holds only a link to its
  * page in today's manual, so it is not part of the index or the site.
  */
 export const MOVED_PAGES: readonly string[] = [
@@ -7,4 +7,5 @@ export const MOVED_PAGES: readonly string[] = [
   "docs/backup.md",
   "docs/deployment.md",
   "docs/troubleshooting.md",
+  "docs/reference/embedded_clusters.md",
 ];
