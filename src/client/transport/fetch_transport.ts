@@ -247,6 +247,7 @@ export class FetchTransport implements ClientTransport {
     const leftMs = call.deadlineAtMs - this.#clock.nowMs();
     if (leftMs <= 0) return abandon(call, request.lastError);
     const endpoint = this.#current;
+    call.wasSentBefore = call.wasSent;
     call.wasSent = true;
     try {
       if (request.mayBeApplied && !this.#deduplicates) {

@@ -315,6 +315,7 @@ export class MultiplexTransport implements ClientTransport {
       call.fail(new KvorumError("INVALID_ARGUMENT", "etcdserver: request is too large"));
       return;
     }
+    call.wasSentBefore = call.wasSent;
     call.wasSent = true;
     this.#inFlight++;
     this.#inFlightBytes += call.byteLength;

@@ -30,6 +30,7 @@ export class PendingCall {
   age: WriteAge | null = null;
   /** Whether it was ever sent. If not, it certainly had no effect. */
   wasSent = false;
+  wasSentBefore = false;
   /** Its size while it is in flight on the current connection; otherwise zero. */
   byteLength = 0;
   /** The number of failed attempts. */

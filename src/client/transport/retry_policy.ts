@@ -22,6 +22,8 @@ export interface Attempts {
   readonly deadlineAtMs: number;
   /** Whether a server may have received the call. */
   wasSent: boolean;
+  /** The value of `wasSent` before the latest attempt, if the transport records it. */
+  wasSentBefore?: boolean;
   /** The number of failed attempts. */
   failures: number;
 }
@@ -60,6 +62,8 @@ export class RetryPolicy {
       return isOutcomeUnknown(error, call.failures > 0) ? noResponseError(call, error) : error;
     }
     if (isOffline(error) && call.failures === 0) return error;
+    // A learner rejects a call without executing it.
+    if (failedWith(error, "learner") && call.wasSentBefore === false) call.wasSent = false;
     if (isLoginExpired(error)) {
       if (call.failures === 0) call.wasSent = false;
     } else if (call.method.retry === "never") {

@@ -442,3 +442,21 @@ test("readLastEntry() shows that a longer log can be the older one", async (all,
   const [older, newer] = await Promise.all([deposed, other].map(kvorum.readLastEntry));
   assertEquals([older.index > newer.index, older.term < newer.term], [true, true]);
 });
+
+test("a write that only a learner has seen is known to have failed", async (all, a, b) => {
+  await bootstrap(all, a);
+  all.isLost = (bytes) => new TextDecoder().decode(bytes).includes("members/change");
+  await b.start({ joins: [a] });
+  const client = all.connect(b);
+  const rejected = await assertRejects(() => client.put("k", "w"), kvorum.KvorumError, "learner");
+  assertEquals(rejected instanceof kvorum.OutcomeUnknownError, false);
+
+  // The client cannot know what became of an attempt whose response was lost.
+  const link = all.links.at(-1);
+  link.trouble = "deafClient";
+  const unknown = assertRejects(() => client.put("k", "w"), kvorum.OutcomeUnknownError, "learner");
+  await all.sleep(100);
+  link.cut();
+  link.trouble = null;
+  await unknown;
+});
