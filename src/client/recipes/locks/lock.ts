@@ -80,6 +80,7 @@ function tryQueue(
   options: RecipeOptions,
 ): Promise<QueueEntry | null> {
   return inQueue(session, toQueue, "", options, async (entry, signal) => {
+    if (entry.otherCount === 0) return entry;
     const { client } = session;
     const read = () => readAhead(client, entry, 1, signal);
     const { entries } = await readPastOverdue(client, { ...options, signal }, read);

@@ -80,6 +80,7 @@ export async function isAtFront(
   entry: QueueEntry,
   signal: AbortSignal,
 ): Promise<boolean> {
+  if (entry.otherCount === 0) return true;
   return (await readAhead(client, entry, 1, signal)).entries.length === 0;
 }
 
@@ -93,8 +94,7 @@ export async function readAhead(
   limit: number,
   signal: AbortSignal,
 ): Promise<Line> {
-  const { key, prefix, token, otherCount } = entry;
-  if (otherCount === 0) return { entries: [], more: false, revision: token, overdueMs: 0 };
+  const { key, prefix, token } = entry;
   const nearest = { maxCreateRevision: token, descending: true, limit: limit + 1 };
   const line = await readLine(client, entry, nearest, { signal });
   // A reader's entry is outside its prefix. If it exists after the read, it existed during it.

@@ -2,8 +2,11 @@
 import { warnOnce } from "../../../platform/warnings.ts";
 import type { KvorumClient } from "../../client.ts";
 
-/** The names of the schedules whose job is running, for each client. */
-const running = /* @__PURE__ */ new WeakMap<KvorumClient, Set<string>>();
+/**
+ * The names of the schedules whose job is running, for each client. Each maps to its warning, so
+ * that a page without schedules does not load that text.
+ */
+const running = /* @__PURE__ */ new WeakMap<KvorumClient, Map<string, () => void>>();
 
 /** Runs a schedule's job. */
 export async function runScheduledJob(
@@ -11,8 +14,8 @@ export async function runScheduledJob(
   name: string,
   job: () => void | Promise<void>,
 ): Promise<void> {
-  const names = running.get(client) ?? new Set();
-  running.set(client, names.add(name));
+  const names = running.get(client) ?? new Map();
+  running.set(client, names.set(name, warnOfOwnLock));
   try {
     await job();
   } finally {
@@ -22,7 +25,10 @@ export async function runScheduledJob(
 
 /** It does not throw, because a caller outside the job gets the lock when the job ends. */
 export function warnIfScheduleRuns(client: KvorumClient, name: string): void {
-  if (!running.get(client)?.has(name)) return;
+  running.get(client)?.get(name)?.();
+}
+
+function warnOfOwnLock(): void {
   warnOnce(
     "lock() is waiting for a scheduled job of the same name. If that job called it, " +
       "it waits for ever: give the lock another name",
