@@ -93,7 +93,7 @@ const STARVED_CONFLICTS = 4;
 /** Bounds those reads per attempt. A commit that waits for a disk takes about as long as they do. */
 const POLLS_MAX = 32;
 /** The values that one request reads again after a conflict, well below a paged store's limit. */
-const REREAD_BYTES_MAX = 4 * 1_048_576;
+const REREAD_BYTES_MAX = 4_194_304;
 
 async function attemptUntilCommitted<T>(
   client: KvorumClient,
