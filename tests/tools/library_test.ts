@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { withPureNamespaces } from "../../tools/release/library.ts";
+import { withoutTablePadding, withPureNamespaces } from "../../tools/release/library.ts";
 
 /** What esbuild emits for a namespace import. */
 const HELPER = `var __defProp = Object.defineProperty;
@@ -23,4 +23,12 @@ Deno.test("withPureNamespaces() lets bundlers drop an unused namespace", () => {
   );
   const exported = new Function(`${script} return kv_exports;`)();
   assertEquals([Object.keys(exported), exported.Range], [["Range"], 7]);
+});
+
+Deno.test("withoutTablePadding() shortens a table, and leaves code blocks alone", () => {
+  const code = "```output\n| a      |\n```\n";
+  assertEquals(
+    withoutTablePadding(`${code}| a      |\n| ------ |\n| --flag |\n${code}`),
+    `${code}| a |\n| --- |\n| --flag |\n${code}`,
+  );
 });

@@ -217,13 +217,24 @@ async function keepTypes(from: string, to: string, entries: readonly string[]): 
   }
 }
 
+/** Removes the padding of Markdown tables, which is a large part of the manual. Code blocks keep theirs. */
+export function withoutTablePadding(markdown: string): string {
+  return markdown.replace(
+    /^```[^]*?^```$|^\|.*/gm,
+    (match) =>
+      match.startsWith("|")
+        ? match.replace(/ {2,}\|/g, " |").replace(/-{4,}(?=:? \|)/g, "---")
+        : match,
+  );
+}
+
 /** Copies the README and the guide, without images, for offline reading. */
 async function copyGuide(root: string, directory: string, path = ""): Promise<void> {
   const copy = async (file: string) => {
     const text = await Deno.readTextFile(`${root}/${file}`);
     await Deno.writeTextFile(
       `${directory}/${file}`,
-      text.replace(/^!\[[^\]]*\]\([^)]*\)\n\n/gm, ""),
+      withoutTablePadding(text).replace(/^!\[[^\]]*\]\([^)]*\)\n\n/gm, ""),
     );
   };
   if (path === "") {
