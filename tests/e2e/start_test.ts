@@ -219,3 +219,38 @@ async function largestFile(directory: string): Promise<string> {
   }
   return largest.path;
 }
+
+Deno.test("kvorum start replaces a lost member of a cluster with another token", async () => {
+  const data = tempDirectory();
+  const port = freePortBlock(START_OFFSETS);
+  const args = ["--port", String(port), "--data", data];
+  const backup = `${tempDirectory()}/backup`;
+  const urlAt = (offset: number) => `http://127.0.0.1:${port + offset}`;
+  await whileStarted(args, async () => {
+    assertEquals((await run(["snapshot", "save", backup, "--endpoints", urlAt(0)])).code, 0);
+  });
+  const members = [1, 11, 21].map((offset, i) => [`n${i + 1}`, urlAt(offset)]);
+  for (const [name, url] of members) {
+    await Deno.remove(`${data}/${name}`, { recursive: true });
+    const { code, errors } = await run([
+      "snapshot",
+      "restore",
+      backup,
+      `--name=${name}`,
+      `--data-dir=${data}/${name}`,
+      `--initial-advertise-peer-urls=${url}`,
+      `--initial-cluster=${members.map((member) => member.join("="))}`,
+    ]);
+    assertEquals(code, 0, errors);
+  }
+  await whileStarted(args, () =>
+    until(async () => {
+      const list = await new ServerProcess("n1", urlAt(0), []).call("/v3/cluster/member/list", {});
+      return list?.members.every(({ clientURLs }) => clientURLs?.length > 0);
+    }));
+  await Deno.remove(`${data}/n2`, { recursive: true });
+  assertStringIncludes(
+    await whileStarted(args, async () => {}),
+    "n2 has lost its data; it rejoins",
+  );
+});

@@ -35,7 +35,7 @@ export class MemberProcess {
   /**
    * Requests a graceful shutdown.
    *
-   * @param failure The error that the listener receives as the member's last output.
+   * @param failure The listener then sees an exit with this error, even if the signal ends it.
    */
   stop(failure: string | null = null): void {
     if (this.#failure !== null) return;
@@ -60,7 +60,8 @@ export class MemberProcess {
       lastOutput = `Cannot start a member: ${messageOf(error)}`;
     }
     this.#child.stdin!.destroy();
-    listener.onExit(status, this.#failure ?? lastOutput);
+    if (this.#failure === null) listener.onExit(status, lastOutput);
+    else listener.onExit({ code: 1, signal: null }, this.#failure);
   }
 }
 
