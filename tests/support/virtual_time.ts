@@ -1,8 +1,10 @@
+import { nextTick } from "node:process";
 import { ManualClock } from "./manual_clock.ts";
 
-/** Lets chains of promises run, without a timer. */
-export async function settle(): Promise<void> {
-  for (let turn = 0; turn < 100; turn++) await null;
+/** Waits until no microtask is left, however long the chains of promises are. No timer fires. */
+export function settle(): Promise<void> {
+  // A tick that a microtask requests runs after all other microtasks.
+  return new Promise((resolve) => queueMicrotask(() => nextTick(resolve)));
 }
 
 /** Follows a promise, so that a test can assert that it is still pending. */

@@ -12,6 +12,7 @@ import { ManualClock } from "../../support/manual_clock.ts";
 import type { Pass } from "../../../src/core/mvcc/pass.ts";
 import type { Compare, RangeRequest } from "../../../src/proto/kv.ts";
 import { until } from "../../support/until.ts";
+import { settle } from "../../support/virtual_time.ts";
 
 const KEYS = 20_000;
 /** More than one slice plus the spare budget may visit, and far less than the store. */
@@ -54,7 +55,7 @@ class Busy {
       this.#visited = 0;
       this.clock.advance(1);
       meanwhile();
-      for (let turn = 0; turn < 10; turn++) await Promise.resolve();
+      await settle();
     }
     this.visitedMax = Math.max(this.visitedMax, this.#visited);
     assertEquals(this.clock.timers, 0);

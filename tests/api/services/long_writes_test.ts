@@ -2,6 +2,7 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import { LongWrites } from "../../../src/api/services/long_writes.ts";
 import { SliceScheduler } from "../../../src/base/slice_scheduler.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
+import { settle } from "../../support/virtual_time.ts";
 
 /** Writes that stay in flight until the test completes them. */
 class Log {
@@ -25,7 +26,7 @@ class Log {
   }
 
   async settle(): Promise<void> {
-    for (let turn = 0; turn < 10; turn++) await Promise.resolve();
+    await settle();
   }
 
   /** Completes the writes in flight. */

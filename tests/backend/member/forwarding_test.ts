@@ -7,6 +7,7 @@ import { Proposals } from "../../../src/backend/member/proposals.ts";
 import type { PeerTransport } from "../../../src/net/peer/peer_transport.ts";
 import { AppendScreen, RetryScreen } from "../../../src/backend/retry_screen.ts";
 import { IdentityTable } from "../../../src/core/state_machine/identity_table.ts";
+import { settle } from "../../support/virtual_time.ts";
 
 function retryChecks() {
   const identities = new IdentityTable();
@@ -171,7 +172,7 @@ Deno.test("Forwarding does not saturate a slow link with duplicates", async () =
       proposals.settle({ origin: 2n, incarnation: 1, number, duplicate: false, results });
     }
     if (line.length > 0) line[0].leftBytes -= budgetBytes;
-    for (let turns = 0; turns < 10; turns++) await undefined;
+    await settle();
   }
   assertGreater(doneCount, 150, "the link can carry 200");
   proposals.rejectAll(new Error("over"));

@@ -4,6 +4,7 @@ import { MemberError } from "../../../src/backend/errors.ts";
 import { resign, transferLeadership } from "../../../src/backend/member/leadership.ts";
 import type { OpenedParts } from "../../../src/backend/member/open.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
+import { settle } from "../../support/virtual_time.ts";
 
 /** Member 1, the leader of voters 2, 3 and 4 and learner 5. */
 class Fixture {
@@ -49,7 +50,7 @@ class Fixture {
       if (ms === 200) Object.assign(this.raft, { isLeader: false, leader: NO_MEMBER });
       if (ms === 400) Object.assign(this.raft, { leader: successor });
       this.clock.advance(20);
-      for (let turn = 0; turn < 5; turn++) await undefined;
+      await settle();
     }
     return outcome;
   }

@@ -4,6 +4,7 @@ import { decodeUtf8, encodeUtf8 } from "../../../src/base/utf8.ts";
 import { MemberError } from "../../../src/backend/errors.ts";
 import { PeerCalls } from "../../../src/backend/member/peer_calls.ts";
 import type { CallMessage, CallResponse } from "../../../src/net/peer/peer_message.ts";
+import { settle } from "../../support/virtual_time.ts";
 
 /** Member 1, with a record of the messages it sends. */
 class Fixture {
@@ -60,11 +61,6 @@ class Fixture {
     this.calls.tick();
     return this.sent;
   }
-}
-
-/** Runs pending promise callbacks. */
-async function settle(): Promise<void> {
-  for (let turn = 0; turn < 20; turn++) await undefined;
 }
 
 Deno.test("PeerCalls.call() resends only idempotent calls", async () => {

@@ -6,6 +6,7 @@ import { MemberError } from "../../../src/backend/errors.ts";
 import type { MemberIdentity } from "../../../src/backend/member/membership/identity.ts";
 import { publishAttributes } from "../../../src/backend/member/membership/publish.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
+import { settle } from "../../support/virtual_time.ts";
 
 const [ID, OTHER_ID] = [7, 8].map((byte) => new Uint8Array(STORAGE_ID_BYTES).fill(byte));
 const OWN = { name: "a", clientUrls: ["http://a", "http://b"] };
@@ -31,7 +32,7 @@ async function published(known: object | undefined, responses: (string | null)[]
   let isOver = false;
   publishAttributes(member, identity, OWN, clock).then(() => isOver = true);
   for (let ms = 0; ms < 5_000; ms += 500) {
-    for (let turn = 0; turn < 20; turn++) await undefined;
+    await settle();
     clock.advance(500);
   }
   return { recorded, isOver };

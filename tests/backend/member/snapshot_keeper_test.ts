@@ -10,13 +10,9 @@ import {
 } from "../../../src/storage/conformance/fixtures.ts";
 import { MemoryDisk } from "../../../src/storage/memory/memory_disk.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
+import { settle } from "../../support/virtual_time.ts";
 
 const SEGMENTS = Array.from({ length: 10 }, (_, i) => segmentOf(i));
-
-/** Runs pending promise callbacks. */
-async function settle(): Promise<void> {
-  for (let turn = 0; turn < 1_000; turn++) await Promise.resolve();
-}
 
 Deno.test("inSteps() yields to the event loop when segments are slow to save", async () => {
   const clock = new ManualClock();

@@ -15,6 +15,7 @@ import {
   setting,
   uint32,
 } from "./raw_client.ts";
+import { settle } from "../../support/virtual_time.ts";
 
 const { DATA, HEADERS, PRIORITY, RST_STREAM, SETTINGS, PING, GOAWAY, CONTINUATION } = FrameType;
 const CALM = ErrorCode.ENHANCE_YOUR_CALM;
@@ -267,7 +268,7 @@ Deno.test("Http2Limits.outputBytesMax stops reading from a client that does not 
     client.headers(2 * i + 1, GET, true);
     client.send(ping);
   }
-  for (let i = 0; i < 2_000; i++) await Promise.resolve();
+  await settle();
   const { unread } = client.pipe;
   assert(unread > 100, `${unread} chunks are unread`);
   client.pipe.stalled = null;
@@ -281,7 +282,7 @@ Deno.test("Http2Limits.writeStallMs disconnects a client that reads nothing", as
   client.pipe.stalled = promise;
   client.headers(1, GET, true);
   client.headers(3, GET, true);
-  for (let i = 0; i < 100; i++) await Promise.resolve();
+  await settle();
   client.clock.advance(1_000);
   await client.served.closed;
   assertEquals(client.clock.timers, 0);

@@ -2,6 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import { ErrorCode } from "../../../src/net/http2/error_code.ts";
 import { Flag, FrameType } from "../../../src/net/http2/frame.ts";
 import { GET, goaway, RawClient, resetCode } from "./raw_client.ts";
+import { settle } from "../../support/virtual_time.ts";
 
 const { GOAWAY, PING, HEADERS, RST_STREAM } = FrameType;
 
@@ -81,7 +82,7 @@ Deno.test("Http2Served.close() does not wait for a client that does not read", a
   client.headers(1, GET, true);
   while (client.pipe.unread > 0) await Promise.resolve();
   client.served.close();
-  for (let i = 0; i < 50; i++) await Promise.resolve();
+  await settle();
   client.clock.advance(500);
   await client.served.closed;
   assertEquals(client.clock.timers, 0);

@@ -24,6 +24,7 @@ import {
   manifestOf,
   segmentOf,
 } from "../../../src/storage/conformance/fixtures.ts";
+import { settle } from "../../support/virtual_time.ts";
 
 const SEGMENT_BYTES = 4096;
 const LOG = "log-000000000001";
@@ -248,7 +249,7 @@ Deno.test("LogStore.compact() keeps the hard state while a newer one is being wr
     if (kind === "sync" && name === "log-000000000002") return power;
   };
   const appending = store.append(batchOf([], hardStateOf(4, 6n, 1)));
-  for (let turn = 0; turn < 50; turn++) await Promise.resolve();
+  await settle();
   await store.compact(1);
   losePower(new Error("power failure"));
   await assertRejects(() => appending, StorageError);
@@ -329,7 +330,7 @@ Deno.test("the file log continues if the disk was full only during preallocation
   await store.open();
   disk.capacityBytes = SEGMENT_BYTES + 1_000;
   await store.append(batchOf(entriesOf(1, 1, 1, 3_000)));
-  for (let turn = 0; turn < 50; turn++) await Promise.resolve();
+  await settle();
   // The failed preallocation must release its space.
   assertEquals(disk.find("log.tmp") ?? null, null);
   disk.capacityBytes = Infinity;
@@ -353,7 +354,7 @@ Deno.test("the file log performs no I/O after close() has resolved", async () =>
   });
   resolve();
   await closing;
-  for (let turn = 0; turn < 50; turn++) await Promise.resolve();
+  await settle();
   assertEquals(late, []);
 });
 

@@ -17,6 +17,7 @@ import {
   segmentOf,
 } from "../../../src/storage/conformance/fixtures.ts";
 import { logStoreSuite } from "../../../src/storage/conformance/log_store_suite.ts";
+import { settle } from "../../support/virtual_time.ts";
 
 for (const segmentBytes of [2048, 256 * 1024]) {
   logStoreSuite(`memory, ${segmentBytes} byte files`, () => {
@@ -159,7 +160,7 @@ Deno.test("memoryLogStore() holds its lock until a running operation finishes", 
   };
   const saving = store.saveIdentity(bytesOf(4));
   const closing = store.close();
-  for (let turn = 0; turn < 50; turn++) await Promise.resolve();
+  await settle();
   await assertRejects(() => memoryLogStore(disk).open(), StorageLockedError);
   finishRename();
   await Promise.all([saving, closing]);

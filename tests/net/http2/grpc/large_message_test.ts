@@ -11,6 +11,7 @@ import type {
 } from "../../../../src/net/http2/grpc/handler.ts";
 import { type Frame, type RawClient, resetCode, uint32 } from "../raw_client.ts";
 import { callFields, grpcClient, message, readResponse } from "./grpc_client.ts";
+import { settle } from "../../../support/virtual_time.ts";
 
 const PART_BYTES = 50_000;
 const PARTS = 20;
@@ -165,7 +166,7 @@ Deno.test("Sender sends a small message ahead of other streams' queued data", as
   client.pipe.stalled = socket.promise;
   for (let id = 1; id <= 21; id += 2) client.headers(id, callFields("/t.T/M"), false);
   while (calls.length < 11) await Promise.resolve();
-  for (let i = 0; i < 100; i++) await Promise.resolve();
+  await settle();
   calls[10].send(new Uint8Array(10));
   client.pipe.stalled = null;
   socket.resolve();
