@@ -137,7 +137,11 @@ export const MODULES: Readonly<Record<string, Module>> = {
   },
   "src/host/server/ports": { platform: "server", packages: ["@std/http", "jose"] },
   "src/host/serverless": { platform: "web", isSimulated: true },
-  "src/host/verify": { platform: "web", isSimulated: true, importsOnly: ["src/client"] },
+  "src/host/verify": {
+    platform: "web",
+    isSimulated: true,
+    importsOnly: ["src/platform", "src/client"],
+  },
   "src/testing": { platform: "web", isSimulated: true },
   "src/dashboard": {
     platform: "web",

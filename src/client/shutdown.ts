@@ -1,5 +1,5 @@
 import type { Clock, Stoppable } from "../base/clock.ts";
-import { waitAtMost } from "./calls/pause.ts";
+import { waitAtMost } from "../platform/wait.ts";
 
 /** How long `close` waits for running functions and for revocations. Other leases expire by their TTL. */
 const RELEASE_MS_MAX = 1_000;

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { pause } from "../../src/client/calls/pause.ts";
+import { pause } from "../../src/platform/wait.ts";
 import { ManualClock } from "../support/manual_clock.ts";
 import { countListeners } from "./listeners.ts";
 

@@ -5,7 +5,7 @@
 import { concatBytes, latin1, latin1Bytes } from "../../base/bytes.ts";
 import { abortable } from "../../platform/abortable.ts";
 import { warnOnce } from "../../platform/warnings.ts";
-import { waitAtMost } from "../calls/pause.ts";
+import { waitAtMost } from "../../platform/wait.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import { KvorumError, OutcomeUnknownError } from "../errors.ts";
 import { CLEANUP_MS } from "../limits.ts";

@@ -5,7 +5,7 @@ import type { DatabaseReadResponse } from "../../proto/database.ts";
 import type { ReadRange } from "../../proto/kv_connect.ts";
 import { CompactedError, KvorumError } from "../errors.ts";
 import { RETRY } from "../limits.ts";
-import { pause } from "../calls/pause.ts";
+import { pause } from "../../platform/wait.ts";
 import type { Watch } from "../watch/watch.ts";
 import {
   type BorrowedClient,

@@ -7,7 +7,7 @@ import type { KeyValue } from "../kv/key_value.ts";
 import type { WatchOptions } from "../watch/watch.ts";
 import { linkSignals } from "../calls/signals.ts";
 import { SESSION_RETRY_MS } from "../limits.ts";
-import { pause } from "../calls/pause.ts";
+import { pause } from "../../platform/wait.ts";
 import { brand } from "../realms.ts";
 
 /** Limits on how long a recipe waits. */

@@ -1,4 +1,4 @@
-import { pause } from "../calls/pause.ts";
+import { pause } from "../../platform/wait.ts";
 import type { KvorumClient } from "../client.ts";
 import { SESSION_RETRY_MS } from "../limits.ts";
 import type { Live } from "../recipes/live/live.ts";

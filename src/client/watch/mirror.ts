@@ -7,7 +7,7 @@ import { type Data, toBytes } from "../data.ts";
 import { failedWith } from "../errors.ts";
 import type { KeyValue } from "../kv/key_value.ts";
 import { RETRY } from "../limits.ts";
-import { pause } from "../calls/pause.ts";
+import { pause } from "../../platform/wait.ts";
 import { needsReload, openedBeforeDeadline } from "./state_watch.ts";
 import { op, type Operation } from "../kv/txn.ts";
 import { abortOnReturn } from "./abort_on_return.ts";

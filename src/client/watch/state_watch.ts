@@ -4,7 +4,7 @@ import { isOutage, KvorumError } from "../errors.ts";
 import type { KeyRange } from "../kv/key_range.ts";
 import { distinctName, type KeyValue } from "../kv/key_value.ts";
 import { RESPONSE_TIMEOUT_MS, RETRY } from "../limits.ts";
-import { pause } from "../calls/pause.ts";
+import { pause } from "../../platform/wait.ts";
 import { abortOnReturn } from "./abort_on_return.ts";
 import type { Watch, WatchBatch } from "./watch.ts";
 import { HistoryChangedError } from "./watch_history.ts";

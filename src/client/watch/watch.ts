@@ -9,7 +9,7 @@ import { checkNames, checkRequest, checkWait } from "../calls/arguments.ts";
 import { CompactedError, errorFromStatus, KvorumError } from "../errors.ts";
 import { type KeyRange, toInterval } from "../kv/key_range.ts";
 import { KeyValue, optionalKeyValue } from "../kv/key_value.ts";
-import { pause } from "../calls/pause.ts";
+import { pause } from "../../platform/wait.ts";
 import { withSignals } from "../calls/signals.ts";
 import type { ClientStream, ClientTransport } from "../transport/transport.ts";
 import { RETRY } from "../limits.ts";

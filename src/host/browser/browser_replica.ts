@@ -4,7 +4,7 @@ import type { Channel } from "../../net/channel/channel.ts";
 import { PortChannel } from "../../net/channel/port_channel.ts";
 import { KvorumClient } from "../../client/client.ts";
 import { KvorumError } from "../../client/errors.ts";
-import { pause } from "../../client/calls/pause.ts";
+import { pause } from "../../platform/wait.ts";
 import { USER_LEAVING_EVENT } from "../../client/recipes/live/live.ts";
 import { setUpstreamState } from "../../client/stores/upstream.ts";
 import type { ConnectionState } from "../../client/transport/connection_status.ts";

@@ -2,6 +2,8 @@ import { clear } from "idb-keyval";
 import { holdLock } from "../../platform/page.ts";
 import { StrictStore } from "../../storage/indexeddb/strict_store.ts";
 import { explainWebError } from "../../storage/web/web_error.ts";
+import { PLATFORM_CLOCK } from "../../platform/clock.ts";
+import { waitAtMost } from "../../platform/wait.ts";
 
 /** How long to wait for a lock that a closing tab is about to release. */
 export const LOCK_WAIT_MS = 1_000;
@@ -80,14 +82,8 @@ export function deleteDatabase(name: string): Promise<boolean> {
 }
 
 /** Waits for IndexedDB requests, and returns false if they are blocked. They then stay queued. */
-export function completesSoon(requests: Promise<void>): Promise<boolean> {
-  return new Promise((resolve, reject) => {
-    let onError = reject;
-    const timer = setTimeout(() => {
-      onError = reportError;
-      resolve(false);
-    }, REQUEST_WAIT_MS);
-    requests.then(() => resolve(true), (error) => onError(error))
-      .finally(() => clearTimeout(timer));
-  });
+export async function completesSoon(requests: Promise<void>): Promise<boolean> {
+  if (await waitAtMost(PLATFORM_CLOCK, REQUEST_WAIT_MS, requests.then(() => true))) return true;
+  requests.catch((error) => reportError(error));
+  return false;
 }

@@ -11,7 +11,7 @@
  * clear localStorage and leave, so none runs before its tab's copy is marked. A page that returns from
  * the back/forward cache resumes only if it finds its sign-in record.
  */
-import { waitAtMost } from "../../client/calls/pause.ts";
+import { waitAtMost } from "../../platform/wait.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { holdLock, isStorageBlocked, type LockLoss } from "../../platform/page.ts";
 import { completesSoon, databaseNames, deleteDatabase, eraseDatabase } from "./databases.ts";
@@ -29,7 +29,7 @@ const STEAL = { steal: true, givesUpInCache: true };
 const ERASURE_WAIT_MS = 1_000;
 
 /** For each sign-out that this page is running, by name: resolves when the page's listeners may run. */
-const running = /* @__PURE__ */ new Map<string, Promise<void>>();
+const running = /* @__PURE__ */ new Map<string, Promise<unknown>>();
 
 /**
  * Closes a browser replica in every tab of this origin and deletes its stored copies, those of earlier users
@@ -119,7 +119,7 @@ export async function isCopyOfLaterSignIn(
  * Resolves when this page can leave without undoing the sign-out that it has just learned of.
  * @param database The worker's copy, or null if the tab had not started one.
  */
-export function untilSignOutIsDurable(name: string, database: string | null): Promise<void> {
+export function untilSignOutIsDurable(name: string, database: string | null): Promise<unknown> {
   return running.get(name) ?? markIfStored(database);
 }
 

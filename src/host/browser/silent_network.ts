@@ -1,4 +1,4 @@
-import { pause } from "../../client/calls/pause.ts";
+import { pause } from "../../platform/wait.ts";
 import { linkSignals } from "../../client/calls/signals.ts";
 import { endpointUrl } from "../../client/transport/endpoints.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";

@@ -1,7 +1,7 @@
 import { proxy, type Remote, transfer, wrap } from "comlink";
 import { backoffMs } from "../../base/backoff.ts";
 import { KvorumError } from "../../client/errors.ts";
-import { pause } from "../../client/calls/pause.ts";
+import { pause } from "../../platform/wait.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { hasCurrentLocks, holdLock, openChannel, type TabChannel } from "../../platform/page.ts";
 import { electionOf, nameOf } from "./names.ts";

@@ -2,7 +2,7 @@
 import { KvorumError } from "../../client/errors.ts";
 import { openTransport } from "../../client/transport/open_transport.ts";
 import { bearerOf } from "../../client/transport/token_bearer.ts";
-import { pause } from "../../client/calls/pause.ts";
+import { pause, waitAtMost } from "../../platform/wait.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { isStorageBlocked } from "../../platform/page.ts";
 import { FEED } from "../../proto/feed.ts";
@@ -13,6 +13,8 @@ import { type RecentOwner, recentOwners, rememberOwner } from "./recent_owners.t
 import { awaitsErasure, resumeErasure } from "./erasure.ts";
 import { databaseOf } from "./names.ts";
 import { isNetworkSilent } from "./silent_network.ts";
+import { withSignals } from "../../client/calls/signals.ts";
+import { aborted } from "../../client/recipes/wait.ts";
 
 /** How long to wait for the token function, and then for the cluster, before starting the worker. */
 const RESPONSE_WAIT_MS = 5_000;
@@ -67,7 +69,9 @@ export async function identify(options: TabOptions, signal: AbortSignal): Promis
     isNetworkSilent(endpoints, RESPONSE_WAIT_MS - PROBE_DELAY_MS, probing.signal)
   );
   // Null if the function has failed, and undefined if it is still running.
-  const result = signal.aborted ? null : await within(RESPONSE_WAIT_MS, signal, () => first);
+  const result = signal.aborted
+    ? null
+    : await resultUnlessLate(RESPONSE_WAIT_MS, signal, () => first);
   if (result !== undefined || signal.aborted) probing.abort();
   // deno-lint-ignore kvorum/no-silent-catch -- the worker reports an endpoint that cannot be dialled
   const isClusterSilent = await isSilent.catch(() => false);
@@ -195,7 +199,7 @@ export function tryStorage<T>(
   signal: AbortSignal,
   use: () => Promise<T>,
 ): Promise<T | undefined> {
-  return within(STORAGE_WAIT_MS, signal, use).catch((error): undefined => {
+  return resultUnlessLate(STORAGE_WAIT_MS, signal, use).catch((error): undefined => {
     if (signal.aborted || error instanceof StorageError || isStorageBlocked(error)) return;
     onError(error);
   });
@@ -227,17 +231,14 @@ async function verify(
 }
 
 /** Returns the result of `run`, or undefined after `timeoutMs`. */
-async function within<T>(
+async function resultUnlessLate<T>(
   timeoutMs: number,
   signal: AbortSignal,
   run: () => Promise<T>,
 ): Promise<T | undefined> {
   signal.throwIfAborted();
-  const done = new AbortController();
-  const timeout = pause(PLATFORM_CLOCK, timeoutMs, AbortSignal.any([signal, done.signal]));
-  try {
-    return await Promise.race([run(), timeout as Promise<undefined>]);
-  } finally {
-    done.abort();
-  }
+  return await withSignals([signal], (ended) => {
+    const stopped = aborted(ended) as Promise<undefined>;
+    return waitAtMost(PLATFORM_CLOCK, timeoutMs, Promise.race([run(), stopped]));
+  });
 }

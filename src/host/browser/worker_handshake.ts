@@ -1,5 +1,5 @@
 /** Detects a worker script that cannot serve this page, such as a cached one of an old release. */
-import { pause } from "../../client/calls/pause.ts";
+import { pause } from "../../platform/wait.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 
 /** How long a worker script may take to load and respond. */

@@ -1,5 +1,5 @@
 import { type MemberId, NO_MEMBER } from "../../base/ids.ts";
-import { pause } from "../../client/calls/pause.ts";
+import { pause } from "../../platform/wait.ts";
 import type { MemberRecord } from "../../core/state_machine/member.ts";
 import { type ChangeContext, proposeChange } from "./own_changes.ts";
 

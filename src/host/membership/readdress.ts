@@ -1,6 +1,6 @@
 import { MemberError } from "../../backend/errors.ts";
 import { NO_MEMBER } from "../../base/ids.ts";
-import { pause } from "../../client/calls/pause.ts";
+import { pause } from "../../platform/wait.ts";
 import type { MemberRecord } from "../../core/state_machine/member.ts";
 import { type ChangeContext, proposeChange, releaseOf } from "./own_changes.ts";
 import { canonicalUrl, sameUrls } from "./peer_urls.ts";

@@ -1,5 +1,5 @@
 import { backoffMs } from "../../base/backoff.ts";
-import { pause } from "../../client/calls/pause.ts";
+import { pause } from "../../platform/wait.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Clock, Stoppable } from "../../base/clock.ts";
 import { msSince, readClocks } from "../../base/clock_reading.ts";

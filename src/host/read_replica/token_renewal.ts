@@ -1,7 +1,7 @@
 import type { Clock } from "../../base/clock.ts";
 import { KvorumError } from "../../client/errors.ts";
 import { LOGIN_TIMEOUT_MS } from "../../client/limits.ts";
-import { pause } from "../../client/calls/pause.ts";
+import { pause } from "../../platform/wait.ts";
 import type { ClientTransport } from "../../client/transport/transport.ts";
 import { FEED } from "../../proto/feed.ts";
 import { expiryClaimOf, subjectOf } from "./copy_owner.ts";

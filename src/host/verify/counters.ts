@@ -1,7 +1,7 @@
 /** The counters workload: every increment counts once, and a touched key outlives its new TTL. */
 import { COUNTERS_LEVEL } from "../../base/level.ts";
 import { status } from "../../client/mod.ts";
-import { pause } from "../../client/calls/pause.ts";
+import { pause } from "../../platform/wait.ts";
 import { type Context, type Participant, tolerate } from "./context.ts";
 import { TOLERANCE_MS, TTL_MS } from "./expiry.ts";
 import { written } from "./operations.ts";

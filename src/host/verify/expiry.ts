@@ -1,5 +1,5 @@
 /** The expiry workload: keys with a TTL must be deleted, and not before it has passed. */
-import { pause } from "../../client/calls/pause.ts";
+import { pause } from "../../platform/wait.ts";
 import { type Context, type Participant, tolerate } from "./context.ts";
 import type { Batch } from "./history.ts";
 import { written } from "./operations.ts";

@@ -1,6 +1,6 @@
 /** The lock workload: clients take turns at a lock and at an election, and make fenced writes. */
 import { compare, type Held, lead, lock, op } from "../../client/mod.ts";
-import { pause } from "../../client/calls/pause.ts";
+import { pause } from "../../platform/wait.ts";
 import { linkSignals } from "../../client/calls/signals.ts";
 import { type Context, type Participant, tolerate } from "./context.ts";
 import type { Tally } from "./guarantees.ts";

@@ -1,6 +1,6 @@
 /** The register workload: clients read, write, delete and compare-and-swap a few keys. */
 import { compare, type KeyValue, type KvorumClient, op } from "../../client/mod.ts";
-import { pause } from "../../client/calls/pause.ts";
+import { pause } from "../../platform/wait.ts";
 import { type Context, type Participant, tolerate } from "./context.ts";
 import { versionOf } from "./history.ts";
 import { type Request, type Response, written } from "./operations.ts";

@@ -7,7 +7,7 @@
  * history with a final read.
  */
 import { type KvorumClient, KvorumError, namespaced } from "../../client/mod.ts";
-import { pause } from "../../client/calls/pause.ts";
+import { pause } from "../../platform/wait.ts";
 import { checkChanges, checkOrder, checkResponses } from "./check_operations.ts";
 import { type Context, type Participant, tolerate } from "./context.ts";
 import { Counters, REQUESTS_PER_COUNT } from "./counters.ts";

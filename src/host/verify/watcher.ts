@@ -1,6 +1,6 @@
 /** The watch workload, whose record is also the model for all other checks. */
 import { CompactedError, HistoryChangedError } from "../../client/mod.ts";
-import { pause } from "../../client/calls/pause.ts";
+import { pause } from "../../platform/wait.ts";
 import { type Context, type Participant, tolerate } from "./context.ts";
 import type { Tally } from "./guarantees.ts";
 import { type Batch, describeChanges, describeKey, History, type Version } from "./history.ts";

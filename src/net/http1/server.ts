@@ -7,6 +7,8 @@ import type { PortHandler } from "./port_handler.ts";
 import type { Clock, Stoppable } from "../../base/clock.ts";
 import type { Socket } from "../sockets/socket.ts";
 import { Http1Connection, type Http1Options } from "./connection.ts";
+import { PLATFORM_CLOCK } from "../../platform/clock.ts";
+import { waitAtMost } from "../../platform/wait.ts";
 
 /** The interval between checks for stalled clients. */
 const CHECK_MS = 1_000;
@@ -75,15 +77,7 @@ export class Http1Server {
     }
     for (const connection of connections) if (connection.isIdle) connection.close();
     const closed = connections.map((connection) => connection.closed);
-    await within(graceMs, Promise.all(closed));
+    await waitAtMost(PLATFORM_CLOCK, graceMs, Promise.all(closed));
     for (const connection of connections) connection.close();
   }
-}
-
-/** Waits for `work`, but no longer than `limitMs`. */
-async function within(limitMs: number, work: Promise<unknown>): Promise<void> {
-  const { promise: timeUp, resolve } = Promise.withResolvers<void>();
-  const timer = setTimeout(resolve, limitMs);
-  await Promise.race([timeUp, work]);
-  clearTimeout(timer);
 }

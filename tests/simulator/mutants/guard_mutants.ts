@@ -190,7 +190,7 @@ export const GUARD_MUTANTS: readonly Mutant[] = [
     name: "a lock's program starts before its watchdog is ready",
     file: "host/cli/programs/watchdog.ts",
     search: "text(this.#shell.stdout!)",
-    replace: "Promise.resolve()",
+    replace: 'Promise.resolve("")',
     caughtBy: ["runtimes/lock_command_test.ts", "Watchdog is not ready"],
   },
   {

@@ -14,7 +14,7 @@ import { atLeast, checkNames, checkWait, invalidArgument } from "../../calls/arg
 import type { KvorumClient } from "../../client.ts";
 import { KvorumError } from "../../errors.ts";
 import type { KeyValue } from "../../kv/key_value.ts";
-import { pause } from "../../calls/pause.ts";
+import { pause } from "../../../platform/wait.ts";
 import { linkSignals } from "../../calls/signals.ts";
 import type { StandardSchema } from "../../wrappers/standard_schema.ts";
 import { asOperation } from "../../tracing/trace_context.ts";

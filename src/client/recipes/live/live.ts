@@ -2,7 +2,7 @@ import { backoffMs } from "../../../base/backoff.ts";
 import { warnOnce } from "../../../platform/warnings.ts";
 import { checkWait, warnOfNames } from "../../calls/arguments.ts";
 import type { KvorumClient } from "../../client.ts";
-import { pause } from "../../calls/pause.ts";
+import { pause } from "../../../platform/wait.ts";
 import type { KeyRange } from "../../kv/key_range.ts";
 import type { KeyValue } from "../../kv/key_value.ts";
 import { type LinkedSignal, linkSignals } from "../../calls/signals.ts";

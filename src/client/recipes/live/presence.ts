@@ -1,5 +1,5 @@
 import { checkNames, checkString, checkWait } from "../../calls/arguments.ts";
-import { pause } from "../../calls/pause.ts";
+import { pause } from "../../../platform/wait.ts";
 import type { KvorumClient } from "../../client.ts";
 import { SESSION_RETRY_MS } from "../../limits.ts";
 import { isTransient, runInSessions } from "../sessions/hold.ts";

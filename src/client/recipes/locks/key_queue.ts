@@ -6,7 +6,7 @@
  * Ref: etcd client/v3/concurrency, client/v3/experimental/recipes/rwmutex.go.
  */
 import { checkNames, checkString } from "../../calls/arguments.ts";
-import { waitAtMost } from "../../calls/pause.ts";
+import { waitAtMost } from "../../../platform/wait.ts";
 import type { Data } from "../../data.ts";
 import { KvorumError } from "../../errors.ts";
 import type { PutResult, RangeResult } from "../../kv/results.ts";

@@ -1,7 +1,7 @@
 /** Reads the entries of a queue, and leaves out the data that shares its prefix. */
 import { isKeyOfQueue } from "../../../base/queue_key.ts";
 import { KV, type RangeResponse } from "../../../proto/kv.ts";
-import { pause } from "../../calls/pause.ts";
+import { pause } from "../../../platform/wait.ts";
 import { withSignals } from "../../calls/signals.ts";
 import type { KvorumClient, WaitOptions } from "../../client.ts";
 import { isTooMuchData } from "../../errors.ts";

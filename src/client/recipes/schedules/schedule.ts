@@ -3,7 +3,7 @@ import { msSince, readClocks } from "../../../base/clock_reading.ts";
 import { checkWait } from "../../calls/arguments.ts";
 import type { KvorumClient } from "../../client.ts";
 import { RENEWALS_PER_TTL, SESSION_RETRY_MS, TTL_SECONDS } from "../../limits.ts";
-import { pause } from "../../calls/pause.ts";
+import { pause } from "../../../platform/wait.ts";
 import { linkSignals } from "../../calls/signals.ts";
 import {
   callHandler,

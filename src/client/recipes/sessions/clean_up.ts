@@ -6,7 +6,7 @@ import { warnOnce } from "../../../platform/warnings.ts";
 import type { KvorumClient } from "../../client.ts";
 import { isOutage, OutcomeUnknownError } from "../../errors.ts";
 import { SESSION_RETRY_MS } from "../../limits.ts";
-import { pause } from "../../calls/pause.ts";
+import { pause } from "../../../platform/wait.ts";
 import { withSignals } from "../../calls/signals.ts";
 import { type Comparison, op } from "../../kv/txn.ts";
 import { aborted } from "../wait.ts";

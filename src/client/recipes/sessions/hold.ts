@@ -8,7 +8,7 @@ import { warnOnce } from "../../../platform/warnings.ts";
 import { isOnWorkers } from "../../../platform/workers.ts";
 import { checkString, invalidArgument } from "../../calls/arguments.ts";
 import type { KvorumClient } from "../../client.ts";
-import { pause, waitAtMost } from "../../calls/pause.ts";
+import { pause, waitAtMost } from "../../../platform/wait.ts";
 import { isIdentityExpired, KvorumError } from "../../errors.ts";
 import { writeBehindGrants } from "../../leases/new_lease.ts";
 import { cleanUp } from "./clean_up.ts";

@@ -5,7 +5,7 @@ import { LEASE } from "../../../proto/lease.ts";
 import { checkNames } from "../../calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../../client.ts";
 import { KvorumError } from "../../errors.ts";
-import { pause } from "../../calls/pause.ts";
+import { pause } from "../../../platform/wait.ts";
 import { RENEWAL_INTERVAL_MAX_MS, RENEWALS_PER_TTL } from "../../limits.ts";
 import { type LinkedSignal, linkSignals } from "../../calls/signals.ts";
 import { brand } from "../../realms.ts";

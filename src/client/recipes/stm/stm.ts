@@ -9,7 +9,7 @@ import type { PutOptions } from "../../kv/operation.ts";
 import { assert } from "../../../base/assert.ts";
 import { backoffMs } from "../../../base/backoff.ts";
 import { CompactedError, KvorumError } from "../../errors.ts";
-import { pause } from "../../calls/pause.ts";
+import { pause } from "../../../platform/wait.ts";
 import { asOperation } from "../../tracing/trace_context.ts";
 import { compare, type Comparison, op, type Operation } from "../../kv/txn.ts";
 import { asWholeWrite } from "../../calls/whole_write.ts";

@@ -2,7 +2,7 @@ import { formatId } from "../../../base/ids.ts";
 import { toText } from "../../../client/data.ts";
 import type { LeaseState } from "../../../client/mod.ts";
 import { RENEWALS_PER_TTL } from "../../../client/limits.ts";
-import { pause } from "../../../client/calls/pause.ts";
+import { pause } from "../../../platform/wait.ts";
 import { PLATFORM_CLOCK } from "../../../platform/clock.ts";
 import { CommandError } from "../../../base/command_error.ts";
 import { booleanFlag } from "../../flags/flags.ts";

@@ -15,7 +15,7 @@ import { spawn } from "node:child_process";
 import process from "node:process";
 import { reasonOf } from "../../../base/command_error.ts";
 import { sleep } from "../../../base/sleep.ts";
-import { pause } from "../../../client/calls/pause.ts";
+import { pause } from "../../../platform/wait.ts";
 import { PLATFORM_CLOCK } from "../../../platform/clock.ts";
 import { exitOf } from "../../runtime/child_process.ts";
 import type { LeaseCountdown } from "../locks/lease_countdown.ts";

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import process from "node:process";
 import { text } from "node:stream/consumers";
 import { CommandError, reasonOf } from "../../../base/command_error.ts";
-import { waitAtMost } from "../../../client/calls/pause.ts";
+import { waitAtMost } from "../../../platform/wait.ts";
 import { PLATFORM_CLOCK } from "../../../platform/clock.ts";
 import { exitOf } from "../../runtime/child_process.ts";
 import { sendSignal } from "./signals.ts";
@@ -102,14 +102,9 @@ export class Watchdog implements AsyncDisposable {
    */
   async waitUntilReady(timeoutMs: number = READY_TIMEOUT_MS): Promise<void> {
     if (this.#shell.pid !== undefined) {
-      let isReady = false;
-      const ready = text(this.#shell.stdout!).then(() => isReady = true);
-      await waitAtMost(PLATFORM_CLOCK, timeoutMs, ready);
-      if (!isReady) {
-        throw new CommandError(
-          `Cannot run the program: its watchdog, /bin/sh, did not start within ${timeoutMs} ms`,
-        );
-      }
+      const message = `Cannot run the program: its watchdog did not start within ${timeoutMs} ms`;
+      const output = await waitAtMost(PLATFORM_CLOCK, timeoutMs, text(this.#shell.stdout!));
+      if (output === undefined) throw new CommandError(message);
     }
     // Why before the program starts: it can run for a while before its `spawn` returns.
     for (const name of FORWARDED) {

@@ -1,6 +1,7 @@
 /** The limits of the handlers that run from the alarm. */
 import type { Clock } from "../../../base/clock.ts";
 import { KvorumError } from "../../../client/errors.ts";
+import { deadline } from "../../../platform/wait.ts";
 
 /** A handler's signal aborts after this long. */
 export const HANDLER_MS_MAX = 9 * 60_000;
@@ -50,15 +51,7 @@ export class Budget {
 
 /** Runs a handler, and rejects if it hangs, so that its task can be retried. */
 export async function unlessHung(clock: Clock, run: () => void | Promise<void>): Promise<void> {
-  const { promise: hung, reject } = Promise.withResolvers<never>();
   const message = `the handler did not return within ${ABANDON_MS} ms`;
-  const timer = clock.after(
-    ABANDON_MS,
-    () => reject(new KvorumError("DEADLINE_EXCEEDED", message)),
-  );
-  try {
-    await Promise.race([run(), hung]);
-  } finally {
-    timer.stop();
-  }
+  const toError = () => new KvorumError("DEADLINE_EXCEEDED", message);
+  await deadline(clock, ABANDON_MS, Promise.resolve(run()), toError);
 }

@@ -1,6 +1,6 @@
 import { faultOfRole } from "../../../backend/member/validation/message_rights.ts";
 import type { MemberId } from "../../../base/ids.ts";
-import { pause } from "../../../client/calls/pause.ts";
+import { pause } from "../../../platform/wait.ts";
 import { CloseCode } from "../../../net/peer/close_code.ts";
 import type { TransportEvent } from "../../../net/peer/transport_event.ts";
 import type { Report } from "../../membership/problem_reports.ts";

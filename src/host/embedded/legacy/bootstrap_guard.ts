@@ -1,5 +1,5 @@
 import type { MemberId } from "../../../base/ids.ts";
-import { pause } from "../../../client/calls/pause.ts";
+import { pause } from "../../../platform/wait.ts";
 import { CloseCode } from "../../../net/peer/close_code.ts";
 import type { TransportEvent } from "../../../net/peer/transport_event.ts";
 import { conflictWith, DIAL_WAIT_MS } from "../../membership/legacy/first_start.ts";

@@ -1,6 +1,6 @@
 import type { InitialMember } from "../../../backend/member/membership/identity.ts";
 import type { MemberId } from "../../../base/ids.ts";
-import { pause } from "../../../client/calls/pause.ts";
+import { pause } from "../../../platform/wait.ts";
 import { CloseCode } from "../../../net/peer/close_code.ts";
 import type { TransportEvent } from "../../../net/peer/transport_event.ts";
 import { warnOnce } from "../../../platform/warnings.ts";

@@ -8,7 +8,7 @@ import { sleep } from "../../../base/sleep.ts";
 import type { KvorumClient } from "../../../client/client.ts";
 import { connect } from "../../../client/connect.ts";
 import { type ErrorCode, KvorumError } from "../../../client/errors.ts";
-import { pause } from "../../../client/calls/pause.ts";
+import { pause } from "../../../platform/wait.ts";
 import type { MemberRecord } from "../../../core/state_machine/member.ts";
 import { CLUSTER, type MemberListResponse } from "../../../proto/cluster.ts";
 import { expectedAt, type ExpectedMember } from "../../membership/legacy/first_start.ts";

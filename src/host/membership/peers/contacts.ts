@@ -1,5 +1,5 @@
 import { messageOf } from "../../../base/error_message.ts";
-import { pause } from "../../../client/calls/pause.ts";
+import { pause } from "../../../platform/wait.ts";
 import { canonicalUrl, isPeerUrl } from "../peer_urls.ts";
 import type { Exchange, Failure } from "./exchange.ts";
 import type { Profile } from "./messages.ts";

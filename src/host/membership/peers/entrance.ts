@@ -1,7 +1,7 @@
 import type { MemberIdentity } from "../../../backend/member/membership/identity.ts";
 import type { Bootstrap, UnusedStorage } from "../../../backend/member/options.ts";
 import { backoffMs } from "../../../base/backoff.ts";
-import { pause } from "../../../client/calls/pause.ts";
+import { pause } from "../../../platform/wait.ts";
 import { explainObstacle, withFailures } from "./advice.ts";
 import type { GroupContext } from "./context.ts";
 import { entryStep, type Obstacle } from "./entry_step.ts";

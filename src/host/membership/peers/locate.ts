@@ -1,6 +1,6 @@
 import { backoffMs } from "../../../base/backoff.ts";
 import { NO_MEMBER } from "../../../base/ids.ts";
-import { pause } from "../../../client/calls/pause.ts";
+import { pause } from "../../../platform/wait.ts";
 import { recoveryAdvice, withFailures } from "./advice.ts";
 import type { Survey } from "./contacts.ts";
 import type { RunningContext } from "./context.ts";

@@ -14,7 +14,7 @@ import type { Roster } from "../../../backend/member/membership/roster.ts";
 import type { Bootstrap, UnusedStorage } from "../../../backend/member/options.ts";
 import { assert } from "../../../base/assert.ts";
 import { NO_MEMBER } from "../../../base/ids.ts";
-import { pause } from "../../../client/calls/pause.ts";
+import { pause } from "../../../platform/wait.ts";
 import type { PeerMesh } from "../../../net/peer/peer_mesh.ts";
 import { StorageError } from "../../../storage/errors.ts";
 import { becomeVoter } from "../promotion.ts";

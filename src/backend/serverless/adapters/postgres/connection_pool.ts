@@ -3,7 +3,7 @@ import { SqlState, sqlStateOf } from "./classify_error.ts";
 import { CONNECT_TIMEOUT_MS } from "./connect.ts";
 import { type Client, type Pipeline, type Row, runStatement } from "./driver.ts";
 import { PreparedStatements } from "./prepared_statements.ts";
-import { within } from "./time_limit.ts";
+import { withTimeLimit } from "./time_limit.ts";
 
 /** SQLSTATEs after which the connection is unusable, or its server may no longer be the primary. */
 const FATAL_STATES = /^(08|25P02|57P|58|XX)/;
@@ -84,7 +84,7 @@ export class ConnectionPool {
       const { connection: { client, setup }, prepared } = slot;
       const pipeline = { setup: slot.isSetUp ? undefined : setup, afterCommit, prepared };
       const running = runStatement(client, text, values, pipeline);
-      const rows = await within(running, timeoutMs, "response", this.#closed.signal);
+      const rows = await withTimeLimit(running, timeoutMs, "response", this.#closed.signal);
       slot.isSetUp = true;
       isBroken = isDemoted?.(rows) ?? false;
       return rows;
@@ -125,7 +125,9 @@ export class ConnectionPool {
     this.#grow();
     // The attempt to connect may outlast this wait. It then serves the store's retry.
     const leave = (error: unknown) => this.#waiters.delete(waiter) && waiter.reject(error);
-    within(waiter.promise, CONNECT_TIMEOUT_MS, "connection", this.#closed.signal).catch(leave);
+    withTimeLimit(waiter.promise, CONNECT_TIMEOUT_MS, "connection", this.#closed.signal).catch(
+      leave,
+    );
     return await waiter.promise;
   }
 

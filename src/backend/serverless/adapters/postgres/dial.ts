@@ -5,7 +5,7 @@ import { runStatement } from "./driver.ts";
 import type { PostgresPool, PostgresPoolClient } from "./options.ts";
 import type { PrimaryFinder } from "./primary_finder.ts";
 import { FROZEN_MS, setUpIfDirect } from "./session_limits.ts";
-import { TimeLimitError, within } from "./time_limit.ts";
+import { TimeLimitError, withTimeLimit } from "./time_limit.ts";
 
 /** The longest wait behind the application's queries: a fraction of the shortest lease, 2 s. */
 const QUEUE_WAIT_MS_MAX = 250;
@@ -64,7 +64,7 @@ async function checkOut(
   const queued = pool.connect();
   if (!isLimited(pool)) return borrowed(await queued, onError);
   try {
-    return borrowed(await within(queued, QUEUE_WAIT_MS_MAX, "connection", signal), onError);
+    return borrowed(await withTimeLimit(queued, QUEUE_WAIT_MS_MAX, "connection", signal), onError);
   } catch (error) {
     const isExhausted = pool.totalCount >= pool.options.max && !pool.ending && !signal.aborted;
     // The pool's own timeout may be the shorter one.
@@ -131,7 +131,7 @@ async function requireNoTransaction(
   // Older versions of the driver do not keep the status. `runStatement` fails inside a transaction.
   const status = (pooled as { getTransactionStatus?(): string }).getTransactionStatus?.();
   if (status === "I") return;
-  await within(runStatement(client, "SELECT"), CONNECT_TIMEOUT_MS, "response", signal);
+  await withTimeLimit(runStatement(client, "SELECT"), CONNECT_TIMEOUT_MS, "response", signal);
 }
 
 function isLimited(pool: PostgresPool): pool is LimitedPool {

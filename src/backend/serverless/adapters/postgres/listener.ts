@@ -4,7 +4,7 @@ import { disconnect } from "./connect.ts";
 import { type Client, runStatement } from "./driver.ts";
 import type { PrimaryFinder } from "./primary_finder.ts";
 import { FROZEN_MS, limitIdleSession, limitSends } from "./session_limits.ts";
-import { TimeLimitError, within } from "./time_limit.ts";
+import { TimeLimitError, withTimeLimit } from "./time_limit.ts";
 
 /** How long a statement, or a test notification, may take on the listening connection. */
 const RESPONSE_TIMEOUT_MS = 3_000;
@@ -123,7 +123,7 @@ export class Listener {
       for (const { onTip } of this.#subscribers) onTip(tip);
     });
     const run = (text: string, timeoutMs = RESPONSE_TIMEOUT_MS) =>
-      within(runStatement(client, text), timeoutMs, "response", signal);
+      withTimeLimit(runStatement(client, text), timeoutMs, "response", signal);
     const [{ pid }] = await run("SELECT pg_backend_pid() AS pid");
     const isDirect = Number(pid) === client.processID;
     // LISTEN through a transaction pooler would subscribe a server connection that other clients use next.
@@ -165,10 +165,12 @@ export class Listener {
       client.on("notification", (message) => message.payload === payload && resolve(true));
     });
     await this.#options.notify(payload);
-    return await within(arrived, RESPONSE_TIMEOUT_MS, "notification", signal).catch((error) => {
-      if (error instanceof TimeLimitError) return false;
-      throw error;
-    });
+    return await withTimeLimit(arrived, RESPONSE_TIMEOUT_MS, "notification", signal).catch(
+      (error) => {
+        if (error instanceof TimeLimitError) return false;
+        throw error;
+      },
+    );
   }
 
   #giveUp(reason: string): false {

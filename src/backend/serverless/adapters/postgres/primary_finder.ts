@@ -17,7 +17,7 @@ import {
   type Resolve,
   resolveHost,
 } from "./endpoints.ts";
-import { within } from "./time_limit.ts";
+import { withTimeLimit } from "./time_limit.ts";
 
 /** The start time tells one server under two addresses from two servers. */
 const ROLE = `SELECT pg_is_in_recovery() AS is_standby,
@@ -104,7 +104,7 @@ export class PrimaryFinder {
       return null;
     };
     const resolving = endpointsOf(address, this.#resolve);
-    const endpoints = await within(resolving, this.#timeoutMs, "DNS response", signal)
+    const endpoints = await withTimeLimit(resolving, this.#timeoutMs, "DNS response", signal)
       .catch(noteFailure(address)) ?? [];
     if (endpoints.length > 0) this.#hasSeveralIps = endpoints.length > 1;
     for (const endpoint of movedToFront(endpoints, ({ ip }) => ip === this.#lastPrimary?.ip)) {
@@ -119,7 +119,7 @@ export class PrimaryFinder {
     const needsWrites = this.#settings.values.target_session_attrs === "read-write";
     // With one endpoint, the check is left to the reads, which make it anyway.
     if (!this.hasAlternatives && !needsWrites) return { client, endpoint, isReadOnly: false };
-    const [role] = await within(
+    const [role] = await withTimeLimit(
       runStatement(client, ROLE),
       this.#timeoutMs,
       "response",

@@ -2,7 +2,7 @@
 import type { Clock } from "../../../../base/clock.ts";
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
 import type { RangeResult } from "../../../kv/results.ts";
-import { pause } from "../../../calls/pause.ts";
+import { pause } from "../../../../platform/wait.ts";
 import { linkSignals } from "../../../calls/signals.ts";
 import { asOperation } from "../../../tracing/trace_context.ts";
 import { op } from "../../../kv/txn.ts";

@@ -1,5 +1,5 @@
 /** The attempt of a job that must run alone. A crash after its recorded start can make a dead letter. */
-import { waitAtMost } from "../../../calls/pause.ts";
+import { waitAtMost } from "../../../../platform/wait.ts";
 import { OutcomeUnknownError } from "../../../errors.ts";
 import type { KeyValue } from "../../../kv/key_value.ts";
 import { op } from "../../../kv/txn.ts";

@@ -4,7 +4,7 @@ import { warnOnce } from "../../../../platform/warnings.ts";
 import type { KvorumClient } from "../../../client.ts";
 import { OutcomeUnknownError } from "../../../errors.ts";
 import { SESSION_RETRY_MS } from "../../../limits.ts";
-import { pause } from "../../../calls/pause.ts";
+import { pause } from "../../../../platform/wait.ts";
 import { linkSignals } from "../../../calls/signals.ts";
 import { type HoldOptions, isTransient, runInSessions } from "../../sessions/hold.ts";
 import { isRejectedAsFull } from "../../server_errors.ts";

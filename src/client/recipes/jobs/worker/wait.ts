@@ -1,7 +1,7 @@
 import { JOBS, type WaitRequest } from "../../../../proto/jobs.ts";
 import type { KvorumClient } from "../../../client.ts";
 import { KvorumError } from "../../../errors.ts";
-import { pause } from "../../../calls/pause.ts";
+import { pause } from "../../../../platform/wait.ts";
 import type { IdleWatch } from "./claimer.ts";
 
 /**

@@ -1,0 +1,54 @@
+/** The ways to wait with a time limit. */
+import type { Clock } from "../base/clock.ts";
+
+/** Waits for a duration. Resolves early, and does not reject, if the signal aborts. */
+export function pause(clock: Clock, durationMs: number, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    if (signal.aborted || durationMs <= 0) return resolve();
+    const end = () => {
+      timer.stop();
+      signal.removeEventListener("abort", end);
+      resolve();
+    };
+    const timer = clock.after(durationMs, end);
+    signal.addEventListener("abort", end);
+  });
+}
+
+/** Waits for a promise, and resolves with undefined if that takes longer than `durationMs`. */
+export async function waitAtMost<T>(
+  clock: Clock,
+  durationMs: number,
+  promise: Promise<T>,
+): Promise<T | undefined> {
+  const settled = new AbortController();
+  try {
+    return await Promise.race([
+      promise,
+      pause(clock, durationMs, settled.signal) as Promise<undefined>,
+    ]);
+  } finally {
+    settled.abort();
+  }
+}
+
+/** Waits for a promise. Rejects with `toError()` after `durationMs`, or with the signal's reason. */
+export async function deadline<T>(
+  clock: Clock,
+  durationMs: number,
+  promise: Promise<T>,
+  toError: () => Error,
+  signal?: AbortSignal,
+): Promise<T> {
+  const { promise: ended, reject } = Promise.withResolvers<never>();
+  const onAbort = () => reject(signal?.reason);
+  const timer = clock.after(durationMs, () => reject(toError()));
+  if (signal?.aborted) onAbort();
+  signal?.addEventListener("abort", onAbort);
+  try {
+    return await Promise.race([promise, ended]);
+  } finally {
+    timer.stop();
+    signal?.removeEventListener("abort", onAbort);
+  }
+}
