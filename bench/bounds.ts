@@ -1,7 +1,7 @@
 /**
  * Peak memory and the longest pause of operations that grow with the data. Each part runs on a new
- * cluster, at each scale, and beside etcd if `--etcd` names its program and the part applies to it. At
- * scale 10 the parts are:
+ * cluster, at each scale, and beside etcd if `--etcd` names its program and the part applies to it.
+ * At scale 10 the parts are:
  *
  * - memory: 64 unpaced writers put 100 kB values until a 2 GiB quota is full; the members restart;
  *   and every other key is deleted and compacted
@@ -15,8 +15,8 @@
  * - expire: 50,000 leases with one key each that expire in the same second
  * - rights: a user's first request after its role got 40,000 permissions, a third of each type
  *
- * A pause is a delay of the event loop, so etcd has none. The slowest put of another client compares
- * the two. Requires Linux.
+ * A pause is a delay of the event loop, so etcd has none. The slowest put of another client
+ * compares the two. Requires Linux.
  *
  * deno task bench bounds [--parts NAME,…] [--scales 1,10] [--members N] [--rounds N] [--etcd PATH]
  *     [--only kvorum|etcd]
@@ -124,7 +124,8 @@ async function memory({ subject, scale, isEtcd, report }: Run): Promise<void> {
   const compaction = await subject.measure(async () => {
     await subject.grpc("KV/DeleteRange", count / 2, WRITERS, deleteOf);
     await compact(subject, isEtcd);
-    // Kvorum's `physical` waits for at most 5 s, and each write advances its compaction by one step.
+    // Kvorum's `physical` waits for at most 5 s, and each write advances its compaction by one
+    // step.
     while (!isEtcd && await bytesInUse() > 0.52 * quotaAt(scale)) {
       await subject.grpc("KV/DeleteRange", 100, 1, deleteOf);
     }

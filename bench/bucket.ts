@@ -1,7 +1,7 @@
 /**
- * Requests, cost and speed of a store in a bucket, on a model of S3 in virtual time. A GET takes 20 ms,
- * and a PUT or LIST 40 ms, each within 30 %. The peer is one plain PUT for each write. CPU time is not
- * part of the model, so the results do not depend on the machine.
+ * Requests, cost and speed of a store in a bucket, on a model of S3 in virtual time. A GET takes 20
+ * ms, and a PUT or LIST 40 ms, each within 30 %. The peer is one plain PUT for each write. CPU time
+ * is not part of the model, so the results do not depend on the machine.
  *
  * deno task bench bucket [--seed N]
  */
@@ -50,7 +50,9 @@ async function measureLoad(instances: number, callers: number): Promise<void> {
   await Promise.all(stores.map((store) => store.close()));
 }
 
-/** Samples a whole snapshot interval, because a start replays the entries since the last snapshot. */
+/**
+ * Samples a whole snapshot interval, because a start replays the entries since the last snapshot.
+ */
 async function measureStarts(keys: number): Promise<void> {
   await using writer = await model.openInstance();
   const value = "x".repeat(256);

@@ -1,12 +1,14 @@
 /**
- * The bytes that an instance reads to catch up with a busy store, on PostgreSQL and SQLite, and the puts
- * per second beside the previous release.
+ * The bytes that an instance reads to catch up with a busy store, on PostgreSQL and SQLite, and the
+ * puts per second beside the previous release.
  *
- * deno task bench catch_up [--only bytes|puts] [--megabytes N,…] [--mbits N] [--rounds N] [--seconds N]
+ * deno task bench catch_up [--only bytes|puts] [--megabytes N,…] [--mbits N] [--rounds N]
+ * [--seconds N]
  *
- * All instances run in this process. One overwrites random keys with 1 MB a second. The bytes are those
- * that the adapter returns, delayed as by a link of `--mbits` (default 100); PostgreSQL sends twice as
- * many, in hexadecimal. `--only puts` takes about 90 s. Needs PostgreSQL and the repository's history.
+ * All instances run in this process. One overwrites random keys with 1 MB a second. The bytes are
+ * those that the adapter returns, delayed as by a link of `--mbits` (default 100); PostgreSQL sends
+ * twice as many, in hexadecimal. `--only puts` takes about 90 s. Needs PostgreSQL and the
+ * repository's history.
  */
 import { randomBytes, randomInt } from "node:crypto";
 import { type SharedDatabase, status, type Store } from "../src/host/serverless/mod.ts";

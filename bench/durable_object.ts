@@ -1,7 +1,7 @@
 /**
- * A store in a Durable Object in local workerd, beside a bare object that makes one SQLite write per
- * call: latency, throughput, rows written, waking, memory and bundle size. Keys have 32 bytes, and values
- * 256.
+ * A store in a Durable Object in local workerd, beside a bare object that makes one SQLite write
+ * per call: latency, throughput, rows written, waking, memory and bundle size. Keys have 32 bytes,
+ * and values 256.
  *
  * deno task bench durable_object [--only puts,wake,memory,bundle] [--rounds N] [--stores N]
  */

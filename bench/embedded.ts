@@ -3,9 +3,9 @@
  *
  * deno task bench embedded [--etcd PATH] [--rounds N]
  *
- * Each member is a process with default settings and the file log. Every process has the same number of
- * callers; etcd's client has as many in all, and spreads its requests over the members. Values have 256
- * bytes. Needs Linux, Go, ss and etcd (default: the one on PATH).
+ * Each member is a process with default settings and the file log. Every process has the same
+ * number of callers; etcd's client has as many in all, and spreads its requests over the members.
+ * Values have 256 bytes. Needs Linux, Go, ss and etcd (default: the one on PATH).
  */
 import { fileURLToPath } from "node:url";
 import { ETCD, LocalCluster, type Program } from "../tests/support/local_cluster.ts";

@@ -1,6 +1,6 @@
 /**
- * The CPU of one increment on a SQLite store, while other counters expire one after another. The store
- * also holds many logins, which are either permanent or expire in ten days.
+ * The CPU of one increment on a SQLite store, while other counters expire one after another. The
+ * store also holds many logins, which are either permanent or expire in ten days.
  *
  * deno task bench expiry [--keys N] [--rounds N]
  */

@@ -1,7 +1,8 @@
 /**
- * Increments of one key by contending clients, on one durable member: `increment`, beside `transact`,
- * etcd's compare-and-swap loop (npm's etcd3) and `INCR` on Valkey with `appendfsync always`. Each
- * client has its own connection and one call in flight. A peer that is not installed is left out.
+ * Increments of one key by contending clients, on one durable member: `increment`, beside
+ * `transact`, etcd's compare-and-swap loop (npm's etcd3) and `INCR` on Valkey with
+ * `appendfsync always`. Each client has its own connection and one call in flight. A peer that is
+ * not installed is left out.
  *
  * deno task bench increments [--seconds N] [--rounds N]
  */

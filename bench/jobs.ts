@@ -1,6 +1,7 @@
 /**
- * Throughput and cost of job queues on durable members, beside BullMQ on Redis with `appendfsync always`
- * if `redis-server` is installed. Both sides stay running, are warmed up, and take turns. Needs Linux.
+ * Throughput and cost of job queues on durable members, beside BullMQ on Redis with
+ * `appendfsync always` if `redis-server` is installed. Both sides stay running, are warmed up, and
+ * take turns. Needs Linux.
  *
  * deno task bench jobs [--only workers|idle|cluster|backlog] [--jobs N] [--rounds N] [--level N]
  */

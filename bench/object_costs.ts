@@ -1,8 +1,9 @@
 /**
- * What Cloudflare bills for each use of a store in a Durable Object, counted in local workerd: requests,
- * alarms, and rows written and read. Rows include alarms, checkpoints, the trimming of the log and the later expiry
- * of keys. Each use has its own object, and runs about 50 times a second with TTLs of 2 s. Rare jobs
- * and scheduled runs come four times a second, so that none shares an alarm or a commit.
+ * What Cloudflare bills for each use of a store in a Durable Object, counted in local workerd:
+ * requests, alarms, and rows written and read. Rows include alarms, checkpoints, the trimming of
+ * the log and the later expiry of keys. Each use has its own object, and runs about 50 times a
+ * second with TTLs of 2 s. Rare jobs and scheduled runs come four times a second, so that none
+ * shares an alarm or a commit.
  *
  * deno task bench object_costs [--count N]
  */

@@ -1,8 +1,8 @@
 /**
- * A paged Durable Object with a million keys and 100,000 leases, and one with 1,000 keys, in local workerd.
- * Each runs beside its twin on the previous release, and beside an object of release 0.4.0 that holds 1,000
- * keys in memory. Keys have 32 bytes, and values 256. Times are the CPU time of all of workerd's threads,
- * and include the calling Worker.
+ * A paged Durable Object with a million keys and 100,000 leases, and one with 1,000 keys, in local
+ * workerd. Each runs beside its twin on the previous release, and beside an object of release 0.4.0
+ * that holds 1,000 keys in memory. Keys have 32 bytes, and values 256. Times are the CPU time of
+ * all of workerd's threads, and include the calling Worker.
  *
  * deno task bench paged_object [--only calls,rows,wake,memory,expiry] [--rounds N] [--keys N]
  */
@@ -77,7 +77,9 @@ function summary(values: readonly number[]): string {
   return `${sorted[sorted.length >> 1]} (${sorted[0]} to ${sorted.at(-1)})`;
 }
 
-/** Measures the subjects in turn, in alternating order, and prints ratios. The first round warms up. */
+/**
+ * Measures the subjects in turn, in alternating order, and prints ratios. The first round warms up.
+ */
 async function compare(title: string, measure: (it: Subject) => Promise<number>): Promise<void> {
   const times = new Map(SUBJECTS.map((subject) => [subject, [] as number[]]));
   for (let round = 0; round <= rounds; round++) {
@@ -113,7 +115,8 @@ function backupOf(keyCount: number, ttlSeconds?: number): ReadableStream<Uint8Ar
 
 async function restore({ workerd, name, keyCount }: Subject, ttlSeconds?: number): Promise<number> {
   const backup = backupOf(keyCount, ttlSeconds);
-  // workerd closes an idle connection while the backup is built, and `fetch` must notice that first.
+  // workerd closes an idle connection while the backup is built, and `fetch` must notice that
+  // first.
   await sleep(IDLE_MS);
   return await cpuMsOf(workerd, () => workerd.run("restore", `Store/${name}`, backup));
 }
@@ -138,7 +141,8 @@ async function measureRows(): Promise<void> {
 
 async function measureWaking(): Promise<void> {
   for (const subject of LARGE_SUBJECTS) await run(subject, "fillRetryTable");
-  // The small stores are new ones, without the history and the retry table of the other measurements.
+  // The small stores are new ones, without the history and the retry table of the other
+  // measurements.
   const wakingOf = (it: Subject) => LARGE_SUBJECTS.includes(it) ? it : { ...it, name: "new" };
   for (const subject of SMALL_SUBJECTS) await run(wakingOf(subject), "fill");
   await sleep(IDLE_MS);
@@ -190,7 +194,9 @@ async function measureMemory(subject: Subject): Promise<void> {
   socket.close();
 }
 
-/** The latency of gets and puts of random keys, while all leases of a large store expire at once. */
+/**
+ * The latency of gets and puts of random keys, while all leases of a large store expire at once.
+ */
 async function measureExpiry(subject: Subject): Promise<void> {
   const { title, workerd } = subject;
   const ttlSeconds = 5;

@@ -3,8 +3,9 @@
  *
  * deno task bench postgres_jobs [--loads PROCESSESxCONCURRENCY,…] [--jobs N] [--rounds N]
  *
- * Each measurement has a new database with a backlog of empty jobs, which worker processes drain. Every
- * queue has its default settings, and syncs each commit. Needs PostgreSQL, and downloads both packages.
+ * Each measurement has a new database with a backlog of empty jobs, which worker processes drain.
+ * Every queue has its default settings, and syncs each commit. Needs PostgreSQL, and downloads both
+ * packages.
  */
 import { PostgresServer } from "../tests/backend/serverless/postgres_server.ts";
 import { flag } from "../tools/program.ts";

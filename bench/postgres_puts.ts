@@ -4,9 +4,9 @@
  * deno task bench postgres_puts [--loads INSTANCESxCALLERS,…] [--round-trips MS,…] [--commit-ms N]
  *   [--rounds N] [--seconds N]
  *
- * All instances run in this process, and the three sides of a row alternate. A proxy adds each of the
- * round trips (default 0 and 8 ms). `--commit-ms` delays every commit, as a distant synchronous standby
- * does. Needs PostgreSQL and the repository's history.
+ * All instances run in this process, and the three sides of a row alternate. A proxy adds each of
+ * the round trips (default 0 and 8 ms). `--commit-ms` delays every commit, as a distant synchronous
+ * standby does. Needs PostgreSQL and the repository's history.
  */
 import pg from "pg";
 import process from "node:process";

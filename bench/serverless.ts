@@ -1,10 +1,10 @@
 /**
  * Latency, throughput, fairness and cold start of a serverless store, beside bare calls to the same
- * database. Each instance is a process, and a proxy puts the database 8 ms away. The remote Deno KV is
- * Deno's own client talking to a Kvorum member.
+ * database. Each instance is a process, and a proxy puts the database 8 ms away. The remote Deno KV
+ * is Deno's own client talking to a Kvorum member.
  *
- * deno task bench serverless [--database both|deno-kv|postgres] [--only requests,start] [--seconds N]
- *   [--rounds N]
+ * deno task bench serverless [--database both|deno-kv|postgres] [--only requests,start] [--seconds
+ * N] [--rounds N]
  */
 import { PostgresServer } from "../tests/backend/serverless/postgres_server.ts";
 import { startRemoteKv } from "../tests/backend/serverless/remote_kv.ts";

@@ -1,14 +1,15 @@
 /**
  * Throughput, latency and server costs per request of Kvorum and etcd under etcd's Go client.
  *
- * deno task bench throughput [--etcd PATH] [--rows NAME,…] [--rounds N] [--storage file|deno-kv] [--through all|leader|follower] [--against etcd,node,bun]
+ * deno task bench throughput [--etcd PATH] [--rows NAME,…] [--rounds N] [--storage file|deno-kv]
+ * [--through all|leader|follower] [--against etcd,node,bun]
  *
- * Each round starts a cluster of three members with default settings and runs the rows on it in order;
- * the TLS rows have a cluster of their own. Kvorum and etcd alternate, and each figure is the median of
- * the rounds (default 3). Requests go round-robin to all members, unless `--through` selects one.
- * `--against` names what Kvorum on Deno is compared with: etcd (the default), or Kvorum on another
- * runtime. Disk bytes are counted for the whole machine, which must be otherwise idle.
- * Needs Linux, Go, ss, openssl and etcd (default: the one on PATH).
+ * Each round starts a cluster of three members with default settings and runs the rows on it in
+ * order; the TLS rows have a cluster of their own. Kvorum and etcd alternate, and each figure is
+ * the median of the rounds (default 3). Requests go round-robin to all members, unless `--through`
+ * selects one. `--against` names what Kvorum on Deno is compared with: etcd (the default), or
+ * Kvorum on another runtime. Disk bytes are counted for the whole machine, which must be otherwise
+ * idle. Needs Linux, Go, ss, openssl and etcd (default: the one on PATH).
  *
  * Rows: put-cold, put-64, put-1, put-1000, get-1, get-1000, put-large, tls-64, tls-1.
  */

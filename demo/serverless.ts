@@ -1,6 +1,6 @@
 /**
- * A ticket counter that stays correct across any number of instances. To run it on Deno Deploy, create an
- * app with this file as its entry point and assign it a Deno KV database. Locally:
+ * A ticket counter that stays correct across any number of instances. To run it on Deno Deploy,
+ * create an app with this file as its entry point and assign it a Deno KV database. Locally:
  *
  *     deno run -A demo/serverless.ts    # then open http://localhost:8000/tickets
  *

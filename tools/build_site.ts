@@ -39,7 +39,10 @@ const STYLES = [
   "../demo/playground/style.css",
 ];
 
-/** Builds the pages of the checkout `root` into `directory`. @throws {Error} when it cannot be bundled. */
+/**
+ * Builds the pages of the checkout `root` into `directory`.
+ * @throws {Error} when it cannot be bundled.
+ */
 export async function buildSite(root: string, directory: string): Promise<void> {
   await Deno.mkdir(directory, { recursive: true });
   const make = async ([name, entry]: [string, string]) =>
@@ -65,7 +68,9 @@ function current(page: string, name: string): string {
   return page.replace(new RegExp(`(?<=<nav[^]*)href="${name}"`), '$& aria-current="page"');
 }
 
-/** The dashboard has a header of its own, so that no link leads between it and a simulated cluster. */
+/**
+ * The dashboard has a header of its own, so that no link leads between it and a simulated cluster.
+ */
 function asDashboard(page: string): string {
   return page.replace(/<header>[^]*<\/header>/, "")
     .replace("<title>", () => `<script>${FOLDER_REDIRECT}</script><title>`);

@@ -2,7 +2,8 @@ import { runDeno } from "./run_deno.ts";
 
 /**
  * Makes Deno download esbuild, unless it is cached. Call it before bundling in parallel: with an
- * empty cache each `deno bundle` installs esbuild and deletes the files that the others are copying.
+ * empty cache each `deno bundle` installs esbuild and deletes the files that the others are
+ * copying.
  *
  * @throws {Error} if the download fails.
  */

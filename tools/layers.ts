@@ -1,9 +1,9 @@
 /**
- * The rules for imports. `LAYERS` ranks the top folders of `src/`, and `MODULES` gives each part its
- * platform and its packages.
+ * The rules for imports. `LAYERS` ranks the top folders of `src/`, and `MODULES` gives each part
+ * its platform and its packages.
  *
- * Three checks read them: `check_layers.ts` (imports), `check_platforms.ts` (the library each module
- * is type-checked against) and `lint/rules.ts` (forbidden globals).
+ * Three checks read them: `check_layers.ts` (imports), `check_platforms.ts` (the library each
+ * module is type-checked against) and `lint/rules.ts` (forbidden globals).
  */
 
 /** Top folders or files of `src/` that have the same rank. */

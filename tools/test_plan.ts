@@ -125,14 +125,17 @@ export function byFolder(files: readonly string[]): Map<string, string[]> {
   return Map.groupBy(files, (file) => FOLDER.exec(file)?.[0] ?? ".");
 }
 
-/** Whether a job runs after all others. The contract suite starts several hosts, which fill the machine. */
+/**
+ * Whether a job runs after all others. The contract suite starts several hosts, which fill the
+ * machine.
+ */
 export function runsAlone({ files }: Job): boolean {
   return files.includes("tests/chaos/contract_test.ts");
 }
 
 /**
- * Whether a job is the long form of a simulation. It uses virtual time, so it can run at a low priority
- * while the other jobs wait for their programs.
+ * Whether a job is the long form of a simulation. It uses virtual time, so it can run at a low
+ * priority while the other jobs wait for their programs.
  */
 export function runsInBackground({ files, env }: Job): boolean {
   // This one waits in real time, and can time out at a low priority.

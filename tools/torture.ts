@@ -1,8 +1,9 @@
 /**
- * `deno task torture --storage file|deno-kv --rounds N [--seed N] [--power | --corrupt]` kills a member
- * under write load N times and checks every acknowledged write after each restart. `--power` cuts the power
- * of its disk instead, which requires permission to mount one. `--corrupt` also corrupts, truncates or
- * deletes each file after the kill: the store must then have every write or refuse to open.
+ * `deno task torture --storage file|deno-kv --rounds N [--seed N] [--power | --corrupt]` kills a
+ * member under write load N times and checks every acknowledged write after each restart. `--power`
+ * cuts the power of its disk instead, which requires permission to mount one. `--corrupt` also
+ * corrupts, truncates or deletes each file after the kill: the store must then have every write or
+ * refuse to open.
  */
 import { CuttableDisk } from "../tests/e2e/cuttable_disk.ts";
 import { corrupt } from "../tests/torture/corruption.ts";

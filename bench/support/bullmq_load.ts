@@ -1,4 +1,7 @@
-/** Runs the job load on BullMQ and a Redis of its own that fsyncs every write. Argument: a free port. */
+/**
+ * Runs the job load on BullMQ and a Redis of its own that fsyncs every write. Argument: a free
+ * port.
+ */
 import { cpuMs } from "./cost.ts";
 import { serveScenarios } from "./job_load.ts";
 

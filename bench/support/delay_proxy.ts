@@ -8,7 +8,9 @@ export interface DelayProxy extends Disposable {
   sentBytes(): number;
 }
 
-/** Starts a proxy that adds about `roundTripMs` between clients and the local server at `serverUrl`. */
+/**
+ * Starts a proxy that adds about `roundTripMs` between clients and the local server at `serverUrl`.
+ */
 export async function delayProxy(serverUrl: string, roundTripMs: number): Promise<DelayProxy> {
   const url = new URL(serverUrl);
   const port = Number(url.port);

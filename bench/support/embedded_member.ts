@@ -1,6 +1,6 @@
 /**
- * One member of `../embedded.ts`. It takes the flags of `kvorum serve`. A request to its client URL makes
- * it run a workload with its in-process client.
+ * One member of `../embedded.ts`. It takes the flags of `kvorum serve`. A request to its client URL
+ * makes it run a workload with its in-process client.
  */
 import { InProcessMember } from "@kvorum/kvorum/embedded";
 import { fileLogStore } from "@kvorum/kvorum/storage/file";

@@ -1,4 +1,7 @@
-/** The load of `bench/jobs.ts`, the same for every queue. Each queue runs it in a process of its own. */
+/**
+ * The load of `bench/jobs.ts`, the same for every queue. Each queue runs it in a process of its
+ * own.
+ */
 import { type Cost, inParallel, type Meter, stopwatch } from "./cost.ts";
 
 /** What sets a job apart from a plain one. */
@@ -23,7 +26,9 @@ export interface JobQueues {
 
 /** One measurement. */
 export interface JobScenario {
-  /** `drain`: workers run a backlog. `trickle`: idle workers get one job at a time. `rest`: none. */
+  /**
+   * `drain`: workers run a backlog. `trickle`: idle workers get one job at a time. `rest`: none.
+   */
   readonly load: "enqueue" | "drain" | "trickle" | "rest";
   readonly kind: keyof typeof KINDS;
   /** How many jobs are measured, and how many more wait behind them. */

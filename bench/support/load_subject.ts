@@ -27,7 +27,9 @@ export interface Cost {
   readonly elections: number;
 }
 
-/** A cluster of Kvorum or etcd on which single operations are measured. Requests go to its leader. */
+/**
+ * A cluster of Kvorum or etcd on which single operations are measured. Requests go to its leader.
+ */
 export class Subject implements AsyncDisposable {
   readonly #cluster: LocalCluster;
   #leader: ServerProcess;

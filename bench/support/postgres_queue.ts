@@ -1,7 +1,7 @@
 /**
- * One process of `bench/postgres_jobs.ts`. Arguments: the queue's name, the database's URL, and either
- * `enqueue COUNT` or `work CONCURRENCY`. A worker prints `r` once it holds a job, waits for a byte on its
- * input, and then prints a dot for each job.
+ * One process of `bench/postgres_jobs.ts`. Arguments: the queue's name, the database's URL, and
+ * either `enqueue COUNT` or `work CONCURRENCY`. A worker prints `r` once it holds a job, waits for
+ * a byte on its input, and then prints a dot for each job.
  */
 import { inParallel } from "./cost.ts";
 

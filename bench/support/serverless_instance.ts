@@ -1,4 +1,7 @@
-/** One instance for `bench/serverless.ts`: runs the job in its argument and prints the result as JSON. */
+/**
+ * One instance for `bench/serverless.ts`: runs the job in its argument and prints the result as
+ * JSON.
+ */
 import pg from "pg";
 import { DenoKvDatabase } from "../../src/backend/serverless/adapters/deno_kv_database.ts";
 import {

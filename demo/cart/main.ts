@@ -1,5 +1,6 @@
 /**
- * A shopping cart for each user that updates live in all tabs, reloads offline and signs out everywhere.
+ * A shopping cart for each user that updates live in all tabs, reloads offline and signs out
+ * everywhere.
  *
  *     deno run -A demo/cart/main.ts                  # on the serverless store, in memory
  *     KVORUM_USER=root:PASSWORD deno run -A demo/cart/main.ts http://127.0.0.1:2379

@@ -1,4 +1,5 @@
-// A service worker that keeps the page's own files, so that it reloads offline. Kvorum stores the data.
+// A service worker that keeps the page's own files, so that it reloads offline. Kvorum stores the
+// data.
 const FILES = ["/", "/page.js", "/worker.js", "/endpoints"];
 // A network that drops packets never fails a request, so the cache is used after this long.
 const NETWORK_TIMEOUT_MS = 2_000;

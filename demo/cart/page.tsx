@@ -32,7 +32,10 @@ async function request(path: string, init?: RequestInit): Promise<string> {
   return text;
 }
 
-/** Throwing means "unavailable", and the replica starts from its copy. An empty token means "signed out". */
+/**
+ * Throwing means "unavailable", and the replica starts from its copy. An empty token means "signed
+ * out".
+ */
 async function token(): Promise<string> {
   const response = await fetch("/token", { signal: AbortSignal.timeout(TIMEOUT_MS) });
   if (response.ok) return await response.text();

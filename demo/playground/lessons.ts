@@ -11,7 +11,10 @@ interface Lesson {
   readonly why: string;
   /** Whether an application uses the cluster during this step. */
   readonly showsApplication?: boolean;
-  /** Whether the step is about a read replica. Its panel then has the buttons, and decides when it is done. */
+  /**
+   * Whether the step is about a read replica. Its panel then has the buttons, and decides when it
+   * is done.
+   */
   readonly showsReplica?: boolean;
   /** The text of the button that calls `act`, in place of "Do it for me". */
   readonly actLabel?: string;

@@ -13,7 +13,10 @@ export class ReplicaLink {
     this.#playground = playground;
   }
 
-  /** The replica's endpoint. It tries the running members in turn, and leads nowhere while it is cut. */
+  /**
+   * The replica's endpoint. It tries the running members in turn, and leads nowhere while it is
+   * cut.
+   */
   readonly dial = (): Channel => {
     const { running } = this.#playground;
     return this.#channel = this.#isCut || running.length === 0

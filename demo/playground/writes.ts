@@ -36,7 +36,10 @@ export async function write(
   }
 }
 
-/** The playground slows its network so that messages can be seen, which takes most of a write's time. */
+/**
+ * The playground slows its network so that messages can be seen, which takes most of a write's
+ * time.
+ */
 function committed(revision: number, tookMs: number, delayMs: number): string {
   const time = delayMs === 0 ? `in ${tookMs} ms` : `in slow motion: each hop takes ${delayMs} ms`;
   return `Committed at revision ${revision} ${time}`;

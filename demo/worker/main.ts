@@ -1,6 +1,7 @@
 /**
- * The shopping cart of `demo/cart` on Cloudflare Workers, with its store in a Durable Object. The object
- * also sends a delayed reminder and counts all items on a schedule, from its alarm. Both only log.
+ * The shopping cart of `demo/cart` on Cloudflare Workers, with its store in a Durable Object. The
+ * object also sends a delayed reminder and counts all items on a schedule, from its alarm. Both
+ * only log.
  *
  *     npx wrangler dev --cwd demo/worker
  */

@@ -30,8 +30,9 @@ export interface CallContext {
   /** Whether the call is a gRPC server stream, whose client may be one of etcd's tools. */
   readonly isGrpcStream?: boolean;
   /**
-   * Whether a range with a limit may return fewer keys and `more`, in place of exceeding a byte limit.
-   * Kvorum's own clients get the error and retry, because `typed().range` of release 0.5 ignores `more`.
+   * Whether a range with a limit may return fewer keys and `more`, in place of exceeding a byte
+   * limit. Kvorum's own clients get the error and retry, because `typed().range` of release 0.5
+   * ignores `more`.
    */
   readonly acceptsShortPages?: boolean;
   /** The size of an Authenticate request as it arrived, including any unknown fields. */

@@ -17,7 +17,10 @@ export interface BidiStream<Q, A> {
   readonly failure: RpcError | null;
   /** Backpressure: whether the protocol should stop reading requests until responses are taken. */
   readonly full: boolean;
-  /** Handles a request from the client. @throws {RpcError} */
+  /**
+   * Handles a request from the client.
+   * @throws {RpcError}
+   */
   send(request: Q): void;
   /** The next response, or null if none is ready. */
   take(): A | null;
@@ -29,7 +32,10 @@ export interface BidiStream<Q, A> {
   end(failure?: RpcError | null): void;
 }
 
-/** Iterates over a stream's responses. @throws {RpcError} if the server ends the stream */
+/**
+ * Iterates over a stream's responses.
+ * @throws {RpcError} if the server ends the stream
+ */
 export async function* responsesOf<A>(
   stream: Omit<BidiStream<never, A>, "send">,
 ): AsyncGenerator<A> {

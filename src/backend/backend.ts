@@ -33,8 +33,8 @@ export interface Host {
 }
 
 /**
- * A state machine and the log that drives it, as the services use them. Asynchronous methods reject with
- * a `MemberError`, whose reason becomes the client's error.
+ * A state machine and the log that drives it, as the services use them. Asynchronous methods reject
+ * with a `MemberError`, whose reason becomes the client's error.
  */
 export interface Backend extends Host {
   /** Identifies the stored history. Read replicas reload when it changes. */
@@ -95,8 +95,8 @@ export interface OnDemandState {
    */
   refresh(isStrict?: boolean): Promise<void> | null;
   /**
-   * `refresh` does not wait for a backlog of leases that are due. A request that reads keys or leases
-   * without `linearize` must then wait for this too.
+   * `refresh` does not wait for a backlog of leases that are due. A request that reads keys or
+   * leases without `linearize` must then wait for this too.
    *
    * @param footprint What the request reads, if not everything.
    */
@@ -140,7 +140,9 @@ export interface OwnDisk {
 export interface RaisesAlarm {
   /** The command that frees history before the alarm is raised, if retention allows it. */
   compactionForSpace(): Command | null;
-  /** Throws the client's error if the write exceeds this process's memory, which raises no alarm. */
+  /**
+   * Throws the client's error if the write exceeds this process's memory, which raises no alarm.
+   */
   requireMemoryFor(costBytes: number): void;
 }
 

@@ -21,7 +21,9 @@ import {
   WITHHELD_BODY,
 } from "../proto/command.ts";
 
-/** Added to a retry's age, for its time in transit and for the error of the lease clock's estimate. */
+/**
+ * Added to a retry's age, for its time in transit and for the error of the lease clock's estimate.
+ */
 const TRANSIT_MS = 1_000;
 
 /** A request's identity, and what was known when it arrived. */
@@ -72,7 +74,8 @@ export class RetryScreen {
     const { forgottenThroughMs } = identities;
     if (forgottenThroughMs === -Infinity) return false;
     if (forgottenThroughMs === request.forgottenBeforeMs) return false;
-    // The lease clock never runs faster than real time, so no attempt has an earlier stamp than this.
+    // The lease clock never runs faster than real time, so no attempt has an earlier stamp than
+    // this.
     const earliestStampMs = this.#leaseClockMs() - (this.#nowMs() - request.firstSentMs);
     return earliestStampMs <= forgottenThroughMs;
   }

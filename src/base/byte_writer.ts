@@ -36,7 +36,8 @@ export class ByteWriter {
   }
 
   /**
-   * Reserves `byteCount` more bytes. @throws {FullWriterError} if growing would exceed `bytesMax`
+   * Reserves `byteCount` more bytes.
+   * @throws {FullWriterError} if growing would exceed `bytesMax`
    */
   reserve(byteCount: number): void {
     const needed = this.length + byteCount;
@@ -143,7 +144,9 @@ export class ByteWriter {
     return this.length;
   }
 
-  /** Ends the part that starts at `start`, begun with the same `bytesMin`, and writes its length. */
+  /**
+   * Ends the part that starts at `start`, begun with the same `bytesMin`, and writes its length.
+   */
   endPart(start: number, bytesMin = 0): void {
     const { length } = this;
     const size = length - start;

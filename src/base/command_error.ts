@@ -1,5 +1,6 @@
 /**
- * A configuration or usage error. Its one-line message names the cause and is meant for the operator.
+ * A configuration or usage error. Its one-line message names the cause and is meant for the
+ * operator.
  *
  * @example Report an invalid flag
  * ```ts

@@ -1,6 +1,7 @@
 /**
  * Defines `Symbol.dispose` and `Symbol.asyncDispose` where the runtime lacks them, as WebKit does.
- * Entry points import this first: without it, a `[Symbol.asyncDispose]` method is named "undefined".
+ * Entry points import this first: without it, a `[Symbol.asyncDispose]` method is named
+ * "undefined".
  *
  * Why registered symbols: esbuild and Babel fall back to the same ones when they compile `using`.
  */

@@ -24,7 +24,10 @@ export const LEVEL = 6;
 /** The lowest level of a paged store. A store in memory skips it, so a level never shows paging. */
 export const PAGED_LEVEL = 4;
 
-/** The lowest level of a serverless store, and the one that etcd's calls and Deno KV require at most. */
+/**
+ * The lowest level of a serverless store, and the one that etcd's calls and Deno KV require at
+ * most.
+ */
 export const COMMANDS_LEVEL = 3;
 
 /** The level from which authentication can be enabled and commands carry a login. */
@@ -42,7 +45,9 @@ export const JOBS_LEVEL = 6;
 /** The highest level that the previous release supports. Up to it, a rollback is possible. */
 export const LEVEL_BEFORE = 6;
 
-/** The level that a store in memory has in place of `level`. Only paging leads to the paged level. */
+/**
+ * The level that a store in memory has in place of `level`. Only paging leads to the paged level.
+ */
 export function unpagedLevel(level: number): number {
   return level === PAGED_LEVEL ? COMMANDS_LEVEL : level;
 }

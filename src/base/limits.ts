@@ -106,7 +106,9 @@ export const SMALL_RESPONSE_BYTES_MAX = 65_536;
  * compaction cannot free until it is sent.
  */
 export const RESPONSE_STALL_MS = 60_000;
-/** Password hashes that may be queued: enough for a fleet of distinct users that restarts at once. */
+/**
+ * Password hashes that may be queued: enough for a fleet of distinct users that restarts at once.
+ */
 export const PASSWORDS_WAITING_MAX = 4_096;
 /**
  * Watchers that a commit notifies before its response is sent; the others are notified afterwards.

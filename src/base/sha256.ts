@@ -1,4 +1,7 @@
-/** SHA-256 from a library. Why not Web Crypto: it is asynchronous, and needs the whole message at once. */
+/**
+ * SHA-256 from a library. Why not Web Crypto: it is asynchronous, and needs the whole message at
+ * once.
+ */
 import { hmac as hmacOf } from "@noble/hashes/hmac.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 

@@ -155,7 +155,8 @@ export class KvorumClient implements AsyncDisposable {
    */
   readonly shutdown: Shutdown;
   /**
-   * Whether the calls of `JOBS` may be sent. Safety: a namespace of an earlier release would not add its prefix to them.
+   * Whether the calls of `JOBS` may be sent. Safety: a namespace of an earlier release would not
+   * add its prefix to them.
    * @internal
    */
   readonly knowsJobs: boolean;
@@ -225,12 +226,12 @@ export class KvorumClient implements AsyncDisposable {
 
   /**
    * Adds to a counter atomically, in one request. The key holds the count as decimal text, and a
-   * missing key counts as 0. Its first use raises the store to feature level 5, which releases before
-   * 0.6.0 cannot read.
+   * missing key counts as 0. Its first use raises the store to feature level 5, which releases
+   * before 0.6.0 cannot read.
    *
-   * @throws {KvorumError} `FAILED_PRECONDITION` if the value is not an integer, or the level cannot be
-   * raised; `OUT_OF_RANGE` if the count would not be a safe integer; `UNIMPLEMENTED` on etcd, or a
-   * server before 0.6.0
+   * @throws {KvorumError} `FAILED_PRECONDITION` if the value is not an integer, or the level cannot
+   * be raised; `OUT_OF_RANGE` if the count would not be a safe integer; `UNIMPLEMENTED` on etcd, or
+   * a server before 0.6.0
    *
    * @example Count requests per minute
    * ```ts
@@ -251,9 +252,9 @@ export class KvorumClient implements AsyncDisposable {
 
   /**
    * Makes a key expire `ttlSeconds` from now, which may be sooner or later than before. For a key
-   * that was written with `ttlSeconds`, this creates no revision and no watch event. Any other key is
-   * rewritten once, with the same value, and leaves its lease: a shared lease is never extended. Like
-   * {@linkcode KvorumClient.increment}, it raises the feature level.
+   * that was written with `ttlSeconds`, this creates no revision and no watch event. Any other key
+   * is rewritten once, with the same value, and leaves its lease: a shared lease is never extended.
+   * Like {@linkcode KvorumClient.increment}, it raises the feature level.
    *
    * @returns whether the key existed
    */
@@ -273,8 +274,8 @@ export class KvorumClient implements AsyncDisposable {
   /**
    * Reads a range in one response. Use {@linkcode KvorumClient.entries} for large ranges.
    *
-   * With a `limit` and in key order, a range that exceeds the byte limit of a paged store returns fewer
-   * keys. Check `more` to learn whether the range has ended.
+   * With a `limit` and in key order, a range that exceeds the byte limit of a paged store returns
+   * fewer keys. Check `more` to learn whether the range has ended.
    * @throws {CompactedError} if the requested revision has been compacted
    */
   range(range: KeyRange, options?: RangeOptions & WaitOptions): Promise<RangeResult> {
@@ -292,9 +293,8 @@ export class KvorumClient implements AsyncDisposable {
   }
 
   /**
-   * Iterates over a range in key order, fetching it page by page at a single revision. Pages shrink to
-   * fit a server's byte limit. Use
-   * {@linkcode KvorumClient.range} for other sort orders.
+   * Iterates over a range in key order, fetching it page by page at a single revision. Pages shrink
+   * to fit a server's byte limit. Use {@linkcode KvorumClient.range} for other sort orders.
    * @throws {CompactedError} if that revision is compacted during the iteration
    */
   async *entries(range: KeyRange, options: PageOptions = {}): AsyncGenerator<KeyValue> {
@@ -399,8 +399,9 @@ export class KvorumClient implements AsyncDisposable {
    * most one second.
    *
    * A function that runs under `lock`, `semaphore`, `lead`, `schedule` or `work` has its signal
-   * aborted and keeps what it holds until it returns. If it is still running after that second, other
-   * processes take over when its `ttlSeconds` have passed. The function may itself call `close`.
+   * aborted and keeps what it holds until it returns. If it is still running after that second,
+   * other processes take over when its `ttlSeconds` have passed. The function may itself call
+   * `close`.
    */
   async close(): Promise<void> {
     const reason = closedError();

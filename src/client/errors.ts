@@ -76,8 +76,8 @@ export class KvorumError extends Error {
   /** The stable error code. */
   readonly code: ErrorCode;
   /**
-   * Whether the call had no effect and may succeed later. The client has already retried it until its
-   * deadline.
+   * Whether the call had no effect and may succeed later. The client has already retried it until
+   * its deadline.
    */
   readonly retryable: boolean;
 

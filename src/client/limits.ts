@@ -11,7 +11,9 @@ export const CHECK_MS = 50;
 /** The same while idle, so that an open page lets the processor sleep. */
 export const IDLE_CHECK_MS = 250;
 
-/** A call that awaits an event is rejected beside this many others, so that it never blocks those. */
+/**
+ * A call that awaits an event is rejected beside this many others, so that it never blocks those.
+ */
 export const EVENT_CALLS_MAX = 1_024;
 
 /** The silence after which the client pings while it awaits a response. */
@@ -60,7 +62,10 @@ export const CREDIT_BYTES = 262_144;
 export const CREDIT_MESSAGES = 4;
 /** The limit of a widened window. */
 export const CREDIT_BYTES_MAX = 4_194_304;
-/** The window of a snapshot, whose transfer would otherwise stall for a round trip after each message. */
+/**
+ * The window of a snapshot, whose transfer would otherwise stall for a round trip after each
+ * message.
+ */
 export const SNAPSHOT_CREDIT_BYTES = 8_388_608;
 /** The default number of keys per request of `entries`. */
 export const PAGE_SIZE = 1_000;

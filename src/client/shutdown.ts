@@ -1,16 +1,22 @@
 import type { Clock, Stoppable } from "../base/clock.ts";
 import { waitAtMost } from "../platform/wait.ts";
 
-/** How long `close` waits for running functions and for revocations. Other leases expire by their TTL. */
+/**
+ * How long `close` waits for running functions and for revocations. Other leases expire by their
+ * TTL.
+ */
 const RELEASE_MS_MAX = 1_000;
 
 /** Lets a client give up its locks and leaderships before its connection closes. */
 export class Shutdown {
-  /** Each ends one session, after its running function if it has one. None rejects for a failed request. */
+  /**
+   * Each ends one session, after its running function if it has one. None rejects for a failed
+   * request.
+   */
   readonly releases: Set<() => Promise<void>> = new Set();
   /**
-   * Set by a host that can end a session's lease when the process is gone, until `stop` is called. It
-   * calls `onLost` if that may happen although the process runs again.
+   * Set by a host that can end a session's lease when the process is gone, until `stop` is called.
+   * It calls `onLost` if that may happen although the process runs again.
    */
   tieLease?: (lease: bigint, ttlMs: number, onLost: (reason: string) => void) => Stoppable;
   readonly #closing = new AbortController();

@@ -1,8 +1,9 @@
 /**
- * The dashboard: a single-page client of the cluster that served it, with no server code of its own.
+ * The dashboard: a single-page client of the cluster that served it, with no server code of its
+ * own.
  *
- * `DashboardSession` signs the user in, `LiveCluster` polls the members, and each folder beside this
- * file holds one page. `picture/` draws the members, and is shared with the playground.
+ * `DashboardSession` signs the user in, `LiveCluster` polls the members, and each folder beside
+ * this file holds one page. `picture/` draws the members, and is shared with the playground.
  */
 import { render, type VNode } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
@@ -53,8 +54,8 @@ function pagesOf({ isRoot }: Principal): Page[] {
 }
 
 /**
- * Unsaved edits, with a warning before the tab is closed or reloaded while there are any. They outlive an
- * expired session. Safety: they are discarded when another user signs in.
+ * Unsaved edits, with a warning before the tab is closed or reloaded while there are any. They
+ * outlive an expired session. Safety: they are discarded when another user signs in.
  */
 function useDrafts(user: string | undefined): Map<string, Draft> {
   const owner = useRef(user);

@@ -1,9 +1,10 @@
 /**
- * What a page can lose: its Web Locks, its channels to other tabs, and the time for which the browser
- * suspends it. No other file uses those APIs, which the lint rule `page` checks.
+ * What a page can lose: its Web Locks, its channels to other tabs, and the time for which the
+ * browser suspends it. No other file uses those APIs, which the lint rule `page` checks.
  *
- * Invariant: a page that enters the back/forward cache gives up its locks first, and tells their holders.
- * WebKit would otherwise release them, and report that only after the holders have run again.
+ * Invariant: a page that enters the back/forward cache gives up its locks first, and tells their
+ * holders. WebKit would otherwise release them, and report that only after the holders have run
+ * again.
  */
 import { abortable } from "./abortable.ts";
 import { PLATFORM_CLOCK } from "./clock.ts";
@@ -22,7 +23,10 @@ export type TabChannel = BroadcastChannel | MessagePort;
 interface HoldOptions extends Pick<LockOptions, "mode" | "steal" | "signal"> {
   /** Exempts the lock from the invariant above. Only for a browser that does not release it. */
   readonly keepsInCache?: boolean;
-  /** Whether a suspension ends the wait. The work then starts on the page's return, with the lock lost. */
+  /**
+   * Whether a suspension ends the wait. The work then starts on the page's return, with the lock
+   * lost.
+   */
   readonly givesUpInCache?: boolean;
 }
 
@@ -118,8 +122,8 @@ export async function heldLocks(): Promise<LockInfo[]> {
 /**
  * Whether this tab's Web Locks are known to be those of every tab that opens from now on.
  *
- * Why: when a site's data is cleared, Chromium leaves a page that has used Web Locks with the old set of
- * locks, while later pages get a new one. Neither sees the other's locks.
+ * Why: when a site's data is cleared, Chromium leaves a page that has used Web Locks with the old
+ * set of locks, while later pages get a new one. Neither sees the other's locks.
  *
  * @param intactSinceMs A time (ms since 1970) since which the site's data has not been cleared.
  */
@@ -154,7 +158,10 @@ async function isSeenByNewFrame(name: string): Promise<boolean> {
   }
 }
 
-/** Opens a broadcast channel. Firefox blocks those with a site's storage; the result then has no peer. */
+/**
+ * Opens a broadcast channel. Firefox blocks those with a site's storage; the result then has no
+ * peer.
+ */
 export function openChannel(name: string): TabChannel {
   try {
     return new BroadcastChannel(name);
@@ -164,7 +171,9 @@ export function openChannel(name: string): TabChannel {
   }
 }
 
-/** Whether an error means that the browser denies this site all storage, which includes Web Locks. */
+/**
+ * Whether an error means that the browser denies this site all storage, which includes Web Locks.
+ */
 export function isStorageBlocked(error: unknown): boolean {
   // Chromium's IndexedDB reports it as an `UnknownError`.
   return [error, Object(error).cause].map(Object).some(({ name, message }) =>

@@ -15,15 +15,17 @@ export function isHidden(): boolean {
   return (globalThis as PageGlobals).document?.visibilityState === "hidden";
 }
 
-/** Whether the browser is loading this page ahead of a visit. Its Web Locks calls wait until then. */
+/**
+ * Whether the browser is loading this page ahead of a visit. Its Web Locks calls wait until then.
+ */
 export function isPrerendering(): boolean {
   return (globalThis as PageGlobals).document?.prerendering === true;
 }
 
 /**
- * Calls `listener` when this page returns from the back/forward cache or thaws, before its timers run.
- * Those may not have counted the time in between. It also does so when a prerendered page is shown.
- * Outside a page it does nothing.
+ * Calls `listener` when this page returns from the back/forward cache or thaws, before its timers
+ * run. Those may not have counted the time in between. It also does so when a prerendered page is
+ * shown. Outside a page it does nothing.
  */
 export function onResume(listener: () => void): Stoppable {
   const showing = listen("pageshow", (event) => isCached(event) && listener());

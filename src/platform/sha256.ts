@@ -1,6 +1,8 @@
 import { sha256, type StreamingHash } from "../base/sha256.ts";
 
-/** What the Workers runtime adds to Web Crypto, whose own digest needs the whole message at once. */
+/**
+ * What the Workers runtime adds to Web Crypto, whose own digest needs the whole message at once.
+ */
 interface WorkersCrypto {
   readonly DigestStream?: new (
     algorithm: string,

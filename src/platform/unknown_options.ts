@@ -1,6 +1,6 @@
 /**
- * The two policies for options that a call does not support: reject them, or warn of likely mistakes.
- * A call that accepted unknown options in a release must only warn.
+ * The two policies for options that a call does not support: reject them, or warn of likely
+ * mistakes. A call that accepted unknown options in a release must only warn.
  */
 import { warnOnce } from "./warnings.ts";
 
@@ -16,9 +16,9 @@ export function rejectUnknownOptions(options: object | undefined, names: readonl
 }
 
 /**
- * Warns once of each unknown option that is probably a mistake: a misspelling of a supported one, or
- * one of `hints`. Other unknown options are silent, because programs pass larger objects, such as a
- * job for its `signal` or a shared configuration. Values are never logged.
+ * Warns once of each unknown option that is probably a mistake: a misspelling of a supported one,
+ * or one of `hints`. Other unknown options are silent, because programs pass larger objects, such
+ * as a job for its `signal` or a shared configuration. Values are never logged.
  *
  * @param names The supported options.
  * @param hints Advice by option name, for options that belong to another call or another library.

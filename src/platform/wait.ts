@@ -32,7 +32,9 @@ export async function waitAtMost<T>(
   }
 }
 
-/** Waits for a promise. Rejects with `toError()` after `durationMs`, or with the signal's reason. */
+/**
+ * Waits for a promise. Rejects with `toError()` after `durationMs`, or with the signal's reason.
+ */
 export async function deadline<T>(
   clock: Clock,
   durationMs: number,

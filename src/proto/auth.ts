@@ -26,7 +26,9 @@ export type AuthStatusResponse = MessageOf<typeof AuthStatusResponse>;
 export const AuthenticateRequest = /* @__PURE__ */ defineMessage(() => ({
   name: string(1),
   password: string(2),
-  /** Not in etcd: a token to renew, instead of a password. Numbered far above etcd's growing fields. */
+  /**
+   * Not in etcd: a token to renew, instead of a password. Numbered far above etcd's growing fields.
+   */
   token: string(101),
 }));
 export type AuthenticateRequest = MessageOf<typeof AuthenticateRequest>;

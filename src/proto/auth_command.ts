@@ -12,8 +12,8 @@ import {
 import { defineMessage, message, type MessageOf } from "./schema.ts";
 
 /**
- * A change to users or roles, as a log command. Exactly one property is present. The numbers are part
- * of the log's format.
+ * A change to users or roles, as a log command. Exactly one property is present. The numbers are
+ * part of the log's format.
  */
 export const AuthCommand = /* @__PURE__ */ defineMessage(() => ({
   userAdd: message(1, () => AuthUserAddRequest),

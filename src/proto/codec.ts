@@ -17,7 +17,9 @@ export function encode<T extends object>(
   else writeFields(schema, message, writer);
 }
 
-/** Reused, because allocating a buffer costs more than encoding most messages. Null while in use. */
+/**
+ * Reused, because allocating a buffer costs more than encoding most messages. Null while in use.
+ */
 let spareWriter: ByteWriter | null = null;
 /** The buffer of a larger message is not worth holding. */
 const SPARE_BYTES_MAX = 16_384;

@@ -111,7 +111,10 @@ export interface RequestAttempt extends RequestIdentity {
  */
 export const WITHHELD_BODY: Uint8Array = /* @__PURE__ */ Uint8Array.of(0xff);
 
-/** Whether a kind rejects {@linkcode WITHHELD_BODY}. The others are idempotent, and no client sends them. */
+/**
+ * Whether a kind rejects {@linkcode WITHHELD_BODY}. The others are idempotent, and no client sends
+ * them.
+ */
 export function canWithhold(kind: CommandKind): boolean {
   return !isInternalCommand(kind) && kind !== CommandKind.TokenSecret;
 }
@@ -186,7 +189,9 @@ export function stampBatch(batch: Uint8Array, leaseClockMs: number): Uint8Array 
   return writer.view();
 }
 
-/** Like {@linkcode stampBatch}, and replaces the batch's origin. It does not decode the commands. */
+/**
+ * Like {@linkcode stampBatch}, and replaces the batch's origin. It does not decode the commands.
+ */
 export function stampBatchAs(
   from: BatchOrigin,
   batch: Uint8Array,

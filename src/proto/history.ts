@@ -10,8 +10,8 @@ export const MemberInstance: MessageSchema<MemberInstance> = /* @__PURE__ */ new
 >(() => ({ memberId: uint64Id(1), instance: uint64(2) }));
 
 /**
- * Identifies the history that revisions belong to; Kvorum's addition to etcd's messages. A cluster that is
- * recreated with the same flags has the same cluster and member IDs, but other instances.
+ * Identifies the history that revisions belong to; Kvorum's addition to etcd's messages. A cluster
+ * that is recreated with the same flags has the same cluster and member IDs, but other instances.
  */
 export interface History {
   members: MemberInstance[];

@@ -19,7 +19,10 @@ import {
 /** The most jobs that one request finishes, and the most that it takes. */
 export const NEXT_JOBS_MAX = 128;
 
-/** Names a queue. Its items are below `NAMESPACE QUEUE/`, and its other keys below `NAMESPACE __QUEUE/`. */
+/**
+ * Names a queue. Its items are below `NAMESPACE QUEUE/`, and its other keys below
+ * `NAMESPACE __QUEUE/`.
+ */
 export interface QueueName {
   namespace: Uint8Array;
   queue: Uint8Array;
@@ -107,7 +110,9 @@ export type NextResponse = MessageOf<typeof NextResponse>;
 export interface WaitRequest extends QueueName {
   /** The worker's clock minus the server's. Unlike a time, it stays true for a late retry. */
   skewMs: number;
-  /** The worker's clock at the call. It corrects a skew that was measured against another server. */
+  /**
+   * The worker's clock at the call. It corrects a skew that was measured against another server.
+   */
   nowMs: number;
 }
 export const WaitRequest: MessageSchema<WaitRequest> = /* @__PURE__ */ new MessageSchema<

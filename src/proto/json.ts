@@ -88,7 +88,9 @@ function messageFromJson<T extends object>(
   return message;
 }
 
-/** Ignoring another spelling of `TTL`, as etcd's requests do, would make an expiring key permanent. */
+/**
+ * Ignoring another spelling of `TTL`, as etcd's requests do, would make an expiring key permanent.
+ */
 function withTtlAliases(schema: object, value: { ttl?: unknown; ttlSeconds?: unknown }): object {
   const isOwn = schema === IncrementRequest || schema === ExpiringPutRequest ||
     schema === TouchRequest;

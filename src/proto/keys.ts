@@ -204,8 +204,8 @@ export function mapOperations(
 
 /**
  * The etcd transaction that reads and writes the same keys. Validation, permissions, quotas and
- * caches judge it in place of the extended one. An increment is a put that also reads its key, and a
- * touch is a put that keeps its value.
+ * caches judge it in place of the extended one. An increment is a put that also reads its key, and
+ * a touch is a put that keeps its value.
  */
 export function outlineOfTxn(request: ExtendedTxnRequest): TxnRequest {
   const put = (fields: Partial<PutRequest>) => ({ requestPut: create(PutRequest, fields) });

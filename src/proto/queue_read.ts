@@ -1,17 +1,21 @@
-/** Additions to etcd's range messages, with which locks read their queue. Other servers ignore them. */
+/**
+ * Additions to etcd's range messages, with which locks read their queue. Other servers ignore them.
+ */
 import { MessageSchema, uint32 } from "./schema.ts";
 
 /**
- * Says that the client needs only the entries (`base/queue_key.ts`) of the queue whose prefix is the
- * range's key. A server may still return other keys. Kvorum applies it to the Range call, before
- * `limit`, and ignores it in a transaction.
+ * Says that the client needs only the entries (`base/queue_key.ts`) of the queue whose prefix is
+ * the range's key. A server may still return other keys. Kvorum applies it to the Range call,
+ * before `limit`, and ignores it in a transaction.
  */
 export type QueueRead = Record<never, never>;
 export const QueueRead: MessageSchema<QueueRead> = new MessageSchema<QueueRead>({});
 
 /** What a serverless instance knows about the entries that a {@linkcode QueueRead} returns. */
 export interface QueueState {
-  /** If some are past their date: the time until the instance ends them, unless they are renewed. */
+  /**
+   * If some are past their date: the time until the instance ends them, unless they are renewed.
+   */
   overdueMs: number;
 }
 export const QueueState: MessageSchema<QueueState> = new MessageSchema<QueueState>({

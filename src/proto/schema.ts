@@ -2,8 +2,8 @@
  * The proto module defines the messages and calls of etcd's API, and the commands of the log. Each
  * message is a `MessageSchema`, which drives the protobuf codec (`codec.ts`) and the JSON codec
  * (`json.ts`). `defineMessage` infers a message's type from its fields. A message has an explicit
- * interface instead if it is recursive, has a specialized codec, or shows in the public API, where JSR
- * forbids inference. `rpc.ts` describes calls.
+ * interface instead if it is recursive, has a specialized codec, or shows in the public API, where
+ * JSR forbids inference. `rpc.ts` describes calls.
  */
 import type { ByteWriter } from "../base/byte_writer.ts";
 import { EMPTY_BYTES } from "../base/bytes.ts";

@@ -139,8 +139,8 @@ function writeWatchResponse(response: WatchResponse, writer: ByteWriter): void {
 }
 
 /**
- * Not in etcd: a query parameter of the JSON gateway. The stream then begins with an empty line, and
- * gets another whenever it has been silent for {@linkcode WATCH_HEARTBEAT_MS}.
+ * Not in etcd: a query parameter of the JSON gateway. The stream then begins with an empty line,
+ * and gets another whenever it has been silent for {@linkcode WATCH_HEARTBEAT_MS}.
  */
 export const WATCH_HEARTBEAT_PARAMETER = "kvorum-heartbeat";
 /** The longest silence of a stream with heartbeats. */

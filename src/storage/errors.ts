@@ -47,7 +47,8 @@ export class StorageLockedError extends StorageError {
 }
 
 /**
- * Durable data is corrupted, truncated or missing. The message names the file and the recovery step.
+ * Durable data is corrupted, truncated or missing. The message names the file and the recovery
+ * step.
  *
  * @example Open a corrupted file
  * ```ts

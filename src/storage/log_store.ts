@@ -11,7 +11,9 @@ import type { Segment, SnapshotManifest } from "../core/raft/snapshot.ts";
 export interface LogBatch {
   /** The new hard state, or null if it is unchanged. */
   readonly hardState: HardState | null;
-  /** Consecutive entries. The log is truncated at the first one's index before they are appended. */
+  /**
+   * Consecutive entries. The log is truncated at the first one's index before they are appended.
+   */
   readonly entries: readonly Entry[];
 }
 
@@ -40,8 +42,9 @@ export interface RecoveredLog {
   /** The newest snapshot, or null. */
   readonly snapshot: StoredSnapshot | null;
   /**
-   * The consecutive entries of the log. With a snapshot, they start at `snapshot.index + 1` or include
-   * an entry with the snapshot's index and term. Entries that contradict the snapshot are dropped.
+   * The consecutive entries of the log. With a snapshot, they start at `snapshot.index + 1` or
+   * include an entry with the snapshot's index and term. Entries that contradict the snapshot are
+   * dropped.
    */
   readonly entries: readonly Entry[];
   /** Log messages about recovery, such as a discarded torn write. */
@@ -52,8 +55,8 @@ export interface RecoveredLog {
  * The durable storage of one member.
  *
  * - `open` is called first and once. It rejects storage that another process holds
- *   (`StorageLockedError`), that is corrupted (`StorageCorruptedError`) or that a newer release wrote
- *   (`StorageVersionError`), and leaves the data unchanged.
+ *   (`StorageLockedError`), that is corrupted (`StorageCorruptedError`) or that a newer release
+ *   wrote (`StorageVersionError`), and leaves the data unchanged.
  * - A write resolves only once it survives a power loss.
  * - After a failed write, every call rejects with `StorageFailedError` until the next `open`.
  * - If an adapter lets two stores open the same data, the later one owns it, and the writes of the
@@ -64,7 +67,8 @@ export interface LogStore {
   /**
    * Locks the storage and returns the recovered log.
    *
-   * @param incarnationMin The lowest incarnation to use. It keeps an older copy of the data from reusing one.
+   * @param incarnationMin The lowest incarnation to use. It keeps an older copy of the data from
+   * reusing one.
    */
   open(incarnationMin?: number): Promise<RecoveredLog>;
   /** Writes a batch durably. */
@@ -72,8 +76,8 @@ export interface LogStore {
   /** Writes the member's identity durably. At bootstrap it precedes all other writes. */
   saveIdentity(identity: Uint8Array): Promise<void>;
   /**
-   * Replaces the snapshot atomically. Segments already stored under the same ID are reused, and those
-   * that the new manifest does not name are deleted afterwards.
+   * Replaces the snapshot atomically. Segments already stored under the same ID are reused, and
+   * those that the new manifest does not name are deleted afterwards.
    */
   saveSnapshot(
     manifest: SnapshotManifest,
@@ -85,20 +89,20 @@ export interface LogStore {
    */
   compact(throughIndex: number): Promise<void>;
   /**
-   * Checks that no other store has opened the data since this one. Returns null if a lock guarantees it,
-   * otherwise a promise that rejects with `StorageTakenError` after a takeover.
+   * Checks that no other store has opened the data since this one. Returns null if a lock
+   * guarantees it, otherwise a promise that rejects with `StorageTakenError` after a takeover.
    */
   checkOwnership(): Promise<void> | null;
   /**
-   * Returns freed space to the file system, where removing data does not. Other calls may run meanwhile
-   * and may be delayed. A failure leaves the data intact.
+   * Returns freed space to the file system, where removing data does not. Other calls may run
+   * meanwhile and may be delayed. A failure leaves the data intact.
    */
   defragment?(): Promise<void>;
   /** Returns the approximate size of the data in bytes. */
   byteLength(): number;
   /**
-   * Waits for writes in progress and releases the lock. An unfinished `saveSnapshot` rejects and leaves
-   * the previous snapshot. Idempotent.
+   * Waits for writes in progress and releases the lock. An unfinished `saveSnapshot` rejects and
+   * leaves the previous snapshot. Idempotent.
    */
   close(): Promise<void>;
 }

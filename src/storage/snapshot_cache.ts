@@ -3,7 +3,9 @@ import type { StoredSnapshot } from "./log_store.ts";
 
 /** The contents of a {@linkcode SnapshotCache} at one moment. */
 export interface CachedSnapshot {
-  /** The stored snapshot, or null. Reading a segment fails if another writer has removed it since. */
+  /**
+   * The stored snapshot, or null. Reading a segment fails if another writer has removed it since.
+   */
   readonly snapshot: StoredSnapshot | null;
   /** Changes with every write. */
   readonly version: string;

@@ -17,8 +17,9 @@ interface RetryOptions {
 }
 
 /**
- * Retries a commit to a Deno KV file, or its opening, while another connection holds SQLite's write lock.
- * Deno retries reads itself. Rejects with Deno's error if the lock is held for `LOCK_WAIT_MS_MAX`.
+ * Retries a commit to a Deno KV file, or its opening, while another connection holds SQLite's write
+ * lock. Deno retries reads itself. Rejects with Deno's error if the lock is held for
+ * `LOCK_WAIT_MS_MAX`.
  *
  * Safety: SQLite refuses the lock before the commit's first change, and a retry repeats its checks.
  * Ref: denoland/denokv, `atomic_write_once` in sqlite/backend.rs

@@ -1,7 +1,7 @@
 /**
- * The contract suite. It starts a host once, runs every workload on it at the same time, and injects
- * one fault after another. After each fault the store must accept writes, reopen, restore from its
- * backup, and let every workload continue.
+ * The contract suite. It starts a host once, runs every workload on it at the same time, and
+ * injects one fault after another. After each fault the store must accept writes, reopen, restore
+ * from its backup, and let every workload continue.
  */
 import { pathToFileURL } from "node:url";
 import { SeededPrng } from "../../src/base/prng.ts";
@@ -216,7 +216,10 @@ class ContractRun {
     if (problems.length > 0) throw new Error(problems.join("\n"));
   }
 
-  /** Compacts during a fault, so that the clients, instances and replicas that it delays fall behind. */
+  /**
+   * Compacts during a fault, so that the clients, instances and replicas that it delays fall
+   * behind.
+   */
   async #compactUntil(healed: AbortSignal): Promise<void> {
     const { truth, kvorum, findings } = this.#stage;
     do {
@@ -288,7 +291,9 @@ class ContractRun {
     if (after.hash !== before.hash) findings.report("the recovered cluster has other data");
   }
 
-  /** Erases the only copy under running instances. They must not acknowledge a write that is lost. */
+  /**
+   * Erases the only copy under running instances. They must not acknowledge a write that is lost.
+   */
   async #checkErasure(name: FaultName): Promise<void> {
     const { env, kvorum, findings } = this.#stage;
     this.#step(name);

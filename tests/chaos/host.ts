@@ -69,7 +69,10 @@ export interface Stage {
   readonly kvorum: typeof import("../../src/host/serverless/mod.ts");
   /** A client on the direct route, with a long deadline. */
   readonly truth: KvorumClient;
-  /** Polls until a condition holds. @throws {Error} naming `what` after a minute */
+  /**
+   * Polls until a condition holds.
+   * @throws {Error} naming `what` after a minute
+   */
   until(what: string, condition: () => boolean | Promise<boolean>): Promise<void>;
   /** Waits until the workloads have made 20 more writes. */
   untilWrites(): Promise<void>;

@@ -1,7 +1,8 @@
 // deno-lint-ignore-file explicit-module-boundary-types -- test helpers
 /**
- * Short experiments on jobs and recipes, each repeated under new names while its client suffers link
- * faults and total outages. They complement `jobs.ts` with checks that need a queue of their own.
+ * Short experiments on jobs and recipes, each repeated under new names while its client suffers
+ * link faults and total outages. They complement `jobs.ts` with checks that need a queue of their
+ * own.
  */
 import { runInNewContext } from "node:vm";
 import { z } from "zod";
@@ -82,7 +83,9 @@ export async function probeJobs(env, truth, findings) {
   await client.close();
 }
 
-/** A full store limits the attempts of a failing job, and drains the others. No workload may run. */
+/**
+ * A full store limits the attempts of a failing job, and drains the others. No workload may run.
+ */
 export async function probeFullStore(env, truth, findings) {
   const name = "probes/full";
   const queue = new Queue(truth, name);
@@ -127,7 +130,9 @@ async function eventually(env, findings, what, isReached) {
   }
 }
 
-/** The recipes of a second copy of the library outlast the outage. The job is another realm's bytes. */
+/**
+ * The recipes of a second copy of the library outlast the outage. The job is another realm's bytes.
+ */
 async function twoCopies({ env, client, truth, findings, signal }, name) {
   const stop = new AbortController();
   const options = { ttlSeconds: TTL_SECONDS, signal: stop.signal };

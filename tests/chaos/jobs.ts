@@ -24,8 +24,9 @@ const KINDS = ["plain", "delayed", "deduplicated", "transactional", "invalid"];
 const JOB = z.object({ kind: z.string(), serial: z.number(), dueMs: z.number() });
 
 /**
- * Delayed, deduplicated, transactional and typed jobs, in worker processes that shut down gracefully,
- * close their client or crash; also `tryLock` and a rate limit with costs. All processes share one.
+ * Delayed, deduplicated, transactional and typed jobs, in worker processes that shut down
+ * gracefully, close their client or crash; also `tryLock` and a rate limit with costs. All
+ * processes share one.
  */
 export class Jobs {
   #serial = 0;

@@ -43,7 +43,9 @@ export class KvAccounts {
     findings.count(ok ? "transfers" : "transfers that lost a race");
   }
 
-  /** Reads all entries, and checks that they agree with each other and with every earlier commit. */
+  /**
+   * Reads all entries, and checks that they agree with each other and with every earlier commit.
+   */
   async #read(kv, findings) {
     const acknowledged = this.#acknowledged;
     const [from, to, transfers] = await kv.getMany([...ACCOUNTS, TRANSFERS]);

@@ -22,7 +22,10 @@ export const REMINDED = [
 /** Jobs that are cancelled, rescheduled or replaced while workers claim, retry and abandon them. */
 export class Reminders {
   #serial = 0;
-  /** By serial number: the jobs that must run (and why), that must not start again, and that have run. */
+  /**
+   * By serial number: the jobs that must run (and why), that must not start again, and that have
+   * run.
+   */
   #owed = new Map();
   #cancelled = new Set();
   #done = new Set();

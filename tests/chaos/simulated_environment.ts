@@ -5,12 +5,16 @@
  * - Partitions between members, disk faults, membership changes, and two members down at once: the
  *   subject is the client. The Raft simulator has them.
  * - Clock drift: the workloads compare the times of leases and schedules on one clock.
- * - Compaction and a quota: the final checks read the whole history. `probeFullStore` runs after them.
- * - A tiny identity table: it forgets writes, which are then applied twice when a client resends them.
- * - Reordered peer messages that carry one entry each: members then replicate fewer entries than the
- *   workloads write, and every write times out. Real links keep their order. The Raft simulator has both.
+ * - Compaction and a quota: the final checks read the whole history. `probeFullStore` runs after
+ *   them.
+ * - A tiny identity table: it forgets writes, which are then applied twice when a client resends
+ *   them.
+ * - Reordered peer messages that carry one entry each: members then replicate fewer entries than
+ *   the workloads write, and every write times out. Real links keep their order. The Raft simulator
+ *   has both.
  * - Users, HTTP and the search for the leader: the Raft simulator's programs have them.
- * - The workloads outside `BASIC_WORKLOADS`: they are too heavy for many seeds, and run on every real host.
+ * - The workloads outside `BASIC_WORKLOADS`: they are too heavy for many seeds, and run on every
+ *   real host.
  */
 import { MultiplexServer } from "../../src/api/websocket/multiplex_server.ts";
 import { KvorumClient } from "../../src/client/client.ts";

@@ -20,8 +20,8 @@ const RATE = { count: 3, perSeconds: 1.5 };
 const LARGE = " ".repeat(20_000);
 
 /**
- * A priority queue with failing and large jobs, a rate limit, transactions, an election and an expiring
- * key. All processes of a run share one.
+ * A priority queue with failing and large jobs, a rate limit, transactions, an election and an
+ * expiring key. All processes of a run share one.
  */
 export class Workloads {
   #enqueued = [];

@@ -56,7 +56,8 @@ Deno.test("Endpoints never adopt a cluster that has served beside their own", ()
     endpoints.failed("closed");
     return verdict;
   };
-  // The other cluster has a majority of the endpoints, and ours goes down after it has been seen twice.
+  // The other cluster has a majority of the endpoints, and ours goes down after it has been seen
+  // twice.
   const verdicts = [1n, 2n, 2n, 1n, 2n, 2n, null, 2n, 2n].map(visit);
   assertEquals(verdicts.slice(-5), ["foreign", "foreign", "down", "foreign", "foreign"]);
 });

@@ -30,7 +30,10 @@ interface Fixture {
   readonly pass: (durationMs: number) => Promise<void>;
 }
 
-/** A client whose requests the test handles. Unless `isSilent`, its servers confirm that they deduplicate. */
+/**
+ * A client whose requests the test handles. Unless `isSilent`, its servers confirm that they
+ * deduplicate.
+ */
 function fixture(
   urls: readonly string[],
   options: FetchTransportOptions = {},

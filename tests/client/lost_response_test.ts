@@ -1,4 +1,7 @@
-/** A write over `fetch` whose response is lost, on a server that deduplicates it and on those that do not. */
+/**
+ * A write over `fetch` whose response is lost, on a server that deduplicates it and on those that
+ * do not.
+ */
 import { assertEquals, assertRejects } from "@std/assert";
 import { connect, FetchTransport, OutcomeUnknownError } from "../../src/client/mod.ts";
 import { REQUEST_IDENTITY_HEADER } from "../../src/proto/request_identity.ts";

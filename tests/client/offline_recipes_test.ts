@@ -44,7 +44,9 @@ const ENDLESS = {
     kvorum.schedule(client, "held", { everySeconds: 1, ...wait }, nothing),
 };
 
-/** Whether a call ends in time if the server stops after `servedCount` of its requests and streams. */
+/**
+ * Whether a call ends in time if the server stops after `servedCount` of its requests and streams.
+ */
 function endsInTime(start, limit: string, servedCount: number): Promise<boolean> {
   return new Deployment().run(async (it) => {
     const server = await it.start();

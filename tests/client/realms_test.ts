@@ -1,4 +1,7 @@
-/** The client under a second realm, as with jsdom, and beside a second copy of itself, as with Next.js. */
+/**
+ * The client under a second realm, as with jsdom, and beside a second copy of itself, as with
+ * Next.js.
+ */
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { runInNewContext } from "node:vm";
 import * as first from "../../src/client/mod.ts";

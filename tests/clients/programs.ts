@@ -40,7 +40,10 @@ export type Language = keyof typeof BUILDS;
 /** All languages, fastest to build first. */
 export const LANGUAGES = Object.keys(BUILDS) as Language[];
 
-/** Installs a Python program's client. @throws {Error} If the installation fails. */
+/**
+ * Installs a Python program's client.
+ * @throws {Error} If the installation fails.
+ */
 export async function buildPython(
   name: string,
   directory: string,
@@ -50,7 +53,10 @@ export async function buildPython(
   return { command: "python3", args: [`${HERE}python/${name}.py`], env: { PYTHONPATH: directory } };
 }
 
-/** Builds a Go program. @throws {Error} If the build fails. */
+/**
+ * Builds a Go program.
+ * @throws {Error} If the build fails.
+ */
 export async function buildGo(name: string, directory: string): Promise<CommandLine> {
   const command = `${directory}/${name}`;
   await run({ command: "go", args: ["build", "-o", command, `./${name}`], cwd: `${HERE}go` });
@@ -89,7 +95,10 @@ async function install(name: string, directory: string): Promise<void> {
   await run({ command: "python3", args });
 }
 
-/** Runs a command and returns its stdout. @throws {Error} With its stderr, if it fails. */
+/**
+ * Runs a command and returns its stdout.
+ * @throws {Error} With its stderr, if it fails.
+ */
 async function run({ command, ...options }: CommandLine): Promise<string> {
   const output = await new Deno.Command(command, {
     ...options,
@@ -111,7 +120,10 @@ export class LoadProgram implements AsyncDisposable {
     this.#directory = directory;
   }
 
-  /** Builds the program. @throws {Error} If a tool is missing or the build fails. */
+  /**
+   * Builds the program.
+   * @throws {Error} If a tool is missing or the build fails.
+   */
   static async build(language: Language): Promise<LoadProgram> {
     const directory = await Deno.makeTempDir({ prefix: `kvorum-${language}-` });
     try {

@@ -23,8 +23,9 @@ export const PHONE = { width: 390, height: 844 };
 type Page = ChromiumPage["page"];
 
 /**
- * A script that slows animation loops to four frames per second. Without a GPU, the cluster's picture
- * otherwise keeps a core busy. A single frame, such as Preact and the editor request, is not delayed.
+ * A script that slows animation loops to four frames per second. Without a GPU, the cluster's
+ * picture otherwise keeps a core busy. A single frame, such as Preact and the editor request, is
+ * not delayed.
  */
 const SLOW_ANIMATIONS = `{
   const { requestAnimationFrame: request, cancelAnimationFrame: cancel } = window;

@@ -1,4 +1,7 @@
-/** The embedding guide's steps with `demo/cluster.ts`, word for word, under writes and a contended lock. */
+/**
+ * The embedding guide's steps with `demo/cluster.ts`, word for word, under writes and a contended
+ * lock.
+ */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { connect, Lock, memberList, Session } from "../../src/client/mod.ts";
 import { run } from "../../tools/release/npm_package.ts";

@@ -31,8 +31,8 @@ async function build(): Promise<string> {
 }
 
 /**
- * Draws four frames per second. Without a GPU, drawing keeps the main thread busy, and WebKit routes
- * messages between workers through that thread.
+ * Draws four frames per second. Without a GPU, drawing keeps the main thread busy, and WebKit
+ * routes messages between workers through that thread.
  */
 const SLOW_FRAMES = `{
   window.requestAnimationFrame = (draw) => setTimeout(() => draw(performance.now()), 250);

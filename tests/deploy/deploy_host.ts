@@ -63,7 +63,10 @@ class Instance {
     });
   }
 
-  /** Sends SIGINT, and SIGKILL if that is ignored. @returns whether it was killed */
+  /**
+   * Sends SIGINT, and SIGKILL if that is ignored.
+   * @returns whether it was killed
+   */
   async end(): Promise<boolean> {
     this.#child.kill("SIGINT");
     const timer = setTimeout(() => this.#child.kill("SIGKILL"), NOTICE_MS);
@@ -74,8 +77,8 @@ class Instance {
 }
 
 /**
- * Imitates Deno Deploy: connections to one address are spread over the instances of a program in turn.
- * Instances start on demand, share a Deno KV database, and may be stopped at any time.
+ * Imitates Deno Deploy: connections to one address are spread over the instances of a program in
+ * turn. Instances start on demand, share a Deno KV database, and may be stopped at any time.
  */
 export class DeployHost implements AsyncDisposable {
   readonly #program: string;
@@ -107,7 +110,10 @@ export class DeployHost implements AsyncDisposable {
     this.#instances.push(instance);
   }
 
-  /** Ends the oldest instance. @returns whether it had to be killed */
+  /**
+   * Ends the oldest instance.
+   * @returns whether it had to be killed
+   */
   async endOldest(): Promise<boolean> {
     const [oldest] = this.#instances;
     // New connections go to the other instances.

@@ -1,6 +1,6 @@
 /**
- * Runs the shell blocks of the docs against the installed tarball, with a directory and loopback ports
- * for each machine.
+ * Runs the shell blocks of the docs against the installed tarball, with a directory and loopback
+ * ports for each machine.
  */
 import { assert, assertEquals } from "@std/assert";
 import fs from "node:fs";

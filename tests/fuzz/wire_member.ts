@@ -37,7 +37,10 @@ async function takeOver(cluster: LocalCluster, victim: ServerProcess): Promise<A
   return { identity: decodeIdentity(identity!), port };
 }
 
-/** Sends frames until the limit or until the server disconnects. @returns the number sent */
+/**
+ * Sends frames until the limit or until the server disconnects.
+ * @returns the number sent
+ */
 async function sendFrames(
   { identity, port }: Attack,
   prng: SeededPrng,

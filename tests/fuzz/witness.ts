@@ -51,7 +51,10 @@ export class Witness {
     }
   }
 
-  /** Stops the client. @throws {AssertionError} If a call has failed. */
+  /**
+   * Stops the client.
+   * @throws {AssertionError} If a call has failed.
+   */
   async stop(): Promise<void> {
     this.#isDone = true;
     await this.#running;

@@ -1,4 +1,6 @@
-/** What the installed command does with arguments and files, on each runtime behind the launcher. */
+/**
+ * What the installed command does with arguments and files, on each runtime behind the launcher.
+ */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import fs from "node:fs";
 import { type Machine, machines, RESTART, runOn } from "../e2e/documented_commands.ts";

@@ -36,7 +36,9 @@ for (const [source, runtime] of [["a tarball", "Node 22"], ["git", "Bun"]]) {
   }, (t) => install(t, source, runtime));
 }
 
-/** Installs from `source` in a new project, and runs the manual's programs there in `manualRuntime`. */
+/**
+ * Installs from `source` in a new project, and runs the manual's programs there in `manualRuntime`.
+ */
 async function install(t, source, manualRuntime) {
   const directory = await Deno.makeTempDir({ prefix: "kvorum-npm-" });
   const clone = `${directory}/clone`;

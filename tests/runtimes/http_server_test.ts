@@ -81,7 +81,9 @@ async function checkConsumedBodyIsRejected(port: number) {
   assertEquals(response.status, 500);
 }
 
-/** A later request on a connection that the application has handed over would bypass its routing. */
+/**
+ * A later request on a connection that the application has handed over would bypass its routing.
+ */
 async function checkUpgradeServesOneRequest(port: number) {
   const socket = await Deno.connect({ hostname: "127.0.0.1", port });
   const head = `GET /version HTTP/1.1\r\nHost: 127.0.0.1:${port}\r\nConnection:`;

@@ -272,7 +272,8 @@ Deno.test("SIGKILL to a lock kills the whole group that one of its tools leads",
     "setsid sh -c '(env -i sh tool.sh orphan &); exec sh tool.sh leader'; true",
   );
   const orphan = await job.pidOf("orphan");
-  // The first listing may be older than the leader. The third starts once the watchdog has the second.
+  // The first listing may be older than the leader. The third starts once the watchdog has the
+  // second.
   for (let i = 0; i < 3; i++) await untilChildExits(job.pid);
   Deno.kill(job.pid, "SIGKILL");
   await until(async () => !await isRunning(orphan));

@@ -1,4 +1,6 @@
-/** Runs the socket suite on this runtime's network, and prints each title. Takes a port and a path. */
+/**
+ * Runs the socket suite on this runtime's network, and prints each title. Takes a port and a path.
+ */
 import process from "node:process";
 import { NETWORK } from "../../src/net/sockets/network.ts";
 import { checkSockets, SOCKET_CHECKS } from "../net/sockets/network_suite.ts";

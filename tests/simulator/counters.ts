@@ -1,9 +1,10 @@
 /**
- * Counters and key leases in a cluster under faults. The oracle predicts every result and every lease.
+ * Counters and key leases in a cluster under faults. The oracle predicts every result and every
+ * lease.
  *
  * Left out, beside what `raft_simulators.ts` lists:
- * - Users and the quota for these commands: they go straight to the log, so that invalid ones reach the
- *   state machine. The services' tests cover both.
+ * - Users and the quota for these commands: they go straight to the log, so that invalid ones reach
+ *   the state machine. The services' tests cover both.
  * - Keys of other workloads: those predict their own values.
  */
 import { MemberError } from "../../src/backend/errors.ts";

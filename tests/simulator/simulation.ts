@@ -234,7 +234,8 @@ class Simulation {
     if (isFlooded && this.#verdict.violation === null) await flood(this.#cluster);
     deadlineAtMs = this.#world.nowMs + this.#options.calmMs;
     await this.#until(deadlineAtMs, () => this.#whyNotEqual() === null);
-    // Saving many small segments on a slow disk takes seconds, and the stored snapshot is old meanwhile.
+    // Saving many small segments on a slow disk takes seconds, and the stored snapshot is old
+    // meanwhile.
     const isOld = ({ fault }: CheckedNode) => fault?.startsWith(OLD_SNAPSHOT) === true;
     const saving = this.#cluster.upNodes().filter((node) => node.log.isSaving && isOld(node));
     if (saving.length > 0) {

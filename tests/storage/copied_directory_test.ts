@@ -21,7 +21,9 @@ const STORES = {
   "deno-kv": (dir) => openDenoKvLogStore(`${dir}/db`),
 };
 
-/** Copies like `rsync -a`. Another process does it: closing a file here would drop SQLite's locks. */
+/**
+ * Copies like `rsync -a`. Another process does it: closing a file here would drop SQLite's locks.
+ */
 function copyOver(from, to) {
   assert(new Deno.Command("cp", { args: ["-a", `${from}/.`, to] }).outputSync().success);
 }

@@ -1,6 +1,6 @@
 /**
- * A process that appends to a log until it is killed, and prints the index of each entry that has been
- * acknowledged. Arguments: the storage and its path.
+ * A process that appends to a log until it is killed, and prints the index of each entry that has
+ * been acknowledged. Arguments: the storage and its path.
  */
 import fs from "node:fs";
 import process from "node:process";

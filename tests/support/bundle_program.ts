@@ -1,6 +1,6 @@
 /**
- * Bundles a test program that imports `@kvorum/kvorum`. The short suite resolves that to the source,
- * and the soak run to the npm package as it is built for a release.
+ * Bundles a test program that imports `@kvorum/kvorum`. The short suite resolves that to the
+ * source, and the soak run to the npm package as it is built for a release.
  */
 import { assertMatch } from "@std/assert";
 import { cpSync } from "node:fs";

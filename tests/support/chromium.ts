@@ -27,7 +27,10 @@ const ARGUMENTS = [
 ];
 
 const STARTS_MAX = 3;
-/** As long as `until()` waits. A step can take half of Playwright's default, 30 s, on a busy machine. */
+/**
+ * As long as `until()` waits. A step can take half of Playwright's default, 30 s, on a busy
+ * machine.
+ */
 const ACTION_TIMEOUT_MS = 60_000;
 
 interface Started {
@@ -128,7 +131,9 @@ export class ChromiumPage implements AsyncDisposable {
   }
 }
 
-/** Opens `url` in a Chromium that no driver is attached to, since a driver turns prerendering off. */
+/**
+ * Opens `url` in a Chromium that no driver is attached to, since a driver turns prerendering off.
+ */
 export function openUndriven(profile: string, url: string): AsyncDisposable {
   const process = new Deno.Command(programPath("chromium"), {
     args: [...ARGUMENTS, `--user-data-dir=${profile}`, url],

@@ -1,7 +1,8 @@
 /**
- * Keeps every program that a test starts away from AWS and from the developer's keys. Without keys, the
- * command's credential providers would query the address of an instance's metadata. `deno task test`
- * preloads this file. A test that clears the environment must pass on {@linkcode NO_AWS}.
+ * Keeps every program that a test starts away from AWS and from the developer's keys. Without keys,
+ * the command's credential providers would query the address of an instance's metadata.
+ * `deno task test` preloads this file. A test that clears the environment must pass on
+ * {@linkcode NO_AWS}.
  */
 
 const CLOSED_PORT = "http://127.0.0.1:1";

@@ -1,7 +1,7 @@
 /**
  * Seeds all randomized tests. The seed is fixed, so that a commit has one result on every machine.
- * `KVORUM_SEED=N` selects another, and `deno task sweep` searches new ones. `deno task test` preloads
- * this file.
+ * `KVORUM_SEED=N` selects another, and `deno task sweep` searches new ones. `deno task test`
+ * preloads this file.
  */
 import * as fc from "fast-check";
 

@@ -56,7 +56,8 @@ export class WebKit implements AsyncDisposable {
 
   /** Loads `url` in the tab, and waits until its scripts have run. */
   async open(url: string): Promise<this> {
-    // The driver responds when any load of the tab ends, which may be that of a new tab's blank page.
+    // The driver responds when any load of the tab ends, which may be that of a new tab's blank
+    // page.
     const previous = await this.#loadedUrl();
     await command("POST", `${this.#session}/url`, { url });
     await until(async () => previous === new URL(url).href || await this.#loadedUrl() !== previous);

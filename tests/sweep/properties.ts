@@ -2,9 +2,11 @@
  * The property tests as a simulator: a seed selects one test file, and runs it with that seed.
  *
  * Left out:
- * - Files outside the unit tier, and long forms: they need outside programs, or take too long for one run.
+ * - Files outside the unit tier, and long forms: they need outside programs, or take too long for
+ *   one run.
  * - The simulators' own tests: the sweep runs those directly.
- * - A comparison of the inputs of two runs: only their tallies are compared, since tests print no more.
+ * - A comparison of the inputs of two runs: only their tallies are compared, since tests print no
+ *   more.
  */
 import { runDeno } from "../../tools/run_deno.ts";
 import { failuresIn, tallyLine, tallyOf } from "../../tools/tally.ts";

@@ -15,13 +15,18 @@ export interface Outcome {
 export interface Simulator {
   /** @throws {Error} if the run violates a guarantee */
   run(seed: number): Promise<Outcome>;
-  /** Events that must occur in some run. A simulator that never reaches one proves nothing about it. */
+  /**
+   * Events that must occur in some run. A simulator that never reaches one proves nothing about it.
+   */
   readonly requiredEvents: readonly string[];
   /** After how many runs a missing event is a failure, if 200 may miss one by chance. */
   readonly coverageRuns?: number;
 }
 
-/** The outcome of a run with these findings. @throws {Error} if they include a violation */
+/**
+ * The outcome of a run with these findings.
+ * @throws {Error} if they include a violation
+ */
 export function outcomeOf(
   { violations, counts }: Pick<Findings, "violations" | "counts">,
 ): Outcome {

@@ -1,4 +1,7 @@
-/** Every simulator of `deno task sweep`. Each loads on demand, so that a narrow sweep starts quickly. */
+/**
+ * Every simulator of `deno task sweep`. Each loads on demand, so that a narrow sweep starts
+ * quickly.
+ */
 import type { Simulator } from "./simulator.ts";
 
 const raft = () => import("../simulator/raft_simulators.ts");

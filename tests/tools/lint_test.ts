@@ -148,10 +148,10 @@ Deno.test("kvorum/conventions reports enums, access keywords and default exports
   }
 });
 
-Deno.test("kvorum/default-tag reports a @default in the middle of a line", () => {
+Deno.test("kvorum/comment-tags reports a tag in the middle of a line", () => {
   const rulesFor = (comment: string) => broken("src/client/a.ts", `${comment}\nlet count = 1;`);
-  for (const comment of ["/** Keys. @default {1} */", "/**\n * Keys. @default {1}\n */"]) {
-    assertEquals(rulesFor(comment), ["kvorum/default-tag"], comment);
+  for (const comment of ["/** Keys. @throws {Error} */", "/**\n * Keys. @default {1}\n */"]) {
+    assertEquals(rulesFor(comment), ["kvorum/comment-tags"], comment);
   }
   const fine = [
     "/** @default {1} */",
@@ -159,4 +159,14 @@ Deno.test("kvorum/default-tag reports a @default in the middle of a line", () =>
     "/** A `@default`. */",
   ];
   for (const comment of fine) assertEquals(rulesFor(comment), [], comment);
+});
+
+Deno.test("kvorum/comment-width reports a comment beyond column 100", () => {
+  const words = "word ".repeat(19);
+  for (const source of [`// ${words}end`, `/**\n * ${words}end\n */`, `let a; // ${words}`]) {
+    assertEquals(broken("src/client/a.ts", source), ["kvorum/comment-width"], source);
+  }
+  for (const source of [`// ${words}ok`, `// https://example.com/${"a".repeat(100)}`]) {
+    assertEquals(broken("src/client/a.ts", source), [], source);
+  }
 });

@@ -27,8 +27,8 @@ function edit(path: string, change: (bytes: Uint8Array) => void): void {
 }
 
 /**
- * Kills a writing process, then applies every fault to every file that it left, one at a time. The store
- * must have every acknowledged entry, or refuse to open, also on a second attempt.
+ * Kills a writing process, then applies every fault to every file that it left, one at a time. The
+ * store must have every acknowledged entry, or refuse to open, also on a second attempt.
  */
 export async function corrupt(storage: string, seed: number): Promise<Record<string, number>> {
   const prng = new SeededPrng(seed);

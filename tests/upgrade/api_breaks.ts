@@ -44,8 +44,8 @@ function entriesOf(root: string): Record<string, string> {
  * Each break is listed once, under the shortest path to it.
  *
  * With `bothWays`, each object type must also be assignable in both directions, because a program
- * can build or copy a result as well as read its options. Only instances of classes, and exported constants
- * that gain a member, are exempt.
+ * can build or copy a result as well as read its options. Only instances of classes, and exported
+ * constants that gain a member, are exempt.
  */
 export function apiBreaks(before: string, after: string, { bothWays = false } = {}): string[] {
   const [old, now] = [entriesOf(before), entriesOf(after)];
@@ -60,7 +60,9 @@ export function apiBreaks(before: string, after: string, { bothWays = false } = 
   return comparison.finish();
 }
 
-/** Whether the program supplies a value; null for an exported interface, which can go either way. */
+/**
+ * Whether the program supplies a value; null for an exported interface, which can go either way.
+ */
 type Direction = boolean | null;
 
 /** Two types to compare. */
@@ -158,7 +160,9 @@ class Comparison {
     }
   }
 
-  /** Unions and primitives: an input must accept what it did, an output must not change its kind. */
+  /**
+   * Unions and primitives: an input must accept what it did, an output must not change its kind.
+   */
   #alternatives(path: string, old: any, now: any, isInput: Direction): void {
     const checker = this.#checker;
     const [olds, nows] = [old, now].map((type) => type.isUnion() ? type.types : [type]);

@@ -5,7 +5,8 @@ import { cachedRelease, hasHistory, PREVIOUS, RELEASES, ROOT } from "./releases.
 
 /** Differences that no program can depend on, by release. */
 const ACCEPTED: Readonly<Record<string, readonly RegExp[]>> = {
-  // Only the library calls this constructor; these releases said so in words instead of `@internal`.
+  // Only the library calls this constructor; these releases said so in words instead of
+  // `@internal`.
   "0.1.0": [/^\.\/browser\/worker LocalReplica\(learner\)/],
   "0.2.0": [/^\.\/browser\/worker LocalReplica\(replica\)/],
 };

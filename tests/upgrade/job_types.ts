@@ -1,4 +1,6 @@
-/** Job code of releases 0.3.0 to 0.5.0, which must keep compiling. It is type-checked, never run. */
+/**
+ * Job code of releases 0.3.0 to 0.5.0, which must keep compiling. It is type-checked, never run.
+ */
 import {
   type ClaimedJob,
   type Data,

@@ -159,7 +159,10 @@ const ENGINES = {
   },
 } as const;
 
-/** Serves the page and the worker of a release in `/old/`, and those of this checkout in `/current/`. */
+/**
+ * Serves the page and the worker of a release in `/old/`, and those of this checkout in
+ * `/current/`.
+ */
 async function serveBothReleases(version: string): Promise<Deno.HttpServer<Deno.NetAddr>> {
   const { root } = await checkOut(RELEASES[version]);
   const programs = {

@@ -22,7 +22,9 @@ export const RELEASES: Readonly<Record<string, string>> = {
 /** The release that can run in one cluster with this checkout. */
 export const PREVIOUS: string = Object.keys(RELEASES).at(-1)!;
 
-/** The last commit that supports only feature level 2: it stands for any release that is too old. */
+/**
+ * The last commit that supports only feature level 2: it stands for any release that is too old.
+ */
 export const LEVEL_2 = "b093edd8dc1fbd2c7c69cb4997c7cef90a3e5c4d";
 
 /** The source of a commit in the repository's history. */
@@ -35,7 +37,8 @@ export interface Release {
 }
 
 /**
- * Extracts `commit` into a directory that the caller may write to. It is deleted when the test file ends.
+ * Extracts `commit` into a directory that the caller may write to. It is deleted when the test file
+ * ends.
  *
  * @throws {Error} in a clone without that commit, such as a shallow one.
  */
@@ -83,7 +86,9 @@ export const hasHistory: boolean = await run("git", [
 ])
   .then(() => true, () => false);
 
-/** The commands and flags of the tree at `root`. Each tree needs a process with its own import map. */
+/**
+ * The commands and flags of the tree at `root`. Each tree needs a process with its own import map.
+ */
 export async function flagsOf(root: string): Promise<Set<string>> {
   const script = `${ROOT}/tests/upgrade/list_flags.ts`;
   return new Set(JSON.parse(await deno(root, "run", "-qA", "--config=deno.json", script)));

@@ -1,4 +1,6 @@
-/** Runs the Windows build of Node.js under Wine. The remedies for Wine's own faults are all here. */
+/**
+ * Runs the Windows build of Node.js under Wine. The remedies for Wine's own faults are all here.
+ */
 import { assertEquals } from "@std/assert";
 import { spawn } from "node:child_process";
 import { closeSync, openSync } from "node:fs";

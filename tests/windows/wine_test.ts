@@ -13,7 +13,9 @@ const KVORUM = "node_modules/@kvorum/kvorum/dist/package/command/bin/kvorum.js";
 const READY = "ready to serve client requests";
 const PATIENT = { deadlineMs: 60_000 };
 
-/** Holds the manifest open most of the time, as a virus scanner might, until it has been replaced. */
+/**
+ * Holds the manifest open most of the time, as a virus scanner might, until it has been replaced.
+ */
 const SCANNER = `
 import fs from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";

@@ -3,6 +3,7 @@
  * conventions that Deno's recommended rules do not cover.
  */
 import { type Module, moduleOf, MODULES, type Platform } from "../layers.ts";
+import { commentTags, commentWidth } from "./comments.ts";
 
 /** Globals that pure modules may not use, each with a hint. */
 const IMPURE = new Map([
@@ -52,8 +53,9 @@ function inSource(context: Deno.lint.RuleContext): boolean {
 }
 
 /**
- * Whether the file's text has a word without which a rule finds nothing. Deno tries every selector on
- * every node, so a rule returns no selectors for the other files. A new selector needs its word too.
+ * Whether the file's text has a word without which a rule finds nothing. Deno tries every selector
+ * on every node, so a rule returns no selectors for the other files. A new selector needs its word
+ * too.
  *
  * @param words Regular expressions that match at the start of a word.
  */
@@ -305,27 +307,6 @@ const conventions: Deno.lint.Rule = {
 };
 
 /** A `@default` that follows other text on its line. A mention in backticks does not match. */
-const MID_LINE_DEFAULT = /[^\s*].*\s@default\b/;
-
-/** Editors and `deno doc` show a `@default` as raw text unless it starts its line. */
-const defaultTag: Deno.lint.Rule = {
-  create(context) {
-    if (!context.sourceCode.text.includes("@default")) return {};
-    return {
-      Program() {
-        for (const { type, value, range } of context.sourceCode.getAllComments()) {
-          if (type !== "Block" || !MID_LINE_DEFAULT.test(value)) continue;
-          context.report({
-            range,
-            message: "@default does not render in the middle of a line",
-            hint: "put the tag on its own line",
-          });
-        }
-      },
-    };
-  },
-};
-
 const plugin: Deno.lint.Plugin = {
   name: "kvorum",
   rules: {
@@ -335,7 +316,8 @@ const plugin: Deno.lint.Plugin = {
     page,
     "no-silent-catch": noSilentCatch,
     conventions,
-    "default-tag": defaultTag,
+    "comment-tags": commentTags,
+    "comment-width": commentWidth,
   },
 };
 export default plugin;

@@ -45,7 +45,8 @@ export async function buildCommand(root: string, directory: string): Promise<Inn
     bin: { kvorum: "bin/kvorum.js" },
     // Deno cannot read scripts from the archives in which Yarn keeps packages.
     preferUnplugged: true,
-    // Deno's binaries in the tested version. The package `deno` has an install script, which pnpm rejects.
+    // Deno's binaries in the tested version. The package `deno` has an install script, which pnpm
+    // rejects.
     optionalDependencies: packageJson.optionalDependencies,
   });
   return inner;

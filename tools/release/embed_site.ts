@@ -3,7 +3,10 @@ import { buildSite } from "../build_site.ts";
 /** The module that carries the pages in a package, without its extension. */
 export const SITE_MODULE = "src/api/site/embedded_site";
 
-/** Builds the pages of the tree at `root` and stores them in `path`, a copy of {@linkcode SITE_MODULE}. */
+/**
+ * Builds the pages of the tree at `root` and stores them in `path`, a copy of
+ * {@linkcode SITE_MODULE}.
+ */
 export async function embedSite(root: string, path: string): Promise<void> {
   const site = await Deno.makeTempDir({ prefix: "kvorum-site-" });
   try {

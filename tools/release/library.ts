@@ -13,7 +13,9 @@ export const NOT_ON_NPM: Readonly<Record<string, string>> = {
   "./cli": "the package kvorum has the command",
   "./picture": "it is drawn with Preact, which only the dashboard needs",
 };
-/** AWS's credential providers belong to the command. The library's `serve()` needs exported keys. */
+/**
+ * AWS's credential providers belong to the command. The library's `serve()` needs exported keys.
+ */
 const AWS_PROFILE_MODULE = "src/host/server/data/aws_profile";
 const NO_AWS_PROFILE = `export function loadAwsProfile() {
   throw new Error("set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or run the kvorum command, which also finds profiles and roles");
@@ -23,16 +25,22 @@ const NO_AWS_PROFILE = `export function loadAwsProfile() {
 const NOT_DEPENDENCIES = /^(@(aws-sdk|smithy)\/|(@types\/)?react@)/;
 /** An import of `@std`, except in the example of a doc comment. */
 const STD_IMPORT = /^(?! *\* ).*\b(?:from |import\()"(@(?:std\/|jsr\/std__)[^"]+)"/gm;
-/** The doc comment of a class member, which esbuild keeps. Editors read it from the declarations. */
+/**
+ * The doc comment of a class member, which esbuild keeps. Editors read it from the declarations.
+ */
 const MEMBER_COMMENT = /^ +\/\*\*(?:[^*]|\*(?!\/))*\*\/\n/gm;
-/** The client checks for WebSocket itself, and pages should not pay for {@linkcode RUNTIME_CHECK}. */
+/**
+ * The client checks for WebSocket itself, and pages should not pay for {@linkcode RUNTIME_CHECK}.
+ */
 const CLIENT = [".", "./client"];
 /** Names the minimum version on import, instead of failing later on a missing function. */
 const RUNTIME_CHECK = `if (!Promise.withResolvers) {
   throw new Error("Kvorum requires Node.js 22.12 or later, Deno, Bun or a current browser");
 }
 `;
-/** The dashboard's files by bundler condition. A page serves no requests, so its build omits them. */
+/**
+ * The dashboard's files by bundler condition. A page serves no requests, so its build omits them.
+ */
 const SITE_IMPORT = {
   workerd: "./shared/site.js",
   worker: "./shared/site.js",
@@ -41,7 +49,9 @@ const SITE_IMPORT = {
 };
 /** Scripts with side effects, which bundlers must not drop. */
 const SIDE_EFFECT_SCRIPTS = ["./browser/worker.js", "./browser/worker-opfs.js", "./server/main.js"];
-/** `src/base/dispose.ts` for every chunk, because bundlers drop a chunk that exports nothing used. */
+/**
+ * `src/base/dispose.ts` for every chunk, because bundlers drop a chunk that exports nothing used.
+ */
 const DISPOSE_SYMBOLS = 'Symbol.dispose ??= Symbol.for("Symbol.dispose");' +
   'Symbol.asyncDispose ??= Symbol.for("Symbol.asyncDispose");';
 /** Most projects' `lib` setting predates `AsyncDisposable`. */
@@ -217,7 +227,10 @@ async function keepTypes(from: string, to: string, entries: readonly string[]): 
   }
 }
 
-/** Removes the padding of Markdown tables, which is a large part of the manual. Code blocks keep theirs. */
+/**
+ * Removes the padding of Markdown tables, which is a large part of the manual. Code blocks keep
+ * theirs.
+ */
 export function withoutTablePadding(markdown: string): string {
   return markdown.replace(
     /^```[^]*?^```$|^\|.*/gm,

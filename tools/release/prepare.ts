@@ -15,7 +15,9 @@ import { emptyDirectory } from "./npm_package.ts";
 /** Files of dependencies that no runtime loads. Their licences stay. */
 const NOT_LOADED =
   /(?<!licen[cs]e)\.md$|\.(map|html|yml|[cm]?ts|test\.js)$|\/(tests?|docs)$|^yaml\/browser$/i;
-/** Builds for `require` and script tags, where the library imports the ES module, and other hashes. */
+/**
+ * Builds for `require` and script tags, where the library imports the ES module, and other hashes.
+ */
 const NOT_IMPORTED =
   /^(aws4fetch|croner)\/dist\/.*\.(cjs|umd)\b|^bcryptjs\/umd$|^comlink\/.*\.min\.|^@noble\/hashes\/(argon2|_?blake|sha3|scrypt|eskdf|webcrypto)/;
 /** The last line of a script that has a source map. */

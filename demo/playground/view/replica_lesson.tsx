@@ -20,8 +20,8 @@ interface Reading {
 }
 
 /**
- * Runs a read replica while it is shown. `openBrowserReplica` runs the same replica in a worker, but
- * needs URLs, which these members do not have.
+ * Runs a read replica while it is shown. `openBrowserReplica` runs the same replica in a worker,
+ * but needs URLs, which these members do not have.
  */
 export function ReplicaLesson({ playground, onDone }: ReplicaLessonProps): VNode {
   const link = useMemo(() => new ReplicaLink(playground), [playground]);

@@ -61,8 +61,8 @@ export class LoginThrottle {
   }
 
   /**
-   * Runs `verify` unless the attempt is throttled, and records its outcome. Concurrent attempts with
-   * the same password count as one.
+   * Runs `verify` unless the attempt is throttled, and records its outcome. Concurrent attempts
+   * with the same password count as one.
    *
    * Safety: a cached password is accepted at once, so an attempt that merely has to wait already
    * knows that its guess is probably wrong. Pending guesses therefore count against the account's
@@ -152,7 +152,9 @@ export class LoginThrottle {
   }
 }
 
-/** A digest, because keys may be stored, and an unknown name may be a password in the wrong field. */
+/**
+ * A digest, because keys may be stored, and an unknown name may be a password in the wrong field.
+ */
 function keyOf(account: string, address: string): string {
   return encodeBase64(sha256(encodeUtf8(`${address} ${account}`)));
 }

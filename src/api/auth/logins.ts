@@ -37,7 +37,9 @@ export class Logins {
     this.#auditor = auditor;
   }
 
-  /** Whether callers must be identified. A backend that sleeps may not know until it has caught up. */
+  /**
+   * Whether callers must be identified. A backend that sleeps may not know until it has caught up.
+   */
   get isAuthEnabled(): boolean {
     return this.#backend.machine.auth.isEnabled || this.#backend.onDemand !== null;
   }

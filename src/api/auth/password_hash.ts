@@ -79,7 +79,10 @@ export class PasswordHashes {
     this.#key = randomBytes(prng, 32);
   }
 
-  /** Hashes a password with a fresh salt. @throws {RpcError} if the queue is full */
+  /**
+   * Hashes a password with a fresh salt.
+   * @throws {RpcError} if the queue is full
+   */
   make(password: string): Promise<string> {
     const salt = randomBytes(this.#prng, SALT_BYTES);
     return this.#queue.run(null, () => this.#format(password, { iterations: ITERATIONS, salt }));
@@ -98,9 +101,9 @@ export class PasswordHashes {
     );
     return this.#throttle.attempt(account, address, proof, () => {
       if (this.#proofs.get(hash) === proof) return Promise.resolve(true);
-      // Concurrent logins of one user share one verification, so a client that times out and retries
-      // keeps its place in the queue. Safety: the key includes the name, or the combined duration of
-      // two logins would reveal which users exist.
+      // Concurrent logins of one user share one verification, so a client that times out and
+      // retries keeps its place in the queue. Safety: the key includes the name, or the combined
+      // duration of two logins would reveal which users exist.
       const checkKey = `${this.#throttle.hasFailed(address)} ${proof} ${hash} ${name}`;
       let check = this.#checks.get(checkKey);
       if (check === undefined) {
@@ -149,7 +152,9 @@ export async function derivePbkdf2(
   return new Uint8Array(await crypto.subtle.deriveBits(parameters, key, HASH_BITS));
 }
 
-/** Checks the password of a user imported from etcd. Few stores have one, so the library loads late. */
+/**
+ * Checks the password of a user imported from etcd. Few stores have one, so the library loads late.
+ */
 async function verifyBcrypt(password: string, hash: string): Promise<boolean> {
   return (await import("bcryptjs")).compare(password, hash);
 }

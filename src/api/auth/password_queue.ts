@@ -34,7 +34,10 @@ export class PasswordQueue {
     this.#hasFailed = hasFailed;
   }
 
-  /** Runs `work` in its turn. @throws {RpcError} if the job is dropped from a full queue */
+  /**
+   * Runs `work` in its turn.
+   * @throws {RpcError} if the job is dropped from a full queue
+   */
   run<T>(source: Source, work: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       const jobs = this.#waiting.get(source) ?? [];

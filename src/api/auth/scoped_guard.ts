@@ -152,7 +152,10 @@ export class ScopedGuard {
     }
   }
 
-  /** The caller's rights. @throws {RpcError} if the token is no longer valid, or never permits the call */
+  /**
+   * The caller's rights.
+   * @throws {RpcError} if the token is no longer valid, or never permits the call
+   */
   #admit(rpc: Rpc, { caller }: CallContext): ScopedRights {
     const { machine, clock } = this.#backend;
     const bearer = machine.auth.scopedRightsOf(caller);
@@ -163,7 +166,10 @@ export class ScopedGuard {
     return bearer;
   }
 
-  /** A context whose signal also aborts when the token expires, and the function that stops its timer. */
+  /**
+   * A context whose signal also aborts when the token expires, and the function that stops its
+   * timer.
+   */
   #untilExpiry({ expiresAtMs }: ScopedRights, context: CallContext): [CallContext, () => void] {
     const { clock } = this.#backend;
     const expiry = new AbortController();

@@ -1,7 +1,8 @@
 /**
  * The format of scoped tokens: `kvs1.SCOPE.ISSUER.EXPIRY.SIGNATURE`. The scope is a `TokenScope` in
- * base64url, the issuer a login, the expiry Unix time in ms, and the signature an HMAC-SHA-256 of the rest
- * under the cluster's token secret. Nothing is stored, so every member accepts every token.
+ * base64url, the issuer a login, the expiry Unix time in ms, and the signature an HMAC-SHA-256 of
+ * the rest under the cluster's token secret. Nothing is stored, so every member accepts every
+ * token.
  */
 import { encodeUtf8 } from "../../base/utf8.ts";
 import type { Scoped } from "../../core/state_machine/auth/scoped_logins.ts";
@@ -59,7 +60,9 @@ function verify(token: string, secret: Uint8Array): Scoped | null {
   };
 }
 
-/** Simple tokens sign only digits with the same secret, so neither signature fits the other kind. */
+/**
+ * Simple tokens sign only digits with the same secret, so neither signature fits the other kind.
+ */
 function signatureOf(text: string, secret: Uint8Array): string {
   return toBase64Url(hmac(secret, encodeUtf8(text)));
 }

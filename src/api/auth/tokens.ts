@@ -9,7 +9,10 @@ export interface VerifiedUser {
 
 /** A token format: issues and verifies the tokens that clients send after logging in. */
 export interface Tokens {
-  /** Issues a token. @throws {RpcError} if this server can only verify tokens */
+  /**
+   * Issues a token.
+   * @throws {RpcError} if this server can only verify tokens
+   */
   issue(user: VerifiedUser): string | Promise<string>;
   /**
    * Exchanges a valid token for the one to use from now on: the same one if its expiry is fixed.

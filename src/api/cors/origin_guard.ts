@@ -73,8 +73,9 @@ export function guardPages(
 }
 
 /**
- * Whether a page of another origin only checks that the server is reachable, as the client does after
- * it has abandoned a connection. That request names no origin, so even an allowed page would log a 403.
+ * Whether a page of another origin only checks that the server is reachable, as the client does
+ * after it has abandoned a connection. That request names no origin, so even an allowed page would
+ * log a 403.
  *
  * Safety: it reaches no handler, and the page cannot read the response.
  */

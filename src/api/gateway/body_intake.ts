@@ -89,7 +89,10 @@ export class BodySource {
     return part ?? null;
   }
 
-  /** Charges buffered bytes to the shared budget. @throws {RpcError} if the budget is exhausted */
+  /**
+   * Charges buffered bytes to the shared budget.
+   * @throws {RpcError} if the budget is exhausted
+   */
   hold(byteCount: number): void {
     const { budget } = this.#intake;
     this.#heldBytes += byteCount;

@@ -43,7 +43,10 @@ export class Router {
     );
   }
 
-  /** Serves a request for `path`. @throws {RpcError} if the call fails */
+  /**
+   * Serves a request for `path`.
+   * @throws {RpcError} if the call fails
+   */
   async route(path: string, request: Request): Promise<Response> {
     const latest = path.startsWith(LEGACY_PREFIX)
       ? `/v3/${path.slice(LEGACY_PREFIX.length)}`

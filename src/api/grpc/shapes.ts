@@ -41,7 +41,10 @@ function waitingContextOf(call: GrpcCall, caller: number): CallContext {
   return { ...contextOf(call, caller), signal: controller.signal };
 }
 
-/** Resolves the caller's login. @throws {RpcError} if the token is invalid */
+/**
+ * Resolves the caller's login.
+ * @throws {RpcError} if the token is invalid
+ */
 function callerOf(
   call: GrpcCall,
   logins: CallerResolver,

@@ -90,7 +90,10 @@ export class DatabaseWrites {
     return { failedChecks, revision };
   }
 
-  /** Whether a write fits its database. @throws {RpcError} if it does not fit the store */
+  /**
+   * Whether a write fits its database.
+   * @throws {RpcError} if it does not fit the store
+   */
   async admits(record: DatabaseRecord, { mutations }: AtomicWrite): Promise<boolean> {
     let addedBytes = 0;
     let costBytes = 0;

@@ -43,7 +43,8 @@ export class EntryReader {
   }
 
   /**
-   * The first or last entries of a range. @throws {RpcError} if too many expired entries are in the
+   * The first or last entries of a range.
+   * @throws {RpcError} if too many expired entries are in the
    * way
    */
   range({ start, end, limit, reverse }: ReadRange): KvEntry[] {

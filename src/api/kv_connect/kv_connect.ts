@@ -170,7 +170,8 @@ export class KvConnect {
   async #open(path: string, field: (name: string) => string | null): Promise<Opened> {
     const [name, consistency, method = "", ...rest] = path.slice(DATABASES_PATH.length).split("/");
     const token = /^Bearer +(\S+)$/i.exec(field("authorization") ?? "")?.[1] ?? "";
-    // A backend that has slept may hold a revoked token, and entries too old even for an eventual read.
+    // A backend that has slept may hold a revoked token, and entries too old even for an eventual
+    // read.
     const refreshed = this.#options.backend.onDemand?.refresh();
     if (refreshed) await refreshed;
     const database = this.#access.find(name, token) ?? await this.#access.open(name, token);

@@ -19,7 +19,8 @@ export interface Upstream {
 /**
  * Forwards a KV Connect request to the cluster.
  *
- * Safety: Deno resends a write after any 5xx status, so a write that may have been sent fails with 409.
+ * Safety: Deno resends a write after any 5xx status, so a write that may have been sent fails with
+ * 409.
  */
 export async function forwardKvConnect(
   upstream: Upstream,

@@ -1,4 +1,6 @@
-/** Counts and times calls above the protocols, so that they all appear under gRPC's metric names. */
+/**
+ * Counts and times calls above the protocols, so that they all appear under gRPC's metric names.
+ */
 import type { Clock } from "../../base/clock.ts";
 import { GrpcCode } from "../../base/rpc_error.ts";
 import { FEED } from "../../proto/feed.ts";

@@ -8,7 +8,10 @@ import type { CallMeter, EndCall } from "./metered_calls.ts";
 /** The metric label of each method. Safety: a label never comes from the request's path. */
 const METHODS = { snapshot_read: "SnapshotRead", atomic_write: "AtomicWrite", watch: "Watch" };
 
-/** Counts and times KV Connect requests as the service `kvconnect`; a watch until its first response. */
+/**
+ * Counts and times KV Connect requests as the service `kvconnect`; a watch until its first
+ * response.
+ */
 export class KvConnectMeter {
   readonly #starters: ReadonlyMap<string, (address: string) => EndCall>;
 

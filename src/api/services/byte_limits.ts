@@ -24,8 +24,8 @@ export function rangeTooLarge(bytesMax: number): TooMuchDataError {
 }
 
 /**
- * Checks a write before it is proposed, because it cannot be rejected afterwards. Deleted values count
- * even if the response omits them: the delete reads them, and a watcher may receive them.
+ * Checks a write before it is proposed, because it cannot be rejected afterwards. Deleted values
+ * count even if the response omits them: the delete reads them, and a watcher may receive them.
  *
  * @throws {TooMuchDataError} if any branch of the operations would exceed the limit now
  */

@@ -104,7 +104,10 @@ export class ClusterService {
     return this.#members();
   }
 
-  /** Validates and sorts peer URLs. @throws {RpcError} if they are invalid */
+  /**
+   * Validates and sorts peer URLs.
+   * @throws {RpcError} if they are invalid
+   */
   #checkPeerUrls(urls: readonly string[]): string[] {
     const checked = urls.map((url) => url.trim()).sort();
     if (!this.#options.acceptsPeerUrls(checked)) throw rpcError("bad member urls");
@@ -144,7 +147,10 @@ function toMessage({ id, name, peerUrls, clientUrls, isLearner }: KnownMember): 
   return { id, name, peerUrls: [...peerUrls], clientUrls: [...clientUrls], isLearner };
 }
 
-/** Whether a URL is an HTTP origin with a port, or a Unix socket. Ref: etcd client/pkg/types/urls.go. */
+/**
+ * Whether a URL is an HTTP origin with a port, or a Unix socket. Ref: etcd
+ * client/pkg/types/urls.go.
+ */
 export function isEtcdPeerUrl(text: string): boolean {
   if (/^unix:\/\/.+/.test(text)) return true;
   const match = /^https?:\/\/(\[[0-9A-Fa-f:.]+\]|[^/:?#@[\]]+):(\d{1,5})$/.exec(text);

@@ -24,7 +24,8 @@ import { EntryReader } from "../kv_connect/entry_reader.ts";
 import { responseHeader } from "./header.ts";
 
 /**
- * The token that the writes of Kvorum's own clients name, because every write in the log must name one.
+ * The token that the writes of Kvorum's own clients name, because every write in the log must name
+ * one.
  * Safety: no secret has an empty hash, so KV Connect never accepts it.
  */
 export const CLIENT_TOKEN: DatabaseToken = {

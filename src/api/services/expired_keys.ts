@@ -1,4 +1,6 @@
-/** Reads on a read-only backend, whose state may hold keys that have expired but cannot be deleted. */
+/**
+ * Reads on a read-only backend, whose state may hold keys that have expired but cannot be deleted.
+ */
 import type { Backend, BlockedExpiry } from "../../backend/backend.ts";
 import { latin1 } from "../../base/bytes.ts";
 import { dueKeysIn, type Footprint, footprintOfTxn } from "../../core/state_machine/footprint.ts";

@@ -34,7 +34,10 @@ export class Feeds implements FeedHost {
     });
   }
 
-  /** Opens a feed. @throws {RpcError} if the source has stopped */
+  /**
+   * Opens a feed.
+   * @throws {RpcError} if the source has stopped
+   */
   follow(context: CallContext): FeedCall {
     if (this.#isClosed) throw rpcError("stopped");
     const call = new FeedCall(this, context);

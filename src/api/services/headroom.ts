@@ -1,6 +1,6 @@
 /**
- * Admits the writes that job workers mark (`proto/headroom.ts`) to a full store. A worker cannot claim a
- * job without a write, and a backlog that has filled the store shrinks only if workers run.
+ * Admits the writes that job workers mark (`proto/headroom.ts`) to a full store. A worker cannot
+ * claim a job without a write, and a backlog that has filled the store shrinks only if workers run.
  */
 import type { Backend } from "../../backend/backend.ts";
 import { MemberError } from "../../backend/errors.ts";
@@ -17,7 +17,9 @@ import { reclaimSpaceOrThrow } from "./quota.ts";
 const HEADROOM_BYTES_MIN = 2_097_152;
 /** A larger quota gets this share, since more writes in flight can overshoot it. */
 const HEADROOM_SHARE = 1 / 16;
-/** Exceeds the time that a proposal is in flight, so that members stop undoing each other's disarm. */
+/**
+ * Exceeds the time that a proposal is in flight, so that members stop undoing each other's disarm.
+ */
 const AFTER_DISARM_MS = 2_000;
 
 /** When each backend last noticed that an alarm had been disarmed under one of its writes. */
@@ -31,9 +33,10 @@ export function headroomBytesOf(quotaBytes: number): number {
 /**
  * Proposes a write if it fits the quota and the headroom, even during a NOSPACE alarm.
  *
- * Why: the state machine of every release rejects puts during an alarm, and an exception there would
- * need a feature level. So the write travels between commands that clear the alarm and raise it again,
- * normally in one log entry. If the last is lost, the next write that exceeds the quota raises it.
+ * Why: the state machine of every release rejects puts during an alarm, and an exception there
+ * would need a feature level. So the write travels between commands that clear the alarm and raise
+ * it again, normally in one log entry. If the last is lost, the next write that exceeds the quota
+ * raises it.
  *
  * @param propose Must propose synchronously.
  * @throws {RpcError} if the headroom is used up
@@ -63,8 +66,8 @@ export async function proposeInHeadroom<T>(
 }
 
 /**
- * Admits a `Next`, which needs no mark. Returns null if it fits the quota. Otherwise the store reacts as
- * to any write that does not fit, and the promise resolves if the headroom has room.
+ * Admits a `Next`, which needs no mark. Returns null if it fits the quota. Otherwise the store
+ * reacts as to any write that does not fit, and the promise resolves if the headroom has room.
  *
  * @param unknownBytes The most that it can add beyond `costBytes`. This never raises an alarm.
  */

@@ -45,8 +45,8 @@ interface Waiter {
 /**
  * The callers of `Wait` on one queue, who share one set of watches and one timer.
  *
- * Each available job is _offered_ to one waiter. Only the store's contents decide which jobs those are, so
- * no wake-up is lost when a worker crashes, or cannot use its own.
+ * Each available job is _offered_ to one waiter. Only the store's contents decide which jobs those
+ * are, so no wake-up is lost when a worker crashes, or cannot use its own.
  */
 export class IdleWorkers {
   readonly #backend: Backend;
@@ -105,7 +105,8 @@ export class IdleWorkers {
       { ...keys.between(".retry"), startRevision, filters: [WatchFilter.NODELETE] },
       { ...keys.between("hands"), startRevision, filters: [WatchFilter.NOPUT] },
     ];
-    // A member that is cut off from its leader sees no new job, so its waiters must move to another.
+    // A member that is cut off from its leader sees no new job, so its waiters must move to
+    // another.
     const context = { ...INTERNAL_CONTEXT, requireLeader: true, signal: this.#ended.signal };
     try {
       for await (const _changes of watchEvents(watches, watched, context)) this.#check();

@@ -1,6 +1,7 @@
 /**
- * Finds the interrupted jobs that `Next` misses. That command compares the numbers of records and claims,
- * which is part of the log's format, and the queue `QUEUE/hands` adds keys among the claims.
+ * Finds the interrupted jobs that `Next` misses. That command compares the numbers of records and
+ * claims, which is part of the log's format, and the queue `QUEUE/hands` adds keys among the
+ * claims.
  */
 import { latin1 } from "../../base/bytes.ts";
 import type { MvccStore } from "../../core/mvcc/store.ts";

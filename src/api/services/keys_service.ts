@@ -43,7 +43,8 @@ export class KeysService {
     const reason = checkTtls(request);
     if (reason !== null) throw rpcError(reason);
     if (this.#backend.machine.level < COUNTERS_LEVEL) await this.#admitFirstUse(request, context);
-    // The minimum TTL of leases lets a renewal outlast an election. A key's own TTL has no renewals.
+    // The minimum TTL of leases lets a renewal outlast an election. A key's own TTL has no
+    // renewals.
     const body = encodeToBytes(ExtendedTxnRequest, request);
     return await this.#kv.writeTxn(outline, CommandKind.ExtendedTxn, body, context);
   }

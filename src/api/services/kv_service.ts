@@ -63,8 +63,8 @@ export interface KvLimits {
   /** Operations in a transaction. Default {@linkcode TXN_OPERATIONS_MAX}. */
   readonly txnOperationsMax: number;
   /**
-   * Whether errors add the limit to etcd's text, which some clients compare exactly. Set it if a limit
-   * is lower than the operator has requested. Default false.
+   * Whether errors add the limit to etcd's text, which some clients compare exactly. Set it if a
+   * limit is lower than the operator has requested. Default false.
    */
   readonly namesLimits?: boolean;
 }
@@ -241,7 +241,10 @@ export class KvService {
     throwIfInvalid(reason);
   }
 
-  /** Proposes a command within the limits and the quota, as judged by the valid transaction `request`. */
+  /**
+   * Proposes a command within the limits and the quota, as judged by the valid transaction
+   * `request`.
+   */
   async writeTxn<A extends object = TxnResponse>(
     request: TxnRequest,
     kind: CommandKind,

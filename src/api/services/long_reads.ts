@@ -54,8 +54,8 @@ export class LongReads {
   /** The large values that single-key reads have copied in this task. */
   #burstBytes = 0;
   /**
-   * Releases a response's keys from the count when it is garbage-collected. Null in a Cloudflare Worker
-   * with a compatibility date before 2025-05-05, where only unfinished reads are counted.
+   * Releases a response's keys from the count when it is garbage-collected. Null in a Cloudflare
+   * Worker with a compatibility date before 2025-05-05, where only unfinished reads are counted.
    */
   readonly #responses = typeof FinalizationRegistry === "undefined"
     ? null
@@ -76,8 +76,8 @@ export class LongReads {
   }
 
   /**
-   * Reads one key. A paged store copies the value, so once a burst of such reads has copied the limit of
-   * one response, the rest take a slice each.
+   * Reads one key. A paged store copies the value, so once a burst of such reads has copied the
+   * limit of one response, the rest take a slice each.
    */
   readKey(
     read: () => RangeResult | Reason,

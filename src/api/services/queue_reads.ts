@@ -47,7 +47,9 @@ export function readIndexedQueue(
   };
 }
 
-/** Safety: the index returns keys of the whole prefix, so permissions must have been checked for it. */
+/**
+ * Safety: the index returns keys of the whole prefix, so permissions must have been checked for it.
+ */
 function fitsIndex(request: RangeRequest): boolean {
   const { key, rangeEnd, limit, sortTarget, sortOrder } = request;
   const isWholePrefix = latin1(key).endsWith("/") && equalBytes(rangeEnd, prefixEnd(key));

@@ -31,7 +31,10 @@ export function* partsOf({ kvs, ...rest }: RangeResponse): Generator<RangeStream
   yield { rangeResponse: { ...rest, kvs: kvs.slice(start) } };
 }
 
-/** Like {@linkcode partsOf}, for a store that limits the size of a response. All pages have one revision. */
+/**
+ * Like {@linkcode partsOf}, for a store that limits the size of a response. All pages have one
+ * revision.
+ */
 export async function* partsInPages(
   request: RangeRequest,
   read: (page: RangeRequest) => Promise<RangeResponse>,
@@ -65,7 +68,8 @@ export async function* partsInPages(
 }
 
 /**
- * Rejects what etcd does not stream: revision filters, and any explicit order except ascending keys.
+ * Rejects what etcd does not stream: revision filters, and any explicit order except ascending
+ * keys.
  * Ref: etcd v3rpc/key.go, checkRangeStreamRequest.
  * @throws {RpcError} with etcd's text
  */

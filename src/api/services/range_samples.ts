@@ -6,7 +6,9 @@ export function hasSamples({ success }: TxnRequest): boolean {
   return success.some(({ requestRange }) => requestRange?.sample !== undefined);
 }
 
-/** Runs a transaction without its samples, so that the log has etcd's form, and applies them after. */
+/**
+ * Runs a transaction without its samples, so that the log has etcd's form, and applies them after.
+ */
 export async function withSamples(
   request: TxnRequest,
   run: (request: TxnRequest) => Promise<TxnResponse>,

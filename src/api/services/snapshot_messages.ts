@@ -27,7 +27,8 @@ const BURST_BYTES = 262_144;
 
 /**
  * Streams a snapshot: the file in chunks, then its digest in a final message that `remainingBytes`
- * does not count, as in etcd. It holds the state at its first read, however slow the later ones are.
+ * does not count, as in etcd. It holds the state at its first read, however slow the later ones
+ * are.
  */
 export function snapshotMessages(
   backend: Backend,

@@ -1,6 +1,6 @@
 /**
- * Serving a backend that sleeps (see `OnDemandState.refresh`): a call that is served from the local state
- * first waits for that state to be recent.
+ * Serving a backend that sleeps (see `OnDemandState.refresh`): a call that is served from the local
+ * state first waits for that state to be recent.
  */
 import type { Backend } from "../../backend/backend.ts";
 import type { RpcError } from "../../base/rpc_error.ts";
@@ -118,7 +118,10 @@ function catchesUp(rpc: Rpc, request: object): boolean {
   return !isReadOnlyTxn(request as TxnRequest) || !isSerializableTxn(request as TxnRequest);
 }
 
-/** Starts calls in their order of arrival, so that a write does not overtake the creation of a watch. */
+/**
+ * Starts calls in their order of arrival, so that a write does not overtake the creation of a
+ * watch.
+ */
 class CallOrder {
   #last: Promise<unknown> = Promise.resolve();
   #waitingCount = 0;

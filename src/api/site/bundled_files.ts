@@ -3,7 +3,9 @@
 /** Returns the contents of a file of the dashboard, or null if there is none of that name. */
 export type SiteReader = (name: string) => Promise<Uint8Array<ArrayBuffer> | null>;
 
-/** Reads a file that the build embedded in the package. A page built from the npm package has none. */
+/**
+ * Reads a file that the build embedded in the package. A page built from the npm package has none.
+ */
 export async function embeddedFile(name: string): Promise<Uint8Array<ArrayBuffer> | null> {
   const { EMBEDDED_SITE } = await import("./embedded_site.ts");
   return await unpackFile(EMBEDDED_SITE, name);

@@ -1,6 +1,7 @@
 /**
  * The dashboard's only inline script. At `/store`, the page's relative URLs would leave the store's
- * path, so it moves to `/store/`. The server cannot redirect, because it sees the path `/` for both.
+ * path, so it moves to `/store/`. The server cannot redirect, because it sees the path `/` for
+ * both.
  */
 export const FOLDER_REDIRECT =
   '/(\\/|\\.html)$/.test(location.pathname) || (location.pathname += "/")';

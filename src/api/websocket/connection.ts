@@ -127,7 +127,10 @@ export class Connection {
     });
   }
 
-  /** The state for {@linkcode Connection.resume}, or null while a handshake, frame or call is pending. */
+  /**
+   * The state for {@linkcode Connection.resume}, or null while a handshake, frame or call is
+   * pending.
+   */
   save(): SavedConnection | null {
     const isIdle = this.#hasSentHello && this.#callCount === this.#repeatable.size &&
       this.#unreadBytes === 0;
@@ -141,7 +144,10 @@ export class Connection {
     };
   }
 
-  /** Continues a saved connection. Its streams end with a retryable error, so the client reopens them. */
+  /**
+   * Continues a saved connection. Its streams end with a retryable error, so the client reopens
+   * them.
+   */
   resume({ client, caller, token, streamIds }: SavedConnection): void {
     this.#client = client;
     this.#hasSentHello = true;

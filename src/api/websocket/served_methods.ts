@@ -15,7 +15,10 @@ export interface OpenedStream {
    * @throws {RpcError} if the server ends the stream
    */
   sendAll(send: (response: object) => Promise<void> | null): Promise<void>;
-  /** Handles a further request from the client. @throws {RpcError} */
+  /**
+   * Handles a further request from the client.
+   * @throws {RpcError}
+   */
   receive(body: Uint8Array): void;
   /** Cancels the stream. */
   cancel(): void;
@@ -24,7 +27,10 @@ export interface OpenedStream {
 /** A call that this protocol carries as a stream. */
 interface ServedStreams {
   readonly rpc: Rpc;
-  /** Opens a stream with its first message. @throws {RpcError} */
+  /**
+   * Opens a stream with its first message.
+   * @throws {RpcError}
+   */
   open(body: Uint8Array, context: CallContext): OpenedStream;
 }
 

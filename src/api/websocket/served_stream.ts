@@ -44,7 +44,10 @@ export class ServedStream {
     if (!this.#isCancelled) output.ended(failure);
   }
 
-  /** Handles a further request from the client. @throws {RpcError} */
+  /**
+   * Handles a further request from the client.
+   * @throws {RpcError}
+   */
   receive(body: Uint8Array): void {
     this.#stream.receive(body);
   }

@@ -73,7 +73,8 @@ export async function bootstrapFromSnapshot(
       return segment;
     });
     await storage.saveSnapshot(manifest, counted);
-    // Safety: last, because a member with an identity and no snapshot would bootstrap an empty store.
+    // Safety: last, because a member with an identity and no snapshot would bootstrap an empty
+    // store.
     await storage.saveIdentity(encodeIdentity(identity));
   } finally {
     await storage.close();

@@ -36,7 +36,10 @@ export class Inbox {
     this.#context = context;
   }
 
-  /** Handles messages in order. @returns Why the connection must be closed, or null. */
+  /**
+   * Handles messages in order.
+   * @returns Why the connection must be closed, or null.
+   */
   receive(from: MemberId, messages: readonly PeerMessage[]): string | null {
     let lastReadIndex: PeerMessage | null = null;
     for (const message of messages) {

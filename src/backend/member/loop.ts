@@ -244,12 +244,17 @@ export class Loop {
     });
   }
 
-  /** Sleeps. @throws {MemberError} "stopped" as soon as the member stops. */
+  /**
+   * Sleeps.
+   * @throws {MemberError} "stopped" as soon as the member stops.
+   */
   wait(delayMs: number): Promise<void> {
     return this.#waits.wait(this.#parts.options.clock, delayMs);
   }
 
-  /** Replaces the stored snapshot, which may still hold compacted history, and shrinks the files. */
+  /**
+   * Replaces the stored snapshot, which may still hold compacted history, and shrinks the files.
+   */
   async defragment(): Promise<void> {
     const { index } = this.#applied;
     this.#defragmentCount++;
@@ -406,8 +411,8 @@ export class Loop {
   }
 
   /**
-   * Delays a write, which slows the writers of other members too. The delay stays well below the election
-   * timeout, after which a pending write counts as a hung disk.
+   * Delays a write, which slows the writers of other members too. The delay stays well below the
+   * election timeout, after which a pending write counts as a hung disk.
    */
   async #throttle(byteLength: number): Promise<void> {
     const { options: { clock }, timing } = this.#parts;

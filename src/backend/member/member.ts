@@ -199,8 +199,8 @@ export class Member implements Backend, AsyncDisposable {
   }
 
   /**
-   * Implements `LateCommits.expectWatcher`. The leader may be deferring the commit notice of entries that
-   * this follower acknowledged without a watcher. A read makes it send the notice.
+   * Implements `LateCommits.expectWatcher`. The leader may be deferring the commit notice of
+   * entries that this follower acknowledged without a watcher. A read makes it send the notice.
    */
   expectWatcher(): void {
     const { raft, options, barriers } = this.#parts;
@@ -247,7 +247,10 @@ export class Member implements Backend, AsyncDisposable {
     return this.#loop.leases.clockMs();
   }
 
-  /** Reads a lease's remaining time linearizably. @throws {MemberError} as `linearize`. */
+  /**
+   * Reads a lease's remaining time linearizably.
+   * @throws {MemberError} as `linearize`.
+   */
   async leaseTime(id: LeaseId, options: WaitOptions = {}): Promise<LeaseTime> {
     await this.linearize(options);
     return this.#loop.leases.timeOf(id);
@@ -283,12 +286,12 @@ export class Member implements Backend, AsyncDisposable {
     if (removesSelf) return await Promise.race([changed.then(() => {}), this.#removed.promise]);
     try {
       await changed;
-      // The leader responds once it has applied the change, and must not wait for a quorum: a cluster
-      // that grew from one member to two has none until the second member starts.
+      // The leader responds once it has applied the change, and must not wait for a quorum: a
+      // cluster that grew from one member to two has none until the second member starts.
       if (!isLeader && !hasTakenEffect()) await this.linearize(options);
     } catch (error) {
-      // A follower that applies the leader's removal disconnects from it, possibly before the response
-      // arrives. The local member table then shows the outcome.
+      // A follower that applies the leader's removal disconnects from it, possibly before the
+      // response arrives. The local member table then shows the outcome.
       const isUnknown = error instanceof MemberError && error.reason === "timed out";
       if (!isUnknown || !hasTakenEffect()) throw error;
     }
@@ -303,7 +306,10 @@ export class Member implements Backend, AsyncDisposable {
     return transferLeadership(this.#parts, this.#loop, to, timeoutMs);
   }
 
-  /** Sleeps. @throws {MemberError} "stopped" as soon as the member stops. */
+  /**
+   * Sleeps.
+   * @throws {MemberError} "stopped" as soon as the member stops.
+   */
   wait(delayMs: number): Promise<void> {
     return this.#loop.wait(delayMs);
   }
@@ -330,14 +336,18 @@ export class Member implements Backend, AsyncDisposable {
     return this.#loop.maintenance.memory.fullest();
   }
 
-  /** The command that frees all history for a write that does not fit; null if that is not allowed. */
+  /**
+   * The command that frees all history for a write that does not fit; null if that is not allowed.
+   */
   compactionForSpace(): Command | null {
     const { revision, compactRevision } = this.machine.store;
     if (revision <= compactRevision) return null;
     return this.#loop.maintenance.quotaCompaction?.compactionTo(revision) ?? null;
   }
 
-  /** Sorts the key index after a start, in time slices, while the member already serves requests. */
+  /**
+   * Sorts the key index after a start, in time slices, while the member already serves requests.
+   */
   #orderKeys(): void {
     this.slices.finish(() => this.machine.store.tree.order() || null)
       .catch((error) => this.#loop.fail(error));
@@ -400,7 +410,10 @@ export class Member implements Backend, AsyncDisposable {
     return new Map(followers.map(({ id, match }) => [id, match]));
   }
 
-  /** Makes one round trip to a peer. @throws {MemberError} if the peer does not respond */
+  /**
+   * Makes one round trip to a peer.
+   * @throws {MemberError} if the peer does not respond
+   */
   async ping(to: MemberId): Promise<void> {
     await this.#call(SUPPORTED_LEVEL_CALL, EMPTY_BYTES, {}, to);
   }

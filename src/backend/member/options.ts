@@ -62,16 +62,16 @@ export interface MemberOptions {
    */
   readonly checkBootstrap?: (identity: MemberIdentity) => void | Promise<void>;
   /**
-   * Called after `connect`. Until the promise resolves, the member connects to its peers but ignores
-   * their messages and starts no election.
+   * Called after `connect`. Until the promise resolves, the member connects to its peers but
+   * ignores their messages and starts no election.
    * @param isFirst Whether this is an initial member that has never taken part in an election.
    */
   readonly holdStart?: (isFirst: boolean) => Promise<void> | null;
   readonly attributes: Attributes;
   readonly timing?: Partial<Timing>;
   /**
-   * How linearizable reads are confirmed. docs/internals/raft.md states the clock assumptions of "lease".
-   * Default "readIndex".
+   * How linearizable reads are confirmed. docs/internals/raft.md states the clock assumptions of
+   * "lease". Default "readIndex".
    */
   readonly readMode?: ReadMode;
   readonly maintenance?: Partial<MaintenanceOptions>;

@@ -17,7 +17,8 @@ export class StallCounts {
   /**
    * Records a tick. Ticks drive the heartbeats, so a gap between two delays one for every peer.
    *
-   * @param peerCount Returns the number of peers that get this member's heartbeats: zero unless it leads.
+   * @param peerCount Returns the number of peers that get this member's heartbeats: zero unless it
+   * leads.
    */
   onTick(nowMs: number, peerCount: () => number): void {
     if (nowMs - this.#lastTickMs > 2 * this.#heartbeatIntervalMs) {

@@ -28,8 +28,8 @@ export interface Mail {
   /** The batch's content. */
   readonly bytes: Uint8Array;
   /**
-   * Set when `post` must commit durably. Other mail may be lost, since its owner keeps trying. Reads
-   * need not return this field.
+   * Set when `post` must commit durably. Other mail may be lost, since its owner keeps trying.
+   * Reads need not return this field.
    */
   readonly isBarrier?: boolean;
 }
@@ -79,11 +79,11 @@ export interface SnapshotPointer {
 /**
  * A strongly consistent database that holds one store's log and snapshots.
  *
- * Every read must see all writes that completed before it started, and a write must be durable when it
- * resolves, together with every entry that was readable when it started. Any call may fail, hang, run
- * twice, or take effect after its caller has given up: the store learns the outcome by reading, and
- * acknowledges it after a later write has succeeded. A failure counts as an outage, unless it is a
- * `DatabaseRejectedError` or a `StoreDataError`.
+ * Every read must see all writes that completed before it started, and a write must be durable when
+ * it resolves, together with every entry that was readable when it started. Any call may fail,
+ * hang, run twice, or take effect after its caller has given up: the store learns the outcome by
+ * reading, and acknowledges it after a later write has succeeded. A failure counts as an outage,
+ * unless it is a `DatabaseRejectedError` or a `StoreDataError`.
  */
 export interface SharedDatabase {
   /** The database's product name, for error messages. */
@@ -91,8 +91,8 @@ export interface SharedDatabase {
   /** The largest entry or mail, in bytes. */
   readonly entryBytesMax: number;
   /**
-   * Set it if the platform lets only one instance open the store at a time. That instance never polls
-   * or subscribes. Appends must still be conditional.
+   * Set it if the platform lets only one instance open the store at a time. That instance never
+   * polls or subscribes. Appends must still be conditional.
    */
   readonly isExclusive?: boolean;
   /** The default of the option `openTimeoutMs`, if the connection's settings name one. */
@@ -108,21 +108,23 @@ export interface SharedDatabase {
    */
   readonly writeTimeoutMs?: number | undefined;
   /**
-   * For a database without a clock for its entries: the server's time minus this machine's (ms), as far
-   * as the responses so far show. The instance corrects the times of its leases by it.
+   * For a database without a clock for its entries: the server's time minus this machine's (ms), as
+   * far as the responses so far show. The instance corrects the times of its leases by it.
    */
   readonly clockOffsetMs?: number | undefined;
   /**
-   * Whether a large upload or download is in progress, and has not stalled. No call times out meanwhile,
-   * because its retry would only compete for the same link.
+   * Whether a large upload or download is in progress, and has not stalled. No call times out
+   * meanwhile, because its retry would only compete for the same link.
    */
   readonly isTransferring?: boolean | undefined;
   /**
-   * Set it to keep replaced snapshots and their log for instances that are catching up, in up to twice
-   * the store's size. `read` must then limit its result to a few megabytes.
+   * Set it to keep replaced snapshots and their log for instances that are catching up, in up to
+   * twice the store's size. `read` must then limit its result to a few megabytes.
    */
   readonly keepsReplacedSnapshots?: boolean;
-  /** Set it for a file on this machine. Replaced snapshots then take a quarter of the store's size. */
+  /**
+   * Set it for a file on this machine. Replaced snapshots then take a quarter of the store's size.
+   */
   readonly isLocal?: boolean;
   /** Set by the store. The adapter calls it for a problem that an operator should fix. */
   onWarning?: (error: Error) => void;
@@ -134,38 +136,45 @@ export interface SharedDatabase {
    */
   append(append: Append): Promise<Appended | null>;
   /**
-   * Writes an entry at the tip, wherever that is, so that instances need not race for it. Optional, for
-   * a database with a clock. A store calls it from feature level 6.
+   * Writes an entry at the tip, wherever that is, so that instances need not race for it. Optional,
+   * for a database with a clock. A store calls it from feature level 6.
    *
-   * In one transaction, it checks that the log holds `after`, stores `bytes` followed by the previous
-   * tip's id in ASCII, gives the new tip the id `entryId@timeMs`, and deletes the taken mail. It must
-   * hold no lock while it waits for the caller.
+   * In one transaction, it checks that the log holds `after`, stores `bytes` followed by the
+   * previous tip's id in ASCII, gives the new tip the id `entryId@timeMs`, and deletes the taken
+   * mail. It must hold no lock while it waits for the caller.
    *
-   * @returns A tail that starts behind `after`, and whose tip and time are those of the new entry. It may
-   * lack entries. Null if nothing was written: the log lacks `after`, or the adapter declines.
+   * @returns A tail that starts behind `after`, and whose tip and time are those of the new entry.
+   * It may lack entries. Null if nothing was written: the log lacks `after`, or the adapter
+   * declines.
    */
   appendOrdered?(append: Append): Promise<LogTail | null>;
   /** Adds a batch to the mailbox, or replaces the one with the same id. */
   post(mail: Mail): Promise<void>;
   /**
-   * Deletes the entries up to and including `index`. The tip stays. A log of limited size may instead
-   * replace entries that the published snapshot covers, and throw `LogFullError` while there are none.
+   * Deletes the entries up to and including `index`. The tip stays. A log of limited size may
+   * instead replace entries that the published snapshot covers, and throw `LogFullError` while
+   * there are none.
    *
-   * @param current If a failover can undo writes, delete nothing unless this is the current pointer.
+   * @param current If a failover can undo writes, delete nothing unless this is the current
+   * pointer.
    */
   trim(index: number, current?: SnapshotPointer): Promise<void>;
   /**
-   * Reports the tip once subscribed and whenever it moves. Notifications may be late, merged or lost:
-   * the store also polls, and calls `subscribe` again after `onEnd`. It subscribes only while it has
-   * watchers.
+   * Reports the tip once subscribed and whenever it moves. Notifications may be late, merged or
+   * lost: the store also polls, and calls `subscribe` again after `onEnd`. It subscribes only while
+   * it has watchers.
    */
   subscribe(onTip: (tip: LogTip) => void, onEnd: (error: unknown) => void): Stoppable;
-  /** Reads the snapshot pointer, or null if the store does not exist. Every `openStore` calls it first. */
+  /**
+   * Reads the snapshot pointer, or null if the store does not exist. Every `openStore` calls it
+   * first.
+   */
   readSnapshot(): Promise<SnapshotPointer | null>;
   /**
    * Replaces the pointer of the previous generation, or resolves with false if that is not current.
    *
-   * @param objects If a failover can undo writes, also resolve with false unless all of these exist.
+   * @param objects If a failover can undo writes, also resolve with false unless all of these
+   * exist.
    */
   publishSnapshot(pointer: SnapshotPointer, objects?: readonly string[]): Promise<boolean>;
   /** Writes an object of any size. Concurrent writes to one name carry the same bytes. */
@@ -180,7 +189,9 @@ export interface SharedDatabase {
   close(): Promise<void>;
 }
 
-/** A read of a long log ends with the entry that reaches this size, well before it would time out. */
+/**
+ * A read of a long log ends with the entry that reaches this size, well before it would time out.
+ */
 export const BYTES_PER_READ_MAX = 1_048_576;
 
 /** The tip of a log without entries. */

@@ -48,7 +48,9 @@ export interface WaitingBatch extends Batch {
   readonly createdMs: number;
 }
 
-/** Encodes commands in the state machine's format. The origin is filled in when they are applied. */
+/**
+ * Encodes commands in the state machine's format. The origin is filled in when they are applied.
+ */
 export function encodeCommands(commands: readonly Command[]): Uint8Array {
   const writer = new ByteWriter();
   encodeBatch({ origin: 0n, incarnation: 0, number: 0, commands }, writer);
@@ -56,8 +58,8 @@ export function encodeCommands(commands: readonly Command[]): Uint8Array {
 }
 
 /**
- * An entry's id: a unique name with one dot, then how far back its writer knows the log to be durable.
- * Releases before 0.5.0 write the name alone, and compare ids only for equality.
+ * An entry's id: a unique name with one dot, then how far back its writer knows the log to be
+ * durable. Releases before 0.5.0 write the name alone, and compare ids only for equality.
  */
 export function entryIdOf(name: string, index: number, durableIndex: number): string {
   assert(durableIndex < index, "An entry cannot be durable before it is written");
@@ -117,7 +119,9 @@ function readContent(reader: ByteReader): Pick<Entry, "timeMs" | "offsetMs" | "b
   };
 }
 
-/** The id of an encoded entry, or null if it cannot be read. Applying the entry reports the cause. */
+/**
+ * The id of an encoded entry, or null if it cannot be read. Applying the entry reports the cause.
+ */
 export function idOfEntry(bytes: Uint8Array): string | null {
   try {
     return readText(unseal(bytes));

@@ -4,8 +4,8 @@ import { MemberError } from "../errors.ts";
 import { CorruptedPageError } from "../../core/mvcc/paged/page_format.ts";
 
 /**
- * A database call failed or timed out. The message goes to clients, so the driver's error, which may
- * name hosts and users, is only its `cause`.
+ * A database call failed or timed out. The message goes to clients, so the driver's error, which
+ * may name hosts and users, is only its `cause`.
  */
 export class DatabaseUnavailableError extends RpcError {
   override name = "DatabaseUnavailableError";
@@ -23,7 +23,8 @@ export class DatabaseUnavailableError extends RpcError {
 
 /**
  * Thrown by an adapter when a call had no effect and a retry cannot help: the password is wrong, a
- * privilege is missing or the database is read-only. Requests fail at once with `FAILED_PRECONDITION`.
+ * privilege is missing or the database is read-only. Requests fail at once with
+ * `FAILED_PRECONDITION`.
  *
  * @example Reject a write
  * ```ts
@@ -64,8 +65,8 @@ export function closedError(kind: string): DatabaseRejectedError {
 }
 
 /**
- * Thrown by `append` of an adapter whose log holds a limited number of entries, until a snapshot covers
- * the oldest. The store saves one and retries.
+ * Thrown by `append` of an adapter whose log holds a limited number of entries, until a snapshot
+ * covers the oldest. The store saves one and retries.
  *
  * @example Usage
  * ```ts
@@ -88,7 +89,9 @@ export class LogFullError extends Error {
   }
 }
 
-/** An outage that full storage has caused. Unlike a rejected write, this one may have been stored. */
+/**
+ * An outage that full storage has caused. Unlike a rejected write, this one may have been stored.
+ */
 export class InsufficientStorageError extends Error {}
 
 /** A {@linkcode DatabaseRejectedError} as clients see it, without the driver's message. */
@@ -126,7 +129,9 @@ export function timedOut(): MemberError {
   return new MemberError("timed out", "The request timed out; a write may still take effect");
 }
 
-/** The error of an instance that cannot catch up, because the log is trimmed faster than it reads. */
+/**
+ * The error of an instance that cannot catch up, because the log is trimmed faster than it reads.
+ */
 export function fallsBehind(kind: string): DatabaseUnavailableError {
   const problem = "the store changes faster than this instance can read it";
   return new DatabaseUnavailableError(kind, new Error(problem), problem);
@@ -152,8 +157,8 @@ export function explain(error: Error): string {
 }
 
 /**
- * A store's data or a backup is corrupt, incomplete or from a newer release. Retrying does not help, and
- * a running instance stops.
+ * A store's data or a backup is corrupt, incomplete or from a newer release. Retrying does not
+ * help, and a running instance stops.
  *
  * @example Reject a file that is not a backup
  * ```ts
@@ -185,7 +190,10 @@ export function asRequestError(error: unknown): unknown {
   return new StoreDataError(error.message, { cause: error });
 }
 
-/** The error for a request that needs a higher feature level than this instance may raise the store to. */
+/**
+ * The error for a request that needs a higher feature level than this instance may raise the store
+ * to.
+ */
 export function levelHeldBack(required: number, level: number): RpcError {
   return new RpcError(
     GrpcCode.FAILED_PRECONDITION,

@@ -44,13 +44,13 @@ export interface StoreLocation {
 export interface StoreOptions extends StoreLocation {
   /**
    * Creates the user `root` with this password and enables authentication. A value that the store
-   * has not had before replaces root's password; an earlier one is ignored with a warning. A password
-   * set with `Users.setPassword` stays until this option changes.
+   * has not had before replaces root's password; an earlier one is ignored with a warning. A
+   * password set with `Users.setPassword` stays until this option changes.
    */
   readonly rootPassword?: string | undefined;
   /**
-   * Lets `fetch` serve requests while authentication is disabled. Anyone who can reach it can then read
-   * and write every key.
+   * Lets `fetch` serve requests while authentication is disabled. Anyone who can reach it can then
+   * read and write every key.
    *
    * @default {false}
    */
@@ -66,35 +66,35 @@ export interface StoreOptions extends StoreLocation {
    */
   readonly quotaBytes?: number;
   /**
-   * The revisions of history that automatic compaction keeps; `Infinity` disables it. The default keeps
-   * 10,000, or fewer if they take over an eighth of the quota or the store is full.
+   * The revisions of history that automatic compaction keeps; `Infinity` disables it. The default
+   * keeps 10,000, or fewer if they take over an eighth of the quota or the store is full.
    */
   readonly retainedRevisions?: number;
   /**
-   * The largest expected difference (ms) between the instances' clocks. Keys expire this much later.
-   * Does not apply to PostgreSQL, where leases follow the database's clock.
+   * The largest expected difference (ms) between the instances' clocks. Keys expire this much
+   * later. Does not apply to PostgreSQL, where leases follow the database's clock.
    *
    * @default {500} or no delay on SQLite, whose instances share one clock
    */
   readonly clockSkewMs?: number;
   /**
-   * The longest time (ms) between reads while this instance has watchers, in case a change notification
-   * is lost. A serializable read lags by at most five times as much.
+   * The longest time (ms) between reads while this instance has watchers, in case a change
+   * notification is lost. A serializable read lags by at most five times as much.
    *
    * @default {1000}
    */
   readonly pollIntervalMs?: number;
   /**
-   * The feature level at which the store is created, or to which it is raised. Raising cannot be undone,
-   * and stops instances of older releases. Calls that need a higher level fail.
+   * The feature level at which the store is created, or to which it is raised. Raising cannot be
+   * undone, and stops instances of older releases. Calls that need a higher level fail.
    *
    * @default {the newest for a new store; an existing one keeps its level until a call needs more}
    */
   readonly featureLevel?: number | undefined;
   /**
-   * For hosts with an alarm: receives the time (ms since 1970) at which to call `Store.runDue`. It is
-   * called while leases exist: on open, after `runDue` and whenever the time moves earlier. It must not
-   * throw.
+   * For hosts with an alarm: receives the time (ms since 1970) at which to call `Store.runDue`. It
+   * is called while leases exist: on open, after `runDue` and whenever the time moves earlier. It
+   * must not throw.
    */
   readonly onDue?: (atMs: number) => void;
   /** Receives operational events and must not throw. By default, failures go to `console.error`. */
@@ -130,9 +130,13 @@ export interface SharedLogOptions extends LoadContext, OpenOptions, Retention {
   readonly pollIntervalMs: number;
   /** The weight of the log between two snapshots, in bytes. */
   readonly snapshotBytes: number;
-  /** Writes a snapshot this long after a quarter of that weight. Only for a store's sole instance. */
+  /**
+   * Writes a snapshot this long after a quarter of that weight. Only for a store's sole instance.
+   */
   readonly earlySnapshotMs?: number;
-  /** Whether the host calls `runDue` when a lease is due. By default, it does if it sets `onDue`. */
+  /**
+   * Whether the host calls `runDue` when a lease is due. By default, it does if it sets `onDue`.
+   */
   readonly hasAlarm?: boolean;
   /** Whether leases expire only for requests, because another instance clears any backlog. */
   readonly expiresOnDemand?: boolean;
@@ -175,7 +179,10 @@ const RULES: Record<keyof StoreOptions, [wanted: string, isValid: (value: unknow
   prng: ["a Prng", hasMethod("next")],
 };
 
-/** Checks the options and fills in the defaults. @throws {TypeError} naming the invalid option */
+/**
+ * Checks the options and fills in the defaults.
+ * @throws {TypeError} naming the invalid option
+ */
 export function settingsOf(options: StoreOptions): SharedLogOptions {
   const given = Object.entries(options ?? {}).filter(([, value]) => value !== undefined);
   rejectUnknownOptions(Object.fromEntries(given), Object.keys(RULES));

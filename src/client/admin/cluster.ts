@@ -170,7 +170,10 @@ export function memberPromote(
   return client.call(CLUSTER.MemberPromote, () => ({ id: id as bigint }), toMembers, options);
 }
 
-/** Lists the members as the endpoint last knew them, which needs no quorum. @internal */
+/**
+ * Lists the members as the endpoint last knew them, which needs no quorum.
+ * @internal
+ */
 export function localMemberList(client: KvorumClient, options: WaitOptions): Promise<Member[]> {
   const toRequest = () => ({ linearizable: false });
   return client.call(CLUSTER.MemberList, toRequest, ({ members }) => members, options);

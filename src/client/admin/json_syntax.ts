@@ -1,4 +1,6 @@
-/** Locates JSON syntax errors and indents JSON, without the losses of a round trip through numbers. */
+/**
+ * Locates JSON syntax errors and indents JSON, without the losses of a round trip through numbers.
+ */
 
 const TOKEN =
   // deno-lint-ignore no-control-regex -- JSON forbids control characters in strings
@@ -10,8 +12,9 @@ const DEPTH_MAX = 40;
 type Expected = "a value" | "a quoted property name" | '":"' | "a separator";
 
 /**
- * Describes the first syntax error with its line and column, or returns null for valid JSON. Why not
- * the message of `JSON.parse`: it has no position in some engines, and quotes the text in others.
+ * Describes the first syntax error with its line and column, or returns null for valid JSON. Why
+ * not the message of `JSON.parse`: it has no position in some engines, and quotes the text in
+ * others.
  */
 export function jsonSyntaxError(
   text: string,
@@ -63,8 +66,8 @@ function describeToken(token: string, previous: string, expected: string): strin
 }
 
 /**
- * Finds the first property of valid JSON that repeats a name in its object. `JSON.parse` would silently
- * drop the earlier value.
+ * Finds the first property of valid JSON that repeats a name in its object. `JSON.parse` would
+ * silently drop the earlier value.
  */
 export function repeatedProperty(text: string): { name: string; offset: number } | null {
   const objects: Set<string>[] = [];

@@ -1,5 +1,6 @@
 /**
- * The file format of `kvorum export`, `kvorum import` and the dashboard: JSON with one key per line.
+ * The file format of `kvorum export`, `kvorum import` and the dashboard: JSON with one key per
+ * line.
  *
  *     {"prefix":"config/","keys":[
  *     {"key":"config/port","value":"8080"},
@@ -108,13 +109,18 @@ export class KeyChecker {
   readonly #prefix: Uint8Array;
   readonly #mayRepeat: (key: Uint8Array) => boolean;
 
-  /** @param mayRepeat Returns false for a key that is known to be unique, which is then not kept. */
+  /**
+   * @param mayRepeat Returns false for a key that is known to be unique, which is then not kept.
+   */
   constructor(prefix: Uint8Array, mayRepeat: (key: Uint8Array) => boolean = () => true) {
     this.#prefix = prefix;
     this.#mayRepeat = mayRepeat;
   }
 
-  /** Checks the next entries. @throws {KeyFileError} */
+  /**
+   * Checks the next entries.
+   * @throws {KeyFileError}
+   */
   check(entries: readonly KeyFileEntry[]): void {
     for (const { key } of entries) {
       const fault = (rule: string) => new KeyFileError(`entry ${this.count}: the key ${rule}`);

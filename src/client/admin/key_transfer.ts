@@ -24,8 +24,8 @@ const TTL_ATTEMPTS_MAX = 100;
 const TTL_SECONDS_MIN = 1;
 
 /**
- * Yields every key of ascending ranges at one revision. Leases have no history, so a TTL is the time
- * that is left when its key is read.
+ * Yields every key of ascending ranges at one revision. Leases have no history, so a TTL is the
+ * time that is left when its key is read.
  */
 export async function* exportKeys(
   client: KvorumClient,
@@ -115,7 +115,9 @@ export interface ImportCounts {
 
 /** Options of {@linkcode importKeys}. */
 export interface ImportOptions extends WaitOptions {
-  /** Replaces keys that exist with another value: all of them, or those that the function accepts. */
+  /**
+   * Replaces keys that exist with another value: all of them, or those that the function accepts.
+   */
   readonly overwrite?: boolean | ((key: Uint8Array) => boolean);
   /** Only compares, and writes nothing. */
   readonly dryRun?: boolean;
@@ -126,8 +128,8 @@ export interface ImportOptions extends WaitOptions {
 }
 
 /**
- * Writes entries in batches of one transaction each. A failure leaves the earlier batches in place, and
- * running the import again completes it. Entries with the same TTL share one new lease.
+ * Writes entries in batches of one transaction each. A failure leaves the earlier batches in place,
+ * and running the import again completes it. Entries with the same TTL share one new lease.
  */
 export async function importKeys(
   client: KvorumClient,

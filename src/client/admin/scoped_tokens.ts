@@ -10,8 +10,8 @@ export interface IssueTokenOptions extends WaitOptions {
   /** What the bearer may do. Keys are absolute, also for a namespaced client. */
   readonly permissions: readonly Permission[];
   /**
-   * Your application's name for the bearer. It appears in the audit log, and tokens with the same subject
-   * share their leases. The bearer can read it.
+   * Your application's name for the bearer. It appears in the audit log, and tokens with the same
+   * subject share their leases. The bearer can read it.
    */
   readonly subject?: string;
   /**
@@ -31,9 +31,9 @@ export interface ScopedToken {
 }
 
 /**
- * Issues a short-lived token for a subset of the client's own permissions, for example to a visitor of a
- * web page. It creates no user and writes nothing. When the token expires, the bearer's calls fail and
- * its streams end, unless its `token` function returns a new one.
+ * Issues a short-lived token for a subset of the client's own permissions, for example to a visitor
+ * of a web page. It creates no user and writes nothing. When the token expires, the bearer's calls
+ * fail and its streams end, unless its `token` function returns a new one.
  *
  * @throws {KvorumError} `PERMISSION_DENIED` if the client lacks one of the permissions, and
  * `FAILED_PRECONDITION` while authentication is disabled

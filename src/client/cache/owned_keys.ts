@@ -26,7 +26,8 @@ const RETRY_MS = 2_000;
 /**
  * The name of a key that a session owns for as long as it lasts, and that holds no data.
  *
- * Safety: it is named like a queue entry, so a serverless store times the lease as it does a lock's.
+ * Safety: it is named like a queue entry, so a serverless store times the lease as it does a
+ * lock's.
  */
 function markerOf({ lease }: Session): string {
   return `~session/${lease.toString(16)}`;
@@ -287,7 +288,8 @@ export class OwnedKey {
   }
 
   /**
-   * Records that the key was acquired at a revision. @returns false if the owner key has changed
+   * Records that the key was acquired at a revision.
+   * @returns false if the owner key has changed
    * since
    */
   acquired(revision: number): boolean {

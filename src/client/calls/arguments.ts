@@ -77,7 +77,10 @@ export interface Wait {
   readonly deadlineMs?: number | undefined;
 }
 
-/** Validates `signal` and `deadlineMs`. @throws {TypeError} with the argument's name */
+/**
+ * Validates `signal` and `deadlineMs`.
+ * @throws {TypeError} with the argument's name
+ */
 export function checkWait({ signal, deadlineMs = 0 }: Wait): void {
   checkDeadline(deadlineMs);
   if (signal !== undefined && typeof signal?.addEventListener !== "function") {
@@ -88,7 +91,10 @@ export function checkWait({ signal, deadlineMs = 0 }: Wait): void {
 /** Unix times (ms) from 2001 to 2100. A larger deadline is a way to write "never". */
 const TIMESTAMPS = { minMs: 1e12, maxMs: 4.1e12 };
 
-/** Warns of a deadline that looks like `Date.now() + …`. @throws {TypeError} if it is invalid */
+/**
+ * Warns of a deadline that looks like `Date.now() + …`.
+ * @throws {TypeError} if it is invalid
+ */
 export function checkDeadline(deadlineMs: number): void {
   atLeast(0, deadlineMs, "deadlineMs");
   if (deadlineMs > TIMESTAMPS.minMs && deadlineMs < TIMESTAMPS.maxMs) {
@@ -102,8 +108,8 @@ export function waitOf({ signal, deadlineMs }: Wait): Wait {
 }
 
 /**
- * Rejects misspelled and unsupported options. A call that any release since 0.3.0 let take them must
- * use {@linkcode warnOfNames} instead.
+ * Rejects misspelled and unsupported options. A call that any release since 0.3.0 let take them
+ * must use {@linkcode warnOfNames} instead.
  * @param names The supported options besides `signal` and `deadlineMs`.
  * @throws {TypeError} with the name of the unknown option
  */
@@ -129,7 +135,8 @@ function hasOthers(options: object | undefined, names: readonly string[]): boole
 }
 
 /**
- * Validates a name that becomes part of a key, such as a lock's. @throws {TypeError} if it is not a
+ * Validates a name that becomes part of a key, such as a lock's.
+ * @throws {TypeError} if it is not a
  * string
  */
 export function checkString(name: string, argument = "name"): string {
@@ -137,13 +144,19 @@ export function checkString(name: string, argument = "name"): string {
   throw invalidArgument(argument, name, "a string");
 }
 
-/** Validates a numeric option. @throws {TypeError} if it is not a number, or is below `min` */
+/**
+ * Validates a numeric option.
+ * @throws {TypeError} if it is not a number, or is below `min`
+ */
 export function atLeast(min: number, value: number, argument: string): number {
   if (typeof value === "number" && value >= min) return value;
   throw invalidArgument(argument, value, `a number of at least ${min}`);
 }
 
-/** Whether a TTL is absent. Safety: null, false and "" would convert to 0, and so to the shortest TTL. */
+/**
+ * Whether a TTL is absent. Safety: null, false and "" would convert to 0, and so to the shortest
+ * TTL.
+ */
 export function isBlankTtl(ttlSeconds: unknown): boolean {
   return ttlSeconds === false || `${ttlSeconds ?? ""}`.trim() === "";
 }

@@ -1,4 +1,6 @@
-/** A storage transaction of a Durable Object, whose rollback undoes the calls that were made in it. */
+/**
+ * A storage transaction of a Durable Object, whose rollback undoes the calls that were made in it.
+ */
 export interface HostTransaction {
   /** Aborts when it commits or rolls back. */
   readonly ended: AbortSignal;

@@ -5,8 +5,8 @@ const USE_DEADLINE = "use deadlineMs";
 const USE_RANGE = "pass { prefix } instead of the key";
 
 /**
- * Advice for options that belong to another call or another library. Each group applies to the calls
- * that support the option that it is listed under.
+ * Advice for options that belong to another call or another library. Each group applies to the
+ * calls that support the option that it is listed under.
  */
 const HINTS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   deadlineMs: { timeout: USE_DEADLINE, timeoutMs: USE_DEADLINE },
@@ -24,7 +24,10 @@ const HINTS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   },
 };
 
-/** Warns once of each likely mistake. @param names The options besides `signal` and `deadlineMs`. */
+/**
+ * Warns once of each likely mistake.
+ * @param names The options besides `signal` and `deadlineMs`.
+ */
 export function warnOfOptions(options: object | undefined, names: readonly string[]): void {
   const all = ["signal", "deadlineMs", ...names];
   warnOfMistakes(options, all, Object.assign({}, ...all.map((name) => HINTS[name])));

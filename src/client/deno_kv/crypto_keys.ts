@@ -12,8 +12,9 @@ export interface KeyRecord {
   readonly usages: KeyUsage[];
   readonly algorithm: { readonly name: string };
   /**
-   * Plain bytes for the curves in `CURVE_ARCS`. RSA keys are in PKCS #1, private EC keys in PKCS #8, and
-   * public EC keys are points. The public key of a generated pair has the data of the private key.
+   * Plain bytes for the curves in `CURVE_ARCS`. RSA keys are in PKCS #1, private EC keys in PKCS
+   * #8, and public EC keys are points. The public key of a generated pair has the data of the
+   * private key.
    */
   readonly keyData: Uint8Array | { readonly type: string; readonly data: Uint8Array };
 }

@@ -100,7 +100,10 @@ export class EntryWatch {
     return null;
   }
 
-  /** Watches from after a read, unless the watches run. The keys change when the database is created. */
+  /**
+   * Watches from after a read, unless the watches run. The keys change when the database is
+   * created.
+   */
   #follow({ header, keys }: DatabaseReadResponse): void {
     const joined = concatBytes(keys);
     if (this.#watching !== null && equalBytes(joined, this.#watching.keys)) return;

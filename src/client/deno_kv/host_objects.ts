@@ -5,7 +5,9 @@
 import { type ByteReader, MalformedBytesError } from "../../base/byte_reader.ts";
 import type { KeyRecord } from "./crypto_keys.ts";
 
-/** Follows the tag of a host object if a record of Deno comes next. Node.js writes an index there. */
+/**
+ * Follows the tag of a host object if a record of Deno comes next. Node.js writes an index there.
+ */
 export const DENO_RECORD = 0xffff_ffff;
 
 /** The classes of Node.js's views, by index. A `Buffer` is read as a `Uint8Array`. */

@@ -8,21 +8,22 @@ import { KvU64 } from "./u64.ts";
 /** Options of {@linkcode installDenoKv}. */
 export interface InstallDenoKvOptions {
   /**
-   * Returns the name of the database for the argument of `Deno.openKv()`. Without this option, a call
-   * with no argument opens the database "default", and a call with a path or URL is rejected.
+   * Returns the name of the database for the argument of `Deno.openKv()`. Without this option, a
+   * call with no argument opens the database "default", and a call with a path or URL is rejected.
    */
   readonly databaseOf?: ((path: string | undefined) => string) | undefined;
 }
 
 /**
- * Provides `Deno.openKv`, `Deno.Kv` and `Deno.KvU64`, so that libraries for Deno KV use the client's
- * store. On Deno it replaces the runtime's `openKv`. Elsewhere it creates the global `Deno`, which also
- * has the process's `args` and `env`.
+ * Provides `Deno.openKv`, `Deno.Kv` and `Deno.KvU64`, so that libraries for Deno KV use the
+ * client's store. On Deno it replaces the runtime's `openKv`. Elsewhere it creates the global
+ * `Deno`, which also has the process's `args` and `env`.
  *
  * Call it in a module of its own, and import that module before any library that opens a database
  * while it loads.
  *
- * @param client A client, or a function that creates one for each operation, as for {@linkcode openKv}.
+ * @param client A client, or a function that creates one for each operation, as for
+ * {@linkcode openKv}.
  * @throws {TypeError} if the client or an option is invalid
  *
  * @example Usage

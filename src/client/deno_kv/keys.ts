@@ -1,6 +1,6 @@
 /**
- * Deno KV's key encoding, in which bytewise order is key order. Ref: denoland/denokv, proto/codec.rs;
- * it is a subset of FoundationDB's tuple layer.
+ * Deno KV's key encoding, in which bytewise order is key order. Ref: denoland/denokv,
+ * proto/codec.rs; it is a subset of FoundationDB's tuple layer.
  */
 import { ByteReader, MalformedBytesError } from "../../base/byte_reader.ts";
 import type { ByteWriter } from "../../base/byte_writer.ts";
@@ -94,7 +94,9 @@ export function formatKey(key: KvKey): string {
   return `[${parts.join(", ")}]`;
 }
 
-/** @throws {TypeError} if the bytes are not a key, as when a client wrote them through etcd's API */
+/**
+ * @throws {TypeError} if the bytes are not a key, as when a client wrote them through etcd's API
+ */
 export function decodeKey(bytes: Uint8Array): KvKeyPart[] {
   const reader = new ByteReader(bytes);
   const key: KvKeyPart[] = [];

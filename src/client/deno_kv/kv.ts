@@ -15,8 +15,8 @@ import type {
 } from "./types.ts";
 
 /**
- * Opens a Deno KV database of the client's store. It makes no request, and the first write creates the
- * database. While authentication is enabled, the client must be root or have full access.
+ * Opens a Deno KV database of the client's store. It makes no request, and the first write creates
+ * the database. While authentication is enabled, the client must be root or have full access.
  *
  * @param client A client, or a function that creates one for each operation, which is closed
  * afterwards. In a Worker, the function lets all requests share one database object.
@@ -49,8 +49,8 @@ export async function openKv(
 }
 
 /**
- * An open database, assignable to `Deno.Kv`. Invalid arguments cause the same errors as in Deno, and
- * a failure of the store a `KvorumError`.
+ * An open database, assignable to `Deno.Kv`. Invalid arguments cause the same errors as in Deno,
+ * and a failure of the store a `KvorumError`.
  *
  * @example List by prefix
  * ```ts
@@ -112,8 +112,8 @@ export class Kv implements Disposable {
   }
 
   /**
-   * Streams the entries of up to ten keys, now and after each change. Changes in quick succession may
-   * arrive as one. With `raw`, a result may repeat the previous one.
+   * Streams the entries of up to ten keys, now and after each change. Changes in quick succession
+   * may arrive as one. With `raw`, a result may repeat the previous one.
    */
   watch<T extends readonly unknown[]>(
     keys: readonly [...{ [K in keyof T]: KvKey }],
@@ -138,7 +138,9 @@ export class Kv implements Disposable {
     });
   }
 
-  /** Returns the key part that stands for the versionstamp of the write. It must be the last part. */
+  /**
+   * Returns the key part that stands for the versionstamp of the write. It must be the last part.
+   */
   commitVersionstamp(): symbol {
     return COMMIT_VERSIONSTAMP;
   }

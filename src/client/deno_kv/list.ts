@@ -139,7 +139,9 @@ function boundsOf(selector: Selector): Bounds {
   };
 }
 
-/** The keys that follow `last` in the listing's direction. Safety: no cursor widens the selector. */
+/**
+ * The keys that follow `last` in the listing's direction. Safety: no cursor widens the selector.
+ */
 function remainder(
   { start, end }: Bounds,
   last: Uint8Array | null,

@@ -1,6 +1,6 @@
 /**
- * Deno KV's API over any Kvorum client, for Workers, Node.js, Bun, Deno and browsers. It opens the same
- * databases as `Deno.openKv("https://…/kv/NAME")` and `kvorum kv import`.
+ * Deno KV's API over any Kvorum client, for Workers, Node.js, Bun, Deno and browsers. It opens the
+ * same databases as `Deno.openKv("https://…/kv/NAME")` and `kvorum kv import`.
  *
  * @module
  */

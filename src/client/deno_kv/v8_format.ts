@@ -1,4 +1,7 @@
-/** The constants of V8's serialization format, in which Deno KV stores values. Ref: V8, value-serializer.cc. */
+/**
+ * The constants of V8's serialization format, in which Deno KV stores values. Ref: V8,
+ * value-serializer.cc.
+ */
 
 /** The first byte of a value. Its format version follows. */
 export const HEADER = 0xff;

@@ -16,7 +16,10 @@ import { encodeV8 } from "./v8_encoder.ts";
 export const VALUE_BYTES_MAX = 65_536;
 const U64_BYTES = 8;
 
-/** Encodes a value, or returns null if it is too large. @throws {TypeError} if it cannot be stored */
+/**
+ * Encodes a value, or returns null if it is too large.
+ * @throws {TypeError} if it cannot be stored
+ */
 export function encodeValue(value: unknown): KvValue | null {
   if (isBytes(value)) {
     // Copied, because the caller may change the array before the write is sent.

@@ -1,4 +1,7 @@
-/** Sends transactions with increments, touches or expiring puts, and copes with servers that lack them. */
+/**
+ * Sends transactions with increments, touches or expiring puts, and copes with servers that lack
+ * them.
+ */
 import type { Clock } from "../../base/clock.ts";
 import { COUNTERS_LEVEL } from "../../base/level.ts";
 import {
@@ -35,7 +38,10 @@ export interface KeysCaller extends LeaseCaller<Wait> {
   readonly status: ConnectionStatus;
 }
 
-/** Calls the Keys service. @throws {KvorumError} `UNIMPLEMENTED` if the server lacks it */
+/**
+ * Calls the Keys service.
+ * @throws {KvorumError} `UNIMPLEMENTED` if the server lacks it
+ */
 export async function callKeys<Q extends object, A extends object>(
   client: KeysCaller,
   method: Rpc<Q, A>,
@@ -66,7 +72,10 @@ export async function extendedTxn(
   return response;
 }
 
-/** Lets the short-lived clients of a store share its rejection, so that not each pays a request for it. */
+/**
+ * Lets the short-lived clients of a store share its rejection, so that not each pays a request for
+ * it.
+ */
 export function sharedKeysFallback(storeId: string): KeysFallback {
   if (fallbackByStore.size >= SHARED_STORES_MAX) fallbackByStore.clear();
   const fallback = fallbackByStore.get(storeId) ?? { untilMs: -Infinity };

@@ -37,7 +37,10 @@ export interface Interval {
   rangeEnd: Uint8Array;
 }
 
-/** Converts a range to an interval. @throws {TypeError} if it is not a valid range */
+/**
+ * Converts a range to an interval.
+ * @throws {TypeError} if it is not a valid range
+ */
 export function toInterval(range: KeyRange): Interval {
   if (typeof range === "string" || isBytes(range)) {
     return { key: toBytes(range), rangeEnd: EMPTY_BYTES };

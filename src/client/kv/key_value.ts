@@ -53,7 +53,10 @@ export class KeyValue {
     this.lease = kv.lease;
   }
 
-  /** The key decoded as UTF-8. Keys that are not valid UTF-8 may share a name; compare `key` instead. */
+  /**
+   * The key decoded as UTF-8. Keys that are not valid UTF-8 may share a name; compare `key`
+   * instead.
+   */
   get name(): string {
     return decodeUtf8(this.key);
   }

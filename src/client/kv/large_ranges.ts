@@ -18,9 +18,9 @@ const SHRINK_FACTOR = 4;
 const ZERO = /* @__PURE__ */ Uint8Array.of(0);
 
 /**
- * Deletes a range of any size, in as many requests as it needs. It is not atomic: other clients see the
- * keys disappear in key order, and keys that they write behind that point remain. If it fails, call it
- * again. `deadlineMs` applies to each request.
+ * Deletes a range of any size, in as many requests as it needs. It is not atomic: other clients see
+ * the keys disappear in key order, and keys that they write behind that point remain. If it fails,
+ * call it again. `deadlineMs` applies to each request.
  *
  * @returns the number of deleted keys
  *

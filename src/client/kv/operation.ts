@@ -220,7 +220,10 @@ export function getRequest(key: Data, options: GetOptions = {}): RangeRequest {
   });
 }
 
-/** Whether a range returns its keys in ascending order, so that a caller can continue after the last. */
+/**
+ * Whether a range returns its keys in ascending order, so that a caller can continue after the
+ * last.
+ */
 export function isInKeyOrder({ sortBy = "key", descending }: RangeOptions): boolean {
   return sortBy === "key" && !descending;
 }

@@ -1,6 +1,6 @@
 /**
- * Puts with `ttlSeconds`. From feature level 5 they take one request. Below it, each grants a lease,
- * and revokes the one of the put that it replaces.
+ * Puts with `ttlSeconds`. From feature level 5 they take one request. Below it, each grants a
+ * lease, and revokes the one of the put that it replaces.
  */
 import { txnOf } from "../../proto/keys.ts";
 import {
@@ -174,7 +174,9 @@ function leaseFor(key: Uint8Array, random: bigint): bigint {
   return random << 32n | BigInt(hash >>> 0);
 }
 
-/** Awaits a revocation. If it fails, the write's outcome stands, and the lease expires by its TTL. */
+/**
+ * Awaits a revocation. If it fails, the write's outcome stands, and the lease expires by its TTL.
+ */
 async function cleanUp(revocation: Promise<void>, { signal }: Wait): Promise<void> {
   try {
     await revocation;

@@ -17,8 +17,8 @@ export async function serverWallMs(
 }
 
 /**
- * How long ago a lease was last renewed, by the cluster's clock; null if the lease has ended. Without
- * the Clock service it is rounded down to whole seconds.
+ * How long ago a lease was last renewed, by the cluster's clock; null if the lease has ended.
+ * Without the Clock service it is rounded down to whole seconds.
  */
 export async function leaseAgeMs(
   client: KvorumClient,

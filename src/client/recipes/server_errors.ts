@@ -12,8 +12,8 @@ export function isRejectedAsFull(error: unknown): boolean {
 }
 
 /**
- * Whether a request had no effect, because it exceeds `--max-request-bytes`, `--max-txn-ops` or a paged
- * store's byte limit. A member with a larger limit may have applied an earlier attempt.
+ * Whether a request had no effect, because it exceeds `--max-request-bytes`, `--max-txn-ops` or a
+ * paged store's byte limit. A member with a larger limit may have applied an earlier attempt.
  */
 export function isTooLarge(error: unknown): boolean {
   if (error instanceof OutcomeUnknownError) return false;

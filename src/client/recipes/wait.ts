@@ -23,8 +23,9 @@ export interface RecipeOptions {
 }
 
 /**
- * The `deadlineMs` of a lock, semaphore or election passed while another process held it. Its code is
- * `DEADLINE_EXCEEDED`. If the cluster was unreachable instead, the error is a plain `KvorumError`.
+ * The `deadlineMs` of a lock, semaphore or election passed while another process held it. Its code
+ * is `DEADLINE_EXCEEDED`. If the cluster was unreachable instead, the error is a plain
+ * `KvorumError`.
  *
  * @example Tell a busy lock from an outage
  * ```ts
@@ -96,7 +97,10 @@ export async function withWaitLimits<T>(
   }
 }
 
-/** Repeats an idempotent step of a wait for as long as the server is overloaded, until the signal aborts. */
+/**
+ * Repeats an idempotent step of a wait for as long as the server is overloaded, until the signal
+ * aborts.
+ */
 export async function outlastOverload<T>(
   { clock }: KvorumClient,
   signal: AbortSignal,

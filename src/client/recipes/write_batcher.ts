@@ -1,7 +1,7 @@
 /**
  * Keeps one client's concurrent calls in order, so that they do not race with each other. Only one
- * write per key prefix (a queue and priority, or a rate limit) is in flight, and it carries all calls
- * that have accumulated, as in group commit.
+ * write per key prefix (a queue and priority, or a rate limit) is in flight, and it carries all
+ * calls that have accumulated, as in group commit.
  */
 import type { Stoppable } from "../../base/clock.ts";
 import { checkWait } from "../calls/arguments.ts";
@@ -25,7 +25,9 @@ export interface Batched<T, R = boolean> {
   resolve(result: R): void;
 }
 
-/** Writes calls and resolves each. If it throws a definite error, unresolved ones were not written. */
+/**
+ * Writes calls and resolves each. If it throws a definite error, unresolved ones were not written.
+ */
 export type WriteBatch<T, R = boolean> = (
   batch: readonly Batched<T, R>[],
   options: WaitOptions,
@@ -45,7 +47,9 @@ export interface BatchedWrite<T, R = boolean> {
 interface Call extends BatchedWrite<never, unknown>, Batched<never, unknown> {
   readonly deadlineAtMs: number;
   readonly hasSignal: boolean;
-  /** Fires at the deadline. A call that is sent at once and alone needs none: its write times out. */
+  /**
+   * Fires at the deadline. A call that is sent at once and alone needs none: its write times out.
+   */
   timer: Stoppable | null;
   reject(error: unknown): void;
   isSettled: boolean;

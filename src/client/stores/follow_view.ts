@@ -16,8 +16,9 @@ interface ViewSource<T> {
 }
 
 /**
- * Reports a view's values and failures until the signal aborts. A component cannot repeat a call, so
- * a failed view is reopened: soon after an outage, and after a refusal once the login may differ.
+ * Reports a view's values and failures until the signal aborts. A component cannot repeat a call,
+ * so a failed view is reopened: soon after an outage, and after a refusal once the login may
+ * differ.
  */
 export async function followView<T>(
   client: KvorumClient,

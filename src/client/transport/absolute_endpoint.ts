@@ -3,7 +3,9 @@ import { baseUrl } from "../../platform/base_url.ts";
 /** Starts with `/`, `./` or `../`. Other text without a scheme names a host. */
 const PATH = /^\.{0,2}\//;
 
-/** Returns an endpoint as text. In a page or its worker, a path such as `/kv` becomes a full URL. */
+/**
+ * Returns an endpoint as text. In a page or its worker, a path such as `/kv` becomes a full URL.
+ */
 export function absoluteEndpoint(endpoint: string | URL): string {
   if (endpoint instanceof URL) return endpoint.href;
   if (!PATH.test(endpoint)) return endpoint;

@@ -125,8 +125,8 @@ export class Connection {
       this.#silentChecks = 1;
       const hasTextPing = this.hello.hasTextPing && this.#channel.sendTextPing !== undefined;
       if (hasTextPing) this.#channel.sendTextPing?.();
-      // Why: the platform responds to a text ping even after it has evicted the object and its work.
-      // A message keeps the object in memory, or wakes it so that it reports the loss.
+      // Why: the platform responds to a text ping even after it has evicted the object and its
+      // work. A message keeps the object in memory, or wakes it so that it reports the loss.
       if (!hasTextPing || awaited === "work") this.#channel.send(PING);
     }
   }

@@ -14,9 +14,10 @@ const CLUSTER_ADVICE = "check that a majority of members is running and connecte
 export type ConnectionState = "connecting" | "connected" | "lost" | "closed";
 
 /**
- * The state of a client's connection, with an event for each change: `connected`, at first and after
- * `lost`; `moved`, after a failover to another server; `lost`, when no endpoint responds; `replaced`, when
- * the endpoints now belong to another cluster, such as one restored from a backup; `closed`.
+ * The state of a client's connection, with an event for each change: `connected`, at first and
+ * after `lost`; `moved`, after a failover to another server; `lost`, when no endpoint responds;
+ * `replaced`, when the endpoints now belong to another cluster, such as one restored from a backup;
+ * `closed`.
  *
  * @example Show an offline indicator
  * ```ts
@@ -43,7 +44,10 @@ export class ConnectionStatus extends EventTarget {
   readonly #diagnosedMs = new Map<string, number>();
   #diagnosis: Promise<void> = Promise.resolve();
   #isLost = false;
-  /** The cluster that last served each store, and that store's events, by the `storeId` of `servedBy`. */
+  /**
+   * The cluster that last served each store, and that store's events, by the `storeId` of
+   * `servedBy`.
+   */
   readonly #stores = new Map<string | undefined, { clusterId: bigint; events: EventTarget }>();
   /**
    * How many connections have been established.
@@ -120,7 +124,8 @@ export class ConnectionStatus extends EventTarget {
   }
 
   /**
-   * See `ClientContext`. Another copy of the library, of any release, may read this and the next two.
+   * See `ClientContext`. Another copy of the library, of any release, may read this and the next
+   * two.
    * @internal
    */
   get keysFallback(): KeysFallback {

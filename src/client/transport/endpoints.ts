@@ -11,7 +11,10 @@ import { FAILOVER_INTERVAL_MS, REDIAL } from "../limits.ts";
 /** A server's URL, or a function that dials a server in this process or in a worker. */
 export type Endpoint = string | (() => Channel);
 
-/** The WebSocket URL of an endpoint. @throws {TypeError} if the endpoint is not a valid address */
+/**
+ * The WebSocket URL of an endpoint.
+ * @throws {TypeError} if the endpoint is not a valid address
+ */
 export function endpointUrl(endpoint: string | URL): string {
   return webSocketUrl(absoluteEndpoint(endpoint), MULTIPLEX_PATH);
 }
@@ -36,7 +39,10 @@ export class Endpoints {
   #failures = 0;
   /** Zero until a server reports it. A read replica may not know it yet. */
   #clusterId = 0n;
-  /** The cluster that each endpoint reported last; "foreign" if it did so while ours was still running. */
+  /**
+   * The cluster that each endpoint reported last; "foreign" if it did so while ours was still
+   * running.
+   */
   #reported: (bigint | "foreign")[] = [];
   /** Failed connections since a server of our cluster last greeted the client. */
   #misses = 0;
@@ -102,9 +108,9 @@ export class Endpoints {
   /**
    * Decides on the cluster ID that the current endpoint reports.
    *
-   * Safety: a write that another cluster takes would be lost for this one. But a restore from a backup
-   * changes the ID. So a new ID replaces ours only when no endpoint serves ours any more, and it comes
-   * from an endpoint that did, or from a majority of the endpoints.
+   * Safety: a write that another cluster takes would be lost for this one. But a restore from a
+   * backup changes the ID. So a new ID replaces ours only when no endpoint serves ours any more,
+   * and it comes from an endpoint that did, or from a majority of the endpoints.
    */
   identify(clusterId: bigint): "same" | "replaced" | "foreign" {
     const reported = this.#reported;

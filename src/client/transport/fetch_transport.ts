@@ -83,9 +83,10 @@ export interface FetchTransportOptions extends Credentials {
 }
 
 /**
- * Sends calls as JSON over `fetch`, for environments without WebSockets. It is slower than the default
- * transport and gives the same results and errors. It also reaches etcd, which does not deduplicate
- * writes. There a write without a response is not resent, and fails with `OutcomeUnknownError`.
+ * Sends calls as JSON over `fetch`, for environments without WebSockets. It is slower than the
+ * default transport and gives the same results and errors. It also reaches etcd, which does not
+ * deduplicate writes. There a write without a response is not resent, and fails with
+ * `OutcomeUnknownError`.
  *
  * @example Use HTTP requests instead of a WebSocket
  * ```ts
@@ -413,7 +414,8 @@ interface HttpResult {
 }
 
 function resultOf({ isOk, text }: HttpResult, mayLogIn: boolean): object {
-  // The gateway's response to an unknown call, in Kvorum and etcd 3.4, and in JSON in later releases.
+  // The gateway's response to an unknown call, in Kvorum and etcd 3.4, and in JSON in later
+  // releases.
   if (!isOk && (text === "Not Found\n" || /"message":\s*"Not Found"/.test(text))) {
     throw new KvorumError("UNIMPLEMENTED", "the server does not support this call");
   }

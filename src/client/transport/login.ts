@@ -11,8 +11,8 @@ export interface Credentials {
   /** The user's password. */
   readonly password?: string;
   /**
-   * A token, or a function that returns one, for example by fetching it from the application's server.
-   * The client calls the function at each login, and retries later if it throws.
+   * A token, or a function that returns one, for example by fetching it from the application's
+   * server. The client calls the function at each login, and retries later if it throws.
    */
   readonly token?: string | (() => string | Promise<string>);
 }
@@ -34,8 +34,9 @@ export interface Login {
 }
 
 /**
- * The cluster rejected the result of a token function, such as the text of an error page. Calls fail at
- * once, but the error is retryable: watches and read replicas resume when the function recovers.
+ * The cluster rejected the result of a token function, such as the text of an error page. Calls
+ * fail at once, but the error is retryable: watches and read replicas resume when the function
+ * recovers.
  */
 export class TokenRejectedError extends KvorumError {
   static {

@@ -167,7 +167,9 @@ export class MultiplexTransport implements ClientTransport {
     return this.#denial;
   }
 
-  /** Closes the transport. Its calls and streams fail with the status's `failure`, if that is set. */
+  /**
+   * Closes the transport. Its calls and streams fail with the status's `failure`, if that is set.
+   */
   close(): Promise<void> {
     if (this.status.state !== "closed") {
       this.#timer?.stop();
@@ -434,7 +436,10 @@ export class MultiplexTransport implements ClientTransport {
     this.#isIdle = delayMs > CHECK_MS;
   }
 
-  /** Expires and retries calls, and checks the connection. @param atMs When this check was due. */
+  /**
+   * Expires and retries calls, and checks the connection.
+   * @param atMs When this check was due.
+   */
   #check(atMs: number): void {
     // Scheduled first, so that a `close` from a callback below stops the timer.
     this.#checkAfter(hasCall(this.#calls, ({ isIdle }) => !isIdle) ? CHECK_MS : IDLE_CHECK_MS);

@@ -39,16 +39,16 @@ export interface ConnectOptions extends Credentials {
    */
   readonly connectTimeoutMs?: number;
   /**
-   * Time (ms) a server has to respond to a ping before the client fails over. The client pings after
-   * one second without a response. With `Infinity` it never pings, and holds no timer while it awaits
-   * no response.
+   * Time (ms) a server has to respond to a ping before the client fails over. The client pings
+   * after one second without a response. With `Infinity` it never pings, and holds no timer while
+   * it awaits no response.
    *
    * @default {3000}
    */
   readonly silenceTimeoutMs?: number;
   /**
-   * Which member to connect to. `any` spreads clients over the endpoints. `leader` lowers write latency
-   * if the leader is among them.
+   * Which member to connect to. `any` spreads clients over the endpoints. `leader` lowers write
+   * latency if the leader is among them.
    * @default {"any"}
    */
   readonly prefer?: "any" | "leader";

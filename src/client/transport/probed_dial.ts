@@ -1,7 +1,8 @@
 /**
- * Redials in Firefox, which keeps the connection of a WebSocket that is closed during its handshake. Six
- * unanswered handshakes fill its pool for that server, and it sends no other for minutes. An aborted
- * `fetch` does close its connection, so a redial first waits for the server to respond to one.
+ * Redials in Firefox, which keeps the connection of a WebSocket that is closed during its
+ * handshake. Six unanswered handshakes fill its pool for that server, and it sends no other for
+ * minutes. An aborted `fetch` does close its connection, so a redial first waits for the server to
+ * respond to one.
  */
 import type { Channel } from "../../net/channel/channel.ts";
 

@@ -22,7 +22,9 @@ export interface Call<Q, A> extends Attempts {
 export interface Sender<Q, A> {
   /** Whether other calls queue behind the writes that wait for the write window. */
   readonly keepsOrder: boolean;
-  /** Attempts each call once. It sets `wasSent`, then ends the call or passes it to `retryOrFail`. */
+  /**
+   * Attempts each call once. It sets `wasSent`, then ends the call or passes it to `retryOrFail`.
+   */
   send(calls: Call<Q, A>[]): void;
   /** Ends a call whose deadline has passed, unless its attempt is about to time out. */
   expire(call: Call<Q, A>): void;

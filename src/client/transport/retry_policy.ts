@@ -29,8 +29,8 @@ export interface Attempts {
 }
 
 /**
- * The error for a call that ends without a response. A write that was sent may have been applied, and a
- * call that timed out before it was sent had no effect.
+ * The error for a call that ends without a response. A write that was sent may have been applied,
+ * and a call that timed out before it was sent had no effect.
  */
 export function noResponseError({ wasSent, method }: Attempts, error: KvorumError): KvorumError {
   if (!wasSent && error.code === "DEADLINE_EXCEEDED") {

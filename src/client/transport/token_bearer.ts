@@ -25,18 +25,21 @@ export function bearerOf(token: string): Pick<TokenScope, "user" | "subject"> | 
 }
 
 /**
- * Identifies a scoped token's bearer as `ScopedRights` does: by its issuer and subject, or without a
- * subject by its whole scope.
+ * Identifies a scoped token's bearer as `ScopedRights` does: by its issuer and subject, or without
+ * a subject by its whole scope.
  *
- * Safety: the cluster deduplicates a write only for the bearer that first sent it, so no other may retry
- * it. It recognizes the retries of other users itself.
+ * Safety: the cluster deduplicates a write only for the bearer that first sent it, so no other may
+ * retry it. It recognizes the retries of other users itself.
  */
 export function bearerIdOf(token: string): string | undefined {
   const bearer = bearerOf(token);
   return bearer?.subject ? JSON.stringify([bearer.user, bearer.subject]) : encodedScopeOf(token);
 }
 
-/** Decodes a part of a token. @throws {DOMException} if it is not base64url */
+/**
+ * Decodes a part of a token.
+ * @throws {DOMException} if it is not base64url
+ */
 export function decodeBase64Url(text: string): Uint8Array {
   return latin1Bytes(atob(text.replaceAll("-", "+").replaceAll("_", "/")));
 }

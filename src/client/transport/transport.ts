@@ -21,7 +21,10 @@ export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
   /** The deadline (ms), including retries. */
   readonly deadlineMs: number;
-  /** The original caller, if the call is relayed. @internal */
+  /**
+   * The original caller, if the call is relayed.
+   * @internal
+   */
   readonly relayed?: RelayedCall | undefined;
 }
 

@@ -31,8 +31,9 @@ export interface MirrorOptions {
    */
   readonly destPrefix?: Data;
   /**
-   * A key at the target that stores the last mirrored revision. A restarted mirror checks the target
-   * against that revision and replays the changes since. It must not start with `destPrefix`.
+   * A key at the target that stores the last mirrored revision. A restarted mirror checks the
+   * target against that revision and replays the changes since. It must not start with
+   * `destPrefix`.
    */
   readonly progressKey?: Data;
   /** Stops the mirror with the signal's reason. */
@@ -52,10 +53,10 @@ export interface MirrorProgress {
 }
 
 /**
- * Copies a prefix from one cluster to another: first all keys at one revision, then every change in order.
- * It deletes keys that the source lacks, skips equal values, and does not copy leases. After a compaction
- * of missed revisions, or a restore or recreation of the source, it compares all keys again. A mirror is
- * therefore not a backup: an empty source empties the target.
+ * Copies a prefix from one cluster to another: first all keys at one revision, then every change in
+ * order. It deletes keys that the source lacks, skips equal values, and does not copy leases. After
+ * a compaction of missed revisions, or a restore or recreation of the source, it compares all keys
+ * again. A mirror is therefore not a backup: an empty source empties the target.
  *
  * The mirror runs while it is iterated. No other client may write below the target's prefix.
  *
@@ -106,7 +107,8 @@ async function* follow(
         const { revision: newest } = await source.range(all, { ...wait, countOnly: true });
         revision = Math.max(newest, first - 1);
       }
-      // Safety: a stored revision may be from before a restore of the source. Only the keys can tell.
+      // Safety: a stored revision may be from before a restore of the source. Only the keys can
+      // tell.
       const { puts, deletes } = await writer.copyAll(source, revision);
       hasStarted = true;
       failures = 0;
@@ -119,7 +121,8 @@ async function* follow(
       }
       return;
     } catch (error) {
-      // A restore comes with an outage, so a reload waits for the source. Other failures end the mirror.
+      // A restore comes with an outage, so a reload waits for the source. Other failures end the
+      // mirror.
       if (!needsReload(error, hasStarted && revision === 0)) throw error;
       revision = 0;
     } finally {

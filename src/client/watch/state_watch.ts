@@ -26,12 +26,12 @@ export interface StateChange extends WatchBatch {
 }
 
 /**
- * Yields a snapshot of a key range and then every change to it, for keeping a cache. It resumes after
- * outages, and yields a new snapshot after a compaction of missed revisions or a restore of the cluster.
- * On a read replica that cannot reach the cluster, it starts from the replica's copy.
+ * Yields a snapshot of a key range and then every change to it, for keeping a cache. It resumes
+ * after outages, and yields a new snapshot after a compaction of missed revisions or a restore of
+ * the cluster. On a read replica that cannot reach the cluster, it starts from the replica's copy.
  *
- * @throws {KvorumError} if the cluster rejects it, or the first snapshot is not available by the client's
- * deadline; the signal's reason if that aborts
+ * @throws {KvorumError} if the cluster rejects it, or the first snapshot is not available by the
+ * client's deadline; the signal's reason if that aborts
  *
  * @example Keep a copy of the configuration
  * ```ts
@@ -135,7 +135,10 @@ export function openedBeforeDeadline(client: KvorumClient, watch: Watch): Promis
   });
 }
 
-/** Whether a view reloads after an error. Before its first snapshot, an outage is the caller's error. */
+/**
+ * Whether a view reloads after an error. Before its first snapshot, an outage is the caller's
+ * error.
+ */
 export function needsReload(error: unknown, hasStarted: boolean): boolean {
   // OUT_OF_RANGE: the revision is compacted, or the history that had it is gone.
   return error instanceof HistoryChangedError ||

@@ -42,7 +42,9 @@ export interface WatchEvent {
   readonly type: "put" | "delete";
   /** The key after the change; a deletion has only `key` and `modRevision`. */
   readonly kv: KeyValue;
-  /** The key before the change, if `previous` was set and that version exists and is not compacted. */
+  /**
+   * The key before the change, if `previous` was set and that version exists and is not compacted.
+   */
   readonly previous: KeyValue | null;
   /** Whether the change created the key. */
   readonly isCreate: boolean;
@@ -60,9 +62,10 @@ export interface WatchBatch {
  * A stream of changes, one batch per revision, in order and without gaps or duplicates, also across
  * reconnects and failovers. It can be iterated once. A slow consumer leaves events on the server.
  *
- * The iteration ends after `close`. It throws the reason of the `signal`, a {@linkcode CompactedError}
- * if the next revision is compacted, a {@linkcode HistoryChangedError} if the cluster was restored or
- * recreated, or another {@linkcode KvorumError} if the cluster rejects the watch.
+ * The iteration ends after `close`. It throws the reason of the `signal`, a
+ * {@linkcode CompactedError} if the next revision is compacted, a {@linkcode HistoryChangedError}
+ * if the cluster was restored or recreated, or another {@linkcode KvorumError} if the cluster
+ * rejects the watch.
  *
  * @example Watch a prefix
  * ```ts

@@ -8,9 +8,9 @@ import type { ClientTransport } from "../transport/transport.ts";
 import { brand } from "../realms.ts";
 
 /**
- * Ends a watch whose cluster was restored from a backup or recreated, so that the revisions seen so far no
- * longer apply. Read the keys again and start a new watch; `watchState` and live views do so automatically.
- * The code is `ABORTED`.
+ * Ends a watch whose cluster was restored from a backup or recreated, so that the revisions seen so
+ * far no longer apply. Read the keys again and start a new watch; `watchState` and live views do so
+ * automatically. The code is `ABORTED`.
  *
  * @example Reload after the store was restored or recreated
  * ```ts

@@ -94,7 +94,10 @@ export class KeySpace {
     ]);
   }
 
-  /** Prefixes the keys of a request. @throws {KvorumError} for an empty key */
+  /**
+   * Prefixes the keys of a request.
+   * @throws {KvorumError} for an empty key
+   */
   addPrefix<Q extends object, A extends object>(rpc: Rpc<Q, A>, request: Q): Q {
     const translate = this.#requests.get(rpc.number);
     // The RPC determines the message type, which the compiler cannot infer.

@@ -34,7 +34,10 @@ export interface ValidationIssue {
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
 }
 
-/** Validates a value and returns the schema's output. @throws {TypeError} listing all issues */
+/**
+ * Validates a value and returns the schema's output.
+ * @throws {TypeError} listing all issues
+ */
 export function checkedBy<T>(schema: StandardSchema<unknown, T>, value: unknown): T {
   const result = schema["~standard"].validate(value);
   if ("then" in result) {

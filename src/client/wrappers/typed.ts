@@ -237,7 +237,9 @@ function isSchema<T, I>(type: Codec<T, I> | StandardSchema<I, T>): type is Stand
   throw invalidArgument("codec", type, "a codec or a Standard Schema");
 }
 
-/** Why: one stored value that cannot be decoded would fail every range and watch that includes it. */
+/**
+ * Why: one stored value that cannot be decoded would fail every range and watch that includes it.
+ */
 function checkReadable(data: Data, decode: (bytes: Uint8Array) => unknown): Data {
   const bytes = toBytes(data, "value");
   try {

@@ -1,8 +1,8 @@
 /**
  * Key leases: the leases that the state machine grants to single keys, from feature level 5.
  *
- * The ID of such a lease is a serial number of 16 bits, followed by a hash of 47 bits of that number
- * and the key. No table marks them, so they stay key leases through every kind of backup.
+ * The ID of such a lease is a serial number of 16 bits, followed by a hash of 47 bits of that
+ * number and the key. No table marks them, so they stay key leases through every kind of backup.
  * Safety: the hash affects results, and must never change.
  */
 import type { LeaseId } from "../../base/ids.ts";

@@ -2,7 +2,10 @@ import { latin1 } from "../../base/bytes.ts";
 import type { KeyInterval } from "../mvcc/key_interval.ts";
 import type { KeySet } from "../mvcc/key_set.ts";
 
-/** `KeySet.has` for keys as Latin-1 text. Converting a lease's keys to bytes would take most of a check. */
+/**
+ * `KeySet.has` for keys as Latin-1 text. Converting a lease's keys to bytes would take most of a
+ * check.
+ */
 export function textMatcherOf({ intervals }: KeySet): (keyText: string) => boolean {
   // The intervals that a search has visited, by index.
   const texts: (ReturnType<typeof textOf> | undefined)[] = [];

@@ -7,12 +7,12 @@ import type { RevisionLog } from "./revision_log.ts";
 import type { MvccStore } from "./store.ts";
 
 /**
- * Deletes many keys at one revision, in two phases. `add` does most of the work without changing the
- * store, so it can be spread over many steps or abandoned. `commit` then makes the whole deletion
- * visible at once, and is about ten times faster.
+ * Deletes many keys at one revision, in two phases. `add` does most of the work without changing
+ * the store, so it can be spread over many steps or abandoned. `commit` then makes the whole
+ * deletion visible at once, and is about ten times faster.
  *
- * Invariant: the store ends up with the same bytes as if one transaction had deleted the keys one by
- * one.
+ * Invariant: the store ends up with the same bytes as if one transaction had deleted the keys one
+ * by one.
  */
 export class BulkDelete {
   readonly #store: MvccStore;

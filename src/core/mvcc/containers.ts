@@ -1,7 +1,8 @@
 /**
  * What the store needs of its containers. `MemoryContainers` and `PagedContainers` implement it.
  *
- * An _entry_ is a number that stands for an indexed key. In pages it is valid only until the next lookup.
+ * An _entry_ is a number that stands for an indexed key. In pages it is valid only until the next
+ * lookup.
  */
 import type { KeyInterval } from "./key_interval.ts";
 import type { RecordLog } from "./record_log.ts";
@@ -94,9 +95,13 @@ export interface Containers {
   rangeCost(keyCount: number, start: Uint8Array): number;
   /** The cost, in small keys, of reading one key at an uncompacted revision, or at 0 for now. */
   valueCost(key: Uint8Array, revision: number): number;
-  /** Whether reading all history after a revision costs less than visiting the keys of an interval. */
+  /**
+   * Whether reading all history after a revision costs less than visiting the keys of an interval.
+   */
   isHistoryCheaper(revision: number, interval: KeyInterval): boolean;
-  /** Starts to collect the records replaced through a revision. Null if looking each up is as fast. */
+  /**
+   * Starts to collect the records replaced through a revision. Null if looking each up is as fast.
+   */
   findReplaced(through: number, compactRevision: number): ReplacedRecords | null;
   /** Whether a read threw this error because of the storage, so that other reads may continue. */
   isReadFailure(error: unknown): boolean;

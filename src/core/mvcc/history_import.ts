@@ -9,8 +9,8 @@ import type { LeasedKey, RestoredParts } from "./snapshot.ts";
 import { NEVER_COMPACTED } from "./store.ts";
 
 /**
- * Builds a store from the records of another one, with their revisions and versions. The result counts as
- * never compacted: if the source was, the caller compacts it at the same revision.
+ * Builds a store from the records of another one, with their revisions and versions. The result
+ * counts as never compacted: if the source was, the caller compacts it at the same revision.
  */
 export class HistoryImport {
   readonly #log = new RevisionLog();

@@ -8,7 +8,9 @@ import {
   type KeyRange,
 } from "./key_interval.ts";
 
-/** The interval of one key. Its end is made on demand: allocating it dominates building a large set. */
+/**
+ * The interval of one key. Its end is made on demand: allocating it dominates building a large set.
+ */
 class SingleKey implements KeyInterval {
   readonly start: Uint8Array;
   #end: Uint8Array | null = null;
@@ -127,7 +129,9 @@ function endsBefore({ end: a }: KeyInterval, { end: b }: KeyInterval): boolean {
   return a !== null && (b === null || compareBytes(a, b) < 0);
 }
 
-/** The number of sorted intervals that start at or before `key`, known to be from `low` to `high`. */
+/**
+ * The number of sorted intervals that start at or before `key`, known to be from `low` to `high`.
+ */
 function countThrough(
   sorted: readonly KeyInterval[],
   key: Uint8Array,
@@ -137,7 +141,9 @@ function countThrough(
   return low + partitionPoint(high - low, (i) => compareBytes(sorted[low + i].start, key) <= 0);
 }
 
-/** `countThrough` by exponential search, which is faster if the result is little more than `low`. */
+/**
+ * `countThrough` by exponential search, which is faster if the result is little more than `low`.
+ */
 function countThroughNear(sorted: readonly KeyInterval[], key: Uint8Array, low: number): number {
   let step = 1;
   for (; low + step <= sorted.length; low += step, step *= 2) {

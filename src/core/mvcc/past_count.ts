@@ -6,8 +6,8 @@ import type { RecordReader } from "./record_log.ts";
 import type { StoreView } from "./store_view.ts";
 
 /**
- * Counts the keys of an interval at an older revision, in steps: it takes the current count, and undoes
- * the creations and deletions since.
+ * Counts the keys of an interval at an older revision, in steps: it takes the current count, and
+ * undoes the creations and deletions since.
  *
  * Why: a scan reads a page for each key, and every part of a listing counts all remaining keys.
  */

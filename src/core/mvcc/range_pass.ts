@@ -20,7 +20,9 @@ const SURPLUS_BYTES_MAX = 1_048_576;
 /** What a key counts against a byte limit beyond its own bytes and its value. */
 const KEY_OVERHEAD_BYTES = 32;
 
-/** The size that keys with `byteCount` bytes in all, including their values, count against a limit. */
+/**
+ * The size that keys with `byteCount` bytes in all, including their values, count against a limit.
+ */
 export function sizeOfKeys(keyCount: number, byteCount: number): number {
   return byteCount + KEY_OVERHEAD_BYTES * keyCount;
 }
@@ -90,8 +92,9 @@ export class RangePass implements Pass<RangeResult> {
   }
 
   /**
-   * Ends the result early, with `more`, before its {@linkcode sizeOfKeys} exceeds `bytesMax`. That applies
-   * only to a range with a limit and in key order, whose caller can continue after the last key.
+   * Ends the result early, with `more`, before its {@linkcode sizeOfKeys} exceeds `bytesMax`. That
+   * applies only to a range with a limit and in key order, whose caller can continue after the last
+   * key.
    */
   shortenTo(bytesMax: number): this {
     const { limit, sortTarget, sortOrder } = this.#request;
@@ -232,7 +235,9 @@ function lastOf(
   return { start: tree.keyAtRank(tree.rank(start) + count - wanted), end };
 }
 
-/** The cost, in keys, of reading an interval's first live keys. Above `costMax` it may be too low. */
+/**
+ * The cost, in keys, of reading an interval's first live keys. Above `costMax` it may be too low.
+ */
 function weighed(store: StoreView, keys: KeyInterval, keyCount: number, costMax: number): number {
   return keyCount > costMax ? keyCount : store.parts.rangeCost(keyCount, keys.start);
 }

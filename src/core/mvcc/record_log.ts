@@ -44,8 +44,8 @@ export interface RecordReader {
 }
 
 /**
- * All records of a store, in ascending order of revision (main, sub), and the links between the records
- * of each key. `RevisionLog` keeps them in memory, and `PagedLog` in pages.
+ * All records of a store, in ascending order of revision (main, sub), and the links between the
+ * records of each key. `RevisionLog` keeps them in memory, and `PagedLog` in pages.
  */
 export abstract class RecordLog {
   /** The total size of the records that compaction has not removed. */
@@ -78,7 +78,9 @@ export abstract class RecordLog {
   /** Returns a reader positioned before the first record at or after a revision. */
   abstract readFrom(main: number, sub?: number): RecordReader;
 
-  /** The oldest revision, not before `floor`, after which the records take at most about `bytesMax`. */
+  /**
+   * The oldest revision, not before `floor`, after which the records take at most about `bytesMax`.
+   */
   abstract revisionWithin(bytesMax: number, floor: number): number;
 
   /** Appends a record, and sets `segment` and `offset` to it. */

@@ -13,7 +13,9 @@ const CAPACITY_BYTES_MIN = 4096;
  */
 export class RevisionLog extends RecordLog {
   readonly segmentBytes: number;
-  /** A local counter that changes whenever a record is appended or a segment is added or replaced. */
+  /**
+   * A local counter that changes whenever a record is appended or a segment is added or replaced.
+   */
   version = 0;
   #order: Segment[] = [];
   /** The capacity of all segments except the tail. */

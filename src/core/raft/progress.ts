@@ -107,11 +107,12 @@ export class Progress {
   }
 
   /**
-   * Records whether a client of the follower was waiting when it acknowledged `index`. Call it before
-   * {@linkcode maybeUpdate}.
+   * Records whether a client of the follower was waiting when it acknowledged `index`. Call it
+   * before {@linkcode maybeUpdate}.
    *
-   * A client that waits at two acknowledgements in a row, such as a watcher, probably waits for the next
-   * entries too. Their commit is then announced even before the follower has acknowledged them.
+   * A client that waits at two acknowledgements in a row, such as a watcher, probably waits for the
+   * next entries too. Their commit is then announced even before the follower has acknowledged
+   * them.
    */
   reportedWaiting(index: number, isWaiting: boolean): void {
     const wasWaiting = this.#announcesThrough >= this.match;

@@ -23,8 +23,8 @@ export class RaftState {
   role: Role = "follower";
   leader: MemberId = NO_MEMBER;
   /**
-   * The last applied configuration. `docs/internals/raft.md` explains why a change takes effect when applied,
-   * not when appended.
+   * The last applied configuration. `docs/internals/raft.md` explains why a change takes effect
+   * when applied, not when appended.
    */
   configuration: Configuration;
 

@@ -53,7 +53,9 @@ export class ClientResults {
     return this.#stored.size;
   }
 
-  /** The results. Invariant: they are decoded before `newest` changes, to which they are relative. */
+  /**
+   * The results. Invariant: they are decoded before `newest` changes, to which they are relative.
+   */
   get results(): Map<number, StoredResult> {
     if (this.#stored instanceof Map) return this.#stored;
     const { size, bytes, level } = this.#stored;
@@ -65,7 +67,9 @@ export class ClientResults {
     return this.#stored = results;
   }
 
-  /** Returns a request's result, null if there is none, or "expired" if it is older than the window. */
+  /**
+   * Returns a request's result, null if there is none, or "expired" if it is older than the window.
+   */
   find(sequence: number): StoredResult | "expired" | null {
     if (sequence > this.newest) return null;
     if (sequence <= this.newest - IDENTITY_WINDOW) return "expired";
@@ -104,7 +108,9 @@ export class ClientResults {
   }
 }
 
-/** Reads `count` results without decoding them. Returns their bytes and the size of their responses. */
+/**
+ * Reads `count` results without decoding them. Returns their bytes and the size of their responses.
+ */
 function scanResults(reader: ByteReader, count: number, level: number): [Uint8Array, number] {
   const start = reader.offset;
   let responseBytes = 0;

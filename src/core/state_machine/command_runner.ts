@@ -25,7 +25,9 @@ export class CommandRunner {
   readonly #identities: IdentityTable;
   /** Encodes responses for retries. The extra 64 bytes cover what the writer reserves ahead. */
   readonly #writer = new ByteWriter(256, IDENTITY_RESPONSE_BYTES_MAX + 64);
-  /** Key leases that their key has left. They last until the command ends, which may still use them. */
+  /**
+   * Key leases that their key has left. They last until the command ends, which may still use them.
+   */
   readonly #leftLeases: LeaseId[] = [];
 
   constructor(state: MachineState, identities: IdentityTable) {

@@ -9,7 +9,9 @@ import type { StoredResult } from "./stored_result.ts";
 const EVICTED_CLIENTS_MAX = 32_768;
 /** About 250,000 results without a response, or 15,000 with the largest one. */
 const EVICTED_BYTES_MAX = 8 * 1_048_576;
-/** A larger response is dropped, so that large responses do not shorten the memory of the others. */
+/**
+ * A larger response is dropped, so that large responses do not shorten the memory of the others.
+ */
 const EVICTED_RESPONSE_BYTES_MAX = 512;
 /** Records are dropped in chunks of about this size. */
 const CHUNK_BYTES = 32_768;
@@ -28,8 +30,9 @@ interface Chunk {
  * The results that this process has seen the retry table evict. They are not replicated, so they
  * never decide whether a command is applied: a backend consults them before it appends one.
  *
- * Each eviction appends a record: the position of the client's previous record, the client's highest
- * sequence number in any record, and the results. A position is a chunk's number and an offset.
+ * Each eviction appends a record: the position of the client's previous record, the client's
+ * highest sequence number in any record, and the results. A position is a chunk's number and an
+ * offset.
  */
 export class EvictedResults {
   /** A request that is missing here was evicted at or before this lease clock reading, or never. */

@@ -1,4 +1,7 @@
-/** Expiring puts, increments and touches: the operations that an extended transaction adds to etcd's. */
+/**
+ * Expiring puts, increments and touches: the operations that an extended transaction adds to
+ * etcd's.
+ */
 import { assert } from "../../base/assert.ts";
 import { latin1, latin1Bytes } from "../../base/bytes.ts";
 import type { LeaseId } from "../../base/ids.ts";
@@ -33,8 +36,8 @@ export function checkTtls(request: ExtendedTxnRequest): Reason | null {
 }
 
 /**
- * Runs the added operations of one transaction. Everything that can fail is decided in `check`, because
- * writes cannot be rolled back.
+ * Runs the added operations of one transaction. Everything that can fail is decided in `check`,
+ * because writes cannot be rolled back.
  *
  * Invariant: a valid transaction writes a key once, so `run` finds each key as `check` saw it.
  */

@@ -1,4 +1,6 @@
-/** The keys and leases that requests can observe or change, and which of them are due for expiry. */
+/**
+ * The keys and leases that requests can observe or change, and which of them are due for expiry.
+ */
 import { MalformedBytesError } from "../../base/byte_reader.ts";
 import { compareBytes, EMPTY_BYTES, equalBytes } from "../../base/bytes.ts";
 import type { LeaseId } from "../../base/ids.ts";
@@ -13,7 +15,9 @@ import { NO_LEASE } from "../mvcc/results.ts";
 import { outlineOfNext } from "./jobs/queue_keys.ts";
 import type { Machine } from "./machine.ts";
 
-/** Commands whose result no lease changes. A Deno KV write compares the expiry time in each entry. */
+/**
+ * Commands whose result no lease changes. A Deno KV write compares the expiry time in each entry.
+ */
 const WITHOUT_LEASES: readonly CommandKind[] = [
   CommandKind.Alarm,
   CommandKind.Auth,

@@ -10,8 +10,8 @@ import { encodeSnapshotFile, type SnapshotOrigin } from "./snapshot_file.ts";
 const SORT_STEP_UNITS = 4_096;
 
 /**
- * Reads all of a machine's current state while later writes change it. The caller must `release` each
- * result. `PagedMachine` and {@linkcode memoryFreezer} implement it.
+ * Reads all of a machine's current state while later writes change it. The caller must `release`
+ * each result. `PagedMachine` and {@linkcode memoryFreezer} implement it.
  */
 export interface Freezer {
   beginBackup(origin: SnapshotOrigin): Backup;
@@ -22,7 +22,9 @@ export interface Freezer {
 
 /** A snapshot file without its digest. */
 export interface Backup {
-  /** Runs one step of finding the file's layout. Returns whether `byteLength` and `parts` are ready. */
+  /**
+   * Runs one step of finding the file's layout. Returns whether `byteLength` and `parts` are ready.
+   */
   measure(): boolean;
   readonly byteLength: number;
   parts(): Iterable<Uint8Array>;

@@ -39,11 +39,12 @@ const IDENTITY_BOUNDS: IdentityBounds = {
  *
  * Invariant: clients are ordered by their latest request in the log. When there are too many
  * clients or results, the least recent client is evicted. When responses take too many bytes, the
- * oldest are dropped but their requests stay marked as applied. Eviction depends only on the log, so
- * all members agree.
+ * oldest are dropped but their requests stay marked as applied. Eviction depends only on the log,
+ * so all members agree.
  *
  * Safety: an evicted request would be applied again. `src/backend/retry_screen.ts` therefore keeps
- * its retries out of the log, using `recall` and `forgottenThroughMs`, which are local to a process.
+ * its retries out of the log, using `recall` and `forgottenThroughMs`, which are local to a
+ * process.
  */
 export class IdentityTable {
   /** Called with each client that the table evicts. */
@@ -98,7 +99,10 @@ export class IdentityTable {
     return this.#clients.get(id)?.find(sequence) ?? null;
   }
 
-  /** Like `find`, but also knows evicted results and dropped responses. Its result must never change the state. */
+  /**
+   * Like `find`, but also knows evicted results and dropped responses. Its result must never change
+   * the state.
+   */
   recall(identity: RequestIdentity): StoredResult | "expired" | null {
     const known = this.#evicted.find(identity) ?? this.find(identity);
     if (known === null || known === "expired" || known.response !== null) return known;
@@ -215,8 +219,9 @@ export class IdentityTable {
   }
 
   /**
-   * An eviction leaves the most clients, or clients whose results nearly fill the table. Results can
-   * leave a client's window later, so this counts the requests that each has sent, which only grow.
+   * An eviction leaves the most clients, or clients whose results nearly fill the table. Results
+   * can leave a client's window later, so this counts the requests that each has sent, which only
+   * grow.
    */
   #mayHaveEvicted(): boolean {
     const { clients, results } = this.#bounds;

@@ -84,7 +84,9 @@ export class LargeRevocation {
     return this.#deletion.isCurrent;
   }
 
-  /** Prepares more of the revocation. Returns whether it is ready to commit, or no longer current. */
+  /**
+   * Prepares more of the revocation. Returns whether it is ready to commit, or no longer current.
+   */
   prepare(budget: StepBudget): boolean {
     if (!this.isCurrent) return true;
     while (budget.units > 0) {

@@ -1,4 +1,7 @@
-/** The entry point of `editor.js`: CodeMirror, which the dashboard loads when it first shows a value. */
+/**
+ * The entry point of `editor.js`: CodeMirror, which the dashboard loads when it first shows a
+ * value.
+ */
 import { defaultKeymap, history, historyKeymap, invertedEffects } from "@codemirror/commands";
 import { json } from "@codemirror/lang-json";
 import {
@@ -86,8 +89,8 @@ function highlighting(text: string): Extension {
 }
 
 /**
- * Keeps a text's line endings, which CodeMirror would rewrite. Text that is pasted into it takes them,
- * and text that replaces all of it brings its own.
+ * Keeps a text's line endings, which CodeMirror would rewrite. Text that is pasted into it takes
+ * them, and text that replaces all of it brings its own.
  */
 function keepingLineEndings(lineBreak: string): Extension {
   const separator = new Compartment();
@@ -122,7 +125,8 @@ function keepingLineEndings(lineBreak: string): Extension {
 export function mount(host: HTMLElement, options: MountOptions): () => void {
   const { text, original, format, label, onChange } = options;
   const isDiff = original !== undefined;
-  // The page's CSP forbids style elements. In a shadow root, CodeMirror uses constructed style sheets.
+  // The page's CSP forbids style elements. In a shadow root, CodeMirror uses constructed style
+  // sheets.
   const root = host.shadowRoot ?? host.attachShadow({ mode: "open" });
   const view = new EditorView({
     root,

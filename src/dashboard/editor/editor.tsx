@@ -75,7 +75,9 @@ interface DiffProps {
   readonly label: string;
 }
 
-/** The differences between two values, in the best format that suits both and shows a difference. */
+/**
+ * The differences between two values, in the best format that suits both and shows a difference.
+ */
 export function Diff({ before, after, label }: DiffProps): VNode {
   const shown = useMemo(() => {
     const shared = formatsOf(before);

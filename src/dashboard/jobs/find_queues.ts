@@ -1,6 +1,6 @@
 /**
- * Finds job queues by the keys that only a queue writes, because a queue is registered nowhere. A name that
- * ends in a long number is not enough: timestamps and generated IDs look like that too.
+ * Finds job queues by the keys that only a queue writes, because a queue is registered nowhere. A
+ * name that ends in a long number is not enough: timestamps and generated IDs look like that too.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { encodeUtf8 } from "../../base/utf8.ts";
@@ -26,8 +26,8 @@ const MARKERS_MAX = 200;
 const SLASH = 0x2f;
 
 /**
- * Returns the names of the queues that have jobs, as far as a bounded scan finds them. Queues that have
- * only waiting jobs can be missed inside a folder with many other keys.
+ * Returns the names of the queues that have jobs, as far as a bounded scan finds them. Queues that
+ * have only waiting jobs can be missed inside a folder with many other keys.
  */
 export async function findQueues(
   client: KvorumClient,
@@ -54,8 +54,8 @@ export async function findQueues(
 }
 
 /**
- * The queue of a waiting job without a priority. Such a key is written once. The keys of presence and
- * of read-write locks have the same shape, but also a lease.
+ * The queue of a waiting job without a priority. Such a key is written once. The keys of presence
+ * and of read-write locks have the same shape, but also a lease.
  */
 function queueOfTimedItem({ name, version, lease }: KeyValue): string | undefined {
   const [, queue, time] = TIMED_ITEM.exec(name) ?? [];

@@ -5,7 +5,9 @@ import { ConfirmButton } from "../ui/confirm_button.tsx";
 import { submitHandler } from "../ui/forms.ts";
 import { plural } from "../ui/units.ts";
 
-/** A change to one job. It resolves with false if the job is no longer in a state that allows it. */
+/**
+ * A change to one job. It resolves with false if the job is no longer in a state that allows it.
+ */
 export type JobChange = (job: JobInfo) => Promise<boolean>;
 
 interface JobActionsProps {

@@ -1,4 +1,7 @@
-/** The Jobs page: the queues with their counts, and one queue's jobs. The address holds `queue` and `state`. */
+/**
+ * The Jobs page: the queues with their counts, and one queue's jobs. The address holds `queue` and
+ * `state`.
+ */
 import type { VNode } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { type JobState, type KvorumClient, Queue } from "../../client/mod.ts";

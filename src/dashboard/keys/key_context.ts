@@ -29,7 +29,9 @@ export interface KeyContext {
   readonly drafts: Map<string, Draft>;
   /** Increases when the lists must be reloaded. */
   readonly generation: number;
-  /** Reloads the lists, and shows a message about what was done. `next` are parameters to change. */
+  /**
+   * Reloads the lists, and shows a message about what was done. `next` are parameters to change.
+   */
   readonly onChanged: (message: string, next?: Route["params"]) => void;
   /** The link to this page with some parameters changed. */
   readonly hrefWith: (params: Route["params"]) => string;

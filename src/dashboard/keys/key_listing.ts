@@ -48,8 +48,8 @@ export interface ScanOptions {
 }
 
 /**
- * Yields the keys of some spans, one response at a time. Unlike `entries`, it reads each at the newest
- * revision, so a compaction cannot end a long scan.
+ * Yields the keys of some spans, one response at a time. Unlike `entries`, it reads each at the
+ * newest revision, so a compaction cannot end a long scan.
  */
 export async function* scanKeys(
   client: KvorumClient,
@@ -166,8 +166,8 @@ export function matcherOf(
 }
 
 /**
- * Continues a search until a page is full. The server has no index for substrings, so this yields its
- * progress after each request, and can be stopped and continued at any point.
+ * Continues a search until a page is full. The server has no index for substrings, so this yields
+ * its progress after each request, and can be stopped and continued at any point.
  */
 export async function* searchKeys(
   client: KvorumClient,

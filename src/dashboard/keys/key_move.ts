@@ -1,9 +1,9 @@
 /**
  * Renames and duplicates keys.
  *
- * Safety: the transaction that writes a key checks that the new name is free and that the original has
- * not changed, and it deletes the original of a rename. No key is overwritten or lost, whatever other
- * clients do and wherever the work stops.
+ * Safety: the transaction that writes a key checks that the new name is free and that the original
+ * has not changed, and it deletes the original of a rename. No key is overwritten or lost, whatever
+ * other clients do and wherever the work stops.
  */
 import { concatBytes, equalBytes, latin1 } from "../../base/bytes.ts";
 import { REQUEST_BYTES_MAX, TXN_OPERATIONS_MAX } from "../../base/limits.ts";

@@ -198,7 +198,9 @@ export function NewKeyPane({ context }: { readonly context: KeyContext }): VNode
   );
 }
 
-/** The heading of the pane. It takes the focus, because a phone shows the pane in place of the list. */
+/**
+ * The heading of the pane. It takes the focus, because a phone shows the pane in place of the list.
+ */
 export function PaneTitle(
   { context, title }: { readonly context: KeyContext; readonly title: string },
 ): VNode {

@@ -10,8 +10,8 @@ const SEQUENCE =
 const HIDDEN = /[\p{C}\p{Z}\uFFFD]/u;
 
 /**
- * Writes a key as text. Malformed bytes, invisible characters and a space at either end become `\xNN`,
- * and a backslash is doubled.
+ * Writes a key as text. Malformed bytes, invisible characters and a space at either end become
+ * `\xNN`, and a backslash is doubled.
  */
 export function keyToText(key: Uint8Array): string {
   return latin1(key).replace(SEQUENCE, (sequence, at: number) => {

@@ -1,4 +1,7 @@
-/** The dashboard's writes. A write of one key applies only if it is still at the revision that the user saw. */
+/**
+ * The dashboard's writes. A write of one key applies only if it is still at the revision that the
+ * user saw.
+ */
 import { TXN_OPERATIONS_MAX } from "../../base/limits.ts";
 import { failedWith } from "../../client/errors.ts";
 import { compare, type KeyValue, type KvorumClient, op } from "../../client/mod.ts";
@@ -19,7 +22,10 @@ export interface WriteResult {
   readonly current: KeyValue | null;
 }
 
-/** Writes a value. @param base The version that it replaces, or null to create the key. */
+/**
+ * Writes a value.
+ * @param base The version that it replaces, or null to create the key.
+ */
 export async function saveKey(
   client: KvorumClient,
   key: Uint8Array,
@@ -54,8 +60,8 @@ export async function deleteKey(client: KvorumClient, base: KeyValue): Promise<W
 }
 
 /**
- * Deletes the keys of some spans, in one transaction if the store accepts that, and otherwise in steps.
- * Yields the number of keys that each request has deleted.
+ * Deletes the keys of some spans, in one transaction if the store accepts that, and otherwise in
+ * steps. Yields the number of keys that each request has deleted.
  */
 export async function* deleteSpans(
   client: KvorumClient,

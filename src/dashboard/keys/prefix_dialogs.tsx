@@ -103,7 +103,9 @@ export function DeletePrefixDialog({ context, onClose }: PrefixDialogProps): VNo
   );
 }
 
-/** Downloads the readable keys under the prefix as a key file. During a search, it asks which ones. */
+/**
+ * Downloads the readable keys under the prefix as a key file. During a search, it asks which ones.
+ */
 export function ExportDialog({ context, onClose }: PrefixDialogProps): VNode {
   const { client, principal, prefix, search, onChanged } = context;
   const [scope, setScope] = useState<"all" | "matches" | null>(search === null ? "all" : null);

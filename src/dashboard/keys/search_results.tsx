@@ -17,7 +17,9 @@ interface SearchResultsProps {
   readonly total: number | null;
 }
 
-/** The keys under the prefix that contain a text, page by page. Matches appear while the scan runs. */
+/**
+ * The keys under the prefix that contain a text, page by page. Matches appear while the scan runs.
+ */
 export function SearchResults({ context, search, total }: SearchResultsProps): VNode {
   const { client, principal, prefix, generation } = context;
   /** The visited pages, the current one last. */

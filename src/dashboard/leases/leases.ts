@@ -52,7 +52,9 @@ export async function readLeases(
   return { leaseCount: ids.length, isPartial, leases };
 }
 
-/** Reads a lease, with its keys unless they are `known`. One that has ended has negative time left. */
+/**
+ * Reads a lease, with its keys unless they are `known`. One that has ended has negative time left.
+ */
 export async function readLease(
   client: KvorumClient,
   id: bigint,

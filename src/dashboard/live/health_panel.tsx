@@ -31,8 +31,8 @@ export function HealthPanel({ problems }: HealthPanelProps): VNode {
 }
 
 /**
- * Explains why connecting or signing in cannot succeed, if this member has no leader. It uses only the
- * readiness probe, which is open to anonymous callers.
+ * Explains why connecting or signing in cannot succeed, if this member has no leader. It uses only
+ * the readiness probe, which is open to anonymous callers.
  */
 export function OutageNotice(): VNode | null {
   const [error, setError] = useState("");

@@ -50,8 +50,8 @@ export interface LiveClusterOptions {
 
 /**
  * Polls each member of a running cluster directly, once a second, so that the page keeps working
- * when the member that served it fails. Below a path it polls that member only: the page is behind a
- * proxy then, and the members advertise addresses in the proxy's network.
+ * when the member that served it fails. Below a path it polls that member only: the page is behind
+ * a proxy then, and the members advertise addresses in the proxy's network.
  */
 export class LiveCluster implements AsyncDisposable {
   readonly #listener: ClusterListener;

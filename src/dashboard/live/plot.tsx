@@ -5,7 +5,10 @@ import { Palette } from "../picture/palette.ts";
 
 /** The colours of a plot's lines, in order. */
 const COLORS = ["--series-0", "--series-1", "--series-2", "--series-3", "--series-4"];
-/** Every second line is dashed, so that lines also differ without colour and show through each other. */
+/**
+ * Every second line is dashed, so that lines also differ without colour and show through each
+ * other.
+ */
 const DASH_PX = [6, 4];
 
 /** One line of a plot. */

@@ -23,7 +23,9 @@ export interface Shown {
 /** The update interval of text and tables. */
 const REFRESH_MS = 100;
 
-/** The moment at the playhead, ten times a second, so that text stays legible and the page quick. */
+/**
+ * The moment at the playhead, ten times a second, so that text stays legible and the page quick.
+ */
 export function useShown({ history, playhead }: Scene): Shown {
   const [shown, setShown] = useState<Shown>({ moment: null, atMs: 0 });
   useEffect(() => {

@@ -1,6 +1,6 @@
 /**
- * The key ranges that the signed-in user may read and write. A member rejects a whole request if any
- * part of its range is not permitted, so the pages clip each range to these first.
+ * The key ranges that the signed-in user may read and write. A member rejects a whole request if
+ * any part of its range is not permitted, so the pages clip each range to these first.
  */
 import { compareBytes, EMPTY_BYTES, equalBytes, keyAfter, prefixEnd } from "../../base/bytes.ts";
 import { toInterval } from "../../client/kv/key_range.ts";

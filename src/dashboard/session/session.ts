@@ -204,8 +204,8 @@ function requiresLogin(error: unknown): boolean {
 }
 
 /**
- * The session storage key of the login, which survives a reload but not the tab. Safety: stores below
- * one origin share that storage, and one must not be sent the token of another.
+ * The session storage key of the login, which survives a reload but not the tab. Safety: stores
+ * below one origin share that storage, and one must not be sent the token of another.
  */
 function storageKey(): string {
   return `kvorum-visitor${storePath()}`;

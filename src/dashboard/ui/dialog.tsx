@@ -9,7 +9,9 @@ interface DialogProps {
   readonly children: ComponentChildren;
 }
 
-/** A modal dialog, open while it is mounted. The browser traps the focus and restores it afterwards. */
+/**
+ * A modal dialog, open while it is mounted. The browser traps the focus and restores it afterwards.
+ */
 export function Dialog({ title, isBusy = false, onClose, children }: DialogProps): VNode {
   const ref = useRef<HTMLDialogElement>(null);
   const id = useId();

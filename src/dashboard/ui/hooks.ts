@@ -87,7 +87,9 @@ export interface ChangeProps {
   readonly onChange: (task: () => Promise<void>) => Promise<boolean>;
 }
 
-/** Like {@linkcode useQuery}, for data that the user changes. `problem` also reports failed changes. */
+/**
+ * Like {@linkcode useQuery}, for data that the user changes. `problem` also reports failed changes.
+ */
 export function useEditableQuery<T>(
   query: () => Promise<T>,
   inputs: readonly unknown[],

@@ -6,8 +6,8 @@ import { storeName } from "../session/store_address.ts";
 const COLOURS = 7n;
 
 /**
- * The page's header, which names the store. Tunnels can give two stores one address, so it also shows
- * the cluster's ID, once that is known, and a colour that follows from it.
+ * The page's header, which names the store. Tunnels can give two stores one address, so it also
+ * shows the cluster's ID, once that is known, and a colour that follows from it.
  */
 export function StoreHeader({ clusterId }: { readonly clusterId?: bigint }): VNode {
   const colour = clusterId === undefined ? "--muted" : `--term-${clusterId % COLOURS}`;

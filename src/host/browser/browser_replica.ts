@@ -41,7 +41,9 @@ import { identify, type OwnerChange, tryStorage } from "./tab_user.ts";
 import { WorkerScript } from "./worker_script.ts";
 
 const SIGNED_OUT = "the user has signed out";
-/** A worker reports `catching up` both while it connects and offline. It is offline after this long. */
+/**
+ * A worker reports `catching up` both while it connects and offline. It is offline after this long.
+ */
 const CONNECTING_MS_MAX = 1_000;
 
 /**
@@ -59,8 +61,8 @@ const CONNECTING_MS_MAX = 1_000;
  */
 export class BrowserReplica implements AsyncDisposable {
   /**
-   * A client of the replica. Watches, live views and reads with `serializable: true` use the local copy
-   * and work offline. All other calls need the cluster.
+   * A client of the replica. Watches, live views and reads with `serializable: true` use the local
+   * copy and work offline. All other calls need the cluster.
    */
   readonly client: KvorumClient;
   readonly #options: TabOptions;
@@ -125,14 +127,19 @@ export class BrowserReplica implements AsyncDisposable {
     return this.#election?.isHolder ?? false;
   }
 
-  /** Closes the replica in this tab and keeps the stored copy. Another tab takes over the worker. */
+  /**
+   * Closes the replica in this tab and keeps the stored copy. Another tab takes over the worker.
+   */
   async close(): Promise<void> {
     await this.client.close();
     this.#closing.abort();
     await this.#closed;
   }
 
-  /** Closes the replica in all tabs and deletes its stored copies: see {@linkcode signOutBrowserReplica}. */
+  /**
+   * Closes the replica in all tabs and deletes its stored copies: see
+   * {@linkcode signOutBrowserReplica}.
+   */
   async signOut(): Promise<void> {
     const signingOut = signOutBrowserReplica(this.#options.name);
     this.#onSignOut();
@@ -265,7 +272,10 @@ export class BrowserReplica implements AsyncDisposable {
     return await tryStorage(this.#options, new AbortController().signal, check) ?? false;
   }
 
-  /** Ends the client's calls and views and calls `onStatus`, all of which run the application's code. */
+  /**
+   * Ends the client's calls and views and calls `onStatus`, all of which run the application's
+   * code.
+   */
   async #reportSignOut(wasClosing: boolean): Promise<void> {
     const { name } = this.#options;
     try {
@@ -320,11 +330,11 @@ export class BrowserReplica implements AsyncDisposable {
 }
 
 /**
- * Opens a read replica in a worker, with its copy stored in IndexedDB. Tabs with the same user, endpoints
- * and selection share one worker and one copy; tabs of different users share nothing.
+ * Opens a read replica in a worker, with its copy stored in IndexedDB. Tabs with the same user,
+ * endpoints and selection share one worker and one copy; tabs of different users share nothing.
  *
- * @throws {KvorumError} if the cluster rejects the credentials, if it is unreachable and this user has no
- * stored copy, or with `FAILED_PRECONDITION` outside a browser and on a plain HTTP origin
+ * @throws {KvorumError} if the cluster rejects the credentials, if it is unreachable and this user
+ * has no stored copy, or with `FAILED_PRECONDITION` outside a browser and on a plain HTTP origin
  *
  * @example Read locally and write through the cluster
  * ```ts

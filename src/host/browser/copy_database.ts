@@ -13,11 +13,12 @@ const NEWEST = "newest";
 type StoredManifest = SnapshotManifest & { readonly version?: string };
 
 /**
- * One owner's copy in IndexedDB: the manifest under "newest", and the segments under ["segment", id].
- * The database is created by the first write.
+ * One owner's copy in IndexedDB: the manifest under "newest", and the segments under ["segment",
+ * id]. The database is created by the first write.
  *
- * Each write is one transaction that needs no script to finish, so a tab that is frozen halfway blocks
- * no other tab. The last writer therefore wins, and checks afterwards that its segments are all there.
+ * Each write is one transaction that needs no script to finish, so a tab that is frozen halfway
+ * blocks no other tab. The last writer therefore wins, and checks afterwards that its segments are
+ * all there.
  */
 export class CopyDatabase implements SnapshotCache {
   readonly #name: string;

@@ -10,7 +10,10 @@ export const LOCK_WAIT_MS = 1_000;
 /** How long to wait for a request, which a frozen tab can block until it resumes or closes. */
 const REQUEST_WAIT_MS = 3_000;
 
-/** Returns the names of this origin's IndexedDB databases. @throws {StorageError} */
+/**
+ * Returns the names of this origin's IndexedDB databases.
+ * @throws {StorageError}
+ */
 export async function databaseNames(): Promise<string[]> {
   try {
     return (await indexedDB.databases()).map(({ name = "" }) => name);
@@ -24,7 +27,10 @@ export function openDatabase(name: string): Promise<StrictStore> {
   return StrictStore.open(name, `IndexedDB "${name}"`);
 }
 
-/** What became of a database: `emptied` if it is still open elsewhere, `blocked` if its data remains. */
+/**
+ * What became of a database: `emptied` if it is still open elsewhere, `blocked` if its data
+ * remains.
+ */
 export type Erasure = "deleted" | "emptied" | "blocked";
 
 /** Deletes a database, or empties it if it is still open elsewhere. */
@@ -34,7 +40,8 @@ export async function eraseDatabase(name: string): Promise<Erasure> {
     return await holdLock(name, { signal }, () => emptyAndDelete(name));
   } catch (error) {
     if (!signal.aborted) throw error;
-    // A deletion would wait for a frozen tab, and so would every later attempt to open the database.
+    // A deletion would wait for a frozen tab, and so would every later attempt to open the
+    // database.
     if (await completesSoon(clearDatabase(name))) return "emptied";
     // The tab froze inside a transaction, so later attempts wait in any case.
     return await deleteDatabase(name) ? "deleted" : "blocked";
@@ -66,8 +73,8 @@ async function clearDatabase(name: string): Promise<void> {
 }
 
 /**
- * Deletes a database. If a frozen tab has it open, returns false with the deletion still queued. Chromium fires
- * no `blocked` event for such a tab, so the wait has a timeout.
+ * Deletes a database. If a frozen tab has it open, returns false with the deletion still queued.
+ * Chromium fires no `blocked` event for such a tab, so the wait has a timeout.
  *
  * Safety: later opens queue behind the deletion. The queue is lost if the browser exits.
  */

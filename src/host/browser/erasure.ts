@@ -1,6 +1,7 @@
 /**
  * Erases copies after a sign-out. Each copy first gets a marker, an empty database that is deleted
- * once the copy is gone, so that the next open completes an erasure that was blocked or interrupted.
+ * once the copy is gone, so that the next open completes an erasure that was blocked or
+ * interrupted.
  *
  * Why a database: sites commonly clear localStorage at sign-out and the Cache API at an update.
  */
@@ -61,7 +62,9 @@ export async function awaitsErasure(name: string, copy: string): Promise<boolean
   return hasSignOutNote(name) || (await databaseNames()).includes(copy + MARKER_SUFFIX);
 }
 
-/** Completes the erasures that earlier sign-outs left unfinished, as far as that is possible now. */
+/**
+ * Completes the erasures that earlier sign-outs left unfinished, as far as that is possible now.
+ */
 export async function resumeErasure(name: string): Promise<void> {
   if (hasSignOutNote(name)) {
     await Promise.all([deleteDatabase(ownersDatabaseOf(name)), eraseCopies(name)]);

@@ -9,8 +9,8 @@ import { eraseCopies } from "./erasure.ts";
 const UUID_LENGTH = 36;
 
 /**
- * Deletes the stored copies of a browser replica that is closed in all tabs. To close it in all tabs too,
- * use {@linkcode signOutBrowserReplica}.
+ * Deletes the stored copies of a browser replica that is closed in all tabs. To close it in all
+ * tabs too, use {@linkcode signOutBrowserReplica}.
  *
  * @param name The `name` option of {@linkcode openBrowserReplica}.
  * @throws {StorageLockedError} if a tab has the replica open

@@ -7,7 +7,8 @@ import { type ErrorCode, KvorumError } from "../../client/errors.ts";
 export type JoinReason = "unreachable" | "refused" | "removed";
 
 /**
- * The error of {@linkcode openBrowserReplica} when the cluster is unreachable or rejects the replica.
+ * The error of {@linkcode openBrowserReplica} when the cluster is unreachable or rejects the
+ * replica.
  *
  * @deprecated Catch {@linkcode KvorumError}, which this extends, and use its `code`.
  *

@@ -1,4 +1,7 @@
-/** The names of a browser replica's locks, channels and databases. `name` is the option of that name. */
+/**
+ * The names of a browser replica's locks, channels and databases. `name` is the option of that
+ * name.
+ */
 
 /** The default of the `name` option. */
 export const DEFAULT_NAME = "browser";

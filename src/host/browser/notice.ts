@@ -11,7 +11,9 @@ export type Notice =
   | { readonly type: "connect"; readonly link: string }
   /** A tab holds the lock, and its worker is still opening the replica. */
   | { readonly type: "opening" }
-  /** The token function of the worker's tab has failed or hangs. Releases before 0.7.0 ignore this. */
+  /**
+   * The token function of the worker's tab has failed or hangs. Releases before 0.7.0 ignore this.
+   */
   | { readonly type: "noToken" }
   /** The status of the worker identified by `holder`. */
   | { readonly type: "status"; readonly holder: string; readonly status: WorkerStatus };

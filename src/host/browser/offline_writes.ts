@@ -10,8 +10,8 @@ const LOST_WAIT_MS = 250;
 const CONNECTING_WAIT_MS = 5_000;
 
 /**
- * Wraps the worker's transport so that writes are not queued while it is offline: a write that finds
- * no connection fails promptly and is never sent.
+ * Wraps the worker's transport so that writes are not queued while it is offline: a write that
+ * finds no connection fails promptly and is never sent.
  */
 export function failingOfflineWrites(transport: ClientTransport, clock: Clock): ClientTransport {
   const status = transport.status as ConnectionStatus;

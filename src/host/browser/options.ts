@@ -14,8 +14,8 @@ export interface BrowserReplicaOptions extends Credentials {
   /** Client URLs of the cluster. The servers must allow this page's origin with `--cors`. */
   readonly endpoints: readonly (string | URL)[];
   /**
-   * The key ranges to replicate, in the form that `client.range()` takes. Keys that the user may not read
-   * are left out.
+   * The key ranges to replicate, in the form that `client.range()` takes. Keys that the user may
+   * not read are left out.
    * @default {all keys that the user may read}
    */
   readonly select?: KeyRange | readonly KeyRange[];
@@ -47,8 +47,8 @@ export type TabOptions =
   & Required<Pick<BrowserReplicaOptions, "name" | "select" | "maxAgeMs" | "onError">>;
 
 /**
- * Fills in the defaults, and copies the options that are sent to each worker. The caller may change its
- * objects before a worker starts, and `postMessage` rejects the proxies of reactive frameworks.
+ * Fills in the defaults, and copies the options that are sent to each worker. The caller may change
+ * its objects before a worker starts, and `postMessage` rejects the proxies of reactive frameworks.
  *
  * @throws {TypeError} for an invalid `maxAgeMs`
  */

@@ -1,12 +1,13 @@
 /**
  * The tabs that a sign-out closes. It reaches them in three ways, because each misses some:
  *
- * - It steals the lock that all of them share. That also reaches a tab that is still opening, keeps new
- *   tabs waiting until the copies are deleted, and is all that 0.6.0 and earlier releases do.
+ * - It steals the lock that all of them share. That also reaches a tab that is still opening, keeps
+ *   new tabs waiting until the copies are deleted, and is all that 0.6.0 and earlier releases do.
  * - It posts a message, for tabs that have no Web Locks or other ones.
- * - It leaves a record, for pages in the back/forward cache, which hold no lock. The record is an empty
- *   cache with a unique name, so that no database remains and no frozen tab can block it. Sites
- *   delete caches, so a replica that was open also needs its sign-in record: see `sign_out.ts`.
+ * - It leaves a record, for pages in the back/forward cache, which hold no lock. The record is an
+ *   empty cache with a unique name, so that no database remains and no frozen tab can block it.
+ *   Sites delete caches, so a replica that was open also needs its sign-in record: see
+ *   `sign_out.ts`.
  */
 import { holdLock, isStorageBlocked, openChannel } from "../../platform/page.ts";
 import { sessionOf, signOutRecordOf } from "./names.ts";
@@ -81,8 +82,8 @@ function signOutRecords(name: string): Promise<string[] | null> {
 }
 
 /**
- * Returns null if storage is blocked or full, which must prevent neither an open nor an erasure. A page
- * that returns from the back/forward cache still has to show its credentials again.
+ * Returns null if storage is blocked or full, which must prevent neither an open nor an erasure. A
+ * page that returns from the back/forward cache still has to show its credentials again.
  */
 async function withCaches<T>(use: () => Promise<T>): Promise<T | null> {
   try {

@@ -1,15 +1,16 @@
 /**
- * Invariant: once a sign-out has been called, no later page opens a copy from before it, and no replica
- * that was open resumes. That holds wherever the calling page leaves, because of this order:
+ * Invariant: once a sign-out has been called, no later page opens a copy from before it, and no
+ * replica that was open resumes. That holds wherever the calling page leaves, because of this
+ * order:
  *
- * 1. Before the call returns, it writes a note, requests the deletion of the sign-in records, and tells
- *    every tab (`session.ts`). They disconnect their clients and stop their workers.
+ * 1. Before the call returns, it writes a note, requests the deletion of the sign-in records, and
+ *    tells every tab (`session.ts`). They disconnect their clients and stop their workers.
  * 2. It marks each copy for erasure (`erasure.ts`), and removes the note.
  * 3. It erases each copy, and then that copy's marker.
  *
- * An open that finds the note or a marker completes the erasure first. The application's listeners may
- * clear localStorage and leave, so none runs before its tab's copy is marked. A page that returns from
- * the back/forward cache resumes only if it finds its sign-in record.
+ * An open that finds the note or a marker completes the erasure first. The application's listeners
+ * may clear localStorage and leave, so none runs before its tab's copy is marked. A page that
+ * returns from the back/forward cache resumes only if it finds its sign-in record.
  */
 import { waitAtMost } from "../../platform/wait.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
@@ -28,19 +29,22 @@ const STEAL = { steal: true, givesUpInCache: true };
 /** How long the calling page's listeners wait for the erasure, which a frozen tab can delay. */
 const ERASURE_WAIT_MS = 1_000;
 
-/** For each sign-out that this page is running, by name: resolves when the page's listeners may run. */
+/**
+ * For each sign-out that this page is running, by name: resolves when the page's listeners may run.
+ */
 const running = /* @__PURE__ */ new Map<string, Promise<unknown>>();
 
 /**
- * Closes a browser replica in every tab of this origin and deletes its stored copies, those of earlier users
- * included. Each tab gets the state `closed`; its calls, watches and live views end. End the session on
- * your server first, so that no tab gets another token. No replica has to be open in the calling tab.
+ * Closes a browser replica in every tab of this origin and deletes its stored copies, those of
+ * earlier users included. Each tab gets the state `closed`; its calls, watches and live views end.
+ * End the session on your server first, so that no tab gets another token. No replica has to be
+ * open in the calling tab.
  *
  * Live views drop their keys and notify their subscribers.
  *
  * @param name The `name` option of {@linkcode openBrowserReplica}.
- * @throws {StorageLockedError} if a frozen tab, or one that runs 0.2.0, keeps a copy from being erased.
- * The other tabs are signed out, and the next open or sign-out completes the erasure.
+ * @throws {StorageLockedError} if a frozen tab, or one that runs 0.2.0, keeps a copy from being
+ * erased. The other tabs are signed out, and the next open or sign-out completes the erasure.
  *
  * @example Sign out
  * ```ts
@@ -92,8 +96,8 @@ async function stopTabsAndErase(name: string, onMarked: () => void): Promise<voi
 }
 
 /**
- * Whether a replica has opened since the last sign-out. That open has completed the erasure, so a page
- * that returns from the back/forward cache must leave the stored copies alone.
+ * Whether a replica has opened since the last sign-out. That open has completed the erasure, so a
+ * page that returns from the back/forward cache must leave the stored copies alone.
  * @param record The page's own sign-in record, if it has one.
  */
 export async function hasLaterSignIn(name: string, record: string | null): Promise<boolean> {
@@ -102,7 +106,8 @@ export async function hasLaterSignIn(name: string, record: string | null): Promi
 }
 
 /**
- * Whether a copy belongs to a sign-in that followed the sign-out, which a frozen tab learns of late.
+ * Whether a copy belongs to a sign-in that followed the sign-out, which a frozen tab learns of
+ * late.
  * @param record The tab's own sign-in record.
  */
 export async function isCopyOfLaterSignIn(

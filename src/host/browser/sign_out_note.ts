@@ -16,7 +16,10 @@ export function removeSignOutNote(name: string): void {
   withLocalStorage((storage) => storage.removeItem(signOutNoteOf(name)));
 }
 
-/** Returns null in a worker, and if storage is blocked or full. The sign-out's other steps still run. */
+/**
+ * Returns null in a worker, and if storage is blocked or full. The sign-out's other steps still
+ * run.
+ */
 function withLocalStorage<T>(use: (storage: Storage) => T): T | null {
   try {
     return globalThis.localStorage ? use(localStorage) : null;

@@ -4,8 +4,8 @@ import { endpointUrl } from "../../client/transport/endpoints.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 
 /**
- * Whether the network drops packets: no endpoint accepts or refuses a connection within `timeoutMs`.
- * Returns false once `signal` aborts.
+ * Whether the network drops packets: no endpoint accepts or refuses a connection within
+ * `timeoutMs`. Returns false once `signal` aborts.
  */
 export async function isNetworkSilent(
   endpoints: readonly string[],

@@ -4,7 +4,9 @@ import type { ReadReplicaStatus } from "../read_replica/cached_replicator.ts";
 /** A worker that has sent no status for this long may be gone. */
 const SILENT_MS = 3_000;
 
-/** The status of a browser replica: a {@linkcode ReadReplicaStatus} with the fields of release 0.1. */
+/**
+ * The status of a browser replica: a {@linkcode ReadReplicaStatus} with the fields of release 0.1.
+ */
 export interface BrowserReplicaStatus extends ReadReplicaStatus {
   /** @deprecated Use `state === "live"`. */
   readonly isConnected: boolean;
@@ -12,7 +14,9 @@ export interface BrowserReplicaStatus extends ReadReplicaStatus {
   readonly problem: string;
   /** @deprecated Use `revision`, which this equals: a browser replica has no Raft log. */
   readonly appliedIndex: number;
-  /** @deprecated The cluster's ID, or 0 without a copy. Not enumerable, because JSON has no bigint. */
+  /**
+   * @deprecated The cluster's ID, or 0 without a copy. Not enumerable, because JSON has no bigint.
+   */
   readonly clusterId: ClusterId;
   /** @deprecated Always 0: a browser replica is not a member. Not enumerable. */
   readonly memberId: MemberId;

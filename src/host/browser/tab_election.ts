@@ -34,7 +34,9 @@ const RETAKE = { minMs: 4_000, maxMs: 60_000 };
 
 /** The events of a {@linkcode TabElection}. */
 export interface TabElectionListener {
-  /** @param holder Identifies the worker. When it changes, connections to the previous one are dead. */
+  /**
+   * @param holder Identifies the worker. When it changes, connections to the previous one are dead.
+   */
   onStatus(status: WorkerStatus, holder: string): void;
   /** This tab's worker has failed or could not open. The election retries until it is closed. */
   onFailure(error: Error): void;
@@ -85,7 +87,10 @@ export class TabElection {
   /** This tab's worker, while the tab holds the lock. */
   #remote: Remote<ReplicaWorker> | null = null;
 
-  /** @param hasLocks False if this tab shares no Web Locks with the others. The tab then runs its own worker. */
+  /**
+   * @param hasLocks False if this tab shares no Web Locks with the others. The tab then runs its
+   * own worker.
+   */
   constructor(
     options: TabOptions,
     script: WorkerScript,
@@ -192,7 +197,10 @@ export class TabElection {
     this.#retakeAtMs = PLATFORM_CLOCK.nowMs() + delayMs;
   }
 
-  /** Another worker runs too: briefly after a takeover, or for good after the site's data was cleared. */
+  /**
+   * Another worker runs too: briefly after a takeover, or for good after the site's data was
+   * cleared.
+   */
   #onRival(holder: string): void {
     if (holder === this.#rivalHolder) return;
     this.#rivalHolder = holder;

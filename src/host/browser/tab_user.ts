@@ -16,7 +16,9 @@ import { isNetworkSilent } from "./silent_network.ts";
 import { withSignals } from "../../client/calls/signals.ts";
 import { aborted } from "../../client/recipes/wait.ts";
 
-/** How long to wait for the token function, and then for the cluster, before starting the worker. */
+/**
+ * How long to wait for the token function, and then for the cluster, before starting the worker.
+ */
 const RESPONSE_WAIT_MS = 5_000;
 const CONNECT_WAIT_MS = 2_000;
 /** How long to wait for the list of recent owners. */
@@ -41,8 +43,9 @@ export interface TabUser {
    */
   readonly predecessor?: string | undefined;
   /**
-   * Whether the tab may share a worker with other tabs of this owner. Safety: a worker acts with its own
-   * tab's credentials, so sharing takes the same password or a token that the cluster has accepted.
+   * Whether the tab may share a worker with other tabs of this owner. Safety: a worker acts with
+   * its own tab's credentials, so sharing takes the same password or a token that the cluster has
+   * accepted.
    */
   readonly mayShare: boolean;
   /** Returns a token for a login, or the change if the token has another owner. */
@@ -164,8 +167,9 @@ function bearerName(token: string): string {
 }
 
 /**
- * Tests for copies that a scoped token's bearer loaded with other permissions, which may hold revoked
- * keys. Tokens without a subject cannot be told apart, so each supersedes the others of its selection.
+ * Tests for copies that a scoped token's bearer loaded with other permissions, which may hold
+ * revoked keys. Tokens without a subject cannot be told apart, so each supersedes the others of its
+ * selection.
  */
 function supersededBy(token: string, scope: string): (old: RecentOwner) => boolean {
   const bearer = bearerOf(token);
@@ -178,8 +182,8 @@ function supersededBy(token: string, scope: string): (old: RecentOwner) => boole
 
 /**
  * Returns a function that passes on tokens of `current` and reports any other owner.
- * @param isKnown Whether `current` stands for a user. Text that is no token, such as an error page, then
- * goes to the cluster, which rejects it.
+ * @param isKnown Whether `current` stands for a user. Text that is no token, such as an error page,
+ * then goes to the cluster, which rejects it.
  */
 function ownerCheck(
   scope: string,

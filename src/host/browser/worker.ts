@@ -1,6 +1,6 @@
 /**
- * The worker script of a browser replica. Bundle it separately, serve it from the page's origin, and pass
- * its URL to `openBrowserReplica`.
+ * The worker script of a browser replica. Bundle it separately, serve it from the page's origin,
+ * and pass its URL to `openBrowserReplica`.
  *
  * @module
  */

@@ -4,7 +4,8 @@
  * @deprecated Use `@kvorum/kvorum/browser/worker`.
  * @module
  */
-// Re-exporting worker.ts would move its effect into a shared chunk of the npm package, which bundlers drop.
+// Re-exporting worker.ts would move its effect into a shared chunk of the npm package, which
+// bundlers drop.
 import { LocalReplica } from "./local_replica.ts";
 import { serveReplica } from "./replica_worker.ts";
 

@@ -1,8 +1,8 @@
 import { baseUrl, SCRIPT_URL_GLOBAL } from "../../platform/base_url.ts";
 
 /**
- * Keeps the worker's script in memory. A tab may have to start the worker days after it opened, when a
- * deployment has removed the script from the server, or the network is down.
+ * Keeps the worker's script in memory. A tab may have to start the worker days after it opened,
+ * when a deployment has removed the script from the server, or the network is down.
  */
 export class WorkerScript {
   /** The script's URL. It is resolved once, because a router may change the page's address. */

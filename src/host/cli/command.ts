@@ -32,7 +32,10 @@ export interface Command extends CommandHelp {
   readonly readsInput?: (line: CommandLine) => boolean;
   /** Whether it works without a cluster. */
   readonly isOffline?: boolean;
-  /** Runs it. @returns the exit code */
+  /**
+   * Runs it.
+   * @returns the exit code
+   */
   readonly run: (invocation: Invocation) => Promise<number>;
 }
 
@@ -46,7 +49,10 @@ export const PLAIN_FLAGS: readonly FlagSpec[] = [
   textFlag("write-out", "Output format (-w): simple, table or json.", "simple"),
 ];
 
-/** Whether `--json` or etcdctl's `--write-out` selects JSON. @throws {CommandError} */
+/**
+ * Whether `--json` or etcdctl's `--write-out` selects JSON.
+ * @throws {CommandError}
+ */
 function wantsJson(flags: FlagValues): boolean {
   const form = flags.get("write-out");
   if (/^(fields|protobuf)$/.test(form)) {
@@ -154,14 +160,20 @@ export class Invocation implements AsyncDisposable {
     this.print(JSON.stringify(value));
   }
 
-  /** Prints a result, as text or as JSON. @returns the exit code */
+  /**
+   * Prints a result, as text or as JSON.
+   * @returns the exit code
+   */
   done(text: string, json: Json): number {
     if (this.isJson) this.printJson(json);
     else this.print(text);
     return 0;
   }
 
-  /** Prints names, one per line or as a JSON array under `what`. @returns the exit code */
+  /**
+   * Prints names, one per line or as a JSON array under `what`.
+   * @returns the exit code
+   */
   doneList(what: string, names: readonly string[]): number {
     if (this.isJson) this.printJson({ [what]: names });
     else for (const name of names) this.print(name);
@@ -194,7 +206,10 @@ export class Invocation implements AsyncDisposable {
     if (this.terminal.showsProgress && !this.isJson) this.terminal.printError(line);
   }
 
-  /** Runs `body` until the user interrupts it, which counts as success. @returns the exit code */
+  /**
+   * Runs `body` until the user interrupts it, which counts as success.
+   * @returns the exit code
+   */
   async untilInterrupted(body: () => Promise<void>): Promise<number> {
     try {
       await body();

@@ -60,7 +60,10 @@ export function takesNext(specs: readonly FlagSpec[], token: string): boolean {
   return spec !== undefined && spec.kind !== "boolean";
 }
 
-/** Parses a member or lease ID. @throws {CommandError} */
+/**
+ * Parses a member or lease ID.
+ * @throws {CommandError}
+ */
 export function parseId(what: string, text: string): bigint {
   if (/^[0-9a-f]{1,16}$/i.test(text)) return BigInt(`0x${text}`);
   // etcd's clients may choose a negative lease ID.
@@ -70,7 +73,10 @@ export function parseId(what: string, text: string): bigint {
   );
 }
 
-/** Reads a whole number. @throws {CommandError} */
+/**
+ * Reads a whole number.
+ * @throws {CommandError}
+ */
 export function parseNumber(what: string, text: string): number {
   if (/^\d{1,15}$/.test(text)) return Number(text);
   throw new CommandError(`The ${what} must be a whole number: it is "${text}"`);

@@ -90,7 +90,10 @@ export function isCtl(tokens: readonly string[]): boolean {
     .some((name) => name.split(" ")[0] === first);
 }
 
-/** Runs a command line, and prints an expected error as one line. @returns the exit code */
+/**
+ * Runs a command line, and prints an expected error as one line.
+ * @returns the exit code
+ */
 export async function ctl(tokens: readonly string[], terminal: Terminal): Promise<number> {
   try {
     return await run(tokens, terminal);
@@ -137,7 +140,9 @@ async function run(tokens: readonly string[], terminal: Terminal): Promise<numbe
   return await command.run(invocation);
 }
 
-/** The number of positional arguments in a command's usage, where brackets mark the optional ones. */
+/**
+ * The number of positional arguments in a command's usage, where brackets mark the optional ones.
+ */
 export function argumentCountOf({ usage, args }: Command): readonly [min: number, max: number] {
   const words = usage.replace(/\[-- .*/, "").split(" ").filter(Boolean);
   return args ?? [words.filter((word) => !word.startsWith("[")).length, words.length];

@@ -1,7 +1,7 @@
 /**
- * What a Worker and a store's object exchange. Calls are RPC methods, which no HTTP request can reach.
- * Streams need a WebSocket, so that the object can hibernate, and the Worker proves with a ticket from
- * an RPC method that it holds the binding.
+ * What a Worker and a store's object exchange. Calls are RPC methods, which no HTTP request can
+ * reach. Streams need a WebSocket, so that the object can hibernate, and the Worker proves with a
+ * ticket from an RPC method that it holds the binding.
  *
  * During a deployment, Workers and objects of different releases call each other: only add to this.
  */
@@ -15,7 +15,9 @@ import { MULTIPLEX_PATH } from "../../proto/multiplex/numbers.ts";
 export const TICKET_HEADER = "kvorum-ticket";
 export const TICKET_URL = `https://kvorum.invalid${MULTIPLEX_PATH}`;
 
-/** A method's number, the write's sequence number or 0, the encoded request, and a retry's age or 0. */
+/**
+ * A method's number, the write's sequence number or 0, the encoded request, and a retry's age or 0.
+ */
 export type BindingCall = readonly [
   method: number,
   sequence: number,

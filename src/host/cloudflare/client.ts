@@ -1,8 +1,8 @@
 /**
  * The client of a store in a Cloudflare Durable Object, without the object itself.
  *
- * Unlike `@kvorum/kvorum/cloudflare`, this module also loads outside the Workers runtime. Import it in
- * code that a framework runs in Node.js during development or while it builds.
+ * Unlike `@kvorum/kvorum/cloudflare`, this module also loads outside the Workers runtime. Import it
+ * in code that a framework runs in Node.js during development or while it builds.
  *
  * @module
  */

@@ -3,8 +3,9 @@ import { withSite } from "../../api/site/site.ts";
 import { KvorumObject as SlimObject, WITH_DASHBOARD } from "./kvorum_object.ts";
 
 /**
- * A Durable Object that is one Kvorum store, and whose `fetch` also serves the dashboard. It extends the
- * class of `@kvorum/kvorum/cloudflare/slim`, which has all other methods and makes a much smaller Worker.
+ * A Durable Object that is one Kvorum store, and whose `fetch` also serves the dashboard. It
+ * extends the class of `@kvorum/kvorum/cloudflare/slim`, which has all other methods and makes a
+ * much smaller Worker.
  *
  * @example Export the class from a Worker
  * ```ts
@@ -20,7 +21,9 @@ export class KvorumObject extends SlimObject {
   }
 }
 
-/** Reads a file of the dashboard. Why not `embeddedFile`: many bundlers build a Worker as a page. */
+/**
+ * Reads a file of the dashboard. Why not `embeddedFile`: many bundlers build a Worker as a page.
+ */
 async function siteFile(name: string): Promise<Uint8Array<ArrayBuffer> | null> {
   // The platform compresses responses itself, and would compress a compressed file again.
   if (name.endsWith(".gz")) return null;

@@ -33,11 +33,12 @@ import { ObjectStore } from "./store/object_store.ts";
 export const WITH_DASHBOARD: unique symbol = Symbol("withDashboard");
 
 /**
- * A Durable Object that is one Kvorum store. Export it from a Worker, bind it with SQLite storage, and
- * reach it with {@linkcode connectObject}. It opens its store on the first event after every start.
+ * A Durable Object that is one Kvorum store. Export it from a Worker, bind it with SQLite storage,
+ * and reach it with {@linkcode connectObject}. It opens its store on the first event after every
+ * start.
  *
- * To set options, export a subclass that passes them to the constructor. A subclass can also declare
- * job handlers and schedules, and set an alarm. It must not replace the WebSocket handlers.
+ * To set options, export a subclass that passes them to the constructor. A subclass can also
+ * declare job handlers and schedules, and set an alarm. It must not replace the WebSocket handlers.
  *
  * @example Allow the pages of another origin
  * ```ts
@@ -76,21 +77,21 @@ export class KvorumObject extends DurableObject {
   }
 
   /**
-   * Returns a client with full access, whose calls cost no request. All requests and handlers of the
-   * object share it, so its `close` has no effect.
+   * Returns a client with full access, whose calls cost no request. All requests and handlers of
+   * the object share it, so its `close` has no effect.
    *
-   * Inside `ctx.storage.transaction`, its writes commit or roll back with the subclass's own. Await them
-   * there. Calls that wait for other clients, such as a watch, are rejected inside that method and inside
-   * `ctx.blockConcurrencyWhile`.
+   * Inside `ctx.storage.transaction`, its writes commit or roll back with the subclass's own. Await
+   * them there. Calls that wait for other clients, such as a watch, are rejected inside that method
+   * and inside `ctx.blockConcurrencyWhile`.
    */
   localClient(): KvorumClient {
     return this.#host.client;
   }
 
   /**
-   * Deletes the store and all other storage of the object, for good: jobs and schedules stop, and every
-   * later request fails. A job may call it too. Only `restoreObject` or `ctx.storage.deleteAll()` makes
-   * the object usable again.
+   * Deletes the store and all other storage of the object, for good: jobs and schedules stop, and
+   * every later request fails. A job may call it too. Only `restoreObject` or
+   * `ctx.storage.deleteAll()` makes the object usable again.
    */
   deleteStore(): Promise<void> {
     return this.#host.deleteForGood();
@@ -103,8 +104,8 @@ export class KvorumObject extends DurableObject {
     run: (job: TypedJob<T>) => void | Promise<void>,
   ): void;
   /**
-   * Like the client's `work`, but runs from the alarm when a job is due, and the object hibernates in
-   * between. Call it in the constructor.
+   * Like the client's `work`, but runs from the alarm when a job is due, and the object hibernates
+   * in between. Call it in the constructor.
    *
    * @throws {TypeError} if an option is invalid
    */
@@ -120,9 +121,9 @@ export class KvorumObject extends DurableObject {
   }
 
   /**
-   * Like the client's `schedule`, but runs from the alarm, and the object hibernates in between. Call it
-   * in the constructor. The schedule starts with the store's next request. A run that throws is logged
-   * and retried.
+   * Like the client's `schedule`, but runs from the alarm, and the object hibernates in between.
+   * Call it in the constructor. The schedule starts with the store's next request. A run that
+   * throws is logged and retried.
    *
    * @throws {TypeError} if an option is invalid
    */
@@ -136,23 +137,23 @@ export class KvorumObject extends DurableObject {
   }
 
   /**
-   * Runs at the time that the subclass has set with `ctx.storage.setAlarm`. If it throws, it is retried.
-   * Unlike `alarm`, it is not called for the store's own work.
+   * Runs at the time that the subclass has set with `ctx.storage.setAlarm`. If it throws, it is
+   * retried. Unlike `alarm`, it is not called for the store's own work.
    */
   onAlarm(): void | Promise<void> {}
 
   /**
-   * Checks every page of the store, and backs up what is readable; see {@linkcode Salvage}. Call it on a
-   * stub. The store keeps serving requests, and need not be able to open.
+   * Checks every page of the store, and backs up what is readable; see {@linkcode Salvage}. Call it
+   * on a stub. The store keeps serving requests, and need not be able to open.
    */
   salvageStore(): Promise<Salvage> {
     return this.#host.salvage();
   }
 
   /**
-   * Serves outside clients: the JSON API, Kvorum's WebSocket protocol, the dashboard and probes. Responds
-   * with 403 while authentication is disabled, unless `allowUnauthenticated` is set. A request never has
-   * the rights of the binding, so a Worker can forward any request to it.
+   * Serves outside clients: the JSON API, Kvorum's WebSocket protocol, the dashboard and probes.
+   * Responds with 403 while authentication is disabled, unless `allowUnauthenticated` is set. A
+   * request never has the rights of the binding, so a Worker can forward any request to it.
    */
   async fetch(request: Request): Promise<Response> {
     return await this.#host.fetch(request);

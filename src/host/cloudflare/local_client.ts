@@ -104,7 +104,9 @@ export function subclassClient(
   return new KvorumClient(transport, direct);
 }
 
-/** Whether a call waits for another client, or for a checkpoint, which only the open store saves. */
+/**
+ * Whether a call waits for another client, or for a checkpoint, which only the open store saves.
+ */
 function needsOutsideEvents({ waits, name }: Pick<Rpc, "waits" | "name">): boolean {
   const awaitsCheckpoint = name === KV.Compact.name || name === MAINTENANCE.Defragment.name;
   return waits || awaitsCheckpoint;

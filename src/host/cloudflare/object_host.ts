@@ -126,7 +126,10 @@ export class ObjectHost {
     return await this.#open().catch(bindingErrorOf);
   }
 
-  /** Opens the store, unless it does not exist. @throws if it cannot be opened */
+  /**
+   * Opens the store, unless it does not exist.
+   * @throws if it cannot be opened
+   */
   async openIfExists(): Promise<ObjectStore | null> {
     return this.#exists ? await this.#open() : null;
   }
@@ -176,7 +179,8 @@ export class ObjectHost {
   /** Creates the store from a backup, and sets the alarm for the jobs and leases in it. */
   async restore(backup: ReadableStream<Uint8Array>, byteLength: number): Promise<void> {
     const { state: { storage }, options } = this.#context;
-    // Safety: a store whose tables were dropped may still be open, and would write to the new pages.
+    // Safety: a store whose tables were dropped may still be open, and would write to the new
+    // pages.
     if (this.#opening !== null && !hasStore(storage)) await this.#stopForDeletion();
     await restoreIntoStorage(storage, options, backup, byteLength);
     // The restore has succeeded in any case, and `#start` logs a failure.
@@ -287,8 +291,8 @@ export class ObjectHost {
   }
 
   /**
-   * Safety: the section's caller must wait only for storage, or the platform would run other requests
-   * before its next line. The store's next call waits for the catch-up instead.
+   * Safety: the section's caller must wait only for storage, or the platform would run other
+   * requests before its next line. The store's next call waits for the catch-up instead.
    */
   async #afterSection(hasWritten: boolean): Promise<void> {
     if (isOutgrown(this.#context.state.storage)) return await this.#convertToPages();
@@ -324,7 +328,10 @@ export class ObjectHost {
     return this.tasks.clear();
   }
 
-  /** Safety: from now on, the open store runs no statement, which could reach its successor's tables. */
+  /**
+   * Safety: from now on, the open store runs no statement, which could reach its successor's
+   * tables.
+   */
   #stopStore(reason: string): void {
     this.#opening = this.#loading = this.#standIn = null;
     this.#caughtUp = Promise.resolve();

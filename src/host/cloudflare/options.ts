@@ -15,14 +15,14 @@ export interface ObjectOptions {
    */
   readonly rootPassword?: string | undefined;
   /**
-   * Enables authentication without a password, and rejects every password login. Outside clients use
-   * tokens that a Worker issues. The store then never spends the CPU time of a password hash.
+   * Enables authentication without a password, and rejects every password login. Outside clients
+   * use tokens that a Worker issues. The store then never spends the CPU time of a password hash.
    * @default {false}
    */
   readonly tokensOnly?: boolean;
   /**
-   * Lets `fetch` serve requests while authentication is disabled. Anyone who can reach it can then read
-   * and write every key.
+   * Lets `fetch` serve requests while authentication is disabled. Anyone who can reach it can then
+   * read and write every key.
    *
    * @default {false}
    */
@@ -44,14 +44,15 @@ export interface ObjectOptions {
    */
   readonly cacheBytes?: number;
   /**
-   * The revisions of history that automatic compaction keeps; `Infinity` disables it. The default keeps
-   * 10,000, or fewer if they take over an eighth of the quota or the store is full.
+   * The revisions of history that automatic compaction keeps; `Infinity` disables it. The default
+   * keeps 10,000, or fewer if they take over an eighth of the quota or the store is full.
    */
   readonly retainedRevisions?: number;
   /**
-   * The feature level at which the store is created, or to which it is raised for good. Calls that need a
-   * higher one fail. From level 4, a store of release 0.4 converts to pages at once; with level 3, a new
-   * store stays readable by that release until it outgrows it. By default, a new store gets the newest.
+   * The feature level at which the store is created, or to which it is raised for good. Calls that
+   * need a higher one fail. From level 4, a store of release 0.4 converts to pages at once; with
+   * level 3, a new store stays readable by that release until it outgrows it. By default, a new
+   * store gets the newest.
    */
   readonly featureLevel?: number;
   /** Receives operational events and must not throw. By default, failures go to `console.error`. */

@@ -1,6 +1,6 @@
 /**
- * Like `@kvorum/kvorum/cloudflare`, but its {@linkcode KvorumObject} does not serve the dashboard, which
- * is most of that module's size.
+ * Like `@kvorum/kvorum/cloudflare`, but its {@linkcode KvorumObject} does not serve the dashboard,
+ * which is most of that module's size.
  *
  * @module
  */

@@ -40,8 +40,8 @@ export interface LogPosition {
 }
 
 /**
- * A Raft member inside your own program. It uses only Web APIs: the program provides the storage and
- * passes in requests and sockets.
+ * A Raft member inside your own program. It uses only Web APIs: the program provides the storage
+ * and passes in requests and sockets.
  *
  * @example A single-member store
  * ```ts
@@ -101,13 +101,13 @@ export class InProcessMember implements AsyncDisposable {
   }
 
   /**
-   * Opens the storage and starts the member. It does not wait for a leader; the first call does. With
-   * `join` and empty storage, it waits until the cluster has added the member. With `peers`, it waits
-   * for no peer: serve {@linkcode InProcessMember.fetch}, and then await
+   * Opens the storage and starts the member. It does not wait for a leader; the first call does.
+   * With `join` and empty storage, it waits until the cluster has added the member. With `peers`,
+   * it waits for no peer: serve {@linkcode InProcessMember.fetch}, and then await
    * {@linkcode InProcessMember.ready}.
    *
-   * After an invalid option, the caller still owns the storage. Pass it to `open` again, or call its
-   * `close`, which unlocks a Deno KV file.
+   * After an invalid option, the caller still owns the storage. Pass it to `open` again, or call
+   * its `close`, which unlocks a Deno KV file.
    *
    * @throws {StorageError} if the storage cannot be opened; the message names the fix
    * @throws {TypeError} if an option or the member list is invalid
@@ -142,8 +142,8 @@ export class InProcessMember implements AsyncDisposable {
   }
 
   /**
-   * Returns the positions of the last `count` log entries, oldest first, leaving out compacted ones. Use
-   * it to visualize a log or to find where two logs diverge.
+   * Returns the positions of the last `count` log entries, oldest first, leaving out compacted
+   * ones. Use it to visualize a log or to find where two logs diverge.
    */
   lastEntries(count: number): LogPosition[] {
     const entries: LogPosition[] = [];
@@ -174,17 +174,18 @@ export class InProcessMember implements AsyncDisposable {
   }
 
   /**
-   * Serves etcd's JSON gateway, server-sent events, KV Connect, health checks and metrics. In Deno, or
-   * through `./http-server`, it also accepts clients' WebSockets, and peers' if {@linkcode EmbeddedOptions.peerSecret} is set. It rejects
-   * web origins outside {@linkcode EmbeddedOptions.cors}.
+   * Serves etcd's JSON gateway, server-sent events, KV Connect, health checks and metrics. In Deno,
+   * or through `./http-server`, it also accepts clients' WebSockets, and peers' if
+   * {@linkcode EmbeddedOptions.peerSecret} is set. It rejects web origins outside
+   * {@linkcode EmbeddedOptions.cors}.
    */
   fetch(request: Request): Promise<Response> {
     return this.#fetch(request);
   }
 
   /**
-   * Whether a request comes from a program or an allowed web origin. Check it before you upgrade a request
-   * yourself: browsers let any page open a WebSocket.
+   * Whether a request comes from a program or an allowed web origin. Check it before you upgrade a
+   * request yourself: browsers let any page open a WebSocket.
    */
   mayConnect(request: Request): boolean {
     const page = requestOrigin(request, isSecure(request));
@@ -201,8 +202,8 @@ export class InProcessMember implements AsyncDisposable {
   }
 
   /**
-   * Whether a request for `/kvorum/peer` presents {@linkcode EmbeddedOptions.peerSecret}. Always false if
-   * that option is not set.
+   * Whether a request for `/kvorum/peer` presents {@linkcode EmbeddedOptions.peerSecret}. Always
+   * false if that option is not set.
    *
    * @param protocol The request's `Sec-WebSocket-Protocol` header.
    */
@@ -219,9 +220,9 @@ export class InProcessMember implements AsyncDisposable {
 
   /**
    * Serves a peer over a WebSocket for `/kvorum/peer`, or over the other end of a port given to
-   * {@linkcode InProcessMember.connectPeer}. Pass a WebSocket synchronously after the upgrade. Peers
-   * bypass user authentication, so check {@linkcode InProcessMember.isPeer} first unless the network is
-   * private.
+   * {@linkcode InProcessMember.connectPeer}. Pass a WebSocket synchronously after the upgrade.
+   * Peers bypass user authentication, so check {@linkcode InProcessMember.isPeer} first unless the
+   * network is private.
    */
   acceptPeer(peer: WebSocket | MessagePort): void {
     if (this.#opened === null) refuseChannel(accepted(peer));
@@ -229,8 +230,9 @@ export class InProcessMember implements AsyncDisposable {
   }
 
   /**
-   * Connects to the named member over a message port. That member calls `acceptPeer` with the other end.
-   * A member that joins must make this call, because the others learn its name only afterwards.
+   * Connects to the named member over a message port. That member calls `acceptPeer` with the other
+   * end. A member that joins must make this call, because the others learn its name only
+   * afterwards.
    *
    * @throws {TypeError} if there is no such member
    */

@@ -1,6 +1,6 @@
 /**
- * A Raft member inside your own program, on Web APIs alone. It serves the requests and sockets that the
- * program passes in, and its in-process client needs no network.
+ * A Raft member inside your own program, on Web APIs alone. It serves the requests and sockets that
+ * the program passes in, and its in-process client needs no network.
  *
  * @module
  */

@@ -17,13 +17,16 @@ export interface EmbeddedMember {
   /** The member's unique name. */
   readonly name: string;
   /**
-   * Where peers dial it, such as `wss://a.example`. Clients can read these URLs, so put no secret in them.
-   * Omit them for a member that the program connects over message ports.
+   * Where peers dial it, such as `wss://a.example`. Clients can read these URLs, so put no secret
+   * in them. Omit them for a member that the program connects over message ports.
    */
   readonly peerUrls?: readonly string[];
 }
 
-/** The running cluster that a new member joins. With authentication, the credentials need the role root. */
+/**
+ * The running cluster that a new member joins. With authentication, the credentials need the role
+ * root.
+ */
 export interface JoinOptions extends Credentials {
   /** The client endpoints of one or more members, as `connect` takes them. */
   readonly endpoints: Endpoint | readonly Endpoint[];
@@ -46,9 +49,9 @@ export interface EmbeddedOptions {
    */
   readonly name?: string;
   /**
-   * Where peers dial this member, such as `https://a.example`. If this option is set and the cluster has
-   * other URLs, the member replaces them once a peer has reached it here. Clients can read these
-   * URLs, so put no secret in them.
+   * Where peers dial this member, such as `https://a.example`. If this option is set and the
+   * cluster has other URLs, the member replaces them once a peer has reached it here. Clients can
+   * read these URLs, so put no secret in them.
    *
    * @default {those in its entry of `members`}
    */
@@ -58,8 +61,8 @@ export interface EmbeddedOptions {
    * every entry says that it is empty. Later, an empty member joins, and replaces a disconnected
    * member with its name. It requires `name`, `peerUrls` and `peerSecret`.
    *
-   * A function discovers the URLs, as from DNS. It never forms a cluster: call `createCluster` once.
-   * The values "sockets" and "ports" are deprecated, and ignored.
+   * A function discovers the URLs, as from DNS. It never forms a cluster: call `createCluster`
+   * once. The values "sockets" and "ports" are deprecated, and ignored.
    *
    * @default {none}
    */
@@ -69,15 +72,15 @@ export interface EmbeddedOptions {
     | "sockets"
     | "ports";
   /**
-   * On empty storage, joins this cluster and becomes a voter, instead of starting a new cluster. A member
-   * that has joined ignores it, so the same program can restart.
+   * On empty storage, joins this cluster and becomes a voter, instead of starting a new cluster. A
+   * member that has joined ignores it, so the same program can restart.
    *
    * @default {none}
    */
   readonly join?: JoinOptions | undefined;
   /**
-   * The initial members, including this one. All must pass the same list. It is used only to bootstrap
-   * an empty storage: a longer list does not grow a cluster, but `join` does.
+   * The initial members, including this one. All must pass the same list. It is used only to
+   * bootstrap an empty storage: a longer list does not grow a cluster, but `join` does.
    *
    * @default {this member alone}
    */
@@ -89,8 +92,8 @@ export interface EmbeddedOptions {
    */
   readonly clusterToken?: string;
   /**
-   * A random secret of at least 32 characters that members present to each other, so that peers can share
-   * the clients' port. Given several, a member presents the first and accepts all.
+   * A random secret of at least 32 characters that members present to each other, so that peers can
+   * share the clients' port. Given several, a member presents the first and accepts all.
    *
    * @default {none}
    */
@@ -102,15 +105,16 @@ export interface EmbeddedOptions {
    */
   readonly clientUrls?: readonly string[];
   /**
-   * Web origins that may use {@linkcode InProcessMember.fetch}, such as `https://shop.example`, or `*` for
-   * all. The origins of `clientUrls` are always allowed, as are same-origin requests over TLS or to an IP
-   * address or `localhost`.
+   * Web origins that may use {@linkcode InProcessMember.fetch}, such as `https://shop.example`, or
+   * `*` for all. The origins of `clientUrls` are always allowed, as are same-origin requests over
+   * TLS or to an IP address or `localhost`.
    *
    * @default {none}
    */
   readonly cors?: readonly string[];
   /**
-   * The path below which `fetch` serves clients and peers, such as `/kv`. Peer URLs then include it.
+   * The path below which `fetch` serves clients and peers, such as `/kv`. Peer URLs then include
+   * it.
    *
    * @default {the root}
    */
@@ -128,10 +132,11 @@ export interface EmbeddedOptions {
    */
   readonly maintenance?: Partial<MaintenanceOptions>;
   /**
-   * The feature level to raise the cluster to once all members support it, which cannot be undone. Calls
-   * that need a higher level fail.
+   * The feature level to raise the cluster to once all members support it, which cannot be undone.
+   * Calls that need a higher level fail.
    *
-   * @default {the newest for a new cluster; an existing one keeps its level until a call needs more}
+   * @default {the newest for a new cluster; an existing one keeps its level until a call needs
+   * more}
    */
   readonly featureLevel?: number | undefined;
   /** @deprecated Use {@linkcode EmbeddedOptions.maintenance}, which takes precedence. */
@@ -151,15 +156,18 @@ export interface EmbeddedOptions {
   /** Receives operational events, such as leader changes and alarms. Must not throw. */
   readonly onEvent?: (event: MemberEvent) => void;
   /**
-   * Receives unexpected errors, which clients see only as "internal error", problems with peers, and the
-   * failure that stops the member. Must not throw.
+   * Receives unexpected errors, which clients see only as "internal error", problems with peers,
+   * and the failure that stops the member. Must not throw.
    *
    * @default {console.error}
    */
   readonly onError?: (error: Error) => void;
 }
 
-/** Validates the options. @throws {TypeError} naming the invalid option */
+/**
+ * Validates the options.
+ * @throws {TypeError} naming the invalid option
+ */
 export function checkOptions(options: EmbeddedOptions): void {
   const { name, members = [], timing, maintenance = options.upkeep } = options;
   checkStorage(options.storage);

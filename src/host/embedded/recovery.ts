@@ -18,8 +18,8 @@ import { checkOptions, type EmbeddedOptions } from "./options.ts";
 export interface RestoreMemberOptions
   extends Pick<EmbeddedOptions, "storage" | "name" | "peerUrls" | "members" | "clusterToken"> {
   /**
-   * Adds this number to the revision, and compacts all history. Choose more than the writes since the
-   * backup, so that fencing tokens keep growing and watchers reload.
+   * Adds this number to the revision, and compacts all history. Choose more than the writes since
+   * the backup, so that fencing tokens keep growing and watchers reload.
    *
    * @default {0}
    */
@@ -27,11 +27,12 @@ export interface RestoreMemberOptions
 }
 
 /**
- * Writes a backup to empty storage, as the data of one member of a new cluster. It opens and closes the
- * storage. Other members then join this one, or restore the same backup with the same `members`.
+ * Writes a backup to empty storage, as the data of one member of a new cluster. It opens and closes
+ * the storage. Other members then join this one, or restore the same backup with the same
+ * `members`.
  *
- * @param backup A file from `kvorum snapshot save` or the output of the client's `snapshot`, as bytes or
- * as a stream.
+ * @param backup A file from `kvorum snapshot save` or the output of the client's `snapshot`, as
+ * bytes or as a stream.
  * @throws {StorageError} if the storage holds data or cannot be written
  * @throws {Error} if the backup is corrupt
  *
@@ -72,11 +73,12 @@ export async function restoreMember(
 }
 
 /**
- * Recovers from the loss of a majority: makes a stopped member the only one of a new cluster with its
- * data. It opens and closes the storage. Writes that had reached only the lost members are lost.
+ * Recovers from the loss of a majority: makes a stopped member the only one of a new cluster with
+ * its data. It opens and closes the storage. Writes that had reached only the lost members are
+ * lost.
  *
- * Stop all other members first, and delete their storage before they join. A majority that still runs
- * would continue as a second cluster.
+ * Stop all other members first, and delete their storage before they join. A majority that still
+ * runs would continue as a second cluster.
  *
  * @returns The names of the members that were dropped.
  * @throws {StorageError} if the storage holds no data of a current member
@@ -88,7 +90,11 @@ export async function restoreMember(
  *
  * const directory = await Deno.makeTempDir();
  * const members = [{ name: "a" }, { name: "b" }, { name: "c" }];
- * const survivor = await InProcessMember.open({ storage: fileLogStore(directory), name: "a", members });
+ * const survivor = await InProcessMember.open({
+ *   storage: fileLogStore(directory),
+ *   name: "a",
+ *   members,
+ * });
  * await survivor.close();
  *
  * const dropped = await forceNewCluster({ storage: fileLogStore(directory) });
@@ -109,7 +115,8 @@ export async function forceNewCluster(
 
 /**
  * Reads the position of a stopped member's last log entry. It opens and closes the storage. Among
- * the survivors of a lost majority, force the one with the highest term, and then the highest index.
+ * the survivors of a lost majority, force the one with the highest term, and then the highest
+ * index.
  *
  * @returns Term 0 and index 0 for storage without a log.
  *

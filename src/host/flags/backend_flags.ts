@@ -105,7 +105,10 @@ function parseStore(flags: FlagValues, raftFlags: readonly string[]): BackendSet
   throw new CommandError(`--${conflict} applies to a Raft member: remove it or --backend`);
 }
 
-/** The same for `kvorum serve`. @throws {CommandError} */
+/**
+ * The same for `kvorum serve`.
+ * @throws {CommandError}
+ */
 export function parseServedBackend(
   flags: FlagValues,
   raftFlags: readonly string[],

@@ -30,12 +30,18 @@ export interface PageSettings {
   readonly hosts: readonly string[];
 }
 
-/** Reads the flags. @throws {CommandError} */
+/**
+ * Reads the flags.
+ * @throws {CommandError}
+ */
 export function parseBrowsers(flags: FlagValues): BrowserSettings {
   return { pages: parsePages(flags), dashboardDir: dashboardDirectory(flags.get("dashboard")) };
 }
 
-/** Reads `--cors` and `--host-whitelist`. @throws {CommandError} */
+/**
+ * Reads `--cors` and `--host-whitelist`.
+ * @throws {CommandError}
+ */
 export function parsePages(flags: FlagValues): PageSettings {
   return {
     origins: partsOf(flags.get("cors")).map(parseOrigin),
@@ -52,7 +58,10 @@ export function dashboardDirectory(flag: string): string | null {
   return flag || SITE;
 }
 
-/** Normalizes an origin to the form that browsers send. @throws {CommandError} */
+/**
+ * Normalizes an origin to the form that browsers send.
+ * @throws {CommandError}
+ */
 function parseOrigin(text: string): string {
   if (text === "*") return text;
   const { protocol, host, pathname = "", username, search, hash } = URL.parse(text) ?? {};

@@ -117,7 +117,10 @@ export interface ClientPortSettings {
   readonly logins: LoginSettings;
 }
 
-/** Reads the flags. @throws {CommandError} */
+/**
+ * Reads the flags.
+ * @throws {CommandError}
+ */
 export function parseClientPort(flags: FlagValues): ClientPortSettings {
   const urls = (name: string) => flags.get(name) === "" ? [] : parseUrls(name, flags.get(name));
   const listenUrls = parseUrls("listen-client-urls", flags.get("listen-client-urls"));

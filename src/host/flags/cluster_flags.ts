@@ -89,7 +89,10 @@ export interface ClusterSettings {
   readonly isStrict: boolean;
 }
 
-/** Reads the flags of the member with this name. @throws {CommandError} */
+/**
+ * Reads the flags of the member with this name.
+ * @throws {CommandError}
+ */
 export async function parseCluster(
   flags: FlagValues,
   name: string,
@@ -151,7 +154,10 @@ function parseTiming(flags: FlagValues) {
   return { heartbeatIntervalMs, electionTimeoutMs };
 }
 
-/** The members of `--initial-cluster`, which must include this one. @throws {CommandError} */
+/**
+ * The members of `--initial-cluster`, which must include this one.
+ * @throws {CommandError}
+ */
 export async function parseMembers(
   flags: FlagValues,
   name: string,
@@ -162,7 +168,10 @@ export async function parseMembers(
   return await membersIn(text, name, ownUrls, token);
 }
 
-/** The same for a list in the format of that flag. @throws {CommandError} */
+/**
+ * The same for a list in the format of that flag.
+ * @throws {CommandError}
+ */
 export async function membersIn(
   text: string,
   name: string,

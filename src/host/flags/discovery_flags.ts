@@ -44,7 +44,10 @@ export interface DiscoverySettings {
   readonly password: string;
 }
 
-/** Reads the flags; null without discovery. @throws {CommandError} */
+/**
+ * Reads the flags; null without discovery.
+ * @throws {CommandError}
+ */
 export function parseDiscovery(flags: FlagValues): DiscoverySettings | null {
   const given = (name: string) => flags.get(`discovery-${name}`);
   const mustPair = (one: string, other: string) => {

@@ -52,7 +52,10 @@ export interface FeatureGates {
   readonly comparesCompactions: boolean;
 }
 
-/** Reads `--feature-gates`. @throws {CommandError} for a gate that etcd does not have */
+/**
+ * Reads `--feature-gates`.
+ * @throws {CommandError} for a gate that etcd does not have
+ */
 export function parseFeatureGates(flags: FlagValues): FeatureGates {
   const gateNotes: FlagNote[] = [];
   const effects = { checksDataAtStart: false, comparesCompactions: false };

@@ -26,7 +26,9 @@ export interface FlagSpec extends FlagBounds {
   readonly name: string;
   /** The type of the value; a boolean may stand alone. */
   readonly kind: "string" | "number" | "duration" | "boolean";
-  /** Whether a boolean also accepts its value as the next argument, as it did in earlier releases. */
+  /**
+   * Whether a boolean also accepts its value as the next argument, as it did in earlier releases.
+   */
   readonly takesValue?: boolean;
   readonly default: string;
   /** What it does, for `--help` and for docs/reference/flags.md. */
@@ -44,7 +46,8 @@ export interface FlagValues {
   durationMs(name: string): number;
   boolean(name: string): boolean;
   /**
-   * One of the allowed words, case-insensitively; empty means the default. @throws {CommandError}
+   * One of the allowed words, case-insensitively; empty means the default.
+   * @throws {CommandError}
    */
   oneOf<const T extends string>(name: string, allowed: readonly T[]): T;
   /** A warning for each value that was clamped to its bounds. */
@@ -81,7 +84,10 @@ export function durationFlag(
   return { name, kind: "duration", default: value, help, most: TIMER_MS_MAX, ...bounds };
 }
 
-/** The environment variable that stands for a flag, as etcd names it: `--data-dir` is `ETCD_DATA_DIR`. */
+/**
+ * The environment variable that stands for a flag, as etcd names it: `--data-dir` is
+ * `ETCD_DATA_DIR`.
+ */
 export function environmentName(flag: string): string {
   return "ETCD_" + flag.toUpperCase().replaceAll("-", "_");
 }

@@ -10,7 +10,10 @@ export const LEVEL_FLAG: FlagSpec = textFlag(
     "By default a new store gets the newest level.",
 );
 
-/** Reads the flag, or returns undefined if it is empty. @throws {CommandError} */
+/**
+ * Reads the flag, or returns undefined if it is empty.
+ * @throws {CommandError}
+ */
 export function parseFeatureLevel(flags: FlagValues): number | undefined {
   const text = flags.get(LEVEL_FLAG.name);
   if (text === "") return undefined;

@@ -20,7 +20,10 @@ export const LOOPBACK_HOSTS: readonly string[] = ["localhost", "127.0.0.1", "::1
 /** Wildcard addresses: valid for listening, but not routable. */
 const WILDCARD_HOSTS: readonly string[] = ["0.0.0.0", "::", "::ffff:0:0"];
 
-/** Splits a comma-separated list of URLs, each `http://host:port`, `https://host:port` or `unix://file`. */
+/**
+ * Splits a comma-separated list of URLs, each `http://host:port`, `https://host:port` or
+ * `unix://file`.
+ */
 export function parseUrls(flag: string, text: string): string[] {
   const urls = partsOf(text);
   if (urls.length === 0) throw new CommandError(`--${flag} needs at least one URL`);
@@ -33,7 +36,10 @@ export function unixPath(url: string): string | null {
   return url.startsWith("unix://") ? url.slice("unix://".length) : null;
 }
 
-/** Parses a listen or advertise URL. @throws {CommandError} if it is malformed */
+/**
+ * Parses a listen or advertise URL.
+ * @throws {CommandError} if it is malformed
+ */
 export function parseListenUrl(flag: string, text: string): ListenUrl {
   const path = unixPath(text);
   if (path !== null && path !== "") {

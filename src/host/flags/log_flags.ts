@@ -29,7 +29,10 @@ export function parseLogLevel(flags: FlagValues): LogLevel {
   return flags.boolean("debug") ? "debug" : level;
 }
 
-/** `stderr`, `stdout` or file paths, each once. @throws {CommandError} if the flag is empty */
+/**
+ * `stderr`, `stdout` or file paths, each once.
+ * @throws {CommandError} if the flag is empty
+ */
 export function parseLogOutputs(flags: FlagValues): string[] {
   const outputs = partsOf(flags.get("log-outputs"));
   if (outputs.length === 0) {
@@ -38,7 +41,9 @@ export function parseLogOutputs(flags: FlagValues): string[] {
   return [...new Set(outputs.map(logTarget))];
 }
 
-/** Deno does not open the standard streams by path, and systemd's journal collects standard error. */
+/**
+ * Deno does not open the standard streams by path, and systemd's journal collects standard error.
+ */
 export function logTarget(output: string): string {
   const path = output.replace(/^file:\/\/(localhost)?(?=\/)/, "");
   if (/^\/(dev\/stdout|(dev|proc\/self)\/fd\/1)$/.test(path)) return "stdout";

@@ -44,7 +44,10 @@ export interface LoginSettings {
   readonly passwordLengthMin: number;
 }
 
-/** Reads the flags. Ref: etcd server/auth/store.go and options.go. @throws {CommandError} */
+/**
+ * Reads the flags. Ref: etcd server/auth/store.go and options.go.
+ * @throws {CommandError}
+ */
 export function parseLogins(flags: FlagValues): LoginSettings {
   const others = {
     tokenSeconds: flags.number("auth-token-ttl"),

@@ -97,7 +97,10 @@ export interface ServeOptions
   readonly secure: SecureSettings | null;
   /** The shared database of a serverless instance, or null for a Raft member. */
   readonly backend: BackendSettings | null;
-  /** Whether automatic compaction was disabled explicitly. A serverless instance compacts by default. */
+  /**
+   * Whether automatic compaction was disabled explicitly. A serverless instance compacts by
+   * default.
+   */
   readonly keepsAllHistory: boolean;
   readonly discovery: DiscoverySettings | null;
   readonly clientPort: ClientPortSettings;
@@ -114,7 +117,10 @@ export interface ServeOptions
   readonly notes: readonly FlagNote[];
 }
 
-/** Reads and checks the command line and environment of `kvorum serve`. @throws {CommandError} */
+/**
+ * Reads and checks the command line and environment of `kvorum serve`.
+ * @throws {CommandError}
+ */
 export async function parseServeOptions(
   args: readonly string[],
   environment: Environment,

@@ -27,7 +27,10 @@ export interface SharedPortSettings {
   readonly sharesPort: boolean;
 }
 
-/** Reads the flags. @throws {CommandError} */
+/**
+ * Reads the flags.
+ * @throws {CommandError}
+ */
 export async function parseSharedPort(
   flags: FlagValues,
   listenPeerUrls: readonly string[],

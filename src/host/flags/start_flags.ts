@@ -55,7 +55,10 @@ export interface StartPlan {
   readonly secureDir: string | null;
 }
 
-/** Plans a local cluster. @throws {CommandError} for invalid flags */
+/**
+ * Plans a local cluster.
+ * @throws {CommandError} for invalid flags
+ */
 export function planStart(args: readonly string[]): StartPlan {
   const flags = parseFlags([...START_FLAGS, ...START_ALIAS_FLAGS], args);
   if (flags.isGiven("members") && flags.isGiven("replicas")) {

@@ -121,7 +121,10 @@ export function isObsolete(arg: string): boolean {
   return OBSOLETE.test(arg);
 }
 
-/** A warning for each ignored flag that was given. @throws {CommandError} for a refused one */
+/**
+ * A warning for each ignored flag that was given.
+ * @throws {CommandError} for a refused one
+ */
 export function noteUnsupported(
   flags: FlagValues,
   args: readonly string[],

@@ -24,8 +24,9 @@ export function parseBoolean(text: string): boolean | null {
 }
 
 /**
- * Reads `10`, `1_000`, `0x10`, `0o17`, `017`, `0b11`, and whole floats such as the `8.589934592e+09`
- * that Helm writes. A larger magnitude than a number can hold exactly becomes the largest that it can.
+ * Reads `10`, `1_000`, `0x10`, `0o17`, `017`, `0b11`, and whole floats such as the
+ * `8.589934592e+09` that Helm writes. A larger magnitude than a number can hold exactly becomes the
+ * largest that it can.
  *
  * Ref: Go's strconv.ParseInt with base 0.
  */

@@ -109,7 +109,9 @@ function headersOf({ rawHeaders }: IncomingMessage): [string, string][] {
   return rawHeaders.flatMap((name, i) => i % 2 === 0 ? [[name, rawHeaders[i + 1]]] : []);
 }
 
-/** Why not `Readable.toWeb`: cancelling that stream closes the socket before the response is sent. */
+/**
+ * Why not `Readable.toWeb`: cancelling that stream closes the socket before the response is sent.
+ */
 function bodyOf(incoming: IncomingMessage): ReadableStream<Uint8Array> {
   const chunks: AsyncIterator<Uint8Array> = incoming.iterator({ destroyOnReturn: false });
   return new ReadableStream({

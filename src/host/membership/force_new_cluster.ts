@@ -15,8 +15,8 @@ const NOT_A_MEMBER =
   "removed or has not received any: use another member, or restore a backup";
 
 /**
- * Makes a member the only one of a new cluster with the same keys. Every entry in its log is kept: the
- * lost members may have committed and acknowledged any of them.
+ * Makes a member the only one of a new cluster with the same keys. Every entry in its log is kept:
+ * the lost members may have committed and acknowledged any of them.
  *
  * @param storage Not yet opened; closed on return.
  * @param newPeerUrls Where later members reach this one, or null to keep the stored URLs.
@@ -58,8 +58,8 @@ export async function dropOtherMembers(
     const { id, name } = self;
     const peerUrls = newPeerUrls ?? self.peerUrls;
     const initialMembers = [{ id, name, peerUrls, isLearner: false }];
-    // Safety: the new cluster ID comes first. After a crash at any later step, the old members reject
-    // this one, so its shorter history can never replace theirs.
+    // Safety: the new cluster ID comes first. After a crash at any later step, the old members
+    // reject this one, so its shorter history can never replace theirs.
     const clusterId = await clusterIdOf([id], crypto.randomUUID());
     await storage.saveIdentity(encodeIdentity({ ...identity, clusterId, initialMembers }));
     const term = hardState.term + 1;

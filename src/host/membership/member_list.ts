@@ -16,12 +16,18 @@ export const LIST_TIMEOUT_MS = 3_000;
 /** The body of {@linkcode respondWithoutData}. */
 export const WITHOUT_DATA = "Not now: no data.\n";
 
-/** The response to peers while a member has no data, so that other initial members do not wait for it. */
+/**
+ * The response to peers while a member has no data, so that other initial members do not wait for
+ * it.
+ */
 export function respondWithoutData(): Promise<Response> {
   return Promise.resolve(new Response(WITHOUT_DATA, { status: 503 }));
 }
 
-/** The response to peers before a member opens. A restored one shows that it has data, but no members. */
+/**
+ * The response to peers before a member opens. A restored one shows that it has data, but no
+ * members.
+ */
 export async function respondBeforeStart(identity: Bootstrap): Promise<Response> {
   if (await startsEmpty(identity)) return await respondWithoutData();
   return Response.json({
@@ -48,7 +54,9 @@ export interface MemberList {
   readonly startedIds: readonly MemberId[];
 }
 
-/** Whether a member's store has ever had a key. A restored one has, before its cluster has started. */
+/**
+ * Whether a member's store has ever had a key. A restored one has, before its cluster has started.
+ */
 export function hasWrites({ machine }: Member): boolean {
   return machine.store.revision > 1;
 }

@@ -12,8 +12,8 @@ export const PEER_REFUSAL = "The peer secret is missing or wrong.\n";
 /**
  * The secret that members present to each other where clients can reach the peer paths, too.
  *
- * It travels as a WebSocket subprotocol, the one header that the standard WebSocket API can set. It is in
- * no URL, so neither member lists nor access logs show it.
+ * It travels as a WebSocket subprotocol, the one header that the standard WebSocket API can set. It
+ * is in no URL, so neither member lists nor access logs show it.
  */
 export class PeerSecret {
   /** What this member presents: a digest of the first secret, which is a valid header token. */

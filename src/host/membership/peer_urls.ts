@@ -1,4 +1,7 @@
-/** The peer URLs of embedded members and of `--peers`. Unlike etcd's, they may lack a port or have a path. */
+/**
+ * The peer URLs of embedded members and of `--peers`. Unlike etcd's, they may lack a port or have a
+ * path.
+ */
 import { webSocketUrl } from "../../net/channel/web_socket_channel.ts";
 
 const DEFAULT_PORTS: Readonly<Record<string, number>> = { "http:": 80, "https:": 443 };
@@ -8,7 +11,10 @@ export function isPeerUrl(text: string): boolean {
   return /^(http|ws)s?:\/\//i.test(text) && URL.canParse(text);
 }
 
-/** One spelling of a peer URL. Without a path, it is a form that every release's `memberAdd` accepts. */
+/**
+ * One spelling of a peer URL. Without a path, it is a form that every release's `memberAdd`
+ * accepts.
+ */
 export function canonicalUrl(text: string): string {
   if (!isPeerUrl(text)) return text;
   const { protocol, hostname, port, pathname, search } = new URL(httpUrl(text, ""));

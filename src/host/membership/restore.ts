@@ -25,7 +25,8 @@ export async function restoredIdentity(
   digest: string,
   revision: number,
 ): Promise<MemberIdentity> {
-  // Several members must derive the same ID. Separate one-member restores of a file must not share one.
+  // Several members must derive the same ID. Separate one-member restores of a file must not share
+  // one.
   const origin = initialMembers.length > 1 ? `${digest} ${revision}` : crypto.randomUUID();
   const clusterId = await clusterIdOf(initialMembers.map(({ id }) => id), origin);
   return { clusterId, memberId, storageIdentity: await generateStorageIdentity(), initialMembers };

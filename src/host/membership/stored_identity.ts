@@ -15,7 +15,9 @@ export async function startsEmpty({ clusterId, initialMembers }: Bootstrap): Pro
   return clusterId === await clusterIdOf(initialMembers.map(({ id }) => id));
 }
 
-/** The error for a member that may only join, on storage for which {@linkcode startsEmpty} holds. */
+/**
+ * The error for a member that may only join, on storage for which {@linkcode startsEmpty} holds.
+ */
 export function unusedBootstrapMessage(option: string): string {
   return `An earlier start without ${option} prepared this storage for a new, empty cluster. It ` +
     "holds no data: delete it, and start the member again";

@@ -144,7 +144,8 @@ export function useLock(
 
 /**
  * Returns the state of the connection to the cluster. For a browser replica, that is the worker's
- * connection, and a sign-out in any tab makes it `closed`. While it is `lost`, `error` has the cause.
+ * connection, and a sign-out in any tab makes it `closed`. While it is `lost`, `error` has the
+ * cause.
  *
  * @example Show an offline indicator
  * ```ts

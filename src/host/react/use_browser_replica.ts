@@ -19,7 +19,8 @@ const OPENING = /* @__PURE__ */ loading(null);
  * Opens a browser replica, and closes it when the component unmounts. Call it once, near the root.
  *
  * It reopens when an option other than a function changes, and otherwise calls the functions of the
- * latest render. To retry after an error, or to open it after a sign-out, mount the component again.
+ * latest render. To retry after an error, or to open it after a sign-out, mount the component
+ * again.
  *
  * @example Count cards, also offline
  * ```ts

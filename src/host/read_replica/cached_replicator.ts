@@ -25,23 +25,23 @@ export interface ReadReplicaOptions extends Omit<ConnectOptions, "transport" | "
   /** The endpoints of the cluster or of another read replica, as for `connect()`. */
   readonly endpoints: Endpoint | readonly Endpoint[];
   /**
-   * The key ranges to replicate, in the form that `client.range()` takes. Keys that the user may not read
-   * are left out.
+   * The key ranges to replicate, in the form that `client.range()` takes. Keys that the user may
+   * not read are left out.
    * @default {all keys that the user may read}
    */
   readonly select?: KeyRange | readonly KeyRange[];
   /**
-   * A cache for the copy, so that the replica starts fast and while the cluster is unreachable. A stored
-   * copy is used only with the same user, endpoints and selection. If the storage fails, the replica runs
-   * from memory and reports `storageProblem`; a function is called again to reopen it. The replica closes
-   * the storage.
+   * A cache for the copy, so that the replica starts fast and while the cluster is unreachable. A
+   * stored copy is used only with the same user, endpoints and selection. If the storage fails, the
+   * replica runs from memory and reports `storageProblem`; a function is called again to reopen it.
+   * The replica closes the storage.
    * @default {memory only}
    */
   readonly storage?: StorageSource;
   /**
-   * The maximum time (ms) since the cluster last confirmed the copy. Past it, serializable reads need the
-   * cluster like linearizable ones, and `open` does not start from the stored copy. An idle cluster
-   * confirms every 5,000 ms, so use at least 15,000.
+   * The maximum time (ms) since the cluster last confirmed the copy. Past it, serializable reads
+   * need the cluster like linearizable ones, and `open` does not start from the stored copy. An
+   * idle cluster confirms every 5,000 ms, so use at least 15,000.
    * @default {Infinity}
    */
   readonly maxAgeMs?: number;
@@ -50,7 +50,8 @@ export interface ReadReplicaOptions extends Omit<ConnectOptions, "transport" | "
   /** Called when `state` or `storageProblem` changes. */
   readonly onStatus?: (status: ReadReplicaStatus) => void;
   /**
-   * Called with unexpected internal errors, and with errors thrown by `onStatus`. The replica keeps running.
+   * Called with unexpected internal errors, and with errors thrown by `onStatus`. The replica keeps
+   * running.
    * @default {console.error}
    */
   readonly onError?: (error: Error) => void;
@@ -65,8 +66,9 @@ export interface ReadReplicaOptions extends Omit<ConnectOptions, "transport" | "
 /** The state of a read replica at one moment. */
 export interface ReadReplicaStatus {
   /**
-   * `live`: the copy is current. `catching up`: the replica is connecting or loading. `refused`: the
-   * cluster rejects the credentials or the selection, and the replica retries. `closed`: it has stopped.
+   * `live`: the copy is current. `catching up`: the replica is connecting or loading. `refused`:
+   * the cluster rejects the credentials or the selection, and the replica retries. `closed`: it has
+   * stopped.
    */
   readonly state: ReadReplicaState;
   /** The revision that local reads see, or 0 without a copy. */
@@ -183,8 +185,9 @@ export class CachedReplicator {
     const offer = async (copy: Copy | null) => {
       if (copy === null) return;
       if (await user.owns(copy.owner)) return replicator.offer(copy);
-      // Safety: the cluster first confirms access to a copy of another token, or to one of 0.2.0, which
-      // did not record its owner. Only a client without credentials also gets the latter offline.
+      // Safety: the cluster first confirms access to a copy of another token, or to one of 0.2.0,
+      // which did not record its owner. Only a client without credentials also gets the latter
+      // offline.
       replicator.resumeFrom(copy);
       if (!isAnonymous) return;
       if (status?.state === "lost") replicator.offer(copy);

@@ -30,7 +30,9 @@ interface Caller {
   /** When `rights` was fetched. */
   fetchedAtMs: number;
   fetching: Promise<void> | null;
-  /** When a scoped token expires, in Unix time; it does so while the cluster is unreachable, too. */
+  /**
+   * When a scoped token expires, in Unix time; it does so while the cluster is unreachable, too.
+   */
   expiresAtMs: number;
 }
 

@@ -65,7 +65,9 @@ export class Copy {
   isOpen = false;
   /** Whose credentials the cluster accepted for it: see `copy_owner.ts`. */
   owner: Uint8Array = EMPTY_BYTES;
-  /** Bytes changed since the revision `mark`. When they are many, history before `mark` is dropped. */
+  /**
+   * Bytes changed since the revision `mark`. When they are many, history before `mark` is dropped.
+   */
   changedBytes = 0;
   mark: number;
   /** The last revision that changed one of the copy's keys. */

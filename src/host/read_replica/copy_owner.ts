@@ -1,7 +1,7 @@
 /**
- * Whose data a copy is. An owner is the text `<scope>.<user>`: the scope is a hash of the endpoints, the
- * selection and the kind of credentials, and the user part is derived from the credentials without a
- * request to the cluster, so that it is also known offline.
+ * Whose data a copy is. An owner is the text `<scope>.<user>`: the scope is a hash of the
+ * endpoints, the selection and the kind of credentials, and the user part is derived from the
+ * credentials without a request to the cluster, so that it is also known offline.
  */
 import { sha256 } from "../../base/sha256.ts";
 import { encodeUtf8 } from "../../base/utf8.ts";
@@ -24,7 +24,10 @@ export interface OwnerOptions extends Credentials {
   readonly select?: KeyRange | readonly KeyRange[];
 }
 
-/** Returns the intervals of a `select` option. @throws {TypeError} if one is not a key range */
+/**
+ * Returns the intervals of a `select` option.
+ * @throws {TypeError} if one is not a key range
+ */
 export function selectionOf({ select = [] }: Pick<OwnerOptions, "select">): KeySpan[] {
   return (Array.isArray(select) ? select : [select]).map(toInterval);
 }
@@ -59,8 +62,8 @@ export function tokenOwner(scope: string, token: string): string {
 }
 
 /**
- * Returns the part of a token that is the same in all tokens of one user, or null for an unknown format.
- * The signature is not checked: only the cluster can do that.
+ * Returns the part of a token that is the same in all tokens of one user, or null for an unknown
+ * format. The signature is not checked: only the cluster can do that.
  */
 export function subjectOf(token: string): string | null {
   const bare = token.replace(/^Bearer /, "");

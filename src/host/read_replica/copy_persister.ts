@@ -47,7 +47,8 @@ export interface CopyPersisterOptions {
 
 /**
  * Keeps a read replica's copy in a cache. Storage failures never stop the replica: they appear in
- * `problem`, and the persister retries. Instances that share a cache each write when they are ahead of it.
+ * `problem`, and the persister retries. Instances that share a cache each write when they are ahead
+ * of it.
  */
 export class CopyPersister {
   readonly #source: StorageSource;
@@ -95,7 +96,8 @@ export class CopyPersister {
   }
 
   /**
-   * Reads the stored copy if `accepts` its owner. Returns null if there is none or the storage fails.
+   * Reads the stored copy if `accepts` its owner. Returns null if there is none or the storage
+   * fails.
    * @throws {MemberDataError}
    */
   load(accepts: (owner: Uint8Array) => Promise<boolean>): Promise<Copy | null> {
@@ -143,7 +145,9 @@ export class CopyPersister {
     this.touch();
   }
 
-  /** Saves the copy if it has changed: at once, or when the interval since the last save has passed. */
+  /**
+   * Saves the copy if it has changed: at once, or when the interval since the last save has passed.
+   */
   touch(): void {
     const copy = this.#newest();
     if (copy !== null) this.#owner = copy.owner;
@@ -281,8 +285,9 @@ export class CopyPersister {
   }
 
   /**
-   * Whether to wait for the instance that wrote the cache. Instances that loaded their keys at different
-   * revisions have different segments, and would rewrite the whole copy each time they take turns.
+   * Whether to wait for the instance that wrote the cache. Instances that loaded their keys at
+   * different revisions have different segments, and would rewrite the whole copy each time they
+   * take turns.
    */
   #leavesToWriter({ segments }: EncodedCopy, { snapshot, version }: CachedSnapshot): boolean {
     const stored = new Set(snapshot?.manifest.segments.map(({ id }) => id));

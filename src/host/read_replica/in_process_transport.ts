@@ -75,7 +75,9 @@ export class InProcessTransport implements ClientTransport {
   }
 }
 
-/** Adapts a handler's responses to a client stream. Without `send`, further requests are ignored. */
+/**
+ * Adapts a handler's responses to a client stream. Without `send`, further requests are ignored.
+ */
 function clientStream<A extends object, Q extends object>(
   schema: MessageSchema<A>,
   responses: AsyncIterable<A>,

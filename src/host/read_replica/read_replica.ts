@@ -25,12 +25,12 @@ export interface ServingReplicaOptions extends ReadReplicaOptions {
 }
 
 /**
- * A live copy of selected keys inside this program. It is a client of the cluster, not a member, so it
- * does not affect quorum.
+ * A live copy of selected keys inside this program. It is a client of the cluster, not a member, so
+ * it does not affect quorum.
  *
- * Watches and reads with `serializable: true` use the copy and work offline. Linearizable reads use it
- * after one round trip to the cluster, which concurrent reads share. Writes, leases, locks and reads of
- * unselected keys go to the cluster.
+ * Watches and reads with `serializable: true` use the copy and work offline. Linearizable reads use
+ * it after one round trip to the cluster, which concurrent reads share. Writes, leases, locks and
+ * reads of unselected keys go to the cluster.
  *
  * @example Read a setting without a network round trip
  * ```ts
@@ -72,12 +72,13 @@ export class ReadReplica implements AsyncDisposable {
   }
 
   /**
-   * Opens a replica. It resolves at once if `storage` has a usable copy, whose age `status` reports, and
-   * otherwise when the keys are loaded.
+   * Opens a replica. It resolves at once if `storage` has a usable copy, whose age `status`
+   * reports, and otherwise when the keys are loaded.
    *
-   * @throws {KvorumError} if the cluster rejects the replica or does not respond within `deadlineMs`
-   * @throws {StorageError} if `storage` holds a cluster member's data; other storage failures only set
-   * `status.storageProblem`
+   * @throws {KvorumError} if the cluster rejects the replica or does not respond within
+   * `deadlineMs`
+   * @throws {StorageError} if `storage` holds a cluster member's data; other storage failures only
+   * set `status.storageProblem`
    * @throws {TypeError} for an invalid option
    */
   static async open(
@@ -93,8 +94,8 @@ export class ReadReplica implements AsyncDisposable {
   }
 
   /**
-   * Serves HTTP and WebSocket clients and other read replicas, as in `Deno.serve(replica.fetch)`. Each
-   * client has the same permissions here as at the cluster.
+   * Serves HTTP and WebSocket clients and other read replicas, as in `Deno.serve(replica.fetch)`.
+   * Each client has the same permissions here as at the cluster.
    */
   readonly fetch: (request: Request) => Promise<Response>;
 

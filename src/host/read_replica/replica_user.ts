@@ -17,7 +17,9 @@ export class ReplicaUser {
   readonly #hasToken: boolean;
   /** Whether the caller derives the owner, and opens another replica when it changes. */
   readonly #isFixed: boolean;
-  /** Empty until the credentials have been evaluated, and while a token function has only failed. */
+  /**
+   * Empty until the credentials have been evaluated, and while a token function has only failed.
+   */
   #owner = "";
   #isKnown: Promise<unknown> = Promise.resolve();
   /** The first token, requested before the first login needs it. */
@@ -66,7 +68,9 @@ export class ReplicaUser {
     return latin1Bytes(this.#owner);
   }
 
-  /** Whether a stored copy is this user's. If the token function fails, the last user is assumed. */
+  /**
+   * Whether a stored copy is this user's. If the token function fails, the last user is assumed.
+   */
   async owns(stored: Uint8Array): Promise<boolean> {
     await this.#isKnown;
     const owner = latin1(stored);

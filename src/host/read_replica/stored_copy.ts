@@ -68,7 +68,8 @@ const PART_BYTES_MIN = 1_024;
 const STEPS_AT_ONCE = 32;
 /**
  * A copy with up to this many keys opens before they are sorted, because a read of one key needs no
- * order. A read of a range completes the sort at once, which would block the thread in a larger copy.
+ * order. A read of a range completes the sort at once, which would block the thread in a larger
+ * copy.
  */
 const UNSORTED_KEYS_MAX = 200_000;
 const NO_CONFIGURATION = {
@@ -155,7 +156,10 @@ export function describeCopy(snapshot: StoredSnapshot | null): CopyDescriptor | 
   }
 }
 
-/** Reads a stored copy. @throws if a segment is missing or corrupted */
+/**
+ * Reads a stored copy.
+ * @throws if a segment is missing or corrupted
+ */
 export async function restoreCopy(
   descriptor: CopyDescriptor,
   { manifest, readSegment }: StoredSnapshot,

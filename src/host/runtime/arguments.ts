@@ -8,8 +8,8 @@ import process from "node:process";
 import { isSandboxDenial, mayUseEnvironment } from "./sandbox.ts";
 
 /**
- * `1` if the arguments were typed as they arrive, and `0` if not. Only the first process of a command
- * can find out, so it tells those that it spawns. The npm launcher does the same.
+ * `1` if the arguments were typed as they arrive, and `0` if not. Only the first process of a
+ * command can find out, so it tells those that it spawns. The npm launcher does the same.
  */
 export const UTF8_VARIABLE = "KVORUM_UTF8_ARGUMENTS";
 

@@ -2,7 +2,8 @@
  * The memory limit of this process's Linux control group. The runtimes' own `constrainedMemory`
  * misses some layouts and parent groups, and takes reservations for limits.
  *
- * Ref: Linux Documentation/admin-guide/cgroup-v2.rst and cgroup-v1/memory.rst; proc_pid_mountinfo(5).
+ * Ref: Linux Documentation/admin-guide/cgroup-v2.rst and cgroup-v1/memory.rst;
+ * proc_pid_mountinfo(5).
  */
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -12,7 +13,9 @@ import { isSandboxDenial, mayRunPrograms } from "./sandbox.ts";
 /** A member in Deno's sandbox cannot read the limit, so its parent passes it in this variable. */
 export const MEMORY_LIMIT_VARIABLE = "ETCD__MEMORY_LIMIT";
 
-/** The lowest hard limit on this process's memory, in bytes. Without one it is huge or `Infinity`. */
+/**
+ * The lowest hard limit on this process's memory, in bytes. Without one it is huge or `Infinity`.
+ */
 export function controlGroupLimit(): number {
   try {
     return hardLimitIn(readIfPresent);
@@ -28,8 +31,8 @@ export function controlGroupLimit(): number {
 }
 
 /**
- * The lowest hard limit of the process's group and its ancestors. `memory.high` and version 1's soft
- * limit are left out, because the kernel kills no process for them.
+ * The lowest hard limit of the process's group and its ancestors. `memory.high` and version 1's
+ * soft limit are left out, because the kernel kills no process for them.
  *
  * @param read Returns a file's text, or "" if there is no such file.
  */

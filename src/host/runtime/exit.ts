@@ -4,7 +4,9 @@ import { sleep } from "../../base/sleep.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { RUNTIME } from "./runtime.ts";
 
-/** Requests that can block a thread of Node.js for long: name lookups, and writes to a full pipe. */
+/**
+ * Requests that can block a thread of Node.js for long: name lookups, and writes to a full pipe.
+ */
 const BLOCKING: readonly string[] = ["GetAddrInfoReqWrap", "GetNameInfoReqWrap", "FSReqCallback"];
 
 /** Deno handles a signal on another thread, so the process can briefly outlive its own. */

@@ -12,7 +12,10 @@ import { RUNTIME } from "./runtime.ts";
 import { isSandboxDenial } from "./sandbox.ts";
 import { STDERR, STDOUT, writeAllSync } from "./stdio.ts";
 
-/** The pauses for a non-blocking descriptor that is not ready. A long first one would limit throughput. */
+/**
+ * The pauses for a non-blocking descriptor that is not ready. A long first one would limit
+ * throughput.
+ */
 const RETRY = { minMs: 1, maxMs: 20 };
 
 /** An open destination. */
@@ -53,8 +56,8 @@ export async function openOutput(path: string, mode: number): Promise<OutputFile
 /**
  * Opens a pipe again as non-blocking. Returns null for any other file, or if that is not possible.
  *
- * Why: a write to a full pipe holds one of the threads that also write the member's data. Node.js has
- * four of them, and Bun one per core. Deno starts more as needed.
+ * Why: a write to a full pipe holds one of the threads that also write the member's data. Node.js
+ * has four of them, and Bun one per core. Deno starts more as needed.
  */
 function reopenPipe(descriptor: number): number | null {
   if (RUNTIME === "deno" || process.platform !== "linux") return null;

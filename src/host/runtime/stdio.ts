@@ -23,11 +23,12 @@ const LINE_FEED = 10;
 
 /**
  * Writes all bytes, waiting while the reader is behind.
- * @throws {Error} with code `EAGAIN` on Deno, if a non-blocking descriptor fills up within the bytes
+ * @throws {Error} with code `EAGAIN` on Deno, if a non-blocking descriptor fills up within the
+ * bytes
  */
 export function writeAllSync(descriptor: number, bytes: Uint8Array): void {
-  // Safety: Deno reports EAGAIN after it has written or buffered a part, which a retry would repeat.
-  // Only a short, whole line is written entirely or not at all.
+  // Safety: Deno reports EAGAIN after it has written or buffered a part, which a retry would
+  // repeat. Only a short, whole line is written entirely or not at all.
   const isShortLine = bytes.length <= ATOMIC_BYTES_MAX && bytes.at(-1) === LINE_FEED;
   const mayRetry = RUNTIME !== "deno" || isShortLine;
   for (let at = 0; at < bytes.length;) {

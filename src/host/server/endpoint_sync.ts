@@ -1,4 +1,6 @@
-/** `--endpoints-auto-sync-interval`: keeps a read replica's endpoints in step with the membership. */
+/**
+ * `--endpoints-auto-sync-interval`: keeps a read replica's endpoints in step with the membership.
+ */
 import type { Stoppable } from "../../base/clock.ts";
 import { messageOf } from "../../base/error_message.ts";
 import { MultiplexTransport } from "../../client/transport/multiplex_transport.ts";

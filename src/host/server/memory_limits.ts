@@ -27,7 +27,9 @@ const LEASE_SHARE = 0.5;
 const OVERSHOOT_MAX = 1.25;
 /** The heap of a key while a read replica loads it. Its bytes and its value are outside. */
 const LOADING_KEY_BYTES = 320;
-/** The young generation, which V8's limit includes: at most by default, and with `DENO_HEAP_FLAG`. */
+/**
+ * The young generation, which V8's limit includes: at most by default, and with `DENO_HEAP_FLAG`.
+ */
 const YOUNG_BYTES = { deno: 96 * MIB, node: 192 * MIB, flagged: 24 * MIB } as const;
 /** On Node.js, the young generation takes at most this share of the limit. */
 const YOUNG_SHARE_MAX = 3 / 19;
@@ -74,7 +76,8 @@ export function nodeHeapBytes(reportedBytes: number, flags: string): number {
     const flag = new RegExp(`--max[-_]${space}[-_]space[-_]size=([1-9]\\d*)`, "g");
     return Number([...flags.matchAll(flag)].at(-1)?.[1] ?? 0) * MIB;
   };
-  // The young generation is three semi-spaces. V8 sizes it by the old one, and that by the container.
+  // The young generation is three semi-spaces. V8 sizes it by the old one, and that by the
+  // container.
   const byDefault = reportedBytes <= SMALL_HEAP.bytes
     ? SMALL_HEAP.youngBytes
     : Math.min(YOUNG_SHARE_MAX * reportedBytes, YOUNG_BYTES.node);
@@ -151,7 +154,9 @@ export function leaseHeapWatch(
   };
 }
 
-/** A state machine for loading a snapshot outside a member. It warns of the heap on standard error. */
+/**
+ * A state machine for loading a snapshot outside a member. It warns of the heap on standard error.
+ */
 export function watchedMachine(): Machine {
   const logger = createLogger("error", (line) => writeAllSync(STDERR, encodeUtf8(line)));
   const limits = { heapBytes: heapLimitBytes(false) };
@@ -159,8 +164,8 @@ export function watchedMachine(): Machine {
 }
 
 /**
- * Returns an observer of the number of keys that a read replica is loading, which names the setting to
- * raise before the heap runs out. The keys leave the heap once all have arrived.
+ * Returns an observer of the number of keys that a read replica is loading, which names the setting
+ * to raise before the heap runs out. The keys leave the heap once all have arrived.
  *
  * @param startWriting As in {@linkcode leaseHeapWatch}.
  */

@@ -144,14 +144,20 @@ function ignoreSignals(): void {
   for (const name of names) process.on(name, () => {});
 }
 
-/** Adds the standard APIs that the runtime lacks. @throws {CommandError} if it is too old */
+/**
+ * Adds the standard APIs that the runtime lacks.
+ * @throws {CommandError} if it is too old
+ */
 export function prepareRuntime(): void {
   const problem = runtimeProblem();
   if (problem !== null) throw new CommandError(problem);
   installStandardApis();
 }
 
-/** Runs a command and exits with its code. @param name Prefixes error messages. */
+/**
+ * Runs a command and exits with its code.
+ * @param name Prefixes error messages.
+ */
 export async function runProgram(name: string, program: () => Promise<number>): Promise<never> {
   bypassProxyForLoopback();
   ignoreSignals();

@@ -23,7 +23,8 @@ import { makeMissingCertificate } from "../../net/tls/certificate.ts";
 const SOURCE = "server/replica";
 
 /**
- * Runs a read replica, as `kvorum replica` does, until `signal` aborts. It serves every client protocol.
+ * Runs a read replica, as `kvorum replica` does, until `signal` aborts. It serves every client
+ * protocol.
  *
  * @returns the exit code
  * @throws {CommandError} if a flag or a port is unusable

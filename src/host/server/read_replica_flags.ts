@@ -80,7 +80,10 @@ export interface ReadReplicaFlags {
   readonly notes: readonly FlagNote[];
 }
 
-/** Reads the flags. @throws {CommandError} */
+/**
+ * Reads the flags.
+ * @throws {CommandError}
+ */
 export async function parseReadReplicaFlags(
   args: readonly string[],
   environment: (name: string) => string | undefined,

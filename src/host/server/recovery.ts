@@ -31,7 +31,8 @@ export async function checkAuthority(
 }
 
 /**
- * Rejects the first start on restored data if the flags describe a larger cluster than the restore did.
+ * Rejects the first start on restored data if the flags describe a larger cluster than the restore
+ * did.
  * Safety: otherwise each machine would run as a cluster of its own, and accept conflicting writes.
  */
 export function checkRestoredMembers(options: ServeOptions, restored: MemberIdentity): void {

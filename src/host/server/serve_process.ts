@@ -146,7 +146,10 @@ interface BackendNeeds {
   readonly runsProgram?: boolean;
 }
 
-/** Without exported keys, AWS's providers need their files, and a shell if a profile names a program. */
+/**
+ * Without exported keys, AWS's providers need their files, and a shell if a profile names a
+ * program.
+ */
 async function bucketNeeds(environment: Variables): Promise<BackendNeeds> {
   const read = Object.keys(environment).filter((name) => /^AWS_(\w+_FILE|CA_BUNDLE)$/.test(name))
     .map((name) => environment[name]?.trim() ?? "");

@@ -18,12 +18,13 @@ import {
 import type { SharedLogOptions } from "../../backend/serverless/shared_log.ts";
 
 /**
- * Creates a store from a backup of a Raft cluster or of another serverless store. Leases resume with the
- * time they had left. An interrupted restore creates no store and can be repeated. A paged store is
- * restored in bounded memory, and does not open between a failed restore and its repetition.
+ * Creates a store from a backup of a Raft cluster or of another serverless store. Leases resume
+ * with the time they had left. An interrupted restore creates no store and can be repeated. A paged
+ * store is restored in bounded memory, and does not open between a failed restore and its
+ * repetition.
  *
- * @param backup A file from `kvorum snapshot save` or the output of the client's `snapshot`, as bytes or
- * as a stream.
+ * @param backup A file from `kvorum snapshot save` or the output of the client's `snapshot`, as
+ * bytes or as a stream.
  * @throws {StoreDataError} if the backup is corrupt or the store already exists
  * @throws {KvorumError} with code `UNAVAILABLE` if the database cannot be reached
  *

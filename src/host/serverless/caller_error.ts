@@ -6,7 +6,10 @@ import {
 import { messageOf } from "../../base/error_message.ts";
 import { KvorumError } from "../../client/errors.ts";
 
-/** Turns a failed call into the client's error type, with the driver's message: the caller owns the database. */
+/**
+ * Turns a failed call into the client's error type, with the driver's message: the caller owns the
+ * database.
+ */
 export function forCaller(action: string, error: unknown): unknown {
   if (error instanceof RequestRejectedError) {
     const { cause } = error;

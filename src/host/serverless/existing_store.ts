@@ -4,8 +4,8 @@ import { retryWhileUnavailable } from "../../backend/serverless/log/open_retry.t
 import { openStore, type Store } from "./store.ts";
 
 /**
- * Opens a store for a short administrative task. The settings of its instances are unknown, so this one
- * neither compacts nor enforces a quota.
+ * Opens a store for a short administrative task. The settings of its instances are unknown, so this
+ * one neither compacts nor enforces a quota.
  *
  * @returns null if the store does not exist
  */

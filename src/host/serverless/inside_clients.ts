@@ -2,8 +2,8 @@ import { KvorumError } from "../../client/errors.ts";
 import type { ClientTransport } from "../../client/transport/transport.ts";
 
 /**
- * The clients inside an instance. They have no other instance to fail over to, so they end with this
- * one instead of retrying until their deadlines.
+ * The clients inside an instance. They have no other instance to fail over to, so they end with
+ * this one instead of retrying until their deadlines.
  */
 export class InsideClients {
   readonly #transports = new Set<ClientTransport>();

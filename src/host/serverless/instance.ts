@@ -22,22 +22,23 @@ export interface LocalStore extends AsyncDisposable {
   /** A client inside this instance. It has full access and needs no login. */
   readonly client: KvorumClient;
   /**
-   * Resolves when the instance has stopped: with its failure, or with undefined after `close`. After a
-   * failure, its clients' calls, watches and recipes reject with `FAILED_PRECONDITION` and that `cause`.
+   * Resolves when the instance has stopped: with its failure, or with undefined after `close`.
+   * After a failure, its clients' calls, watches and recipes reject with `FAILED_PRECONDITION` and
+   * that `cause`.
    */
   readonly closed: Promise<Error | undefined>;
   /** The time (ms since 1970) before which no lease that this instance knows expires, or null. */
   readonly nextDueMs: number | null;
   /**
-   * Expires the leases that are due. Every request does so too, so a host needs it only to delete keys
-   * on time while the instance sleeps.
+   * Expires the leases that are due. Every request does so too, so a host needs it only to delete
+   * keys on time while the instance sleeps.
    *
    * @throws {KvorumError} if the database is unavailable or rejects the write
    */
   runDue(): Promise<void>;
   /**
-   * Creates another client inside this instance. It has the rights of `user` or `token`, or full access
-   * if the options name neither. Close it before the store.
+   * Creates another client inside this instance. It has the rights of `user` or `token`, or full
+   * access if the options name neither. Close it before the store.
    *
    * @throws {TypeError} if the options name credentials that are empty or undefined
    */
@@ -141,7 +142,9 @@ function serveStore(
   };
 }
 
-/** Safety: a client with credentials never has full access, even if they are missing or not checked. */
+/**
+ * Safety: a client with credentials never has full access, even if they are missing or not checked.
+ */
 function callerOf(options: ConnectOptions): number {
   if (!["user", "password", "token"].some((name) => name in options)) return Login.Internal;
   if (options.user || options.token) return Login.Anonymous;

@@ -58,7 +58,9 @@ export class OutsideAccess {
     });
   }
 
-  /** Safety: an open connection without a login would gain full access with authentication disabled. */
+  /**
+   * Safety: an open connection without a login would gain full access with authentication disabled.
+   */
   disconnectIfExposed(): void {
     if (this.#isExposed()) this.stack.sockets.disconnect();
   }

@@ -1,6 +1,6 @@
 /**
- * Cloudflare Workers bind sockets and timers to the request that created them, so a store that a later
- * request uses would hang. A Durable Object is one such scope for its whole life.
+ * Cloudflare Workers bind sockets and timers to the request that created them, so a store that a
+ * later request uses would hang. A Durable Object is one such scope for its whole life.
  */
 import { KvorumError } from "../../client/errors.ts";
 import type { ClientStream, ClientTransport } from "../../client/transport/transport.ts";

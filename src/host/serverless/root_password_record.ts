@@ -34,7 +34,8 @@ export interface RootPasswordRecord {
 
 /**
  * A fast digest of a password. Safety: its key is the token secret, which backups omit, so a backup
- * offers no faster way to guess the password. A reader of the secret can already sign root's tokens.
+ * offers no faster way to guess the password. A reader of the secret can already sign root's
+ * tokens.
  */
 export function fingerprintOf(auth: AuthTable, password: string): string {
   // Safety: the prefix keeps a fingerprint from being the signature of a token.
@@ -60,7 +61,10 @@ export function readRecord(auth: AuthTable): RootPasswordRecord | null {
   };
 }
 
-/** Replaces the store's record. @throws {RpcError} if the write fails */
+/**
+ * Replaces the store's record.
+ * @throws {RpcError} if the write fails
+ */
 export async function writeRecord(backend: Backend, record: RootPasswordRecord): Promise<void> {
   const { auth } = backend.machine;
   const fields = [

@@ -135,7 +135,9 @@ function rootWith(password: string): AuthUserChangePasswordRequest {
   return { name: ROOT, password, hashedPassword: "" };
 }
 
-/** Identifies root's password hash. Zero if there is no root, as is possible without authentication. */
+/**
+ * Identifies root's password hash. Zero if there is no root, as is possible without authentication.
+ */
 function rootLoginOf({ machine }: Backend): number {
   return machine.auth.loginOf(ROOT, true) ?? 0;
 }

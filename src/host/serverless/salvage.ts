@@ -17,7 +17,9 @@ export interface Salvage {
   readonly lostPages: readonly number[];
   /** The ranges in which `backup` lacks keys, or may lack some. `to` is exclusive. */
   readonly lostKeys: readonly { readonly from: Uint8Array; readonly to?: Uint8Array }[];
-  /** The last log entries, which cannot be applied. `backup` lacks their writes, after `revision`. */
+  /**
+   * The last log entries, which cannot be applied. `backup` lacks their writes, after `revision`.
+   */
   readonly lostEntryCount: number;
   /** The last revision whose writes are in `backup`. */
   readonly revision: number;
@@ -26,8 +28,8 @@ export interface Salvage {
 }
 
 /**
- * Checks every page of a paged store, and backs up what is readable. It changes nothing, and also works
- * on a store that no longer opens. No instance may have the store open.
+ * Checks every page of a paged store, and backs up what is readable. It changes nothing, and also
+ * works on a store that no longer opens. No instance may have the store open.
  *
  * @throws {StoreDataError} if there is no paged store, or its checkpoint is unreadable
  * @throws {KvorumError} with code `FAILED_PRECONDITION` if the file is missing or in use
@@ -62,7 +64,10 @@ export async function salvageStore(location: StoreLocation): Promise<Salvage> {
   }
 }
 
-/** Salvages a machine, which may keep running. @param onEnd Called when the backup has ended. */
+/**
+ * Salvages a machine, which may keep running.
+ * @param onEnd Called when the backup has ended.
+ */
 export async function salvageOf(
   machine: PagedMachine,
   { clusterId, index }: Omit<SnapshotOrigin, "term">,

@@ -12,8 +12,8 @@ import { currentRequestScope } from "./request_scope.ts";
 /** One instance of a serverless store. */
 export interface Store extends LocalStore {
   /**
-   * Serves other clients: the JSON API, Kvorum's WebSocket protocol, the dashboard and probes. Responds
-   * with 403 while authentication is disabled, unless `allowUnauthenticated` is set.
+   * Serves other clients: the JSON API, Kvorum's WebSocket protocol, the dashboard and probes.
+   * Responds with 403 while authentication is disabled, unless `allowUnauthenticated` is set.
    *
    * Pass on the `info` of `Deno.serve`: failed logins are throttled by its `remoteAddr`.
    */
@@ -21,8 +21,8 @@ export interface Store extends LocalStore {
 }
 
 /**
- * Opens a store whose log is a shared database, and creates it on first use. Any number of instances
- * can open the same store, and each may freeze or die at any time.
+ * Opens a store whose log is a shared database, and creates it on first use. Any number of
+ * instances can open the same store, and each may freeze or die at any time.
  *
  * @throws {TypeError} if an option is invalid
  * @throws {KvorumError} with code `UNAVAILABLE` if the database cannot be reached in time, or

@@ -8,7 +8,9 @@ import { isQueueKey } from "./locks.ts";
 import { describeOperation, type Operation, type Response } from "./operations.ts";
 import { REGISTERS } from "./registers.ts";
 
-/** Checks that revisions agree with real time, and that each write has its own. Needs no history. */
+/**
+ * Checks that revisions agree with real time, and that each write has its own. Needs no history.
+ */
 export function checkOrder(operations: readonly Operation[], tally: Tally): void {
   const writers = new Map<number, Operation>();
   for (const operation of operations) {

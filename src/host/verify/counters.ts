@@ -15,7 +15,8 @@ const LEVEL_POLL_MS = 2_000;
 /**
  * Increments one key from all clients, and keeps another alive by touches.
  *
- * Safety: either call would raise the feature level for good, so it runs only once the store is there.
+ * Safety: either call would raise the feature level for good, so it runs only once the store is
+ * there.
  */
 export class Counters {
   readonly #context: Context;

@@ -32,7 +32,8 @@ export class Expiry {
       this.#sentMs.set(key, clock.nowMs());
       const ttlSeconds = TTL_MS / 1_000;
       try {
-        // From feature level 5, a key's own TTL and a granted lease take different paths in the store.
+        // From feature level 5, a key's own TTL and a granted lease take different paths in the
+        // store.
         const options = this.#keyCount % 2 === 1
           ? { ttlSeconds }
           : { lease: (await client.leases.grant(ttlSeconds)).id };
@@ -45,7 +46,9 @@ export class Expiry {
     }
   }
 
-  /** Checks the deletions in a batch. Delays only lengthen a measured life, so they raise no alarm. */
+  /**
+   * Checks the deletions in a batch. Delays only lengthen a measured life, so they raise no alarm.
+   */
   check({ revision, changes, receivedMs }: Batch): void {
     const { tally, onProgress } = this.#context;
     for (const { key, value, isLeased } of changes) {

@@ -117,7 +117,9 @@ export class History {
     return count === 0 || versions[count - 1].value === null ? null : versions[count - 1];
   }
 
-  /** While a database rejects writes, a read leaves out expired keys whose deletion is yet to come. */
+  /**
+   * While a database rejects writes, a read leaves out expired keys whose deletion is yet to come.
+   */
   #addIfLeftOut(kv: KeyValue): void {
     const wasReadable = kv.modRevision <= this.firstRevision;
     if (kv.lease === 0n || !wasReadable || this.#versionsByKey.has(kv.name)) return;

@@ -11,8 +11,8 @@ export const REQUESTS_PER_HOLD = 7;
 /** How many clients contend for the lock, and for the election. */
 export const CONTENDERS = 3;
 /**
- * A short lease expires during a fault, which the run should see. A slow store cannot renew it, though,
- * so a contender doubles its TTL after each failed turn.
+ * A short lease expires during a fault, which the run should see. A slow store cannot renew it,
+ * though, so a contender doubles its TTL after each failed turn.
  */
 const TTL_SECONDS_MIN = 3;
 const TTL_SECONDS_MAX = 12;
@@ -89,7 +89,8 @@ export class Locks {
         return { revision, succeeded, hasWritten: succeeded, found: [] };
       });
       // Why: after a stall of this process, the timers of lost holders fire before a new one does.
-      // The stall may also come during the pause, so a holder that begins then is left to its own check.
+      // The stall may also come during the pause, so a holder that begins then is left to its own
+      // check.
       const overlapping = [...this.#holders[name]];
       await pause(this.#context.clock, 1, signal);
       this.#checkAlone(name, held, overlapping, succeeded);

@@ -8,7 +8,10 @@ import { type Request, type Response, written } from "./operations.ts";
 const PREFIX = "register/";
 /** Few, so that clients often race for one. */
 export const REGISTERS: readonly string[] = ["a", "b", "c", "d"].map((name) => PREFIX + name);
-/** A client sends this many requests in a row, so that some follow another client's response at once. */
+/**
+ * A client sends this many requests in a row, so that some follow another client's response at
+ * once.
+ */
 export const REQUESTS_PER_TURN = 3;
 
 type RegisterRequest = Exclude<Request, { kind: "increment" }>;

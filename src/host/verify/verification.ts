@@ -1,10 +1,10 @@
 /**
- * Checks a store's guarantees through the public client API, for `kvorum verify` and for the contract
- * suite in `tests/chaos/`.
+ * Checks a store's guarantees through the public client API, for `kvorum verify` and for the
+ * contract suite in `tests/chaos/`.
  *
- * Concurrent clients run `Registers`, `Counters`, `Locks` and `Expiry`, while each `Watcher` records a `History`
- * of the keys. The checks then compare every response with the history at its revision, and the
- * history with a final read.
+ * Concurrent clients run `Registers`, `Counters`, `Locks` and `Expiry`, while each `Watcher`
+ * records a `History` of the keys. The checks then compare every response with the history at its
+ * revision, and the history with a final read.
  */
 import { type KvorumClient, KvorumError, namespaced } from "../../client/mod.ts";
 import { pause } from "../../platform/wait.ts";
@@ -85,7 +85,9 @@ export class Verification {
     ].map((it, i) => new Watcher(`watcher ${i + 1} (${it.name})`, it, context, options[i]));
   }
 
-  /** The revision that the model has reached. Compacting through it leaves no operation unchecked. */
+  /**
+   * The revision that the model has reached. Compacting through it leaves no operation unchecked.
+   */
   get modelRevision(): number {
     return this.#watchers[0].revision;
   }

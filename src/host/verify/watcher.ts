@@ -12,8 +12,8 @@ export interface WatcherOptions {
   /** Called for each batch. */
   readonly onBatch?: (batch: Batch) => void;
   /**
-   * Closes the watch for this long from time to time, and then catches up. It first stays open for as
-   * long, or it would fall ever further behind a busy store.
+   * Closes the watch for this long from time to time, and then catches up. It first stays open for
+   * as long, or it would fall ever further behind a busy store.
    */
   readonly absenceMs?: number;
 }
@@ -44,7 +44,10 @@ export class Watcher {
     return this.histories.at(-1)?.lastRevision ?? 0;
   }
 
-  /** Begins a history with a read of all keys. @throws {KvorumError} */
+  /**
+   * Begins a history with a read of all keys.
+   * @throws {KvorumError}
+   */
   async load(signal?: AbortSignal): Promise<void> {
     this.histories.push(
       new History(await this.participant.client.range({ all: true }, { signal })),
@@ -121,7 +124,8 @@ export function checkFinalRead(
   for (const key of new Set([...keys.keys(), ...history.keys()])) {
     const [found, recorded] = [keys.get(key) ?? null, history.keyAt(key, revision)];
     if (describeKey(key, found) === describeKey(key, recorded)) continue;
-    // While a database rejects writes, a read leaves out expired keys whose deletion is yet to come.
+    // While a database rejects writes, a read leaves out expired keys whose deletion is yet to
+    // come.
     if (found === null && recorded?.isLeased && history.keyAt(key, Infinity) === null) continue;
     tally.violate(
       "watches",

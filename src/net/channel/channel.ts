@@ -28,7 +28,9 @@ export interface Channel {
   send(bytes: Uint8Array): void;
   /** Closes the channel and sends the reason to the other end if possible. Idempotent. */
   close(code: number, reason: string): void;
-  /** Sends {@linkcode TEXT_PING}, if the channel carries text. The response arrives as a zero byte. */
+  /**
+   * Sends {@linkcode TEXT_PING}, if the channel carries text. The response arrives as a zero byte.
+   */
   sendTextPing?(): void;
   /** Whether the platform at this end responds to {@linkcode TEXT_PING} without delivering it. */
   readonly hasTextPing?: boolean;

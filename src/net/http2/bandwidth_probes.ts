@@ -8,8 +8,9 @@ const PROBE = new Uint8Array([2, 4, 16, 16, 9, 14, 7, 7]);
  */
 const HOLD_MS = 1_000;
 /**
- * The same on a slow link. The client doubles the bytes that arrive before the acknowledgement to get
- * its window, so a short hold makes that grow sooner. A long one would delay it by a few round trips.
+ * The same on a slow link. The client doubles the bytes that arrive before the acknowledgement to
+ * get its window, so a short hold makes that grow sooner. A long one would delay it by a few round
+ * trips.
  */
 const SLOW_LINK_HOLD_MS = 100;
 /**
@@ -24,9 +25,10 @@ const ROUND_TRIP_MS_MAX = 100;
 /**
  * Paces the bandwidth probes of Go clients.
  *
- * Why: grpc-go sends a probe with every response that it receives while none is outstanding. Immediate
- * acknowledgements double the packets and wake-ups of small requests, on both ends. The client only uses
- * a probe to grow its window, so no request waits for one; keepalive pings have another payload.
+ * Why: grpc-go sends a probe with every response that it receives while none is outstanding.
+ * Immediate acknowledgements double the packets and wake-ups of small requests, on both ends. The
+ * client only uses a probe to grow its window, so no request waits for one; keepalive pings have
+ * another payload.
  */
 export class BandwidthProbes {
   readonly #clock: Clock;
@@ -52,7 +54,8 @@ export class BandwidthProbes {
   /** Holds a ping if it is a probe that may wait. Otherwise the caller must acknowledge it. */
   hold(payload: Uint8Array): boolean {
     if (this.#timer !== null || !PROBE.every((byte, i) => payload[i] === byte)) return false;
-    // The client sends a probe only after the last was acknowledged, so at least a round trip later.
+    // The client sends a probe only after the last was acknowledged, so at least a round trip
+    // later.
     this.#isFastLink ||= this.#clock.nowMs() - this.#releasedAtMs < ROUND_TRIP_MS_MAX;
     if (++this.#probeCount <= AVERAGED_PROBES && this.#isFastLink) return false;
     this.#timer = this.#clock.after(

@@ -350,7 +350,8 @@ export class Http2Connection implements StreamOwner {
   }
 
   /**
-   * Handles one frame. Ref: RFC 9113 §6. @throws {ConnectionError | StreamError} If it is invalid.
+   * Handles one frame. Ref: RFC 9113 §6.
+   * @throws {ConnectionError | StreamError} If it is invalid.
    */
   #handle(
     type: number,

@@ -34,7 +34,10 @@ export const CloseCode = {
 /** One of the values of {@linkcode CloseCode}. */
 export type CloseCode = typeof CloseCode[keyof typeof CloseCode];
 
-/** The codes with which a peer is rejected. Only `NotDialledYet` is expected to clear within moments. */
+/**
+ * The codes with which a peer is rejected. Only `NotDialledYet` is expected to clear within
+ * moments.
+ */
 export type RefusalCode =
   | typeof CloseCode.WrongVersion
   | typeof CloseCode.WrongCluster

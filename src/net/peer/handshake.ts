@@ -46,7 +46,8 @@ export class Handshake {
   }
 
   /**
-   * Buffers a frame from the peer. @throws {MalformedBytesError} if it exceeds the handshake's
+   * Buffers a frame from the peer.
+   * @throws {MalformedBytesError} if it exceeds the handshake's
    * limits.
    */
   onFrame(frame: Uint8Array): void {
@@ -146,7 +147,8 @@ export interface Proofs {
   /** Creates this member's proof frame for one connection. */
   prove(end: End, hellos: Hellos): Promise<Uint8Array>;
   /**
-   * Verifies the proof of the peer that sent `hello`. @throws {MalformedBytesError} if it is
+   * Verifies the proof of the peer that sent `hello`.
+   * @throws {MalformedBytesError} if it is
    * invalid.
    */
   check(proof: ByteReader, end: End, hello: Hello, hellos: Hellos): Promise<void>;

@@ -61,9 +61,9 @@ export interface ConnectionOwner extends HandshakeContext {
  *     dialler:   hello ───────────────────────► proof ────────────► open
  *     acceptor:            hello and proof ───►        ping, open ───►
  *
- * The acceptor proves its identity first, so a dialler learns which storage is at an address even if
- * it is rejected itself. Each end admits or rejects the other once it has the proof. So each knows
- * that it was admitted before it uses the connection.
+ * The acceptor proves its identity first, so a dialler learns which storage is at an address even
+ * if it is rejected itself. Each end admits or rejects the other once it has the proof. So each
+ * knows that it was admitted before it uses the connection.
  */
 export class PeerConnection {
   /** Whether this member opened the connection. */

@@ -1,8 +1,8 @@
 /**
  * The peer protocol. `PeerMesh` implements `PeerTransport` over any `Channel`: it dials peers
  * (`PeerDialler`), authenticates each connection (`Handshake`), and batches `PeerMessage`s into
- * checksummed frames (`PeerConnection` and the codecs). docs/internals/peer_protocol.md describes the wire
- * format.
+ * checksummed frames (`PeerConnection` and the codecs). docs/internals/peer_protocol.md describes
+ * the wire format.
  */
 import type { Clock, Stoppable } from "../../base/clock.ts";
 import { crc32 } from "../../base/crc32.ts";

@@ -74,7 +74,9 @@ export class SendQueue {
     return urgent;
   }
 
-  /** Removes the messages of the next frame: at least one, then as many as fit the frame's target. */
+  /**
+   * Removes the messages of the next frame: at least one, then as many as fit the frame's target.
+   */
   takeFrame(): PeerMessage[] {
     let count = 0;
     let frameBytes = MESSAGES_FRAME_OVERHEAD_BYTES;

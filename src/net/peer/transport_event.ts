@@ -118,8 +118,8 @@ export class TransportEvents {
     } else if (isRefusalCode(code)) {
       this.emitOnce({ type: "refused", peer, code, reason });
     } else if (code === CloseCode.NotDialledYet || openedAtMs !== null) {
-      // Nothing more to report. `NotDialledYet` is normal while members start, and a failed dial has its
-      // own event.
+      // Nothing more to report. `NotDialledYet` is normal while members start, and a failed dial
+      // has its own event.
     } else if (dialled) {
       this.emitOnce({ type: "dialFailed", peer, url, reason: reason || `closed with ${code}` });
     } else {

@@ -8,8 +8,8 @@ const ATTEMPT_DELAY_MS = 250;
 const UNUSABLE: readonly string[] = ["EADDRNOTAVAIL", "EAFNOSUPPORT", "ENETUNREACH"];
 
 /**
- * One error for a failed dial, with the message of every address. Its code is `ECONNREFUSED` only if
- * every usable address refused, because peers take that as evidence that the process is gone.
+ * One error for a failed dial, with the message of every address. Its code is `ECONNREFUSED` only
+ * if every usable address refused, because peers take that as evidence that the process is gone.
  */
 export function dialError<T>(error: T): T | Error {
   if (!(error instanceof AggregateError)) return error;

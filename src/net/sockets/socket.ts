@@ -50,7 +50,10 @@ export interface Network {
   listen(address: SocketAddress, handlers: ListenerHandlers): Promise<Listener>;
   /** @param signal Aborts the attempt, and has no effect on the open connection. */
   connect(address: SocketAddress, signal?: AbortSignal): Promise<Socket>;
-  /** Occupies one file descriptor. @throws {Error} if none is free */
+  /**
+   * Occupies one file descriptor.
+   * @throws {Error} if none is free
+   */
   reserveDescriptor(): Disposable;
 }
 

@@ -3,7 +3,9 @@ import { readSome, type Socket } from "./socket.ts";
 /** The buffer size of an idle connection, and the maximum for a busy one. */
 const BUFFER_BYTES_MIN = 4_096;
 const BUFFER_BYTES_MAX = 65_536;
-/** The buffer shrinks after this many small reads in a row: a busy peer alternates small and large. */
+/**
+ * The buffer shrinks after this many small reads in a row: a busy peer alternates small and large.
+ */
 const SMALL_READS_MAX = 16;
 /**
  * The first allocation for a message. It grows only as data arrives, because a declared length is
@@ -39,7 +41,8 @@ export class SocketReader {
   }
 
   /**
-   * Waits until `byteCount` bytes, at most the minimum buffer size, are buffered. @throws
+   * Waits until `byteCount` bytes, at most the minimum buffer size, are buffered.
+   * @throws
    * {SocketEndedError}
    */
   async need(byteCount: number): Promise<void> {
@@ -100,7 +103,10 @@ export class SocketReader {
     return bytes.subarray(0, length);
   }
 
-  /** Reads a Latin-1 line without its line ending. @throws {Error} if it exceeds `lengthMax` */
+  /**
+   * Reads a Latin-1 line without its line ending.
+   * @throws {Error} if it exceeds `lengthMax`
+   */
   async takeLine(lengthMax: number): Promise<string> {
     let line = "";
     for (;;) {

@@ -17,7 +17,8 @@ export interface TlsClientOptions extends Trust, Partial<TlsVersions> {
   readonly cipherSuites?: readonly string[] | undefined;
   /**
    * - `host`: the chain, and that a subject alternative name matches the host.
-   * - `host-or-common-name`: the same, but a certificate without DNS names may match by its common name.
+   * - `host-or-common-name`: the same, but a certificate without DNS names may match by its common
+   *   name.
    * - `chain`: the chain alone, for a CA that signs only for servers that are all equally trusted.
    * - `nothing`: encrypt without authenticating the server.
    */

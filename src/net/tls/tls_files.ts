@@ -26,12 +26,18 @@ export interface TlsSecrets {
 /** A file, and the flag that names it. */
 export type FlagFile = readonly [flag: string, path: string];
 
-/** Reads a server's certificate, key and CA bundle. @throws {CommandError} if one is unusable */
+/**
+ * Reads a server's certificate, key and CA bundle.
+ * @throws {CommandError} if one is unusable
+ */
 export function readServerSecrets(files: TlsFiles): TlsSecrets {
   return readSecrets(files, files.certFile, files.keyFile, "");
 }
 
-/** The same for outbound connections. @throws {CommandError} if one is unusable */
+/**
+ * The same for outbound connections.
+ * @throws {CommandError} if one is unusable
+ */
 export function readClientSecrets(files: TlsFiles): TlsSecrets {
   const [certFile, keyFile, infix] = files.clientCertFile === ""
     ? [files.certFile, files.keyFile, ""]
@@ -55,7 +61,10 @@ function readSecrets(
   return { ...pair, ca: readCertificates([`${prefix}trusted-ca-file`, trustedCaFile]) };
 }
 
-/** Reads a certificate chain and its key, which may share a file. @throws {CommandError} */
+/**
+ * Reads a certificate chain and its key, which may share a file.
+ * @throws {CommandError}
+ */
 export function readKeyPair(certFile: FlagFile, keyFile: FlagFile): TlsSecrets {
   const cert = readCertificates(certFile);
   const key = readBlocks(keyFile, KEY_LABEL, "unencrypted private key", createPrivateKey);
@@ -66,12 +75,18 @@ export function readKeyPair(certFile: FlagFile, keyFile: FlagFile): TlsSecrets {
   return { cert, key };
 }
 
-/** The certificates in a file, as canonical PEM. @throws {CommandError} if there are none */
+/**
+ * The certificates in a file, as canonical PEM.
+ * @throws {CommandError} if there are none
+ */
 export function readCertificates(file: FlagFile): string {
   return readBlocks(file, CERTIFICATE_LABEL, "certificate", (pem) => new X509Certificate(pem));
 }
 
-/** Deno cannot present a v1 certificate as a client. @throws {CommandError} for one, on Deno */
+/**
+ * Deno cannot present a v1 certificate as a client.
+ * @throws {CommandError} for one, on Deno
+ */
 export function rejectVersion1(cert: string, file: FlagFile): void {
   if (isUnusableVersion1(cert)) {
     throw new CommandError(`Cannot use --${file.join(" ")}: ${VERSION_1}`);

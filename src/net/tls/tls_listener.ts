@@ -177,7 +177,10 @@ export class TlsListener implements Listener {
     this.#handlers.onConnection(new NodeSocket(handshake.socket, certificateName));
   }
 
-  /** @returns the user that the client's certificate names, or "". @throws {CertificateError} */
+  /**
+   * @returns the user that the client's certificate names, or "".
+   * @throws {CertificateError}
+   */
   async #authenticate(socket: TLSSocket): Promise<string> {
     const { rules, namesUsers } = this.#files;
     const [leaf] = verifyPeer(socket, { ca: this.#secrets.ca, rules }, "clientAuth");

@@ -1,15 +1,17 @@
 /**
  * Buffers for outgoing frames, shared by all connections of the process.
  *
- * Why: each new buffer is allocated outside V8's heap and zeroed, and V8 starts a full collection for
- * every few dozen megabytes of them. A leader sends each value once to every follower.
+ * Why: each new buffer is allocated outside V8's heap and zeroed, and V8 starts a full collection
+ * for every few dozen megabytes of them. A leader sends each value once to every follower.
  */
 
 /** Sizes are powers of two, from 2^8 bytes. */
 const SIZE_BITS_MIN = 8;
 /** Larger buffers are not reused: a peer's frames rarely exceed 1 MiB by much. */
 const BUFFER_BYTES_MAX = 2 * 1_048_576;
-/** Unused buffers kept of each size: one per follower in a cluster of five. At most 16 MiB in all. */
+/**
+ * Unused buffers kept of each size: one per follower in a cluster of five. At most 16 MiB in all.
+ */
 const SPARES_MAX = 4;
 
 /** Unused buffers by the binary logarithm of their size. */
@@ -26,7 +28,9 @@ export function takeBuffer(byteLength: number): ArrayBuffer {
   return spares[bits].pop() ?? new ArrayBuffer(1 << bits);
 }
 
-/** Allows reuse of a buffer from {@linkcode takeBuffer}. Safety: the socket must be done with it. */
+/**
+ * Allows reuse of a buffer from {@linkcode takeBuffer}. Safety: the socket must be done with it.
+ */
 export function recycleBuffer(buffer: ArrayBuffer): void {
   if (buffer.byteLength > BUFFER_BYTES_MAX) return;
   const sameSize = spares[sizeBits(buffer.byteLength)];

@@ -50,8 +50,8 @@ function nextMask(): number {
 }
 
 /**
- * A whole message or control frame, masked as a client sends it or plain as a server does. Its buffer may
- * be recycled once it is written.
+ * A whole message or control frame, masked as a client sends it or plain as a server does. Its
+ * buffer may be recycled once it is written.
  */
 export function encodeFrame(
   opcode: number,

@@ -18,7 +18,10 @@ export function isWebSocketUpgrade({ headers }: Pick<Request, "headers">): boole
     headers.has("sec-websocket-key");
 }
 
-/** The 101 response that accepts an upgrade. @param protocol The subprotocol, or "" for none. */
+/**
+ * The 101 response that accepts an upgrade.
+ * @param protocol The subprotocol, or "" for none.
+ */
 export function upgradeResponse({ headers }: Pick<Request, "headers">, protocol: string): string {
   return "HTTP/1.1 101 Switching Protocols\r\nupgrade: websocket\r\nconnection: Upgrade\r\n" +
     `sec-websocket-accept: ${acceptFor(headers.get("sec-websocket-key") ?? "")}\r\n` +

@@ -76,7 +76,10 @@ export class SocketChannel implements Channel {
     this.#clock = clock;
   }
 
-  /** Creates the client's end. @param address A `ws` or `wss` URL. */
+  /**
+   * Creates the client's end.
+   * @param address A `ws` or `wss` URL.
+   */
   static dial(
     address: string,
     connect: Connect,

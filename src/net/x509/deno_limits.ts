@@ -4,7 +4,10 @@ import process from "node:process";
 /** Whether these limits apply to this process. */
 export const HAS_DENO_LIMITS: boolean = process.versions.deno !== undefined;
 
-/** The message for such a certificate. @param feature What Deno lacks, as a plural noun phrase. */
+/**
+ * The message for such a certificate.
+ * @param feature What Deno lacks, as a plural noun phrase.
+ */
 export function denoCannotVerify(feature: string): string {
   return `Deno cannot verify ${feature}; run Kvorum on Node.js or Bun (KVORUM_RUNTIME=node), or ` +
     "reissue the certificate";

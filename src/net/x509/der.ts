@@ -65,13 +65,19 @@ export function readDer(bytes: Uint8Array): DerValue[] {
   return values;
 }
 
-/** The content of a value. @throws {RangeError} if it is missing or has another tag */
+/**
+ * The content of a value.
+ * @throws {RangeError} if it is missing or has another tag
+ */
 export function contentOf(value: DerValue | undefined, tag: number): Uint8Array {
   if (value?.tag !== tag) throw new RangeError("unexpected DER structure");
   return value.content;
 }
 
-/** The content of the only value in `bytes`. @throws {RangeError} for anything else */
+/**
+ * The content of the only value in `bytes`.
+ * @throws {RangeError} for anything else
+ */
 export function readOne(bytes: Uint8Array, tag: number): Uint8Array {
   const values = readDer(bytes);
   return contentOf(values.length === 1 ? values[0] : undefined, tag);

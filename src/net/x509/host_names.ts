@@ -61,7 +61,9 @@ async function resolvesTo(name: string, address: string, resolve: Resolve): Prom
   return found.some((each) => canonicalAddress(each) === address);
 }
 
-/** A DNS name without its final dot, in lower case. Only ASCII folds: U+212A must not become "k". */
+/**
+ * A DNS name without its final dot, in lower case. Only ASCII folds: U+212A must not become "k".
+ */
 export function normalName(name: string): string {
   return name.replace(/[A-Z]/g, (letter) => letter.toLowerCase()).replace(/\.$/, "");
 }

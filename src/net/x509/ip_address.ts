@@ -15,7 +15,10 @@ export function canonicalAddress(address: string): string {
   return groups.flatMap((group) => [group >> 8, group & 0xff]).join(".");
 }
 
-/** The canonical form of an address in network order. @throws {RangeError} unless it has 4 or 16 bytes */
+/**
+ * The canonical form of an address in network order.
+ * @throws {RangeError} unless it has 4 or 16 bytes
+ */
 export function addressFromBytes(bytes: Uint8Array): string {
   if (bytes.length === 4) return bytes.join(".");
   if (bytes.length !== 16) throw new RangeError(`an IP address cannot have ${bytes.length} bytes`);

@@ -6,7 +6,10 @@ import { isValidFor, normalName } from "./host_names.ts";
 import { decodeAscii } from "./strings.ts";
 import { NameTag, type ParsedCertificate } from "./x509.ts";
 
-/** Whether a CA's name constraints allow a GeneralName. @throws {RangeError} for a malformed one */
+/**
+ * Whether a CA's name constraints allow a GeneralName.
+ * @throws {RangeError} for a malformed one
+ */
 export function isPermitted(
   { tag, content }: Pick<DerValue, "tag" | "content">,
   { permittedNames, excludedNames }: ParsedCertificate,

@@ -9,7 +9,9 @@ const ANY_POLICY = "551d2000";
  */
 type Level = Map<string, readonly string[]>;
 
-/** Whether a path, from the leaf to the trust anchor, satisfies the policy constraints of its CAs. */
+/**
+ * Whether a path, from the leaf to the trust anchor, satisfies the policy constraints of its CAs.
+ */
 export function satisfiesPolicies(path: readonly ParsedCertificate[]): boolean {
   let level: Level = new Map([[ANY_POLICY, [ANY_POLICY]]]);
   // Each counts the certificates that may follow before its constraint applies.

@@ -11,7 +11,10 @@ export interface RevocationList {
   readonly serials: ReadonlySet<string>;
 }
 
-/** Every CRL in a PEM or DER file. @throws {Error} if there is none, or one is malformed */
+/**
+ * Every CRL in a PEM or DER file.
+ * @throws {Error} if there is none, or one is malformed
+ */
 export function parseRevocationLists(file: Uint8Array): RevocationList[] {
   const blocks = readPem(new TextDecoder().decode(file), /^X509 CRL$/);
   const lists = (blocks.length > 0 ? blocks.map(({ bytes }) => bytes) : [file]).flatMap(readDer);
@@ -35,7 +38,8 @@ export function parseRevocationLists(file: Uint8Array): RevocationList[] {
  * The first revoked certificate on a verified path, intermediates included.
  *
  * Serial numbers are unique per issuer only, so the list of one known CA does not apply to the
- * certificates of another. A list from an unknown issuer applies to all, as every list does in etcd.
+ * certificates of another. A list from an unknown issuer applies to all, as every list does in
+ * etcd.
  */
 export function findRevoked(
   path: readonly ParsedCertificate[],

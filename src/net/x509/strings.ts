@@ -1,8 +1,8 @@
 /**
  * Decodes ASN.1 strings by their type, as Go's crypto/x509 and therefore etcd do.
  *
- * Safety: a common name is a user name. A lenient decoder, which drops a byte order mark or replaces
- * invalid bytes, would give two different certificates the same user.
+ * Safety: a common name is a user name. A lenient decoder, which drops a byte order mark or
+ * replaces invalid bytes, would give two different certificates the same user.
  */
 import { latin1 } from "../../base/bytes.ts";
 import { type DerValue, Tag } from "./der.ts";
@@ -33,7 +33,10 @@ export function decodeString({ tag, content }: Pick<DerValue, "tag" | "content">
   }
 }
 
-/** Decodes an IA5String, the type of DNS names, e-mail addresses and URIs. @throws {RangeError} */
+/**
+ * Decodes an IA5String, the type of DNS names, e-mail addresses and URIs.
+ * @throws {RangeError}
+ */
 export function decodeAscii(content: Uint8Array): string {
   if (content.some((byte) => byte > 0x7f)) throw new RangeError("invalid IA5String");
   return latin1(content);

@@ -45,7 +45,10 @@ export function writeClientHello(hello: ClientHello, writer: ByteWriter): void {
   writer.uint64(hello.client);
 }
 
-/** Reads a client's hello. @throws {MalformedBytesError} */
+/**
+ * Reads a client's hello.
+ * @throws {MalformedBytesError}
+ */
 export function decodeClientHello(frame: Uint8Array): ClientHello {
   const reader = new WireReader(frame);
   const head = readHead(reader, 13);
@@ -70,7 +73,10 @@ export function writeServerHello(hello: ServerHello, writer: ByteWriter): void {
   if (hello.readsAge) writer.byte(READS_AGE);
 }
 
-/** Reads a server's hello. Bytes after the known ones are for later versions. @throws {MalformedBytesError} */
+/**
+ * Reads a server's hello. Bytes after the known ones are for later versions.
+ * @throws {MalformedBytesError}
+ */
 export function decodeServerHello(frame: Uint8Array): ServerHello {
   const reader = new WireReader(frame);
   const head = readHead(reader, 22);

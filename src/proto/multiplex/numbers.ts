@@ -1,4 +1,6 @@
-/** The constants of the WebSocket protocol, which docs/internals/websocket_protocol.md describes. */
+/**
+ * The constants of the WebSocket protocol, which docs/internals/websocket_protocol.md describes.
+ */
 
 /** The version of the protocol that this program speaks. */
 export const PROTOCOL_VERSION = 1;

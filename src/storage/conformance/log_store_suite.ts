@@ -1,6 +1,6 @@
 /**
- * Conformance tests for a custom storage backend, for any test runner. `tests/demo/sqlite_storage_test.ts`
- * in the repository is an example.
+ * Conformance tests for a custom storage backend, for any test runner.
+ * `tests/demo/sqlite_storage_test.ts` in the repository is an example.
  *
  * @module
  */

@@ -24,10 +24,11 @@ export interface DenoKvLogStoreOptions {
 }
 
 /**
- * Returns a store in an open Deno KV database, which the store closes. If two stores open the same data,
- * the later one owns it and the earlier one's next write fails.
+ * Returns a store in an open Deno KV database, which the store closes. If two stores open the same
+ * data, the later one owns it and the earlier one's next write fails.
  *
- * For a local file, prefer {@linkcode openDenoKvLogStore}: only it detects writes that SQLite has lost.
+ * For a local file, prefer {@linkcode openDenoKvLogStore}: only it detects writes that SQLite has
+ * lost.
  *
  * @example Two members in one database
  * ```ts
@@ -57,13 +58,13 @@ export function denoKvLogStore(kv: Deno.Kv, options: DenoKvLogStoreOptions = {})
  * Opens a Deno KV database and returns a store in it.
  *
  * A local file is locked, readable by its owner only, and checked for lost writes against
- * `${path}.watermark`; move or delete that file together with the database. Without a path, or with a
- * URL, Deno chooses the database and this behaves like {@linkcode denoKvLogStore}.
+ * `${path}.watermark`; move or delete that file together with the database. Without a path, or with
+ * a URL, Deno chooses the database and this behaves like {@linkcode denoKvLogStore}.
  *
  * @throws {StorageCorruptedError} If the file is corrupted, or missing although it held data.
  * @throws {StorageLockedError} If another process uses the file.
- * @throws {StorageError} If the file cannot be opened, or `DENO_KV_DB_MODE` or `DENO_KV_PATH_PREFIX`
- * would redirect it.
+ * @throws {StorageError} If the file cannot be opened, or `DENO_KV_DB_MODE` or
+ * `DENO_KV_PATH_PREFIX` would redirect it.
  *
  * @example Keep data across restarts
  * ```ts

@@ -81,7 +81,10 @@ export class FencedKv {
     if (!isOwner) throw new StorageTakenError(this.description);
   }
 
-  /** Verifies that no later owner has claimed the database. @throws {StorageTakenError} */
+  /**
+   * Verifies that no later owner has claimed the database.
+   * @throws {StorageTakenError}
+   */
   async checkClaim(): Promise<void> {
     const { key, versionstamp } = this.#claim;
     const owner = await this.get(key);
@@ -126,8 +129,9 @@ export class FencedKv {
   }
 
   /**
-   * Closes the database, runs `work`, and continues with the result of `open`, also if `work` fails. Other
-   * calls wait meanwhile. If `open` fails, the database stays closed and all later calls fail.
+   * Closes the database, runs `work`, and continues with the result of `open`, also if `work`
+   * fails. Other calls wait meanwhile. If `open` fails, the database stays closed and all later
+   * calls fail.
    */
   async whileClosed(work: () => Promise<void>, open: () => Promise<Deno.Kv>): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();

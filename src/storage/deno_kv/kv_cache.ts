@@ -27,7 +27,7 @@ interface Head {
  *
  *     [...prefix, "copy", "head"]            the manifest; empty during the first upload
  *     [...prefix, "copy", "page", id, n]     the segments, 64 KiB a page
- *     [...prefix, "copy", "stray", id]       the length of a segment that the manifest does not name
+ *     [...prefix, "copy", "stray", id]       the length of a segment that the manifest omits
  *
  * Safety: every commit checks and rewrites the head. A write that takes several commits therefore
  * stops as soon as another instance commits, and no instance deletes a page that another relies on.
@@ -134,7 +134,9 @@ export class DenoKvCache implements SnapshotCache {
       await this.#commit(manifest, () => {});
   }
 
-  /** Deletes the pages that the manifest does not name. If another writer comes first, it does so. */
+  /**
+   * Deletes the pages that the manifest does not name. If another writer comes first, it does so.
+   */
   async #deleteLeftovers(): Promise<void> {
     const keys: Deno.KvKey[] = [];
     if (this.#mayHaveStrays) {

@@ -61,7 +61,8 @@ export class KvJournal {
   }
 
   /**
-   * Appends the intact frames to `frames`, and returns notes on what it discarded. @throws
+   * Appends the intact frames to `frames`, and returns notes on what it discarded.
+   * @throws
    * {StorageCorruptedError}
    */
   async #readInto(frames: Frame[], crc32: Checksum): Promise<string[]> {

@@ -176,8 +176,9 @@ export class DenoKvMedium implements Medium {
 }
 
 /**
- * SQLite deletes its write-ahead log on a clean close. An empty one takes its place, so that copying the
- * directory over an earlier copy overwrites the stale log there, which would corrupt the database.
+ * SQLite deletes its write-ahead log on a clean close. An empty one takes its place, so that
+ * copying the directory over an earlier copy overwrites the stale log there, which would corrupt
+ * the database.
  */
 async function leaveEmptyWal(path: string): Promise<void> {
   try {

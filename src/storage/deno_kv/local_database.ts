@@ -25,7 +25,10 @@ const OWNER_WRITE = 0o200;
  */
 export type Purpose = "serve" | "inspect" | "repair";
 
-/** Locks and opens the database at `path`, creating it if necessary. @throws {StorageError} */
+/**
+ * Locks and opens the database at `path`, creating it if necessary.
+ * @throws {StorageError}
+ */
 export async function openLocalDatabase(path: string, purpose: Purpose): Promise<DenoKvMedium> {
   if (isVisible(path) && statSync(path).isDirectory()) {
     throw new StorageError(
@@ -86,12 +89,13 @@ export function checkEnvironment(path: string): boolean {
 }
 
 /**
- * Finds the corruption on which Deno would abort the process without naming the file: in its queues, in
- * the index of expiring entries, and in the encoding of a value (2 is a 64-bit integer).
+ * Finds the corruption on which Deno would abort the process without naming the file: in its
+ * queues, in the index of expiring entries, and in the encoding of a value (2 is a 64-bit integer).
  */
 async function checkTables(path: string, purpose: Purpose): Promise<void> {
   const { DatabaseSync } = await import("node:sqlite");
-  // A crash while SQLite changed its journal mode leaves a journal that only a writer can roll back.
+  // A crash while SQLite changed its journal mode leaves a journal that only a writer can roll
+  // back.
   using database = new DatabaseSync(path, { readOnly: await sizeOf(`${path}-journal`) === 0 });
   const tables = database.prepare("SELECT name FROM sqlite_schema WHERE type = 'table'").all();
   const hasRow = (condition: string) =>
@@ -168,11 +172,13 @@ async function statIfPresent(path: string): Promise<Deno.FileInfo | null> {
   }
 }
 
-/** Creates the file with a private mode, which SQLite copies to the files that it puts beside it. */
+/**
+ * Creates the file with a private mode, which SQLite copies to the files that it puts beside it.
+ */
 async function createIfMissing(path: string): Promise<void> {
   try {
-    // Safety: an existing file must not be opened. Closing it would release the locks that SQLite holds
-    // on it for other connections of this process (POSIX fcntl).
+    // Safety: an existing file must not be opened. Closing it would release the locks that SQLite
+    // holds on it for other connections of this process (POSIX fcntl).
     (await Deno.open(path, { write: true, createNew: true, mode: PRIVATE_FILE_MODE })).close();
   } catch (error) {
     if (error instanceof Deno.errors.AlreadyExists) return;

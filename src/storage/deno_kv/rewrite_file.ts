@@ -1,6 +1,6 @@
 /**
- * Shrinks a Deno KV file by copying its rows to a new one. SQLite keeps freed pages, and its VACUUM is not
- * available to a program that runs with restricted Deno permissions.
+ * Shrinks a Deno KV file by copying its rows to a new one. SQLite keeps freed pages, and its VACUUM
+ * is not available to a program that runs with restricted Deno permissions.
  */
 import { rm } from "node:fs/promises";
 import type { DatabaseSync } from "node:sqlite";
@@ -28,8 +28,9 @@ export async function hasFreePages(path: string): Promise<boolean> {
 }
 
 /**
- * Replaces the closed database at `path` by a compact copy with the same rows and versionstamps. The rename
- * is atomic, and neither file has a write-ahead log at that moment. The caller syncs the directory.
+ * Replaces the closed database at `path` by a compact copy with the same rows and versionstamps.
+ * The rename is atomic, and neither file has a write-ahead log at that moment. The caller syncs the
+ * directory.
  */
 export async function rewriteFile(path: string): Promise<void> {
   const { DatabaseSync } = await import("node:sqlite");
@@ -60,7 +61,9 @@ export async function removeDraft(path: string): Promise<void> {
   }
 }
 
-/** Safety: SQLite allows this only to the last connection, so no other one is left on the old file. */
+/**
+ * Safety: SQLite allows this only to the last connection, so no other one is left on the old file.
+ */
 async function leaveWalMode(database: DatabaseSync, path: string): Promise<void> {
   for (let waitedMs = 0; waitedMs < CLOSE_MS_MAX; waitedMs += CLOSE_POLL_MS) {
     try {

@@ -1,6 +1,6 @@
 /**
- * Finds corruption in SQLite's write-ahead log. SQLite takes the first bad frame for the end of the log,
- * drops every later commit without an error, and then overwrites or deletes the file.
+ * Finds corruption in SQLite's write-ahead log. SQLite takes the first bad frame for the end of the
+ * log, drops every later commit without an error, and then overwrites or deletes the file.
  *
  * Ref: https://www.sqlite.org/fileformat2.html, section 4.
  */
@@ -9,7 +9,9 @@ import { corruptionError } from "../journal/object_record.ts";
 
 const HEADER_BYTES = 32;
 const FRAME_HEADER_BYTES = 24;
-/** The magic number of a log whose checksums read words as little-endian; one more means big-endian. */
+/**
+ * The magic number of a log whose checksums read words as little-endian; one more means big-endian.
+ */
 const MAGIC_LITTLE_ENDIAN = 0x377f_0682;
 
 type Sums = readonly [number, number];

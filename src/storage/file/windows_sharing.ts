@@ -21,7 +21,9 @@ const SHARE_NOTHING = 0;
 const OPEN_EXISTING = 3;
 const INVALID_HANDLE = -1n;
 
-/** Runs a file operation. On Windows, retries it for a while if another program has the file open. */
+/**
+ * Runs a file operation. On Windows, retries it for a while if another program has the file open.
+ */
 export async function retryWhileInUse<T>(operation: () => Promise<T>): Promise<T> {
   if (process.platform !== "win32") return await operation();
   const endMs = performance.now() + IN_USE_TIMEOUT_MS;
@@ -45,7 +47,8 @@ interface BunFfi {
 let kernel: ReturnType<BunFfi["dlopen"]> | undefined;
 
 /**
- * Opens a file and denies all other opens, as `UV_FS_O_EXLOCK` does on Node.js. Bun drops that flag.
+ * Opens a file and denies all other opens, as `UV_FS_O_EXLOCK` does on Node.js. Bun drops that
+ * flag.
  * @returns null if the file is open elsewhere.
  */
 export function openUnsharedInBun(path: string): { close(): void } | null {

@@ -75,18 +75,19 @@ function withOwnPayload(frame: Frame): Frame {
 }
 
 /*
- * If the log does not end in an intact frame, either a crash tore the last write or a complete frame
- * was corrupted. A torn write was never acknowledged and is discarded, so corruption must not be
- * mistaken for one. They differ as follows:
+ * If the log does not end in an intact frame, either a crash tore the last write or a complete
+ * frame was corrupted. A torn write was never acknowledged and is discarded, so corruption must not
+ * be mistaken for one. They differ as follows:
  *
- * - Frames are written one at a time into zeros or at the file's end, each after the previous one is
- *   durable. So a torn write is the last thing in the log, and part of it is still zero or missing.
+ * - Frames are written one at a time into zeros or at the file's end, each after the previous one
+ *   is durable. So a torn write is the last thing in the log, and part of it is still zero or
+ *   missing.
  * - A disk writes 512-byte sectors whole, in any order. So either the frame's nonzero end mark is
  *   missing (see frame.ts), or all of its bytes in some sector are.
  *
- * An invalid frame with no such zeros is corrupted, as is one followed by a later frame. One case is
- * ambiguous: a corrupted last frame whose payload has a sector of zeros. As in etcd it counts as torn,
- * unless the watermark shows that it was acknowledged.
+ * An invalid frame with no such zeros is corrupted, as is one followed by a later frame. One case
+ * is ambiguous: a corrupted last frame whose payload has a sector of zeros. As in etcd it counts as
+ * torn, unless the watermark shows that it was acknowledged.
  */
 
 const SECTOR_BYTES = 512;

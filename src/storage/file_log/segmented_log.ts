@@ -57,8 +57,8 @@ const RECENT_FRAMES = 32;
 const NAME = /^log-(\d{12})$/;
 
 /**
- * The journal as a sequence of append-only files. While frames are small, each file is zero-filled in
- * advance, so that an append changes no metadata and costs a single `fdatasync`. While they are
+ * The journal as a sequence of append-only files. While frames are small, each file is zero-filled
+ * in advance, so that an append changes no metadata and costs a single `fdatasync`. While they are
  * large, files grow with each frame.
  *
  * Invariant: a file is started only after all frames of the previous one are durable. Compaction
@@ -94,7 +94,8 @@ export class SegmentedLog {
    * Reads all frames up to the first corruption.
    *
    * A directory that was copied twice without deleting, as by `rsync -a`, still has files from the
-   * first pass that compaction has removed from the original. They are skipped if `isObsolete` agrees.
+   * first pass that compaction has removed from the original. They are skipped if `isObsolete`
+   * agrees.
    */
   async read(listing: readonly FileInfo[], isObsolete?: IsObsolete): Promise<JournalContents> {
     const names = logFileNames(listing);

@@ -13,15 +13,18 @@ const SYNC_DELAY_MS = 200;
 
 /** When a {@linkcode WatermarkFile} is synced. */
 interface WatermarkFileOptions {
-  /** Syncs before each write, to flush the drive's cache for a medium that does not do so itself. */
+  /**
+   * Syncs before each write, to flush the drive's cache for a medium that does not do so itself.
+   */
   readonly flushesDrive?: boolean;
 }
 
 /**
  * A watermark in a file of its own: one record, overwritten in place.
  *
- * Why it is synced in the background: a second fsync per batch would double write latency, and an older
- * watermark is still a valid lower bound. The page cache keeps the newest one when the process is killed.
+ * Why it is synced in the background: a second fsync per batch would double write latency, and an
+ * older watermark is still a valid lower bound. The page cache keeps the newest one when the
+ * process is killed.
  */
 export class WatermarkFile implements WatermarkStore {
   readonly description: string;

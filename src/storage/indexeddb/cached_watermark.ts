@@ -10,8 +10,8 @@ interface Stored extends Watermark {
 }
 
 /**
- * A watermark in the Cache API, which pages and all workers have and which shares no file with IndexedDB.
- * It is written in the background, so it lags the log by one write to the cache.
+ * A watermark in the Cache API, which pages and all workers have and which shares no file with
+ * IndexedDB. It is written in the background, so it lags the log by one write to the cache.
  *
  * Safety: writes alternate between two entries. Chromium deletes an entry before it stores the
  * replacement, so with only one entry a crash would often leave no watermark.
@@ -20,7 +20,9 @@ export class CachedWatermark implements WatermarkStore {
   readonly description: string;
   /** Cache keys must be HTTP URLs. They are never fetched. */
   readonly #keys: readonly string[];
-  /** The newest entry's generation, as `read` found it. Its parity is the entry's index in `#keys`. */
+  /**
+   * The newest entry's generation, as `read` found it. Its parity is the entry's index in `#keys`.
+   */
   #generation = 0;
   #cache: Cache | null = null;
   #next: Watermark | null = null;

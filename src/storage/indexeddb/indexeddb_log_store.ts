@@ -3,9 +3,9 @@ import type { LogStore } from "../log_store.ts";
 import { IndexedDbMedium } from "./indexeddb_medium.ts";
 
 /**
- * Returns a store in an IndexedDB database, written with strict durability. One tab or worker can open
- * it at a time. If the browser has lost writes, `open` throws `StorageCorruptedError`; to start
- * empty, call `indexedDB.deleteDatabase(databaseName)`.
+ * Returns a store in an IndexedDB database, written with strict durability. One tab or worker can
+ * open it at a time. If the browser has lost writes, `open` throws `StorageCorruptedError`; to
+ * start empty, call `indexedDB.deleteDatabase(databaseName)`.
  *
  * @example Keep data across reloads
  * ```ts

@@ -52,7 +52,10 @@ export class StrictStore {
     }
   }
 
-  /** The custom store argument for idb-keyval's functions. It settles when the transaction has ended. */
+  /**
+   * The custom store argument for idb-keyval's functions. It settles when the transaction has
+   * ended.
+   */
   readonly use: UseStore = (mode, callback) =>
     this.#queue.run(() => this.#transact(mode, callback));
 

@@ -15,9 +15,9 @@ import { crc32 } from "../../base/crc32.ts";
  *     24+n      1  end mark, 0xa5
  *               -  zeros up to a multiple of 8
  *
- * The header has its own checksum, so that a frame's length is known even if its payload is corrupted.
- * The nonzero end mark and the alignment distinguish a torn write from later corruption (see
- * file_log/log_scan.ts).
+ * The header has its own checksum, so that a frame's length is known even if its payload is
+ * corrupted. The nonzero end mark and the alignment distinguish a torn write from later corruption
+ * (see file_log/log_scan.ts).
  */
 
 /** The size of a frame's header. */
@@ -32,8 +32,8 @@ export const ALIGNMENT_BYTES = 8;
 const TWO_32 = 0x1_0000_0000;
 
 /**
- * Computes a CRC-32 with the IEEE polynomial. The medium supplies it, because a native one is many times
- * faster than JavaScript.
+ * Computes a CRC-32 with the IEEE polynomial. The medium supplies it, because a native one is many
+ * times faster than JavaScript.
  */
 export type Checksum = (bytes: Uint8Array) => number;
 

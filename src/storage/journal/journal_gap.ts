@@ -1,4 +1,6 @@
-/** Decides whether the Raft log is complete although part of the journal is missing or unreadable. */
+/**
+ * Decides whether the Raft log is complete although part of the journal is missing or unreadable.
+ */
 import type { SnapshotMeta } from "../../core/raft/snapshot.ts";
 import { StorageCorruptedError } from "../errors.ts";
 import type { Frame } from "./frame.ts";
@@ -46,10 +48,11 @@ export function replayWithoutOlder(
 }
 
 /**
- * Replays both parts, if the gap held only changes of the hard state, which every later frame repeats.
+ * Replays both parts, if the gap held only changes of the hard state, which every later frame
+ * repeats.
  *
- * Safety: a log that ends in an entry of the current term matches that term's leader, so no frame in
- * the gap can have truncated it (Raft §5.3).
+ * Safety: a log that ends in an entry of the current term matches that term's leader, so no frame
+ * in the gap can have truncated it (Raft §5.3).
  */
 function replayJoined(
   older: readonly Frame[],

@@ -32,8 +32,8 @@ type State = "new" | "open" | "failed" | "closed";
 const WRITER_BYTES = 64 * 1024;
 
 /**
- * A {@linkcode LogStore} on any {@linkcode Medium}. Each batch is one atomic, checksummed record, and
- * replaying the records yields the log.
+ * A {@linkcode LogStore} on any {@linkcode Medium}. Each batch is one atomic, checksummed record,
+ * and replaying the records yields the log.
  *
  * - A record replaces all earlier entries from its first index on, so truncation needs no write.
  * - Every record holds the hard state, so compaction only deletes records.

@@ -30,8 +30,8 @@ export interface Watermark {
 }
 
 /**
- * Keeps a {@linkcode Watermark} outside the data that it describes. A log that has lost its end looks
- * like an intact older log; only the watermark tells them apart.
+ * Keeps a {@linkcode Watermark} outside the data that it describes. A log that has lost its end
+ * looks like an intact older log; only the watermark tells them apart.
  */
 export interface WatermarkStore {
   /** The location, for messages. */
@@ -43,12 +43,13 @@ export interface WatermarkStore {
 }
 
 /**
- * The backend of a {@linkcode JournalLogStore}: a journal of numbered frames and a set of named objects,
- * both opaque to it.
+ * The backend of a {@linkcode JournalLogStore}: a journal of numbered frames and a set of named
+ * objects, both opaque to it.
  *
- * The store calls `lock`, then reads, then calls `startWriting`, then writes. A medium must not change
- * data before `startWriting`, so that rejected storage stays intact. At most one `appendFrame` and one
- * other write run at a time. Every write is atomic, and resolves only once it survives a power loss.
+ * The store calls `lock`, then reads, then calls `startWriting`, then writes. A medium must not
+ * change data before `startWriting`, so that rejected storage stays intact. At most one
+ * `appendFrame` and one other write run at a time. Every write is atomic, and resolves only once it
+ * survives a power loss.
  */
 export interface Medium {
   /** The location of the data, for messages. */
@@ -64,15 +65,19 @@ export interface Medium {
   /** Lists the names of all objects. */
   objectNames(): Promise<readonly string[]>;
   /**
-   * Reads the journal up to the first corruption. A medium that finds a gap may return only the frames
-   * after it, if `isObsolete` confirms that the log does not need the older ones.
+   * Reads the journal up to the first corruption. A medium that finds a gap may return only the
+   * frames after it, if `isObsolete` confirms that the log does not need the older ones.
    */
   readJournal(
     isObsolete?: (older: readonly Frame[], newer: readonly Frame[]) => boolean,
   ): Promise<JournalContents>;
-  /** Reads the last run of consecutive intact frames, so that data after a corruption can be saved. */
+  /**
+   * Reads the last run of consecutive intact frames, so that data after a corruption can be saved.
+   */
   readLastIntactFrames?(): Promise<readonly Frame[]>;
-  /** Removes the corruption that `readJournal` found and all later frames. Precedes `startWriting`. */
+  /**
+   * Removes the corruption that `readJournal` found and all later frames. Precedes `startWriting`.
+   */
   truncateCorruption?(): Promise<void>;
   /**
    * The former name of `truncateCorruption`.

@@ -105,7 +105,10 @@ export function corruptionError(what: string, cause?: unknown): StorageCorrupted
   return new StorageCorruptedError(`${CORRUPTED} ${what}${RECOVERY}`, { cause });
 }
 
-/** A {@linkcode corruptionError} for files that do not match, which a copy of a running member shows too. */
+/**
+ * A {@linkcode corruptionError} for files that do not match, which a copy of a running member shows
+ * too.
+ */
 export function mismatchError(what: string): StorageCorruptedError {
   return corruptionError(
     `${what}. Either data was lost on disk, or these files were copied while the member was running; ` +
@@ -127,7 +130,10 @@ export function unknownVersion(place: string, version: number): StorageVersionEr
   );
 }
 
-/** The stored form of {@linkcode Meta}: varint version, varint incarnation, 1 byte, then the identity. */
+/**
+ * The stored form of {@linkcode Meta}: varint version, varint incarnation, 1 byte, then the
+ * identity.
+ */
 export function encodeMeta(meta: Meta): Uint8Array {
   return encodeObject(META, (writer) => {
     writer.varint(FORMAT_VERSION);

@@ -3,8 +3,8 @@ import type { JournalContents, Medium } from "./medium.ts";
 import { corruptionError } from "./object_record.ts";
 
 /**
- * Implements `readJournal` for a {@linkcode Medium} that stores each frame as one value. `stored` yields
- * the frames' bytes, oldest first.
+ * Implements `readJournal` for a {@linkcode Medium} that stores each frame as one value. `stored`
+ * yields the frames' bytes, oldest first.
  *
  * @example
  * ```ts

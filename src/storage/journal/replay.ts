@@ -69,7 +69,10 @@ function merge(entries: Entry[], { start, first, entries: added }: BatchRecord):
   for (const entry of added) entries.push(entry);
 }
 
-/** Decodes the batch in a frame. @throws {StorageCorruptedError} */
+/**
+ * Decodes the batch in a frame.
+ * @throws {StorageCorruptedError}
+ */
 export function readRecord(frame: Frame, place: string): BatchRecord {
   try {
     return readBatchRecord(frame.payload);

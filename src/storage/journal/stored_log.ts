@@ -107,7 +107,10 @@ function findLoss(
     : null;
 }
 
-/** Reads a segment of a snapshot, or null if it is not there. @throws {StorageCorruptedError} */
+/**
+ * Reads a segment of a snapshot, or null if it is not there.
+ * @throws {StorageCorruptedError}
+ */
 export async function readStoredSegment(
   medium: Medium,
   { id, byteLength }: SegmentRef,

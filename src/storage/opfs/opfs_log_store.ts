@@ -18,11 +18,11 @@ export interface OpfsLogStoreOptions {
 }
 
 /**
- * Returns a store that keeps the file log in a directory of the origin private file system. It works only
- * in a dedicated worker, and in one at a time.
+ * Returns a store that keeps the file log in a directory of the origin private file system. It
+ * works only in a dedicated worker, and in one at a time.
  *
- * Browsers cannot fsync a directory, and Chromium may take 30 seconds to persist a new file's name. A
- * power loss in that time can lose the file, so use IndexedDB for a voting member.
+ * Browsers cannot fsync a directory, and Chromium may take 30 seconds to persist a new file's name.
+ * A power loss in that time can lose the file, so use IndexedDB for a voting member.
  *
  * @example Keep data across reloads
  * ```ts

@@ -3,9 +3,9 @@
  *
  * Why: the browser completes such a transaction alone, so a tab that freezes blocks no other tab.
  *
- * Safety: after `commit()`, Firefox undoes a transaction only if its last request fails. If an `add`
- * finds its key or a `put` exceeds the quota, Firefox stores the other requests and reports success.
- * Without `commit()`, every browser undoes the transaction.
+ * Safety: after `commit()`, Firefox undoes a transaction only if its last request fails. If an
+ * `add` finds its key or a `put` exceeds the quota, Firefox stores the other requests and reports
+ * success. Without `commit()`, every browser undoes the transaction.
  *
  * Ref: Indexed Database API 3.0, "asynchronously execute a request", which requires the abort.
  */
@@ -20,8 +20,8 @@ export class UnconfirmedError extends Error {}
 /**
  * Commits a transaction that has made all its requests, except in a worker of WebKit.
  *
- * Why: if a page ends its worker after `commit()`, WebKit neither finishes nor undoes the transaction,
- * even a read. That blocks the database in every tab until the page's process exits.
+ * Why: if a page ends its worker after `commit()`, WebKit neither finishes nor undoes the
+ * transaction, even a read. That blocks the database in every tab until the page's process exits.
  *
  * Ref: WebKit bug 324094.
  */
@@ -55,8 +55,8 @@ export async function canCommitEarly(database: IDBDatabase, table: string): Prom
 }
 
 /**
- * Makes a transaction's requests, and settles when it has ended: with their result if it is known to
- * have completed.
+ * Makes a transaction's requests, and settles when it has ended: with their result if it is known
+ * to have completed.
  *
  * @param begin Creates the transaction. Both functions run again if it refuses to store values.
  */
@@ -67,8 +67,9 @@ export async function runTransaction<T>(
   const transaction = begin();
   try {
     const result = requestOrAbort(transaction, makeRequests);
-    // Chromium may deliver a large value after the transaction has completed. If it aborts one after
-    // `commit()`, the last requests may get no event at all, so an abort does not wait for them.
+    // Chromium may deliver a large value after the transaction has completed. If it aborts one
+    // after `commit()`, the last requests may get no event at all, so an abort does not wait for
+    // them.
     // deno-lint-ignore kvorum/no-silent-catch -- the abort or the next line reports the failure
     await Promise.all([completionOf(transaction), Promise.allSettled([result])]);
     return await result;
@@ -92,8 +93,8 @@ function requestOrAbort<T>(
 }
 
 /**
- * After a write has exceeded the quota, Firefox gives the connection's next one the mode "cleanup". It
- * may delete whatever the quota, but its `add` and `put` throw.
+ * After a write has exceeded the quota, Firefox gives the connection's next one the mode "cleanup".
+ * It may delete whatever the quota, but its `add` and `put` throw.
  *
  * Ref: Gecko, `IDBDatabase::Transaction`.
  */
@@ -106,8 +107,8 @@ function refusesValues(transaction: IDBTransaction, error: unknown): boolean {
  * Resolves when a transaction has completed, and rejects with the cause if it was or may have been
  * undone. It leaves `oncomplete` and the other handlers to idb-keyval.
  *
- * Safety: WebKit can undo the transaction of a page that enters the back/forward cache, and report it
- * as complete when the page returns. The outcome is then unknown, which is never a conflict.
+ * Safety: WebKit can undo the transaction of a page that enters the back/forward cache, and report
+ * it as complete when the page returns. The outcome is then unknown, which is never a conflict.
  */
 function completionOf(transaction: IDBTransaction): Promise<void> {
   let wasSuspended = false;

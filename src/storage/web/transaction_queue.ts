@@ -1,10 +1,12 @@
 import { isWebKitWorker } from "./early_commit.ts";
 
 /**
- * Runs a connection's IndexedDB transactions one at a time in a worker of WebKit, and at once elsewhere.
+ * Runs a connection's IndexedDB transactions one at a time in a worker of WebKit, and at once
+ * elsewhere.
  *
- * Why: if a page ends its worker while one transaction commits, WebKit keeps the connection, and never
- * undoes a second transaction that was waiting to start. That one blocks the database in every tab.
+ * Why: if a page ends its worker while one transaction commits, WebKit keeps the connection, and
+ * never undoes a second transaction that was waiting to start. That one blocks the database in
+ * every tab.
  *
  * Ref: WebKit bug 324094.
  */

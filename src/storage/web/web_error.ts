@@ -1,6 +1,8 @@
 import { StorageError } from "../errors.ts";
 
-/** The advice for lost data. A browser replica reports the same errors, and recovers automatically. */
+/**
+ * The advice for lost data. A browser replica reports the same errors, and recovers automatically.
+ */
 export const REPLACE_MEMBER = "If it held a member's data, replace that member with an empty one";
 
 /** The advice for each browser storage error, by name. */

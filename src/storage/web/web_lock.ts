@@ -17,7 +17,8 @@ const LOCK_TIMEOUT_MS = 3_000;
  * holder ends for any reason.
  *
  * Why a page keeps it in the back/forward cache: a member cannot resume without it. Chromium evicts
- * that page when another requests the lock, and Firefox does not cache it. WebKit releases the lock.
+ * that page when another requests the lock, and Firefox does not cache it. WebKit releases the
+ * lock.
  */
 export class WebLock {
   readonly #name: string;

@@ -73,7 +73,8 @@ const FOR_ALL_USERS = [
 const ERRORS = /user name is empty|permission denied|invalid auth|revision of auth store/;
 
 /**
- * Makes a call, anonymously if `token` is null. @returns the first response's text, or the error
+ * Makes a call, anonymously if `token` is null.
+ * @returns the first response's text, or the error
  */
 type Protocol = (rpc: Rpc, request: object, token: string | null) => Promise<string>;
 

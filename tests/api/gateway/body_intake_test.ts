@@ -57,7 +57,10 @@ class SlowPort implements AsyncDisposable {
   }
 }
 
-/** Reads a response up to `end` and disconnects. @returns the status line and the whole text */
+/**
+ * Reads a response up to `end` and disconnects.
+ * @returns the status line and the whole text
+ */
 async function readResponse(client: Deno.TcpConn, end: string): Promise<[string, string]> {
   using _ = client;
   const buffer = new Uint8Array(4_096);

@@ -38,7 +38,10 @@ async function setUp() {
   const heart = clock.every(1, () => beats++);
   return {
     client,
-    /** Advances the clock until `promise` settles. @returns the number of heartbeats meanwhile */
+    /**
+     * Advances the clock until `promise` settles.
+     * @returns the number of heartbeats meanwhile
+     */
     async beatsUntil(promise: Promise<unknown>): Promise<number> {
       const before = beats;
       let isSettled = false;

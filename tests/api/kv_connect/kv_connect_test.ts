@@ -63,7 +63,10 @@ async function entriesOf(kv: Deno.Kv, options?: Deno.KvListOptions) {
   return entries.map(({ key, value, versionstamp }) => ({ key, value, versionstamp }));
 }
 
-/** Commits a write. @returns its versionstamp, or null if a check failed */
+/**
+ * Commits a write.
+ * @returns its versionstamp, or null if a check failed
+ */
 async function commit(kv: Deno.Kv, old: string | null, write: Write): Promise<string | null> {
   const atomic = kv.atomic();
   for (const { place, claims } of write.checks) {

@@ -44,7 +44,10 @@ export class ServedDatabases implements AsyncDisposable {
     return `http://127.0.0.1:${this.#http1.port}/kv/${name}`;
   }
 
-  /** Creates a database. @returns its first token */
+  /**
+   * Creates a database.
+   * @returns its first token
+   */
   async create(name: string): Promise<string> {
     const request = create(DatabaseCreateRequest, { name });
     return (await this.services.databases.create(request, INTERNAL_CONTEXT)).token;

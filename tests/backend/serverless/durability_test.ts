@@ -1,4 +1,6 @@
-/** Entries that are readable before they are durable, and freezes inside a read, in virtual time. */
+/**
+ * Entries that are readable before they are durable, and freezes inside a read, in virtual time.
+ */
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { type Append, EMPTY_TIP, type Mail } from "../../../src/backend/serverless/database.ts";
 import { decodeEntry } from "../../../src/backend/serverless/entry.ts";

@@ -40,7 +40,9 @@ async function openPaged(deployment: Deployment, appendMs = () => NEAR.requestMs
   return store;
 }
 
-/** Sleeps until a backlog is due, and behind it the leases of "due/1", and of "due/2" and "due/3". */
+/**
+ * Sleeps until a backlog is due, and behind it the leases of "due/1", and of "due/2" and "due/3".
+ */
 async function buildBacklog(deployment: Deployment, { client }: Store) {
   await client.txn().do(op.delete({ all: true }), op.put("kept", "v")).commit();
   await Promise.all(Array.from({ length: BACKLOG }, () => client.leases.grant(10)));
@@ -153,7 +155,8 @@ Deno.test("a large range waits for all of its own leases, and for no others", ()
     await deployment.sleep(20_000);
     const { count, revision } = await client.range({ prefix: "seen/" }, { countOnly: true });
     assertEquals(count, SEARCHED_KEYS_MAX);
-    // Each lease takes a revision. The first entry expires 250 others, and three more hold the range's.
+    // Each lease takes a revision. The first entry expires 250 others, and three more hold the
+    // range's.
     assert(revision - before <= 1_000, `${revision - before}`);
   }));
 
@@ -167,7 +170,9 @@ Deno.test("Deno KV and the status overtake a backlog", () =>
     assertEquals([(await kv.get(["key"])).value, store.nextDueMs !== null], [1, true]);
   }));
 
-/** Each gets a store of its own, because the first use of a call may take other steps than the next. */
+/**
+ * Each gets a store of its own, because the first use of a call may take other steps than the next.
+ */
 const UNRELATED: Record<string, (client: KvorumClient) => Promise<unknown>> = {
   "an expiring put": (it) => it.put("new", "", { ttlSeconds: 600 }),
   "the first increment": (it) => it.increment("new"),

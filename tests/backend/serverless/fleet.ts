@@ -1,4 +1,6 @@
-/** Instances as processes on a real database, under the chaos load and the linearizability checker. */
+/**
+ * Instances as processes on a real database, under the chaos load and the linearizability checker.
+ */
 import { assert, assertEquals } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { SeededPrng } from "../../../src/base/prng.ts";
@@ -110,7 +112,8 @@ export class Fleet implements AsyncDisposable {
         ]);
       },
     });
-    // Not after a failure: workloads that still run would spin on a closed client and hide the error.
+    // Not after a failure: workloads that still run would spin on a closed client and hide the
+    // error.
     await this.#clients.disposeAsync();
     const written = await historyOf(truth, "register/", Infinity);
     registers.check(written.map(({ value }) => value), findings);

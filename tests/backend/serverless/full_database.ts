@@ -31,8 +31,8 @@ function hasReplacedData({ database: { pointer, entries, objects } }: Deployment
 }
 
 /**
- * Writes must resume without an operator, until the current snapshot and its log fill the database. A
- * new instance must then find as many keys as were acknowledged.
+ * Writes must resume without an operator, until the current snapshot and its log fill the database.
+ * A new instance must then find as many keys as were acknowledged.
  */
 export async function outlastFullDatabase(
   it: Deployment,

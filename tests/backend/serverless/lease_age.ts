@@ -8,8 +8,8 @@ const TTL_SECONDS = 100_000;
 const ROUNDING_MS = 3_000;
 
 /**
- * Writes through instances that come and go, and checks that a lease's age is never wrong by more than
- * `differenceMs`, the largest difference between two clocks.
+ * Writes through instances that come and go, and checks that a lease's age is never wrong by more
+ * than `differenceMs`, the largest difference between two clocks.
  */
 export async function checkLeaseAge(
   it: Deployment,

@@ -1,14 +1,16 @@
 /**
- * Ordered appends under commits that are lost, late, repeated and undone by a failover. Each seed plays
- * random episodes, and compares all instances after each, a new one among them.
+ * Ordered appends under commits that are lost, late, repeated and undone by a failover. Each seed
+ * plays random episodes, and compares all instances after each, a new one among them.
  *
  * Left out:
- * - Watches, recipes, pauses, large stores and skewed instances: `simulation.ts` runs them on the same
- *   database. Its checks cannot allow for undone commits, which is why this simulation exists.
- * - Network faults in the episodes about leases, clocks and evicted requests, which need one exact order.
- * - The check of a write that an asynchronous standby lacks when it is promoted: the manual allows its loss.
- * - The check that an instance of a lost history writes nothing, once it has loaded a snapshot of the
- *   new history. It is then like a restarted instance.
+ * - Watches, recipes, pauses, large stores and skewed instances: `simulation.ts` runs them on the
+ *   same database. Its checks cannot allow for undone commits, which is why this simulation exists.
+ * - Network faults in the episodes about leases, clocks and evicted requests, which need one exact
+ *   order.
+ * - The check of a write that an asynchronous standby lacks when it is promoted: the manual allows
+ *   its loss.
+ * - The check that an instance of a lost history writes nothing, once it has loaded a snapshot of
+ *   the new history. It is then like a restarted instance.
  */
 import { assert, assertEquals } from "@std/assert";
 import { ANONYMOUS_CONTEXT } from "../../../src/api/call_context.ts";
@@ -86,7 +88,9 @@ class Simulation {
     await Promise.all([...writing, this.#write(d, 8), this.#write(c, this.#prng.between(0, 2))]);
   }
 
-  /** An asynchronous standby is promoted during a snapshot. It lacks uploads, or whole snapshots. */
+  /**
+   * An asynchronous standby is promoted during a snapshot. It lacks uploads, or whole snapshots.
+   */
   async #loseWrites(): Promise<void> {
     const { database } = this.#it;
     const [writer, reader, survivor] = this.#slots();
@@ -157,7 +161,9 @@ class Simulation {
     this.#count("writes after a missed lease");
   }
 
-  /** A request reaches two instances, and the retry table evicts it before the slower one commits. */
+  /**
+   * A request reaches two instances, and the retry table evicts it before the slower one commits.
+   */
   async #repeatRequest(): Promise<void> {
     const [slow, fast] = this.#slots();
     const [key, client] = [`put/${++this.#lastId}`, this.#prng.id()];

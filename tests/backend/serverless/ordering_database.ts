@@ -35,7 +35,10 @@ export class OrderingDatabase extends MemoryDatabase {
     return lostCount;
   }
 
-  /** Stops an asynchronous standby. Returns a function that promotes it, which undoes all later writes. */
+  /**
+   * Stops an asynchronous standby. Returns a function that promotes it, which undoes all later
+   * writes.
+   */
   detachStandby(): () => void {
     const { tip, pointer } = this;
     const tables: Map<unknown, unknown>[] = [this.entries, this.mail, this.objects];

@@ -1,4 +1,6 @@
-/** Two instances on the PostgreSQL database named by the last argument. Prints what they computed. */
+/**
+ * Two instances on the PostgreSQL database named by the last argument. Prints what they computed.
+ */
 import process from "node:process";
 import { lock, openStore, restoreStore, snapshot } from "../../../src/host/serverless/mod.ts";
 import { postgresDatabase } from "../../../src/backend/serverless/adapters/postgres/mod.ts";

@@ -30,7 +30,9 @@ Deno.test("postgresDatabase() on a database that others use too", { ignore }, as
   await server.sql(`
     CREATE ROLE owner LOGIN; CREATE ROLE worker LOGIN; CREATE ROLE app LOGIN; CREATE ROLE web LOGIN;
     CREATE ROLE anon; CREATE ROLE gateway LOGIN NOINHERIT IN ROLE anon`);
-  /** A new database whose default privileges are those of a provider. Returns its URL for a role. */
+  /**
+   * A new database whose default privileges are those of a provider. Returns its URL for a role.
+   */
   const createDatabase = async (name: string) => {
     await server.sql(`CREATE DATABASE ${name} OWNER owner`);
     const url = (role: string) => server.socketUrl(role, name);

@@ -50,7 +50,8 @@ Deno.test("postgresDatabase() beside slow links and failovers", { ignore }, asyn
     assertEquals(await countsAfter(pointer), [0, 1]);
   });
 
-  // Loopback always answers a probe, so this reads the socket's options while the append holds its lock.
+  // Loopback always answers a probe, so this reads the socket's options while the append holds its
+  // lock.
   await t.step("has the server probe a client that vanishes inside an append", async () => {
     await server.sql(`ALTER TABLE kvorum_log ADD COLUMN dropped_after_seconds int DEFAULT
       current_setting('tcp_keepalives_idle')::int +

@@ -1,4 +1,6 @@
-/** The chaos load on a real primary and synchronous standby that restart, go away and change roles. */
+/**
+ * The chaos load on a real primary and synchronous standby that restart, go away and change roles.
+ */
 import { assert } from "@std/assert";
 import { sleep } from "../../chaos/environment.ts";
 import { scaled } from "../../support/soak.ts";

@@ -26,7 +26,10 @@ async function contend(clients: readonly Store["client"][]): Promise<void> {
   }
 }
 
-/** Checks single ordered appends of the adapter, on a server whose commits are asynchronous by default. */
+/**
+ * Checks single ordered appends of the adapter, on a server whose commits are asynchronous by
+ * default.
+ */
 async function checkStatement(t: Deno.TestContext, server: PostgresServer): Promise<void> {
   const options = { schema: "single" };
   await using stack = new AsyncDisposableStack();

@@ -2,8 +2,9 @@ import { connect, databaseCreate, databaseUrl } from "../../../src/client/mod.ts
 import { LocalCluster, type ServerProcess } from "../../support/local_cluster.ts";
 
 /**
- * A remote Deno KV database. Deno's own KV Connect client talks to it, with its limits and its resends;
- * the server is a Kvorum member. Sets `DENO_KV_ACCESS_TOKEN`, which child processes inherit.
+ * A remote Deno KV database. Deno's own KV Connect client talks to it, with its limits and its
+ * resends; the server is a Kvorum member. Sets `DENO_KV_ACCESS_TOKEN`, which child processes
+ * inherit.
  */
 export async function startRemoteKv(): Promise<
   AsyncDisposable & { server: ServerProcess; url: string }

@@ -2,19 +2,20 @@
  * The chaos checks of a Raft cluster, and the linearizability checker, against a shared log.
  *
  * Left out:
- * - Failovers that undo commits. The checkers require that every value read stays in the history, so
- *   `ordered_simulation.ts` has those.
- * - Automatic compaction beside the workloads, whose final checks replay the whole history. The busy
- *   store and `ordered_simulation.ts` compact.
- * - Large stores, and clocks beyond `clockSkewMs`, beside the workloads. The first would multiply a run's
- *   cost, and the second may expire a key early. Both have a variant of their own.
+ * - Failovers that undo commits. The checkers require that every value read stays in the history,
+ *   so `ordered_simulation.ts` has those.
+ * - Automatic compaction beside the workloads, whose final checks replay the whole history. The
+ *   busy store and `ordered_simulation.ts` compact.
+ * - Large stores, and clocks beyond `clockSkewMs`, beside the workloads. The first would multiply a
+ *   run's cost, and the second may expire a key early. Both have a variant of their own.
  * - A full database beside the workloads, which expect no refusal. The last variant has one.
  * - Clocks over 30 s apart, which a store takes for a clock that was set: see `lock_clocks.ts`.
- * - The workloads `openKv`, `rules` and `bulk`, and authentication. They add cost but no path through the
- *   log, and the contract suite runs those workloads on real databases.
+ * - The workloads `openKv`, `rules` and `bulk`, and authentication. They add cost but no path
+ *   through the log, and the contract suite runs those workloads on real databases.
  * - Faults of the instance that the checkers read from, and of the sleeper, which may serve a stale
  *   serializable read in an outage.
- * - The check for late expiry, on a read of 100 ms or more: its estimate of the database's clock may lag.
+ * - The check for late expiry, on a read of 100 ms or more: its estimate of the database's clock
+ *   may lag.
  */
 import { assert } from "@std/assert";
 import { type Prng, SeededPrng } from "../../../src/base/prng.ts";
@@ -214,8 +215,9 @@ async function simulate(
 const PROBE_INTERVAL = 10;
 
 /**
- * Six instances apply every write, so the workloads decide a run's cost. A "full" run has all of them.
- * A "sample" is shorter and has a random third, which lets a sweep try more sequences of faults.
+ * Six instances apply every write, so the workloads decide a run's cost. A "full" run has all of
+ * them. A "sample" is shorter and has a random third, which lets a sweep try more sequences of
+ * faults.
  */
 type Form = "full" | "sample";
 
@@ -231,7 +233,10 @@ function planOf(form: Form, seed: number): Plan {
   return { durationMs: 25_000, workloads, isProbed };
 }
 
-/** Instances whose clocks differ by more than `clockSkewMs`, a store that is slow to load, a full database. */
+/**
+ * Instances whose clocks differ by more than `clockSkewMs`, a store that is slow to load, a full
+ * database.
+ */
 const UNEQUAL_INSTANCES: Simulator = {
   requiredEvents: [],
   run: (seed) =>

@@ -1,4 +1,6 @@
-/** The IndexedDB store and the browser replica, each in two tabs of Chromium, Firefox and WebKit. */
+/**
+ * The IndexedDB store and the browser replica, each in two tabs of Chromium, Firefox and WebKit.
+ */
 import { bundleProgram } from "../../support/bundle_program.ts";
 import { ChromiumPage } from "../../support/chromium.ts";
 import { Firefox } from "../../support/firefox.ts";
@@ -287,8 +289,8 @@ function tabFaults(engine: Engine) {
       : { omitted: "Only Chromium lets a test change the quota of a running page." },
     undoneWrite: { omitted: "Only a Durable Object lets other code roll back the store's writes." },
     async storageErased({ tabs: [tab] }) {
-      // Once a reload has ended a worker during a commit, no script can delete its database in WebKit
-      // (bug 324094). Clearing the site's data, as a user would, still does.
+      // Once a reload has ended a worker during a commit, no script can delete its database in
+      // WebKit (bug 324094). Clearing the site's data, as a user would, still does.
       await tab.run({ command: "erase", clearsSite: engine === WEBKIT });
     },
     backAndForward: backAndForward(engine),

@@ -1,6 +1,7 @@
 /**
- * Instances that share a bucket of SeaweedFS, through a proxy that disturbs their requests. Throughout a
- * run, the proxy throttles 3 % of the requests, and one instance's clock is 90 s ahead.
+ * Instances that share a bucket of SeaweedFS, through a proxy that disturbs their requests.
+ * Throughout a run, the proxy throttles 3 % of the requests, and one instance's clock is 90 s
+ * ahead.
  */
 import { createServer, request as sendRequest } from "node:http";
 import { buffer } from "node:stream/consumers";

@@ -65,8 +65,8 @@ const PEERS_FAULTS: Partial<Host<Cluster>["faults"]> = {
 };
 
 /**
- * @param previousRole If the previous release takes part, it either founds the cluster from a member
- * list, or takes over a member of a cluster that `peers` has formed, as in a rollback.
+ * @param previousRole If the previous release takes part, it either founds the cluster from a
+ * member list, or takes over a member of a cluster that `peers` has formed, as in a rollback.
  */
 function embeddedHost(
   storage: string,

@@ -1,7 +1,7 @@
 /**
- * A program with an embedded member. It takes the flags of `kvorum serve`, so that both hosts share their
- * faults. It uses the option `peers`, or with `--static` the options `members` and `join`. The previous
- * release runs it too.
+ * A program with an embedded member. It takes the flags of `kvorum serve`, so that both hosts share
+ * their faults. It uses the option `peers`, or with `--static` the options `members` and `join`.
+ * The previous release runs it too.
  */
 import * as kvorum from "@kvorum/kvorum/embedded";
 import { nodeHandlers } from "@kvorum/kvorum/http-server";

@@ -76,7 +76,9 @@ export async function lostReplies({ links }: RunningHost, stage: Stage): Promise
   heal(links);
 }
 
-/** Drops replies, and then everything. A lock call that times out meanwhile must not keep the lock. */
+/**
+ * Drops replies, and then everything. A lock call that times out meanwhile must not keep the lock.
+ */
 export async function silence({ links }: RunningHost, stage: Stage): Promise<void> {
   const { env, truth, kvorum } = stage;
   await using client = env.connect();

@@ -1,4 +1,7 @@
-/** The faults that change a cluster's members. Each first makes an operator's mistake, then follows the manual. */
+/**
+ * The faults that change a cluster's members. Each first makes an operator's mistake, then follows
+ * the manual.
+ */
 import type { Stage } from "../host.ts";
 import type { Cluster } from "./raft.ts";
 import type { Server } from "./servers.ts";
@@ -12,7 +15,9 @@ export async function loseOneDisk(cluster: Cluster, stage: Stage): Promise<void>
   await join(cluster, [leader], stage);
 }
 
-/** Erases both followers' data, and rebuilds the cluster from the leader's, which has every write. */
+/**
+ * Erases both followers' data, and rebuilds the cluster from the leader's, which has every write.
+ */
 export async function loseTwoDisks(cluster: Cluster, stage: Stage): Promise<void> {
   const leader = await cluster.leader();
   const followers = cluster.stores.filter((server) => server !== leader);
@@ -59,7 +64,10 @@ async function startAsNew(
   }));
 }
 
-/** Repeats a change until the list shows it. A cluster rejects one just after a member has connected. */
+/**
+ * Repeats a change until the list shows it. A cluster rejects one just after a member has
+ * connected.
+ */
 function untilListed({ kvorum, truth, until }: Stage, what: string, isDone, change): Promise<void> {
   return until(what, async () => {
     const members = await kvorum.memberList(truth);

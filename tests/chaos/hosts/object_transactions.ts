@@ -25,7 +25,9 @@ const ROLLBACKS = [
   "",
 ];
 const TIMEOUT_MS_MAX = 60_000;
-/** Each transaction replays the log since the last checkpoint, so more would starve the workloads. */
+/**
+ * Each transaction replays the log since the last checkpoint, so more would starve the workloads.
+ */
 const PENDING_MAX = 2;
 /**
  * A transaction blocks its object. After one, calls stay outside for this many times as long as it

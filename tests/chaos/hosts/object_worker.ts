@@ -49,7 +49,10 @@ export class Store extends KvorumObject {
     });
   }
 
-  /** Makes a client's call in a transaction. With `rollback`, it first makes it in one that rolls back. */
+  /**
+   * Makes a client's call in a transaction. With `rollback`, it first makes it in one that rolls
+   * back.
+   */
   async relay(number, body, rollback) {
     const method = ALL_CALLS.find((it) => it.number === number);
     // The previous release lacks the newer calls.

@@ -1,4 +1,6 @@
-/** A worker that writes to the page's IndexedDB store without a pause, and reports its first write. */
+/**
+ * A worker that writes to the page's IndexedDB store without a pause, and reports its first write.
+ */
 import { openStore } from "@kvorum/kvorum/serverless";
 import { indexedDbDatabase } from "@kvorum/kvorum/serverless/indexeddb";
 

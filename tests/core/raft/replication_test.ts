@@ -306,7 +306,9 @@ Deno.test("RaftNode as leader defers a commit notice to the next append or flush
 Deno.test("RaftNode as leader announces a commit before the acknowledgement only to a follower that keeps waiting", () => {
   const subject = leader();
   let index = 1;
-  /** Member 2 commits an entry, then member 3 acknowledges it. Returns the notices after each step. */
+  /**
+   * Member 2 commits an entry, then member 3 acknowledges it. Returns the notices after each step.
+   */
   const write = (hintIndex: number) => {
     propose(subject, 1);
     subject.run();

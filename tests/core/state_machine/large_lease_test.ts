@@ -11,7 +11,9 @@ const { applyAll, bytes, putText } = make;
 const KEY_COUNT = 8 * LARGE_LEASE_KEYS;
 const nameOf = (number: number) => `k/${number.toString().padStart(5, "0")}`;
 
-/** Keys on two large leases and on none, interleaved, some moved between leases and some deleted. */
+/**
+ * Keys on two large leases and on none, interleaved, some moved between leases and some deleted.
+ */
 function mixedMachine(seed: number, segmentBytes?: number): Machine {
   const prng = new SeededPrng(seed);
   const machine = new Machine({ segmentBytes });

@@ -1,4 +1,6 @@
-/** Random extended transactions over so few keys that they often share, leave and delete key leases. */
+/**
+ * Random extended transactions over so few keys that they often share, leave and delete key leases.
+ */
 import type { Prng } from "../../../src/base/prng.ts";
 import { create } from "../../../src/proto/codec.ts";
 import type { Command } from "../../../src/proto/command.ts";

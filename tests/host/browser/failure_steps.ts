@@ -7,8 +7,9 @@ import { until } from "../../support/until.ts";
 import type { Tab } from "./driven_page.ts";
 
 /**
- * `replaceOnce` runs a function in place of the next request of a method whose arguments pass a test.
- * `tryToRead` resolves with the error of a read, if any, however long the connection takes to open.
+ * `replaceOnce` runs a function in place of the next request of a method whose arguments pass a
+ * test. `tryToRead` resolves with the error of a read, if any, however long the connection takes to
+ * open.
  */
 const HELPERS = `
 const replaceOnce = (method, test, replacement) => {
@@ -32,7 +33,10 @@ const connectTwice = async (name) => {
   return databases;
 };`;
 
-/** Run it in Firefox, which stores the rest of a committed transaction in which a request has failed. */
+/**
+ * Run it in Firefox, which stores the rest of a committed transaction in which a request has
+ * failed.
+ */
 export async function checkFailedRequests(t: Deno.TestContext, tab: Tab): Promise<void> {
   await t.step("a database whose creation failed once rejects its successor", async () => {
     const script = `${HELPERS}
@@ -63,7 +67,8 @@ export async function checkFailedRequests(t: Deno.TestContext, tab: Tab): Promis
 
   await t.step("a lease that cannot be untied is not taken for abandoned", async () => {
     const script = `${HELPERS}
-      // A tab that is newer than the database uses its Web Locks without a probe, which can time out.
+      // A tab that is newer than the database uses its Web Locks without a probe, which can time
+      // out.
       replaceOnce("put", (_, key) => key === "existedMs", (head, _, key) => head.put(0, key));
       const [holder, other] = await connectTwice("untie");
       const warning = new Promise((resolve) => holder.onWarning = resolve);

@@ -45,7 +45,9 @@ export async function startSite(): Promise<LifeSite> {
   return Object.assign(resources.move(), { url, clientUrl, client, routes });
 }
 
-/** A script that sets the globals `replica`, and `view` with the names of the keys under `prefix`. */
+/**
+ * A script that sets the globals `replica`, and `view` with the names of the keys under `prefix`.
+ */
 export function openReplica(endpoint: string, prefix: string, options = ""): string {
   return `globalThis.replica = await kvorum.openBrowserReplica(
       { worker: "/worker.js", endpoints: ["${endpoint}"], ${options} });
@@ -65,7 +67,8 @@ export const COPY_COUNT =
 /**
  * Runs a script that leaves the page, and waits until the next page requests `/arrived`.
  *
- * Why: a driver may never respond to a call during which the page leaves, so none is made meanwhile.
+ * Why: a driver may never respond to a call during which the page leaves, so none is made
+ * meanwhile.
  */
 export async function navigate({ routes }: LifeSite, tab: Tab, script: string): Promise<void> {
   const go = Promise.withResolvers<Response>();

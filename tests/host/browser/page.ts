@@ -19,7 +19,9 @@ import { CopyDescriptor } from "../../../src/host/read_replica/stored_copy.ts";
 import { create, decode, encodeToBytes } from "../../../src/proto/codec.ts";
 import { sleep } from "../../support/sleep.ts";
 
-/** The deadline of a call that should get a response. A test that expects none passes a short one. */
+/**
+ * The deadline of a call that should get a response. A test that expects none passes a short one.
+ */
 const DEADLINE_MS = 10_000;
 
 let replica: BrowserReplica;
@@ -43,8 +45,8 @@ function settled(request: IDBRequest): Promise<unknown> {
 }
 
 /**
- * Reads from each stored copy, while the worker may be deleting it. The connection closes at once, so
- * a deletion waits for the read. A copy that is gone already is skipped, and not created again.
+ * Reads from each stored copy, while the worker may be deleting it. The connection closes at once,
+ * so a deletion waits for the read. A copy that is gone already is skipped, and not created again.
  */
 async function readCopies<T>(read: (store: IDBObjectStore) => IDBRequest<T>): Promise<T[]> {
   const results: T[] = [];
@@ -225,7 +227,9 @@ Object.assign(globalThis, {
     signOut: () => replica.signOut().then(() => "signed out", String),
     signOutWithoutReplica: (name?: string) =>
       signOutBrowserReplica(name).then(() => "signed out", String),
-    /** Opens with a function that fetches its tokens from `tokenUrl`, and records each new state. */
+    /**
+     * Opens with a function that fetches its tokens from `tokenUrl`, and records each new state.
+     */
     openWithFetch(endpoint: string, tokenUrl: string, more = {}): Promise<string> {
       const token = async () => await (await fetch(tokenUrl)).text();
       const onStatus = ({ state }) => void (states.at(-1) === state || states.push(state));
@@ -248,7 +252,9 @@ Object.assign(globalThis, {
       const store = await openDatabase("kvorum-browser-browser-copy");
       await setMany([["earlier user", "secret"]], store.use).finally(() => store.close());
     },
-    /** Acts like a tab of 0.2.0 until `vacate`: it holds that release's lock and ignores a sign-out. */
+    /**
+     * Acts like a tab of 0.2.0 until `vacate`: it holds that release's lock and ignores a sign-out.
+     */
     holdLegacyLock(): Promise<void> {
       return new Promise((held) => {
         navigator.locks.request("kvorum-browser-browser", () => {
@@ -317,7 +323,9 @@ Object.assign(globalThis, {
       indexedDB.databases = () => promise.then(list);
       vacate = resolve;
     },
-    /** Signs out beside a connection to the copy that nobody closes. Also returns its record count. */
+    /**
+     * Signs out beside a connection to the copy that nobody closes. Also returns its record count.
+     */
     async signOutBesideLeak(): Promise<[string, number]> {
       const open = indexedDB.open((await copies())[0]);
       await settled(open);

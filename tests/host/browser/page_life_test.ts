@@ -1,4 +1,6 @@
-/** What a user and a site do to a page: Back, cleared and blocked storage, a hidden tab, policies. */
+/**
+ * What a user and a site do to a page: Back, cleared and blocked storage, a hidden tab, policies.
+ */
 import { assertEquals, assertMatch } from "@std/assert";
 import { authEnable, connect, issueToken, lock, Users } from "../../../src/client/mod.ts";
 import { inPage } from "../../backend/serverless/indexeddb/site.ts";
@@ -45,7 +47,9 @@ Deno.test("a page's life in WebKit", { ignore: lacks("webkit", "xvfb") }, async 
     await meanwhile();
     await navigate(site, tab, "history.back();");
   };
-  /** A script that takes a lock, and sets `wasLost` to what its holder knows when the page returns. */
+  /**
+   * A script that takes a lock, and sets `wasLost` to what its holder knows when the page returns.
+   */
   const hold = (ttlSeconds: number) =>
     `await new Promise((holds) => {
       kvorum.lock(client, "lock", { ttlSeconds: ${ttlSeconds} }, ({ signal }) => {
@@ -181,7 +185,8 @@ Deno.test("a page's life in Chromium", { ignore: lacks("chromium") }, async (t) 
         Promise.all(
           [older, newer].map((tab) => inPage(tab, "return replica.client.status.connectionCount;")),
         );
-      // Each worker reports twice a second, and a tab used to reconnect at each report of the other.
+      // Each worker reports twice a second, and a tab used to reconnect at each report of the
+      // other.
       await until(async () => {
         const before = await counts();
         await sleep(1_500);

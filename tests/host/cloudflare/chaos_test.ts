@@ -1,4 +1,7 @@
-/** The linearizability, watch and lock checks, against an object that is evicted, aborted and killed. */
+/**
+ * The linearizability, watch and lock checks, against an object that is evicted, aborted and
+ * killed.
+ */
 import { assert, assertEquals } from "@std/assert";
 import { SeededPrng } from "../../../src/base/prng.ts";
 import { GrpcCode, RpcError } from "../../../src/base/rpc_error.ts";

@@ -17,7 +17,9 @@ export class Open extends KvorumObject {
   }
 }
 
-/** How long an eviction competes with the load for an idle moment. The runtime gives up after 30 s. */
+/**
+ * How long an eviction competes with the load for an idle moment. The runtime gives up after 30 s.
+ */
 const CONTENDED_MS = 15_000;
 
 /** While this is set, the clients' new calls wait for it. */

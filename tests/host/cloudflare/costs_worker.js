@@ -1,4 +1,7 @@
-/** Counts what Cloudflare bills for each use of a store. Every use has a new client, as a request has. */
+/**
+ * Counts what Cloudflare bills for each use of a store. Every use has a new client, as a request
+ * has.
+ */
 import { compare, defragment, lock, namespaced, op, Queue, rateLimit } from "@kvorum/kvorum";
 import { connectObject, KvorumObject } from "@kvorum/kvorum/cloudflare";
 

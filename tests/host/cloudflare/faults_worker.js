@@ -92,7 +92,10 @@ const ACTIONS = {
     return outcomes;
   },
 
-  /** Reads while a login is hashed. It runs here, because the hash may end while the test is stalled. */
+  /**
+   * Reads while a login is hashed. It runs here, because the hash may end while the test is
+   * stalled.
+   */
   async readDuringLogin({ newStub }) {
     const before = hashCount;
     const init = { method: "POST", body: JSON.stringify({ name: "former", password: "outdated" }) };

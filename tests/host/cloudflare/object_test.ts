@@ -39,7 +39,9 @@ async function eventsOf(watch: Watch): Promise<() => Promise<string[]>> {
   return async () => (await batches.next()).value!.events.map((e) => `${e.type} ${e.kv.name}`);
 }
 
-/** Counts the connections of the clients that have its `options`, and the pongs that they receive. */
+/**
+ * Counts the connections of the clients that have its `options`, and the pongs that they receive.
+ */
 class Traffic {
   dials = 0;
   readonly #pongCounts: number[] = [];

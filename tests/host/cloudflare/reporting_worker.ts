@@ -1,5 +1,8 @@
 // deno-lint-ignore-file explicit-module-boundary-types
-/** Starts a Worker whose objects report by logging, so that a test needs no request to see what they do. */
+/**
+ * Starts a Worker whose objects report by logging, so that a test needs no request to see what they
+ * do.
+ */
 import { bundleProgram } from "../../support/bundle_program.ts";
 import { Workerd } from "./workerd.ts";
 

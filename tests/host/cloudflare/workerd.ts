@@ -15,8 +15,8 @@ const CLASSES: Bindings = Object.fromEntries(
 );
 
 /**
- * Options for a client that must keep its first connection. By default, a client replaces a connection
- * after 3 s of silence, which a busy machine can cause.
+ * Options for a client that must keep its first connection. By default, a client replaces a
+ * connection after 3 s of silence, which a busy machine can cause.
  */
 export const KEEPS_CONNECTION = { connectTimeoutMs: 60_000, silenceTimeoutMs: 60_000 } as const;
 

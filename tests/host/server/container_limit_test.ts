@@ -6,7 +6,9 @@ import { tempDirectory } from "../../support/temp_directory.ts";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 const LIMIT_BYTES = 536_870_912;
-/** Covers the control groups, in a private namespace, with files that show a limit in both versions. */
+/**
+ * Covers the control groups, in a private namespace, with files that show a limit in both versions.
+ */
 const SHOW_LIMIT = `mount -t tmpfs tmpfs /sys/fs/cgroup && cd /sys/fs/cgroup && mkdir memory &&
   echo ${LIMIT_BYTES} | tee memory.max > memory/memory.limit_in_bytes && cd "$0" && exec "$@"`;
 

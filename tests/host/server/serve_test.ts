@@ -43,7 +43,8 @@ Deno.test("serve() tells its peers that it was restored while it still checks th
   const stop = new AbortController();
   const [peerUrl, clientUrl] = freePorts(2).map((port) => `http://127.0.0.1:${port}`);
   let response = "";
-  // The member waits for this peer's response, so it has not opened when the peer sends its request.
+  // The member waits for this peer's response, so it has not opened when the peer sends its
+  // request.
   await using peer = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, async () => {
     response ||= await fetch(peerUrl + MEMBERS_PATH).then((it) => it.text(), String);
     stop.abort("SIGTERM");

@@ -65,7 +65,10 @@ Deno.test("BandwidthProbes does not hold a probe while a response waits for the 
   assertEquals([flags, payload], [Flag.ACK, PROBE]);
 });
 
-/** Sends a probe after a pause, and returns how long its acknowledgement is held, in steps of 100 ms. */
+/**
+ * Sends a probe after a pause, and returns how long its acknowledgement is held, in steps of 100
+ * ms.
+ */
 async function heldMs(client: RawClient, pauseMs: number): Promise<number> {
   client.clock.advance(pauseMs);
   client.frame(FrameType.PING, 0, 0, PROBE);

@@ -41,7 +41,10 @@ export class RawPeer {
     await this.write(payload);
   }
 
-  /** Reads the next frame. @throws {Error} if the other end has closed. */
+  /**
+   * Reads the next frame.
+   * @throws {Error} if the other end has closed.
+   */
   async readFrame(): Promise<Uint8Array> {
     const { opcode, payload } = await this.#readFrame();
     if (opcode === 2) return payload;

@@ -1,4 +1,6 @@
-/** The contract of `Network` and `Socket`. It uses no Deno API, so it also runs on Node.js and Bun. */
+/**
+ * The contract of `Network` and `Socket`. It uses no Deno API, so it also runs on Node.js and Bun.
+ */
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import {
   closeQuietly,

@@ -1,4 +1,6 @@
-/** Both implementations on Deno. `tests/runtimes/network_test.ts` runs the suite on other runtimes. */
+/**
+ * Both implementations on Deno. `tests/runtimes/network_test.ts` runs the suite on other runtimes.
+ */
 import { assertEquals, assertRejects } from "@std/assert";
 import { Socket } from "node:net";
 import { DENO_NETWORK } from "../../../src/net/sockets/deno_network.ts";

@@ -27,8 +27,8 @@ export class Reads {
   /** The start of the latest round that each follower acknowledged, by leader and term. */
   readonly #acknowledged = new Map<MemberId, Map<number, Map<MemberId, number>>>();
   /**
-   * When each request reached a sole voter, by "leader/reader/context". That leader may apply a change of
-   * voters between releasing the read and sending its response.
+   * When each request reached a sole voter, by "leader/reader/context". That leader may apply a
+   * change of voters between releasing the read and sending its response.
    */
   readonly #reachedSoleVoterMs = new Map<string, number>();
   /** The start of the latest round that a quorum acknowledged. */

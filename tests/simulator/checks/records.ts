@@ -61,7 +61,8 @@ function faultInLinks(history: readonly Place[], compactRevision: number): strin
 function faultInGarbage(history: readonly Place[]): string | null {
   const { segment, offset, main } = history[history.length - 1];
   const before = history.at(-2);
-  // A compaction keeps every record of its own revision, also one that the same transaction replaced.
+  // A compaction keeps every record of its own revision, also one that the same transaction
+  // replaced.
   if (before !== undefined && before.segment.garbageFrom > Math.max(main, before.main + 1)) {
     return "never frees the previous record";
   }

@@ -242,8 +242,8 @@ export class ClientWires implements WireNetwork {
   }
 
   /**
-   * How many rounds of other clients' calls may precede one of client `number`. The clients of a read
-   * replica share its connection, so they take turns if its member has tight limits.
+   * How many rounds of other clients' calls may precede one of client `number`. The clients of a
+   * read replica share its connection, so they take turns if its member has tight limits.
    */
   roundsAheadOf(number: number): number {
     const route = this.#routeFrom(-BigInt(number));

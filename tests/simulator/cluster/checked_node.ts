@@ -101,7 +101,9 @@ export class CheckedNode extends SimNode {
   /** The membership changes applied since the last configuration entry was checked. */
   readonly #changes: MembershipChange[] = [];
   #term = 0;
-  /** The index through which the member knew of commits without a peer: as leader, or from its disk. */
+  /**
+   * The index through which the member knew of commits without a peer: as leader, or from its disk.
+   */
   #selfKnownThrough = 0;
 
   constructor(

@@ -35,7 +35,8 @@ interface ReleasesContext {
 
 /**
  * Simulates upgrades and rollbacks by feature level. Every process runs the current code, but may
- * be limited to `COMMANDS_LEVEL - 1`, in any order, until its data or its leader requires `COMMANDS_LEVEL`.
+ * be limited to `COMMANDS_LEVEL - 1`, in any order, until its data or its leader requires
+ * `COMMANDS_LEVEL`.
  */
 export class Releases {
   readonly #cluster: ReleasesContext;

@@ -57,7 +57,8 @@ export function applyChecked(
   if (last < 0 || NOT_KEPT.has(batch.results[last].reason)) return batch;
   const { identities } = machine;
   const identity = commands[last].identity!;
-  // No backend screens these batches, so an evicted request runs again, and its first result counts.
+  // No backend screens these batches, so an evicted request runs again, and its first result
+  // counts.
   if (identities.recall(identity) !== identities.find(identity)) return batch;
   const known = machine.storedResultOf(commands[last]);
   const isKept = known?.reason === "identity expired" ||

@@ -13,8 +13,8 @@ import type { KvModel, ModelEvent } from "../model/kv_model.ts";
 /** How far a step may overrun its budget to finish the current item. */
 export const SURPLUS_UNITS = 16;
 /**
- * A feed with any budget left reads at least one record. Starting the read and encoding an event cost
- * under 11 units, and the largest value of a long life has 3,000 bytes.
+ * A feed with any budget left reads at least one record. Starting the read and encoding an event
+ * cost under 11 units, and the largest value of a long life has 3,000 bytes.
  */
 const FEED_SURPLUS_UNITS = 11 + 3_000 / UNIT_BYTES;
 

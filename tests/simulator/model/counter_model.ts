@@ -1,4 +1,6 @@
-/** A reference model of expiring puts, increments and touches, and of the leases that they grant. */
+/**
+ * A reference model of expiring puts, increments and touches, and of the leases that they grant.
+ */
 import { LEASE_TTL_SECONDS_MAX } from "../../../src/base/limits.ts";
 import { freeKeyLeaseId } from "../../../src/core/lease/key_leases.ts";
 import type { MvccReason } from "../../../src/core/mvcc/results.ts";
@@ -30,7 +32,9 @@ export function faultOfTtls(request: ExtendedTxnRequest): string | null {
   return null;
 }
 
-/** It takes only the choice of lease IDs from the product, and remembers each lease's key itself. */
+/**
+ * It takes only the choice of lease IDs from the product, and remembers each lease's key itself.
+ */
 export class CounterModel implements ModelExtension {
   readonly #model: KvModel;
   readonly #book: LeaseBook;
@@ -75,7 +79,9 @@ export class CounterModel implements ModelExtension {
     return { responseTouch: { existed: old !== undefined } };
   }
 
-  /** Ends the empty leases that their keys have left. Call it after each command that has written. */
+  /**
+   * Ends the empty leases that their keys have left. Call it after each command that has written.
+   */
   dropLeftLeases(revision = this.#model.revision): void {
     const model = this.#model;
     const left = model.changesAt(revision)

@@ -11,8 +11,8 @@ const PAGE = `<!doctype html><script type="module">
   worker.postMessage({ test: "OpfsFileSystem.rename() replaces a file" });
 </script>`;
 
-// A WebDriver session is private and has no OPFS, so this test starts the browser directly. WebKitGTK
-// has no synchronous access handles, which the rest of the suite needs.
+// A WebDriver session is private and has no OPFS, so this test starts the browser directly.
+// WebKitGTK has no synchronous access handles, which the rest of the suite needs.
 Deno.test(
   "OpfsFileSystem.rename() replaces a file in WebKit",
   { ignore: lacks("webkit", "xvfb") },

@@ -1,6 +1,8 @@
 import { DatabaseSync } from "node:sqlite";
 
-/** A second connection to a Deno KV file, which takes SQLite's write lock as another process does. */
+/**
+ * A second connection to a Deno KV file, which takes SQLite's write lock as another process does.
+ */
 export class WriteLock {
   /** How many calls Deno KV has rejected. */
   rejections = 0;

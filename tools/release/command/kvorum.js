@@ -66,7 +66,10 @@ function findOnPath(name) {
   return paths.find((path) => attempt(() => isProgram(path))) ?? null;
 }
 
-/** Deno's binary for this platform: an optional dependency of this package, and of the package `deno`. */
+/**
+ * Deno's binary for this platform: an optional dependency of this package, and of the package
+ * `deno`.
+ */
 function findPackagedDeno() {
   const { platform, arch } = process;
   const name = `@deno/${platform}-${arch}${platform === "linux" ? "-glibc" : ""}`;
@@ -147,8 +150,8 @@ function readStart(path, byteLength) {
 }
 
 /**
- * Reads a configuration file that is given as a descriptor, which Deno's sandbox could not open. See
- * src/host/flags/config_file.ts.
+ * Reads a configuration file that is given as a descriptor, which Deno's sandbox could not open.
+ * See src/host/flags/config_file.ts.
  */
 function passConfigFile(bytesMax) {
   const args = process.argv.slice(2);
@@ -237,7 +240,8 @@ const addsThreads = name === "bun" && (isServer || process.argv[2] === "start") 
 const needsExec = !isOwnRuntime || name === "node" && isServer || addsThreads;
 passConfigFile(needsExec ? 524_288 : 16 * 1_048_576);
 const canExec = process.platform !== "win32" && (LAUNCHER === "node" || isOwnRuntime);
-// `execve` would close these, and the program would find a file of its runtime under the same number.
+// `execve` would close these, and the program would find a file of its runtime under the same
+// number.
 const descriptors = namedDescriptors();
 if (needsExec && canExec && descriptors.length === 0) {
   const ownFlags = isOwnRuntime ? process.execArgv : [];

@@ -10,21 +10,23 @@ const RETRY_MS = 1_000;
 const EMPTY_REVISION = 1;
 
 /**
- * Raises a new cluster to the newest feature level that all its members confirm, and any other to the
- * `featureLevel` option. Call it once the member has caught up. It continues in the background until
- * every member has responded.
+ * Raises a new cluster to the newest feature level that all its members confirm, and any other to
+ * the `featureLevel` option. Call it once the member has caught up. It continues in the background
+ * until every member has responded.
  *
- * Why through the log: all initial members must write the same first snapshot, whatever their release.
+ * Why through the log: all initial members must write the same first snapshot, whatever their
+ * release.
  *
- * @returns A promise that lets a new cluster's first clients find the level raised. It resolves after one
- * election timeout at most.
+ * @returns A promise that lets a new cluster's first clients find the level raised. It resolves
+ * after one election timeout at most.
  */
 export function reachStartingLevel(
   member: Pick<Backend, "reachLevel">,
   { options, machine, timing, hasBootstrapped }: OpenedParts,
   loop: Loop,
 ): Promise<void> {
-  // An initial member may start for the first time long after its cluster, which then keeps its level.
+  // An initial member may start for the first time long after its cluster, which then keeps its
+  // level.
   const isNew = options.startsAtNewestLevel === true && hasBootstrapped &&
     machine.store.revision === EMPTY_REVISION;
   const wanted = unpagedLevel(options.featureLevel ?? 0);

@@ -63,7 +63,10 @@ export class SnapshotExchange {
     this.#source.pin(snapshot, this.#context.machine.snapshot(), nowMs);
   }
 
-  /** Handles a snapshot offer from the leader. @returns false if the snapshot is not needed. */
+  /**
+   * Handles a snapshot offer from the leader.
+   * @returns false if the snapshot is not needed.
+   */
   offer(message: SnapshotMessage, nowMs: number): boolean {
     if (message.snapshot.index <= this.#context.raft.commit) return false;
     if (this.#held === null) this.#fetch.offer(message, nowMs);

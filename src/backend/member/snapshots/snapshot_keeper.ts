@@ -28,8 +28,9 @@ const AGED_MS = 5_000;
  */
 const FETCHED_LOG_BYTES_MAX = 256 * 1_048_576;
 /**
- * While a save is in progress, the log may grow by `LOG_BYTES_MAX` plus this share of the bytes saved so
- * far. Each save is then shorter than the last, and a long one slows writers without stopping them.
+ * While a save is in progress, the log may grow by `LOG_BYTES_MAX` plus this share of the bytes
+ * saved so far. Each save is then shorter than the last, and a long one slows writers without
+ * stopping them.
  */
 const GROWTH_PER_SAVED_BYTE = 0.25;
 /** Writes up to this size, such as lease renewals, are never slowed on their own. */
@@ -106,8 +107,8 @@ export class SnapshotKeeper {
   }
 
   /**
-   * Whether a write of this size should wait for the save in progress. Without this backpressure, writers
-   * that outpace the snapshots make the log grow without bound, in memory and on disk.
+   * Whether a write of this size should wait for the save in progress. Without this backpressure,
+   * writers that outpace the snapshots make the log grow without bound, in memory and on disk.
    */
   shouldThrottle(writeBytes: number): boolean {
     return this.#saving !== null && writeBytes > UNTHROTTLED_BYTES_MAX &&

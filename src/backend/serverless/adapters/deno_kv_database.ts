@@ -60,7 +60,8 @@ export interface KvHandle {
  * "log", "waiting", id, page      "snapshot", "object", name, page
  * ```
  *
- * The keys under "log" sort so that one range read returns the new entries, then the tip, then the mail.
+ * The keys under "log" sort so that one range read returns the new entries, then the tip, then the
+ * mail.
  */
 export class DenoKvDatabase implements db.SharedDatabase {
   readonly kind = "Deno KV";
@@ -220,7 +221,9 @@ export class DenoKvDatabase implements db.SharedDatabase {
     this.#isRefusing = false;
   }
 
-  /** Safety: a commit without checks cannot conflict, so a server that says so has not stored it. */
+  /**
+   * Safety: a commit without checks cannot conflict, so a server that says so has not stored it.
+   */
   async #commitUnchecked(transaction: KvTransaction): Promise<void> {
     const { ok } = await this.#commit(transaction);
     if (!ok) throw new Error("Deno KV reported a conflict for a commit without checks");
@@ -242,7 +245,9 @@ export class DenoKvDatabase implements db.SharedDatabase {
     return rows;
   }
 
-  /** Deletes in order. Half of `ROWS_MAX` keeps the longest keys within a commit's 80 KiB of keys. */
+  /**
+   * Deletes in order. Half of `ROWS_MAX` keeps the longest keys within a commit's 80 KiB of keys.
+   */
   async #delete(keys: readonly KvKey[]): Promise<void> {
     for (let from = 0; from < keys.length; from += ROWS_MAX / 2) {
       const commit = this.#kv.atomic();
@@ -268,7 +273,9 @@ function pagesOf(bytes: Uint8Array): Uint8Array[] {
   );
 }
 
-/** Joins rows whose keys end with a name and a page number. Names with missing pages are left out. */
+/**
+ * Joins rows whose keys end with a name and a page number. Names with missing pages are left out.
+ */
 function joinPages(rows: readonly KvRow[]): [name: unknown, bytes: Uint8Array][] {
   const joined: [unknown, Uint8Array][] = [];
   let pages: Uint8Array[] = [];

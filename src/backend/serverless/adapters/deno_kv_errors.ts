@@ -1,4 +1,6 @@
-/** Separates Deno KV's outages from failures that an operator must fix. Its errors have no codes. */
+/**
+ * Separates Deno KV's outages from failures that an operator must fix. Its errors have no codes.
+ */
 import { messageOf } from "../../../base/error_message.ts";
 import { DatabaseRejectedError, DatabaseUnavailableError, HandleClosedError } from "../errors.ts";
 

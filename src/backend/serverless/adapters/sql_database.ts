@@ -1,12 +1,13 @@
 /**
- * A store in three SQLite tables, and a fourth if it is paged. It is shared by the file adapter and the Durable Object.
+ * A store in three SQLite tables, and a fourth if it is paged. It is shared by the file adapter and
+ * the Durable Object.
  *
- * SQLite does not checksum its pages. Entries, mail and snapshot objects carry their own checksums, and
- * this file adds one to the head row, so that corruption is never read as an older store.
+ * SQLite does not checksum its pages. Entries, mail and snapshot objects carry their own checksums,
+ * and this file adds one to the head row, so that corruption is never read as an older store.
  *
- * Rows are inserted with SELECT in place of VALUES, and an INSERT OR REPLACE also calls a function. SQLite
- * then keeps a journal for the statement, and on full storage undoes it alone. Otherwise it rolls the whole
- * transaction back, on which a Durable Object resets.
+ * Rows are inserted with SELECT in place of VALUES, and an INSERT OR REPLACE also calls a function.
+ * SQLite then keeps a journal for the statement, and on full storage undoes it alone. Otherwise it
+ * rolls the whole transaction back, on which a Durable Object resets.
  */
 import { concatBytes } from "../../../base/bytes.ts";
 import type { Stoppable } from "../../../base/clock.ts";
@@ -35,7 +36,9 @@ const ENTRIES_PER_READ_MAX = 1_000;
 /** A read of so few entries, the usual case, does not query their sizes first. */
 const ENTRIES_UNMEASURED_MAX = 8;
 const MAIL_PER_READ_MAX = 64;
-/** The entries that replacing the log's table holds in memory. Few are appended during a checkpoint. */
+/**
+ * The entries that replacing the log's table holds in memory. Few are appended during a checkpoint.
+ */
 const COPIED_ENTRIES_MAX = 8;
 /** The rows that a Durable Object bills for creating a table. */
 const NEW_TABLE_ROWS = 2;

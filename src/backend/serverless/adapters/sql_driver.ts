@@ -20,8 +20,8 @@ export interface SqlDriver {
   /** Whether each row that a statement writes or deletes is billed. */
   readonly billsRows: boolean;
   /**
-   * Runs `work` in one transaction, possibly more than once. Resolves when everything that it read or
-   * wrote is durable.
+   * Runs `work` in one transaction, possibly more than once. Resolves when everything that it read
+   * or wrote is durable.
    */
   transaction<T>(mode: "read" | "write", work: (query: Query) => T): Promise<T>;
   /** Calls `onChange` soon after another connection may have written. */
@@ -36,8 +36,8 @@ export interface SqlDriver {
 /** The only connection to its database, which therefore never waits for a lock. */
 export interface SoleSqlDriver extends SqlDriver {
   /**
-   * Runs `work` at once, after at least one `transaction`. Its writes are atomic, and durable no later
-   * than those of the next transaction.
+   * Runs `work` at once, after at least one `transaction`. Its writes are atomic, and durable no
+   * later than those of the next transaction.
    */
   runNow<T>(mode: "read" | "write", work: (query: Query) => T): T;
 }
@@ -65,7 +65,9 @@ export function corruptionError(kind: string, problem: string, cause?: unknown):
   return new SqlCorruptionError(message, { cause });
 }
 
-/** The error for writes that are missing because the host has rolled back a transaction around them. */
+/**
+ * The error for writes that are missing because the host has rolled back a transaction around them.
+ */
 export function undoneError(missing: "log entries" | "pages"): StoreDataError {
   return new StoreDataError(
     `The database no longer holds ${missing} that this instance wrote: a transaction around them was ` +

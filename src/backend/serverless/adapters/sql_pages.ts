@@ -58,7 +58,8 @@ export class SqlPages implements PageStorage {
   #lastWrite: WrittenPage | null = null;
   /**
    * Likewise the last page whose write changed its row, which is usually the same.
-   * Safety: a replay can repeat a page that a crashed instance wrote. A rollback would not show there.
+   * Safety: a replay can repeat a page that a crashed instance wrote. A rollback would not show
+   * there.
    */
   #lastChange: WrittenPage | null = null;
   /** The last reserve that did not fit, unless pages have been deleted since. */

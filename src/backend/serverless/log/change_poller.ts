@@ -7,7 +7,9 @@ import type { LogWriter } from "./log_writer.ts";
 
 /** Without notifications, the poll interval is this fraction of the time since the last change. */
 const QUIET_FRACTION = 1 / 8;
-/** Polling covers the gap, so a database that refuses subscriptions is retried only once a minute. */
+/**
+ * Polling covers the gap, so a database that refuses subscriptions is retried only once a minute.
+ */
 const RESUBSCRIBE = { minMs: 500, maxMs: 60_000 };
 
 /** What the poller needs of its instance. */
@@ -18,15 +20,19 @@ interface PollerContext extends LogContext {
 }
 
 /**
- * Decides when to read the log for watchers. Notifications only trigger a read, and polling covers those
- * that never arrive: a local Deno KV file notifies one process only, and a transaction pooler none.
+ * Decides when to read the log for watchers. Notifications only trigger a read, and polling covers
+ * those that never arrive: a local Deno KV file notifies one process only, and a transaction pooler
+ * none.
  */
 export class ChangePoller {
   readonly #context: PollerContext;
   #subscription: Stoppable | null = null;
   #subscribeAtMs = 0;
   #failures = 0;
-  /** The newest entry of another instance that a notification announced, or -1 without a subscription. */
+  /**
+   * The newest entry of another instance that a notification announced, or -1 without a
+   * subscription.
+   */
   #announcedIndex = -1;
   /** The newest applied entry of another instance. */
   #foreignIndex = 0;

@@ -1,10 +1,10 @@
 /**
- * The checks of an entry that the database has placed after entries that its writer had not applied.
- * A conditional append makes them unnecessary, so its entry passes them all.
+ * The checks of an entry that the database has placed after entries that its writer had not
+ * applied. A conditional append makes them unnecessary, so its entry passes them all.
  * Ref: `docs/internals/safety.md`, "Ordered appends".
  *
- * Safety: all instances must skip the same batches. Each decision therefore depends only on the entry,
- * on replicated state and on this window, which snapshots hold.
+ * Safety: all instances must skip the same batches. Each decision therefore depends only on the
+ * entry, on replicated state and on this window, which snapshots hold.
  */
 import type { Machine } from "../../../core/state_machine/machine.ts";
 import { canWithhold, decodeBatch, isWithheldBody } from "../../../proto/command.ts";
@@ -17,10 +17,15 @@ const IDS_MAX = 2_048;
 /** An entry that took longer to reach the log has timed out, and must not follow later writes. */
 const TRANSIT_MS_MAX = 4_000;
 
-/** Remembers what the latest entries did that a writer who missed them could not take into account. */
+/**
+ * Remembers what the latest entries did that a writer who missed them could not take into account.
+ */
 export class ConflictWindow {
   readonly #machine: Machine;
-  /** Invariant: holds each batch that was applied, and each client that was evicted, after `#horizon`. */
+  /**
+   * Invariant: holds each batch that was applied, and each client that was evicted, after
+   * `#horizon`.
+   */
   readonly #ids: Map<bigint, number>;
   /** An entry whose writer had not applied this index cannot be checked. */
   #horizon: number;
@@ -57,7 +62,10 @@ export class ConflictWindow {
     this.#horizon = Math.max(this.#horizon, index);
   }
 
-  /** Whether an entry must have no effect at all. @param timeMs When the database wrote it. */
+  /**
+   * Whether an entry must have no effect at all.
+   * @param timeMs When the database wrote it.
+   */
   isVoid(entry: Entry, baseIndex: number, timeMs: number): boolean {
     return baseIndex < this.#horizon || timeMs - entry.timeMs > TRANSIT_MS_MAX;
   }
@@ -80,7 +88,9 @@ export class ConflictWindow {
     return leases.soonestEndMs() < timeMs + offsetMs && !alarms.has(AlarmType.CORRUPT);
   }
 
-  /** Whether a missed entry may hold another attempt of a request that the writer has not withheld. */
+  /**
+   * Whether a missed entry may hold another attempt of a request that the writer has not withheld.
+   */
   #mayRepeatRequest({ commands }: Batch, baseIndex: number): boolean {
     return decodeBatch(commands).commands.some(({ kind, body, identity }) => {
       if (identity === null || !canWithhold(kind) || isWithheldBody(body)) return false;

@@ -35,8 +35,8 @@ export class Freshness {
   }
 
   /**
-   * Whether the copy is only behind because of an outage, not because the instance slept. Such a copy
-   * still serves serializable reads, like a Raft member without a leader.
+   * Whether the copy is only behind because of an outage, not because the instance slept. Such a
+   * copy still serves serializable reads, like a Raft member without a leader.
    */
   get isBestEffort(): boolean {
     return this.#since(this.#attempted) <= this.ageMsMax + RETRY_GAP_MS;

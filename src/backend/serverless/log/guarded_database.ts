@@ -15,12 +15,14 @@ const CALL_MS_MAX = 4_000;
 /** The same for calls that move snapshots or trim the log. */
 const TRANSFER_MS_MAX = 30_000;
 /**
- * Deno KV's client retries forever and cannot be cancelled. While this many timed-out calls are still
- * running, a new one starts only every `PROBE_INTERVAL_MS`.
+ * Deno KV's client retries forever and cannot be cancelled. While this many timed-out calls are
+ * still running, a new one starts only every `PROBE_INTERVAL_MS`.
  */
 const ABANDONED_CALLS_MAX = 16;
 const PROBE_INTERVAL_MS = 30_000;
-/** Requests wait out a shorter outage. In a longer one they fail at once, and so do health checks. */
+/**
+ * Requests wait out a shorter outage. In a longer one they fail at once, and so do health checks.
+ */
 const OUTAGE_GRACE_MS = 1_000;
 /** An idle instance makes no calls, so it forgets an outage after this long and tries again. */
 const OUTAGE_MEMORY_MS = 2_000;

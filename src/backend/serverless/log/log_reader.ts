@@ -10,7 +10,10 @@ import { loadSnapshot, measureSnapshot } from "../snapshots/snapshots.ts";
 
 /** A second read may overlap the first, so that a request does not wait behind a poll. */
 const READS_IN_FLIGHT_MAX = 2;
-/** A read fails after this many snapshots, each outdated once loaded, so that its caller's timeout applies. */
+/**
+ * A read fails after this many snapshots, each outdated once loaded, so that its caller's timeout
+ * applies.
+ */
 const GAPS_PER_READ_MAX = 8;
 /** A read compares the log with the snapshot once this many pages have not reached the tip. */
 const PAGES_BEFORE_COMPARING = 2;
@@ -40,12 +43,17 @@ export class LogReader {
   #retryAtMs = 0;
   #pause: Stoppable | null = null;
   #restoring: Promise<void> | null = null;
-  /** The segments for the next snapshot to load. They outlast a failed download, which then resumes. */
+  /**
+   * The segments for the next snapshot to load. They outlast a failed download, which then resumes.
+   */
   readonly #segments = new Map<string, Uint8Array>();
   #isStopped = false;
   /** When the last read started, by the monotonic clock. */
   startedMs = 0;
-  /** The mailbox at the last read, even if an append overtook that. The writer removes what it takes. */
+  /**
+   * The mailbox at the last read, even if an append overtook that. The writer removes what it
+   * takes.
+   */
   mail: readonly Mail[] = [];
 
   constructor(context: ReaderContext) {
@@ -64,8 +72,8 @@ export class LogReader {
   }
 
   /**
-   * Resolves once the state includes every entry that was committed before the call. Concurrent callers
-   * share a read, but never one that has already started.
+   * Resolves once the state includes every entry that was committed before the call. Concurrent
+   * callers share a read, but never one that has already started.
    *
    * @throws {DatabaseUnavailableError} if that read fails
    */
@@ -77,7 +85,9 @@ export class LogReader {
     return this.#next.promise;
   }
 
-  /** Catches up in the background. The database reports an outage itself, and the next poll retries. */
+  /**
+   * Catches up in the background. The database reports an outage itself, and the next poll retries.
+   */
   refresh(): void {
     if (this.#next !== null) return;
     this.catchUp().catch((error) => {
@@ -125,7 +135,10 @@ export class LogReader {
     this.#start();
   }
 
-  /** Applies the result of a call that began at `started`. Returns whether the state has reached its tip. */
+  /**
+   * Applies the result of a call that began at `started`. Returns whether the state has reached its
+   * tip.
+   */
   applyTail(tail: LogTail, started: Instant): boolean {
     const { state, freshness, onTail } = this.#context;
     const { entries, tip } = tail;
@@ -147,7 +160,8 @@ export class LogReader {
       const { entries, tip } = tail;
       if (tip !== null && tip.index < knownIndex) throw historyChanged(knownIndex);
       if (this.applyTail(tail, started)) return;
-      // Entries that the state could not apply, or a tip without them, follow a trimmed part of the log.
+      // Entries that the state could not apply, or a tip without them, follow a trimmed part of the
+      // log.
       const readIndex = tip?.index ?? entries.at(-1)?.index ?? Infinity;
       if (state.index < readIndex) {
         if (++gapCount > GAPS_PER_READ_MAX) throw fallsBehind(database.kind);
@@ -158,7 +172,9 @@ export class LogReader {
     }
   }
 
-  /** Loads the snapshot if that costs less than the log up to it. A round trip counts as one page. */
+  /**
+   * Loads the snapshot if that costs less than the log up to it. A round trip counts as one page.
+   */
   async #skipIfCheaper(): Promise<void> {
     const { database, engine, state, mustReplay } = this.#context;
     if (!database.keepsReplacedSnapshots || mustReplay()) return;

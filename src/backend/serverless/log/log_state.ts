@@ -37,13 +37,17 @@ export class LogState {
   index = 0;
   /** The lease clock's offset in the last applied entry. */
   offsetMs = 0;
-  /** The cost of replaying the log from its start, in bytes. Equal on all instances at one index. */
+  /**
+   * The cost of replaying the log from its start, in bytes. Equal on all instances at one index.
+   */
   weight = 0;
   readonly #engine: AppliesEntries;
   readonly #onApplied: ((applied: AppliedEntry) => void) | undefined;
   #entryId = "";
   #tip: LogTip | null = null;
-  /** Invariant: maps the id of every batch after `#recentFrom` to its entry's index, oldest first. */
+  /**
+   * Invariant: maps the id of every batch after `#recentFrom` to its entry's index, oldest first.
+   */
   readonly #recent = new Map<bigint, number>();
   #recentFrom = 0;
   /** The ids of the latest entries, each at its index modulo `RECENT_ENTRIES_MAX`. */
@@ -93,7 +97,10 @@ export class LogState {
     return baseIndex >= this.#recentFrom ? false : null;
   }
 
-  /** Whether the entry at `index` is known to have this id. Ids are unique, so no other entry matches. */
+  /**
+   * Whether the entry at `index` is known to have this id. Ids are unique, so no other entry
+   * matches.
+   */
   hasApplied(index: number, entryId: string): boolean {
     return this.#recentEntryIds.get(index % RECENT_ENTRIES_MAX) === entryId;
   }

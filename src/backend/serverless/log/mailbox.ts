@@ -1,13 +1,15 @@
 /**
- * Fairness between instances. The instance nearest to the database wins every race for the tip, so a
- * loser posts its batch, and the winner includes it in its next entry.
+ * Fairness between instances. The instance nearest to the database wins every race for the tip, so
+ * a loser posts its batch, and the winner includes it in its next entry.
  *
- * Safety: mail can reappear after it was taken, because a commit may be resent. An instance includes a
- * batch only if it has applied every entry since the batch was made and none held it; its append is
- * conditional on exactly that log, or the `ConflictWindow` checks the rest. Deleting mail is always safe, since the owner keeps trying too.
+ * Safety: mail can reappear after it was taken, because a commit may be resent. An instance
+ * includes a batch only if it has applied every entry since the batch was made and none held it;
+ * its append is conditional on exactly that log, or the `ConflictWindow` checks the rest. Deleting
+ * mail is always safe, since the owner keeps trying too.
  *
- * Safety: an instance that has applied entries which a failover undid also loses its race, and posts. Its
- * comparisons name revisions that now mean other writes, so mail is included only in its own history.
+ * Safety: an instance that has applied entries which a failover undid also loses its race, and
+ * posts. Its comparisons name revisions that now mean other writes, so mail is included only in its
+ * own history.
  */
 import { MalformedBytesError } from "../../../base/byte_reader.ts";
 import { UnknownLevelError } from "../../../base/level.ts";
@@ -29,12 +31,16 @@ interface Selection {
   readonly takenMail: Mail[];
 }
 
-/** Mail whose only purpose is its commit. No release can decode it, so the next append deletes it. */
+/**
+ * Mail whose only purpose is its commit. No release can decode it, so the next append deletes it.
+ */
 export function barrierMail(id: string): Mail {
   return { id, bytes: Uint8Array.of(0), isBarrier: true };
 }
 
-/** Selects from this instance's batch and the mailbox, oldest first, as much as fits in `bytesMax`. */
+/**
+ * Selects from this instance's batch and the mailbox, oldest first, as much as fits in `bytesMax`.
+ */
 export function selectBatches(
   own: WaitingBatch | null,
   mailbox: readonly Mail[],

@@ -92,7 +92,9 @@ export class ReadBarrier implements OnDemandState {
     return servesThroughOutage ? null : this.#linearizeUnlessOutage(footprint);
   }
 
-  /** Whether the last append has failed, but may still take effect, so that no key can be hidden. */
+  /**
+   * Whether the last append has failed, but may still take effect, so that no key can be hidden.
+   */
   get #isStalled(): boolean {
     return this.#context.writer.failure instanceof DatabaseUnavailableError;
   }

@@ -6,7 +6,9 @@ import type { LogContext } from "./context.ts";
 
 /** A starting instance that replays this many snapshot intervals writes the overdue snapshot. */
 const OVERDUE_INTERVALS = 3;
-/** An early snapshot replaces at least this part of an interval, which keeps its cost per write low. */
+/**
+ * An early snapshot replaces at least this part of an interval, which keeps its cost per write low.
+ */
 const EARLY_INTERVALS = 1 / 4;
 /** While the database accepts no entry, an instance looks for space to free this often. */
 const FREE_INTERVAL_MS = 10_000;
@@ -23,11 +25,11 @@ interface ScheduleContext extends LogContext {
 }
 
 /**
- * Decides which instance writes a snapshot: the author of the entry that takes the log's weight past a
- * multiple of the interval. This needs no coordination and no duplicate work.
+ * Decides which instance writes a snapshot: the author of the entry that takes the log's weight
+ * past a multiple of the interval. This needs no coordination and no duplicate work.
  *
- * With `earlySnapshotMs`, an instance does not wait for the end of the interval when writes slow down
- * or stop, so that it replays little after its host has put it to sleep.
+ * With `earlySnapshotMs`, an instance does not wait for the end of the interval when writes slow
+ * down or stop, so that it replays little after its host has put it to sleep.
  */
 export class SnapshotSchedule {
   readonly #context: ScheduleContext;
@@ -50,11 +52,15 @@ export class SnapshotSchedule {
     this.#context = context;
   }
 
-  /** Called when an entry has been applied. @param isOwn Whether this instance wrote it. */
+  /**
+   * Called when an entry has been applied.
+   * @param isOwn Whether this instance wrote it.
+   */
   onApplied(weightBefore: number, isOwn: boolean): void {
     const { database, state, snapshotBytes } = this.#context;
     if (isOwn) this.#freedMs = -Infinity;
-    // In an exclusive database, another author is a temporary instance of the host, which saves nothing.
+    // In an exclusive database, another author is a temporary instance of the host, which saves
+    // nothing.
     if (!isOwn && !(database.isExclusive && this.#hasStarted)) return;
     const endsInterval =
       Math.floor(state.weight / snapshotBytes) > Math.floor(weightBefore / snapshotBytes);
@@ -90,7 +96,9 @@ export class SnapshotSchedule {
     return isLong || engine.hasSlowReplay;
   }
 
-  /** Saves the current state, unless the schedule has stopped. Resolves with the failure, if any. */
+  /**
+   * Saves the current state, unless the schedule has stopped. Resolves with the failure, if any.
+   */
   async saveNow(): Promise<{ readonly error: unknown } | null> {
     if (this.#isStopped) return { error: new MemberError("stopped", "The store is closed") };
     this.#request();

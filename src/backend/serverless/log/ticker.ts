@@ -52,7 +52,8 @@ export class Ticker {
 
   #tick(): void {
     const { database, writer, barrier, poller, clock } = this.#context;
-    // In a lasting outage, waiting writes fail at once like new ones, so that callers learn the cause.
+    // In a lasting outage, waiting writes fail at once like new ones, so that callers learn the
+    // cause.
     const isHopeless = writer.isStuck && database.outageError !== null;
     writer.queue.expire(isHopeless ? Infinity : clock.nowMs(), () => writer.failure ?? timedOut());
     writer.wake();

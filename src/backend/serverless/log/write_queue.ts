@@ -12,7 +12,9 @@ import { encodeCommands, type WaitingBatch } from "../entry.ts";
 
 /** What a command adds to a batch beyond its body, at most. */
 const COMMAND_OVERHEAD_BYTES = 32;
-/** A batch grows to this size, so that several fit into one entry. A larger request travels alone. */
+/**
+ * A batch grows to this size, so that several fit into one entry. A larger request travels alone.
+ */
 const BATCH_BYTES_MAX = 131_072;
 
 /** A command as its caller proposes it. */
@@ -69,8 +71,8 @@ export class WriteQueue {
   }
 
   /**
-   * Returns the current batch. If there is none, makes one of the queued commands that `engine` admits,
-   * and rejects those that it refuses.
+   * Returns the current batch. If there is none, makes one of the queued commands that `engine`
+   * admits, and rejects those that it refuses.
    */
   nextBatch(
     describe: () => Omit<WaitingBatch, "commands">,
@@ -103,8 +105,8 @@ export class WriteQueue {
   }
 
   /**
-   * Gives up the current batch. Commands that the machine remembers by their request identity get their
-   * result, and the others `error`.
+   * Gives up the current batch. Commands that the machine remembers by their request identity get
+   * their result, and the others `error`.
    *
    * @param machine Null if its state is not known to be durable.
    */
@@ -116,7 +118,9 @@ export class WriteQueue {
     }
   }
 
-  /** Rejects the commands whose deadline is at or before `nowMs`. A sent one may still take effect. */
+  /**
+   * Rejects the commands whose deadline is at or before `nowMs`. A sent one may still take effect.
+   */
   expire(nowMs: number, makeError: () => Error): void {
     if (this.size === 0) return;
     const isLate = ({ deadlineAtMs }: Proposal) => deadlineAtMs <= nowMs;

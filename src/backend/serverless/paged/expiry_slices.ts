@@ -1,6 +1,7 @@
 /**
- * A paged store can have a _backlog_ of due leases that takes many seconds to expire. No request may see
- * one of them, so the leases in a request's footprint expire first, and it overtakes the others.
+ * A paged store can have a _backlog_ of due leases that takes many seconds to expire. No request
+ * may see one of them, so the leases in a request's footprint expire first, and it overtakes the
+ * others.
  */
 import type { LeaseId } from "../../../base/ids.ts";
 import {
@@ -18,7 +19,9 @@ import type { DueLeases, ExpiryPlan } from "../engine.ts";
 const SLICE_LEASES_MAX = 250;
 /** An entry expires no further lease after this many keys, about 0.1 s of work. */
 const SLICE_KEYS_MAX = 2_000;
-/** The leases, and the keys times the ranges, that one scan of all leases visits: under a second. */
+/**
+ * The leases, and the keys times the ranges, that one scan of all leases visits: under a second.
+ */
 const SCAN_STEPS_MAX = 1_000_000;
 
 /** Implements `Engine.planExpiries`. */

@@ -18,8 +18,8 @@ const SMALL_DELETE_BYTES_MAX = 65_536;
 /**
  * Admits an entry only if the storage has room to apply it and to save the next checkpoint.
  *
- * Deleting takes space before it frees any, so a store keeps _spare_ space. A client's put must leave
- * all of it free, a job worker's put half, and a delete only what compaction needs.
+ * Deleting takes space before it frees any, so a store keeps _spare_ space. A client's put must
+ * leave all of it free, a job worker's put half, and a delete only what compaction needs.
  */
 export class PageSpace {
   /** The size of the last checkpoint, without its pages. */
@@ -50,7 +50,8 @@ export class PageSpace {
     const cost = this.#machine.beginEstimate();
     cost.add(commands[0]);
     const neededBytes = this.#neededFor(cost);
-    // Compaction keeps the tombstones of the last revision. A small delete lets it remove those too.
+    // Compaction keeps the tombstones of the last revision. A small delete lets it remove those
+    // too.
     const { store } = this.#machine;
     const isSmallDelete = !cost.grows && cost.storageBytes <= SMALL_DELETE_BYTES_MAX;
     const fitsNow = () =>
@@ -70,7 +71,8 @@ export class PageSpace {
         neededBytes.push(this.#neededFor(cost));
       }
     } catch {
-      // The command needs an unreadable page. `admit` throws that error once the command is the first.
+      // The command needs an unreadable page. `admit` throws that error once the command is the
+      // first.
     }
     const fits = (byteCount: number) => byteCount === 0 || this.#hasRoomFor(byteCount);
     let count = neededBytes.length;

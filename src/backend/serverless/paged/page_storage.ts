@@ -1,9 +1,9 @@
 /**
  * A serverless store that keeps its data in pages, and so can exceed memory. It has one instance.
  *
- * The log is that of any serverless store, and a checkpoint is published as a snapshot without segments.
- * `SqlPages` stores the pages beside the log, `PagedLoader` opens, restores or converts a store, and
- * `PagedEngine` runs it.
+ * The log is that of any serverless store, and a checkpoint is published as a snapshot without
+ * segments. `SqlPages` stores the pages beside the log, `PagedLoader` opens, restores or converts a
+ * store, and `PagedEngine` runs it.
  *
  * @module
  */
@@ -30,17 +30,24 @@ export interface PagingPolicy extends Pick<PagingOptions, "cacheBytes" | "pageBy
 /** The pages of one store. */
 export interface PageStorage extends PageMedium {
   readonly policy: PagingPolicy;
-  /** Called if the pages were deleted or replaced while the store was open, so that the store stops. */
+  /**
+   * Called if the pages were deleted or replaced while the store was open, so that the store stops.
+   */
   onLost: ((error: Error) => void) | null;
-  /** Called if a log entry or a checkpoint does not fit, so that the store deletes its unused pages. */
+  /**
+   * Called if a log entry or a checkpoint does not fit, so that the store deletes its unused pages.
+   */
   onFull: (() => void) | null;
-  /** Deletes all pages, and prepares for new ones. Safety: no published checkpoint may refer to them. */
+  /**
+   * Deletes all pages, and prepares for new ones. Safety: no published checkpoint may refer to
+   * them.
+   */
   reset(): void;
   /** Deletes all pages, if there are any. Safety: no published checkpoint may refer to them. */
   discard(): void;
   /**
-   * Sets space aside, which later writes use once the storage is full. Returns false if the storage does
-   * not have that much. A small amount is assumed to fit.
+   * Sets space aside, which later writes use once the storage is full. Returns false if the storage
+   * does not have that much. A small amount is assumed to fit.
    */
   reserve(byteCount: number): boolean;
 }

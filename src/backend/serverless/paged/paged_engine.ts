@@ -19,7 +19,9 @@ import type { PageStorage } from "./page_storage.ts";
 
 /** Two such responses and their encodings fit a Worker's 128 MB, beside the page cache. */
 const DATA_BYTES_MAX = 16 * 1_048_576;
-/** Up to this quota, which an object of release 0.4 could hold, one request can cover a whole store. */
+/**
+ * Up to this quota, which an object of release 0.4 could hold, one request can cover a whole store.
+ */
 const WHOLE_QUOTA_BYTES_MAX = 32 * 1_048_576;
 /** The interval between checks for the space that a compaction frees. */
 const POLL_MS = 25;
@@ -29,8 +31,8 @@ const SLOW_REPLAY_WORK = 16_384;
 const UNSAVED_COMPACTION_BYTES_MAX = 8 * 1_048_576;
 
 /**
- * Keeps a store in pages, for one instance. Its _upkeep_ compacts in slices between log entries, and
- * saves the checkpoints that let replaced pages be reused.
+ * Keeps a store in pages, for one instance. Its _upkeep_ compacts in slices between log entries,
+ * and saves the checkpoints that let replaced pages be reused.
  */
 export class PagedEngine implements Engine {
   readonly machine: PagedMachine;
@@ -82,7 +84,8 @@ export class PagedEngine implements Engine {
     try {
       return this.machine.apply(batch).results;
     } catch (cause) {
-      // Safety: the entry is committed, so a failure of its pages must not pass for a rejected write.
+      // Safety: the entry is committed, so a failure of its pages must not pass for a rejected
+      // write.
       const message = `Cannot apply log entry ${index}: ${messageOf(cause)}`;
       const isCorrupt = asRequestError(cause) instanceof StoreDataError;
       throw isCorrupt ? new StoreDataError(message, { cause }) : new Error(message, { cause });
@@ -165,7 +168,8 @@ export class PagedEngine implements Engine {
     const { slices, saveNow, fail } = this.#host;
     this.#failure = null;
     try {
-      // After a failed checkpoint, more compaction would only pile up changed pages. The next entry retries.
+      // After a failed checkpoint, more compaction would only pile up changed pages. The next entry
+      // retries.
       while (this.#needsUpkeep && this.#failure === null) {
         await slices.finish(() => this.#needsCheckpoint || machine.compactSlice() || null);
         if (!this.#needsCheckpoint) continue;
@@ -186,7 +190,10 @@ export class PagedEngine implements Engine {
     if (this.#failure === null) this.#host.saveSoon();
   }
 
-  /** If the tombstones of a delete do not fit the storage, compaction removes them before they are saved. */
+  /**
+   * If the tombstones of a delete do not fit the storage, compaction removes them before they are
+   * saved.
+   */
   async #compactUnsaved(): Promise<void> {
     const { machine } = this;
     const bytesMax = this.#dirtyBytesMax ??= machine.dirtyBytes + UNSAVED_COMPACTION_BYTES_MAX;

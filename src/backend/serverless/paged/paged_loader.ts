@@ -95,8 +95,8 @@ export class PagedLoader implements EngineLoader {
   }
 
   /**
-   * Safety: publishing the checkpoint is the only step that changes what the store is. Before it, the pages
-   * are unused, and any release opens the snapshot.
+   * Safety: publishing the checkpoint is the only step that changes what the store is. Before it,
+   * the pages are unused, and any release opens the snapshot.
    */
   async #convert(database: SharedDatabase, stored: Snapshot, context: LoadContext): Promise<void> {
     const snapshot = await snapshotAtTip(database, stored, context);
@@ -108,10 +108,11 @@ export class PagedLoader implements EngineLoader {
 }
 
 /**
- * Applies the log after a snapshot in memory. The reader reports a gap in that log when the store opens.
+ * Applies the log after a snapshot in memory. The reader reports a gap in that log when the store
+ * opens.
  *
- * Safety: a paged machine revokes a very large lease over several revisions. If it replayed these entries,
- * their outcomes could differ from those that were acknowledged.
+ * Safety: a paged machine revokes a very large lease over several revisions. If it replayed these
+ * entries, their outcomes could differ from those that were acknowledged.
  */
 async function snapshotAtTip(
   database: SharedDatabase,

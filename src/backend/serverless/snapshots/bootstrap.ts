@@ -14,7 +14,10 @@ import { createSnapshot, loadSnapshot, type Snapshot } from "./snapshots.ts";
 /** An object of generation 0, which the cleanup after a snapshot deletes. */
 const RESTORE_MARK = "0/restoring";
 
-/** Makes the initial state of a store, an empty one or a backup, once the store is known not to exist. */
+/**
+ * Makes the initial state of a store, an empty one or a backup, once the store is known not to
+ * exist.
+ */
 export type StoreBuilder = (
   database: SharedDatabase,
 ) => Promise<{ readonly machine: Machine; snapshot(): MachineSnapshot }>;
@@ -54,7 +57,8 @@ export async function loadOrCreate(
 /**
  * Creates a store. etcd's API sees it as a cluster of one member.
  *
- * @returns its revision, or null if it exists. Of several concurrent callers exactly one creates it.
+ * @returns its revision, or null if it exists. Of several concurrent callers exactly one creates
+ * it.
  */
 export async function createStore(
   database: SharedDatabase,
@@ -100,7 +104,10 @@ export function markRestore(database: SharedDatabase): Promise<void> {
   return database.putObject(RESTORE_MARK, Uint8Array.of(1));
 }
 
-/** Call it if the store does not exist. @throws {StoreDataError} if a restore of it has begun */
+/**
+ * Call it if the store does not exist.
+ * @throws {StoreDataError} if a restore of it has begun
+ */
 async function refuseUnfinishedRestore(database: SharedDatabase): Promise<void> {
   const [mark] = await database.getObjects([RESTORE_MARK]);
   if (mark === null) return;

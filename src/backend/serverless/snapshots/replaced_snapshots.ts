@@ -1,16 +1,20 @@
 /**
- * How long replaced snapshots stay in the database, with the log after them. An instance that is loading
- * one needs both until it has caught up, and a larger store takes longer.
+ * How long replaced snapshots stay in the database, with the log after them. An instance that is
+ * loading one needs both until it has caught up, and a larger store takes longer.
  *
- * No instance lives long enough to keep a schedule. The writer of each snapshot therefore leaves a _note_
- * about the one that it replaces. The note's name holds all of its content, so one listing reads them all.
+ * No instance lives long enough to keep a schedule. The writer of each snapshot therefore leaves a
+ * _note_ about the one that it replaces. The note's name holds all of its content, so one listing
+ * reads them all.
  */
 import type { SnapshotPointer } from "../database.ts";
 
 /** A replaced snapshot stays this long, plus the time to load the store at `SLOW_BYTES_PER_MS`. */
 const KEPT_MS_BASE = 30_000;
 const SLOW_BYTES_PER_MS = 1_000;
-/** Replaced data takes at most this many times the store's size. One compaction can replace all segments. */
+/**
+ * Replaced data takes at most this many times the store's size. One compaction can replace all
+ * segments.
+ */
 const KEPT_STORES_MAX = 2;
 /** The same in a local file, which loads far faster than it can be written, and does not shrink. */
 const LOCAL_KEPT_STORES_MAX = 1 / 4;
@@ -27,12 +31,17 @@ export interface Replacement {
   readonly byteLength: number;
 }
 
-/** The space that replaced data may take beside a store of this size, which includes its history. */
+/**
+ * The space that replaced data may take beside a store of this size, which includes its history.
+ */
 export function keptBytesMaxOf(storeBytes: number, isLocal: boolean): number {
   return storeBytes * (isLocal ? LOCAL_KEPT_STORES_MAX : KEPT_STORES_MAX);
 }
 
-/** The name of the note about a replacement, or null if it is too large to outlive the next snapshot. */
+/**
+ * The name of the note about a replacement, or null if it is too large to outlive the next
+ * snapshot.
+ */
 export function noteOf(
   { manifest, atMs, byteLength }: Replacement,
   keptBytesMax: number,

@@ -1,13 +1,13 @@
 /**
  * Snapshots in the shared database: immutable objects, and one pointer that changes conditionally.
  *
- * Safety: any instance may write or clean up, and may pause anywhere. An object's name starts with the
- * generation that it was written for, and a snapshot reuses only objects of its direct predecessor. So
- * once generation G is published, no later snapshot can use an object of generation G or earlier that G
- * does not list. Deleting those is safe however late it happens.
+ * Safety: any instance may write or clean up, and may pause anywhere. An object's name starts with
+ * the generation that it was written for, and a snapshot reuses only objects of its direct
+ * predecessor. So once generation G is published, no later snapshot can use an object of generation
+ * G or earlier that G does not list. Deleting those is safe however late it happens.
  *
- * Safety: a failover can undo uploads, and a publication. A database that fails over therefore publishes
- * only a snapshot whose objects it holds, and cleans up only for its current snapshot.
+ * Safety: a failover can undo uploads, and a publication. A database that fails over therefore
+ * publishes only a snapshot whose objects it holds, and cleans up only for its current snapshot.
  */
 import type { ByteReader } from "../../../base/byte_reader.ts";
 import type { ByteWriter } from "../../../base/byte_writer.ts";
@@ -31,12 +31,15 @@ import {
 const DOWNLOADS_MAX = 16;
 /** Objects that are written at once. Few, so that requests do not queue behind them. */
 const UPLOADS_MAX = 2;
-/** A load fails when it has lost this many snapshots to cleanups, so that its caller's timeout applies. */
+/**
+ * A load fails when it has lost this many snapshots to cleanups, so that its caller's timeout
+ * applies.
+ */
 const LOAD_ATTEMPTS_MAX = 8;
 
 /**
- * The names of a restore's mark, a header, a manifest and a segment. Safety: a bucket may list a user's
- * files among the objects, and those must not be deleted.
+ * The names of a restore's mark, a header, a manifest and a segment. Safety: a bucket may list a
+ * user's files among the objects, and those must not be deleted.
  */
 const OWN_OBJECT = /^\d+\/(restoring|(header|manifest)-[0-9a-f]{1,16}|\d+\.\d+-\d+-[0-9a-f]{16})$/;
 
@@ -97,7 +100,8 @@ interface Published {
 /**
  * Loads the current snapshot, or returns null if the store does not exist.
  *
- * @param held The segments that need no download, by ID. Downloads are added, so that a retry resumes.
+ * @param held The segments that need no download, by ID. Downloads are added, so that a retry
+ * resumes.
  */
 export async function loadSnapshot(
   database: SharedDatabase,
@@ -147,9 +151,9 @@ export async function createSnapshot(
 }
 
 /**
- * Publishes a snapshot, then trims the log and deletes unused objects. The previous snapshot and the
- * entries after it stay, for instances that are starting or slightly behind.
- * It uploads whatever the database lacks, and so replaces an incomplete snapshot with a whole one.
+ * Publishes a snapshot, then trims the log and deletes unused objects. The previous snapshot and
+ * the entries after it stay, for instances that are starting or slightly behind. It uploads
+ * whatever the database lacks, and so replaces an incomplete snapshot with a whole one.
  *
  * @returns false if another instance published a snapshot first.
  */
@@ -162,7 +166,8 @@ export async function saveSnapshot(
   if (previous === null || previous.index >= snapshot.index) return false;
   const manifest = await readManifest(database, previous);
   if (manifest !== null && manifest.clusterId !== snapshot.clusterId) return false;
-  // A bucket's log fills up without snapshots, so a failure to list is thrown only after publishing.
+  // A bucket's log fills up without snapshots, so a failure to list is thrown only after
+  // publishing.
   const [listing] = await Promise.allSettled([database.listObjects()]);
   const stored = new Set(listing.status === "fulfilled" ? listing.value : manifest?.objects);
   const reusable = manifest?.objects.filter((name) => stored.has(name)) ?? [];
@@ -199,7 +204,10 @@ export async function saveSnapshot(
   return true;
 }
 
-/** Deletes the replaced snapshots that are kept for slow instances, and their log. It uploads nothing. */
+/**
+ * Deletes the replaced snapshots that are kept for slow instances, and their log. It uploads
+ * nothing.
+ */
 export async function dropReplaced(database: SharedDatabase): Promise<void> {
   const pointer = await database.readSnapshot();
   const manifest = pointer && await readManifest(database, pointer);
@@ -255,8 +263,9 @@ async function cleanUp(
 }
 
 /**
- * Publishes the checkpoint of a paged store, possibly at the index of the previous one. It then trims the
- * log and deletes all other objects: no other instance needs them, and their pages are about to be reused.
+ * Publishes the checkpoint of a paged store, possibly at the index of the previous one. It then
+ * trims the log and deletes all other objects: no other instance needs them, and their pages are
+ * about to be reused.
  *
  * @param onPublished Called as soon as the checkpoint is durable.
  * @throws {StoreDataError} if the database no longer holds this store

@@ -12,7 +12,10 @@ export interface WholeBackup {
   readonly digest: string;
 }
 
-/** Reads a backup into memory. @throws {StoreDataError} if it is corrupt or needs a newer release */
+/**
+ * Reads a backup into memory.
+ * @throws {StoreDataError} if it is corrupt or needs a newer release
+ */
 export async function readWholeBackup(backup: BackupSource): Promise<WholeBackup> {
   // The machine takes ownership of the bytes.
   const bytes = new ByteWriter(backup instanceof Uint8Array ? backup.length + 1 : undefined);

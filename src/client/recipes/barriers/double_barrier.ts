@@ -149,7 +149,8 @@ async function participants(
 }
 
 /**
- * Waits until the barrier opens. The participant that completes the count opens it. @returns the
+ * Waits until the barrier opens. The participant that completes the count opens it.
+ * @returns the
  * revision at which it opened
  */
 async function untilOpened(

@@ -42,8 +42,8 @@ import { asWholeWrite } from "../../calls/whole_write.ts";
 export const QUEUE_CODEC: unique symbol = /* @__PURE__ */ Symbol.for("kvorum.queueCodec");
 
 /**
- * The consumer side of {@linkcode Queue} and {@linkcode PriorityQueue}. Each item is delivered to one
- * consumer. Other keys below the queue's name are left alone.
+ * The consumer side of {@linkcode Queue} and {@linkcode PriorityQueue}. Each item is delivered to
+ * one consumer. Other keys below the queue's name are left alone.
  *
  * @example Drain a queue of either kind
  * ```ts
@@ -86,8 +86,8 @@ export abstract class ItemQueue {
   }
 
   /**
-   * Removes and returns the next item, waiting for one if the queue is empty. An item that was already
-   * removed is returned even if the signal aborts.
+   * Removes and returns the next item, waiting for one if the queue is empty. An item that was
+   * already removed is returned even if the signal aborts.
    *
    * Delivery is at most once: an item is lost if its consumer crashes. Use `work` for at-least-once
    * delivery, and for delayed, deduplicated and retried jobs, which this does not see.
@@ -143,8 +143,9 @@ export abstract class ItemQueue {
   }
 
   /**
-   * Counts the jobs in each state, at one revision and at a cost that does not grow with the backlog.
-   * Past the first 1,000 keys, other data below `name/` that begins with a digit counts as waiting.
+   * Counts the jobs in each state, at one revision and at a cost that does not grow with the
+   * backlog. Past the first 1,000 keys, other data below `name/` that begins with a digit counts as
+   * waiting.
    */
   counts(options: WaitOptions = {}): Promise<JobCounts> {
     return countJobs(this.client, this.#keys, options);
@@ -181,8 +182,8 @@ export abstract class ItemQueue {
   }
 
   /**
-   * Gives a waiting or delayed job another due time; `delayMs: 0` lets it run now. It keeps its `id`
-   * and its attempts. Only `work` delivers a job that has been delayed.
+   * Gives a waiting or delayed job another due time; `delayMs: 0` lets it run now. It keeps its
+   * `id` and its attempts. Only `work` delivers a job that has been delayed.
    * @returns false, and changes nothing, if the job is running, dead or unknown
    * @throws {TypeError} unless the options have exactly one of `delayMs` and `runAt`
    */
@@ -200,8 +201,8 @@ export abstract class ItemQueue {
   }
 
   /**
-   * Removes the waiting, delayed and dead jobs, 100 per transaction. Running jobs stay, and so may those
-   * that are enqueued or fail meanwhile.
+   * Removes the waiting, delayed and dead jobs, 100 per transaction. Running jobs stay, and so may
+   * those that are enqueued or fail meanwhile.
    * @returns the number of removed jobs
    */
   purge(options: PurgeOptions = {}): Promise<number> {
@@ -212,8 +213,9 @@ export abstract class ItemQueue {
   }
 
   /**
-   * Turns keys that were stored below `name/` with a plain `put` into jobs for `work`, as release 0.2
-   * treated them. Each keeps its key as `item.name`. Leased keys and other queues are left alone.
+   * Turns keys that were stored below `name/` with a plain `put` into jobs for `work`, as release
+   * 0.2 treated them. Each keeps its key as `item.name`. Leased keys and other queues are left
+   * alone.
    * @returns the number of adopted jobs
    */
   adopt(options: AdoptOptions = {}): Promise<number> {
@@ -251,8 +253,8 @@ export abstract class ItemQueue {
 }
 
 /**
- * A first-in, first-out queue for any number of producers and consumers. Its keys are compatible with
- * etcd's `recipe.Queue`.
+ * A first-in, first-out queue for any number of producers and consumers. Its keys are compatible
+ * with etcd's `recipe.Queue`.
  *
  * @example Distribute items among consumers
  * ```ts
@@ -264,7 +266,8 @@ export abstract class ItemQueue {
  * const producer = new Queue(cluster.client, "pages");
  * for (const page of ["/", "/about"]) await producer.enqueue(page);
  *
- * for await (const item of new Queue(cluster.client, "pages").items()) { // Any number of consumers.
+ * // A queue can have any number of consumers.
+ * for await (const item of new Queue(cluster.client, "pages").items()) {
  *   console.log("visiting", item.text());
  *   if (item.text() === "/about") break; // a real consumer keeps iterating
  * }
@@ -296,7 +299,8 @@ export class Queue<T = Data, Decoded = T> extends ItemQueue {
    * it is always added.
    * @returns false if it is a duplicate
    */
-  // Why generic: TypeScript erases `Added` when it checks an override, which may thus return nothing.
+  // Why generic: TypeScript erases `Added` when it checks an override, which may thus return
+  // nothing.
   enqueue<Added extends boolean = boolean>(
     value: T,
     options: EnqueueOptions & { readonly jobId: string },
@@ -312,7 +316,9 @@ export class Queue<T = Data, Decoded = T> extends ItemQueue {
     if (jobIdOf(options) !== undefined) return isAdded;
   }
 
-  /** Like {@linkcode Queue.enqueue}, but returns a reference for `get`, `cancel` and `reschedule`. */
+  /**
+   * Like {@linkcode Queue.enqueue}, but returns a reference for `get`, `cancel` and `reschedule`.
+   */
   async enqueueJob(value: T, options: EnqueueOptions = {}): Promise<EnqueuedJob> {
     return await this.#producer.enqueue(value, null, options);
   }
@@ -321,8 +327,8 @@ export class Queue<T = Data, Decoded = T> extends ItemQueue {
    * Returns an operation that enqueues a job when its transaction commits, for `txn().do()` and
    * `transact`. Its result is false for a duplicate `jobId`. Create a new one for each commit.
    *
-   * On every store, this process's clock chooses the job's place before the commit. It may therefore
-   * overtake jobs from a producer whose clock is ahead; `enqueue` tolerates a day.
+   * On every store, this process's clock chooses the job's place before the commit. It may
+   * therefore overtake jobs from a producer whose clock is ahead; `enqueue` tolerates a day.
    */
   enqueueOp(value: T, options: JobOptions = {}): Operation<boolean> {
     return this.#producer.operation(value, null, options);
@@ -333,8 +339,8 @@ const PRIORITY_MAX = 65_535;
 const PRIORITY_DIGITS = 5;
 
 /**
- * A queue that delivers the lowest priority number first, and equal priorities in arrival order. Its
- * keys are compatible with etcd's `recipe.PriorityQueue`.
+ * A queue that delivers the lowest priority number first, and equal priorities in arrival order.
+ * Its keys are compatible with etcd's `recipe.PriorityQueue`.
  *
  * @example Deliver an urgent item first
  * ```ts
@@ -395,7 +401,10 @@ export class PriorityQueue<T = Data, Decoded = T> extends ItemQueue {
     if (jobIdOf(options) !== undefined) return isAdded;
   }
 
-  /** Like {@linkcode PriorityQueue.enqueue}, but returns a reference for `get`, `cancel` and `reschedule`. */
+  /**
+   * Like {@linkcode PriorityQueue.enqueue}, but returns a reference for `get`, `cancel` and
+   * `reschedule`.
+   */
   async enqueueJob(value: T, priority: number, options: EnqueueOptions = {}): Promise<EnqueuedJob> {
     return await this.#producer.enqueue(value, priorityDigits(priority), options);
   }
@@ -405,8 +414,8 @@ export class PriorityQueue<T = Data, Decoded = T> extends ItemQueue {
    * `transact`. Its result is false for a duplicate `jobId`. Create a new one for each commit.
    * Only `work` delivers such a job.
    *
-   * On every store, this process's clock chooses the job's place before the commit. It may therefore
-   * overtake jobs from a producer whose clock is ahead; `enqueue` tolerates a day.
+   * On every store, this process's clock chooses the job's place before the commit. It may
+   * therefore overtake jobs from a producer whose clock is ahead; `enqueue` tolerates a day.
    */
   enqueueOp(value: T, priority: number, options: JobOptions = {}): Operation<boolean> {
     return this.#producer.operation(value, priorityDigits(priority), options);

@@ -1,12 +1,12 @@
 /**
- * Job queues. `queue.ts` is the producer's API and `work` the consumer's. Each folder imports only from
- * those before it:
+ * Job queues. `queue.ts` is the producer's API and `work` the consumer's. Each folder imports only
+ * from those before it:
  *
  * - `layout/`: the keys that a queue stores, and the reads that find its jobs.
  * - `producer/`: adds, changes and removes jobs.
- * - `worker/`: `sessions.ts` keeps a session while jobs are due. A `JobWorker` claims and runs jobs for
- *   one session. `nextStep` decides what it does, a `Claimer` sends its requests, `JobSlots` limits its
- *   concurrency and `JobHandler` calls the user's function.
+ * - `worker/`: `sessions.ts` keeps a session while jobs are due. A `JobWorker` claims and runs jobs
+ *   for one session. `nextStep` decides what it does, a `Claimer` sends its requests, `JobSlots`
+ *   limits its concurrency and `JobHandler` calls the user's function.
  */
 import type { Stoppable } from "../../../base/clock.ts";
 import { messageOf } from "../../../base/error_message.ts";
@@ -97,7 +97,8 @@ export interface WorkOptions extends Omit<HoldOptions, "deadlineMs"> {
    * Returns when no job is due, instead of waiting for more. It does not wait for delayed jobs, for
    * retries that are not yet due, or for jobs that other workers are running.
    *
-   * While the store is unreachable, it logs a warning and waits. If `signal` ends that wait, it rejects.
+   * While the store is unreachable, it logs a warning and waits. If `signal` ends that wait, it
+   * rejects.
    *
    * @default {false}
    */
@@ -112,15 +113,15 @@ export interface WorkOptions extends Omit<HoldOptions, "deadlineMs"> {
 /** Options of {@linkcode work} for typed jobs. */
 export interface TypedWorkOptions<T> extends WorkOptions {
   /**
-   * A codec or Standard Schema that turns each value into `job.data`. A job that it rejects becomes a
-   * dead letter at once.
+   * A codec or Standard Schema that turns each value into `job.data`. A job that it rejects becomes
+   * a dead letter at once.
    */
   readonly codec: Codec<T, never> | StandardSchema<unknown, T>;
 }
 
 /**
- * Like the other forms of `work`, but takes the client, the name and the codec from a queue. Without a
- * codec, `data` is the value's bytes.
+ * Like the other forms of `work`, but takes the client, the name and the codec from a queue.
+ * Without a codec, `data` is the value's bytes.
  */
 export function work<T, Decoded>(
   queue: Queue<T, Decoded> | PriorityQueue<T, Decoded>,
@@ -134,8 +135,9 @@ export function work<T>(
   run: (job: TypedJob<T>) => void | Promise<void>,
 ): Promise<void>;
 /**
- * Runs a handler for each item of a `Queue` or `PriorityQueue`, until the signal aborts or the client
- * is closed. Any number of processes may work on one queue; each job is claimed by one at a time.
+ * Runs a handler for each item of a `Queue` or `PriorityQueue`, until the signal aborts or the
+ * client is closed. Any number of processes may work on one queue; each job is claimed by one at a
+ * time.
  *
  * Delivery is at least once, so handlers must be idempotent. A job whose handler throws is retried
  * with backoff while other jobs proceed, and a job whose worker crashes is retried after
@@ -188,7 +190,10 @@ type AnyWorkOptions = WorkOptions & Partial<TypedWorkOptions<unknown>>;
 type Handler = (job: TypedJob<unknown>) => void | Promise<void>;
 type Arguments = MaybeOptions<AnyWorkOptions, Handler>;
 
-/** Validates the options of `work`, and applies the defaults. @throws {TypeError} naming the option */
+/**
+ * Validates the options of `work`, and applies the defaults.
+ * @throws {TypeError} naming the option
+ */
 export function checkWorkOptions(options: WorkOptions): WorkSettings {
   checkNames(options, OPTIONS);
   checkWait(options);

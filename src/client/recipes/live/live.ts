@@ -13,8 +13,8 @@ import { RETRY } from "../../limits.ts";
 import { KvorumError } from "../../errors.ts";
 
 /**
- * The keys of a live view, by name. In the name of a key that is not valid UTF-8, each byte from 0x80
- * is the character U+DC00 + byte, so distinct keys have distinct names.
+ * The keys of a live view, by name. In the name of a key that is not valid UTF-8, each byte from
+ * 0x80 is the character U+DC00 + byte, so distinct keys have distinct names.
  */
 export type KeysByName = ReadonlyMap<string, KeyValue>;
 
@@ -37,9 +37,9 @@ export interface LiveOptions {
 }
 
 /**
- * A live view: a value computed from a key range and updated on every change, with a `change` event.
- * During an outage it keeps its last value; the status of the client or replica reports the cause. It
- * reloads after a restore of the cluster, and on a read replica it also starts offline.
+ * A live view: a value computed from a key range and updated on every change, with a `change`
+ * event. During an outage it keeps its last value; the status of the client or replica reports the
+ * cause. It reloads after a restore of the cluster, and on a read replica it also starts offline.
  *
  * When the user loses access to the range, a browser replica's user changes or signs out, or an
  * in-process store stops, the value becomes that of an empty range and subscribers are notified.
@@ -153,7 +153,9 @@ export class Live<T> extends EventTarget implements AsyncDisposable {
   /** Returns the current value, which keeps its identity until the next change. Needs no `this`. */
   readonly getSnapshot: () => T = () => this.value;
 
-  /** Calls `listener` after each change, and returns a function that unsubscribes. Needs no `this`. */
+  /**
+   * Calls `listener` after each change, and returns a function that unsubscribes. Needs no `this`.
+   */
   readonly subscribe: (listener: () => void) => () => void = (listener) => {
     const onChange = () => listener();
     this.addEventListener("change", onChange);

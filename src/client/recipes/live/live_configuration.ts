@@ -4,9 +4,9 @@ import type { KeyValue } from "../../kv/key_value.ts";
 import { Live, type LiveOptions } from "./live.ts";
 
 /**
- * Returns a live view of settings, one key each: with the prefix `web/`, `{ port: 80 }` reads `web/port`.
- * Strings are stored as plain text and all other types as JSON. A setting that is missing, is invalid JSON
- * or has another type than its default gets the default.
+ * Returns a live view of settings, one key each: with the prefix `web/`, `{ port: 80 }` reads
+ * `web/port`. Strings are stored as plain text and all other types as JSON. A setting that is
+ * missing, is invalid JSON or has another type than its default gets the default.
  *
  * @param prefix The common prefix of the keys, such as `web/`.
  *

@@ -17,7 +17,8 @@ export interface LiveListOptions extends LiveOptions {
 
 /**
  * Returns a live view of a range's decoded entries, in key order. An entry keeps its identity until
- * its key is written. A key that cannot be decoded is reported and left out, and the view continues.
+ * its key is written. A key that cannot be decoded is reported and left out, and the view
+ * continues.
  *
  * @param type A codec or schema, as for `typed`. Defaults to JSON without validation.
  *

@@ -84,7 +84,8 @@ export class Presence<T = unknown> extends Live<readonly ServiceEndpoint<T>[]> {
   /**
    * Joins a group until it is closed. After a failure, the participant does not join later.
    *
-   * @throws {KvorumError} if the server rejects the registration, or is unreachable until the deadline
+   * @throws {KvorumError} if the server rejects the registration, or is unreachable until the
+   * deadline
    */
   static async join<T = unknown>(
     client: KvorumClient,

@@ -20,7 +20,10 @@ export function beginAcquire(session: object, key: string): void {
   update(session, key, (users) => users.pendingCount++);
 }
 
-/** Records the end of that call. @param token Null if it has not acquired the lock. */
+/**
+ * Records the end of that call.
+ * @param token Null if it has not acquired the lock.
+ */
 export function endAcquire(session: object, key: string, token: number | null): void {
   update(session, key, (users) => {
     users.pendingCount--;

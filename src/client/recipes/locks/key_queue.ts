@@ -145,7 +145,8 @@ export function leaveQueue(session: Session, { key, token }: QueueEntry): Promis
 }
 
 /**
- * Deletes the entry after a failure. The caller's deadline may have passed, so it waits only briefly.
+ * Deletes the entry after a failure. The caller's deadline may have passed, so it waits only
+ * briefly.
  *
  * @param token Leave it out after an error, since the key's creation revision may then be unknown.
  */

@@ -59,7 +59,8 @@ export class HeldLock implements AsyncDisposable {
 
   /**
    * Releases the lock.
-   * @throws {KvorumError} if the request fails. The client retries for as long as the session lasts.
+   * @throws {KvorumError} if the request fails. The client retries for as long as the session
+   * lasts.
    */
   async release(): Promise<void> {
     if (this.#isReleased) return;
@@ -73,7 +74,10 @@ export class HeldLock implements AsyncDisposable {
   }
 }
 
-/** Enters a queue if no entry is ahead. @returns null otherwise */
+/**
+ * Enters a queue if no entry is ahead.
+ * @returns null otherwise
+ */
 function tryQueue(
   session: Session,
   toQueue: () => KeyQueue,

@@ -6,15 +6,18 @@ import { untilPermitted } from "./turns.ts";
 
 /** Options of {@linkcode semaphore}. */
 export interface SemaphoreOptions extends HoldOptions {
-  /** How many functions may run at a time across the cluster. Required; all callers must pass the same. */
+  /**
+   * How many functions may run at a time across the cluster. Required; all callers must pass the
+   * same.
+   */
   readonly permits?: number;
   /** @deprecated Use `permits`. */
   readonly places?: number;
 }
 
 /**
- * Runs a function while holding one of a fixed number of permits, and returns its result. Permits are
- * granted in arrival order. That of a crashed process is released within `ttlSeconds`.
+ * Runs a function while holding one of a fixed number of permits, and returns its result. Permits
+ * are granted in arrival order. That of a crashed process is released within `ttlSeconds`.
  *
  * @throws {SessionLostError} if the permit was lost before the function finished
  * @throws {LockBusyError} if all permits are still taken after `deadlineMs`

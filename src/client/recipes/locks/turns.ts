@@ -74,7 +74,10 @@ export async function untilPermitted(
   }
 }
 
-/** Whether no entry is ahead. @throws {SessionLostError} if the entry has been deleted */
+/**
+ * Whether no entry is ahead.
+ * @throws {SessionLostError} if the entry has been deleted
+ */
 export async function isAtFront(
   { client }: Session,
   entry: QueueEntry,

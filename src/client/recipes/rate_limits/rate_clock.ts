@@ -1,4 +1,6 @@
-/** Times a rate limit's window by its lease. The lease's TTL shows which length of limit began it. */
+/**
+ * Times a rate limit's window by its lease. The lease's TTL shows which length of limit began it.
+ */
 import type { KvorumClient, WaitOptions } from "../../client.ts";
 import type { Window } from "./rate_window.ts";
 import { leaseAgeMs } from "../server_clock.ts";
@@ -42,8 +44,8 @@ export function wasOutlasted(client: KvorumClient, limit: TimedLimit): boolean {
 }
 
 /**
- * Returns a function that times a window. The age of the window that the client saw last is requested
- * at once, so that it shares the caller's next round trip.
+ * Returns a function that times a window. The age of the window that the client saw last is
+ * requested at once, so that it shares the caller's next round trip.
  */
 export function windowClock(
   client: KvorumClient,
@@ -87,7 +89,8 @@ async function isTtlOfLongerLimit(
   wait: WaitOptions,
 ): Promise<boolean> {
   if (ttlSeconds <= Math.max(Math.ceil(perSeconds), USUAL_TTL_SECONDS_MIN)) return false;
-  // The minimum grows with the election timeout, and only a grant shows it. That lease expires unused.
+  // The minimum grows with the election timeout, and only a grant shows it. That lease expires
+  // unused.
   const smallest = smallestTtls.get(client) ?? (await client.leases.grant(1, wait)).ttlSeconds;
   smallestTtls.set(client, smallest);
   return ttlSeconds > smallest;

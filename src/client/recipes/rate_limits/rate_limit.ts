@@ -65,7 +65,9 @@ export interface Permit {
   readonly isAllowed: boolean;
   /** How much of `count` is left in the window. */
   readonly remaining: number;
-  /** Time (ms) until a refused caller may retry: 0 if allowed, `Infinity` if `cost` exceeds `count`. */
+  /**
+   * Time (ms) until a refused caller may retry: 0 if allowed, `Infinity` if `cost` exceeds `count`.
+   */
   readonly retryAfterMs: number;
   /** A number in every result of `rateLimit`; see {@linkcode TimedPermit}. Your own may omit it. */
   // deno-lint-ignore no-explicit-any -- no other type may be omitted and still be read as a number
@@ -86,8 +88,8 @@ interface Decision {
 }
 
 /**
- * Counts a call against a cluster-wide, fixed-window rate limit. The cluster's clock times the window,
- * so client clocks do not matter. On etcd, times are rounded up to whole seconds.
+ * Counts a call against a cluster-wide, fixed-window rate limit. The cluster's clock times the
+ * window, so client clocks do not matter. On etcd, times are rounded up to whole seconds.
  *
  * @throws {KvorumError} `FAILED_PRECONDITION` if the key `name` holds other data
  * @throws {KvorumError} `DEADLINE_EXCEEDED` if other callers win every race for the key
@@ -193,7 +195,10 @@ async function decide(
   };
 }
 
-/** Lets a Durable Object decide, in one request. @returns null if nothing was decided or counted */
+/**
+ * Lets a Durable Object decide, in one request.
+ * @returns null if nothing was decided or counted
+ */
 async function decideInOwner(
   client: KvorumClient,
   { key, count, perSeconds }: Limit,
@@ -232,7 +237,10 @@ async function decideInClient(
   return await decideInClient(client, { ...limit, key }, cost, onlyReads, wait);
 }
 
-/** Decides without counting. @returns null if the key holds a longer limit's window */
+/**
+ * Decides without counting.
+ * @returns null if the key holds a longer limit's window
+ */
 async function inspect(
   client: KvorumClient,
   limit: Limit,

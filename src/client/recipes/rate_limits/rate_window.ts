@@ -1,13 +1,15 @@
 /**
- * The state of a rate limit's window is one key on a lease. Each allowed call writes the key once, so
- * its version counts the calls. The value is `[lasting][+EXTRA]`:
+ * The state of a rate limit's window is one key on a lease. Each allowed call writes the key once,
+ * so its version counts the calls. The value is `[lasting][+EXTRA]`:
  *
  * - `lasting` is added once the lease has been renewed after the first call, so that it covers the
- *   whole window. Until then, every caller renews the lease. Adding it is a write that counts no call.
+ *   whole window. Until then, every caller renews the lease. Adding it is a write that counts no
+ *   call.
  * - `EXTRA` is the sum of what calls have cost beyond 1 each.
  *
  * Invariant: if limits of different lengths share a name, the longest keeps the key. It replaces a
- * shorter limit's window, and a shorter limit counts in a key of its own instead of ending its window.
+ * shorter limit's window, and a shorter limit counts in a key of its own instead of ending its
+ * window.
  *
  * This file builds the transactions on that key, for the client and for a Durable Object.
  */
@@ -78,8 +80,8 @@ export function markLasting(key: Data, lease: bigint, extra: number): TxnRequest
 }
 
 /**
- * Deletes the key of a window that is over. Its lease has a minimum TTL in whole seconds and expires
- * late, so it only cleans up after windows that see no further call.
+ * Deletes the key of a window that is over. Its lease has a minimum TTL in whole seconds and
+ * expires late, so it only cleans up after windows that see no further call.
  */
 export function endWindow({ kv: { key, createRevision, lease } }: Window): TxnRequest {
   return txnRequest(

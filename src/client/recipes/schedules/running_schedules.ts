@@ -1,4 +1,7 @@
-/** Reports a lock that may be waiting for its own caller: a scheduled job holds the lock with its name. */
+/**
+ * Reports a lock that may be waiting for its own caller: a scheduled job holds the lock with its
+ * name.
+ */
 import { warnOnce } from "../../../platform/warnings.ts";
 import type { KvorumClient } from "../../client.ts";
 

@@ -18,14 +18,17 @@ import { queueRange, readLine } from "../locks/queue_reads.ts";
 import { runScheduledJob } from "./running_schedules.ts";
 import { type MissedRuns, Timetable } from "./timetable.ts";
 
-/** A waiting schedule reads its own clock at least this often, since timers stop while a host sleeps. */
+/**
+ * A waiting schedule reads its own clock at least this often, since timers stop while a host
+ * sleeps.
+ */
 const CLOCK_CHECK_MS = 60_000;
 
 /** Options of {@linkcode schedule}. Give either `cron` or `everySeconds`. */
 export interface ScheduleOptions extends Omit<HoldOptions, "deadlineMs"> {
   /**
-   * A crontab expression of minute, hour, day, month and weekday, such as `0 3 * * MON-FRI`, or one of
-   * `@hourly`, `@daily`, `@weekly`, `@monthly` and `@yearly`.
+   * A crontab expression of minute, hour, day, month and weekday, such as `0 3 * * MON-FRI`, or one
+   * of `@hourly`, `@daily`, `@weekly`, `@monthly` and `@yearly`.
    */
   readonly cron?: string;
   /**
@@ -37,8 +40,9 @@ export interface ScheduleOptions extends Omit<HoldOptions, "deadlineMs"> {
   /** A fixed interval in seconds, counted from 1970: 3600 runs on every full hour. */
   readonly everySeconds?: number;
   /**
-   * Which runs to make up after downtime or a slow run: `all` in order, only the `latest`, or `none`.
-   * With `none`, a run is skipped once it is late by a minute, or by half the time to the next run.
+   * Which runs to make up after downtime or a slow run: `all` in order, only the `latest`, or
+   * `none`. With `none`, a run is skipped once it is late by a minute, or by half the time to the
+   * next run.
    *
    * @default {"all"}
    */
@@ -55,12 +59,12 @@ export interface Run extends Held {
  * Runs a job on a schedule, in one of the processes that call this with the same name, until the
  * signal aborts or the client is closed.
  *
- * Runs that were missed while no process was up are made up in order, unless `missed` says otherwise.
- * A run is repeated, with a greater `token`, only if its process crashed or lost its session before
- * finishing it.
+ * Runs that were missed while no process was up are made up in order, unless `missed` says
+ * otherwise. A run is repeated, with a greater `token`, only if its process crashed or lost its
+ * session before finishing it.
  *
- * A changed `cron`, `timeZone` or `everySeconds` applies from the start of the first process that has
- * it. An earlier time is made up only if both the old and the new rule have it.
+ * A changed `cron`, `timeZone` or `everySeconds` applies from the start of the first process that
+ * has it. An earlier time is made up only if both the old and the new rule have it.
  *
  * Between runs, it holds no lease and makes no call.
  *

@@ -27,7 +27,9 @@ export type MissedRuns = "all" | "latest" | "none";
 
 /** A schedule's next step, as of one reading of its keys and the clocks. */
 interface NextRun {
-  /** The time at which a run is due, or null if the schedule must first record its start or rule. */
+  /**
+   * The time at which a run is due, or null if the schedule must first record its start or rule.
+   */
   readonly dueMs: number | null;
   readonly nowMs: number;
   /** Zero if the holder of the lock has something to do. */
@@ -68,7 +70,10 @@ export class Timetable {
     }
   }
 
-  /** Finds the next run, without writing. @throws {KvorumError} if the key holds other data */
+  /**
+   * Finds the next run, without writing.
+   * @throws {KvorumError} if the key holds other data
+   */
   async read(wait: WaitOptions): Promise<NextRun> {
     const client = this.#client;
     const [[last, storedRule = null], serverMs] = await Promise.all([
@@ -135,7 +140,9 @@ export class Timetable {
     return this.#missed === "none" && nowMs - latestMs > lateMsMax ? latestMs : latestMs - 1;
   }
 
-  /** Repeats a request without the rule's key if that is denied. Earlier releases did not need it. */
+  /**
+   * Repeats a request without the rule's key if that is denied. Earlier releases did not need it.
+   */
   async #withRuleIfPermitted<T>(send: (hasRule: boolean) => Promise<T>): Promise<T> {
     if (!this.#mayAccessRule) return await send(false);
     try {
@@ -153,7 +160,9 @@ export class Timetable {
   }
 }
 
-/** The earlier of two clocks, so that one wrong clock starts no run early, unless it is far behind. */
+/**
+ * The earlier of two clocks, so that one wrong clock starts no run early, unless it is far behind.
+ */
 function trustedMs(ownMs: number, serverMs: number, lastMs: number | null): number {
   const earlierMs = Math.min(ownMs, serverMs);
   const isBehind = lastMs !== null && earlierMs < lastMs - SKEW_MS_MAX;

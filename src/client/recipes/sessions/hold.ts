@@ -1,7 +1,7 @@
 /**
  * Recipes are coordination patterns built on the client's keys, leases and watches. Most use a
- * `Session` (`session.ts`), and locks and elections share the queue in `locks/key_queue.ts`. This file
- * has the two ways to run a user's function in a session: once (`runWhileHeld`) and repeatedly
+ * `Session` (`session.ts`), and locks and elections share the queue in `locks/key_queue.ts`. This
+ * file has the two ways to run a user's function in a session: once (`runWhileHeld`) and repeatedly
  * (`runInSessions`).
  */
 import { warnOnce } from "../../../platform/warnings.ts";
@@ -46,7 +46,8 @@ export interface Held {
 export type MaybeOptions<O, F> = [run: F] | [options: O, run: F];
 
 /**
- * Splits the arguments into options and a function. @throws {TypeError} if the function is missing
+ * Splits the arguments into options and a function.
+ * @throws {TypeError} if the function is missing
  */
 export function optionsAndRun<O extends object, F>(given: MaybeOptions<O, F>): [O, F] {
   const [options, run] = given.length === 1 ? [{}, given[0]] : given;
@@ -209,8 +210,9 @@ function isClosing({ status, shutdown }: KvorumClient): boolean {
 class HandlerFailure extends Error {}
 
 /**
- * Calls the user's function inside {@linkcode runInSessions}. Its errors reach the user even if they look like
- * the recipe's own, unless an aborted signal or an unreachable cluster explains them.
+ * Calls the user's function inside {@linkcode runInSessions}. Its errors reach the user even if
+ * they look like the recipe's own, unless an aborted signal or an unreachable cluster explains
+ * them.
  *
  * @param shouldRetry Selects further errors that the recipe retries.
  */

@@ -62,7 +62,10 @@ export interface SessionOptions extends WaitOptions {
   readonly ttlSeconds?: number;
 }
 
-/** Catches a client passed instead of a session. @throws {TypeError} if it is not a session */
+/**
+ * Catches a client passed instead of a session.
+ * @throws {TypeError} if it is not a session
+ */
 export function checkSession(session: Session): void {
   if (session instanceof Session) return;
   throw new TypeError("Invalid session: expected the result of await Session.open(client)");
@@ -186,7 +189,8 @@ export class Session implements AsyncDisposable {
   }
 
   /**
-   * Makes `client.close()` wait for the caller to close this session, instead of revoking its lease.
+   * Makes `client.close()` wait for the caller to close this session, instead of revoking its
+   * lease.
    *
    * Safety: a revoked lease would admit the next holder while the caller's function still runs.
    *
@@ -201,7 +205,8 @@ export class Session implements AsyncDisposable {
 
   /**
    * Revokes the lease, which deletes its keys and releases its locks.
-   * @throws {KvorumError} if the cluster is unreachable. The client retries until the lease has expired.
+   * @throws {KvorumError} if the cluster is unreachable. The client retries until the lease has
+   * expired.
    */
   async close(): Promise<void> {
     if (!this.lost.aborted) await (this.#revocation = this.#revoke("it was closed"));

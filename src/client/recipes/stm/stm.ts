@@ -48,9 +48,9 @@ export interface Transacted<T> {
  * It can read and write at most `--max-txn-ops` keys, 128 by default.
  *
  * @throws whatever the function throws
- * @throws {KvorumError} `DEADLINE_EXCEEDED` if no attempt commits within `deadlineMs` or, without that
- * option, if it conflicts for the client's `deadlineMs` while no other call of the client commits to
- * the contended keys
+ * @throws {KvorumError} `DEADLINE_EXCEEDED` if no attempt commits within `deadlineMs` or, without
+ * that option, if it conflicts for the client's `deadlineMs` while no other call of the client
+ * commits to the contended keys
  * @throws {OutcomeUnknownError} if the commit may have been applied but no response arrived
  *
  * @example Transfer money
@@ -84,13 +84,17 @@ export function transact<T>(
   return asWholeWrite(client, transacting);
 }
 
-/** A commit gets this long even at the deadline, since a shorter wait leaves its outcome unknown. */
+/**
+ * A commit gets this long even at the deadline, since a shorter wait leaves its outcome unknown.
+ */
 const COMMIT_MS_MIN = 1_000;
 /** No pause between two attempts is longer. */
 const CONFLICT_PAUSE_MS_MAX = 500;
 /** After this many conflicts, a call spends reads on timing its next attempt. */
 const STARVED_CONFLICTS = 4;
-/** Bounds those reads per attempt. A commit that waits for a disk takes about as long as they do. */
+/**
+ * Bounds those reads per attempt. A commit that waits for a disk takes about as long as they do.
+ */
 const POLLS_MAX = 32;
 /** The values that one request reads again after a conflict, well below a paged store's limit. */
 const REREAD_BYTES_MAX = 4_194_304;
@@ -104,8 +108,8 @@ async function attemptUntilCommitted<T>(
 ): Promise<Transacted<T>> {
   const { clock } = client;
   const calledMs = clock.nowMs();
-  // The client's deadline limits only a call that keeps losing to other clients. It never cuts a slow
-  // function short, nor the wait behind calls of this client.
+  // The client's deadline limits only a call that keeps losing to other clients. It never cuts a
+  // slow function short, nor the wait behind calls of this client.
   const timeLeftMs = () =>
     (deadlineMs === undefined ? turn.progressMs + client.deadlineMs : calledMs + deadlineMs) -
     clock.nowMs();

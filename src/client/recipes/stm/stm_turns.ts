@@ -55,7 +55,8 @@ export class Turn {
   }
 
   /**
-   * Joins the lines of some keys and waits for the calls ahead, unless this call has done so before.
+   * Joins the lines of some keys and waits for the calls ahead, unless this call has done so
+   * before.
    * @returns whether it had to wait
    */
   async take(keys: readonly string[], signal: AbortSignal): Promise<boolean> {

@@ -220,7 +220,8 @@ export class FeedHub implements StoreListener {
       try {
         group.readAhead(budget);
       } catch (error) {
-        // A cursor that needs the unreadable page gets this error from `take`. Other groups continue.
+        // A cursor that needs the unreadable page gets this error from `take`. Other groups
+        // continue.
         if (!this.store.parts.isReadFailure(error)) throw error;
       }
       this.#wakeAll(group);

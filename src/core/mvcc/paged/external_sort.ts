@@ -31,8 +31,8 @@ interface Run {
 /**
  * Sorts any number of entries by key in bounded memory, through temporary pages.
  *
- * Why: inserting keys into a large tree in random order reads and writes a page for each key. In key
- * order, each page is written once.
+ * Why: inserting keys into a large tree in random order reads and writes a page for each key. In
+ * key order, each page is written once.
  */
 export class ExternalSort {
   readonly #pager: Pager;
@@ -69,8 +69,8 @@ export class ExternalSort {
   }
 
   /**
-   * Yields all entries by key, those with equal keys in any order, and frees the temporary pages. It
-   * yields null after each step of work that has no entry to show.
+   * Yields all entries by key, those with equal keys in any order, and frees the temporary pages.
+   * It yields null after each step of work that has no entry to show.
    */
   *sorted(): Generator<SortedEntry | null, void> {
     if (this.#keys.count > 0) this.#spill();

@@ -8,8 +8,9 @@ const INLINE_SHARE = 1 / 16;
 const LINK_BYTES = REF_BYTES + 4;
 
 /**
- * Keeps tree nodes small whatever the keys. The _stored form_ of a short key is the key itself. That of
- * a long one is its beginning and a link to a page with the whole key, which the entry owns.
+ * Keeps tree nodes small whatever the keys. The _stored form_ of a short key is the key itself.
+ * That of a long one is its beginning and a link to a page with the whole key, which the entry
+ * owns.
  */
 export class LongKeys {
   /** The length of the longest short key. Any longer stored form is that of a long key. */

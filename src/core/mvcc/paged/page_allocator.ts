@@ -11,7 +11,10 @@ const FREE_PAGES_MAX = 2_048;
 /** IDs and epochs are stored in 32 bits. */
 const NUMBER_MAX = 0xffff_ffff;
 
-/** The pages that were replaced during one epoch. Two arrays take a fraction of the memory of objects. */
+/**
+ * The pages that were replaced during one epoch. Two arrays take a fraction of the memory of
+ * objects.
+ */
 interface Retired {
   readonly epoch: number;
   /** Negated for an oversized page. */
@@ -22,19 +25,23 @@ interface Retired {
 /**
  * Decides which ID a page gets, and when an ID may be used again.
  *
- * An _epoch_ ends at each checkpoint or pin. A page is part of the state at the end of every epoch from
- * the one that allocated it until before the one that retired it.
+ * An _epoch_ ends at each checkpoint or pin. A page is part of the state at the end of every epoch
+ * from the one that allocated it until before the one that retired it.
  *
  * Invariant: an ID is reused or deleted only if its page is in no pinned state, not in the last
  * published checkpoint, and not in any later one.
  */
 export class PageAllocator {
   #epoch = 1;
-  /** The epochs of the last published checkpoint and of all later ones, which may also be durable. */
+  /**
+   * The epochs of the last published checkpoint and of all later ones, which may also be durable.
+   */
   #checkpoints: number[] = [];
   #nextId = 1;
   #free: number[] = [];
-  /** Unused oversized pages. They are deleted, so that free pages hold a bounded number of bytes. */
+  /**
+   * Unused oversized pages. They are deleted, so that free pages hold a bounded number of bytes.
+   */
   #oversized: number[] = [];
   /** Oldest first. */
   #retired: Retired[] = [];
@@ -117,7 +124,9 @@ export class PageAllocator {
     }
   }
 
-  /** Frees the pages that were kept only for checkpoints before that of `epoch`, which is durable. */
+  /**
+   * Frees the pages that were kept only for checkpoints before that of `epoch`, which is durable.
+   */
   published(epoch: number): void {
     this.#checkpoints = this.#checkpoints.filter((other) => other >= epoch);
     this.freeRetired();

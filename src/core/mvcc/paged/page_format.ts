@@ -6,7 +6,8 @@
  *     20  u32  epoch
  *     24  content
  *
- * The ID and the epoch expose a page that is intact but misplaced or outdated, as after a lost write.
+ * The ID and the epoch expose a page that is intact but misplaced or outdated, as after a lost
+ * write.
  */
 import { contentSums } from "../content_sums.ts";
 
@@ -38,7 +39,10 @@ export class CorruptedPageError extends Error {
   }
 }
 
-/** Runs a read that changes nothing. If it needs an unreadable page, reports that and returns undefined. */
+/**
+ * Runs a read that changes nothing. If it needs an unreadable page, reports that and returns
+ * undefined.
+ */
 export function unlessCorrupted<T>(
   read: () => T,
   onLost?: (error: CorruptedPageError) => void,

@@ -86,7 +86,9 @@ export class PagedContainers implements Containers {
     return !(error instanceof InvariantError);
   }
 
-  /** Writes the state that is not in pages. It may add a page, so it precedes a checkpoint or pin. */
+  /**
+   * Writes the state that is not in pages. It may add a page, so it precedes a checkpoint or pin.
+   */
   save(writer: ByteWriter): void {
     this.log.sealOversizedTail();
     this.log.save(writer);

@@ -26,8 +26,8 @@ interface Found {
 }
 
 /**
- * The keys of a store in one paged tree: key → revision of its newest record. A live key has a count of
- * 1, and the bytes of its key and value as its size.
+ * The keys of a store in one paged tree: key → revision of its newest record. A live key has a
+ * count of 1, and the bytes of its key and value as its size.
  *
  * An entry is valid only until the next lookup, so a cursor returns one at a time.
  */
@@ -124,7 +124,9 @@ export class PagedIndex implements KeyLookup, KeyOrder {
     this.#found = null;
   }
 
-  /** Sets a key's newest record. `aliveBytes` is the size of key and value, or 0 for a tombstone. */
+  /**
+   * Sets a key's newest record. `aliveBytes` is the size of key and value, or 0 for a tombstone.
+   */
   setNewest(key: Uint8Array, main: number, sub: number, aliveBytes: number): void {
     this.#value.setFloat64(0, main, true);
     this.#value.setUint32(8, sub, true);

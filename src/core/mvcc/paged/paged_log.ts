@@ -44,11 +44,11 @@ export class LogPage {
 }
 
 /**
- * The records of a store in page-sized segments, with a directory from revision to page. Only the tail
- * is always in memory. A record larger than a page has an oversized page of its own.
+ * The records of a store in page-sized segments, with a directory from revision to page. Only the
+ * tail is always in memory. A record larger than a page has an oversized page of its own.
  *
- * A record that compaction has made unreachable is first marked _dead_ in the directory, and removed
- * when its page is rewritten. Readers skip it, but `find` does not.
+ * A record that compaction has made unreachable is first marked _dead_ in the directory, and
+ * removed when its page is rewritten. Readers skip it, but `find` does not.
  */
 export class PagedLog extends RecordLog {
   /** The number of records appended since the log was created or loaded. */
@@ -126,7 +126,10 @@ export class PagedLog extends RecordLog {
     this.#directory.set(position, value, 0, page.length);
   }
 
-  /** @throws {CorruptedPageError} If the end of the directory is unreadable, so that no page can follow. */
+  /**
+   * @throws {CorruptedPageError} If the end of the directory is unreadable, so that no page can
+   * follow.
+   */
   requireAppendable(): void {
     this.#directory.find(this.#positionOf(Infinity, 0));
   }
@@ -246,8 +249,8 @@ export class PagedLog extends RecordLog {
   }
 
   /**
-   * Marks a record as dead, unless it is already dead or removed. It must not be in the tail. Returns
-   * the page that it read, or null.
+   * Marks a record as dead, unless it is already dead or removed. It must not be in the tail.
+   * Returns the page that it read, or null.
    */
   markDead(main: number, sub: number): LogPage | null {
     assert(!this.isInTail(main, sub), "The tail must be sealed before its records die");
@@ -265,8 +268,9 @@ export class PagedLog extends RecordLog {
   }
 
   /**
-   * Removes a page's dead records, and joins the rest to the previous page if both fit in one. It reads
-   * all that it needs before it changes anything, so an unreadable page leaves the log as it was.
+   * Removes a page's dead records, and joins the rest to the previous page if both fit in one. It
+   * reads all that it needs before it changes anything, so an unreadable page leaves the log as it
+   * was.
    */
   rewrite(page: LogPage): void {
     const keptBytes = page.byteLength - page.deadBytes;
@@ -307,7 +311,9 @@ function pageOf(entry: TreeEntry | null): LogPage | null {
   return entry === null ? null : new LogPage(entry);
 }
 
-/** Holds one page at a time, and finds the next by revision, so pages may be rewritten meanwhile. */
+/**
+ * Holds one page at a time, and finds the next by revision, so pages may be rewritten meanwhile.
+ */
 class PagedReader implements RecordReader {
   segment: Segment;
   offset = 0;

@@ -8,8 +8,8 @@ import type { PagedIndex } from "./paged_index.ts";
 import type { LogPage, PagedLog } from "./paged_log.ts";
 
 /**
- * A page is rewritten once this share of it is dead. Each rewritten byte then frees half a byte, and
- * dead records add at most half to the store's size.
+ * A page is rewritten once this share of it is dead. Each rewritten byte then frees half a byte,
+ * and dead records add at most half to the store's size.
  */
 const DEAD_SHARE = 1 / 3;
 /** The least that one access to a record or key costs in a step's budget: reading a page. */
@@ -20,13 +20,14 @@ export const ACCESS_BYTES = 8_192;
  * store. It walks the records that compaction has passed: each makes its predecessor dead, and a
  * tombstone also itself.
  *
- * Invariant: a record is dead only if all earlier records of its key are. The records that are not dead
- * therefore always form a valid store, in which no deleted key reappears.
+ * Invariant: a record is dead only if all earlier records of its key are. The records that are not
+ * dead therefore always form a valid store, in which no deleted key reappears.
  */
 export class PagedScrub {
   /**
-   * The unreadable page at which the scrub waits, until the next compaction or start tries again. Safety:
-   * skipping the page would break the invariant. The store serves all other pages meanwhile.
+   * The unreadable page at which the scrub waits, until the next compaction or start tries again.
+   * Safety: skipping the page would break the invariant. The store serves all other pages
+   * meanwhile.
    */
   blockedBy: CorruptedPageError | null = null;
   readonly #log: PagedLog;
@@ -78,7 +79,8 @@ export class PagedScrub {
 
   /** Starts or extends the walk after the compact revision has advanced. */
   begin(previousRevision: number): void {
-    // Safety: the compaction is committed, and must not fail. The walk tries again, and reports the page.
+    // Safety: the compaction is committed, and must not fail. The walk tries again, and reports the
+    // page.
     unlessCorrupted(() => this.#log.sealTail());
     this.blockedBy = null;
     // The previous compact revision kept all its records, so it is walked again.

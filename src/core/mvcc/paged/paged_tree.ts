@@ -38,8 +38,8 @@ interface Step {
 }
 
 /**
- * A counted, copy-on-write B+tree from keys of any length to short values. Each entry has two weights,
- * a count and a size, whose sums over any interval take two descents.
+ * A counted, copy-on-write B+tree from keys of any length to short values. Each entry has two
+ * weights, a count and a size, whose sums over any interval take two descents.
  */
 export class PagedTree {
   /** Changes whenever the tree does. */
@@ -167,7 +167,10 @@ export class PagedTree {
     }
   }
 
-  /** Yields the entries in key order, and reports each interval that it skips for an unreadable page. */
+  /**
+   * Yields the entries in key order, and reports each interval that it skips for an unreadable
+   * page.
+   */
   *readableEntries(
     onLost: (error: CorruptedPageError, interval: KeyInterval) => void,
     ref: PageRef | null = this.#root,
@@ -223,8 +226,8 @@ export class PagedTree {
   }
 
   /**
-   * Splits the last node of a path if the entry at `inserted` has overfilled it, and then each ancestor
-   * that overflows in turn. It stores the split nodes and removes them from the path.
+   * Splits the last node of a path if the entry at `inserted` has overfilled it, and then each
+   * ancestor that overflows in turn. It stores the split nodes and removes them from the path.
    */
   #splitUpward(path: Step[], inserted: number): void {
     const { ref, node } = path[path.length - 1];

@@ -1,11 +1,13 @@
 /**
  * The containers of a store that is larger than memory.
  *
- * A {@linkcode Pager} caches checksummed, copy-on-write pages of a {@linkcode PageMedium}. `PagedTree`
- * is a counted B+tree of such pages. On it, `PagedLog` holds the records and `PagedIndex` the keys, and
- * `PagedScrub` removes compacted records. `PagedContainers` joins them for an `MvccStore`.
+ * A {@linkcode Pager} caches checksummed, copy-on-write pages of a {@linkcode PageMedium}.
+ * `PagedTree` is a counted B+tree of such pages. On it, `PagedLog` holds the records and
+ * `PagedIndex` the keys, and `PagedScrub` removes compacted records. `PagedContainers` joins them
+ * for an `MvccStore`.
  *
- * The caller's log alone makes a write durable: after a crash it is replayed over the last checkpoint.
+ * The caller's log alone makes a write durable: after a crash it is replayed over the last
+ * checkpoint.
  *
  * @module
  */
@@ -26,7 +28,10 @@ const CACHE_BYTES = 8 * 1_048_576;
 const SLOT_BYTES = 2_048;
 /** Eviction stops at this share of the cache, so that dirty pages are written in batches. */
 const TRIMMED_SHARE = 7 / 8;
-/** Dirty pages up to this share of the cache are not evicted, so that reads after a replay write nothing. */
+/**
+ * Dirty pages up to this share of the cache are not evicted, so that reads after a replay write
+ * nothing.
+ */
 const KEPT_DIRTY_SHARE = 1 / 2;
 /** A new page adds this much to `Pager.work`. */
 const NEW_PAGE_WORK = 64;
@@ -40,8 +45,8 @@ export interface PageMedium {
   /** Returns a page's bytes, which the caller may modify, or null if there is no such page. */
   read(id: number): Uint8Array | null;
   /**
-   * Creates or replaces pages. They must be durable no later than a checkpoint that is saved afterwards.
-   * A page has at most 8,024 bytes, unless it holds one larger record or key.
+   * Creates or replaces pages. They must be durable no later than a checkpoint that is saved
+   * afterwards. A page has at most 8,024 bytes, unless it holds one larger record or key.
    */
   write(pages: readonly (readonly [id: number, bytes: Uint8Array])[]): void;
   /** Deletes pages. Some may not exist. */
@@ -62,9 +67,9 @@ export interface PagingOptions {
   /** The page size of a new store, for tests. An existing store keeps its own. */
   readonly pageBytes?: number | undefined;
   /**
-   * Called when the medium starts to fail a write or delete that can wait. The pager retries it, at the
-   * latest in the next checkpoint. Until then it holds the pages in memory, so the caller must limit
-   * further changes, or throw here to fail the current one.
+   * Called when the medium starts to fail a write or delete that can wait. The pager retries it, at
+   * the latest in the next checkpoint. Until then it holds the pages in memory, so the caller must
+   * limit further changes, or throw here to fail the current one.
    */
   readonly onWriteFailed?: ((error: unknown) => void) | undefined;
 }
@@ -110,16 +115,18 @@ interface Slot {
 }
 
 /**
- * A bounded cache of copy-on-write pages. Any call may evict any page, so a caller that changes a page
- * passes it to `replace` afterwards.
+ * A bounded cache of copy-on-write pages. Any call may evict any page, so a caller that changes a
+ * page passes it to `replace` afterwards.
  *
- * Invariant: a page that a published checkpoint reaches is never overwritten. A dirty page can therefore
- * be written at any time.
+ * Invariant: a page that a published checkpoint reaches is never overwritten. A dirty page can
+ * therefore be written at any time.
  */
 export class Pager {
   readonly pageBytes: number;
   readonly counts: PageCounts = { reads: 0, writes: 0, deletes: 0 };
-  /** The cost of all uses so far, whatever was cached. An access to a page of normal size counts 1. */
+  /**
+   * The cost of all uses so far, whatever was cached. An access to a page of normal size counts 1.
+   */
   work = 0;
   readonly #options: PagingOptions;
   readonly #cacheBytes: number;
@@ -296,7 +303,10 @@ export class Pager {
     this.#options.onWriteFailed?.(error);
   }
 
-  /** Rejects all further use, because a change was interrupted and the cached pages are inconsistent. */
+  /**
+   * Rejects all further use, because a change was interrupted and the cached pages are
+   * inconsistent.
+   */
   fail(cause: unknown): void {
     this.#failure ??= new Error("Cannot use the store after a failed change; open it again", {
       cause,

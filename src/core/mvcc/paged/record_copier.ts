@@ -1,7 +1,9 @@
 import { AT_VALUE_BYTES, LEASE_BYTES, RECORD_HEADER_BYTES } from "../record.ts";
 import { type RecordAddress, type RecordCopier, Segment } from "../segment.ts";
 
-/** Small records share buffers of this size, which is also the most that one of them keeps alive. */
+/**
+ * Small records share buffers of this size, which is also the most that one of them keeps alive.
+ */
 const ARENA_BYTES = 8_192;
 
 /** Appends a copy of a record to a segment, and returns its offset there. */
@@ -12,7 +14,9 @@ export function copyRecord(target: Segment, source: Segment, offset: number): nu
   return to;
 }
 
-/** Copies records out of their pages, so that a result of n keys does not keep n pages in memory. */
+/**
+ * Copies records out of their pages, so that a result of n keys does not keep n pages in memory.
+ */
 export class ArenaCopier implements RecordCopier {
   #arena = new Segment(0, ARENA_BYTES);
 

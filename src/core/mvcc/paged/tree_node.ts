@@ -8,8 +8,8 @@
  *      9  u48  size
  *     15  stored key, then value
  *
- * In an inner node the value refers to a child, the two weights are the child's sums, and the key is a
- * lower bound of the child's keys. The first entry's key is empty.
+ * In an inner node the value refers to a child, the two weights are the child's sums, and the key
+ * is a lower bound of the child's keys. The first entry's key is empty.
  */
 import { assert } from "../../../base/assert.ts";
 import type { LongKeys } from "./long_keys.ts";

@@ -100,7 +100,9 @@ class HistoryBatch {
   #lastRevision = 0;
   #revisions = 0;
   #bytes = 0;
-  /** The index of the last revision's first event, and the size of that revision's keys and values. */
+  /**
+   * The index of the last revision's first event, and the size of that revision's keys and values.
+   */
   #revisionStart = 0;
   #revisionBytes = 0;
   #isTooLarge = false;

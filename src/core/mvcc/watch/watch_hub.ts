@@ -147,7 +147,9 @@ export class WatchHub implements StoreListener, StreamHub {
     this.#unmatched = this.store.log.readFrom(revision);
   }
 
-  /** Gathers more events of the current commit, within the budget. Returns whether none are left. */
+  /**
+   * Gathers more events of the current commit, within the budget. Returns whether none are left.
+   */
   #matchMore(revision: number, budget: StepBudget): boolean {
     const reader = this.#unmatched;
     if (reader === null) return true;
@@ -190,8 +192,9 @@ export class WatchHub implements StoreListener, StreamHub {
       return this.#deliver(budget);
     } catch (error) {
       if (!this.store.parts.isReadFailure(error)) throw error;
-      // Safety: the commit is partly matched, so resuming would skip an event. Each watcher reads it
-      // from history instead, and one that needs the unreadable page gets this error from `take`.
+      // Safety: the commit is partly matched, so resuming would skip an event. Each watcher reads
+      // it from history instead, and one that needs the unreadable page gets this error from
+      // `take`.
       this.#readHistoryAfter(this.store.revision);
       return true;
     }

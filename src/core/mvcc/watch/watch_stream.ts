@@ -278,7 +278,8 @@ export class WatchStream implements WatcherOwner {
     }
     const events = readHistory(store, watcher);
     if (events === "too large") {
-      // Why: every client recovers from a compaction by reading the keys again, which it can do in pages.
+      // Why: every client recovers from a compaction by reading the keys again, which it can do in
+      // pages.
       return this.#cancelAsCompacted(watcher, watcher.nextRevision + 1, "revision too large");
     }
     this.#unsynced.delete(watcher);

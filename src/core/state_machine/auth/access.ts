@@ -48,12 +48,17 @@ export function mayTxn(user: UserRights, { compare, success, failure }: TxnReque
     success.every(may) && failure.every(may);
 }
 
-/** An increment requires read and write access to its key; an expiring put or a touch, write access. */
+/**
+ * An increment requires read and write access to its key; an expiring put or a touch, write access.
+ */
 export function mayExtendedTxn(user: UserRights, request: ExtendedTxnRequest): boolean {
   return user.isRoot || mayTxn(user, outlineOfTxn(request));
 }
 
-/** A `Next` requires read and write access to all keys of its queue, and permission for its transaction. */
+/**
+ * A `Next` requires read and write access to all keys of its queue, and permission for its
+ * transaction.
+ */
 export function mayNext(user: UserRights, request: NextRequest): boolean {
   return user.isRoot || mayTxn(user, outlineOfNext(request));
 }

@@ -10,7 +10,10 @@ import type { RequestAttempt } from "../../../proto/command.ts";
 import { TokenScope } from "../../../proto/tokens.ts";
 import { grantedKeys, UserRights } from "./user_rights.ts";
 
-/** Past this the least recently used login is dropped, and its token is verified again when it is next used. */
+/**
+ * Past this the least recently used login is dropped, and its token is verified again when it is
+ * next used.
+ */
 const LOGINS_MAX = 16_384;
 /** The low bits of a lease ID, which identify the bearer that the lease was granted to. */
 const OWNER_MASK = 0xffff_ffffn;
@@ -85,9 +88,9 @@ export class ScopedRights extends UserRights {
   }
 
   /**
-   * Safety: the log checks only the issuer's rights, so a key may be attached between this check and the
-   * command. Bearers therefore never share a lease, not even an empty one. The exception is the lease
-   * of a key that they may all write, since each of them can end that key anyway.
+   * Safety: the log checks only the issuer's rights, so a key may be attached between this check
+   * and the command. Bearers therefore never share a lease, not even an empty one. The exception is
+   * the lease of a key that they may all write, since each of them can end that key anyway.
    */
   override mayWriteKeysOf(id: LeaseId): boolean {
     if (id === 0n) return true;
@@ -104,8 +107,8 @@ export function grants({ permType }: Permission, wanted: number): boolean {
 /**
  * The scoped tokens that this server has verified.
  *
- * Safety: this is not replicated state. Its logins are negative, and the log cannot encode those, so
- * applying an entry never depends on it.
+ * Safety: this is not replicated state. Its logins are negative, and the log cannot encode those,
+ * so applying an entry never depends on it.
  */
 export class ScopedLogins {
   readonly #byToken = new Map<string, number>();

@@ -1,6 +1,7 @@
 /**
  * A versionstamp is the revision that last changed an entry, as ten bytes that sort in revision
- * order. An imported database may add a base, so that its versionstamps continue those of its source.
+ * order. An imported database may add a base, so that its versionstamps continue those of its
+ * source.
  */
 const STAMP_BYTES = 10;
 const REVISION_BYTES = 8;

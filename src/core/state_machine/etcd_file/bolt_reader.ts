@@ -31,7 +31,10 @@ export function isBoltFile(source: ByteSource): boolean {
     viewOf(source.read(META.magic, 4)).getUint32(0, true) === MAGIC;
 }
 
-/** Reads the top-level buckets of a bbolt file. Every method throws `MalformedBytesError` for a bad file. */
+/**
+ * Reads the top-level buckets of a bbolt file. Every method throws `MalformedBytesError` for a bad
+ * file.
+ */
 export class BoltReader {
   readonly #source: ByteSource;
   readonly #pageBytes: number;

@@ -22,7 +22,10 @@ const BRANCH_CHILDREN_MAX = 100;
 const FREELIST_PAGE = 2;
 const ROOT_PAGE = 3;
 
-/** Buckets by name. Each function is called twice, and yields the same pairs in key order both times. */
+/**
+ * Buckets by name. Each function is called twice, and yields the same pairs in key order both
+ * times.
+ */
 export type Buckets = Readonly<Record<string, () => Iterable<Pair>>>;
 
 /** A bbolt file that has been laid out and is produced as it is read. */

@@ -4,14 +4,19 @@ import { defineMessage, int64, int64Id } from "../../../proto/schema.ts";
 import { viewOf } from "./bolt_format.ts";
 import { fail } from "./bolt_reader.ts";
 
-/** A value of the bucket "lease". Times are in seconds; a remaining time of 0 means the full TTL. */
+/**
+ * A value of the bucket "lease". Times are in seconds; a remaining time of 0 means the full TTL.
+ */
 export const StoredLease = /* @__PURE__ */ defineMessage(() => ({
   id: int64Id(1),
   ttl: int64(2),
   remainingTtl: int64(3),
 }));
 
-/** A key of the bucket "key": 8 bytes main revision, "_", 8 bytes sub-revision, and "t" for a deletion. */
+/**
+ * A key of the bucket "key": 8 bytes main revision, "_", 8 bytes sub-revision, and "t" for a
+ * deletion.
+ */
 export interface RevisionKey {
   readonly main: number;
   readonly sub: number;

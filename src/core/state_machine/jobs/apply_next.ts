@@ -50,8 +50,8 @@ export function rangesToFinish(keys: QueueKeys, finished: readonly FinishedJob[]
 }
 
 /**
- * Applies a `Next`. A NOSPACE alarm does not reject it, because only workers can shrink a backlog; the
- * API keeps it within the headroom.
+ * Applies a `Next`. A NOSPACE alarm does not reject it, because only workers can shrink a backlog;
+ * the API keeps it within the headroom.
  *
  * Safety: writes cannot be rolled back, so nothing after the transaction may fail.
  */

@@ -2,7 +2,8 @@
  * The keys of a queue, as `client/recipes/jobs/layout/keys.ts` describes them. Names and IDs are
  * strings with one character per byte.
  *
- * Safety: everything in this folder is part of the log's format. Other behaviour needs another command.
+ * Safety: everything in this folder is part of the log's format. Other behaviour needs another
+ * command.
  */
 import { EMPTY_BYTES, latin1, prefixEnd } from "../../../base/bytes.ts";
 import { create } from "../../../proto/codec.ts";
@@ -89,14 +90,18 @@ export class QueueKeys {
     return hasOnePart ? { key: this.firstPartOf(id), rangeEnd: EMPTY_BYTES } : this.dataOf(id);
   }
 
-  /** The hints to the dead letters that had a `jobId`, which they hold as `encodeURIComponent` does. */
+  /**
+   * The hints to the dead letters that had a `jobId`, which they hold as `encodeURIComponent` does.
+   */
   failedOf(jobId: Uint8Array): KeyRange {
     const escape = (it: string) =>
       `%${it.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`;
     return withPrefix(this.keyOf(".failed", `${latin1(jobId).replace(/[^\w!'()*.~-]/g, escape)}/`));
   }
 
-  /** The ID of the job that an item or a record below `.retry` stands for. Null for any other key. */
+  /**
+   * The ID of the job that an item or a record below `.retry` stands for. Null for any other key.
+   */
   idOf(name: string, modRevision: number): string | null {
     if (name.startsWith(this.itemPrefix)) {
       const itemId = name.slice(this.itemPrefix.length);
@@ -120,8 +125,8 @@ export function itemIdOf(id: string): string {
 }
 
 /**
- * An etcd transaction that covers every key and lease that a `Next` may read or write. Permissions and
- * footprints judge it in place of the command, whose keys are unknown until it is applied.
+ * An etcd transaction that covers every key and lease that a `Next` may read or write. Permissions
+ * and footprints judge it in place of the command, whose keys are unknown until it is applied.
  */
 export function outlineOfNext(request: NextRequest): TxnRequest {
   const { ranges } = new QueueKeys(request);

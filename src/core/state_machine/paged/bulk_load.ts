@@ -20,8 +20,8 @@ const AT_LEASE = 16;
 const VALUE_BYTES = 24;
 
 /**
- * Fills empty paged containers. Records go straight to the log. Keys and leases are sorted first, so that
- * the time does not depend on their order.
+ * Fills empty paged containers. Records go straight to the log. Keys and leases are sorted first,
+ * so that the time does not depend on their order.
  */
 export class BulkLoad {
   readonly #state: PagedState;

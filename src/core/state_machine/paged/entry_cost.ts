@@ -51,10 +51,11 @@ interface CostedState {
 }
 
 /**
- * Estimates the storage and memory that applying the commands of one entry takes. It changes nothing.
+ * Estimates the storage and memory that applying the commands of one entry takes. It changes
+ * nothing.
  *
- * Safety: it also reads the records that the commands will read. If one of those reads failed after the
- * commit, so would every replay.
+ * Safety: it also reads the records that the commands will read. If one of those reads failed after
+ * the commit, so would every replay.
  */
 export class EntryCost {
   /** Whether any command puts a key or grants a lease. */
@@ -66,7 +67,9 @@ export class EntryCost {
   #readBytes = 0;
   #keyCount = 0;
   #indexLeafCount = 0;
-  /** What the commands so far may put, delete and take. It decides which jobs a `Next` can reach. */
+  /**
+   * What the commands so far may put, delete and take. It decides which jobs a `Next` can reach.
+   */
   readonly #putKeys: Uint8Array[] = [];
   readonly #deletes: (KeyRange & { count: number })[] = [];
   #takenCount = 0;
@@ -81,7 +84,9 @@ export class EntryCost {
     return this.#addedBytes + this.#readBytes;
   }
 
-  /** A changed page is copied, and any changed key may have its lease and deadline in a page each. */
+  /**
+   * A changed page is copied, and any changed key may have its lease and deadline in a page each.
+   */
   get storageBytes(): number {
     const { pageBytes, parts, leases } = this.#state;
     return this.#addedBytes + Math.min(this.#indexLeafCount * pageBytes, parts.indexBytes) +

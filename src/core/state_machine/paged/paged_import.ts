@@ -21,11 +21,14 @@ import { ByteQueue } from "./byte_queue.ts";
 import { emptyState, PagedMachine, type PagedState } from "./paged_machine.ts";
 
 /**
- * More than the longest small field: the start of the file, a lease, or an entry of the segment list.
- * Near the end of a file, fewer bytes may follow a field.
+ * More than the longest small field: the start of the file, a lease, or an entry of the segment
+ * list. Near the end of a file, fewer bytes may follow a field.
  */
 const FIELD_BYTES = 160;
-/** No part of a valid file is larger, so a corrupt length cannot make the import buffer without bound. */
+/**
+ * No part of a valid file is larger, so a corrupt length cannot make the import buffer without
+ * bound.
+ */
 const PART_BYTES_MAX = 2 * REQUEST_BYTES_LIMIT;
 /** Longer chunks are split, so that the queue stays small. */
 const CHUNK_BYTES = SEGMENT_BYTES / 4;
@@ -38,8 +41,9 @@ interface Tables {
 }
 
 /**
- * Builds a paged machine from the stream of a snapshot file, in bounded memory. Its pages mean nothing
- * until a checkpoint of the machine is published, so an import can be abandoned at any point.
+ * Builds a paged machine from the stream of a snapshot file, in bounded memory. Its pages mean
+ * nothing until a checkpoint of the machine is published, so an import can be abandoned at any
+ * point.
  */
 export class PagedImport {
   readonly #options: MachineOptions;
@@ -80,8 +84,8 @@ export class PagedImport {
   }
 
   /**
-   * Ends the file, and runs some milliseconds of the remaining work. Returns the machine, or null if
-   * more calls are needed.
+   * Ends the file, and runs some milliseconds of the remaining work. Returns the machine, or null
+   * if more calls are needed.
    *
    * @throws As `write` does, also if the file is truncated.
    */

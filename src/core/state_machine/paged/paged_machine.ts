@@ -1,9 +1,9 @@
 /**
- * A state machine whose keys, history and leases are in pages, so that it can exceed memory and opens in
- * constant time. It needs a synchronous medium that no other instance uses.
+ * A state machine whose keys, history and leases are in pages, so that it can exceed memory and
+ * opens in constant time. It needs a synchronous medium that no other instance uses.
  *
- * {@linkcode PagedMachine} takes checkpoints in place of snapshots. `PagedBackup` streams its state as an
- * ordinary snapshot file, and `PagedImport` builds one from such a file.
+ * {@linkcode PagedMachine} takes checkpoints in place of snapshots. `PagedBackup` streams its state
+ * as an ordinary snapshot file, and `PagedImport` builds one from such a file.
  *
  * @module
  */
@@ -92,10 +92,11 @@ function contentOf({ parts: { log, scrub }, leases }: PagedState): BackupContent
 }
 
 /**
- * A machine with its data in pages. Its results never depend on the layout of the pages or on the cache.
+ * A machine with its data in pages. Its results never depend on the layout of the pages or on the
+ * cache.
  *
- * Safety: a change that throws may have left the cached pages inconsistent, so the machine then rejects
- * every access to them. The last published checkpoint is unaffected.
+ * Safety: a change that throws may have left the cached pages inconsistent, so the machine then
+ * rejects every access to them. The last published checkpoint is unaffected.
  */
 export class PagedMachine extends Machine implements Freezer {
   declare readonly leases: PagedLeases;
@@ -175,17 +176,24 @@ export class PagedMachine extends Machine implements Freezer {
     return this.#pager.dirtyBytes;
   }
 
-  /** Set while the medium refuses so many of those pages that no further entry should be admitted. */
+  /**
+   * Set while the medium refuses so many of those pages that no further entry should be admitted.
+   */
   get refusal(): { readonly error: unknown } | null {
     return this.dirtyBytes > REFUSED_BYTES_MAX ? this.#pager.refusal : null;
   }
 
-  /** The `Pager.work` of the changes since the last published checkpoint, which a restart repeats. */
+  /**
+   * The `Pager.work` of the changes since the last published checkpoint, which a restart repeats.
+   */
   get unsavedWork(): number {
     return this.#unsavedWork;
   }
 
-  /** Whether a checkpoint would reclaim or save enough to be worth taking, even at the same log index. */
+  /**
+   * Whether a checkpoint would reclaim or save enough to be worth taking, even at the same log
+   * index.
+   */
   get needsCheckpoint(): boolean {
     return this.#pager.reclaimableCount >= RECLAIMABLE_PAGES_MAX ||
       this.#unsavedWork >= UNSAVED_WORK_MAX || this.refusal !== null ||
@@ -239,8 +247,8 @@ export class PagedMachine extends Machine implements Freezer {
   }
 
   /**
-   * Makes compaction remove every compacted record, however little of its page that frees. The first
-   * checkpoint after that also deletes the unused pages.
+   * Makes compaction remove every compacted record, however little of its page that frees. The
+   * first checkpoint after that also deletes the unused pages.
    */
   defragment(): void {
     this.#parts.scrub.purge();
@@ -285,7 +293,10 @@ export class PagedMachine extends Machine implements Freezer {
     return this.#backupOf(contentOf(state), state, origin, release);
   }
 
-  /** Like `beginBackup`, for what is readable. `salvage.check` must end before the backup is measured. */
+  /**
+   * Like `beginBackup`, for what is readable. `salvage.check` must end before the backup is
+   * measured.
+   */
   beginSalvage(
     origin: SnapshotOrigin,
   ): { salvage: PagedSalvage; revision: number; backup: PagedBackup } {
@@ -302,7 +313,8 @@ export class PagedMachine extends Machine implements Freezer {
     origin: SnapshotOrigin,
     release: () => void,
   ): PagedBackup {
-    // The paged level changes only how state is stored, so the previous release can restore the backup.
+    // The paged level changes only how state is stored, so the previous release can restore the
+    // backup.
     const level = unpagedLevel(this.level);
     const tables = new ByteWriter(1_024);
     for (const table of this.tables.slice(1)) table.snapshot(tables, level, true);

@@ -8,8 +8,8 @@ import type { PagedLeases } from "./paged_leases.ts";
 /**
  * What is readable of a frozen state: the live keys without their history, and the leases.
  *
- * Safety: a record is kept only if the index names it as its key's newest. An older one could hold a
- * value that a lost record has overwritten or deleted.
+ * Safety: a record is kept only if the index names it as its key's newest. An older one could hold
+ * a value that a lost record has overwritten or deleted.
  */
 export class PagedSalvage implements BackupContent {
   readonly lostPages: Set<number> = new Set();

@@ -7,7 +7,9 @@ import { durationFlag, numberFlag } from "../../flags/flags.ts";
 import type { Command, Invocation } from "../command.ts";
 import { byteProgress } from "../io/progress.ts";
 
-/** A failed scheduled backup is retried after this long, or after the interval if that is shorter. */
+/**
+ * A failed scheduled backup is retried after this long, or after the interval if that is shorter.
+ */
 const RETRY_MS = 60_000;
 
 async function backup(invocation: Invocation): Promise<number> {

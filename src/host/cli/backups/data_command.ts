@@ -130,7 +130,10 @@ function conditionFor(member: StoredMember, cutFrom: number): string {
     : "These entries may have been acknowledged to clients. Pass --confirm to discard them";
 }
 
-/** Describes the entries that a cut discards. @throws {CommandError} if the cut is impossible */
+/**
+ * Describes the entries that a cut discards.
+ * @throws {CommandError} if the cut is impossible
+ */
 function droppedBy(
   { stored, isSalvaged, entries, fault }: StoredMember,
   cutFrom: number,

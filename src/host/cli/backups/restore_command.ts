@@ -42,7 +42,8 @@ const MEMBER_FLAGS: readonly string[] = [
 ];
 
 /**
- * Why revisions may be skipped: caching clients, such as Kubernetes, trust a revision that they have seen.
+ * Why revisions may be skipped: caching clients, such as Kubernetes, trust a revision that they
+ * have seen.
  * Ref: etcdutl/snapshot/v3_snapshot.go.
  */
 async function restore(invocation: Invocation): Promise<number> {
@@ -131,7 +132,10 @@ async function restore(invocation: Invocation): Promise<number> {
   return invocation.done(lines.join("\n"), { dataDir, revision });
 }
 
-/** Takes the member's flags from `--config-file`, if it is given, so that they match those of `serve`. */
+/**
+ * Takes the member's flags from `--config-file`, if it is given, so that they match those of
+ * `serve`.
+ */
 async function withConfigFile(flags: FlagValues): Promise<FlagValues> {
   const path = flags.get("config-file");
   if (path === "") return flags;

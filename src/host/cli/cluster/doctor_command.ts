@@ -36,7 +36,9 @@ export async function reportOf(
   }
 }
 
-/** Without a leader a member cannot check a password or finish starting, but it serves its probes. */
+/**
+ * Without a leader a member cannot check a password or finish starting, but it serves its probes.
+ */
 async function lacksLeader(invocation: Invocation, endpoint: string): Promise<boolean> {
   const tls = tlsOf(invocation.flags);
   const url = new URL("/readyz/linearizable_read", httpUrlOf(endpointOf(endpoint, tls !== null)));

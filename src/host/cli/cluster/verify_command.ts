@@ -1,4 +1,7 @@
-/** `kvorum verify`: checks the guarantees of a running deployment with the workloads of `../verify/`. */
+/**
+ * `kvorum verify`: checks the guarantees of a running deployment with the workloads of
+ * `../verify/`.
+ */
 import { CommandError } from "../../../base/command_error.ts";
 import { formatId } from "../../../base/ids.ts";
 import { type KvorumClient, KvorumError, status } from "../../../client/mod.ts";
@@ -12,7 +15,9 @@ import { Activity, EXIT_CODES, printReport } from "./verify_report.ts";
 
 /** Every operation stays in memory until the end, and takes about 2 kB. */
 const REQUESTS_MAX = 200_000;
-/** After the run, the store has this long to come back for the last write, and then the clean-up. */
+/**
+ * After the run, the store has this long to come back for the last write, and then the clean-up.
+ */
 const RECOVERY_MS = 30_000;
 const PROGRESS_INTERVAL_MS = 1_000;
 /** If no WebSocket opens within this time, the command checks whether the server is etcd. */
@@ -88,7 +93,10 @@ function endpointName(endpoint: string): string {
   return endpoint.replace(/[?#].*/s, "").replace(/(?<=^|\/\/)[^/]*@/, "");
 }
 
-/** Runs the workloads, cleans up and prints the report. @returns the exit code */
+/**
+ * Runs the workloads, cleans up and prints the report.
+ * @returns the exit code
+ */
 export async function verifyWith(
   invocation: Invocation,
   participants: readonly Participant[],
@@ -143,7 +151,9 @@ export async function verifyWith(
   return EXIT_CODES[verdictOf(results)];
 }
 
-/** Aborts when an instance fails. It counts as a violation if the instance found its data changed. */
+/**
+ * Aborts when an instance fails. It counts as a violation if the instance found its data changed.
+ */
 function onFailedInstance(
   participants: readonly Participant[],
   { tally }: Verification,

@@ -1,6 +1,6 @@
 /**
- * The instances that a command with `--backend` runs in its own process. They neither compact nor enforce
- * a quota. Import this file dynamically, because it would slow down every other command.
+ * The instances that a command with `--backend` runs in its own process. They neither compact nor
+ * enforce a quota. Import this file dynamically, because it would slow down every other command.
  */
 import { stat } from "node:fs/promises";
 import type { SharedDatabase } from "../../../backend/serverless/database.ts";
@@ -21,8 +21,8 @@ import {
 } from "../../flags/level_flag.ts";
 
 /**
- * Calls `run` with a client of the store that `open` returns. If it fails after the database has, its
- * error gains the database's, which a client is not told.
+ * Calls `run` with a client of the store that `open` returns. If it fails after the database has,
+ * its error gains the database's, which a client is not told.
  */
 export async function withStore<T>(
   invocation: Invocation,
@@ -96,7 +96,10 @@ export async function openExisting(
   );
 }
 
-/** Says so if it creates the store, because that may come from a mistyped name. @throws {CommandError} */
+/**
+ * Says so if it creates the store, because that may come from a mistyped name.
+ * @throws {CommandError}
+ */
 export async function openOrCreate(
   invocation: Invocation,
   backend: BackendSettings,
@@ -114,7 +117,10 @@ export async function openOrCreate(
   return await openExisting(invocation, backend, resources, onEvent);
 }
 
-/** Opens `count` instances that share nothing but the database. @throws {CommandError} */
+/**
+ * Opens `count` instances that share nothing but the database.
+ * @throws {CommandError}
+ */
 export async function openInstances(
   invocation: Invocation,
   backend: BackendSettings,

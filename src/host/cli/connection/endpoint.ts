@@ -79,7 +79,10 @@ export function httpUrlOf(endpoint: string): string {
   return endpoint.includes("://") ? endpoint.replace(/^ws/, "http") : `http://${endpoint}`;
 }
 
-/** Validates an endpoint, and adds `https://` if TLS is configured. @throws {CommandError} */
+/**
+ * Validates an endpoint, and adds `https://` if TLS is configured.
+ * @throws {CommandError}
+ */
 export function endpointOf(text: string, isSecure: boolean): string {
   const url = isSecure && !text.includes("://") ? `https://${text}` : text;
   try {

@@ -105,7 +105,9 @@ const SERVER_ADVICE: readonly (readonly [condition: Condition, advice: string])[
   ["no leader", "the cluster has lost quorum; see kvorum status --cluster"],
 ];
 
-/** Advice for other errors, such as a runtime's failed connections, by a substring of the message. */
+/**
+ * Advice for other errors, such as a runtime's failed connections, by a substring of the message.
+ */
 const TEXT_ADVICE: readonly (readonly [part: string, advice: string])[] = [
   ["not capable", "a member is down, too old or pinned by --feature-level; see the server's log"],
   ["InvalidContentType", "the endpoint does not use TLS; use http://"],

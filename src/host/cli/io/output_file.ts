@@ -26,7 +26,10 @@ const LINKS_MAX = 40;
 /** How often to check whether a named pipe has a reader. */
 const READER_CHECK_MS = 50;
 
-/** Finds out what `given` names. @throws {CommandError} if it is a directory or cannot be examined */
+/**
+ * Finds out what `given` names.
+ * @throws {CommandError} if it is a directory or cannot be examined
+ */
 export function outputOf(given: string): Output {
   try {
     let path = given;
@@ -96,7 +99,8 @@ async function open({ kind, path }: Output, signal: AbortSignal): Promise<number
 
 /**
  * Waits for the reader of a named pipe, which a blocking `open` would do without heeding Ctrl-C.
- * @returns A non-blocking descriptor. Closing it before another one is open ends the reader's input.
+ * @returns A non-blocking descriptor. Closing it before another one is open ends the reader's
+ * input.
  */
 async function untilReader(path: string, signal: AbortSignal): Promise<number> {
   for (;;) {
@@ -111,8 +115,8 @@ async function untilReader(path: string, signal: AbortSignal): Promise<number> {
 }
 
 /**
- * Whether a descriptor is a pipe of the runtime itself, which has both ends, numbered in sequence. A
- * path such as /dev/fd/7 leads there if the shell's descriptor did not reach this process.
+ * Whether a descriptor is a pipe of the runtime itself, which has both ends, numbered in sequence.
+ * A path such as /dev/fd/7 leads there if the shell's descriptor did not reach this process.
  */
 function isRuntimePipe(path: string): boolean {
   const number = Number(basename(path));

@@ -66,7 +66,8 @@ export function readPipedLine(): string | null {
 }
 
 /**
- * Reads a line from a raw terminal, handling backspace and Ctrl-U. @throws {CommandError} if
+ * Reads a line from a raw terminal, handling backspace and Ctrl-U.
+ * @throws {CommandError} if
  * cancelled
  */
 export function readSecret(nextByte: () => number): string {

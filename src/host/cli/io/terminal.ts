@@ -11,7 +11,10 @@ export interface Terminal {
   write(bytes: Uint8Array): void;
   /** Writes a line to standard error. */
   printError(line: string): void;
-  /** Prompts for a password without echo. @throws {CommandError} if there is no terminal */
+  /**
+   * Prompts for a password without echo.
+   * @throws {CommandError} if there is no terminal
+   */
   promptPassword(prompt: string): Promise<string>;
   /** The next line of standard input; null if that is a terminal or has ended. */
   readPipedLine(): string | null;
@@ -53,8 +56,8 @@ export function processTerminal(signal: AbortSignal): Terminal {
       }
     },
     printError(line) {
-      // Safety: the terminal may have hung up, or the disk be full. That cannot be reported, and must
-      // not end `lock` while its program is still stopping.
+      // Safety: the terminal may have hung up, or the disk be full. That cannot be reported, and
+      // must not end `lock` while its program is still stopping.
       if (RUNTIME === "node") process.stderr.off("error", ignore).on("error", ignore);
       try {
         // deno-lint-ignore no-console

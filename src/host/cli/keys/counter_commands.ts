@@ -3,7 +3,10 @@ import { textFlag } from "../../flags/flags.ts";
 import type { Command, Invocation } from "../command.ts";
 import { parseNumber } from "../command_line.ts";
 
-/** The option that the flag `--ttl` selects. @throws {CommandError} */
+/**
+ * The option that the flag `--ttl` selects.
+ * @throws {CommandError}
+ */
 export function ttlOf({ flags }: Invocation): { readonly ttlSeconds?: number } {
   return flags.get("ttl") === "" ? {} : { ttlSeconds: parseSeconds(flags.get("ttl")) };
 }

@@ -50,7 +50,10 @@ export const DEL_FLAGS: readonly FlagSpec[] = [
   booleanFlag("prev-kv", "Print the deleted keys and values."),
 ];
 
-/** The range that `KEY [END]` and the flags select. @throws {CommandError} if they conflict */
+/**
+ * The range that `KEY [END]` and the flags select.
+ * @throws {CommandError} if they conflict
+ */
 export function rangeOf([key, end]: readonly (string | Uint8Array)[], flags: FlagValues): KeyRange {
   const [isPrefix, isOpen] = [flags.boolean("prefix"), flags.boolean("from-key")];
   if (Number(isPrefix) + Number(isOpen) + Number(end !== undefined) > 1) {
@@ -63,7 +66,10 @@ export function rangeOf([key, end]: readonly (string | Uint8Array)[], flags: Fla
   return key;
 }
 
-/** Converts the flags of `get` to range options. @throws {CommandError} */
+/**
+ * Converts the flags of `get` to range options.
+ * @throws {CommandError}
+ */
 export function rangeOptionsOf(flags: FlagValues): RangeOptions {
   const sortBy = flags.get("sort-by").toUpperCase();
   const order = flags.get("order").toUpperCase();

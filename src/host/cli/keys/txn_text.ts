@@ -47,7 +47,10 @@ const WORD = /"(?:[^"\\]|\\.)*"|'[^']*'|[^'"\s]\S*/g;
 const ESCAPE =
   /\\(?:x[0-9a-fA-F]{2}|u[0-9a-fA-F]{4}|U[0-9a-fA-F]{8}|[0-7]{3}|[abfnrtv\\'"])|[^\\]+/gy;
 
-/** Decodes a double-quoted string with Go's escapes. @throws {CommandError} */
+/**
+ * Decodes a double-quoted string with Go's escapes.
+ * @throws {CommandError}
+ */
 function unquote(quoted: string): Uint8Array {
   const inner = quoted.slice(1, -1);
   const encoder = new TextEncoder();
@@ -104,7 +107,10 @@ export interface TxnOperation {
 
 const COMPARISON = /^(\w+)\(("(?:[^"\\]|\\.)*")\)\s*(=|==|!=|<|>)\s*("(?:[^"\\]|\\.)*")$/;
 
-/** Reads a condition, such as `mod("key") > "0"`. @throws {CommandError} */
+/**
+ * Reads a condition, such as `mod("key") > "0"`.
+ * @throws {CommandError}
+ */
 export function parseComparison(line: string): Comparison {
   const match = COMPARISON.exec(line.trim());
   if (match === null) {
@@ -137,7 +143,10 @@ export function parseComparison(line: string): Comparison {
   }
 }
 
-/** Reads a request, such as `put key "a value"`. @throws {CommandError} */
+/**
+ * Reads a request, such as `put key "a value"`.
+ * @throws {CommandError}
+ */
 export function parseOperation(line: string): TxnOperation {
   const [kind, ...tokens] = splitWords(line);
   switch (kind) {
@@ -198,7 +207,10 @@ export async function* paragraphs(
   yield lines;
 }
 
-/** Decodes and trims a line. @throws {CommandError} unless it is UTF-8 or a comment */
+/**
+ * Decodes and trims a line.
+ * @throws {CommandError} unless it is UTF-8 or a comment
+ */
 function decodeLine(latin1: string): string {
   const bytes = Buffer.from(latin1, "latin1");
   const line = decodeUtf8(bytes).trim();

@@ -9,8 +9,8 @@ import type { DatabaseLink } from "./remote_database.ts";
 const COPY_DEADLINE_MS = 60_000;
 
 /**
- * Reaches a database through the command's client, and so with its TLS settings and failover. It needs
- * no access token, which a full store could not save.
+ * Reaches a database through the command's client, and so with its TLS settings and failover. It
+ * needs no access token, which a full store could not save.
  *
  * @returns null if the server is older than 0.5, and serves entries only through KV Connect
  * @throws {CommandError} if there is no such database
@@ -23,7 +23,8 @@ export async function clientLink(
   async function read(range: ReadRange, options: WaitOptions): Promise<readonly KvEntry[]> {
     const request = { name, ranges: [range], isEventual: false, wantsKeys: true };
     const response = await client.call(DATABASES.Read, () => request, (all) => all, options);
-    // Safety: a missing database reads as empty. Only one that exists has a key besides its record's.
+    // Safety: a missing database reads as empty. Only one that exists has a key besides its
+    // record's.
     if (response.keys.length < 2) throw new CommandError(`There is no database "${name}"`);
     return response.ranges[0].values;
   }

@@ -33,8 +33,9 @@ interface CopyOptions {
 }
 
 /**
- * Copies all entries, compares both databases, and makes the target's versionstamps continue after the
- * source's. Safety: a key can end in a versionstamp, so a repeated one would overwrite an entry.
+ * Copies all entries, compares both databases, and makes the target's versionstamps continue after
+ * the source's. Safety: a key can end in a versionstamp, so a repeated one would overwrite an
+ * entry.
  *
  * @throws {CommandError} if the target is not empty without `resumes`, or the databases differ
  */

@@ -36,7 +36,10 @@ export class FileDatabase implements RawDatabase {
     this.#database = database;
   }
 
-  /** Opens a file. A missing target is created. @throws {Error} if it is no Deno KV database */
+  /**
+   * Opens a file. A missing target is created.
+   * @throws {Error} if it is no Deno KV database
+   */
   static async open(path: string, role: "source" | "target"): Promise<FileDatabase> {
     if (role === "source" && !existsSync(path)) throw new Error(`${path} does not exist`);
     const { DatabaseSync } = await import("node:sqlite").catch((cause) => {

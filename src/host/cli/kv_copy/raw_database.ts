@@ -3,13 +3,15 @@ export interface RawEntry {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   readonly encoding: number;
-  /** When the entry expires (ms since 1970). Absent if it does not, or if the database hides that. */
+  /**
+   * When the entry expires (ms since 1970). Absent if it does not, or if the database hides that.
+   */
   readonly expiresAtMs?: number;
 }
 
 /**
- * A Deno KV database, accessed without decoding its keys and values. A _version_ is the number in the
- * first eight bytes of a versionstamp.
+ * A Deno KV database, accessed without decoding its keys and values. A _version_ is the number in
+ * the first eight bytes of a versionstamp.
  */
 export interface RawDatabase extends Disposable {
   /** Whether the entries that it returns have their expiry times. */

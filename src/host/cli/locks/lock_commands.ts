@@ -103,7 +103,10 @@ async function release({ args: [name], terminal }: Invocation, session: Session)
   }
 }
 
-/** Waits until the user interrupts. @throws {CommandError} with `loss` if `lost` aborts first */
+/**
+ * Waits until the user interrupts.
+ * @throws {CommandError} with `loss` if `lost` aborts first
+ */
 async function holdUntilInterrupted(
   signal: AbortSignal,
   lost: AbortSignal,

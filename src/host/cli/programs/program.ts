@@ -7,7 +7,9 @@ import type { Terminal } from "../io/terminal.ts";
 import { startProgram } from "./start_program.ts";
 import { superviseOnWindows } from "./windows_program.ts";
 
-/** Identifies a run of a program, and the runs around it, in the environment of all its processes. */
+/**
+ * Identifies a run of a program, and the runs around it, in the environment of all its processes.
+ */
 const RUN_VARIABLE = "KVORUM_LOCK_RUN";
 
 /**

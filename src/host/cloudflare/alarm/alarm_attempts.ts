@@ -3,13 +3,17 @@ import { PLATFORM_CLOCK } from "../../../platform/clock.ts";
 import type { ObjectStorage } from "../platform.ts";
 import { ObjectNote } from "../store/object_notes.ts";
 
-/** The delay doubles from the platform's first one. It has no jitter, since an object has one alarm. */
+/**
+ * The delay doubles from the platform's first one. It has no jitter, since an object has one alarm.
+ */
 const RETRY = { minMs: 2_000, maxMs: 600_000 };
 /** One reset may be a deployment. After this many attempts, the handler is the likely cause. */
 const RESETS_MIN = 2;
 
 interface Attempts {
-  /** The time of the alarm that they belong to. A finished alarm therefore needs no further write. */
+  /**
+   * The time of the alarm that they belong to. A finished alarm therefore needs no further write.
+   */
   readonly alarmMs: number;
   readonly count: number;
   readonly retryAtMs: number;
@@ -17,8 +21,8 @@ interface Attempts {
 }
 
 /**
- * Counts the attempts at a subclass's alarm, each before it starts, because it may reset the object.
- * The platform's own count starts again whenever the store sets the shared alarm.
+ * Counts the attempts at a subclass's alarm, each before it starts, because it may reset the
+ * object. The platform's own count starts again whenever the store sets the shared alarm.
  */
 export class AlarmAttempts {
   readonly #storage: ObjectStorage;

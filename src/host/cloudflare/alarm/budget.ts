@@ -5,9 +5,15 @@ import { deadline } from "../../../platform/wait.ts";
 
 /** A handler's signal aborts after this long. */
 export const HANDLER_MS_MAX = 9 * 60_000;
-/** A handler that ignores its signal counts as failed after this long, the platform's limit for an alarm. */
+/**
+ * A handler that ignores its signal counts as failed after this long, the platform's limit for an
+ * alarm.
+ */
 const ABANDON_MS = 15 * 60_000;
-/** Handlers that one task starts per invocation. CPU time and subrequests are limited per invocation. */
+/**
+ * Handlers that one task starts per invocation. CPU time and subrequests are limited per
+ * invocation.
+ */
 const HANDLERS_MAX = 25;
 
 /** What a task may still do in this invocation of the alarm. */
@@ -28,7 +34,10 @@ export class Budget {
     return this.#renewed !== null;
   }
 
-  /** Counts a handler that starts. @param countMin Raises the limit, for handlers that run together. */
+  /**
+   * Counts a handler that starts.
+   * @param countMin Raises the limit, for handlers that run together.
+   */
   spend(countMin = 0): void {
     this.isSpent = ++this.#handlerCount >= Math.max(HANDLERS_MAX, countMin);
   }

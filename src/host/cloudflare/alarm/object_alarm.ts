@@ -1,10 +1,10 @@
 /**
- * An object has one alarm. It is shared by tasks, each of which says when it is due: lease expiry, the
- * subclass's own alarm, and each declared queue and schedule.
+ * An object has one alarm. It is shared by tasks, each of which says when it is due: lease expiry,
+ * the subclass's own alarm, and each declared queue and schedule.
  *
- * The platform limits the time, CPU time and subrequests of each invocation of the alarm, and starts none
- * while another runs. An invocation that reaches its limits therefore ends without waiting for the running
- * tasks. It sets the alarm to now, and the next invocation adopts them.
+ * The platform limits the time, CPU time and subrequests of each invocation of the alarm, and
+ * starts none while another runs. An invocation that reaches its limits therefore ends without
+ * waiting for the running tasks. It sets the alarm to now, and the next invocation adopts them.
  */
 import { assert } from "../../../base/assert.ts";
 import type { Clock } from "../../../base/clock.ts";
@@ -12,19 +12,29 @@ import type { AlarmStorage } from "../platform.ts";
 import type { ObjectNote } from "../store/object_notes.ts";
 import { Budget } from "./budget.ts";
 
-/** A task can be due after the latest time that the platform accepts. An early alarm sets the next. */
+/**
+ * A task can be due after the latest time that the platform accepts. An early alarm sets the next.
+ */
 const DELAY_MS_MAX = 30 * 86_400_000;
 /** An alarm that is this late is set again: the platform gives up after six failed retries. */
 const OVERDUE_MS = 5_000;
-/** A lease's due time is rounded from two clocks. Moving the alarm by so little is not worth a billed row. */
+/**
+ * A lease's due time is rounded from two clocks. Moving the alarm by so little is not worth a
+ * billed row.
+ */
 const ROUNDING_MS = 2;
-/** A failed task waits for as long as it is already late, which doubles the delay without a counter. */
+/**
+ * A failed task waits for as long as it is already late, which doubles the delay without a counter.
+ */
 const RETRY = { minMs: 10_000, maxMs: 600_000 };
 /** An invocation lasts this long at most. The platform allows 15 minutes. */
 const INVOCATION_MS_MAX = 5 * 60_000;
 /** A task that runs alone waits this long at most for the running ones, which outlasts any job. */
 const ALONE_WAIT_MS_MAX = 10 * 60_000;
-/** Other tasks wait this long at most for it, since it may need a job's result. It is the default CPU limit. */
+/**
+ * Other tasks wait this long at most for it, since it may need a job's result. It is the default
+ * CPU limit.
+ */
 const ALONE_MS_MAX = 30_000;
 
 /** Work that the alarm runs when it is due. */
@@ -35,7 +45,10 @@ export interface AlarmTask {
   readonly dueMs: number;
   /** Whether it is likely to reset the object, which would cost each running job an attempt. */
   readonly runsAlone?: boolean;
-  /** Does the work and updates `dueMs`. @returns false if it is blocked, and should be retried later */
+  /**
+   * Does the work and updates `dueMs`.
+   * @returns false if it is blocked, and should be retried later
+   */
   run(budget: Budget): Promise<boolean>;
 }
 
@@ -53,7 +66,9 @@ interface AlarmContext {
   onError(error: unknown): void;
 }
 
-/** Keeps the platform's alarm at or before the time at which the first task is due, within rounding. */
+/**
+ * Keeps the platform's alarm at or before the time at which the first task is due, within rounding.
+ */
 export class ObjectAlarm {
   readonly #context: AlarmContext;
   readonly #budgets = new Map<AlarmTask, Budget>();
@@ -64,7 +79,10 @@ export class ObjectAlarm {
   #isFailing = false;
   #isStopped = false;
   #hasSpare = false;
-  /** Whether the last invocation has brought the tasks up to date. Until then, their times may be too late. */
+  /**
+   * Whether the last invocation has brought the tasks up to date. Until then, their times may be
+   * too late.
+   */
   #isPrepared = false;
   /** While a task runs alone, no other starts before this time. */
   #aloneUntilMs = 0;
@@ -95,7 +113,9 @@ export class ObjectAlarm {
     this.#budgets.set(task, new Budget(() => this.update()));
   }
 
-  /** Reads the platform's alarm, and moves it forward if needed. `update` has no effect before this. */
+  /**
+   * Reads the platform's alarm, and moves it forward if needed. `update` has no effect before this.
+   */
   async load(): Promise<void> {
     this.#retryAtMs = new Map([...this.#context.retries.read() ?? [], ...this.#retryAtMs]);
     this.#armedMs = await this.#context.storage.getAlarm() ?? Infinity;
@@ -103,10 +123,12 @@ export class ObjectAlarm {
   }
 
   /**
-   * Call it when a task may be due earlier than before. Safety: it sets the alarm in the same turn, so
-   * the platform holds back the response to the write that made the task due until that is durable.
+   * Call it when a task may be due earlier than before. Safety: it sets the alarm in the same turn,
+   * so the platform holds back the response to the write that made the task due until that is
+   * durable.
    *
-   * @param guestDueMs When a write of a guest is due, which the tasks do not know of before its commit.
+   * @param guestDueMs When a write of a guest is due, which the tasks do not know of before its
+   * commit.
    */
   update(guestDueMs = Infinity): void {
     this.#arm(guestDueMs).catch((error) => {
@@ -152,7 +174,9 @@ export class ObjectAlarm {
     await this.#context.storage.deleteAlarm();
   }
 
-  /** Leaves the platform's alarm to another instance, which continues a running invocation's work. */
+  /**
+   * Leaves the platform's alarm to another instance, which continues a running invocation's work.
+   */
   stop(): void {
     const { storage, clock, onError } = this.#context;
     if (this.isRinging) storage.setAlarm(clock.wallMs()).catch(onError);
@@ -162,8 +186,8 @@ export class ObjectAlarm {
   }
 
   /**
-   * Runs tasks as they become due, until none is running or the invocation has reached a limit. It then
-   * sets the next alarm.
+   * Runs tasks as they become due, until none is running or the invocation has reached a limit. It
+   * then sets the next alarm.
    *
    * @param prepare Brings the tasks up to date. If it fails, the alarm is retried.
    * @param mayGiveUp Whether the platform may soon stop retrying. A new alarm is then set first, in
@@ -289,7 +313,9 @@ export class ObjectAlarm {
     return Math.max(dueMs, this.#retryAtMs.get(name) ?? 0);
   }
 
-  /** Invariant: a running task has an invocation or an alarm, so that it is retried after a crash. */
+  /**
+   * Invariant: a running task has an invocation or an alarm, so that it is retried after a crash.
+   */
   #nextAlarmMs(): number {
     if (this.#running.size > 0) return 0;
     return Math.min(...Array.from(this.#budgets.keys(), (task) => this.#dueMsOf(task)));

@@ -29,7 +29,10 @@ export interface DeclaredTask {
   readonly awaitsExpiry: boolean;
   /** Reads `dueMs` from the store. */
   refresh(client: KvorumClient): Promise<void>;
-  /** Starts to keep `dueMs` up to date with a store's writes. @returns the number of its watchers */
+  /**
+   * Starts to keep `dueMs` up to date with a store's writes.
+   * @returns the number of its watchers
+   */
   follow?(log: SharedLog, onChange: () => void): number;
   /** Like `AlarmTask.run`. */
   run(client: KvorumClient, budget: Budget): Promise<boolean>;
@@ -51,7 +54,9 @@ export class ObjectTasks {
   readonly subclassAlarm: SubclassAlarm;
   /** How often `ring` has been called. */
   ringCount = 0;
-  /** Resolves when the last invocation has ended. One that has failed may have set no next alarm. */
+  /**
+   * Resolves when the last invocation has ended. One that has failed may have set no next alarm.
+   */
   invocationEnded: Promise<"done" | "failed"> = Promise.resolve("done");
   readonly #client: KvorumClient;
   readonly #sessions: TaskSessions;
@@ -143,8 +148,9 @@ export class ObjectTasks {
   }
 
   /**
-   * Safety: sets the alarm in the same commit as each write of a guest, because the object may be reset
-   * before the open store has read that write. After a rollback, a queue merely runs once too often.
+   * Safety: sets the alarm in the same commit as each write of a guest, because the object may be
+   * reset before the open store has read that write. After a rollback, a queue merely runs once too
+   * often.
    *
    * @param isNew Whether the guest has created the store, which starts the schedules.
    */
@@ -161,7 +167,9 @@ export class ObjectTasks {
     update();
   }
 
-  /** The subclass's alarm for a test that rings it next, or else the present if other work is due. */
+  /**
+   * The subclass's alarm for a test that rings it next, or else the present if other work is due.
+   */
   async alarmForTest(): Promise<number | null> {
     while (this.alarm.isRinging) await sleep(PLATFORM_CLOCK, TEST_POLL_MS);
     await this.reload();
@@ -193,7 +201,10 @@ export class ObjectTasks {
     this.subclassAlarm.clear();
   }
 
-  /** Handles the platform's alarm. @param retryCount Undefined if a subclass has not passed it on. */
+  /**
+   * Handles the platform's alarm.
+   * @param retryCount Undefined if a subclass has not passed it on.
+   */
   ring(open: () => Promise<unknown>, retryCount: number | undefined): Promise<void> {
     // The store's tasks would wait for the section to end, so the platform's alarm runs them later.
     if (this.alarm.isInSection) return this.subclassAlarm.ringIfDue();
@@ -212,7 +223,9 @@ export class ObjectTasks {
     return ringing;
   }
 
-  /** Adds a task that is due only while the store exists, and that does not fail by its deletion. */
+  /**
+   * Adds a task that is due only while the store exists, and that does not fail by its deletion.
+   */
   #addForStore(
     name: string,
     dueMsIn: (store: ObjectStore) => number,

@@ -23,7 +23,9 @@ export class QueueTask implements DeclaredTask {
   readonly name: string;
   readonly runsHandlers = true;
   dueMs = Infinity;
-  /** Whether a worker may hold a claim. If it has crashed, the job is due when the claim expires. */
+  /**
+   * Whether a worker may hold a claim. If it has crashed, the job is due when the claim expires.
+   */
   awaitsExpiry = false;
   readonly #queue: string;
   readonly #keys: JobKeys;

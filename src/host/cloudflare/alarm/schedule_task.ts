@@ -8,7 +8,9 @@ import { linkSignals } from "../../../client/calls/signals.ts";
 import { type Budget, HANDLER_MS_MAX, unlessHung } from "./budget.ts";
 import type { DeclaredTask } from "./object_tasks.ts";
 
-/** A schedule that runs from the alarm. It shares its lock and its key with the client's `schedule`. */
+/**
+ * A schedule that runs from the alarm. It shares its lock and its key with the client's `schedule`.
+ */
 export class ScheduleTask implements DeclaredTask {
   readonly name: string;
   readonly runsHandlers = true;

@@ -30,10 +30,15 @@ type HookCall =
   | { readonly kind: "idle" | "running" | "returned" }
   | { readonly kind: "owed"; readonly atMs: number };
 
-/** The alarm that a subclass sets with `ctx.storage.setAlarm`, as one task of the platform's alarm. */
+/**
+ * The alarm that a subclass sets with `ctx.storage.setAlarm`, as one task of the platform's alarm.
+ */
 export class SubclassAlarm implements AlarmTask, AlarmStorage {
   readonly name = "onAlarm";
-  /** Whether the subclass overrides `alarm`, which the platform calls only when an invocation begins. */
+  /**
+   * Whether the subclass overrides `alarm`, which the platform calls only when an invocation
+   * begins.
+   */
   needsOwnInvocation = false;
   readonly #note: ObjectNote<number>;
   readonly #attempts: AlarmAttempts;
@@ -126,7 +131,10 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
     return isDone;
   }
 
-  /** Call it when the subclass's `alarm` has thrown. The alarm is retried, even after `super.alarm()`. */
+  /**
+   * Call it when the subclass's `alarm` has thrown. The alarm is retried, even after
+   * `super.alarm()`.
+   */
   overrideFailed(): void {
     this.#resumeIfRolledBack();
     if (this.#firing === "override") {
@@ -193,7 +201,10 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
     return true;
   }
 
-  /** Calls `onAlarm` if the alarm is due, for a subclass that calls `alarm` inside a critical section. */
+  /**
+   * Calls `onAlarm` if the alarm is due, for a subclass that calls `alarm` inside a critical
+   * section.
+   */
   async ringIfDue(): Promise<void> {
     this.load();
     const isDue = this.isOwed || (!this.hasFired && this.dueMs <= PLATFORM_CLOCK.wallMs());
@@ -224,7 +235,10 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
     }
   }
 
-  /** Resolves with the number of earlier attempts, or null if a request has changed the alarm meanwhile. */
+  /**
+   * Resolves with the number of earlier attempts, or null if a request has changed the alarm
+   * meanwhile.
+   */
   async #beginAttempt(): Promise<number | null> {
     // `storage.sync()` would wait for the caller's own transaction.
     if (this.#alarm.isInSection) return 0;
@@ -236,7 +250,9 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
     return this.#storedMs === alarmMs ? earlierCount : null;
   }
 
-  /** Sets or deletes the alarm for the subclass. A new alarm has no attempts, even at the same time. */
+  /**
+   * Sets or deletes the alarm for the subclass. A new alarm has no attempts, even at the same time.
+   */
   #replace(atMs: number | null): void {
     if (this.hasFired) this.#replaced = { atMs: this.#storedMs, firing: this.#firing };
     if (atMs === this.#replaced?.atMs) this.#replaced = null;
@@ -245,7 +261,10 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
     this.#attempts.clear();
   }
 
-  /** If a rollback has undone the replacement of the ringing alarm, the running attempt still ends it. */
+  /**
+   * If a rollback has undone the replacement of the ringing alarm, the running attempt still ends
+   * it.
+   */
   #resumeIfRolledBack(): void {
     const replaced = this.#replaced;
     this.#replaced = null;

@@ -1,7 +1,8 @@
 /**
- * A handler that computes keeps its own session from renewing, although the store is in the same thread
- * and the object has not crashed. The lease of a task's session therefore lasts longer than any computation.
- * Its ID is noted in storage, and after a crash the next start revokes it when its `ttlSeconds` are over.
+ * A handler that computes keeps its own session from renewing, although the store is in the same
+ * thread and the object has not crashed. The lease of a task's session therefore lasts longer than
+ * any computation. Its ID is noted in storage, and after a crash the next start revokes it when its
+ * `ttlSeconds` are over.
  */
 import type { SharedLog } from "../../../backend/serverless/shared_log.ts";
 import type { Stoppable } from "../../../base/clock.ts";
@@ -18,11 +19,17 @@ import { ObjectNote } from "../store/object_notes.ts";
 import type { Budget } from "./budget.ts";
 import type { AlarmTask } from "./object_alarm.ts";
 
-/** The highest CPU limit that a Worker can set. Ref: developers.cloudflare.com/workers/platform/limits */
+/**
+ * The highest CPU limit that a Worker can set. Ref:
+ * developers.cloudflare.com/workers/platform/limits
+ */
 const COMPUTE_SECONDS_MAX = 300;
 const RENEWALS_PER_TTL = 3;
 
-/** Gives each run of a task its client. As a task, it revokes the sessions that a run has left behind. */
+/**
+ * Gives each run of a task its client. As a task, it revokes the sessions that a run has left
+ * behind.
+ */
 export class TaskSessions implements AlarmTask {
   readonly name = "abandoned sessions";
   readonly #client: KvorumClient;
@@ -72,7 +79,10 @@ export class TaskSessions implements AlarmTask {
     this.#abandoned.clear();
   }
 
-  /** Calls `run` with a client whose transactions, and so whose claims, wait while the budget is spent. */
+  /**
+   * Calls `run` with a client whose transactions, and so whose claims, wait while the budget is
+   * spent.
+   */
   async withClient<T>(budget: Budget, run: (client: KvorumClient) => Promise<T>): Promise<T> {
     const { transport: inner, clock, prng } = this.#client;
     const status = new ConnectionStatus(clock, OBJECT_CONTEXT);
@@ -110,7 +120,9 @@ export class TaskSessions implements AlarmTask {
     }
   }
 
-  /** Safety: call it before the grant, so that no crash leaves a lease that the note does not list. */
+  /**
+   * Safety: call it before the grant, so that no crash leaves a lease that the note does not list.
+   */
   #hold(id: bigint, ttlSeconds: number): void {
     if (this.#live.has(id)) return;
     const { clock, leases } = this.#client;

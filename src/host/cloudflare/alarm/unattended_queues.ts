@@ -18,7 +18,9 @@ const WAITING_JOB = /^__(.+)\/\.retry\/(\d{16})\/|^(.+)\/(?:\d{23}|\d{5}\/\d{16}
 const ITEM_DIGITS_MIN = 16;
 const [UNDERSCORE, DIGIT_0, DIGIT_9] = [0x5f, 0x30, 0x39];
 
-/** A job to look for at `atMs`. After that, `key` is null and `atMs` is the time of the next check. */
+/**
+ * A job to look for at `atMs`. After that, `key` is null and `atMs` is the time of the next check.
+ */
 export interface QueueCheck {
   readonly queue: string;
   key: string | null;

@@ -28,9 +28,13 @@ export const OBJECT_CONTEXT: ClientContext = {
   advice: () => "check the Durable Object's log, and whether a handler computes for long",
 };
 
-/** What the client's status calls the object. It is the name that `Endpoints` gives to a channel. */
+/**
+ * What the client's status calls the object. It is the name that `Endpoints` gives to a channel.
+ */
 const ADDRESS = "endpoint 1";
-/** A batch grows to this size, far below the 32 MiB of an RPC message. A larger call travels alone. */
+/**
+ * A batch grows to this size, far below the 32 MiB of an RPC message. A larger call travels alone.
+ */
 const BATCH_BYTES_MAX = 1_048_576;
 /** An unused socket stays open this long, because one wait often follows another. */
 const UNUSED_SOCKET_MS = 1_000;
@@ -44,8 +48,9 @@ interface EncodedRequest {
 type EncodedCall = Call<EncodedRequest, Uint8Array>;
 
 /**
- * Sends the calls of one turn to a store's object in one RPC, and retries them like the other transports.
- * Streams and calls that wait for other clients use a WebSocket, which is open only while in use.
+ * Sends the calls of one turn to a store's object in one RPC, and retries them like the other
+ * transports. Streams and calls that wait for other clients use a WebSocket, which is open only
+ * while in use.
  */
 export class BindingTransport implements ClientTransport {
   readonly status: ConnectionStatus;
@@ -132,7 +137,9 @@ export class BindingTransport implements ClientTransport {
     this.status.closed();
   }
 
-  /** The socket's transport reports every refusal as a denied permission. This restores the cause. */
+  /**
+   * The socket's transport reports every refusal as a denied permission. This restores the cause.
+   */
   readonly #explain = (error: unknown): never => {
     const isDenied = error instanceof KvorumError && error.code === "PERMISSION_DENIED";
     throw isDenied ? this.#refusal ?? error : error;
@@ -140,7 +147,8 @@ export class BindingTransport implements ClientTransport {
 
   /**
    * Keeps the socket open until the result is called. An open socket and its pings would keep a
-   * caller that is a Durable Object awake, and billed. A link inside the store's object has neither.
+   * caller that is a Durable Object awake, and billed. A link inside the store's object has
+   * neither.
    */
   #useSocket(user: object): () => void {
     this.#unusedTimer?.stop();
@@ -166,8 +174,8 @@ export class BindingTransport implements ClientTransport {
         throw error;
       });
     };
-    // A transport listens to the status with which it starts, and closes the one with which it ends.
-    // The client outlives its sockets, so they report to its status only in between.
+    // A transport listens to the status with which it starts, and closes the one with which it
+    // ends. The client outlives its sockets, so they report to its status only in between.
     const ownStatus = new ConnectionStatus(this.#clock, OBJECT_CONTEXT);
     const endpoints = new Endpoints([() => new BindingChannel(dial)], this.#prng, ownStatus);
     const transport = new MultiplexTransport({

@@ -19,7 +19,10 @@ import { type ObjectStub, RenewableStub, requireStub } from "./object_stub.ts";
 import { RequestTransport } from "./request_transport.ts";
 import { transportOfFunction } from "./legacy_stub_function.ts";
 
-/** An object may use 30 s of CPU time between two requests. Ref: developers.cloudflare.com/durable-objects/platform/limits */
+/**
+ * An object may use 30 s of CPU time between two requests. Ref:
+ * developers.cloudflare.com/durable-objects/platform/limits
+ */
 const RESTORE_PING_MS = 10_000;
 
 /** Options of {@linkcode connectObject}. */
@@ -33,11 +36,11 @@ export interface ConnectObjectOptions {
 }
 
 /**
- * Creates a client for the store in a {@linkcode KvorumObject}. It has full access, because the Worker
- * holds the binding. Creating it makes no call to the object.
+ * Creates a client for the store in a {@linkcode KvorumObject}. It has full access, because the
+ * Worker holds the binding. Creating it makes no call to the object.
  *
- * A client may serve one request, or live in a module variable. A watch, a lock or a session always ends
- * with the request that began it. A write that is not awaited finishes after the response.
+ * A client may serve one request, or live in a module variable. A watch, a lock or a session always
+ * ends with the request that began it. A write that is not awaited finishes after the response.
  *
  * @param namespace The binding of the object's class, such as `env.KVORUM`.
  * @param name The object's name, or its `DurableObjectId`. A string is always a name.
@@ -60,8 +63,8 @@ export function connectObject(
   options?: ConnectObjectOptions & ObjectPlacement,
 ): KvorumClient;
 /**
- * Creates a client for the object of a stub. When the object restarts, the client gets a new stub from
- * the Worker's bindings or exports, so the namespace must be among them.
+ * Creates a client for the object of a stub. When the object restarts, the client gets a new stub
+ * from the Worker's bindings or exports, so the namespace must be among them.
  */
 export function connectObject(object: ObjectStub, options?: ConnectObjectOptions): KvorumClient;
 /**
@@ -101,15 +104,17 @@ function connectByName(
 }
 
 /**
- * Creates the store of a {@linkcode KvorumObject} from a backup of any Kvorum host. Use an object that
- * has served no request, because the first one creates an empty store. It streams, in bounded memory.
- * After a failed restore, the object rejects requests until a restore succeeds or its storage is deleted.
+ * Creates the store of a {@linkcode KvorumObject} from a backup of any Kvorum host. Use an object
+ * that has served no request, because the first one creates an empty store. It streams, in bounded
+ * memory. After a failed restore, the object rejects requests until a restore succeeds or its
+ * storage is deleted.
  *
- * @param backup A file from `kvorum snapshot save` or the output of the client's `snapshot`, as bytes or
- * as a stream.
+ * @param backup A file from `kvorum snapshot save` or the output of the client's `snapshot`, as
+ * bytes or as a stream.
  * @throws {StoreDataError} if the backup is corrupt or the store already exists
  * @throws {KvorumError} with code `RESOURCE_EXHAUSTED` if the backup is so large that no store with
- * the object's quota can have written it. A backup that exceeds the quota by less restores as a full store.
+ * the object's quota can have written it. A backup that exceeds the quota by less restores as a
+ * full store.
  *
  * @example Restore an uploaded file
  * ```ts
@@ -154,9 +159,9 @@ export async function restoreObject(stub: ObjectStub, backup: BackupSource): Pro
 }
 
 /**
- * Deletes the store of a {@linkcode KvorumObject} and all other storage of that object, for good: its jobs
- * and schedules stop, and every later request fails. Only {@linkcode restoreObject} gives it a store again.
- * It is safe to repeat.
+ * Deletes the store of a {@linkcode KvorumObject} and all other storage of that object, for good:
+ * its jobs and schedules stop, and every later request fails. Only {@linkcode restoreObject} gives
+ * it a store again. It is safe to repeat.
  *
  * @throws {KvorumError} if the platform reports a failure
  *

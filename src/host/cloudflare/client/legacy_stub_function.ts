@@ -2,10 +2,10 @@
  * The deprecated form of `connectObject`, whose function may choose another object in each request.
  * Programs for releases before 0.8 need it.
  *
- * If it returns a second object within one request, there are two possible causes. Another request may
- * have changed a shared variable, and the first object is still the right one. Or the caller has entered
- * another `AsyncLocalStorage` context, and the first object is another tenant's. Calling the function
- * again in the context of its first choice tells the two apart.
+ * If it returns a second object within one request, there are two possible causes. Another request
+ * may have changed a shared variable, and the first object is still the right one. Or the caller
+ * has entered another `AsyncLocalStorage` context, and the first object is another tenant's.
+ * Calling the function again in the context of its first choice tells the two apart.
  */
 import { messageOf } from "../../../base/error_message.ts";
 import type { ClientStream } from "../../../client/transport/transport.ts";
@@ -111,7 +111,9 @@ class FirstChoice {
     await this.#checking;
   }
 
-  /** In the context of the first choice: whether a caller that gets these objects may use the first. */
+  /**
+   * In the context of the first choice: whether a caller that gets these objects may use the first.
+   */
   #mayKeepFirst(wanted: ReadonlySet<string | null>): boolean {
     // A function that never repeats itself, as with `newUniqueId`, means no object in particular.
     const isRandom = wanted.has(this.#objectId) || wanted.size === DRAWS_MAX;
@@ -175,8 +177,9 @@ function streamAfter<A, Q>(
 }
 
 /**
- * Like `AsyncLocalStorage.snapshot`, which a Worker can import only with a compatibility flag. A promise's
- * continuation runs in the context in which it was registered. The functions run in order, and must not throw.
+ * Like `AsyncLocalStorage.snapshot`, which a Worker can import only with a compatibility flag. A
+ * promise's continuation runs in the context in which it was registered. The functions run in
+ * order, and must not throw.
  */
 function captureContext(): <T>(run: () => T) => Promise<T> {
   const waiting: (() => void)[] = [];

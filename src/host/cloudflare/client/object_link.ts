@@ -25,7 +25,10 @@ export interface ObjectLink {
    * @throws {KvorumError} if the platform reports a failure
    */
   call(client: bigint, calls: readonly BindingCall[]): Promise<CallResult[] | BindingError>;
-  /** Opens a channel for streams. @throws {KvorumError} */
+  /**
+   * Opens a channel for streams.
+   * @throws {KvorumError}
+   */
   dial(): Promise<Channel>;
 }
 
@@ -70,7 +73,10 @@ async function openSocket(stub: StoreStub): Promise<WorkerSocket | KvorumError> 
   return webSocket ?? new KvorumError("UNAVAILABLE", await response.text(), { retryable: true });
 }
 
-/** Under a framework's development server, the socket is Miniflare's, which has only event listeners. */
+/**
+ * Under a framework's development server, the socket is Miniflare's, which has only event
+ * listeners.
+ */
 function addHandlerProperties(socket: EventTarget): void {
   // An older Workers runtime calls these properties although it does not define them.
   if ("WebSocketPair" in globalThis || Reflect.has(socket, "onmessage")) return;

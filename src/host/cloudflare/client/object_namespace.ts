@@ -15,7 +15,9 @@ export interface ObjectNamespace {
 export interface ObjectPlacement {
   /** Keeps the object in a jurisdiction, such as `"eu"`. One name is another object in each. */
   readonly jurisdiction?: string | undefined;
-  /** The region in which to create the object, such as `"weur"`. It does not move an existing one. */
+  /**
+   * The region in which to create the object, such as `"weur"`. It does not move an existing one.
+   */
   readonly locationHint?: string | undefined;
 }
 
@@ -33,7 +35,8 @@ export function stubsOf(
   nameOrId: unknown,
   { jurisdiction, locationHint }: ObjectPlacement,
 ): () => ObjectStub {
-  // Safety: the platform converts any value to a name, so all missing tenants would share one object.
+  // Safety: the platform converts any value to a name, so all missing tenants would share one
+  // object.
   if (typeof nameOrId !== "string" && !isObjectId(nameOrId)) {
     throw invalidArgument("second argument", nameOrId, "the object's name or ID");
   }

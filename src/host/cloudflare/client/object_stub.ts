@@ -6,7 +6,10 @@ import type { BindingMethods } from "../binding_protocol.ts";
 import { ACCOUNT_LIMIT } from "../platform.ts";
 import { workersModule } from "./workers_module.ts";
 
-/** A constructor that throws looks like any other reset, so a client retries only this many in a row. */
+/**
+ * A constructor that throws looks like any other reset, so a client retries only this many in a
+ * row.
+ */
 const RESETS_MAX = 4;
 /** The error of a stub after `reset()` or `abortAllDurableObjects()` in Vitest. It has no flags. */
 const TEST_RESET = /^Application called (delete|abort)AllDurableObjects/;
@@ -30,7 +33,9 @@ interface Namespace {
   get(id: object): ObjectStub;
 }
 
-/** Holds the stub of one object, and replaces it after a failure, which may break a stub for good. */
+/**
+ * Holds the stub of one object, and replaces it after a failure, which may break a stub for good.
+ */
 export class RenewableStub {
   /** The object's ID as text. */
   readonly objectId: string;
@@ -50,7 +55,10 @@ export class RenewableStub {
     this.#source = source;
   }
 
-  /** Calls the object. @throws {KvorumError} if the platform reports a failure */
+  /**
+   * Calls the object.
+   * @throws {KvorumError} if the platform reports a failure
+   */
   async use<T>(call: (stub: StoreStub) => Promise<T>): Promise<T> {
     const current = this.#current ??= this.#renew();
     let stub = this.#first;

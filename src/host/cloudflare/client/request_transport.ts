@@ -18,7 +18,9 @@ import { stubLink } from "./object_link.ts";
 import { misuseError, type ObjectStub, RenewableStub } from "./object_stub.ts";
 import { activeSpan, keepAliveFor } from "./workers_module.ts";
 
-/** How many requests can be found without their span. Each that is tried in vain costs an exception. */
+/**
+ * How many requests can be found without their span. Each that is tried in vain costs an exception.
+ */
 const REQUESTS_MAX = 32;
 /** An older request is tried only if a new transport would take it to another object. */
 const RECENT_REQUESTS_MAX = 4;
@@ -41,13 +43,16 @@ interface RequestPart {
   readonly route: Route;
   /** The writes of several steps that are in progress. */
   readonly operations: Set<Promise<unknown>>;
-  /** The calls in progress that the client repeats as other calls if the store's level is too low. */
+  /**
+   * The calls in progress that the client repeats as other calls if the store's level is too low.
+   */
   readonly attempts: Set<Promise<unknown>>;
 }
 
 /**
- * Gives each request of a Worker a transport of its own, so that a client can live in a module variable.
- * Stubs, sockets and timers work only in the request that made them, which may be cancelled at any time.
+ * Gives each request of a Worker a transport of its own, so that a client can live in a module
+ * variable. Stubs, sockets and timers work only in the request that made them, which may be
+ * cancelled at any time.
  */
 export class RequestTransport implements ClientTransport {
   readonly status: ConnectionStatus = new ConnectionStatus(PLATFORM_CLOCK, {
@@ -73,7 +78,8 @@ export class RequestTransport implements ClientTransport {
       // A stub belongs to the request that passes it, and a function chooses its object now.
       this.#currentPart();
     } catch {
-      // A function may fail in a framework's build. The first call retries it, and reports the error.
+      // A function may fail in a framework's build. The first call retries it, and reports the
+      // error.
     }
   }
 
@@ -109,7 +115,10 @@ export class RequestTransport implements ClientTransport {
     };
   }
 
-  /** Writes that have started still finish. So do the calls of other requests, which it cannot reach. */
+  /**
+   * Writes that have started still finish. So do the calls of other requests, which it cannot
+   * reach.
+   */
   async close(): Promise<void> {
     const part = this.#findPart(this.#parts);
     if (part === undefined || part.operations.size === 0) return await this.#closePart(part);
@@ -169,7 +178,10 @@ export class RequestTransport implements ClientTransport {
   }
 }
 
-/** Returns a test for whether the running code belongs to the current request, or null if there is none. */
+/**
+ * Returns a test for whether the running code belongs to the current request, or null if there is
+ * none.
+ */
 function currentRequest(): (() => boolean) | null {
   try {
     const check = currentRequestScope();

@@ -16,7 +16,9 @@ interface WorkersModule {
 
 let loaded: WorkersModule | null = IS_ON_WORKERS ? null : {};
 
-/** Loads the module. It has no exports outside the runtime, or if a bundler has broken the import. */
+/**
+ * Loads the module. It has no exports outside the runtime, or if a bundler has broken the import.
+ */
 export async function workersModule(): Promise<WorkersModule> {
   try {
     // Each request starts an import of its own, since it cannot wait for that of another.
@@ -27,7 +29,10 @@ export async function workersModule(): Promise<WorkersModule> {
   }
 }
 
-/** The tracing span, which outside custom spans is one object per request. If there is none, a new object. */
+/**
+ * The tracing span, which outside custom spans is one object per request. If there is none, a new
+ * object.
+ */
 export function activeSpan(): object {
   return loaded?.tracing?.getActiveSpan?.() ?? {};
 }

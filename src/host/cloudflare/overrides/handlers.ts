@@ -36,7 +36,10 @@ export function warnOfReplacedHandlers(object: AlarmHandlers, alarm: AlarmHandle
   }
 }
 
-/** Sends the client's WebSocket past a `fetch` that a subclass defines or assigns, which may reject it. */
+/**
+ * Sends the client's WebSocket past a `fetch` that a subclass defines or assigns, which may reject
+ * it.
+ */
 export function wrapFetchOverride(object: object, serve: FetchHandler): void {
   const wrap = (override: FetchHandler): FetchHandler => (request, ...rest) =>
     request.url === TICKET_URL && request.headers.has(TICKET_HEADER)
@@ -73,7 +76,8 @@ export function wrapAlarmOverride(
     const restore = isOwed ? limitToOneCall(object, tasks) : () => {};
     try {
       await override(ownInfo);
-      // The override may not have awaited `super.alarm()`, and the platform then retries no failure.
+      // The override may not have awaited `super.alarm()`, and the platform then retries no
+      // failure.
       const hasBegunInvocation = tasks.invocationEnded !== invocationEnded;
       const outcome = isFromPlatform && hasBegunInvocation ? await tasks.invocationEnded : null;
       const wasUnset = subclassAlarm.overrideReturned();
@@ -95,7 +99,10 @@ export function wrapAlarmOverride(
   };
 }
 
-/** An override may call `onAlarm` itself, and that must not run it twice. @returns what undoes this */
+/**
+ * An override may call `onAlarm` itself, and that must not run it twice.
+ * @returns what undoes this
+ */
 function limitToOneCall(object: AlarmHandlers, { subclassAlarm }: ObjectTasks): () => void {
   const { onAlarm } = object;
   const isOwnProperty = Object.hasOwn(object, "onAlarm");

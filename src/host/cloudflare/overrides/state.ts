@@ -64,9 +64,9 @@ export function overrideState(
 }
 
 /**
- * Whether Vitest's `runDurableObjectAlarm` has called the caller. It reads and deletes the alarm with the
- * same methods as a subclass does, and then calls `alarm`. Vitest offers no hook, and a test's own
- * `runInDurableObject` gets the same state, so only the stack tells them apart.
+ * Whether Vitest's `runDurableObjectAlarm` has called the caller. It reads and deletes the alarm
+ * with the same methods as a subclass does, and then calls `alarm`. Vitest offers no hook, and a
+ * test's own `runInDurableObject` gets the same state, so only the stack tells them apart.
  */
 function isCalledByVitest(): boolean {
   if (!("__vitest_worker__" in globalThis)) return false;

@@ -19,7 +19,9 @@ import { OwnerService } from "./owner_service.ts";
 
 /** The responses in one RPC message, which holds 32 MiB. Further ones are sent as streams. */
 const INLINE_BYTES_MAX = 4 * 1_048_576;
-/** All responses of a batch wait for the last. Beyond this, the client retries its further reads. */
+/**
+ * All responses of a batch wait for the last. Beyond this, the client retries its further reads.
+ */
 const RESPONSES_BYTES_MAX = 16 * 1_048_576;
 /** A Worker redeems its ticket with its next call. */
 const TICKET_MS = 10_000;

@@ -1,13 +1,18 @@
 /**
- * The open store applies a guest's entries, and saves a checkpoint if one is due, in the turn in which the
- * section ends. It must not wait for `storage.sync()` there: the platform delivers that result behind all
- * queued requests, so each transaction of a burst would replay the entries of all earlier ones.
+ * The open store applies a guest's entries, and saves a checkpoint if one is due, in the turn in
+ * which the section ends. It must not wait for `storage.sync()` there: the platform delivers that
+ * result behind all queued requests, so each transaction of a burst would replay the entries of all
+ * earlier ones.
  *
- * Safety: the platform's output gate still holds back every response until those writes are durable.
+ * Safety: the platform's output gate still holds back every response until those writes are
+ * durable.
  */
 import type { ObjectState, ObjectStorage } from "../platform.ts";
 
-/** Lets the open store work without waiting during that turn, and keeps other requests' code out of it. */
+/**
+ * Lets the open store work without waiting during that turn, and keeps other requests' code out of
+ * it.
+ */
 export class CatchUpTurn {
   readonly #storage: ObjectStorage;
   readonly #platformBlock: ObjectState["blockConcurrencyWhile"];
@@ -41,7 +46,8 @@ export class CatchUpTurn {
 
   /**
    * For the subclass: delays a result of a catch-up turn to an event of its own.
-   * Safety: the turn belongs to the section's caller, which relies on no other request running in it.
+   * Safety: the turn belongs to the section's caller, which relies on no other request running in
+   * it.
    */
   async deliver<T>(result: Promise<T>): Promise<T> {
     try {

@@ -1,10 +1,12 @@
 /**
- * A subclass's `storage.transaction` and `blockConcurrencyWhile` are critical sections: the platform
- * delivers no event from outside until they end. The open store cannot serve a call in one, because it
- * may be waiting for such an event. A rollback would also undo writes that it has applied.
+ * A subclass's `storage.transaction` and `blockConcurrencyWhile` are critical sections: the
+ * platform delivers no event from outside until they end. The open store cannot serve a call in
+ * one, because it may be waiting for such an event. A rollback would also undo writes that it has
+ * applied.
  *
- * Calls inside a section therefore go to a `GuestStore`, and the open store stays out of storage until
- * the section has ended. It then reads the log, which holds the guest's entries unless they were undone.
+ * Calls inside a section therefore go to a `GuestStore`, and the open store stays out of storage
+ * until the section has ended. It then reads the log, which holds the guest's entries unless they
+ * were undone.
  */
 import { assert } from "../../../base/assert.ts";
 import type { HostTransaction } from "../../../client/calls/host_transaction.ts";
@@ -16,12 +18,17 @@ import type { GuestStore } from "./guest_store.ts";
 interface SectionHost {
   /** Whether the store is open or opening. */
   isStoreOpen(): boolean;
-  /** Null unless the store is loading. That takes one turn, except to convert the store to pages. */
+  /**
+   * Null unless the store is loading. That takes one turn, except to convert the store to pages.
+   */
   loading(): Promise<void> | null;
   /** Called after the constructor and its sections, before the first event. */
   onConstructed(): void;
   openGuest(): GuestStore;
-  /** Called when the outermost section has ended. It must not reject, and the section's caller waits for it. */
+  /**
+   * Called when the outermost section has ended. It must not reject, and the section's caller waits
+   * for it.
+   */
   onEnded(hasWritten: boolean): Promise<void>;
 }
 
@@ -65,7 +72,10 @@ export class CriticalSections {
     return this.#ended?.promise ?? null;
   }
 
-  /** Returns the guest for a call inside a section, or a promise after which the caller must try again. */
+  /**
+   * Returns the guest for a call inside a section, or a promise after which the caller must try
+   * again.
+   */
   guest(): GuestStore | Promise<void> {
     assert(this.#depth > 0, "A guest serves only calls inside a section");
     return this.#ending?.promise ?? (this.#guest ??= this.#host.openGuest());
@@ -126,7 +136,9 @@ export class CriticalSections {
     }
   }
 
-  /** Safety: an operation that is still running when its transaction ends sends no further request. */
+  /**
+   * Safety: an operation that is still running when its transaction ends sends no further request.
+   */
   async #runTransaction<T>(run: (onRollback: () => void) => Promise<T>): Promise<T> {
     const outer = this.transaction;
     const [ended, undone] = [new AbortController(), new AbortController()];

@@ -5,7 +5,9 @@ import type { Clock } from "../../../base/clock.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { encodeUtf8 } from "../../../base/utf8.ts";
 
-/** A few milliseconds of work. It is a count, because the hosted clock stands still while code runs. */
+/**
+ * A few milliseconds of work. It is a count, because the hosted clock stands still while code runs.
+ */
 const SLICE_ITERATIONS = 500;
 /** Only a timer lets the object receive other requests. */
 const PAUSE_MS = 1;
@@ -13,8 +15,9 @@ const PAUSE_MS = 1;
 const FIRST_BLOCK = Uint8Array.of(0, 0, 0, 1);
 
 /**
- * Derives the same password hashes as every other host. Cloudflare's hosted runtime refuses PBKDF2 with
- * over 100,000 iterations, which local workerd allows, so there the hash is computed in JavaScript.
+ * Derives the same password hashes as every other host. Cloudflare's hosted runtime refuses PBKDF2
+ * with over 100,000 iterations, which local workerd allows, so there the hash is computed in
+ * JavaScript.
  * Ref: cloudflare/workerd#1346
  */
 export async function deriveHash(

@@ -12,7 +12,9 @@ import { PLATFORM_PRNG } from "../../../platform/prng.ts";
 import type { ObjectOptions } from "../options.ts";
 import { tokensOnlyError } from "./object_passwords.ts";
 
-/** Safety: a check takes as long as a hash in the hosted runtime, which limits the rate of guesses. */
+/**
+ * Safety: a check takes as long as a hash in the hosted runtime, which limits the rate of guesses.
+ */
 const CHECK_MS = 1_000;
 /** The longest escape of a character in JSON. */
 const ESCAPE_BYTES = 6;

@@ -35,10 +35,11 @@ interface GuestContext extends ObjectContext {
 }
 
 /**
- * A temporary instance of the store for the calls inside a critical section. It loads the last checkpoint
- * and appends to the log, so its writes commit or roll back with the section.
+ * A temporary instance of the store for the calls inside a critical section. It loads the last
+ * checkpoint and appends to the log, so its writes commit or roll back with the section.
  *
- * Safety: once the store exists, it writes no page and no checkpoint. Those belong to the open store.
+ * Safety: once the store exists, it writes no page and no checkpoint. Those belong to the open
+ * store.
  */
 export class GuestStore {
   /** Whether it has written to storage, or tried to. */

@@ -11,8 +11,8 @@ interface LazyTimer {
 /**
  * A clock that lets a Durable Object hibernate, which any pending platform timer prevents.
  *
- * Periodic timers and those of a second or more, such as timeouts, are lazy: they fire when the object
- * handles its next event, before that event, and on time only while the clock is held.
+ * Periodic timers and those of a second or more, such as timeouts, are lazy: they fire when the
+ * object handles its next event, before that event, and on time only while the clock is held.
  */
 export class HibernatingClock implements Clock {
   /** Shorter one-off timers belong to work in progress, and always run. */

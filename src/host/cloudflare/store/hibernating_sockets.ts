@@ -1,9 +1,10 @@
 /**
  * WebSocket connections that outlive the object's memory.
  *
- * Each socket's attachment holds its connection's state. A woken object resumes an idle connection from
- * it and ends the connection's streams, which the client reopens from the revision it has reached. A
- * connection that was in the middle of a call is closed, and its client reconnects and retries.
+ * Each socket's attachment holds its connection's state. A woken object resumes an idle connection
+ * from it and ends the connection's streams, which the client reopens from the revision it has
+ * reached. A connection that was in the middle of a call is closed, and its client reconnects and
+ * retries.
  */
 import type { ChannelServer } from "../../../api/websocket/channel_server.ts";
 import type { Connection, SavedConnection } from "../../../api/websocket/connection.ts";
@@ -155,7 +156,9 @@ function respondToPings(state: ObjectState): void {
   state.setWebSocketAutoResponse(new WORKERS.WebSocketRequestResponsePair(TEXT_PING, TEXT_PONG));
 }
 
-/** Closes the sockets of a store that is being stopped, so that no new store resumes their logins. */
+/**
+ * Closes the sockets of a store that is being stopped, so that no new store resumes their logins.
+ */
 export function closeAllSockets(state: ObjectState, reason: string): void {
   for (const socket of Object.values(TAGS).flatMap((tag) => state.getWebSockets(tag))) {
     closeSocket(socket, ChannelCode.Unavailable, reason);

@@ -16,7 +16,9 @@ import { storageDriver } from "./storage_driver.ts";
 const OPEN_MS_MAX = 5_000;
 /** Safety: an object moves between machines, so its SQLite storage does not have one clock. */
 const CLOCK_SKEW_MS = 500;
-/** The default and the highest quota of release 0.4. Up to these, a store that it can read stays so. */
+/**
+ * The default and the highest quota of release 0.4. Up to these, a store that it can read stays so.
+ */
 const MEMORY_BYTES = { default: 16 * 1_048_576, max: 32 * 1_048_576 };
 
 /** The stores that have stopped so that the next open converts them. Eviction only delays that. */
@@ -56,7 +58,10 @@ export function pagingPolicyOf(storage: ObjectStorage, options: ObjectOptions): 
   };
 }
 
-/** The settings of an instance of the store. @param options With their defaults. */
+/**
+ * The settings of an instance of the store.
+ * @param options With their defaults.
+ */
 export function logSettingsOf(
   { tokensOnly: _tokensOnly, cacheBytes: _cacheBytes, ...options }: ObjectOptions,
   database: SqlDatabase,
@@ -71,7 +76,9 @@ export function isOutgrown(storage: ObjectStorage): boolean {
   return outgrown.has(storage);
 }
 
-/** Whether a store has been created. It writes nothing. If storage fails, an open reports the cause. */
+/**
+ * Whether a store has been created. It writes nothing. If storage fails, an open reports the cause.
+ */
 export function hasStore({ sql }: ObjectStorage, name = "default"): boolean {
   const prefix = `kvorum:${name}:`;
   try {
@@ -85,7 +92,10 @@ export function hasStore({ sql }: ObjectStorage, name = "default"): boolean {
   }
 }
 
-/** Returns a test for whether the store is still missing, which reads nothing once it has been created. */
+/**
+ * Returns a test for whether the store is still missing, which reads nothing once it has been
+ * created.
+ */
 export function whileMissing(storage: ObjectStorage, name?: string): () => boolean {
   let isMissing = true;
   return () => isMissing &&= !hasStore(storage, name);

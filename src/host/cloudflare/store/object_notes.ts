@@ -44,7 +44,10 @@ export class ObjectNote<T> {
     }
   }
 
-  /** Replaces the value, which writes one row. @param onError Receives a failure instead of the caller. */
+  /**
+   * Replaces the value, which writes one row.
+   * @param onError Receives a failure instead of the caller.
+   */
   write(value: T | null, onError?: (error: unknown) => void): void {
     const { sql } = this.#storage;
     const json = JSON.stringify(value);

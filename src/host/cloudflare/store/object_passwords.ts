@@ -15,7 +15,10 @@ export function rootPasswordOf(options: ObjectOptions, isAuthEnabled: boolean): 
   return isAuthEnabled ? undefined : placeholder ??= crypto.randomUUID();
 }
 
-/** The hash with `tokensOnly`: random bytes, which match no password and which `rootPassword` replaces. */
+/**
+ * The hash with `tokensOnly`: random bytes, which match no password and which `rootPassword`
+ * replaces.
+ */
 export function deriveNoHash(password: string): Promise<Uint8Array> {
   if (password !== placeholder) return Promise.reject(tokensOnlyError());
   return Promise.resolve(crypto.getRandomValues(new Uint8Array(HASH_BYTES)));

@@ -18,7 +18,8 @@ const TABLES_BYTES_MAX = 64 * 1_048_576;
  * Streams a backup into empty storage.
  *
  * @param byteLength The backup's length, or 0 if it is unknown.
- * @throws {KvorumError} with code `RESOURCE_EXHAUSTED` if no store with this quota can have written it
+ * @throws {KvorumError} with code `RESOURCE_EXHAUSTED` if no store with this quota can have written
+ * it
  */
 export async function restoreIntoStorage(
   storage: ObjectStorage,
@@ -32,7 +33,9 @@ export async function restoreIntoStorage(
   await whileRestoring(storage, options, (database) => restoreStore(chunks, { database }));
 }
 
-/** Passes chunks on until their total size is more than a store with this quota can have written. */
+/**
+ * Passes chunks on until their total size is more than a store with this quota can have written.
+ */
 export async function* withinQuota(
   chunks: AsyncIterable<Uint8Array>,
   quotaBytes: number,
@@ -45,8 +48,9 @@ export async function* withinQuota(
 }
 
 /**
- * A store can pass its quota: by the headroom of job workers and the writes that it admitted together,
- * and then by a tombstone for every key. Its backup must restore all the same, as a full store.
+ * A store can pass its quota: by the headroom of job workers and the writes that it admitted
+ * together, and then by a tombstone for every key. Its backup must restore all the same, as a full
+ * store.
  */
 function checkSize(byteLength: number, quotaBytes: number): void {
   const recordBytesMax = quotaBytes + headroomBytesOf(quotaBytes) + UNCOMMITTED_BYTES_MAX;

@@ -30,7 +30,8 @@ import type { ObjectSocket } from "../platform.ts";
 export const SOCKET_LIMITS: Partial<MultiplexLimits> = {
   callBytesMax: 4 * 1_048_576,
   unreadBytesMax: INTAKE_BYTES_MAX,
-  // The platform responds to pings, so the object cannot see them. It also detects dead connections.
+  // The platform responds to pings, so the object cannot see them. It also detects dead
+  // connections.
   idleMs: Number.MAX_SAFE_INTEGER,
 };
 /** Watchers learn of the store's revision this long after it has changed. */
@@ -62,7 +63,9 @@ export class ObjectStore {
   /** The revision that watchers were last told of. */
   #reportedRevision: number;
   #progressTimer: Stoppable | null = null;
-  /** Aborts when the object's storage is deleted or its class is reloaded, which closes the store. */
+  /**
+   * Aborts when the object's storage is deleted or its class is reloaded, which closes the store.
+   */
   readonly stopped: AbortSignal;
   /** Resolves when the store has failed and closed its connections. */
   readonly closed: Promise<unknown>;
@@ -74,7 +77,8 @@ export class ObjectStore {
     const { state: { storage }, options, sections, stopped, newClusterId } = context;
     const clock = new HibernatingClock(PLATFORM_CLOCK);
     let isLoading = true;
-    // Safety: without a sync, creating or loading takes one turn, so no section begins in the middle of it.
+    // Safety: without a sync, creating or loading takes one turn, so no section begins in the
+    // middle of it.
     const sync = () => isLoading ? null : context.catchUpTurn.sync();
     const driver = fencedDriver(storage, sections, stopped, sync);
     const hold = clock.hold();

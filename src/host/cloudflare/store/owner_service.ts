@@ -27,8 +27,8 @@ import type { ChargeRequest, ChargeResponse, ReplaceRequest } from "../../../pro
 const UNDECIDED: ChargeResponse = { isDecided: false, isAllowed: false, used: 0, leftMs: 0 };
 
 /**
- * Serves the calls of `OWNER`, with full access. A store's only instance can plan a write from its own
- * state, and proposes the steps in one turn, so that they share a commit.
+ * Serves the calls of `OWNER`, with full access. A store's only instance can plan a write from its
+ * own state, and proposes the steps in one turn, so that they share a commit.
  *
  * Safety: one write of each call carries its request identity, and that write checks the plan.
  */
@@ -36,7 +36,9 @@ export class OwnerService {
   readonly #backend: Backend;
   readonly #services: Services;
   readonly #retries: RetryScreen;
-  /** The writes in flight that change a window's value or lease, by key. Other calls wait for them. */
+  /**
+   * The writes in flight that change a window's value or lease, by key. Other calls wait for them.
+   */
   readonly #changing = new Map<string, Promise<unknown>>();
 
   constructor(backend: Backend, services: Services) {
@@ -80,7 +82,8 @@ export class OwnerService {
     const { count, cost, peek, windowMs } = request;
     const attempt = peek ? undefined : context.requestIdentity;
     const arrived = attempt && this.#retries.arrive(attempt);
-    // A read commits the expiries that are due. A write takes them along, so it must not read first.
+    // A read commits the expiries that are due. A write takes them along, so it must not read
+    // first.
     for (let hasRead = false;;) {
       const { key } = request;
       const name = latin1(key);
@@ -95,8 +98,8 @@ export class OwnerService {
       }
       const used = leftMs > 0 ? window!.used : 0;
       const isAllowed = used + cost <= count;
-      // Safety: an earlier attempt may have filled the window. A transaction with its identity gets that
-      // attempt's result, or an unknown outcome if the store has forgotten it.
+      // Safety: an earlier attempt may have filled the window. A transaction with its identity gets
+      // that attempt's result, or an unknown outcome if the store has forgotten it.
       const isRetry = arrived !== undefined && this.#retries.mayBeApplied(arrived);
       if (isRetry || isAllowed && !peek) {
         if (leftMs > 0 && !window!.isLasting && !isRetry) return UNDECIDED;
@@ -117,7 +120,10 @@ export class OwnerService {
     }
   }
 
-  /** Takes the client's steps to begin a window, in one commit. @returns null if nothing was counted */
+  /**
+   * Takes the client's steps to begin a window, in one commit.
+   * @returns null if nothing was counted
+   */
   async #begin(
     { key, cost, windowMs }: ChargeRequest,
     ended: Window | null,
@@ -158,7 +164,9 @@ export class OwnerService {
     );
   }
 
-  /** Returns null if a limit of the request's length began the window, or a longer one's is over. */
+  /**
+   * Returns null if a limit of the request's length began the window, or a longer one's is over.
+   */
   #openerOf({ kv }: Window, { windowMs }: ChargeRequest): "shorter limit" | "longer limit" | null {
     const { machine, leaseClockMs, leaseSecondsMin } = this.#backend;
     const lease = machine.leases.get(kv.lease);

@@ -1,8 +1,8 @@
 /**
  * Serves outside clients while an object has no store, so that a refused request creates none.
  *
- * A new store has no token and no user but root. It would therefore refuse everything except probes, the
- * dashboard's files, `AuthStatus` and a login with root's password.
+ * A new store has no token and no user but root. It would therefore refuse everything except
+ * probes, the dashboard's files, `AuthStatus` and a login with root's password.
  */
 import type { Served } from "../../../api/contract.ts";
 import { guardOrigins } from "../../../api/cors/origin_guard.ts";
@@ -36,7 +36,9 @@ import { INTAKE_BYTES_MAX, type ObjectContext } from "./store_instance.ts";
 
 /** Takes the place of a store that does not exist. Safety: it authenticates no caller. */
 export class StandIn {
-  /** The store must be created with this ID, or connected clients would take it for a restored one. */
+  /**
+   * The store must be created with this ID, or connected clients would take it for a restored one.
+   */
   readonly clusterId: ClusterId;
   readonly #clock = new HibernatingClock(PLATFORM_CLOCK);
   readonly #sockets: HibernatingSockets;

@@ -14,7 +14,8 @@ export function storageDriver(storage: ObjectStorage): SoleSqlDriver {
     try {
       return storage.sql.exec(sql, ...values).toArray();
     } catch (cause) {
-      // Safety: only a statement's failure rolls its transaction back, and so proves it had no effect.
+      // Safety: only a statement's failure rolls its transaction back, and so proves it had no
+      // effect.
       if (!ACCOUNT_LIMIT.test(messageOf(cause))) throw cause;
       throw new DatabaseRejectedError(`Cloudflare reports: ${messageOf(cause)}`, { cause });
     }
@@ -43,8 +44,8 @@ export function storageDriver(storage: ObjectStorage): SoleSqlDriver {
 }
 
 /**
- * The driver of the open store. It stays out of the subclass's critical sections, where a rollback could
- * undo its writes, and out of storage that has been deleted.
+ * The driver of the open store. It stays out of the subclass's critical sections, where a rollback
+ * could undo its writes, and out of storage that has been deleted.
  *
  * @param sync Waits after each transaction, or returns null to continue in the same turn.
  */
@@ -76,8 +77,9 @@ export function fencedDriver(
 }
 
 /**
- * The driver of a `GuestStore`. It does not wait for a sync: the platform holds back every response until
- * the section's writes are durable. All its failures are final, so the guest never waits for a retry.
+ * The driver of a `GuestStore`. It does not wait for a sync: the platform holds back every response
+ * until the section's writes are durable. All its failures are final, so the guest never waits for
+ * a retry.
  */
 export function guestDriver(
   storage: ObjectStorage,

@@ -1,4 +1,6 @@
-/** Opens an instance of an object's store. The open store and its guests differ only by their role. */
+/**
+ * Opens an instance of an object's store. The open store and its guests differ only by their role.
+ */
 import { warnOfOwnTables } from "./own_tables.ts";
 import { BodyIntake } from "../../../api/gateway/body_intake.ts";
 import { createServices, type Services } from "../../../api/services/services.ts";
@@ -47,7 +49,10 @@ export interface StoreInstance {
   readonly services: Services;
 }
 
-/** Creates a missing store. @throws if the options are invalid, or the storage is unusable or corrupt */
+/**
+ * Creates a missing store.
+ * @throws if the options are invalid, or the storage is unusable or corrupt
+ */
 export async function openInstance(
   { state: { storage }, env, options: given }: ObjectContext,
   { database, clock, hasRoot, isReported, onLoaded, ...role }: Role,

@@ -1,4 +1,6 @@
-/** What an embedded member tells its operator: each problem's cause, and the options that fix it. */
+/**
+ * What an embedded member tells its operator: each problem's cause, and the options that fix it.
+ */
 import { formatId, type MemberId } from "../../../base/ids.ts";
 import { CloseCode, type RefusalCode } from "../../../net/peer/close_code.ts";
 
@@ -11,7 +13,8 @@ export function replacement(id: MemberId): string {
 }
 
 /**
- * The cause and fix of a refused connection. The protocol's own reasons name the flags of the server.
+ * The cause and fix of a refused connection. The protocol's own reasons name the flags of the
+ * server.
  * @param refusedId The member that was refused.
  */
 export function explainRefusal(code: RefusalCode, refusedId: MemberId): string {

@@ -19,8 +19,9 @@ const TRANSIENT_CODES: readonly number[] = [
 ];
 
 /**
- * Reports problems with peers to `onError`. A refusal that needs an operator is reported at once. An
- * unreachable peer or a transient refusal is reported only when this member stays without a leader.
+ * Reports problems with peers to `onError`. A refusal that needs an operator is reported at once.
+ * An unreachable peer or a transient refusal is reported only when this member stays without a
+ * leader.
  */
 export class PeerProblems {
   readonly #context: ClusterContext;
@@ -45,7 +46,8 @@ export class PeerProblems {
         this.#transient.delete(event.peer);
         break;
       case "disconnected":
-        // A member redials only after its connection has closed. A program may replace a port at any time.
+        // A member redials only after its connection has closed. A program may replace a port at
+        // any time.
         if (!event.dialled || event.code !== CloseCode.Replaced) break;
         if (!roster.get(event.peer)?.peerUrls.length) break;
         this.#report(
@@ -63,7 +65,8 @@ export class PeerProblems {
         break;
       case "misbehaved": {
         const problem = `This member rejected a message from ${peer}: ${event.reason}`;
-        // A member that missed a promotion treats the voter as a learner until it refreshes its list.
+        // A member that missed a promotion treats the voter as a learner until it refreshes its
+        // list.
         if (event.reason.endsWith(faultOfRole("learner"))) this.#learners.set(event.peer, problem);
         else this.#report(problem);
         break;

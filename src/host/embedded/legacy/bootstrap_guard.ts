@@ -10,12 +10,12 @@ import type { GuardContext } from "./context.ts";
 /**
  * Keeps a member that started without data from forming a second cluster.
  *
- * A server asks its peers before it opens. An embedded member cannot, because its program listens only
- * after `open`. So it connects to its peers as usual, but takes no part in Raft until each has admitted
- * it or a short wait has passed. A peer that shows a conflict, then or later, stops it.
+ * A server asks its peers before it opens. An embedded member cannot, because its program listens
+ * only after `open`. So it connects to its peers as usual, but takes no part in Raft until each has
+ * admitted it or a short wait has passed. A peer that shows a conflict, then or later, stops it.
  *
- * Invariant: only a peer that has never started in this member's history can show a conflict. Once all
- * members have started, no refusal stops any of them.
+ * Invariant: only a peer that has never started in this member's history can show a conflict. Once
+ * all members have started, no refusal stops any of them.
  */
 export class BootstrapGuard {
   readonly #context: GuardContext;
@@ -43,8 +43,8 @@ export class BootstrapGuard {
   /** Resolves when the member may take part in Raft, or returns null if no peer could object. */
   hold(isFirstStart: boolean): Promise<void> | null {
     const members = this.#context.roster.list();
-    // Safety: a single member needs no vote. If a peer stopped it, each restart would acknowledge writes
-    // until that peer dials again.
+    // Safety: a single member needs no vote. If a peer stopped it, each restart would acknowledge
+    // writes until that peer dials again.
     const mayBeExpected = members.length === 1 && this.#hasPeerUrls;
     this.#isHolding = isFirstStart &&
       (mayBeExpected || members.length > 1 || members[0].peerUrls.length > 0);

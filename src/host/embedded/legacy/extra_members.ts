@@ -13,8 +13,8 @@ const POLL_MS = 1_000;
 /**
  * Watches the entries of the option `members` that the stored cluster has never had.
  *
- * Safety: the program takes them for members of this cluster. If they run as another one, its clients
- * use two stores, and a lock can have a holder in each.
+ * Safety: the program takes them for members of this cluster. If they run as another one, its
+ * clients use two stores, and a lock can have a holder in each.
  */
 export class ExtraMembers {
   readonly #context: GuardContext;
@@ -37,7 +37,10 @@ export class ExtraMembers {
     this.#runningForeign.add(event.peer);
   }
 
-  /** Resolves once none is left or the member stops. @throws {Error} if one runs as another cluster */
+  /**
+   * Resolves once none is left or the member stops.
+   * @throws {Error} if one runs as another cluster
+   */
   async watch(): Promise<void> {
     const { clock, signal } = this.#context;
     for (const { name } of this.#extra()) {
@@ -76,7 +79,8 @@ export class ExtraMembers {
       return response.clusterId !== identity.clusterId && response.hasLeader !== false;
     };
     if (!await isOtherCluster()) return;
-    // Members that started without this one stop once they reach it. The older data should keep serving.
+    // Members that started without this one stop once they reach it. The older data should keep
+    // serving.
     await pause(clock, 2 * DIAL_WAIT_MS, signal);
     if (signal.aborted || !await isOtherCluster()) return;
     throw new Error(

@@ -47,9 +47,9 @@ interface Self {
 /**
  * Joins a cluster as a learner, with an operator's calls. `becomeVoter` then has it promoted.
  *
- * Each step follows from the cluster's member list and this member's storage, so it continues after a
- * crash or a lost response. A learner does not count toward the quorum, so a join that never finishes
- * costs the cluster nothing.
+ * Each step follows from the cluster's member list and this member's storage, so it continues after
+ * a crash or a lost response. A learner does not count toward the quorum, so a join that never
+ * finishes costs the cluster nothing.
  */
 export class Joiner {
   /** The members that the cluster listed last. */

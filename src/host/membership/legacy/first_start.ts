@@ -25,15 +25,17 @@ export type Conflict =
 /**
  * What the member list of another initial member says against a bootstrap, empty or from a backup.
  *
- * Safety: two members with a conflict could form a majority with an empty or old state, and exclude the
- * member that has all the data. Ref: etcd server/etcdserver/cluster_util.go, isMemberBootstrapped.
+ * Safety: two members with a conflict could form a majority with an empty or old state, and exclude
+ * the member that has all the data. Ref: etcd server/etcdserver/cluster_util.go,
+ * isMemberBootstrapped.
  *
  * @param isEmpty Whether this member is about to start without a backup.
  */
 export function conflictWith(list: MemberList, own: Bootstrap, isEmpty: boolean): Conflict | null {
   const { members, startedIds } = list;
   if (startedIds.includes(own.memberId)) return "lost data";
-  // A peer whose cluster has never had a leader is only misconfigured, unless it alone has the backup.
+  // A peer whose cluster has never had a leader is only misconfigured, unless it alone has the
+  // backup.
   if (list.clusterId !== own.clusterId) {
     if (startedIds.length > 0) return "other cluster";
     return isEmpty && list.hasWrites ? "not restored" : null;

@@ -74,7 +74,9 @@ async function absentAmong(
   return absentIds;
 }
 
-/** Checks that the newcomer runs at its URLs now, has the secret, and wants to join this cluster. */
+/**
+ * Checks that the newcomer runs at its URLs now, has the secret, and wants to join this cluster.
+ */
 async function challenge(
   { member, exchange, own }: RunningContext,
   { id, peerUrls }: MemberRecord,

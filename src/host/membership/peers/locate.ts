@@ -35,7 +35,9 @@ export async function locateMembers(context: RunningContext): Promise<void> {
   }
 }
 
-/** Surveys the stored URLs and `peers`, and dials the members of this cluster where they respond. */
+/**
+ * Surveys the stored URLs and `peers`, and dials the members of this cluster where they respond.
+ */
 export async function surveyCluster(context: RunningContext): Promise<Survey> {
   const { member, roster, mesh, contacts, own, report, wording } = context;
   contacts.learn(roster.list().flatMap(({ peerUrls }) => peerUrls));

@@ -143,7 +143,8 @@ export class PeerGroup {
 
 /**
  * Waits until the peers that follow the leader have applied this member's promotion. A rolling
- * deployment may erase the leader next, and a peer requests no vote from what it takes for a learner.
+ * deployment may erase the leader next, and a peer requests no vote from what it takes for a
+ * learner.
  */
 async function untilCounted(context: RunningContext): Promise<void> {
   const { member, clock, signal } = context;

@@ -1,6 +1,7 @@
 /**
  * Finds keys as AWS's tools do: in profiles, SSO, web identity, and the roles of containers and
- * instances. Only this file imports AWS's packages. The npm library replaces it, and so has none of them.
+ * instances. Only this file imports AWS's packages. The npm library replaces it, and so has none of
+ * them.
  */
 import { defaultProvider } from "@aws-sdk/credential-provider-node";
 import { getProfileName, parseKnownFiles } from "@smithy/core/config";
@@ -14,19 +15,26 @@ const PASSED_ON = "@smithy/property-provider -> ";
 /** Failures that only say that a provider is not set up. */
 const NOT_SET_UP = /skipping|Unable to find environment|not specified|did not contain/i;
 
-/** The SDK retries a request to STS or SSO that is silent for this long. It has no limit of its own. */
+/**
+ * The SDK retries a request to STS or SSO that is silent for this long. It has no limit of its own.
+ */
 const SILENCE_MS_MAX = 10_000;
 
 type Sections = Awaited<ReturnType<typeof parseKnownFiles>>;
 type Provider = (isOutdated: boolean) => Promise<BucketCredentials>;
 
-/** The settings of the variables, or else of the current profile, and the keys of the provider chain. */
+/**
+ * The settings of the variables, or else of the current profile, and the keys of the provider
+ * chain.
+ */
 export interface AwsProfile {
   readonly region: string;
   readonly endpoint: string | undefined;
   /** The path in the profile's `ca_bundle`. */
   readonly caBundle: string | undefined;
-  /** The settings that AWS's command reads, but its SDK ignores because of their capital letters. */
+  /**
+   * The settings that AWS's command reads, but its SDK ignores because of their capital letters.
+   */
   readonly ignoredNames: readonly string[];
   /** @param ca The authorities that AWS's services may have, if not the runtime's. */
   providerFor(ca: readonly string[] | null): Provider;

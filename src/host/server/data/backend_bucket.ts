@@ -54,7 +54,10 @@ async function profileSettings(location: string): Promise<S3Settings> {
   return trusting({ ...settings, credentials }, ca);
 }
 
-/** Makes a failure permanent until there have been keys. The store would take it for an outage, and wait. */
+/**
+ * Makes a failure permanent until there have been keys. The store would take it for an outage, and
+ * wait.
+ */
 function requireFirstKeys(provider: S3Settings["credentials"]): S3Settings["credentials"] {
   let hasHadKeys = false;
   return async (isOutdated) => {
@@ -75,7 +78,9 @@ function trusting(settings: S3Settings, ca: string[] | null): S3Settings {
   return ca === null ? settings : { ...settings, fetch: fetchTrusting(ca) };
 }
 
-/** The runtime's authorities and those of `AWS_CA_BUNDLE` or the profile, or null without either. */
+/**
+ * The runtime's authorities and those of `AWS_CA_BUNDLE` or the profile, or null without either.
+ */
 async function readAuthorities(profilePath?: string): Promise<string[] | null> {
   const path = variable("AWS_CA_BUNDLE") ?? profilePath;
   if (path === undefined) return null;

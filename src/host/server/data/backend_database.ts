@@ -13,7 +13,10 @@ import type { BackendSettings } from "../../flags/backend_flags.ts";
 import { CommandError, reasonOf } from "../../../base/command_error.ts";
 import { DenoKvFile } from "./deno_kv_file.ts";
 
-/** Connects to the database of `--backend`. Disposing `resources` closes it. @throws {CommandError} */
+/**
+ * Connects to the database of `--backend`. Disposing `resources` closes it.
+ * @throws {CommandError}
+ */
 export async function openBackendDatabase(
   { kind, location, name, schema, listenUrl, poolSize, isPaged }: BackendSettings,
   resources: AsyncDisposableStack,

@@ -22,8 +22,8 @@ export interface Backup {
 }
 
 /**
- * Saves a snapshot, verifies the file by loading it as a restore would, and then deletes all but the
- * newest `keep` backups of the same cluster. A failure deletes no backup.
+ * Saves a snapshot, verifies the file by loading it as a restore would, and then deletes all but
+ * the newest `keep` backups of the same cluster. A failure deletes no backup.
  */
 export async function addBackup(
   directory: string,
@@ -61,8 +61,8 @@ export async function addBackup(
 }
 
 /**
- * Safety: a cluster that restarts empty has the same ID, so backups of higher revisions are kept. The
- * newest one stays even if the clock has gone back.
+ * Safety: a cluster that restarts empty has the same ID, so backups of higher revisions are kept.
+ * The newest one stays even if the clock has gone back.
  */
 function expired(names: string[], newest: string, keep: number): string[] {
   const [, , cluster, revision] = BACKUP.exec(newest) ?? [];

@@ -31,7 +31,9 @@ import type { StorageKind } from "../../flags/storage_flags.ts";
 import { DENO_KV_PROBLEM } from "../../runtime/deno_kv.ts";
 import { retryWhileInUse } from "../../../storage/file/windows_sharing.ts";
 
-/** Where each backend keeps its data, a file that always exists, and one whose inode never changes. */
+/**
+ * Where each backend keeps its data, a file that always exists, and one whose inode never changes.
+ */
 const KINDS = {
   "file": { place: "log", sign: "log/meta.obj", anchor: "log" },
   "deno-kv": { place: "replica.kv", sign: "replica.kv", anchor: "replica.kv.watermark" },
@@ -168,8 +170,9 @@ async function restrictDirectory(dataDir: string): Promise<string[]> {
 }
 
 /**
- * A Kubernetes volume belongs to root and is writable through its group (fsGroup) or by all (emptyDir).
- * The storage inside it is private in any case, and rejects files that another user has planted.
+ * A Kubernetes volume belongs to root and is writable through its group (fsGroup) or by all
+ * (emptyDir). The storage inside it is private in any case, and rejects files that another user has
+ * planted.
  */
 async function restrictIfOwned(dataDir: string): Promise<string[]> {
   try {
@@ -186,8 +189,8 @@ export const DATA_GONE = "the data in use has been deleted or moved away";
 const CHECK_INTERVAL_MS = 20_000;
 
 /**
- * Calls `onGone` repeatedly once the data in use has been deleted, moved, replaced or made inaccessible.
- * The operating system lets a process keep writing to unlinked files.
+ * Calls `onGone` repeatedly once the data in use has been deleted, moved, replaced or made
+ * inaccessible. The operating system lets a process keep writing to unlinked files.
  */
 export async function watchData(
   clock: Clock,

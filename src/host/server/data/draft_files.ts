@@ -1,4 +1,6 @@
-/** Unfinished snapshot files. A writer holds a lock on its draft, so an unlocked draft is abandoned. */
+/**
+ * Unfinished snapshot files. A writer holds a lock on its draft, so an unlocked draft is abandoned.
+ */
 import { rm } from "node:fs/promises";
 import process from "node:process";
 import { StorageError } from "../../../storage/errors.ts";
@@ -32,8 +34,8 @@ export async function removeAbandonedDrafts(
 }
 
 /**
- * Returns null if the file is locked, gone or another user's, or if locks are unavailable. Backups must
- * work without them; abandoned drafts then stay.
+ * Returns null if the file is locked, gone or another user's, or if locks are unavailable. Backups
+ * must work without them; abandoned drafts then stay.
  */
 async function lockIfPossible(path: string, mode: LockMode): Promise<HeldLock | null> {
   // A lock on Windows would block the writer too.

@@ -1,4 +1,7 @@
-/** Fills a data directory in place, so that it may be a mount point, a link, or in a read-only parent. */
+/**
+ * Fills a data directory in place, so that it may be a mount point, a link, or in a read-only
+ * parent.
+ */
 import { rm } from "node:fs/promises";
 import { makeDirectories, syncDirectory } from "../../../storage/file/durable_files.ts";
 import { LockFile } from "../../../storage/file/lock_file.ts";
@@ -11,7 +14,9 @@ const HARMLESS_NAMES: readonly string[] = ["lost+found", "secure", RESTORE_MARKE
 /** What a restore creates. */
 const STORAGE_NAMES = /^(log|replica\.kv([-.].+)?)$/;
 
-/** @throws {CommandError} unless the directory is missing, empty, or left by an interrupted restore. */
+/**
+ * @throws {CommandError} unless the directory is missing, empty, or left by an interrupted restore.
+ */
 export async function checkRestoreTarget(dataDir: string): Promise<void> {
   const names = await namesIn(dataDir);
   const wasInterrupted = names.includes(RESTORE_MARKER);
@@ -26,8 +31,8 @@ export async function checkRestoreTarget(dataDir: string): Promise<void> {
 }
 
 /**
- * Runs `fill` while a marker file keeps members from starting on the directory. If it fails, the partial
- * data is removed; if the process dies, the marker stays and the next restore removes it.
+ * Runs `fill` while a marker file keeps members from starting on the directory. If it fails, the
+ * partial data is removed; if the process dies, the marker stays and the next restore removes it.
  */
 export async function restoreInto(dataDir: string, fill: () => Promise<void>): Promise<void> {
   await makeDirectories(dataDir);

@@ -48,8 +48,9 @@ export async function writeSnapshotFile(
 }
 
 /**
- * Writes a snapshot to a uniquely named draft beside `path`, and calls `publish` to rename it. A failure
- * deletes the draft. Drafts that a killed process left for the same `path` are deleted first.
+ * Writes a snapshot to a uniquely named draft beside `path`, and calls `publish` to rename it. A
+ * failure deletes the draft. Drafts that a killed process left for the same `path` are deleted
+ * first.
  */
 export async function withDraft<T>(
   path: string,
@@ -124,7 +125,8 @@ export interface SnapshotFacts {
 }
 
 /**
- * Reads and verifies a snapshot file of Kvorum or etcd, which may be gzipped. `-` is standard input.
+ * Reads and verifies a snapshot file of Kvorum or etcd, which may be gzipped. `-` is standard
+ * input.
  * @throws {CommandError} if it is unreadable, corrupted or not a snapshot.
  */
 export async function readSnapshotFile(

@@ -23,7 +23,10 @@ export async function isPlainSnapshotFile(path: string): Promise<boolean> {
   }
 }
 
-/** Yields a file's content. @throws {CommandError} if it is unreadable */
+/**
+ * Yields a file's content.
+ * @throws {CommandError} if it is unreadable
+ */
 export async function* snapshotChunks(
   path: string,
   onProgress: OnProgress,

@@ -38,7 +38,10 @@ export class AuditLog implements AsyncDisposable {
   #writing: Promise<void> = Promise.resolve();
   #timer: ReturnType<typeof setTimeout> | null = null;
 
-  /** Opens the file. @throws {CommandError} if it cannot be opened for writing */
+  /**
+   * Opens the file.
+   * @throws {CommandError} if it cannot be opened for writing
+   */
   constructor(settings: AuditSettings, onFailure: OnAuditFailure) {
     this.#settings = settings;
     this.#onFailure = onFailure;

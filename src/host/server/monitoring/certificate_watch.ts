@@ -5,8 +5,9 @@ import { readClientSecrets, readServerSecrets } from "../../../net/tls/tls_files
 import type { CertificateObservation } from "./diagnose.ts";
 
 /**
- * Tracks the certificates in use. Like the listeners, it adopts new files only once certificate, key and
- * CA bundle load together, so a half-finished renewal does not hide the expiry of the old certificate.
+ * Tracks the certificates in use. Like the listeners, it adopts new files only once certificate,
+ * key and CA bundle load together, so a half-finished renewal does not hide the expiry of the old
+ * certificate.
  */
 export class CertificateWatch {
   readonly #files: readonly TlsFiles[];
@@ -59,8 +60,8 @@ function load(files: TlsFiles): Map<string, CertificateObservation> {
 }
 
 /**
- * A chain ends with its first certificate to expire. A CA bundle ends with its last, because it holds both
- * CAs during a rotation.
+ * A chain ends with its first certificate to expire. A CA bundle ends with its last, because it
+ * holds both CAs during a rotation.
  */
 function validityOf(flag: string, pems: string): CertificateObservation {
   const all = pems.split(/(?=-----BEGIN)/).map((pem) => {

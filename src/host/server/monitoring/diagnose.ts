@@ -8,7 +8,10 @@ import { AlarmType, type HealthProblem } from "../../../proto/maintenance.ts";
 export const SLOW_FSYNC_MS = 1_000;
 /** A write that is still pending after this long counts as hung. */
 const HUNG_FSYNC_MS = 5_000;
-/** A certificate is reported in the last tenth of its lifetime, and at most this long before its end. */
+/**
+ * A certificate is reported in the last tenth of its lifetime, and at most this long before its
+ * end.
+ */
 const EXPIRY_WARNING_MS = 30 * 86_400_000;
 
 /** With less free space, the next 16 MiB log file or snapshot is about to fail. */
@@ -29,7 +32,9 @@ export interface MemberObservation {
   readonly isVoter: boolean;
   /** Set while there is no connection to it. */
   readonly outage?: { readonly since: string; readonly error: string } | undefined;
-  /** Committed entries that it lacks, if it has been behind for seconds. Known only to the leader. */
+  /**
+   * Committed entries that it lacks, if it has been behind for seconds. Known only to the leader.
+   */
   readonly lagEntries?: number | undefined;
 }
 

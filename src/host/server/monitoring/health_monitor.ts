@@ -157,8 +157,8 @@ export class HealthMonitor implements Stoppable {
   }
 
   /**
-   * A member that was restored without `--initial-cluster` has a peer URL that the flag does not list. One
-   * whose peers were removed or dropped is still listed, and is not reported.
+   * A member that was restored without `--initial-cluster` has a peer URL that the flag does not
+   * list. One whose peers were removed or dropped is still listed, and is not reported.
    */
   #isSplitOff(): boolean {
     const { member, initialMembers } = this.#sources;

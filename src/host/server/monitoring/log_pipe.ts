@@ -14,8 +14,9 @@ export interface PipeWriter {
 }
 
 /**
- * Writes the log to a pipe, socket or terminal in the background, so that a reader that stops cannot
- * stop the server. Lines beyond the limit are dropped, and a line in their place gives their number.
+ * Writes the log to a pipe, socket or terminal in the background, so that a reader that stops
+ * cannot stop the server. Lines beyond the limit are dropped, and a line in their place gives their
+ * number.
  */
 export class LogPipe {
   readonly #writer: PipeWriter;
@@ -43,12 +44,18 @@ export class LogPipe {
     if (this.#draining === null) queueMicrotask(() => this.startWriting());
   }
 
-  /** Hands the queued lines to the writer within this turn, unless it is still busy with earlier ones. */
+  /**
+   * Hands the queued lines to the writer within this turn, unless it is still busy with earlier
+   * ones.
+   */
   startWriting(): void {
     if (this.#queued !== "") this.#draining ??= this.#drain();
   }
 
-  /** Waits until all lines are written, for at most {@linkcode STALLED_MS}. Returns whether they are. */
+  /**
+   * Waits until all lines are written, for at most {@linkcode STALLED_MS}. Returns whether they
+   * are.
+   */
   async flush(): Promise<boolean> {
     this.startWriting();
     if (this.#draining === null) return true;

@@ -1,7 +1,9 @@
 import type { HealthProblem } from "../../../proto/maintenance.ts";
 import type { Logger } from "./log.ts";
 
-/** A problem is logged once it has lasted this long, so elections and restarts stay out of the log. */
+/**
+ * A problem is logged once it has lasted this long, so elections and restarts stay out of the log.
+ */
 const GRACE_MS = 3_000;
 /** A lasting problem is logged again after this long. */
 const REPEAT_MS = 300_000;

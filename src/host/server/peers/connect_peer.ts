@@ -25,7 +25,10 @@ export function peerTlsOptions(files: TlsFiles | null): TlsClientOptions {
   return { ...readClientSecrets(files), ...versions, rules, cipherSuites, verify };
 }
 
-/** Opens a channel to a peer. @throws {TypeError} for an invalid URL */
+/**
+ * Opens a channel to a peer.
+ * @throws {TypeError} for an invalid URL
+ */
 export function dialPeer(
   peerUrl: string,
   tls: TlsFiles | null,

@@ -1,4 +1,7 @@
-/** Fetches the member lists by which `membership/legacy/first_start.ts` lets a server join or bootstrap. */
+/**
+ * Fetches the member lists by which `membership/legacy/first_start.ts` lets a server join or
+ * bootstrap.
+ */
 import type { FetchHandler } from "../../../api/serving_stack.ts";
 import { PLATFORM_CLOCK } from "../../../platform/clock.ts";
 import { messageOf } from "../../../base/error_message.ts";
@@ -168,7 +171,8 @@ export async function rejectBootstrapIfKnown(
           "Cannot bootstrap: another initial member is still opening its data; retry when it is ready",
         );
       }
-      // Safety: silence does not show that a member of another cluster is gone. It may be restarting.
+      // Safety: silence does not show that a member of another cluster is gone. It may be
+      // restarting.
       if (typeof response === "string" && response !== WITHOUT_DATA) continue;
       const conflict = response === WITHOUT_DATA
         ? null

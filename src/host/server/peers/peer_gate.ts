@@ -7,7 +7,10 @@ import { MEMBERS_PATH } from "../../membership/member_list.ts";
 /** The paths that peers request. */
 export const PEER_PATHS: readonly string[] = [PEER_PATH, MEMBERS_PATH];
 
-/** The secret that the flags give, or null. @throws {CommandError} if it is too short */
+/**
+ * The secret that the flags give, or null.
+ * @throws {CommandError} if it is too short
+ */
 export function peerSecretOf(secrets: readonly string[]): PeerSecret | null {
   try {
     return secrets.length === 0 ? null : new PeerSecret(secrets);

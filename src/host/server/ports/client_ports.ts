@@ -41,7 +41,8 @@ export class ClientPorts implements AsyncDisposable {
   }
 
   /**
-   * Binds all ports. @throws {CommandError} if one cannot be bound; the others are then released
+   * Binds all ports.
+   * @throws {CommandError} if one cannot be bound; the others are then released
    */
   static async bind(
     options: Pick<ServeOptions, "clientTls"> & { readonly clientPort: Listening },

@@ -14,7 +14,8 @@ const CACHED_TOKENS_MAX = 16_384;
 const TOKEN_LENGTH_MAX = 8_192;
 
 /**
- * Returns a factory for the tokens that `--auth-token` selects. @throws {CommandError} for unusable
+ * Returns a factory for the tokens that `--auth-token` selects.
+ * @throws {CommandError} for unusable
  * keys
  */
 export async function tokenMaker(

@@ -19,7 +19,10 @@ export const JOIN_PATH = "/kvorum/join";
 /** The path of the CA certificate, for clients and joining members. */
 export const AUTHORITY_PATH = "/kvorum/ca.pem";
 
-/** The response to an invalid or expired invitation. Joining members of all releases match this text. */
+/**
+ * The response to an invalid or expired invitation. Joining members of all releases match this
+ * text.
+ */
 export const NOT_INVITED =
   "the invitation is invalid or has expired: create another with `kvorum invite`";
 

@@ -26,7 +26,10 @@ export function writeInvitation(authority: Authority, address: string, nowMs: nu
   return `${address}/${text.toBase64({ alphabet: "base64url", omitPadding: true })}`;
 }
 
-/** Parses an invitation. @throws {CommandError} if it is malformed */
+/**
+ * Parses an invitation.
+ * @throws {CommandError} if it is malformed
+ */
 export function readInvitation(text: string): Invitation {
   const match = /^([^/\s]+:\d{1,5})\/([\w-]{48})$/.exec(text.trim());
   if (match === null || URL.parse(`https://${match[1]}`) === null) {

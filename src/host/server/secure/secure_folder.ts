@@ -54,7 +54,10 @@ export class SecureFolder {
     return `${this.path}/ca.pem`;
   }
 
-  /** The CA, or null before the cluster is created or joined. @throws {CommandError} */
+  /**
+   * The CA, or null before the cluster is created or joined.
+   * @throws {CommandError}
+   */
   async authority(): Promise<Authority | null> {
     const cert = await this.read("ca.pem");
     if (cert === null) return null;
@@ -128,12 +131,18 @@ export class SecureFolder {
       hosts.every((host) => isFor(certificate, host));
   }
 
-  /** The content of a file, or null if it does not exist. @throws {CommandError} */
+  /**
+   * The content of a file, or null if it does not exist.
+   * @throws {CommandError}
+   */
   read(name: string): Promise<string | null> {
     return this.#ifPresent("read", name, (path) => readFile(path, "utf8"));
   }
 
-  /** Writes a file atomically. @throws {CommandError} */
+  /**
+   * Writes a file atomically.
+   * @throws {CommandError}
+   */
   async write(name: string, text: string): Promise<void> {
     const path = `${this.path}/${name}`;
     try {
@@ -148,7 +157,10 @@ export class SecureFolder {
     await this.#ifPresent("rename", from, (path) => renameDurably(path, `${this.path}/${to}`));
   }
 
-  /** Removes a file, if there is one. @throws {CommandError} */
+  /**
+   * Removes a file, if there is one.
+   * @throws {CommandError}
+   */
   async remove(name: string): Promise<void> {
     await this.#ifPresent("remove", name, (path) => retryWhileInUse(() => unlink(path)));
   }

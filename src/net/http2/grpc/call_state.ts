@@ -213,7 +213,10 @@ export abstract class CallState implements GrpcCall {
     this.#notifyCancelled(reason);
   }
 
-  /** Cancels the handler without a status, because the stream is gone. Ref: gRPC's PROTOCOL-HTTP2.md. */
+  /**
+   * Cancels the handler without a status, because the stream is gone. Ref: gRPC's
+   * PROTOCOL-HTTP2.md.
+   */
   onAbort(code: ErrorCode, reason: string): void {
     const isCancelled = code === ErrorCode.CANCEL || code === ErrorCode.NO_ERROR;
     const status = isCancelled ? GrpcCode.CANCELLED : GrpcCode.INTERNAL;

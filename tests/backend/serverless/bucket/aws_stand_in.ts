@@ -1,4 +1,7 @@
-/** AWS's sources of credentials, on loopback: STS, SSO, and a container's and an instance's metadata. */
+/**
+ * AWS's sources of credentials, on loopback: STS, SSO, and a container's and an instance's
+ * metadata.
+ */
 
 export const SSO_TOKEN = "token-of-the-login";
 export const WEB_TOKEN = "token-of-the-job";

@@ -1,4 +1,7 @@
-/** The command's keys, certificates and timeouts for a bucket. Every server is a stand-in on loopback. */
+/**
+ * The command's keys, certificates and timeouts for a bucket. Every server is a stand-in on
+ * loopback.
+ */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { createHash } from "node:crypto";
 import { dirname } from "node:path";

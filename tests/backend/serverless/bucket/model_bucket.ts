@@ -24,7 +24,9 @@ export type Counts = Record<"GET" | "PUT" | "LIST" | "DELETE", number>;
 /** The usual times (ms) of S3's requests. Each request varies by up to 30 %. */
 const LATENCY_MS: Counts = { GET: 20, PUT: 40, LIST: 40, DELETE: 20 };
 
-/** A transfer advances in steps of this length. A smaller object than `PACKET_BYTES` takes no step. */
+/**
+ * A transfer advances in steps of this length. A smaller object than `PACKET_BYTES` takes no step.
+ */
 const STEP_MS = 50;
 const PACKET_BYTES = 1_500;
 
@@ -85,7 +87,9 @@ export class ModelBucket extends Deployment {
     return new BucketDatabase({ bucket: this.#bucketOf(clock, link), clock, prng }, slotCount);
   }
 
-  /** Puts keys from each caller of each store for a while. Returns their counts and the longest put. */
+  /**
+   * Puts keys from each caller of each store for a while. Returns their counts and the longest put.
+   */
   async load(
     stores: Store[],
     callers: number,

@@ -1,12 +1,13 @@
 /**
- * Four instances count in a model bucket that loses, delays, repeats and throttles their requests, behind
- * gateways whose clocks differ. Some runs then add a large, busy store behind slow links.
+ * Four instances count in a model bucket that loses, delays, repeats and throttles their requests,
+ * behind gateways whose clocks differ. Some runs then add a large, busy store behind slow links.
  *
  * Left out:
  * - Watches, recipes, kills and pauses. The adapter sees them only as reads, and as lost or late
  *   requests. `../simulation.ts` has them.
  * - Lost uploads: a bucket has no failover that undoes a successful write.
- * - Failed requests while a lease's age or the time to catch up is measured, since neither then has a bound.
+ * - Failed requests while a lease's age or the time to catch up is measured, since neither then has
+ *   a bound.
  * - Clocks over 30 s apart, which a store takes for a clock that was set: see `../clocks_test.ts`.
  * - HTTP and signatures, which cannot run in virtual time: see `s3_bucket_test.ts`.
  */

@@ -96,7 +96,8 @@ Deno.test("indexedDbDatabase() loses no write when Firefox's storage is full", {
     await firefox.open(site.url),
     `await open("full");
     let acknowledged = 0, failure = "";
-    // Firefox writes a value of over 1 MiB to a file at once, so the request fails and not the commit.
+    // Firefox writes a value of over 1 MiB to a file at once, so the request fails and not the
+    // commit.
     const noise = () => Uint8Array.from({ length: 1200000 }, () => Math.random() * 256);
     while (failure === "" && acknowledged < 50) {
       await client.put("k/" + acknowledged, noise()).then(() => acknowledged++, (e) => failure += e);
@@ -156,7 +157,8 @@ for (const { name, ignore, start } of ENGINES) {
 
 /**
  * A script that undoes the transaction of the next request `method` on `table`, and reports it as
- * complete. WebKit does this now and then to a page that enters the back/forward cache during a write.
+ * complete. WebKit does this now and then to a page that enters the back/forward cache during a
+ * write.
  */
 function undoNextWrite(table: string, method: string, sign: string): string {
   return `const original = IDBObjectStore.prototype.${method};

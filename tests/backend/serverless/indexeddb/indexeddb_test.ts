@@ -56,7 +56,8 @@ Deno.test("indexedDbDatabase() in Chromium", { ignore: lacks("chromium") }, asyn
       `const session = await kvorum.Session.open(client, { ttlSeconds: ${ttlSeconds} });
       await kvorum.Leadership.campaign(session, "leader", "${name}");
       return (await client.range({ prefix: "leader" })).kvs.map((kv) => kv.text());`;
-    // The first session must outlast its campaign, and expires if the tab's close does not release it.
+    // The first session must outlast its campaign, and expires if the tab's close does not release
+    // it.
     assertEquals(await inPage(first, campaign("first", 10)), ["first"]);
     const elected = inPage(second, campaign("second", 3600));
     await first.close();

@@ -75,7 +75,9 @@ export async function serveSite(oldScript = ""): Promise<Site> {
   return site;
 }
 
-/** A script that freezes the page once, between the read and the write of the next call of `method`. */
+/**
+ * A script that freezes the page once, between the read and the write of the next call of `method`.
+ */
 export function stallBeforeWrite(method: "append" | "publishSnapshot"): string {
   return `const prototype = Object.getPrototypeOf(kvorum.indexedDbDatabase());
   const original = prototype.${method};
@@ -106,8 +108,8 @@ export function snapshotTimes(name: string, count: number): string {
 }
 
 /**
- * A script in which two stores race to create one key. It returns the numbers of the stores that were
- * told that they won, and the value that each then reads.
+ * A script in which two stores race to create one key. It returns the numbers of the stores that
+ * were told that they won, and the value that each then reads.
  */
 export function raceToCreate(name: string, libraries = "[kvorum, kvorum]"): string {
   return `const stores = [];

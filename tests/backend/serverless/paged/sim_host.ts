@@ -33,7 +33,10 @@ export class SimHost {
     readonly options: StoreOptions,
   ) {}
 
-  /** Calls the store, which it opens if needed. @throws {Crash} */
+  /**
+   * Calls the store, which it opens if needed.
+   * @throws {Crash}
+   */
   async call<T>(call: (client: KvorumClient, store: Store) => Promise<T>): Promise<T> {
     if (this.#clock?.isDead !== false) await this.#open();
     return await this.#whileAlive(call(this.#store!.client, this.#store!));

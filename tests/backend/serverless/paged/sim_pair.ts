@@ -54,7 +54,10 @@ export class SimPair {
     this.host.findings.count("reads");
   }
 
-  /** Sends a write that does nothing unless it takes a revision. Returns whether it was acknowledged. */
+  /**
+   * Sends a write that does nothing unless it takes a revision. Returns whether it was
+   * acknowledged.
+   */
   async write(call: Call): Promise<boolean> {
     const before = await revisionOf(this.memory);
     const outcome = await this.attempt(call);

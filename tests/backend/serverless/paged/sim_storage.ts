@@ -15,7 +15,10 @@ export class SimStorage {
   isAtRowLimit = false;
   /** The statements that run before the process crashes. */
   statementsLeft = Infinity;
-  /** Whether the process crashes as soon as its next log entry is durable, and so before it responds. */
+  /**
+   * Whether the process crashes as soon as its next log entry is durable, and so before it
+   * responds.
+   */
   crashesAfterAppend = false;
   /** The statements that have changed the database. */
   writeCount = 0;

@@ -1,17 +1,18 @@
 /**
- * A paged store with a tiny cache, under the faults of its storage, against a store in memory. Every run
- * ends with a crash, after which the store must open.
+ * A paged store with a tiny cache, under the faults of its storage, against a store in memory.
+ * Every run ends with a crash, after which the store must open.
  *
  * Left out:
- * - Other instances, networks, failovers and differing clocks: a paged store has one owner, and local storage.
- * - Grants, revocations and expiry while the storage rejects writes. A paged store then hides the keys of a
- *   due lease without a revision, which its twin cannot follow.
+ * - Other instances, networks, failovers and differing clocks: a paged store has one owner, and
+ *   local storage.
+ * - Grants, revocations and expiry while the storage rejects writes. A paged store then hides the
+ *   keys of a due lease without a revision, which its twin cannot follow.
  * - Leases with enough keys to be revoked over several revisions, which the twin does in one.
  * - Automatic compaction by count, which needs 15,000 revisions. The workload compacts instead.
- * - Recipes, counters and authentication. Their results hold times or random values, which differ in the
- *   twin. The contract suite runs the recipes on paged stores.
- * - The check that a write succeeds, while the storage rejects writes or after it has undone some, and the
- *   check that history stays, on full storage. The manual allows both.
+ * - Recipes, counters and authentication. Their results hold times or random values, which differ
+ *   in the twin. The contract suite runs the recipes on paged stores.
+ * - The check that a write succeeds, while the storage rejects writes or after it has undone some,
+ *   and the check that history stays, on full storage. The manual allows both.
  */
 import { assert, assertEquals } from "@std/assert";
 import { defragment, status } from "../../../../src/host/serverless/mod.ts";

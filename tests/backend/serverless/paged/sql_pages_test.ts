@@ -11,7 +11,9 @@ import { storageDriver } from "../../../../src/host/cloudflare/store/storage_dri
 const MIB = 1_048_576;
 const SMALL = Uint8Array.of(1);
 
-/** Pages in a SQLite database in memory. The next statements fail with the messages in `failures`. */
+/**
+ * Pages in a SQLite database in memory. The next statements fail with the messages in `failures`.
+ */
 function setUp() {
   const database = new DatabaseSync(":memory:");
   const state = { failures: [], transactionCount: 0 };

@@ -1,4 +1,6 @@
-/** A host that shares its connection with a store can roll back writes that the store has applied. */
+/**
+ * A host that shares its connection with a store can roll back writes that the store has applied.
+ */
 import { assertEquals, assertRejects } from "@std/assert";
 import { DatabaseSync } from "node:sqlite";
 import { SqlDatabase } from "../../../../src/backend/serverless/adapters/sql_database.ts";

@@ -3,7 +3,8 @@ import { appendEntry } from "../../../../src/backend/serverless/adapters/indexed
 import { EMPTY_TIP } from "../../../../src/backend/serverless/database.ts";
 import { replaceTimers } from "../../../support/virtual_time.ts";
 
-// In a browser, this takes over a thousand snapshots, or thousands of entries of 0.4.0, during a freeze.
+// In a browser, this takes over a thousand snapshots, or thousands of entries of 0.4.0, during a
+// freeze.
 Deno.test("appendEntry() writes nothing on the strength of a read from before a freeze", async () => {
   using time = replaceTimers();
   let tip = EMPTY_TIP;

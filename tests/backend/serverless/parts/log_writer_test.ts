@@ -13,7 +13,9 @@ import { track, VirtualTime } from "../../../support/virtual_time.ts";
 const OUTAGE = new DatabaseUnavailableError("Test", null);
 const REJECTION = new RequestRejectedError(new DatabaseRejectedError("read-only"));
 
-/** A writer whose appends take their outcomes from `outcomes`, and then succeed. Null is a conflict. */
+/**
+ * A writer whose appends take their outcomes from `outcomes`, and then succeed. Null is a conflict.
+ */
 function setUp(...outcomes: (Error | null)[]) {
   const clock = new VirtualTime();
   const calls: string[] = [];

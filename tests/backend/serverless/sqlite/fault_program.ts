@@ -8,7 +8,8 @@ import { defragment, type KvorumClient, openStore } from "../../../../src/host/s
 
 const [mode, path] = process.argv.slice(2);
 if (mode === "crash") {
-  // With a cache of one page, SQLite writes to the file before the commit, which makes the journal hot.
+  // With a cache of one page, SQLite writes to the file before the commit, which makes the journal
+  // hot.
   new DatabaseSync(path).exec(`PRAGMA journal_mode = TRUNCATE; PRAGMA cache_size = 1;
     BEGIN; CREATE TABLE unfinished AS SELECT zeroblob(1000000)`);
   process.kill(process.pid, "SIGKILL");

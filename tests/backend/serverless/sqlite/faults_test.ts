@@ -15,7 +15,9 @@ function open(path: string) {
   return openStore({ database: sqliteDatabase(path), onEvent: () => {} });
 }
 
-/** Runs the program with a limit on the size of its files, which SQLite reports as it does a quota. */
+/**
+ * Runs the program with a limit on the size of its files, which SQLite reports as it does a quota.
+ */
 async function runProgram(
   mode: string,
   path: string,

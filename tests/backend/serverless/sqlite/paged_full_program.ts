@@ -1,4 +1,7 @@
-/** `paged_full_program.ts PATH COUNT` writes until a put fails, then deletes, reopens and writes again. */
+/**
+ * `paged_full_program.ts PATH COUNT` writes until a put fails, then deletes, reopens and writes
+ * again.
+ */
 import process from "node:process";
 import { setTimeout } from "node:timers/promises";
 import { sqliteDatabase } from "../../../../src/backend/serverless/adapters/sqlite/mod.ts";

@@ -486,7 +486,8 @@ Deno.test("no write sees a part of a very large lease that has expired", async (
   const { client } = store;
   const { id: lease } = await client.leases.grant(600);
   for (let i = 0; i < 26; i++) await client.put(keyOf(i), new Uint8Array(1_400_000), { lease });
-  // The lease is due, but so recently that a write does not wait for its expiry before it is queued.
+  // The lease is due, but so recently that a write does not wait for its expiry before it is
+  // queued.
   wallMs += 600_550;
   const { revision } = await client.put("after", "");
   const { count } = await client.range({ prefix: "key/" }, { revision, countOnly: true });

@@ -1,4 +1,7 @@
-/** `program.ts suite PATH` runs the adapter suite, and `program.ts count PATH N` counts under a lock. */
+/**
+ * `program.ts suite PATH` runs the adapter suite, and `program.ts count PATH N` counts under a
+ * lock.
+ */
 import process from "node:process";
 import { lock, openStore } from "@kvorum/kvorum/serverless";
 import { sharedDatabaseSuite } from "@kvorum/kvorum/serverless/conformance";

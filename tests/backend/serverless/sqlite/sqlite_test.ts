@@ -28,7 +28,9 @@ function open(path: string) {
   return openStore({ database: sqliteDatabase(path), openTimeoutMs: 5_000, onEvent: () => {} });
 }
 
-/** The test program as a script for Node and Bun: on the source, or on the package in the soak run. */
+/**
+ * The test program as a script for Node and Bun: on the source, or on the package in the soak run.
+ */
 async function portableProgram(): Promise<string> {
   const isPacked = scaled(false, true);
   const path = `${isPacked ? await installedPackage() : tempDirectory()}/program.mjs`;

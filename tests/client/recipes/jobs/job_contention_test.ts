@@ -12,7 +12,10 @@ const PASSED_MAX = 2 * WORKER_COUNT;
 const numbers = (count) => Array.from({ length: count }, (_, i) => i);
 const payload = (number) => `${number}`.padEnd(256);
 
-/** Drains the queue `q` with competing workers. Returns the jobs in order, and the bytes on the wire. */
+/**
+ * Drains the queue `q` with competing workers. Returns the jobs in order, and the bytes on the
+ * wire.
+ */
 async function compete({ connect, pass }, { hasSamples = true } = {}) {
   const result = { started: [], bytes: 0 };
   const drained = Promise.all(

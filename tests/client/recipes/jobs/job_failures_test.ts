@@ -180,7 +180,8 @@ Deno.test("a worker reports jobs stored with put, and adopt() hands them to it",
     const reports = [];
     const onError = ({ message }, { item, attempt }) =>
       void reports.push([item.name, attempt, /adopt/.test(message)]);
-    // The worker pauses for a minute after each search. One that saw only some puts would report too.
+    // The worker pauses for a minute after each search. One that saw only some puts would report
+    // too.
     const after = client.clock.after.bind(client.clock);
     let hasSearched = false;
     client.clock.after = (delayMs, fn) => (hasSearched ||= delayMs === 60_000, after(delayMs, fn));

@@ -4,7 +4,9 @@ import { JOBS_LEVEL } from "../../../../src/base/level.ts";
 import { Queue, work } from "../../../../src/client/mod.ts";
 import { withClient } from "../fixture.ts";
 
-/** Runs a test on a store whose workers claim with `Next`. Those of `withClient` compare revisions. */
+/**
+ * Runs a test on a store whose workers claim with `Next`. Those of `withClient` compare revisions.
+ */
 export const withNext = (run) => withClient(run, JOBS_LEVEL);
 
 /** Runs a test once for each way of claiming. */

@@ -6,7 +6,9 @@ import { REQUIRED_EVENTS, simulateJobs } from "./simulation/simulate.ts";
 
 /** Four consecutive seeds cover each way of claiming. */
 const SEED_COUNT = scaled(4, 40);
-/** Each reaches a past fault. The faults also have direct tests, since a seed changes with the code. */
+/**
+ * Each reaches a past fault. The faults also have direct tests, since a seed changes with the code.
+ */
 const REGRESSION_SEEDS = [
   1, // Claims whose responses are lost.
   6, // Workers read the backlog of a nested queue.

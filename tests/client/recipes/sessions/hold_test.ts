@@ -1,4 +1,6 @@
-/** What a holder does when its process was paused, or a rival or an outage comes between requests. */
+/**
+ * What a holder does when its process was paused, or a rival or an outage comes between requests.
+ */
 import { assert, assertEquals, assertRejects, assertStrictEquals } from "@std/assert";
 import {
   KvorumError,

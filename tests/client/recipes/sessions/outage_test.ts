@@ -1,4 +1,7 @@
-/** What recipes hold is released after an outage, although the call that should release it has failed. */
+/**
+ * What recipes hold is released after an outage, although the call that should release it has
+ * failed.
+ */
 import { assertEquals, assertRejects } from "@std/assert";
 import {
   Barrier,
@@ -16,7 +19,9 @@ import { intercept } from "../intercept.ts";
 
 const ttlSeconds = 600;
 
-/** Fails a client's calls until the returned function is called. The first `arriving` are applied. */
+/**
+ * Fails a client's calls until the returned function is called. The first `arriving` are applied.
+ */
 function cutOff(client, arriving = 0) {
   return intercept(client, async (_method, _request, send) => {
     if (arriving-- > 0) await send();

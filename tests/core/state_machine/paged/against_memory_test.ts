@@ -1,6 +1,7 @@
 /**
- * Runs the same random commands and reads on a machine in memory and on a paged one, which also loses
- * checkpoints, crashes, replays its log, runs out of disk, and is rebuilt from snapshots and backups.
+ * Runs the same random commands and reads on a machine in memory and on a paged one, which also
+ * loses checkpoints, crashes, replays its log, runs out of disk, and is rebuilt from snapshots and
+ * backups.
  */
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";

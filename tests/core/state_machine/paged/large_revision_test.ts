@@ -18,7 +18,10 @@ function putAll({ store }: Machine, count: number, value: Uint8Array): void {
   txn.end();
 }
 
-/** Returns a function that gives the number of events in each response so far, or how the watch ended. */
+/**
+ * Returns a function that gives the number of events in each response so far, or how the watch
+ * ended.
+ */
 function watch({ watches }: Machine, request: Partial<WatchCreateRequest>) {
   const stream = watches.openStream(() => {});
   stream.create(create(WatchCreateRequest, { ...ALL, ...request }));

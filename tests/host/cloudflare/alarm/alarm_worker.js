@@ -1,4 +1,6 @@
-/** Objects that use their alarm. They report by logging, so that a test needs no request to see it. */
+/**
+ * Objects that use their alarm. They report by logging, so that a test needs no request to see it.
+ */
 import unsafe from "workerd:unsafe";
 import { lock, Queue } from "@kvorum/kvorum";
 import { connectObject, KvorumObject } from "@kvorum/kvorum/cloudflare";

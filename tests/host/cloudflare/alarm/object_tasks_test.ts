@@ -1,4 +1,6 @@
-/** When an object sets its alarm. The store is a stand-in, whose times lie ahead of the real clock. */
+/**
+ * When an object sets its alarm. The store is a stand-in, whose times lie ahead of the real clock.
+ */
 import { assert, assertEquals, assertRejects, assertThrows, fail } from "@std/assert";
 import { Budget } from "../../../../src/host/cloudflare/alarm/budget.ts";
 import { ObjectNote } from "../../../../src/host/cloudflare/store/object_notes.ts";

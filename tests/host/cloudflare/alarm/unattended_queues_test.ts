@@ -7,7 +7,10 @@ import { withClient } from "../../../client/recipes/fixture.ts";
 const WAIT_MS = 5 * 60_000;
 const DAY_MS = 86_400_000;
 
-/** An object with a handler for the queue `handled`. `check` wakes it after a time, as its alarm does. */
+/**
+ * An object with a handler for the queue `handled`. `check` wakes it after a time, as its alarm
+ * does.
+ */
 function setUp({ client, member, suspend }) {
   let stored = "null";
   const note = { read: () => JSON.parse(stored), write: (it) => stored = JSON.stringify(it) };

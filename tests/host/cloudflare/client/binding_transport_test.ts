@@ -1,4 +1,7 @@
-/** Local workerd cannot delay or lose a chosen batch, so these tests give the transport a link that can. */
+/**
+ * Local workerd cannot delay or lose a chosen batch, so these tests give the transport a link that
+ * can.
+ */
 import { assert, assertEquals, assertRejects, assertStrictEquals } from "@std/assert";
 import { REQUEST_BYTES_MAX } from "../../../../src/base/limits.ts";
 import { SeededPrng } from "../../../../src/base/prng.ts";

@@ -1,4 +1,6 @@
-/** The client outside the Workers runtime, with the stub that a framework's development server gets. */
+/**
+ * The client outside the Workers runtime, with the stub that a framework's development server gets.
+ */
 import { assertEquals } from "@std/assert";
 import { basename } from "node:path";
 import { run } from "../../../../tools/release/npm_package.ts";

@@ -183,7 +183,9 @@ const ACTIONS = {
     await client.put("key", "");
     return await keysOf("later");
   },
-  /** Holds a tenant's lock until the key `release` is written, and then reads that tenant's name. */
+  /**
+   * Holds a tenant's lock until the key `release` is written, and then reads that tenant's name.
+   */
   holdTenant([name]) {
     tenant = name;
     return lock(perTenant, "lock", async () => {

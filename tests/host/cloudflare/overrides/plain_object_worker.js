@@ -70,7 +70,10 @@ const shopOn = (Base) =>
       return this.lastId = id;
     }
 
-    /** Resolves with an order's number, and the last number at an event that was pending when it began. */
+    /**
+     * Resolves with an order's number, and the last number at an event that was pending when it
+     * began.
+     */
     orderBesideEvent() {
       return Promise.all([this.awaitEvent().then(() => this.lastId), this.order("commit")]);
     }

@@ -1,6 +1,9 @@
 // deno-lint-ignore-file explicit-module-boundary-types
 // @ts-nocheck -- the types of the Workers runtime are not installed
-/** Runs the adapter suite inside a Durable Object, on its storage. The adapter is not a public export. */
+/**
+ * Runs the adapter suite inside a Durable Object, on its storage. The adapter is not a public
+ * export.
+ */
 import { DurableObject } from "cloudflare:workers";
 import { sharedDatabaseSuite } from "@kvorum/kvorum/serverless/conformance";
 import { SqlDatabase } from "../../../../src/backend/serverless/adapters/sql_database.ts";

@@ -1,6 +1,6 @@
 /**
- * A deployed Worker's clock stands still while it computes, so a lease can end without a sign of it.
- * The clock of local workerd runs, so the Worker causes that state by other means.
+ * A deployed Worker's clock stands still while it computes, so a lease can end without a sign of
+ * it. The clock of local workerd runs, so the Worker causes that state by other means.
  */
 import { assertEquals } from "@std/assert";
 import { runtimesIgnored as ignore } from "../../../runtimes/runtimes.ts";

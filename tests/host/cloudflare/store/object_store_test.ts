@@ -37,7 +37,10 @@ function withWorkersGlobals(): Disposable {
   return { [Symbol.dispose]: () => void delete globalThis.WebSocketRequestResponsePair };
 }
 
-/** Opens a store without authentication beside an idle outside socket, and returns whether that stays open. */
+/**
+ * Opens a store without authentication beside an idle outside socket, and returns whether that
+ * stays open.
+ */
 async function keepsSocket(options): Promise<boolean> {
   using sqlite = new DatabaseSync(":memory:");
   const saved = { client: 1n, caller: 0, token: "", streamIds: [] };

@@ -1,4 +1,6 @@
-/** Paged stores in workerd: conversion from release 0.4.0, full storage, interrupted restores, 1 GB. */
+/**
+ * Paged stores in workerd: conversion from release 0.4.0, full storage, interrupted restores, 1 GB.
+ */
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { LEVEL } from "../../../../src/base/level.ts";
 import {

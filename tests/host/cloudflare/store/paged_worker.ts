@@ -1,8 +1,8 @@
 // deno-lint-ignore-file no-explicit-any explicit-module-boundary-types
 // @ts-nocheck -- the types of the Workers runtime are not installed
 /**
- * The Worker of the tests of paged stores, with the routes of `worker.ts`. It uses only what release 0.4.0
- * has too, so that it can be bundled with either.
+ * The Worker of the tests of paged stores, with the routes of `worker.ts`. It uses only what
+ * release 0.4.0 has too, so that it can be bundled with either.
  */
 import { op, snapshot } from "@kvorum/kvorum";
 import { connectObject, KvorumObject, restoreObject } from "@kvorum/kvorum/cloudflare";

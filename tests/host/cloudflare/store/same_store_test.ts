@@ -1,4 +1,6 @@
-/** A store keeps its guarantees and options inside a transaction, and in its object's constructor. */
+/**
+ * A store keeps its guarantees and options inside a transaction, and in its object's constructor.
+ */
 import { assertEquals, assertMatch } from "@std/assert";
 import { runtimesIgnored as ignore } from "../../../runtimes/runtimes.ts";
 import { until } from "../../../support/until.ts";

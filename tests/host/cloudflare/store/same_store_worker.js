@@ -39,7 +39,10 @@ export class Plain extends KvorumObject {
     Object.assign(this, { storage, platformAlarm, client: this.localClient() });
   }
 
-  /** Starts each operation, and ends its transaction some turns later. Lists those that changed the store. */
+  /**
+   * Starts each operation, and ends its transaction some turns later. Lists those that changed the
+   * store.
+   */
   async abandon(ending, turnCounts) {
     const { client, storage } = this;
     const revision = async () => (await client.range("key")).revision;

@@ -259,7 +259,9 @@ export class Programs {
     });
   }
 
-  /** Returns null if a partition drops the request. It may arrive long after its sender has died. */
+  /**
+   * Returns null if a partition drops the request. It may arrive long after its sender has died.
+   */
   async #deliver(sender: Program, url: string, request: RequestInit): Promise<Response | null> {
     const addressee = this.#listenerAt(url);
     await this.sleep((addressee?.listDelayMs ?? 4) + this.delayMs(sender, addressee));

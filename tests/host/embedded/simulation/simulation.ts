@@ -1,10 +1,11 @@
 /**
- * The life of an embedded cluster under writes. It grows from one member, and then loses disks and moves
- * members at random. Every join suffers crashes and lost responses.
+ * The life of an embedded cluster under writes. It grows from one member, and then loses disks and
+ * moves members at random. Every join suffers crashes and lost responses.
  *
  * Left out:
- * - Partitions, disk errors, clock faults, and every operation but put and get: the Raft simulator runs
- *   the same member under those. The contract suite holds locks and watches through these episodes.
+ * - Partitions, disk errors, clock faults, and every operation but put and get: the Raft simulator
+ *   runs the same member under those. The contract suite holds locks and watches through these
+ *   episodes.
  * - An empty member that no peer can reach, and a forced cluster from a shorter log: both may lose
  *   acknowledged writes, as the manual says. So does a restore.
  * - Two episodes at once: they could leave no quorum for the removal.

@@ -1,4 +1,6 @@
-/** Preloaded into a server: delays each fdatasync by the milliseconds in the file DATA_DIR.delay. */
+/**
+ * Preloaded into a server: delays each fdatasync by the milliseconds in the file DATA_DIR.delay.
+ */
 import fs from "node:fs";
 
 const control = `${Deno.args[Deno.args.indexOf("--data-dir") + 1]}.delay`;

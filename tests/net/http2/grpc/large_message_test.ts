@@ -179,7 +179,10 @@ Deno.test("Sender sends a small message ahead of other streams' queued data", as
   assertEquals(bytesBefore < 20_000, true, `${bytesBefore} bytes went before it`);
 });
 
-/** Reads until the server has nothing more to send. @returns the number of DATA bytes */
+/**
+ * Reads until the server has nothing more to send.
+ * @returns the number of DATA bytes
+ */
 async function takeAll(client: RawClient): Promise<number> {
   let byteCount = 0;
   let frames: Frame[];

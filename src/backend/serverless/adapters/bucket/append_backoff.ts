@@ -5,14 +5,17 @@ const HANDOFF_TIMEOUT_MS = 1_000;
 /** A busy instance appends at least once in this many times the duration of a write. */
 const QUIET_WRITES = 2.5;
 const WRITE_MS_MIN = 40;
-/** After this many lost races the log is contended, and one entry should hold all waiting batches. */
+/**
+ * After this many lost races the log is contended, and one entry should hold all waiting batches.
+ */
 const CONTENDED_LOSSES = 3;
 /** The same after losing for this long, which on a distant bucket takes only one race. */
 const CONTENDED_MS = 500;
 
 /**
- * Decides when an instance races for the log. Every attempt is billed, and the last winner is a read
- * ahead of the others. A loser therefore leaves its batches to that winner while it stays busy.
+ * Decides when an instance races for the log. Every attempt is billed, and the last winner is a
+ * read ahead of the others. A loser therefore leaves its batches to that winner while it stays
+ * busy.
  */
 export class AppendBackoff {
   readonly #clock: Clock;
@@ -41,7 +44,10 @@ export class AppendBackoff {
       nowMs - this.#movedMs < this.quietMs;
   }
 
-  /** Whether this instance appends so often that others may be waiting for it, or the log is contended. */
+  /**
+   * Whether this instance appends so often that others may be waiting for it, or the log is
+   * contended.
+   */
   get mayHaveMail(): boolean {
     const nowMs = this.#clock.nowMs();
     return this.#losses >= CONTENDED_LOSSES || nowMs - this.#losingSinceMs >= CONTENDED_MS ||

@@ -1,4 +1,6 @@
-/** What a store needs of an object store, whether it speaks S3's API or is a Worker's R2 binding. */
+/**
+ * What a store needs of an object store, whether it speaks S3's API or is a Worker's R2 binding.
+ */
 import type { Clock } from "../../../../base/clock.ts";
 import type { Prng } from "../../../../base/prng.ts";
 import { checkStoreName } from "../../database.ts";
@@ -27,7 +29,9 @@ export interface Bucket {
   readonly clockOffsetMs?: number;
   /** Whether a large request or response is in transit, if the bucket can tell. */
   readonly isTransferring?: boolean;
-  /** Reads an object, or returns null if there is none. `known` is returned if it is still current. */
+  /**
+   * Reads an object, or returns null if there is none. `known` is returned if it is still current.
+   */
   get(key: string, known?: BucketObject): Promise<BucketObject | null>;
   /**
    * Writes an object, and returns its ETag, or null if the condition does not hold.
@@ -50,14 +54,17 @@ export interface BucketContext<B extends Bucket = Bucket> {
 }
 
 /**
- * A write had no effect, because another write to its key was in progress or recent. S3 responds with
- * 409, and R2, which allows one write per key and second, with 429.
+ * A write had no effect, because another write to its key was in progress or recent. S3 responds
+ * with 409, and R2, which allows one write per key and second, with 429.
  */
 export class BusyKeyError extends Error {
   override name = "BusyKeyError";
 }
 
-/** The folder of a store's objects. @throws {TypeError} if the name is invalid */
+/**
+ * The folder of a store's objects.
+ * @throws {TypeError} if the name is invalid
+ */
 export function folderOf(name: string): string {
   // A URL would drop these two from a key.
   if (name !== "." && name !== "..") return `${checkStoreName(name)}/`;

@@ -44,7 +44,10 @@ export class BucketDatabase implements db.SharedDatabase {
   #ring: Ring | null = null;
   /** Shared with the store's retries, because creation can outlast the timeout of a call. */
   #creation: Promise<Ring> | null = null;
-  /** Where the last read stopped, if that was before the tip. The next one then starts at full width. */
+  /**
+   * Where the last read stopped, if that was before the tip. The next one then starts at full
+   * width.
+   */
   #resumeIndex = 0;
   /** The last entry that a snapshot is known to cover. Only such entries may be replaced. */
   #coveredIndex = 0;

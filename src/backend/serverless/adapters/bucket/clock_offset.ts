@@ -5,7 +5,10 @@ import { type ClockReading, msSince, readClocks } from "../../../../base/clock_r
 const RESOLUTION_MS = 1_000;
 /** An estimate outranks slower clocks for this long after a response has agreed with it. */
 const CONFIRMED_MS = 300_000;
-/** A larger step back is taken for a correction of the clock, unless this machine's clock disputes it. */
+/**
+ * A larger step back is taken for a correction of the clock, unless this machine's clock disputes
+ * it.
+ */
 const SPREAD_MS_MAX = 5_000;
 
 /** When a response was made, by both clocks. */
@@ -21,9 +24,9 @@ export interface DatedResponse {
 /**
  * The next estimate of the server's clock minus this machine's.
  *
- * A response bounds that offset to an interval of a little over a second. An estimate within it stays,
- * so a correct clock is never changed. One just outside moves to the nearest bound, which is never
- * further from the truth. One far outside starts again from the middle.
+ * A response bounds that offset to an interval of a little over a second. An estimate within it
+ * stays, so a correct clock is never changed. One just outside moves to the nearest bound, which is
+ * never further from the truth. One far outside starts again from the middle.
  */
 export function nextClockOffsetMs(offsetMs: number, response: DatedResponse): number {
   const minMs = response.dateMs - response.arrivedMs;
@@ -34,10 +37,11 @@ export function nextClockOffsetMs(offsetMs: number, response: DatedResponse): nu
 }
 
 /**
- * Estimates the time of a bucket. Gateways behind one address may have different clocks. It follows the
- * fastest, as the lease clock does: a lease that is renewed by a slower one would expire early.
+ * Estimates the time of a bucket. Gateways behind one address may have different clocks. It follows
+ * the fastest, as the lease clock does: a lease that is renewed by a slower one would expire early.
  *
- * Safety: other instances may never see a wrong date, so one that is far ahead lasts only until the next.
+ * Safety: other instances may never see a wrong date, so one that is far ahead lasts only until the
+ * next.
  */
 export class ServerClock {
   /** The server's clock minus this machine's. */
@@ -69,7 +73,9 @@ export class ServerClock {
     this.#confirmed = null;
   }
 
-  /** Whether a recent response has agreed, and this machine's clock has not stepped forward since. */
+  /**
+   * Whether a recent response has agreed, and this machine's clock has not stepped forward since.
+   */
   get #isConfirmed(): boolean {
     if (this.#confirmed === null) return false;
     const [nowMs, wallMs] = this.#confirmed;

@@ -11,18 +11,20 @@ const MAIL_ID = /^[0-9a-z]{1,13}$/;
 const MAIL_PER_LISTING_MAX = 48;
 /** A listing costs as much as a write, so a busy instance that finds no mail lists this rarely. */
 const LISTING_INTERVAL_MS = 500;
-/** For `SHARED_MS` after it has found mail, whose senders usually write again, it lists this often. */
+/**
+ * For `SHARED_MS` after it has found mail, whose senders usually write again, it lists this often.
+ */
 const SHARED_INTERVAL_MS = 100;
 const SHARED_MS = 2_000;
 /** No instance takes mail of this age any more. */
 const ABANDONED_MS = 60_000;
 
 /**
- * The batches that wait for the instance that is winning the races for the log. That instance lists them
- * in the background, so that neither its writes nor any instance's reads wait for a listing.
+ * The batches that wait for the instance that is winning the races for the log. That instance lists
+ * them in the background, so that neither its writes nor any instance's reads wait for a listing.
  *
- * Safety: the folder may hold a user's files. An object counts as mail only if it has the name and the
- * checksum of mail, and nothing else is deleted.
+ * Safety: the folder may hold a user's files. An object counts as mail only if it has the name and
+ * the checksum of mail, and nothing else is deleted.
  */
 export class Mailbox {
   readonly #bucket: Bucket;

@@ -27,7 +27,8 @@ export interface BucketOptions extends S3Options {
 }
 
 /**
- * Keeps a store in a bucket, which must exist. `openStore` creates the store's objects on first use.
+ * Keeps a store in a bucket, which must exist. `openStore` creates the store's objects on first
+ * use.
  *
  * @param bucket `s3://BUCKET/PREFIX`, or a Worker's R2 binding.
  * @throws {TypeError} if the URL or an option is invalid, or there are no keys

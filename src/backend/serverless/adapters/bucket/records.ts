@@ -3,7 +3,10 @@ import type { ByteReader } from "../../../../base/byte_reader.ts";
 import { unseal } from "../../entry.ts";
 import { StoreDataError } from "../../errors.ts";
 
-/** Reads an object that `seal` has framed. @throws {StoreDataError} if it is malformed */
+/**
+ * Reads an object that `seal` has framed.
+ * @throws {StoreDataError} if it is malformed
+ */
 export function readRecord<T>(key: string, bytes: Uint8Array, read: (reader: ByteReader) => T): T {
   try {
     return read(unseal(bytes));

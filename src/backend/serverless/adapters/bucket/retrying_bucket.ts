@@ -13,15 +13,17 @@ import {
   type ListedObject,
 } from "./bucket.ts";
 
-/** Together the pauses take 1.25 to 2.5 s, which outlasts the second in which R2 keeps a key busy. */
+/**
+ * Together the pauses take 1.25 to 2.5 s, which outlasts the second in which R2 keeps a key busy.
+ */
 const RETRY = { minMs: 100, maxMs: 1_000 };
 const ATTEMPTS_MAX = 6;
 /** No retry starts after this long, because the store has by then repeated its call. */
 const RETRY_MS_MAX = 10_000;
 
 /**
- * Retries each failed request. One call of the store makes up to a thousand requests, so repeating only
- * the whole call would rarely succeed on a bucket that throttles a few percent of them.
+ * Retries each failed request. One call of the store makes up to a thousand requests, so repeating
+ * only the whole call would rarely succeed on a bucket that throttles a few percent of them.
  */
 export class RetryingBucket implements Bucket {
   readonly #inner: Bucket;
@@ -40,8 +42,8 @@ export class RetryingBucket implements Bucket {
   }
 
   /**
-   * A key is usually busy because another instance has just written it. A read then decides the outcome
-   * sooner than a retry could.
+   * A key is usually busy because another instance has just written it. A read then decides the
+   * outcome sooner than a retry could.
    */
   put(key: string, bytes: Uint8Array, condition?: Condition): Promise<string | null> {
     return this.#retry(async () => {
@@ -84,7 +86,8 @@ export class RetryingBucket implements Bucket {
         return await request();
       } catch (error) {
         if (error instanceof DatabaseRejectedError && retries > 0) {
-          // Safety: a rejection promises that the call had no effect, which an earlier attempt may have had.
+          // Safety: a rejection promises that the call had no effect, which an earlier attempt may
+          // have had.
           throw new Error(error.message, { cause: error });
         }
         const isPermanent = error instanceof DatabaseRejectedError ||

@@ -1,12 +1,13 @@
 /**
- * The log as a ring of objects, called slots. Entry n replaces entry n − `slotCount`, on the condition
- * of that slot's ETag. A commit is therefore one write, and checking for a new entry one read.
+ * The log as a ring of objects, called slots. Entry n replaces entry n − `slotCount`, on the
+ * condition of that slot's ETag. A commit is therefore one write, and checking for a new entry one
+ * read.
  *
  * Why: a single object for the tip would be written too often for R2.
  *
- * Safety: every slot is written when the store is created, and none is ever deleted. A writer that has
- * slept therefore cannot commit into the past, and a missing slot proves that the bucket was erased.
- * Each slot names its ring, so that a store that is created again has other ETags.
+ * Safety: every slot is written when the store is created, and none is ever deleted. A writer that
+ * has slept therefore cannot commit into the past, and a missing slot proves that the bucket was
+ * erased. Each slot names its ring, so that a store that is created again has other ETags.
  */
 import { assert } from "../../../../base/assert.ts";
 import { EMPTY_BYTES } from "../../../../base/bytes.ts";
@@ -80,7 +81,10 @@ export class Ring {
     return ring;
   }
 
-  /** Instances that do this together share the work: each picks slots at random, and skips the others'. */
+  /**
+   * Instances that do this together share the work: each picks slots at random, and skips the
+   * others'.
+   */
   async #writeMissingSlots(present: ReadonlySet<number>): Promise<void> {
     const { bucket, prng } = this.#context;
     const unused = this.#encodeSlot(0, "", EMPTY_BYTES);
@@ -111,7 +115,9 @@ export class Ring {
     return Math.max(0, index - this.slotCount);
   }
 
-  /** Like `read`, but makes no request if entry `least` or a later one has been seen in the slot. */
+  /**
+   * Like `read`, but makes no request if entry `least` or a later one has been seen in the slot.
+   */
   async readCached(index: number, least: number): Promise<Slot> {
     const seen = this.#seen.get(index % this.slotCount);
     return seen !== undefined && seen.index >= least ? seen : await this.read(index);

@@ -21,8 +21,9 @@ type EtagForm = "quoted" | "unquoted";
 /**
  * The objects below one prefix of a server with S3's API.
  *
- * Safety: a status proves nothing, because S3 and proxies also send errors with status 200. Each method
- * returns only what the response gives evidence for, and takes any other response for a failure.
+ * Safety: a status proves nothing, because S3 and proxies also send errors with status 200. Each
+ * method returns only what the response gives evidence for, and takes any other response for a
+ * failure.
  */
 export class S3Bucket implements Bucket {
   readonly #settings: S3Settings;

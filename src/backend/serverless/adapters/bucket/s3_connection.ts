@@ -12,11 +12,15 @@ import { type BucketCredentials, problemOf, type S3Settings } from "./s3_setting
 const SILENCE_MS_MAX = 30_000;
 /** A download has stalled if it receives nothing for this long. */
 const STALL_MS = 2_000;
-/** `fetch` does not report an upload's progress, so uploads get the time that they need at 1 Mbit/s. */
+/**
+ * `fetch` does not report an upload's progress, so uploads get the time that they need at 1 Mbit/s.
+ */
 const UPLOAD_BYTES_PER_MS = 125;
 /** Keys are replaced this long before they expire. */
 const RENEW_BEFORE_MS = 300_000;
-/** The server has refused the signature's time or keys, which the next attempt may have corrected. */
+/**
+ * The server has refused the signature's time or keys, which the next attempt may have corrected.
+ */
 const OUTDATED =
   /^(RequestTimeTooSkewed|ExpiredToken|TokenRefreshRequired|InvalidToken|InvalidAccessKeyId)$/;
 const KEY_FIELDS = ["accessKeyId", "secretAccessKey", "sessionToken"] as const;
@@ -66,7 +70,9 @@ export class S3Connection {
     return Math.max(...this.#requests.values()) > PLATFORM_CLOCK.nowMs();
   }
 
-  /** Sends a request. If the server refuses outdated keys or a wrong time, it sends it once more. */
+  /**
+   * Sends a request. If the server refuses outdated keys or a wrong time, it sends it once more.
+   */
   async send(request: S3Request): Promise<S3Response> {
     const used = await this.#currentCredentials(false);
     const response = await this.#sendSigned(request, used);

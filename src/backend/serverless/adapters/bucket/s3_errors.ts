@@ -59,7 +59,9 @@ export function codeOf(xml: string): string {
   return /^[\w.]{1,64}$/.exec(elementOf(xml, "Code") ?? "")?.[0] ?? "";
 }
 
-/** The error for a failed response. Safety: it omits the server's text, which can repeat a token. */
+/**
+ * The error for a failed response. Safety: it omits the server's text, which can repeat a token.
+ */
 export function errorOf(failure: S3Failure, settings: S3Settings): Error {
   const { method, status, code } = failure;
   const summary = `${method} failed with status ${status} ${code}`.trim();

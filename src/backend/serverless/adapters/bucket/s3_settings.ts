@@ -92,7 +92,8 @@ export function s3SettingsOf(location: string, options: S3Options): S3Settings {
   const [, scheme, server] = /^(https?:\/\/)([^@?#\s]+?)\/*$/
     .exec(endpoint ?? `https://s3.${region}.${domain}`) ?? [];
   const style = parameters.get("addressing_style");
-  // Amazon's certificate does not cover a name with dots, and few other servers have such host names.
+  // Amazon's certificate does not cover a name with dots, and few other servers have such host
+  // names.
   const isVirtual = style === null ? !endpoint && !bucket.includes(".") : style === "virtual";
   const url = isVirtual ? `${scheme}${bucket}.${server}` : `${scheme}${server}/${bucket}`;
   if (server === undefined || !URL.canParse(url)) {

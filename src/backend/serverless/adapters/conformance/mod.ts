@@ -41,8 +41,8 @@ export interface SuiteOptions {
 }
 
 /**
- * Registers the tests that every {@linkcode SharedDatabase} must pass. They create stores with random
- * names and do not delete them, so use a scratch database.
+ * Registers the tests that every {@linkcode SharedDatabase} must pass. They create stores with
+ * random names and do not delete them, so use a scratch database.
  *
  * @param title Starts the name of each test.
  * @param connect Opens a new connection to the store with the given name.

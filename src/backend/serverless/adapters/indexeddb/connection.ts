@@ -33,8 +33,8 @@ export type Requests<T> = (tables: Tables) => T | Promise<T>;
 /**
  * A connection to one IndexedDB database, which is reopened if the browser drops it.
  *
- * Why: a transaction that waits for a callback blocks every tab for as long as its own is frozen. Each
- * one is therefore committed in the task that creates it, if the browser can do that safely.
+ * Why: a transaction that waits for a callback blocks every tab for as long as its own is frozen.
+ * Each one is therefore committed in the task that creates it, if the browser can do that safely.
  */
 export class Connection {
   /** Called when the browser or another tab has ended the connection. */
@@ -85,7 +85,9 @@ export class Connection {
     if (this.#canCommitEarly) commitEarly(head.transaction);
   }
 
-  /** Closes the connection after its running transactions. It does not wait for a blocked opening. */
+  /**
+   * Closes the connection after its running transactions. It does not wait for a blocked opening.
+   */
   close(): void {
     this.#failure ??= closedError("IndexedDB");
     this.#reopening?.stop();
@@ -120,7 +122,9 @@ export class Connection {
     if (this.#database === database) this.#database = null;
   }
 
-  /** A request to open cannot be cancelled, so calls share one that has outlasted its first caller. */
+  /**
+   * A request to open cannot be cancelled, so calls share one that has outlasted its first caller.
+   */
   #connect(): Promise<IDBDatabase> {
     const opening = this.#opening ??= this.#open().finally(() => this.#opening = null);
     return new Promise((resolve, reject) => {
@@ -135,8 +139,9 @@ export class Connection {
   /**
    * Finds out whether the data has outlasted the connection, and then calls `onEnd`.
    *
-   * Safety: after the site's data is cleared, another tab can take any lock at once, so a holder must not
-   * wait for its next renewal to find out. Chromium fails requests to open while it clears the data.
+   * Safety: after the site's data is cleared, another tab can take any lock at once, so a holder
+   * must not wait for its next renewal to find out. Chromium fails requests to open while it clears
+   * the data.
    */
   async #reopen(attempt: number): Promise<void> {
     try {
@@ -168,7 +173,8 @@ export class Connection {
     try {
       this.#canCommitEarly ||= await canCommitEarly(database, "head");
       const id = await read(database, ({ head }) => promisifyRequest(head.get(ID)));
-      // The ID is undefined if its write failed at the creation, which Firefox completes regardless.
+      // The ID is undefined if its write failed at the creation, which Firefox completes
+      // regardless.
       if (this.#id === null) this.#id = id;
       if (id !== this.#id) this.#failure ??= deleted();
       if (this.#failure !== null) throw this.#failure;

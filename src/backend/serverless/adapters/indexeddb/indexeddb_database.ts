@@ -24,7 +24,8 @@ export interface IndexedDbOptions {
 }
 
 /**
- * Keeps a store in the IndexedDB database `kvorum-store:NAME`, which `openStore` creates on first use.
+ * Keeps a store in the IndexedDB database `kvorum-store:NAME`, which `openStore` creates on first
+ * use.
  *
  * @throws {TypeError} if the options are invalid or the runtime has no IndexedDB
  *

@@ -1,6 +1,6 @@
 /**
- * IndexedDB as the database of a serverless store. The tabs and workers of a site share it, with locks,
- * elections and watches, and need no server.
+ * IndexedDB as the database of a serverless store. The tabs and workers of a site share it, with
+ * locks, elections and watches, and need no server.
  *
  * @module
  */

@@ -1,11 +1,11 @@
 /**
- * Ties the lease of each session to a Web Lock, which the browser releases when the tab closes, reloads
- * or crashes, but not when it freezes. A page that enters the back/forward cache loses its locks, and its
- * sessions end. A tab without a session or a watcher requests no lock.
+ * Ties the lease of each session to a Web Lock, which the browser releases when the tab closes,
+ * reloads or crashes, but not when it freezes. A page that enters the back/forward cache loses its
+ * locks, and its sessions end. A tab without a session or a watcher requests no lock.
  *
- * Safety: a live tab stores a lease's key only while it holds the lock. A key that is read before and
- * after the lock is seen free therefore belongs to a tab that is gone. Other leases, such as those of
- * 0.4.0 and of expiring keys, have no key and last until their TTL.
+ * Safety: a live tab stores a lease's key only while it holds the lock. A key that is read before
+ * and after the lock is seen free therefore belongs to a tab that is gone. Other leases, such as
+ * those of 0.4.0 and of expiring keys, have no key and last until their TTL.
  */
 import { promisifyRequest } from "idb-keyval";
 import type { Stoppable } from "../../../../base/clock.ts";
@@ -88,7 +88,9 @@ export class TabLeases implements Tabs {
     return [second, remaining.filter((lease) => unlocked.has(lease))];
   }
 
-  /** Calls `onChange` whenever another tab's lock is released or this page resumes, until stopped. */
+  /**
+   * Calls `onChange` whenever another tab's lock is released or this page resumes, until stopped.
+   */
   follow(): Stoppable {
     let isStopped = false;
     const resumptions = onResume(() => this.onChange());
@@ -123,8 +125,8 @@ export class TabLeases implements Tabs {
         .catch(this.#warn);
       try {
         await new Promise((resolve) => {
-          // The deletion starts within the event, before the store can close the connection. Without
-          // the lock, the key stays, so that the next read revokes the lease.
+          // The deletion starts within the event, before the store can close the connection.
+          // Without the lock, the key stays, so that the next read revokes the lease.
           const untie = () => resolve(lost.aborted || this.#deleteKeys([lease]));
           if (ended.aborted) untie();
           else ended.addEventListener("abort", untie);

@@ -1,4 +1,6 @@
-/** Separates outages from failures that an operator must fix. Ref: PostgreSQL manual, appendix A. */
+/**
+ * Separates outages from failures that an operator must fix. Ref: PostgreSQL manual, appendix A.
+ */
 import { CertificateError } from "../../../../net/x509/verify_chain.ts";
 import { DatabaseRejectedError, DatabaseUnavailableError } from "../../errors.ts";
 
@@ -52,7 +54,9 @@ export function sqlStateOf(error: unknown): string | undefined {
   return severity === undefined ? undefined : code;
 }
 
-/** The error for a server in recovery, which may lag. It is an outage: a failover passes through it. */
+/**
+ * The error for a server in recovery, which may lag. It is an outage: a failover passes through it.
+ */
 export function standbyError(): DatabaseUnavailableError {
   const problem = "the server is a standby";
   return new DatabaseUnavailableError(

@@ -10,7 +10,10 @@ import { type Endpoint, isLocalHost } from "./endpoints.ts";
 import { isOnWorkers } from "../../../../platform/workers.ts";
 import { TlsFileError, tlsOptionsOf } from "./tls.ts";
 
-/** The default limit for one address. Short, so that the next attempt finds an address that has moved. */
+/**
+ * The default limit for one address. Short, so that the next attempt finds an address that has
+ * moved.
+ */
 export const CONNECT_TIMEOUT_MS = 4_000;
 /** How long a connection may take to close in an orderly way. */
 const CLOSE_TIMEOUT_MS = 250;
@@ -46,7 +49,8 @@ export class Connector {
       } catch (error) {
         if (ended.aborted || !mayFallBack(sslMode, ssl, error)) throw error;
         return await attempt(sslMode === "allow" && ssl).catch((second) => {
-          // The server's reason for refusing the first attempt says more than its refusal of the second.
+          // The server's reason for refusing the first attempt says more than its refusal of the
+          // second.
           const isRefusal = sqlStateOf(second) === SqlState.InvalidAuthorization ||
             lacksTls(second);
           throw isRefusal && !lacksTls(error) ? error : second;
@@ -148,7 +152,8 @@ function mayFallBack(sslMode: "allow" | "prefer", ssl: ConnectionOptions, error:
   const state = sqlStateOf(error);
   if (sslMode === "allow") return state !== undefined && state !== SqlState.InvalidPassword;
   if (lacksTls(error) || state === SqlState.InvalidAuthorization) return true;
-  // Safety: unlike libpq, a server that fails verification by a given CA gets no plaintext connection.
+  // Safety: unlike libpq, a server that fails verification by a given CA gets no plaintext
+  // connection.
   const isHandshake = state === undefined && !(error instanceof DatabaseRejectedError) &&
     /TLS|SSL|handshake|certificate/i.test(`${(error as { code?: string }).code} ${error}`);
   return isHandshake && !ssl.rejectUnauthorized;

@@ -29,7 +29,10 @@ export interface PoolOptions {
   readonly size: number;
   /** Called when the server is suspected to have failed or moved. */
   onReset(): void;
-  /** Called when the server rejects a write as read-only. Returns whether to replace the connections. */
+  /**
+   * Called when the server rejects a write as read-only. Returns whether to replace the
+   * connections.
+   */
   shouldReconnect(): boolean;
 }
 
@@ -48,14 +51,17 @@ interface Slot {
   /** Whether to close the connection when its statement ends. */
   isRetired: boolean;
   isSetUp: boolean;
-  /** When it is too idle, by the wall clock, which keeps running while the host freezes the instance. */
+  /**
+   * When it is too idle, by the wall clock, which keeps running while the host freezes the
+   * instance.
+   */
   expiresAtMs: number;
   idleTimer?: ReturnType<typeof setTimeout>;
 }
 
 /**
- * Opens connections on demand and closes them when they are idle. Unlike the driver's pool it can drop
- * all connections at once: after a failover, each of them would otherwise cost a timeout.
+ * Opens connections on demand and closes them when they are idle. Unlike the driver's pool it can
+ * drop all connections at once: after a failover, each of them would otherwise cost a timeout.
  */
 export class ConnectionPool {
   readonly #options: PoolOptions;
@@ -139,8 +145,8 @@ export class ConnectionPool {
       [...this.#dials.values()].filter((ms) => nowMs - ms < CONNECT_TIMEOUT_MS).length;
     if (this.#waiters.size <= recentCount) return;
     if (this.#busy.size + this.#dials.size < this.#options.size) return void this.#dial();
-    // With a long connect_timeout, the oldest attempt waits for a database that wakes, and the newest
-    // makes way for one that may find a moved address.
+    // With a long connect_timeout, the oldest attempt waits for a database that wakes, and the
+    // newest makes way for one that may find a moved address.
     if (recentCount === 0 && this.#dials.size > 1) [...this.#dials.keys()].at(-1)!.abort();
   }
 

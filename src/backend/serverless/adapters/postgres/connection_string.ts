@@ -3,7 +3,8 @@
  * ignored with a warning, or rejected if ignoring it would weaken security.
  * Ref: PostgreSQL manual, libpq, "Connection Strings" and "Environment Variables".
  *
- * Safety: no error repeats a value of the URL, since a misplaced password can end up in any part of it.
+ * Safety: no error repeats a value of the URL, since a misplaced password can end up in any part of
+ * it.
  */
 import process from "node:process";
 import { parse } from "pg-connection-string";
@@ -34,13 +35,18 @@ export interface ConnectionSettings {
   readonly warnings: readonly string[];
 }
 
-/** As in libpq, the credentials end at an `@` before the first `/`, so they may hold `#` and `?`. */
+/**
+ * As in libpq, the credentials end at an `@` before the first `/`, so they may hold `#` and `?`.
+ */
 const URL_PARTS = /^postgres(?:ql)?:\/\/(?:([^/?]*|[^/@]*)@)?([^/?]*)(\/[^?]*)?(?:\?(.*))?$/s;
 const HOST_AND_PORT = /^(\[[^\]]+\]|[^:[\]]*)(?::(\d*))?$/;
 /** Keeps the library from acting on a parameter: it would read files and reinterpret `sslmode`. */
 const RAW = "raw_";
 
-/** Parses a URL, and takes what it leaves out from the environment. @throws {TypeError} */
+/**
+ * Parses a URL, and takes what it leaves out from the environment.
+ * @throws {TypeError}
+ */
 export function parseConnectionString(
   url: string,
   environment: Readonly<Record<string, string | undefined>>,

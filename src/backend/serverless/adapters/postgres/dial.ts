@@ -9,7 +9,9 @@ import { TimeLimitError, withTimeLimit } from "./time_limit.ts";
 
 /** The longest wait behind the application's queries: a fraction of the shortest lease, 2 s. */
 const QUEUE_WAIT_MS_MAX = 250;
-/** An extra connection outlives a statement by this long, which covers the next one of a request. */
+/**
+ * An extra connection outlives a statement by this long, which covers the next one of a request.
+ */
 const EXTRA_IDLE_MS = 1_000;
 
 /** What a `pg.Pool` shows of its limit. A wrapper around one may show nothing. */
@@ -37,8 +39,9 @@ export function dialWith(finder: PrimaryFinder, idleTimeoutMs: number): Dial {
 /**
  * Borrows connections from the application's pool.
  *
- * Safety: a lease renewal that waits behind the application's queries loses locks and jobs. While the
- * pool is exhausted, it therefore opens extra connections for the store, with its own settings and hooks.
+ * Safety: a lease renewal that waits behind the application's queries loses locks and jobs. While
+ * the pool is exhausted, it therefore opens extra connections for the store, with its own settings
+ * and hooks.
  */
 export function borrowFrom(pool: PostgresPool): Dial {
   return async (signal, onError) => {
@@ -84,7 +87,9 @@ async function checkOut(
   return first;
 }
 
-/** Raises the pool's limit for the life of one connection. Below its limit, a pool skips its queue. */
+/**
+ * Raises the pool's limit for the life of one connection. Below its limit, a pool skips its queue.
+ */
 async function openExtra(pool: LimitedPool, onError: () => void): Promise<Borrowed> {
   const { max } = pool.options;
   let opening: Promise<PostgresPoolClient>;
@@ -92,7 +97,8 @@ async function openExtra(pool: LimitedPool, onError: () => void): Promise<Borrow
     pool.options.max = pool.totalCount + 1;
     opening = pool.connect();
   } finally {
-    // If the server refuses the connection, the pool must not try again for a query of the application.
+    // If the server refuses the connection, the pool must not try again for a query of the
+    // application.
     pool.options.max = max;
   }
   const connection = borrowed(await opening, onError);
@@ -123,7 +129,10 @@ function borrowed(pooled: PostgresPoolClient, onError: () => void): Borrowed {
   };
 }
 
-/** Safety: an append commits explicitly, which would commit a transaction that the application left open. */
+/**
+ * Safety: an append commits explicitly, which would commit a transaction that the application left
+ * open.
+ */
 async function requireNoTransaction(
   { pooled, client }: Borrowed,
   signal: AbortSignal,

@@ -1,4 +1,6 @@
-/** The part of the `pg` driver that the adapter uses, and its two extensions. `pg` ships no types. */
+/**
+ * The part of the `pg` driver that the adapter uses, and its two extensions. `pg` ships no types.
+ */
 import { Buffer } from "node:buffer";
 import type { ConnectionOptions, TLSSocket } from "node:tls";
 import pg from "pg";
@@ -8,7 +10,9 @@ import { limitSends, PROBE_CLIENT } from "./session_limits.ts";
 import { isOnWorkers } from "../../../../platform/workers.ts";
 import { DENO, holdUntilVerified } from "./tls.ts";
 
-/** A result row. A `bytea` is a `Uint8Array`, a `boolean` a boolean, and any other value a string. */
+/**
+ * A result row. A `bytea` is a `Uint8Array`, a `boolean` a boolean, and any other value a string.
+ */
 export type Row = Readonly<Record<string, unknown>>;
 
 /** Settings of a client, by the driver's names. */
@@ -57,12 +61,13 @@ interface Notice {
 }
 
 /**
- * Runs in the transaction of every statement. A backend that waits for a lock does not notice that its
- * client has gone, so only the server can end the wait. A startup parameter or `SET` would not pass a
- * transaction pooler.
+ * Runs in the transaction of every statement. A backend that waits for a lock does not notice that
+ * its client has gone, so only the server can end the wait. A startup parameter or `SET` would not
+ * pass a transaction pooler.
  *
- * Safety: no timeout may cancel a commit that waits for a synchronous standby, because the server would
- * show it to readers. If an operator cancels it, only a warning says so, which must not be suppressed.
+ * Safety: no timeout may cancel a commit that waits for a synchronous standby, because the server
+ * would show it to readers. If an operator cancels it, only a warning says so, which must not be
+ * suppressed.
  */
 const PRELUDE = "SELECT set_config('lock_timeout', '1s', true), " +
   "set_config('bytea_output', 'hex', true), set_config('client_min_messages', 'warning', true), " +
@@ -85,13 +90,15 @@ export function parseBytea(field: string): Uint8Array {
 
 /** Statements that travel with another, in the same round trip. */
 export interface Pipeline {
-  /** Runs first, in the same transaction. Its first column says whether the connection is direct. */
+  /**
+   * Runs first, in the same transaction. Its first column says whether the connection is direct.
+   */
   readonly setup?: string | undefined;
   /** The connection's prepared statements, if it is used again. */
   readonly prepared?: PreparedStatements;
   /**
-   * These run in a transaction of their own once the statement has committed, also if the instance has
-   * frozen or died by then. Their failure does not fail the statement.
+   * These run in a transaction of their own once the statement has committed, also if the instance
+   * has frozen or died by then. Their failure does not fail the statement.
    */
   readonly afterCommit?: readonly FollowUp[] | undefined;
 }
@@ -138,7 +145,8 @@ class BoundedQuery extends pg.Query {
     wire.stream.cork?.();
     try {
       for (const text of leading) this.#send(wire, text);
-      // An open portal keeps its snapshot, also while a frozen instance has sent half of a large value.
+      // An open portal keeps its snapshot, also while a frozen instance has sent half of a large
+      // value.
       wire.close({ type: "P", name: "" });
       this.name = this.#prepare(wire, this.text);
       super.prepare(wire);
@@ -157,7 +165,8 @@ class BoundedQuery extends pg.Query {
     wire.execute({});
     const { afterCommit } = this.pipeline;
     if (afterCommit !== undefined) {
-      // BEGIN adopts the implicit transaction. Sent any earlier, a failure would leave a transaction open.
+      // BEGIN adopts the implicit transaction. Sent any earlier, a failure would leave a
+      // transaction open.
       this.#send(wire, "BEGIN");
       this.#send(wire, "COMMIT");
       const { onRow, onError } = afterCommit[0];
@@ -203,13 +212,17 @@ class BoundedQuery extends pg.Query {
     this.#finish(wire);
   }
 
-  /** Safety: in a transaction that the application left open, a write could still be rolled back. */
+  /**
+   * Safety: in a transaction that the application left open, a write could still be rolled back.
+   */
   handleReadyForQuery(wire: Wire): void {
     if (this.#isIdle) return this.#finish(wire);
     super.handleError(new Error("the pool returned a connection with an open transaction"), wire);
   }
 
-  /** Safety: after a cancelled wait for the standby, the server reports success with only a warning. */
+  /**
+   * Safety: after a cancelled wait for the standby, the server reports success with only a warning.
+   */
   #finish(wire: Wire): void {
     if (!this.#wasWaitCancelled) return super.handleReadyForQuery(wire);
     super.handleError(new Error("a commit's wait for the synchronous standby was cancelled"), wire);
@@ -231,10 +244,14 @@ export function runStatement(
   });
 }
 
-/** Adds a fixed IP address, the verification of the server on Deno, and `channel_binding=require`. */
+/**
+ * Adds a fixed IP address, the verification of the server on Deno, and `channel_binding=require`.
+ */
 class StrictClient extends pg.Client {
   declare readonly connection: Wire;
-  /** Whether the server must still prove that it knows the password and terminates the TLS session. */
+  /**
+   * Whether the server must still prove that it knows the password and terminates the TLS session.
+   */
   #awaitsBinding: boolean;
 
   constructor({ channelBinding, ip, ...settings }: ClientSettings) {

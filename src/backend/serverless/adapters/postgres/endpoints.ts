@@ -30,7 +30,9 @@ export async function endpointsOf(address: Address, resolve: Resolve): Promise<E
   return ips.map((ip) => ({ ...address, ip }));
 }
 
-/** Whether two endpoints are one host over IPv4 and IPv6. Many networks carry only one of the two. */
+/**
+ * Whether two endpoints are one host over IPv4 and IPv6. Many networks carry only one of the two.
+ */
 export function differInFamilyOnly(a: Endpoint, b: Endpoint): boolean {
   return isSameHost(a, b) && isIP(a.ip ?? "") !== isIP(b.ip ?? "");
 }

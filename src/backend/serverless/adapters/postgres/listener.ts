@@ -10,7 +10,10 @@ import { TimeLimitError, withTimeLimit } from "./time_limit.ts";
 const RESPONSE_TIMEOUT_MS = 3_000;
 /** After notifications turned out not to arrive, the listener does not try again for this long. */
 const UNSUPPORTED_MS = 3_600_000;
-/** While it has subscribers, the session shows the server this often that the instance is not frozen. */
+/**
+ * While it has subscribers, the session shows the server this often that the instance is not
+ * frozen.
+ */
 const HEARTBEAT_MS = FROZEN_MS / 4;
 /** Without subscribers there is no heartbeat, so the session must end before the server ends it. */
 const LINGER_MS_MAX = FROZEN_MS / 2;
@@ -42,8 +45,8 @@ interface Session {
 }
 
 /**
- * Receives notifications on a connection of its own. The connection outlives its subscribers by the idle
- * timeout, because every wait for a lock subscribes briefly.
+ * Receives notifications on a connection of its own. The connection outlives its subscribers by the
+ * idle timeout, because every wait for a lock subscribes briefly.
  */
 export class Listener {
   readonly #options: ListenerOptions;
@@ -126,10 +129,12 @@ export class Listener {
       withTimeLimit(runStatement(client, text), timeoutMs, "response", signal);
     const [{ pid }] = await run("SELECT pg_backend_pid() AS pid");
     const isDirect = Number(pid) === client.processID;
-    // LISTEN through a transaction pooler would subscribe a server connection that other clients use next.
+    // LISTEN through a transaction pooler would subscribe a server connection that other clients
+    // use next.
     if (!isDirect && !isExplicit) return this.#giveUp("the URL names a pooler or proxy");
     const listen = `LISTEN "${channel}"`;
-    // A listenUrl may name a session pooler, which works, or a transaction pooler or another database.
+    // A listenUrl may name a session pooler, which works, or a transaction pooler or another
+    // database.
     if (isExplicit) {
       await run(listen);
       if (!await this.#receivesTest(client, signal)) {

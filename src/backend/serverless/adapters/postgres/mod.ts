@@ -1,6 +1,7 @@
 /**
  * PostgreSQL as the database of a serverless store, for Deno, Node and Bun. `postgresDatabase`
- * implements `SharedDatabase` with one statement per call, over a pool that closes idle connections.
+ * implements `SharedDatabase` with one statement per call, over a pool that closes idle
+ * connections.
  *
  * @module
  */

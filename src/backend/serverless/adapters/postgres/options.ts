@@ -35,8 +35,9 @@ export interface PostgresOptions {
    */
   readonly schema?: string | undefined;
   /**
-   * A direct connection or a session pooler, for change notifications. Set it if the store's URL names a
-   * pooler or proxy, or if you pass a pool. Without notifications, instances that have watchers poll.
+   * A direct connection or a session pooler, for change notifications. Set it if the store's URL
+   * names a pooler or proxy, or if you pass a pool. Without notifications, instances that have
+   * watchers poll.
    */
   readonly listenUrl?: string | undefined;
   /**
@@ -61,7 +62,9 @@ export interface CheckedOptions extends PostgresOptions {
 }
 
 const NAMES = ["name", "schema", "listenUrl", "poolSize", "idleTimeoutMs"];
-/** Options of `pg.Pool`, and other words for the name, whose neglect would select the default store. */
+/**
+ * Options of `pg.Pool`, and other words for the name, whose neglect would select the default store.
+ */
 const HINTS = {
   max: "use poolSize",
   idleTimeoutMillis: "use idleTimeoutMs",
@@ -70,7 +73,10 @@ const HINTS = {
   storeName: "use name",
 };
 
-/** Checks the options and fills in the defaults. @throws {TypeError} naming the invalid option */
+/**
+ * Checks the options and fills in the defaults.
+ * @throws {TypeError} naming the invalid option
+ */
 export function checkOptions(options: PostgresOptions): CheckedOptions {
   warnOfMistakes(options, NAMES, HINTS);
   // Four connections serve an append, a read and two snapshot uploads at once.

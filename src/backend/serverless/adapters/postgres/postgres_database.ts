@@ -35,16 +35,18 @@ const STATEMENT: QueryOptions = { timeoutMs: 3_800 };
 const TRANSFER: QueryOptions = { timeoutMs: 29_000 };
 /** Bounds the retries inside one call. After these, the store retries with a backoff. */
 const ATTEMPTS_MAX = 5;
-/** While the database is read-only, the adapter reconnects this often in case the primary has moved. */
+/**
+ * While the database is read-only, the adapter reconnects this often in case the primary has moved.
+ */
 const READ_ONLY_RECONNECT_MS = 1_000;
 
 /**
- * Keeps a store in PostgreSQL, in four tables named `kvorum_*` that it creates on first use. It connects
- * on demand and closes idle connections, so that the database can scale to zero.
+ * Keeps a store in PostgreSQL, in four tables named `kvorum_*` that it creates on first use. It
+ * connects on demand and closes idle connections, so that the database can scale to zero.
  *
- * @param server A URL such as `postgres://user:password@host/database?sslmode=verify-full`, with the
- * meaning it has for `psql`, or the application's own `pg.Pool`, which stays open when the store closes.
- * It must lead to the primary server, directly or through a pooler.
+ * @param server A URL such as `postgres://user:password@host/database?sslmode=verify-full`, with
+ * the meaning it has for `psql`, or the application's own `pg.Pool`, which stays open when the
+ * store closes. It must lead to the primary server, directly or through a pooler.
  * @throws {TypeError} if the URL or an option is invalid or not supported
  *
  * @example Usage
@@ -165,7 +167,8 @@ class PostgresDatabase implements db.SharedDatabase {
     const values = [name, after.index, after.entryId, entryId, bytes, ids];
     const entries: db.StoredEntry[] = [];
     const mail: db.Mail[] = [];
-    // Safety: the server blocks while a frozen instance takes no rows, so they must follow the commit.
+    // Safety: the server blocks while a frozen instance takes no rows, so they must follow the
+    // commit.
     const readMissed: FollowUp = {
       text: this.#statements.readMissed,
       values: [name, `${after.index}`, storedIdOf(entryId), `${bytes.length}`],
@@ -181,8 +184,8 @@ class PostgresDatabase implements db.SharedDatabase {
       [...values, storedIdOf(afterId), afterTimeMs],
       { ...STATEMENT, afterCommit: [readMissed, this.#announcement(entryId)] },
     ).catch((error) => {
-      // The wait for the tip fails in a long queue, and always above `read committed`. The store then
-      // posts its batch, so that one commit serves many instances.
+      // The wait for the tip fails in a long queue, and always above `read committed`. The store
+      // then posts its batch, so that one commit serves many instances.
       const isConflict = sqlStateOf(error) === SqlState.SerializationFailure;
       if (isConflict || error instanceof LockTimeoutError) return [];
       throw error;
@@ -274,7 +277,9 @@ class PostgresDatabase implements db.SharedDatabase {
     this.onWarning(new Error(cause === undefined ? problem : `${problem}: ${cause.message}`));
   }
 
-  /** Enables row security on the tables of an earlier release. A failure does not stop the store. */
+  /**
+   * Enables row security on the tables of an earlier release. A failure does not stop the store.
+   */
   async #secure(isOwner: boolean): Promise<void> {
     this.#hasCheckedSecurity = true;
     const warn = (reason: string) =>
@@ -288,8 +293,9 @@ class PostgresDatabase implements db.SharedDatabase {
   }
 
   /**
-   * Safety: a commit that was waiting for its standby is readable after a restart, and a failover would
-   * lose it. Entries from before the server's start are therefore returned only after a later commit.
+   * Safety: a commit that was waiting for its standby is readable after a restart, and a failover
+   * would lose it. Entries from before the server's start are therefore returned only after a later
+   * commit.
    */
   async #readDurableRows(index: number): Promise<readonly Row[]> {
     for (let attempt = 1; attempt <= ATTEMPTS_MAX; attempt++) {
@@ -313,7 +319,10 @@ class PostgresDatabase implements db.SharedDatabase {
     throw keepsChanging();
   }
 
-  /** Safety: a switchover may leave the old primary running and read-only, with data that goes stale. */
+  /**
+   * Safety: a switchover may leave the old primary running and read-only, with data that goes
+   * stale.
+   */
   async #readCurrentRows(index: number): Promise<readonly Row[]> {
     const values = [this.#options.name, index];
     const finder = this.#finder;

@@ -1,8 +1,8 @@
 import { SqlState, sqlStateOf } from "./classify_error.ts";
 
 /**
- * A statement is prepared again after this many uses. The server keeps a plan until the next ANALYZE,
- * and one that was made for a small table would scan a large one.
+ * A statement is prepared again after this many uses. The server keeps a plan until the next
+ * ANALYZE, and one that was made for a small table would scan a large one.
  */
 const USES_MAX = 500;
 
@@ -13,14 +13,16 @@ export interface Parser {
 }
 
 /**
- * The prepared statements of one connection. Parsing and planning take three quarters of the server's
- * time for a read or an append. A pooler may run the next call in another session, so only a
- * connection that is known to be direct prepares anything.
+ * The prepared statements of one connection. Parsing and planning take three quarters of the
+ * server's time for a read or an append. A pooler may run the next call in another session, so only
+ * a connection that is known to be direct prepares anything.
  */
 export class PreparedStatements {
   /** Set once the server has shown that the connection has a session of its own. */
   isDirect = false;
-  /** Safety: unique, so that no name can mean another connection's statement, whatever lies between. */
+  /**
+   * Safety: unique, so that no name can mean another connection's statement, whatever lies between.
+   */
   readonly #prefix = `kvorum_${crypto.randomUUID().slice(-12)}_`;
   /** The adapter has a fixed set of texts, which bounds this. */
   readonly #names = new Map<string, string>();

@@ -1,8 +1,8 @@
 /**
  * Chooses the server among the hosts of a URL and the addresses of each.
  *
- * Safety: a switchover can leave the old primary running and read-only, with data that goes stale. A
- * read-only server is therefore used only when every other one has responded and is a standby.
+ * Safety: a switchover can leave the old primary running and read-only, with data that goes stale.
+ * A read-only server is therefore used only when every other one has responded and is a standby.
  */
 import { DatabaseRejectedError, DatabaseUnavailableError } from "../../errors.ts";
 import { KIND, sqlStateOf, standbyError } from "./classify_error.ts";
@@ -70,7 +70,10 @@ export class PrimaryFinder {
     return (await this.#find(signal)).client;
   }
 
-  /** Whether any server is writable now. @throws if none is, and a read-only one may be stale */
+  /**
+   * Whether any server is writable now.
+   * @throws if none is, and a read-only one may be stale
+   */
   async findsWritable(signal: AbortSignal): Promise<boolean> {
     const { client, isReadOnly } = await this.#find(signal);
     await disconnect(client, false);
@@ -147,7 +150,10 @@ export class PrimaryFinder {
   }
 }
 
-/** The read-only server of a search that found no writable one. @throws if it may be stale */
+/**
+ * The read-only server of a search that found no writable one.
+ * @throws if it may be stale
+ */
 function soleReadOnly({ readOnly, failures }: Search): Candidate {
   const [first] = readOnly;
   if (first === undefined) {

@@ -1,11 +1,12 @@
 /**
  * The SQL of the PostgreSQL adapter. `$1` is always the store's name.
  *
- * Each operation locks rows in one statement, so it takes one round trip and holds no lock while an instance is
- * frozen. None depends on session state, which makes them safe behind a transaction pooler.
+ * Each operation locks rows in one statement, so it takes one round trip and holds no lock while an
+ * instance is frozen. None depends on session state, which makes them safe behind a transaction
+ * pooler.
  *
- * While a synchronous standby is away, a commit waits without limit and outlives its connection. So each
- * write either does not wait for the standby, or holds a lock on which the next one times out.
+ * While a synchronous standby is away, a commit waits without limit and outlives its connection. So
+ * each write either does not wait for the standby, or holds a lock on which the next one times out.
  */
 import { BYTES_PER_READ_MAX } from "../../database.ts";
 import { exposedTables, type Tables } from "./tables.ts";
@@ -13,7 +14,9 @@ import { exposedTables, type Tables } from "./tables.ts";
 /** Entries in one read. */
 export const ENTRIES_PER_READ_MAX = 1_000;
 
-/** An ordered append is declined if its writer would miss more entries. This bounds the response. */
+/**
+ * An ordered append is declined if its writer would miss more entries. This bounds the response.
+ */
 const MISSED_ENTRIES_MAX = 500;
 
 /** Barriers of one store that commit side by side, and so can wait for an absent standby. */
@@ -34,7 +37,10 @@ const DURABLE = `CASE current_setting('synchronous_commit') WHEN 'off'
 /** A true condition that makes the commit asynchronous, for writes whose loss is harmless. */
 const NOT_DURABLE = "(SELECT set_config('synchronous_commit', 'off', true)) IS NOT NULL";
 
-/** A condition on a row of the log. Every entry holds its id, with its length, from its second byte on. */
+/**
+ * A condition on a row of the log. Every entry holds its id, with its length, from its second byte
+ * on.
+ */
 function startsWithId(parameter: string): string {
   return `substring(bytes FROM 2 FOR length(${parameter}::bytea)) = ${parameter}`;
 }
@@ -104,9 +110,10 @@ export function statementsFor(tables: Tables, channel: string): Record<Statement
       )
       SELECT time_ms, ${DURABLE} FROM moved`,
 
-    // The parameters of `append`, and $7, $8: the bytes that name entry $2, and its time if that is part
-    // of its id. Only the locked row is current after a wait; other rows are as the statement began.
-    // Writers queue for the advisory lock in order, whereas all would race for the row after each commit.
+    // The parameters of `append`, and $7, $8: the bytes that name entry $2, and its time if that is
+    // part of its id. Only the locked row is current after a wait; other rows are as the statement
+    // began. Writers queue for the advisory lock in order, whereas all would race for the row after
+    // each commit.
     appendOrdered: `
       WITH previous AS (
         SELECT tip_id AS id FROM ${stores}
@@ -128,8 +135,8 @@ export function statementsFor(tables: Tables, channel: string): Record<Statement
       )
       SELECT tip_index, tip_id, time_ms, ${DURABLE} FROM moved`,
 
-    // $2: the writer's last entry. $3, $4: the bytes that name its new entry, and that entry's length.
-    // Of its own entry, the writer needs only what the database has added.
+    // $2: the writer's last entry. $3, $4: the bytes that name its new entry, and that entry's
+    // length. Of its own entry, the writer needs only what the database has added.
     readMissed: `
       (
         SELECT CASE WHEN ${startsWithId("$3")} THEN 'own' ELSE 'entry' END, index::text, time_ms,
@@ -139,8 +146,8 @@ export function statementsFor(tables: Tables, channel: string): Record<Statement
       UNION ALL (SELECT 'mail', id, 0, bytes FROM ${mail} WHERE store = $1 LIMIT 64)`,
 
     // $2: the entry's id. If the tip has moved past that entry, its writer announces the newer one.
-    // A transaction that notifies holds one lock for the whole server until its commit ends, so this
-    // runs after the append's commit, and does not wait for the disk or a standby.
+    // A transaction that notifies holds one lock for the whole server until its commit ends, so
+    // this runs after the append's commit, and does not wait for the disk or a standby.
     announce: `
       SELECT pg_notify('${channel}', concat_ws(' ', store, tip_index, tip_id)),
         set_config('lock_timeout', '1s', true)

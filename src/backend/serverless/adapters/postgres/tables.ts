@@ -1,9 +1,9 @@
 /**
  * The tables of the PostgreSQL adapter, and their row security.
  *
- * Providers such as Supabase grant every new table to a role that serves anonymous web requests. The
- * owner bypasses row security, and a policy admits the other roles that can be running instances: those
- * that logged in themselves, unless their grants may come from default privileges.
+ * Providers such as Supabase grant every new table to a role that serves anonymous web requests.
+ * The owner bypasses row security, and a policy admits the other roles that can be running
+ * instances: those that logged in themselves, unless their grants may come from default privileges.
  */
 
 /** The qualified names of the tables. */
@@ -37,7 +37,10 @@ export function exposedTables(tables: Tables): string {
     AND NOT EXISTS (SELECT FROM pg_policy WHERE polrelid = pg_class.oid AND polname = '${POLICY}')`;
 }
 
-/** Creates and secures the tables. Without the lock, concurrent `CREATE TABLE IF NOT EXISTS` can fail. */
+/**
+ * Creates and secures the tables. Without the lock, concurrent `CREATE TABLE IF NOT EXISTS` can
+ * fail.
+ */
 export function createTables(schema: string | undefined): string {
   const tables = tablesIn(schema);
   // Even with IF NOT EXISTS, CREATE SCHEMA requires a privilege on the database.
@@ -68,8 +71,8 @@ export function createTables(schema: string | undefined): string {
 }
 
 /**
- * Secures tables that an earlier release created. Any role with grants may be running instances on them,
- * so a second policy admits the roles that are connected now, and connections named "kvorum".
+ * Secures tables that an earlier release created. Any role with grants may be running instances on
+ * them, so a second policy admits the roles that are connected now, and connections named "kvorum".
  */
 export function secureTables(tables: Tables): string {
   const admitRunning = `
@@ -79,8 +82,8 @@ export function secureTables(tables: Tables): string {
       OR current_user = session_user AND current_user = ANY(%L::name[]))$p$, target.name,
       ARRAY(SELECT DISTINCT usename FROM pg_stat_activity
         WHERE datname = current_database() AND usename IS NOT NULL));`;
-  // The locks are taken in the order of the other statements. They must not be held while the commit
-  // waits for a standby, and an instance repeats the work if a failover loses it.
+  // The locks are taken in the order of the other statements. They must not be held while the
+  // commit waits for a standby, and an instance repeats the work if a failover loses it.
   return `DO $$ BEGIN
     PERFORM set_config('synchronous_commit', 'local', true);
     LOCK TABLE ${Object.values(tables).join(", ")};

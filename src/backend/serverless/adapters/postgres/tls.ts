@@ -51,7 +51,8 @@ export function tlsOptionsOf(settings: ConnectionSettings): ConnectionOptions {
     rejectUnauthorized: ca !== undefined || sslMode.startsWith("verify-"),
   };
   if (ca !== undefined) options.ca = ca;
-  // Safety: a public CA vouches for anyone's server, so the host is checked unless the CA is chosen.
+  // Safety: a public CA vouches for anyone's server, so the host is checked unless the CA is
+  // chosen.
   if (ca !== undefined && sslMode !== "verify-full") options.checkServerIdentity = () => undefined;
   if (cert !== undefined) {
     options.cert = cert;
@@ -119,15 +120,17 @@ function verifyFully(socket: TLSSocket, ca: string | undefined): ParsedCertifica
   return path;
 }
 
-/** Whether `node:tls` is built on `Deno.startTls`, as in Deno 2.5, which verifies chains strictly. */
+/**
+ * Whether `node:tls` is built on `Deno.startTls`, as in Deno 2.5, which verifies chains strictly.
+ */
 function usesDenoTls(socket: TLSSocket): boolean {
   const { _handle: handle = {} } = socket as { _handle?: object };
   return handle !== null && "afterConnectTls" in handle && !("getPeerCertificateChain" in handle);
 }
 
 /**
- * Safety: `Deno.startTls` trusts the public roots besides `ca`, and shows only the leaf. So the leaf's
- * issuer must itself be in `ca`.
+ * Safety: `Deno.startTls` trusts the public roots besides `ca`, and shows only the leaf. So the
+ * leaf's issuer must itself be in `ca`.
  *
  * @returns null without `ca`, where the runtime's verdict on the chain and the host stands
  */

@@ -137,7 +137,10 @@ function olderSslMode({ ssl, requiressl }: Readonly<Values>): string | undefined
   return requiressl === "1" ? "require" : undefined;
 }
 
-/** The warning for an unknown parameter. @throws {TypeError} if it misspells a protective one */
+/**
+ * The warning for an unknown parameter.
+ * @throws {TypeError} if it misspells a protective one
+ */
 function unknown(name: string): string {
   const lettersOf = (text: string) => text.toLowerCase().replace(/[_-]/g, "");
   const meant = Object.keys(RULES).find((known) => lettersOf(known) === lettersOf(name));

@@ -1,9 +1,9 @@
 /**
  * A SQLite file that the processes of one machine share, through the runtime's `node:sqlite`.
  *
- * Safety: the file uses a rollback journal. In WAL mode, SQLite silently discards everything after a
- * corrupt frame, and all of a deleted `-wal` file, which would read as an older store. With a rollback
- * journal, every acknowledged write is in the database file itself.
+ * Safety: the file uses a rollback journal. In WAL mode, SQLite silently discards everything after
+ * a corrupt frame, and all of a deleted `-wal` file, which would read as an older store. With a
+ * rollback journal, every acknowledged write is in the database file itself.
  */
 import { watch } from "node:fs";
 import process from "node:process";
@@ -36,13 +36,18 @@ const LOCK_WAIT_MS_MAX = 3_000;
 const LOCK_RETRY_MS = 1;
 /** A commit blocks the event loop for at most this long while other processes finish reading. */
 const READER_WAIT_MS = 50;
-/** SQLite's lock has no queue. After holding it this long, a writer pauses to let other processes in. */
+/**
+ * SQLite's lock has no queue. After holding it this long, a writer pauses to let other processes
+ * in.
+ */
 const TURN_MS = 25;
 const TURN_PAUSE_MS = 2;
 /** Another process that is creating the file finishes within this time. */
 const CREATION_MS_MAX = 1_000;
 const CREATION_RETRY_MS = 10;
-/** What a commit writes beyond its values: the journal, and the pages of indexes and the head row. */
+/**
+ * What a commit writes beyond its values: the journal, and the pages of indexes and the head row.
+ */
 const COMMIT_OVERHEAD_BYTES = 65_536;
 /** A failed write, which always precedes the commit. Ref: sqlite.org/rescode.html */
 const SQLITE_IOERR_WRITE = 778;
@@ -51,8 +56,9 @@ const ALLOW_VACUUM_IN_STEPS = "PRAGMA auto_vacuum = INCREMENTAL";
 /** The journal of one step fits the reserve of a full disk. */
 const VACUUM_STEP_PAGES = 256;
 /**
- * With `writable_schema`, SQLite reads a file that is shorter than its header says. The connection keeps
- * its first read lock, so no store opens meanwhile. It still rolls back a commit that a crash interrupted.
+ * With `writable_schema`, SQLite reads a file that is shorter than its header says. The connection
+ * keeps its first read lock, so no store opens meanwhile. It still rolls back a commit that a crash
+ * interrupted.
  */
 const SALVAGE_PRAGMAS =
   "PRAGMA query_only = ON; PRAGMA writable_schema = ON; PRAGMA locking_mode = EXCLUSIVE";
@@ -61,7 +67,9 @@ const SALVAGE_OPTIONS = { open: true, defensive: false };
 
 /** Deno's errors carry no SQLite result code, so all runtimes are matched on SQLite's messages. */
 const BUSY = /database is locked|database is busy/;
-/** Deno 2.5 hides why a statement cannot be prepared. Usually another process has locked the schema. */
+/**
+ * Deno 2.5 hides why a statement cannot be prepared. Usually another process has locked the schema.
+ */
 const MAYBE_BUSY = /^failed to prepare statement$/i;
 const CORRUPT =
   /malformed|not a database|unsupported file format|no such (table|column)|constraint failed|too large|too big/i;
@@ -71,8 +79,8 @@ const VACUUM_FORBIDDEN = /too many attached databases/;
 const REJECTED = /readonly database|disk is full|unable to open database/;
 
 /**
- * Runs transactions on one file. Each is synchronous, so no lock is held between two of them, unless the
- * driver is exclusive.
+ * Runs transactions on one file. Each is synchronous, so no lock is held between two of them,
+ * unless the driver is exclusive.
  */
 export class FileDriver implements SoleSqlDriver {
   readonly kind = "SQLite";
@@ -115,7 +123,8 @@ export class FileDriver implements SoleSqlDriver {
   }
 
   async transaction<T>(mode: "read" | "write", work: (query: Query) => T): Promise<T> {
-    // Without a turn of the event loop, a caller's loop of requests would starve timers and sockets.
+    // Without a turn of the event loop, a caller's loop of requests would starve timers and
+    // sockets.
     if (this.#heldMs < TURN_MS) await setImmediate();
     else {
       this.#heldMs = 0;
@@ -163,8 +172,8 @@ export class FileDriver implements SoleSqlDriver {
   }
 
   /**
-   * Returns false if Deno forbids it, as it does unless the program has all permissions, or if there
-   * is no room for a copy of a file that can shrink in steps.
+   * Returns false if Deno forbids it, as it does unless the program has all permissions, or if
+   * there is no room for a copy of a file that can shrink in steps.
    */
   #vacuum(): boolean {
     const connection = this.#connect();
@@ -225,15 +234,17 @@ export class FileDriver implements SoleSqlDriver {
   /**
    * Watches the journal, which every commit changes.
    *
-   * Safety: Deno's watcher opens and closes the file of each event on another thread, and closing the
-   * database file releases all of this process's locks on it. Ref: sqlite.org/howtocorrupt.html §2.2
+   * Safety: Deno's watcher opens and closes the file of each event on another thread, and closing
+   * the database file releases all of this process's locks on it. Ref: sqlite.org/howtocorrupt.html
+   * §2.2
    */
   watch(onChange: () => void, onEnd: (error: unknown) => void): Stoppable {
     try {
       // A copied database has no journal yet.
       const watcher = watch(prepareJournal(this.#path), (event) => {
         onChange();
-        // A write in SQLite's default mode deletes the journal. The watcher would miss the next one.
+        // A write in SQLite's default mode deletes the journal. The watcher would miss the next
+        // one.
         if (event === "rename") onEnd(new Error("another program deleted the SQLite journal"));
       }).on("error", onEnd);
       return { stop: () => watcher.close() };
@@ -336,8 +347,8 @@ export class FileDriver implements SoleSqlDriver {
   /**
    * Reports a lack of space as a rejection.
    *
-   * Safety: a rejected call must have had no effect, but an I/O error can also come from the last sync
-   * of a commit. Unless the runtime tells the two apart, only the next write is rejected.
+   * Safety: a rejected call must have had no effect, but an I/O error can also come from the last
+   * sync of a commit. Unless the runtime tells the two apart, only the next write is rejected.
    */
   #explainIoError(error: unknown): unknown {
     if (this.#isSalvaging || !IO_ERROR.test(messageOf(error))) return error;
@@ -384,8 +395,8 @@ function configure(connection: DatabaseSync, path: string): void {
 }
 
 /**
- * Writes the first page of a new file without a journal. A creation that fails, as on a full disk, then
- * never leaves an empty file beside a journal, which would look like a truncated store.
+ * Writes the first page of a new file without a journal. A creation that fails, as on a full disk,
+ * then never leaves an empty file beside a journal, which would look like a truncated store.
  */
 function writeHeader(connection: DatabaseSync, path: string): void {
   connection.exec("PRAGMA journal_mode = MEMORY; BEGIN");
@@ -399,7 +410,9 @@ function writeHeader(connection: DatabaseSync, path: string): void {
   }
 }
 
-/** Waits briefly for readers. New ones are locked out meanwhile, so they cannot starve the writer. */
+/**
+ * Waits briefly for readers. New ones are locked out meanwhile, so they cannot starve the writer.
+ */
 function commit(connection: DatabaseSync): void {
   try {
     connection.exec("COMMIT");
@@ -417,7 +430,8 @@ function rollBack(connection: DatabaseSync): void {
   try {
     connection.exec("ROLLBACK");
   } catch (error) {
-    // SQLite rolls back automatically after some errors, such as a full disk, and a commit ends it too.
+    // SQLite rolls back automatically after some errors, such as a full disk, and a commit ends it
+    // too.
     if (!/no transaction is active/.test(messageOf(error))) throw error;
   }
 }

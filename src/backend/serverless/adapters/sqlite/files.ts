@@ -1,8 +1,8 @@
 /**
  * The database file and its journal, as the file system shows them.
  *
- * Safety: nothing here opens an existing database file, because closing it would release this process's
- * locks on it. Ref: sqlite.org/howtocorrupt.html §2.2
+ * Safety: nothing here opens an existing database file, because closing it would release this
+ * process's locks on it. Ref: sqlite.org/howtocorrupt.html §2.2
  */
 import * as fs from "node:fs";
 import { messageOf } from "../../../../base/error_message.ts";
@@ -10,7 +10,10 @@ import { DatabaseRejectedError } from "../../errors.ts";
 
 /** SQLite's smallest page. It opens some shorter files as a new database. */
 const FILE_BYTES_MIN = 512;
-/** Where a journal's header holds the database's earlier page count. Ref: sqlite.org/fileformat.html §3 */
+/**
+ * Where a journal's header holds the database's earlier page count. Ref: sqlite.org/fileformat.html
+ * §3
+ */
 const JOURNAL_PAGE_COUNT_AT = 16;
 const GROUP_PERMISSIONS = 0o060;
 const PERMISSIONS = 0o777;
@@ -42,7 +45,9 @@ export function inodeOf(path: string): bigint {
   return fs.statSync(path, { bigint: true, throwIfNoEntry: false })?.ino ?? -1n;
 }
 
-/** The size of a regular file, or null if there is none. Opening it reports why it is inaccessible. */
+/**
+ * The size of a regular file, or null if there is none. Opening it reports why it is inaccessible.
+ */
 export function sizeOf(path: string): number | null {
   try {
     const stats = fs.statSync(path);
@@ -63,13 +68,15 @@ export function shareJournal(path: string): void {
   try {
     if ((fs.statSync(path).mode & GROUP_PERMISSIONS) !== 0) prepareJournal(path);
   } catch (error) {
-    // SQLite reports a problem of the file system at its first write. It needs no Deno permission for
-    // the journal.
+    // SQLite reports a problem of the file system at its first write. It needs no Deno permission
+    // for the journal.
     if (codeOf(error) === undefined && (error as Error).name !== "NotCapable") throw error;
   }
 }
 
-/** Creates the journal if it is missing, gives it the database file's group, and returns its path. */
+/**
+ * Creates the journal if it is missing, gives it the database file's group, and returns its path.
+ */
 export function prepareJournal(path: string): string {
   const journal = journalOf(path);
   const { uid, gid, mode } = fs.statSync(path);
@@ -104,8 +111,9 @@ export function truncationOf(path: string): string | null {
 }
 
 /**
- * Why the database cannot grow by `byteLength`, or null if it can or the reason is not a lack of space.
- * SQLite reports an exceeded quota as a plain I/O error, so this repeats the write on a scratch file.
+ * Why the database cannot grow by `byteLength`, or null if it can or the reason is not a lack of
+ * space. SQLite reports an exceeded quota as a plain I/O error, so this repeats the write on a
+ * scratch file.
  */
 export function lackOfSpace(path: string, byteLength: number): string | null {
   const scratch = `${path}-probe`;

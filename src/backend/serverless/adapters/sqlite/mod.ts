@@ -1,6 +1,6 @@
 /**
- * A SQLite file as the database of a serverless store, for Node.js, Deno and Bun. The processes of one
- * machine can share it, or one process can keep a store in it that exceeds memory.
+ * A SQLite file as the database of a serverless store, for Node.js, Deno and Bun. The processes of
+ * one machine can share it, or one process can keep a store in it that exceeds memory.
  *
  * @module
  */
@@ -25,9 +25,9 @@ export interface SqliteOptions {
    */
   readonly name?: string | undefined;
   /**
-   * Keeps the data in pages behind a cache, so that the store can exceed memory and opens in constant
-   * time. One process then has the whole file to itself. Opening converts an existing store, which
-   * raises it to feature level 4 and cannot be undone.
+   * Keeps the data in pages behind a cache, so that the store can exceed memory and opens in
+   * constant time. One process then has the whole file to itself. Opening converts an existing
+   * store, which raises it to feature level 4 and cannot be undone.
    *
    * @default {false}
    */

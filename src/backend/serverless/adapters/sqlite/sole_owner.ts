@@ -1,10 +1,10 @@
 /**
- * What a process does to be the only user of a SQLite file, as a paged store requires: another process
- * could read a page while this one reuses it.
+ * What a process does to be the only user of a SQLite file, as a paged store requires: another
+ * process could read a page while this one reuses it.
  *
- * Beside the file stands one of zeros, `-reserve`. It is given up when the disk is full, because SQLite
- * cannot commit even a deletion without space for its journal. It also tells other processes why the
- * database stays locked.
+ * Beside the file stands one of zeros, `-reserve`. It is given up when the disk is full, because
+ * SQLite cannot commit even a deletion without space for its journal. It also tells other processes
+ * why the database stays locked.
  */
 import { truncateSync, writeFileSync } from "node:fs";
 import type { DatabaseSync } from "node:sqlite";
@@ -24,8 +24,8 @@ export function takeOwnership(connection: DatabaseSync, path: string): void {
 }
 
 /**
- * Call it when a write has found no space. If the disk has room for the reserve twice, the database may
- * grow again. Otherwise the reserve goes to the journal, and the database stops growing.
+ * Call it when a write has found no space. If the disk has room for the reserve twice, the database
+ * may grow again. Otherwise the reserve goes to the journal, and the database stops growing.
  */
 export function renewReserve(connection: DatabaseSync, path: string): void {
   const reserve = reserveOf(path);

@@ -12,16 +12,16 @@
  *     __name/.drain            on the lease of the worker that makes room for an isolated job
  *     __name/.trace/ITEM       the tracing context of an item's producer
  *
- * For a job that began as an item, ID is `ITEM.REVISION`: a priority queue reuses an item's key, but
- * never at the same revision. A job that is written here directly has the ID `ITEM.0RANDOM`,
+ * For a job that began as an item, ID is `ITEM.REVISION`: a priority queue reuses an item's key,
+ * but never at the same revision. A job that is written here directly has the ID `ITEM.0RANDOM`,
  * followed by DUE if it is delayed. That takes the place of its first `~DUE` key, for which a
  * transaction of 125 jobs has no room.
  *
- * DUE is a time in milliseconds, or `0.PRIORITY` for a job that is ready to run. Ready jobs thus sort
- * by priority, and workers of release 0.3 read that number as a time in the past.
+ * DUE is a time in milliseconds, or `0.PRIORITY` for a job that is ready to run. Ready jobs thus
+ * sort by priority, and workers of release 0.3 read that number as a time in the past.
  *
- * Releases before 0.5 read `~DUE` as an empty part of the value, and delete it with the job. They do not
- * update it or `.failed`, so these are only hints.
+ * Releases before 0.5 read `~DUE` as an empty part of the value, and delete it with the job. They
+ * do not update it or `.failed`, so these are only hints.
  *
  * Invariant: a job has exactly one record. An active job without a claim has no worker.
  */
@@ -47,8 +47,8 @@ export const RUNNING_JOB_ID: unique symbol = /* @__PURE__ */ Symbol.for("kvorum.
 export type TraceHeaders = Readonly<Record<string, string>>;
 
 /**
- * The state of a job, stored as JSON. Workers of release 0.3 know only the first three fields. Every
- * change keeps unknown fields, so that a later release can add some.
+ * The state of a job, stored as JSON. Workers of release 0.3 know only the first three fields.
+ * Every change keeps unknown fields, so that a later release can add some.
  */
 export interface JobRecord {
   /** How many attempts have been started. */
@@ -153,7 +153,10 @@ export class JobKeys {
     return `${this.ready.from}${String(priorityOf(id)).padStart(DUE_DIGITS - 2, "0")}/${id}`;
   }
 
-  /** The key of a waiting job's record. @param dueMs Null if the job may run now. */
+  /**
+   * The key of a waiting job's record.
+   * @param dueMs Null if the job may run now.
+   */
   waitingKeyOf(id: string, dueMs: number | null): string {
     return dueMs === null ? this.readyOf(id) : this.retryOf(id, dueMs);
   }
@@ -279,7 +282,10 @@ function onlyHintOps(prefix: string, suffix: string): Operation<unknown>[] {
   ];
 }
 
-/** The ID of a job that is written directly. @param dueMs Null if it may run now. */
+/**
+ * The ID of a job that is written directly.
+ * @param dueMs Null if it may run now.
+ */
 export function directIdOf(itemId: string, random: bigint, dueMs: number | null): string {
   return `${itemId}.0${random}${dueMs === null ? "" : dueDigits(dueMs)}`;
 }

@@ -15,7 +15,9 @@ import { compare, type Comparison, op } from "../../../kv/txn.ts";
 /** The last ten digits of a timed item's key are below this if release 0.2 or 0.3 wrote it. */
 export const LEGACY_SUFFIX_END = 0x1_0000_0000;
 const TIME_DIGITS = 13;
-/** Such items are sorted by revision in a queue up to this length, and per millisecond beyond it. */
+/**
+ * Such items are sorted by revision in a queue up to this length, and per millisecond beyond it.
+ */
 const SORTED_KEYS_MAX = 1_000;
 
 /** Whether an item may have arrived before others whose keys are smaller. */

@@ -19,12 +19,18 @@ import {
 import { infoOf, type JobInfo, type JobState } from "./states.ts";
 import { digitsAfter, keyAfter } from "./queue_items.ts";
 
-/** Dead letters with one `jobId` that a lookup tries. Older releases leave hints to deleted ones. */
+/**
+ * Dead letters with one `jobId` that a lookup tries. Older releases leave hints to deleted ones.
+ */
 const FAILED_HINTS_MAX = 8;
-/** Keys per request while searching for a record that an older release has written without a hint. */
+/**
+ * Keys per request while searching for a record that an older release has written without a hint.
+ */
 const SEARCH_PAGE_SIZE = 5_000;
 
-/** Names a job: its `jobId`, or else its `id`. An object, such as a listed job, is always an `id`. */
+/**
+ * Names a job: its `jobId`, or else its `id`. An object, such as a listed job, is always an `id`.
+ */
 export type JobRef = string | { readonly id: string };
 
 /** A job, at one revision. */
@@ -94,7 +100,9 @@ export async function itemOf(
   return kvs.length === 0 || isAnotherItem ? null : keys.itemOf(id, record, kvs);
 }
 
-/** Repeats reads of one revision if that is compacted meanwhile. Their deadline ends the attempts. */
+/**
+ * Repeats reads of one revision if that is compacted meanwhile. Their deadline ends the attempts.
+ */
 export async function despiteCompaction<T>(read: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
@@ -152,7 +160,10 @@ async function findById(
   return kv && found(kv, "retry", keys.dueMsOf(kv) > client.clock.wallMs() ? "delayed" : "waiting");
 }
 
-/** The record of a job that has a due time. @param data The keys of its value and hints. */
+/**
+ * The record of a job that has a due time.
+ * @param data The keys of its value and hints.
+ */
 async function findScheduled(
   client: KvorumClient,
   keys: JobKeys,

@@ -16,7 +16,9 @@ import { digitsAfter, isItemId, keyAfter, NO_PRIORITY, priorityOf } from "./queu
 
 /** Keys per request while listing. Items are read with their values. */
 const PAGE_SIZE = 32;
-/** The values of other jobs per request. If the server rejects that as too large, each gets its own. */
+/**
+ * The values of other jobs per request. If the server rejects that as too large, each gets its own.
+ */
 const VALUES_PER_READ = 16;
 /** How many keys at the head of the queue a count inspects to exclude those that are not items. */
 const INSPECTED_KEYS_MAX = 1_000;
@@ -72,7 +74,10 @@ export interface ClaimedJobs {
   readonly unheld: ClaimedRecord[];
 }
 
-/** The reads for {@linkcode claimedJobsIn}. @param revision Zero for the current one. */
+/**
+ * The reads for {@linkcode claimedJobsIn}.
+ * @param revision Zero for the current one.
+ */
 export function readClaimsOps(
   { active, claims, legacy }: JobKeys,
   revision = 0,
@@ -84,7 +89,9 @@ export function readClaimsOps(
   ];
 }
 
-/** The reads for {@linkcode mayHaveUnheldJobs}. Their size does not grow with the number of workers. */
+/**
+ * The reads for {@linkcode mayHaveUnheldJobs}. Their size does not grow with the number of workers.
+ */
 export function countClaimsOps({ active, claims, legacy }: JobKeys): Operation<unknown>[] {
   const { key, rangeEnd } = toInterval(digitsAfter(claims));
   const areAllLeased = { wire: { ...compare.lease(key, "!=", 0n).wire, rangeEnd } };

@@ -1,7 +1,7 @@
 /**
- * Carries the producer's OpenTelemetry context to a job's handler. A direct job has it in its record.
- * An item has no room for it, so it is stored beside the item, and the claim deletes it. Producers
- * sweep up after consumers that do not trace.
+ * Carries the producer's OpenTelemetry context to a job's handler. A direct job has it in its
+ * record. An item has no room for it, so it is stored beside the item, and the claim deletes it.
+ * Producers sweep up after consumers that do not trace.
  *
  * Ref: https://opentelemetry.io/docs/specs/semconv/messaging/messaging-spans/
  */
@@ -20,7 +20,9 @@ const HEADERS = ["traceparent", "tracestate"];
 const CONSUMER = 4;
 const ERROR = 2;
 const SPAN = /* @__PURE__ */ Symbol.for("OpenTelemetry Context Key SPAN");
-/** A sweep deletes at most this many contexts, which is more than are written between two sweeps. */
+/**
+ * A sweep deletes at most this many contexts, which is more than are written between two sweeps.
+ */
 const SWEPT_MAX = 1_000;
 /** A transaction sweeps only older contexts than this, so that it cannot overlap its own writes. */
 const SWEPT_AGE_MS_MIN = 600_000;
@@ -45,7 +47,10 @@ export function isTracing(): boolean {
   return openTelemetry().propagation !== undefined;
 }
 
-/** The context that was stored beside an item. A priority queue reuses keys, so revisions must match. */
+/**
+ * The context that was stored beside an item. A priority queue reuses keys, so revisions must
+ * match.
+ */
 export function traceOf(item: KeyValue, stored: KeyValue | undefined): TraceHeaders | undefined {
   return stored?.modRevision === item.modRevision ? stored.json<TraceHeaders>() : undefined;
 }
@@ -110,7 +115,9 @@ export async function sweepTraces(
     .commit(options);
 }
 
-/** The sweep of a producer that cannot read first. It takes effect if no old timed item is waiting. */
+/**
+ * The sweep of a producer that cannot read first. It takes effect if no old timed item is waiting.
+ */
 export function sweepOldTracesOp(keys: JobKeys, nowMs: number): Operation<unknown> {
   // A timed item's key begins with the 13 digits of its time, and the first of them is not zero.
   const from = `${keys.items.prefix}1`;

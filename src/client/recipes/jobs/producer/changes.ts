@@ -1,6 +1,6 @@
 /**
- * Cancels, reschedules and replaces one job. Each finds the job, and then changes it in a transaction
- * that fails if a worker has claimed or moved it meanwhile; it then starts over.
+ * Cancels, reschedules and replaces one job. Each finds the job, and then changes it in a
+ * transaction that fails if a worker has claimed or moved it meanwhile; it then starts over.
  */
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
 import type { KeyValue } from "../../../kv/key_value.ts";
@@ -141,7 +141,8 @@ async function rescheduleOps(
 }
 
 /**
- * Replaces the job that holds a `jobId`. A running one is marked, so that it gets no further attempt.
+ * Replaces the job that holds a `jobId`. A running one is marked, so that it gets no further
+ * attempt.
  *
  * @param idKey The key of the `jobId`, as it was read.
  * @param writeOps Writes the new job and that key, given the job that must end before it starts.

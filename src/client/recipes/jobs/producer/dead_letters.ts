@@ -29,8 +29,8 @@ export interface DeadLetter {
 }
 
 /**
- * The dead-letter list of a queue: the jobs that `work` has given up on. They are kept until they are
- * requeued or deleted.
+ * The dead-letter list of a queue: the jobs that `work` has given up on. They are kept until they
+ * are requeued or deleted.
  *
  * @example Inspect failed jobs and retry them
  * ```ts

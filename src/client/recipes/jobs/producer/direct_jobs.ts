@@ -1,6 +1,6 @@
 /**
- * Jobs that are written as a record and a value instead of an item, because an item cannot carry a due
- * time or a `jobId`, or because its key cannot be chosen without reading the queue.
+ * Jobs that are written as a record and a value instead of an item, because an item cannot carry a
+ * due time or a `jobId`, or because its key cannot be chosen without reading the queue.
  */
 import { atLeast, invalidArgument, warnOfNames } from "../../../calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
@@ -72,8 +72,8 @@ export interface DirectJob extends NewJob {
 }
 
 /**
- * The `jobId` of a new job. A handler may pass its own job as the options, for its `signal`. That ID
- * is inherited only with `replace`: otherwise the new job would be dropped as a duplicate.
+ * The `jobId` of a new job. A handler may pass its own job as the options, for its `signal`. That
+ * ID is inherited only with `replace`: otherwise the new job would be dropped as a duplicate.
  */
 export function jobIdOf(options: JobOptions): string | undefined {
   const { jobId, item, replace } = options as JobOptions & { item?: unknown; replace?: unknown };

@@ -27,7 +27,9 @@ export const LAST = { descending: true, limit: 1, keysOnly: true } as const;
 /** The last number each client used, so that its items keep their order within a millisecond. */
 const lastNumbers = /* @__PURE__ */ new WeakMap<KvorumClient, bigint>();
 
-/** The last sequence number of each client's direct jobs with a priority: a time in microseconds. */
+/**
+ * The last sequence number of each client's direct jobs with a priority: a time in microseconds.
+ */
 const lastSequences = /* @__PURE__ */ new WeakMap<KvorumClient, number>();
 
 /** An item to write. */
@@ -125,7 +127,10 @@ export function furthestItemId(client: KvorumClient, priority: string | null): s
   return `${priority}/${padded(sequence, SEQUENCE_DIGITS)}`;
 }
 
-/** Makes the client's next IDs sort after that of another producer's item. It ignores any other text. */
+/**
+ * Makes the client's next IDs sort after that of another producer's item. It ignores any other
+ * text.
+ */
 export function continueAfter(client: KvorumClient, itemId: string): void {
   if (/^\d{5}\/\d{16}$/.test(itemId)) {
     const sequence = Number(itemId.slice(-SEQUENCE_DIGITS));

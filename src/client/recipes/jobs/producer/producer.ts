@@ -37,21 +37,23 @@ import { currentTrace, sweepOldTracesOp, sweepTraces } from "../layout/traces.ts
 import { nested } from "../layout/nested_txn.ts";
 import { asWholeWrite } from "../../../calls/whole_write.ts";
 
-/** A traced item takes two operations. Counting it as this large keeps a batch within 50 of them. */
+/**
+ * A traced item takes two operations. Counting it as this large keeps a batch within 50 of them.
+ */
 const TRACED_ITEM_BYTES_MIN = 20_972;
 /** One in this many traced writes is followed by a sweep. */
 const WRITES_PER_SWEEP = 16;
 /**
- * Only revisions order items against direct jobs, so each run of one kind needs a request. A batch with
- * more runs than this is written as direct jobs, in one request.
+ * Only revisions order items against direct jobs, so each run of one kind needs a request. A batch
+ * with more runs than this is written as direct jobs, in one request.
  */
 const RUNS_MAX = 8;
 
 /** Options of `enqueue`. */
 export interface EnqueueOptions extends JobOptions, WaitOptions {
   /**
-   * Replaces the waiting or delayed job that has the same `jobId`, with its value and due time. If that
-   * job is running, this one starts after it, and takes the place of its retries.
+   * Replaces the waiting or delayed job that has the same `jobId`, with its value and due time. If
+   * that job is running, this one starts after it, and takes the place of its retries.
    *
    * @default {false}
    */
@@ -60,7 +62,8 @@ export interface EnqueueOptions extends JobOptions, WaitOptions {
 
 /**
  * The producer side of a queue. It encodes a value and stores it as an item if it can, since every
- * consumer sees those, and as a direct job otherwise. A `priority` is five digits, or null for none.
+ * consumer sees those, and as a direct job otherwise. A `priority` is five digits, or null for
+ * none.
  */
 export class Producer<T> {
   readonly #client: KvorumClient;
@@ -98,8 +101,8 @@ export class Producer<T> {
       value.length,
       trace && fitsItem(payload) ? TRACED_ITEM_BYTES_MIN : 0,
     );
-    // Due times order the delayed jobs, so they need not split the batches of the others. Calls that
-    // replace each other must keep their order, whatever their due times and priorities, and a
+    // Due times order the delayed jobs, so they need not split the batches of the others. Calls
+    // that replace each other must keep their order, whatever their due times and priorities, and a
     // duplicate must not overtake them.
     const { retry } = this.#keys;
     const isDuplicate = jobId !== undefined && isWriting(client, retry, jobId);

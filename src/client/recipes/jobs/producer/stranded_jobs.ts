@@ -1,7 +1,7 @@
 /**
- * Stranded jobs. Release 0.2 ran every key below `name/`, so programs stored jobs there with a plain
- * `put`. Workers now run only items, and cannot tell such a job from unrelated data. They report these
- * keys, and `adopt` turns them into jobs.
+ * Stranded jobs. Release 0.2 ran every key below `name/`, so programs stored jobs there with a
+ * plain `put`. Workers now run only items, and cannot tell such a job from unrelated data. They
+ * report these keys, and `adopt` turns them into jobs.
  */
 import { assert } from "../../../../base/assert.ts";
 import { prefixEnd } from "../../../../base/bytes.ts";

@@ -29,7 +29,9 @@ export interface Round {
   readonly free: number;
   /** Whether the worker has waited since the previous round. */
   readonly hasWaited: boolean;
-  /** Whether to search for interrupted jobs. Undefined if the worker has no watch that could tell. */
+  /**
+   * Whether to search for interrupted jobs. Undefined if the worker has no watch that could tell.
+   */
   readonly mustScan: boolean | undefined;
   /** Whether the worker will call `mayHaveSuccessor` after the round. */
   readonly findsSuccessors: boolean;
@@ -53,8 +55,8 @@ export interface QueueStatus {
   /** The end of the backoff after such a round. */
   readonly blockedUntilMs: number;
   /**
-   * Whether the worker can call `Wait`, which wakes one worker per job. Otherwise each job wakes every
-   * idle worker.
+   * Whether the worker can call `Wait`, which wakes one worker per job. Otherwise each job wakes
+   * every idle worker.
    */
   readonly canWait: boolean;
 }
@@ -66,13 +68,19 @@ export interface IdleWatch {
    * hold-off nor a timer.
    */
   readonly isExclusive: boolean;
-  /** When the oldest reason for a request arose, by the monotonic clock. Infinity if there is none. */
+  /**
+   * When the oldest reason for a request arose, by the monotonic clock. Infinity if there is none.
+   */
   readonly sinceMs: number;
-  /** When the first job that was scheduled since the last read is due. Infinity if there is none. */
+  /**
+   * When the first job that was scheduled since the last read is due. Infinity if there is none.
+   */
   readonly dueMs: number;
   /** Whether a job may have been interrupted, postponed or requeued. */
   readonly mustScan: boolean;
-  /** Whether it has delivered its one wake-up, or lost events. The worker then needs a new watch. */
+  /**
+   * Whether it has delivered its one wake-up, or lost events. The worker then needs a new watch.
+   */
   readonly hasEnded: boolean;
   /** The error that has ended the watch for good. */
   readonly failure: { readonly error: unknown } | null;

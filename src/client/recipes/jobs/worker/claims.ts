@@ -47,8 +47,8 @@ export interface ClaimChoice extends Choice {
 
 /**
  * Claims a job.
- * @param movesValue Whether this request also carries the value out of the queue. Otherwise the item
- * stays in place until the worker has copied it, so that an item of any size can be claimed.
+ * @param movesValue Whether this request also carries the value out of the queue. Otherwise the
+ * item stays in place until the worker has copied it, so that an item of any size can be claimed.
  */
 export function claimChoice(
   keys: JobKeys,
@@ -96,8 +96,8 @@ export async function claimOne(
 }
 
 /**
- * The choices for a successor: its claim if the job that it replaced has ended, and otherwise a later
- * due time, which keeps it from blocking the head of the queue.
+ * The choices for a successor: its claim if the job that it replaced has ended, and otherwise a
+ * later due time, which keeps it from blocking the head of the queue.
  * @param ending The claim of its predecessor, if the same request records that job's outcome.
  */
 export function successorChoices(

@@ -1,6 +1,7 @@
 /**
- * Claims jobs with etcd's transactions, which every server has. Each request records outcomes, claims
- * the jobs that the previous one has read if they are unchanged, and reads the head of the queue again.
+ * Claims jobs with etcd's transactions, which every server has. Each request records outcomes,
+ * claims the jobs that the previous one has read if they are unchanged, and reads the head of the
+ * queue again.
  */
 import { assert } from "../../../../base/assert.ts";
 import { backoffMs } from "../../../../base/backoff.ts";
@@ -34,8 +35,8 @@ import { isTracing, traceOf } from "../layout/traces.ts";
 const ALTERNATIVES = 3;
 
 /**
- * How a round's worst claim changes the lookahead. Losing every choice wastes a request, while a lookahead
- * that is too wide only reads more items, so it grows fast and shrinks slowly.
+ * How a round's worst claim changes the lookahead. Losing every choice wastes a request, while a
+ * lookahead that is too wide only reads more items, so it grows fast and shrinks slowly.
  */
 const LOOKAHEAD_FACTORS = {
   /** No competitor was seen: the lookahead halves in about seven such rounds. */
@@ -89,8 +90,9 @@ export class CompareClaimer implements Claimer {
   }
 
   /**
-   * Marks due jobs as ready, which sorts them by priority, if an urgent one may be hidden among them.
-   * Each claim earns one promotion, so that the cost per job does not grow with the number that are due.
+   * Marks due jobs as ready, which sorts them by priority, if an urgent one may be hidden among
+   * them. Each claim earns one promotion, so that the cost per job does not grow with the number
+   * that are due.
    */
   async prepare(): Promise<void> {
     const limit = Math.ceil(BATCH_MAX / this.#divisor);
@@ -276,8 +278,8 @@ export class CompareClaimer implements Claimer {
    * Plans the read for the next round. A worker with competitors needs only the first items and the
    * last ones. After a lost claim it adds a random few between, to get out of step with the winner.
    *
-   * Why the last: each claim moves the end of the read on by one item, which no competitor has seen.
-   * That needs competitors to read equally far, so the size is a power of two.
+   * Why the last: each claim moves the end of the read on by one item, which no competitor has
+   * seen. That needs competitors to read equally far, so the size is a power of two.
    */
   #readHead(isScanned: boolean): HeadRead {
     const count = this.#concurrency;

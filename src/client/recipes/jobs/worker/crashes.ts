@@ -1,8 +1,9 @@
 /**
  * What a crash means for a job's next attempt. A lost session counts as a crash.
  *
- * A job that kills its process also interrupts the jobs beside it. To find the cause, a job runs alone
- * from its second crash on, and on its last attempt. Only a crash in isolation can make a dead letter.
+ * A job that kills its process also interrupts the jobs beside it. To find the cause, a job runs
+ * alone from its second crash on, and on its last attempt. Only a crash in isolation can make a
+ * dead letter.
  */
 import type { JobRecord } from "../layout/keys.ts";
 
@@ -20,7 +21,8 @@ export function recoveryOf(record: JobRecord, attemptsMax: number): Recovery | n
   const { attempts, crashedAttempt, crashedAlone, sharedCrashes = 0 } = record;
   if (crashedAttempt !== attempts - 1) return null;
   if (!crashedAlone) return sharedCrashes > 1 || attempts >= attemptsMax ? "isolate" : "rerun";
-  // Safety: a claim alone does not show that a handler ran, because its response may have been lost.
+  // Safety: a claim alone does not show that a handler ran, because its response may have been
+  // lost.
   const hasReachedHandler = record.startedAttempt === crashedAttempt || record.error !== undefined;
   return hasReachedHandler && crashedAttempt >= attemptsMax ? "exhausted" : "isolate";
 }

@@ -20,8 +20,8 @@ export const SLEEP_MS_MAX = 60_000;
 const VAIN_WAKE_UPS_MAX = 16;
 
 /**
- * When the queue's next job is due, in ms since 1970: in the past if one may run now, and Infinity if
- * there is none. Running jobs do not count. It only reads.
+ * When the queue's next job is due, in ms since 1970: in the past if one may run now, and Infinity
+ * if there is none. Running jobs do not count. It only reads.
  */
 export async function nextDueMs(
   client: KvorumClient,
@@ -50,8 +50,8 @@ export async function untilDue(
     if (!(watch instanceof JobWait) || watch.sinceMs === Infinity) break;
     // The server has chosen this worker for a job.
     if (holdOffMs === 0 || wakeUps > VAIN_WAKE_UPS_MAX) return;
-    // Every instance of a store wakes a worker of its own, and this one has lost the last such race.
-    // It reads first, because a session costs three writes.
+    // Every instance of a store wakes a worker of its own, and this one has lost the last such
+    // race. It reads first, because a session costs three writes.
     await pause(clock, holdOffMs, signal);
     const { dueMs } = await readNextDue(client, keys, { signal, deadlineMs: Infinity });
     if (dueMs <= clock.wallMs()) return;

@@ -18,7 +18,9 @@ export interface Job extends Held {
   readonly item: KeyValue;
   /** The number of this attempt, from 1. Attempts whose worker crashed count too. */
   readonly attempt: number;
-  /** A string in every job of `work`; see {@linkcode ClaimedJob.id}. A test's own job may omit it. */
+  /**
+   * A string in every job of `work`; see {@linkcode ClaimedJob.id}. A test's own job may omit it.
+   */
   // deno-lint-ignore no-explicit-any -- no other type may be omitted and still be read as a string
   readonly id?: any;
   /** The `jobId` with which it was enqueued. */
@@ -134,7 +136,8 @@ export class JobHandler {
       await inJobSpan(this.#queue, id, trace, () => this.#runInTime(job, linked.abort));
       return { type: "done", claim };
     } catch (error) {
-      // Libraries wrap an abort in errors of their own, so any error after it is taken for the abort.
+      // Libraries wrap an abort in errors of their own, so any error after it is taken for the
+      // abort.
       if (isInterrupted()) return { type: "released", claim };
       await this.#report(error, job);
       const kept = { ...claim.record, isolatedAttempt: undefined };

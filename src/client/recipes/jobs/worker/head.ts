@@ -57,7 +57,10 @@ export interface View {
 /** Reads to send with a request. */
 export interface HeadRead {
   readonly operations: readonly Operation<unknown>[];
-  /** Replaces the view. @param held The ids of the worker's own jobs. */
+  /**
+   * Replaces the view.
+   * @param held The ids of the worker's own jobs.
+   */
   apply(revision: number, results: readonly unknown[], held: ReadonlySet<string>): Promise<void>;
 }
 
@@ -103,7 +106,9 @@ export class JobHead {
     return candidates.filter((job) => last === undefined || compareJobs(job, last) <= 0).length;
   }
 
-  /** Whether a more urgent job may be due behind the view's scheduled jobs, which are in time order. */
+  /**
+   * Whether a more urgent job may be due behind the view's scheduled jobs, which are in time order.
+   */
   mayHideUrgentJob(): boolean {
     const { view } = this;
     const last = view?.retries.at(-1);
@@ -156,7 +161,8 @@ export class JobHead {
 
   /**
    * Plans to read about `wanted` items.
-   * @param choose Given the size of the read, returns the positions of the items that the worker needs.
+   * @param choose Given the size of the read, returns the positions of the items that the worker
+   * needs.
    */
   read(wanted: number, isScanned: boolean, choose?: (limit: number) => number[]): HeadRead {
     const { items, retry, ready, scheduled } = this.#keys;

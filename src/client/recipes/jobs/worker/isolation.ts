@@ -1,4 +1,7 @@
-/** The attempt of a job that must run alone. A crash after its recorded start can make a dead letter. */
+/**
+ * The attempt of a job that must run alone. A crash after its recorded start can make a dead
+ * letter.
+ */
 import { waitAtMost } from "../../../../platform/wait.ts";
 import { OutcomeUnknownError } from "../../../errors.ts";
 import type { KeyValue } from "../../../kv/key_value.ts";
@@ -18,8 +21,8 @@ const START_REQUESTS_MAX = 3;
  * cannot kill the process before the request has left.
  *
  * Safety: the store may have recorded the start although no response arrives. The handler then runs
- * anyway, while the claim is still valid. Otherwise an outage would make a dead letter of a job that no
- * handler saw.
+ * anyway, while the claim is still valid. Otherwise an outage would make a dead letter of a job
+ * that no handler saw.
  */
 export async function attemptInIsolation(
   session: Session,

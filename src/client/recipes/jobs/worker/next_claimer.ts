@@ -1,7 +1,7 @@
 /**
- * Claims jobs with `Next` and waits for them with `Wait`, from feature level 6. The server chooses the
- * jobs, so workers do not race. A `CompareClaimer` takes over for jobs that `Next` cannot claim, and
- * wherever the store lacks the call.
+ * Claims jobs with `Next` and waits for them with `Wait`, from feature level 6. The server chooses
+ * the jobs, so workers do not race. A `CompareClaimer` takes over for jobs that `Next` cannot
+ * claim, and wherever the store lacks the call.
  */
 import { backoffMs } from "../../../../base/backoff.ts";
 import { EMPTY_BYTES } from "../../../../base/bytes.ts";
@@ -32,7 +32,9 @@ import { JobWait } from "./wait.ts";
 
 /** After the store has rejected `Next`, a worker tries it again this much later. */
 const FALLBACK_MS = 60_000;
-/** Rounds by comparison after `Next` was blocked. They double for as long as it then takes no job. */
+/**
+ * Rounds by comparison after `Next` was blocked. They double for as long as it then takes no job.
+ */
 const COMPARE_ROUNDS_MIN = 2;
 const COMPARE_ROUNDS_MAX = 64;
 /** Wake-ups in a row that may yield no job before a worker delays its next `Wait`. */

@@ -17,7 +17,9 @@ export function beforeRepeatedJobId(outcomes: readonly Outcome[]): readonly Outc
   return end === -1 ? outcomes : outcomes.slice(0, end);
 }
 
-/** Records an outcome, unless the claim has expired. A cancelled or replaced job is deleted instead. */
+/**
+ * Records an outcome, unless the claim has expired. A cancelled or replaced job is deleted instead.
+ */
 export function outcomeOps(keys: JobKeys, outcome: Outcome): Operation<unknown> {
   const { claim } = outcome;
   const { id, record, hasOnePart } = claim;

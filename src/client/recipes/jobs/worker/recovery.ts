@@ -12,13 +12,14 @@ import { outcomeOps, requeueOps } from "./outcomes.ts";
 import { withItem } from "./value.ts";
 
 /**
- * Requeues the jobs whose claims have expired, and those that this session has claimed with a request
- * whose response was lost. If several workers do this at once, each job still moves only once.
+ * Requeues the jobs whose claims have expired, and those that this session has claimed with a
+ * request whose response was lost. If several workers do this at once, each job still moves only
+ * once.
  *
  * Safety: the session must have no claiming request in flight.
  *
- * @param revision That of the worker's last round, or zero. If another worker has requeued jobs since,
- * they still count as found, because that round has not seen them as ready.
+ * @param revision That of the worker's last round, or zero. If another worker has requeued jobs
+ * since, they still count as found, because that round has not seen them as ready.
  * @param known The IDs of the jobs that the worker knows it has claimed.
  * @returns whether it has found any
  */

@@ -6,11 +6,15 @@ import type { IdleWatch, QueueStatus } from "./claimer.ts";
  * Why: otherwise every idle worker would send requests for every item.
  */
 export const HOLD_OFF = { minMs: 50, maxMs: 1_000 };
-/** A worker that has sent no request for this long ends its session, and so stops renewing a lease. */
+/**
+ * A worker that has sent no request for this long ends its session, and so stops renewing a lease.
+ */
 const IDLE_MS = 2_000;
 /** A worker that drains checks this often whether the job still needs it. */
 const DRAIN_MS = 1_000;
-/** With `untilEmpty`, a worker stops waiting for items that others are copying after so many rounds. */
+/**
+ * With `untilEmpty`, a worker stops waiting for items that others are copying after so many rounds.
+ */
 const BLOCKED_ROUNDS_MAX = 4;
 
 /**
@@ -92,7 +96,9 @@ export function nextStep(situation: Situation): Step {
   return idleStep(delayMs, situation);
 }
 
-/** Sleeps until the next job, but keeps the session only if that is soon or it has jobs to see to. */
+/**
+ * Sleeps until the next job, but keeps the session only if that is soon or it has jobs to see to.
+ */
 function idleStep(delayMs: number, situation: Situation): Step {
   const { nowMs, wallMs, isRunning, lastRoundAtMs, delayedUntilMs } = situation;
   if (delayMs <= HOLD_OFF.maxMs || isRunning) return claimAfter(delayMs, "idle");

@@ -83,7 +83,8 @@ async function move(
       return { ...claim, record: wasUnchanged ? record : cancelled, rewrittenAt: revision };
     }
   } catch (error) {
-    // Unfinished copies could fill the headroom for good. Safety: `held` proves that the original exists.
+    // Unfinished copies could fill the headroom for good. Safety: `held` proves that the original
+    // exists.
     if (isRejectedAsFull(error)) await held.do(deleteFrom(0)).commit(untilLost(session));
     throw error;
   }

@@ -5,8 +5,8 @@ import { pause } from "../../../../platform/wait.ts";
 import type { IdleWatch } from "./claimer.ts";
 
 /**
- * One call of `Wait`. It returns at once if the queue has a job, so it misses nothing and has nothing
- * to track. If the worker does not use its wake-up, the server wakes another.
+ * One call of `Wait`. It returns at once if the queue has a job, so it misses nothing and has
+ * nothing to track. If the worker does not use its wake-up, the server wakes another.
  */
 export class JobWait implements IdleWatch {
   readonly isExclusive = true;

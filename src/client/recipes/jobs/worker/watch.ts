@@ -13,8 +13,8 @@ const MANY_ITEMS = "many";
 const JOB_RETURNED = "returned";
 
 /**
- * Watches the queue for an idle worker, and records the reasons to read it again. An item that another
- * worker claims stops being one, so a worker that waits a little sends no request for it.
+ * Watches the queue for an idle worker, and records the reasons to read it again. An item that
+ * another worker claims stops being one, so a worker that waits a little sends no request for it.
  */
 export class JobWatch implements IdleWatch {
   readonly isExclusive = false;
@@ -26,7 +26,10 @@ export class JobWatch implements IdleWatch {
   readonly #watches: readonly Watch[];
   /** Oldest first. */
   readonly #reasons = new Map<string, { revision: number; readonly atMs: number }>();
-  /** The earliest due time of the jobs that were scheduled since the last read, and their last revision. */
+  /**
+   * The earliest due time of the jobs that were scheduled since the last read, and their last
+   * revision.
+   */
   #scheduled: { readonly dueMs: number; readonly revision: number } | null = null;
   #readRevision = 0;
   #scannedRevision = 0;

@@ -2,13 +2,16 @@
  * How a job travels:
  *
  * 1. A producer stores it as an item, or as a record that is ready or has a due time.
- * 2. A worker claims it (`next_claimer.ts`, or `compare_claimer.ts` where the store lacks `Next`). That
- *    counts an attempt, moves the record to `.active/`, and writes a claim on the session's lease.
- * 3. The job gets a slot (`slots.ts`) and its value (`value.ts`), and the handler runs (`handler.ts`).
- * 4. The worker records the outcome (`outcomes.ts`). The job is deleted, waits for a retry, becomes a
- *    dead letter, or is ready again if the worker was stopped.
- * 5. If the lease expires first, the job is _interrupted_. The first worker that notices makes it ready
- *    again (`recovery.ts`), and it continues at step 2. `crashes.ts` decides whether it then runs alone.
+ * 2. A worker claims it (`next_claimer.ts`, or `compare_claimer.ts` where the store lacks `Next`).
+ *    That counts an attempt, moves the record to `.active/`, and writes a claim on the session's
+ *    lease.
+ * 3. The job gets a slot (`slots.ts`) and its value (`value.ts`), and the handler runs
+ *    (`handler.ts`).
+ * 4. The worker records the outcome (`outcomes.ts`). The job is deleted, waits for a retry, becomes
+ *    a dead letter, or is ready again if the worker was stopped.
+ * 5. If the lease expires first, the job is _interrupted_. The first worker that notices makes it
+ *    ready again (`recovery.ts`), and it continues at step 2. `crashes.ts` decides whether it then
+ *    runs alone.
  */
 import { backoffMs } from "../../../../base/backoff.ts";
 import { OutcomeUnknownError } from "../../../errors.ts";
@@ -35,7 +38,9 @@ import { withItem } from "./value.ts";
 const WATCHED_ROUNDS_MAX = 16;
 /** After this many rounds in a row with an unknown outcome, the worker ends its session. */
 const UNKNOWN_ROUNDS_MAX = 3;
-/** Such a round may still be applied later, so the session looks for its claims again this often. */
+/**
+ * Such a round may still be applied later, so the session looks for its claims again this often.
+ */
 const LOST_CLAIMS_INTERVAL_MS = 10_000;
 /** A busy worker delays the isolated jobs that it returns, or it would claim them again at once. */
 const RETURN_DELAY_MS = 500;
@@ -54,8 +59,9 @@ export interface WorkerContext {
 }
 
 /**
- * Claims and runs jobs for the duration of one session. Each request, a round, records finished jobs and
- * claims one job per free slot. Claims share the session's lease, so a crashed worker's jobs return.
+ * Claims and runs jobs for the duration of one session. Each request, a round, records finished
+ * jobs and claims one job per free slot. Claims share the session's lease, so a crashed worker's
+ * jobs return.
  */
 export class JobWorker {
   /** Whether it has claimed any job. */
@@ -102,8 +108,8 @@ export class JobWorker {
   }
 
   /**
-   * Works until it is idle, the signal aborts or a request fails, then records the outcomes of running
-   * jobs.
+   * Works until it is idle, the signal aborts or a request fails, then records the outcomes of
+   * running jobs.
    * @returns Its open watch, if it ended because no job is due. The caller must close that.
    */
   async run(): Promise<IdleState | null> {
@@ -206,7 +212,8 @@ export class JobWorker {
     if (this.#watch !== null && (this.#watch.hasEnded || isUnwanted)) await this.#closeWatch();
     const claimer = this.#claimer;
     const isEnding = this.#state === "stopping";
-    // Jobs that a failed round may have claimed go first, so they are requeued before the next claim.
+    // Jobs that a failed round may have claimed go first, so they are requeued before the next
+    // claim.
     const mayClaim = !isEnding && this.#unknownRounds === 0;
     const ended = this.#possiblePredecessors();
     const round = {
@@ -235,7 +242,8 @@ export class JobWorker {
     const status = this.#status();
     if (this.#watch === null) return;
     if (status !== null) this.#watch.read(status.revision, status.isScanned);
-    // An exclusive watch must not take a wake-up that the worker cannot use, and replaces any other.
+    // An exclusive watch must not take a wake-up that the worker cannot use, and replaces any
+    // other.
     const isFull = isEnding || this.#slots.free === 0;
     if (this.#watch.isExclusive ? isFull : status?.canWait) await this.#closeWatch();
   }
@@ -247,7 +255,8 @@ export class JobWorker {
       this.#findLostClaimsAtMs = -Infinity;
       this.#claimer.reset();
     } else if (this.#failure === null) {
-      // Safety: the session must outlast the running handlers, or their jobs would run twice at once.
+      // Safety: the session must outlast the running handlers, or their jobs would run twice at
+      // once.
       this.#failure = { error };
     } else this.#outcomes = worthRetrying(this.#outcomes, error);
   }
@@ -289,7 +298,8 @@ export class JobWorker {
     this.#lostRaces = this.#holdOffMs = 0;
     const dueMs = Math.max(this.#session.client.clock.wallMs(), this.#delayedUntilMs) +
       RETURN_DELAY_MS;
-    // Invariant: each claimed job starts or returns now, so none waits while another worker is idle.
+    // Invariant: each claimed job starts or returns now, so none waits while another worker is
+    // idle.
     for (const claim of claims) {
       const slots = this.#slots;
       const scope = scopeOf(claim.record, this.#context.attemptsMax, slots.sharesClient);
@@ -346,7 +356,8 @@ export class JobWorker {
     // Its worker has crashed or stopped, and it was cancelled or has a successor.
     if (isLastAttempt(claim.record)) return { type: "done", claim };
     const loaded = await this.#load(claim).catch((error) => {
-      // Safety: if the copy may be complete, a release would restore a record that names the original.
+      // Safety: if the copy may be complete, a release would restore a record that names the
+      // original.
       if (!isRejectedAsFull(error)) throw error;
       return this.#fail(error);
     });
@@ -371,7 +382,8 @@ export class JobWorker {
   #load(claim: Claim): ReturnType<typeof withItem> {
     const load = () => withItem(this.#session, this.#keys, claim);
     return load().catch((error) => {
-      // Safety: if the copy may be complete, a retry would take the missing original for a finished job.
+      // Safety: if the copy may be complete, a retry would take the missing original for a finished
+      // job.
       if (!isRejectedAsFull(error)) throw error;
       return this.#lastRetry = this.#lastRetry.then(load, load);
     });

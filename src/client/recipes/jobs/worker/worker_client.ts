@@ -10,8 +10,8 @@ import { isRejectedAsFull } from "../../server_errors.ts";
 import type { JobKeys } from "../layout/keys.ts";
 
 /**
- * The client for a worker's own requests. It resends a write that a full store has rejected with the
- * mark that admits it to the server's headroom, so that claims stay exclusive there.
+ * The client for a worker's own requests. It resends a write that a full store has rejected with
+ * the mark that admits it to the server's headroom, so that claims stay exclusive there.
  */
 export function workerClient(client: KvorumClient, keys: JobKeys): KvorumClient {
   const { transport: inner, status } = client;

@@ -1,5 +1,7 @@
 // deno-lint-ignore-file explicit-module-boundary-types -- test helpers
-/** A job queue as the manual describes it, in memory. Each method asserts that its event is legal. */
+/**
+ * A job queue as the manual describes it, in memory. Each method asserts that its event is legal.
+ */
 import { assert, assertEquals } from "@std/assert";
 
 /**
@@ -59,7 +61,10 @@ export class QueueModel {
     Object.assign(job, { state: "held", worker, after: undefined, round: null });
   }
 
-  /** Ends the claim of a held job. @param isCopied Whether the claim has taken it out of the queue. */
+  /**
+   * Ends the claim of a held job.
+   * @param isCopied Whether the claim has taken it out of the queue.
+   */
   release(job, isCopied) {
     job.state = "waiting";
     // The store cannot tell a lost claim from a crash, unless the start would have left a mark.
@@ -93,7 +98,10 @@ export class QueueModel {
     Object.assign(job, { after: undefined, round: null });
   }
 
-  /** Ends an attempt. @param retryMs The earliest time of a retry. */
+  /**
+   * Ends an attempt.
+   * @param retryMs The earliest time of a retry.
+   */
   end(job, how, retryMs) {
     assertEquals(job.state, "running");
     const isFinal = how === "fatal" || how === "fail" && job.attempts - job.shared >= this.attempts;
@@ -115,7 +123,9 @@ export class QueueModel {
     this.remove(job, job.isLast ? "gone" : "dead");
   }
 
-  /** A call has not found this job. That is legal if it was cancelled or replaced, and then crashed. */
+  /**
+   * A call has not found this job. That is legal if it was cancelled or replaced, and then crashed.
+   */
   mayHaveDiscarded(job) {
     if (job?.state === "waiting" && job.isLast) this.remove(job);
   }
@@ -175,7 +185,9 @@ export class QueueModel {
   }
 }
 
-/** Whether a job must start before another. `round` is set while a job waits in order of arrival. */
+/**
+ * Whether a job must start before another. `round` is set while a job waits in order of arrival.
+ */
 export function goesBefore(job, other) {
   // Workers sort due jobs only once they see one with a priority. A postponed successor is one too.
   const hasDueTime = job.dueMs > 0 || job.after !== undefined;

@@ -28,7 +28,9 @@ export const REQUIRED_EVENTS: readonly string[] = [
   "nested backlogs",
 ];
 
-/** The store's level at the start and halfway, and the share of workers that lack the Jobs service. */
+/**
+ * The store's level at the start and halfway, and the share of workers that lack the Jobs service.
+ */
 const MODES = {
   "by comparison": { levels: [5, 5], oldShare: 0 },
   "with Next and Wait": { levels: [6, 6], oldShare: 0 },

@@ -2,28 +2,33 @@
 /**
  * Runs real workers and producers in simulated time, and compares them with `model.ts`.
  *
- * A round starts a few actions at nearly the same moment, so that they race with the claims that they
- * cause. It then lets the queue come to rest, replays what has happened in the model, and compares.
- * The actions of one round concern different jobs, so only their order with the claims is unknown.
+ * A round starts a few actions at nearly the same moment, so that they race with the claims that
+ * they cause. It then lets the queue come to rest, replays what has happened in the model, and
+ * compares. The actions of one round concern different jobs, so only their order with the claims is
+ * unknown.
  *
  * Left out:
- * - Two actions on one job or `jobId` in a round, the end of its worker included, and other calls during
- *   an outage or a lost response: the model could not tell their order.
- * - A crash or stop in the middle of a request: the model must know the worker's jobs. An outage leaves
- *   the store in the same state as such a crash.
- * - The check of order in a round where several workers have room or a claim loses its first choice,
- *   and for jobs that must run alone: handlers then start in another order than the queue's.
+ * - Two actions on one job or `jobId` in a round, the end of its worker included, and other calls
+ *   during an outage or a lost response: the model could not tell their order.
+ * - A crash or stop in the middle of a request: the model must know the worker's jobs. An outage
+ *   leaves the store in the same state as such a crash.
+ * - The check of order in a round where several workers have room or a claim loses its first
+ *   choice, and for jobs that must run alone: handlers then start in another order than the
+ *   queue's.
  * - The order of retries, returned and delayed jobs, successors and the jobs of one round within a
- *   priority, and of a due job against one without a priority: it depends on timing, or is not promised.
+ *   priority, and of a due job against one without a priority: it depends on timing, or is not
+ *   promised.
  * - The listed state of a successor while its predecessor runs: workers keep moving it.
  * - The listed state of a job that waits to run alone: busy workers keep claiming and returning it.
  * - The moment at which a cancelled job is deleted after a crash: no handler shows it.
  * - The progress of a worker that is cut off: it can make none.
  * - Delays from the producer whose clock is ahead: each would last 360 rounds.
- * - Several queues on one client: the model has one queue. `job_recovery_test.ts` has their recovery.
+ * - Several queues on one client: the model has one queue. `job_recovery_test.ts` has their
+ *   recovery.
  * - Large jobs with a `jobId`: only an item's value is copied in several requests.
- * - `enqueueOp`, whose order follows its producer's clock; `reschedule`, `adopt`, a purge beside workers,
- *   timeouts, full stores and failover: the model has no rules for them. They have direct tests.
+ * - `enqueueOp`, whose order follows its producer's clock; `reschedule`, `adopt`, a purge beside
+ *   workers, timeouts, full stores and failover: the model has no rules for them. They have direct
+ *   tests.
  */
 import { assert, assertEquals } from "@std/assert";
 import { MultiplexServer } from "../../../../../src/api/websocket/multiplex_server.ts";
@@ -158,7 +163,8 @@ export class Simulation {
 
   /**
    * A worker finishes a job, gets no more responses, loses its session, and then reconnects.
-   * @param from The first request without a response: that job's `outcome`, or the next job's `start`.
+   * @param from The first request without a response: that job's `outcome`, or the next job's
+   * `start`.
    */
   async #playOutage(job, from) {
     if (job === undefined) return;
@@ -190,7 +196,9 @@ export class Simulation {
     for (const worker of this.#workers) worker.losesResponse = false;
   }
 
-  /** A job returns to the front of its priority if its claim was lost, or beside an isolated one. */
+  /**
+   * A job returns to the front of its priority if its claim was lost, or beside an isolated one.
+   */
   #noteReturnedJobs(request) {
     const keys = new JobKeys("q");
     for (const job of this.#model.where(({ round }) => round !== null)) {
@@ -222,10 +230,13 @@ export class Simulation {
     }
   }
 
-  /** Applies the claims and calls of a round to the model. Returns the claimed jobs as they were. */
+  /**
+   * Applies the claims and calls of a round to the model. Returns the claimed jobs as they were.
+   */
   async #replayRound() {
     const model = this.#model;
-    // A claim has come before a call that concerns its job, unless that call has made the job ready.
+    // A claim has come before a call that concerns its job, unless that call has made the job
+    // ready.
     const claims = this.#claims.splice(0);
     const late = claims.filter(({ name }) =>
       !["waiting", "held"].includes(model.jobs.get(name)?.state)
