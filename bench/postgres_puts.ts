@@ -2,11 +2,12 @@
  * Puts of several instances on one PostgreSQL store, beside the previous release and plain upserts.
  *
  * deno task bench postgres_puts [--loads INSTANCESxCALLERS,…] [--round-trips MS,…] [--commit-ms N]
- *   [--rounds N] [--seconds N]
+ *   [--rounds N] [--seconds N] [--locks N]
  *
  * All instances run in this process, and the three sides of a row alternate. A proxy adds each of
  * the round trips (default 0 and 8 ms). `--commit-ms` delays every commit, as a distant synchronous
- * standby does. Needs PostgreSQL and the repository's history.
+ * standby does. `--locks` holds that many locks meanwhile.
+ * Needs PostgreSQL and the repository's history.
  */
 import pg from "pg";
 import process from "node:process";
@@ -36,6 +37,7 @@ const POOL_SIZE = 4;
 const loads = flag("loads", "1x1,4x1,16x1,1x64,4x64").split(",");
 const roundTripsMs = flag("round-trips", "0,8").split(",").map(Number);
 const commitMs = Number(flag("commit-ms", "0"));
+const lockCount = Number(flag("locks", "0"));
 const rounds = Number(flag("rounds", "3"));
 const seconds = Number(flag("seconds", "1"));
 
@@ -71,6 +73,11 @@ async function measure(
 async function puts(release: instances.Release, url: string, count: number, callers: number) {
   await using resources = new AsyncDisposableStack();
   const { clients, calls } = await instances.openInstances(release, url, count, resources);
+  await Promise.all(Array.from({ length: lockCount }, async (_, i) => {
+    const client = clients[i % count];
+    const { id: lease } = await client.leases.grant(60);
+    await client.put(`lock-${i}/${lease.toString(16)}`, "", { lease });
+  }));
   return await measure(clients.map((client) => (key) => client.put(key, VALUE)), callers, calls);
 }
 
