@@ -1,5 +1,6 @@
 /** Source files over 500 lines, each with the reason why it is not split. */
 export const LONG_FILES: Readonly<Record<string, string>> = {
+  "src/backend/member/member.ts": "It is a facade, whose short methods delegate to its components.",
   "src/net/http2/connection.ts": "What each frame does depends on all that a connection knows.",
 };
 

@@ -157,9 +157,7 @@ export class MultiplexTransport implements ClientTransport {
     return stream;
   }
 
-  /**
-   * Returns the error that fails new calls, or null. After a denial has lapsed, this reconnects.
-   */
+  /** Returns the error that fails new calls, or null. It reconnects after a denial has lapsed. */
   #checkUsable(): KvorumError | null {
     if (this.#denial === null && this.#connection === null && this.#redial === null) {
       this.#connect();
@@ -167,9 +165,7 @@ export class MultiplexTransport implements ClientTransport {
     return this.#denial;
   }
 
-  /**
-   * Closes the transport. Its calls and streams fail with the status's `failure`, if that is set.
-   */
+  /** Closes the transport. Its calls and streams fail with the status's `failure`, if any. */
   close(): Promise<void> {
     if (this.status.state !== "closed") {
       this.#timer?.stop();
@@ -196,8 +192,7 @@ export class MultiplexTransport implements ClientTransport {
         onLost: (reason, isForbidden) => this.#lost(reason, isForbidden),
       });
     } catch (error) {
-      // The first dial throws to the caller of `connect`. Later failures move on to the next
-      // endpoint.
+      // The first dial throws to the caller of `connect`. A later failure tries the next endpoint.
       if (this.#timer === null) throw error;
       this.#lost(String(error), false);
     }
