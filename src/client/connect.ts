@@ -12,7 +12,7 @@ import { type ConnectOptions, openTransport } from "./transport/open_transport.t
  *
  * @example Connect to a cluster of three
  * ```ts
- * import { connect } from "@kvorum/kvorum/client";
+ * import { connect } from "@kvorum/kvorum";
  *
  * await using client = connect(
  *   ["http://10.0.0.1:2379", "http://10.0.0.2:2379", "http://10.0.0.3:2379"],

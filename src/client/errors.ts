@@ -53,7 +53,7 @@ export interface KvorumErrorOptions extends ErrorOptions {
  *
  * @example Handle one error code
  * ```ts
- * import { KvorumError } from "@kvorum/kvorum/client";
+ * import { KvorumError } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -95,7 +95,7 @@ export class KvorumError extends Error {
  *
  * @example Check whether the write was applied
  * ```ts
- * import { OutcomeUnknownError } from "@kvorum/kvorum/client";
+ * import { OutcomeUnknownError } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -121,7 +121,7 @@ export class OutcomeUnknownError extends KvorumError {
  *
  * @example Find the oldest revision that a watch can start from
  * ```ts
- * import { CompactedError } from "@kvorum/kvorum/client";
+ * import { CompactedError } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

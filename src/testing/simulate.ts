@@ -73,7 +73,7 @@ export class SimulationError extends Error {
  *
  * @example Increment a counter from two instances
  * ```ts
- * import { transact } from "@kvorum/kvorum/client";
+ * import { transact } from "@kvorum/kvorum";
  * import { simulate } from "@kvorum/kvorum/testing";
  *
  * await simulate(1, async ({ connect, sleep, random }) => {

@@ -27,7 +27,7 @@ export interface Member {
  *
  * @example Print each member's client URLs
  * ```ts
- * import { memberList } from "@kvorum/kvorum/client";
+ * import { memberList } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -54,7 +54,7 @@ export function memberList(
  *
  * @example Add a learner
  * ```ts
- * import { memberAdd } from "@kvorum/kvorum/client";
+ * import { memberAdd } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -90,7 +90,7 @@ export function memberAdd(
  *
  * @example Replace a failed member
  * ```ts
- * import { memberAdd, memberRemove } from "@kvorum/kvorum/client";
+ * import { memberAdd, memberRemove } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -116,7 +116,7 @@ export function memberRemove(
  *
  * @example Move a member to a new address
  * ```ts
- * import { memberAdd, memberUpdate } from "@kvorum/kvorum/client";
+ * import { memberAdd, memberUpdate } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -147,7 +147,7 @@ export function memberUpdate(
  *
  * @example Promote a learner once it has caught up
  * ```ts
- * import { KvorumError, memberAdd, memberPromote } from "@kvorum/kvorum/client";
+ * import { KvorumError, memberAdd, memberPromote } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

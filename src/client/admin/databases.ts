@@ -9,7 +9,7 @@ import { DATABASES, DATABASES_PATH, type DatabaseTokenResponse } from "../../pro
  *
  * @example Build the URL of a database
  * ```ts
- * import { databaseUrl } from "@kvorum/kvorum/client";
+ * import { databaseUrl } from "@kvorum/kvorum";
  *
  * console.log(databaseUrl("http://127.0.0.1:2379", "shop")); // http://127.0.0.1:2379/kv/shop
  * ```
@@ -62,7 +62,7 @@ export interface DatabaseInfo {
  *
  * @example Create a database
  * ```ts
- * import { databaseCreate } from "@kvorum/kvorum/client";
+ * import { databaseCreate } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -87,7 +87,7 @@ export function databaseCreate(
  *
  * @example Check a database's size
  * ```ts
- * import { databaseCreate, databaseList } from "@kvorum/kvorum/client";
+ * import { databaseCreate, databaseList } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -120,7 +120,7 @@ export function databaseList(
  *
  * @example Delete a database
  * ```ts
- * import { databaseCreate, databaseDrop } from "@kvorum/kvorum/client";
+ * import { databaseCreate, databaseDrop } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -147,7 +147,7 @@ export function databaseDrop(
  *
  * @example Rotate a token
  * ```ts
- * import { databaseCreate, databaseTokenAdd, databaseTokenRemove } from "@kvorum/kvorum/client";
+ * import { databaseCreate, databaseTokenAdd, databaseTokenRemove } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -175,7 +175,7 @@ export function databaseTokenAdd(
  *
  * @example Revoke the only token
  * ```ts
- * import { databaseCreate, databaseTokenRemove } from "@kvorum/kvorum/client";
+ * import { databaseCreate, databaseTokenRemove } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

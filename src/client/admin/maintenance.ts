@@ -72,7 +72,7 @@ export interface Status {
  *
  * @example Query each member
  * ```ts
- * import { status } from "@kvorum/kvorum/client";
+ * import { status } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start();
@@ -125,7 +125,7 @@ export interface Alarm {
  *
  * @example Check for alarms
  * ```ts
- * import { alarms } from "@kvorum/kvorum/client";
+ * import { alarms } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -146,7 +146,7 @@ export function alarms(client: KvorumClient, options?: WaitOptions): Promise<rea
  *
  * @example Recover from a full store
  * ```ts
- * import { defragment, disarm } from "@kvorum/kvorum/client";
+ * import { defragment, disarm } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -197,7 +197,7 @@ function callAlarm(
  *
  * @example Compact and release space
  * ```ts
- * import { defragment, status } from "@kvorum/kvorum/client";
+ * import { defragment, status } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -228,7 +228,7 @@ export interface HashKv {
  *
  * @example Compare two members
  * ```ts
- * import { hashKv } from "@kvorum/kvorum/client";
+ * import { hashKv } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start();
@@ -263,7 +263,7 @@ export function hashKv(
  *
  * @example Move leadership before maintenance
  * ```ts
- * import { KvorumError, memberList, moveLeader, status } from "@kvorum/kvorum/client";
+ * import { KvorumError, memberList, moveLeader, status } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start();
@@ -296,7 +296,7 @@ export function moveLeader(
  *
  * @example Save a backup
  * ```ts
- * import { snapshot } from "@kvorum/kvorum/client";
+ * import { snapshot } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

@@ -40,7 +40,7 @@ export interface ScopedToken {
  *
  * @example Limit a visitor to one cart
  * ```ts
- * import { authEnable, issueToken, Users } from "@kvorum/kvorum/client";
+ * import { authEnable, issueToken, Users } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

@@ -43,7 +43,7 @@ export function storedPermission(access: Access, range: KeyRange): StoredPermiss
  *
  * @example Restrict a user to a prefix
  * ```ts
- * import { authEnable, Roles, Users } from "@kvorum/kvorum/client";
+ * import { authEnable, Roles, Users } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -124,7 +124,7 @@ export class Users {
  *
  * @example List and revoke a role's permissions
  * ```ts
- * import { Roles } from "@kvorum/kvorum/client";
+ * import { Roles } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -190,7 +190,7 @@ export class Roles {
  *
  * @example Connect with a token instead of a password
  * ```ts
- * import { authEnable, logIn, Users } from "@kvorum/kvorum/client";
+ * import { authEnable, logIn, Users } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -224,7 +224,7 @@ export async function logIn(
  *
  * @example
  * ```ts
- * import { authStatus } from "@kvorum/kvorum/client";
+ * import { authStatus } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -245,7 +245,7 @@ export function authStatus(client: KvorumClient, options?: WaitOptions): Promise
  *
  * @example
  * ```ts
- * import { authEnable, Users } from "@kvorum/kvorum/client";
+ * import { authEnable, Users } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -264,7 +264,7 @@ export function authEnable(client: KvorumClient, options?: WaitOptions): Promise
  *
  * @example Disable authentication as root
  * ```ts
- * import { authDisable, authEnable, Users } from "@kvorum/kvorum/client";
+ * import { authDisable, authEnable, Users } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

@@ -66,7 +66,7 @@ export interface LeasingOptions {
  *
  * @example Read a setting a thousand times with one request
  * ```ts
- * import { leasing } from "@kvorum/kvorum/client";
+ * import { leasing } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

@@ -9,7 +9,7 @@ import { isBytes } from "../realms.ts";
  *
  * @example
  * ```ts
- * import type { KeyRange } from "@kvorum/kvorum/client";
+ * import type { KeyRange } from "@kvorum/kvorum";
  *
  * const ranges: KeyRange[] = ["one", { prefix: "jobs/" }, { from: "a", to: "b" }, { all: true }];
  * ```

@@ -26,7 +26,7 @@ const ZERO = /* @__PURE__ */ Uint8Array.of(0);
  *
  * @example
  * ```ts
- * import { deleteAll } from "@kvorum/kvorum/client";
+ * import { deleteAll } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

@@ -19,7 +19,7 @@ export interface StreamRangeOptions
  *
  * @example
  * ```ts
- * import { streamRange } from "@kvorum/kvorum/client";
+ * import { streamRange } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

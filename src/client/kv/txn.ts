@@ -95,7 +95,7 @@ export interface Comparisons {
  *
  * @example Write only if the key is unchanged
  * ```ts
- * import { compare, op } from "@kvorum/kvorum/client";
+ * import { compare, op } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -162,7 +162,7 @@ export interface ExtendedOperations {
  *
  * @example Run several operations atomically
  * ```ts
- * import { op } from "@kvorum/kvorum/client";
+ * import { op } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -261,7 +261,7 @@ export type CommitTxn<O> = <R>(
  *
  * @example Compare and swap
  * ```ts
- * import { compare, op } from "@kvorum/kvorum/client";
+ * import { compare, op } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

@@ -29,7 +29,7 @@ export interface RecipeOptions {
  *
  * @example Tell a busy lock from an outage
  * ```ts
- * import { lock, LockBusyError } from "@kvorum/kvorum/client";
+ * import { lock, LockBusyError } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

@@ -90,7 +90,7 @@ export interface FetchTransportOptions extends Credentials {
  *
  * @example Use HTTP requests instead of a WebSocket
  * ```ts
- * import { connect, FetchTransport } from "@kvorum/kvorum/client";
+ * import { connect, FetchTransport } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

@@ -64,7 +64,7 @@ export interface MirrorProgress {
  *
  * @example Keep a standby cluster
  * ```ts
- * import { mirror } from "@kvorum/kvorum/client";
+ * import { mirror } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using first = await TestCluster.start({ members: 1 });

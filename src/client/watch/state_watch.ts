@@ -35,7 +35,7 @@ export interface StateChange extends WatchBatch {
  *
  * @example Keep a copy of the configuration
  * ```ts
- * import { watchState } from "@kvorum/kvorum/client";
+ * import { watchState } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

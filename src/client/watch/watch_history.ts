@@ -14,7 +14,7 @@ import { brand } from "../realms.ts";
  *
  * @example Reload after the store was restored or recreated
  * ```ts
- * import { HistoryChangedError } from "@kvorum/kvorum/client";
+ * import { HistoryChangedError } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

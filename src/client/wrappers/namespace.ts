@@ -17,7 +17,7 @@ import type { CallOptions, ClientStream, ClientTransport } from "../transport/tr
  *
  * @example Isolate two applications
  * ```ts
- * import { namespaced } from "@kvorum/kvorum/client";
+ * import { namespaced } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

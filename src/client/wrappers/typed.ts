@@ -16,7 +16,7 @@ import type { WatchOptions } from "../watch/watch.ts";
  *
  * @example Dates
  * ```ts
- * import { type Codec, typed } from "@kvorum/kvorum/client";
+ * import { type Codec, typed } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * const dates: Codec<Date> = {
@@ -43,7 +43,7 @@ export interface Codec<T, I = T> {
  *
  * @example Validate on read
  * ```ts
- * import { type Codec, jsonCodec } from "@kvorum/kvorum/client";
+ * import { type Codec, jsonCodec } from "@kvorum/kvorum";
  *
  * const json = jsonCodec<number>();
  * const ports: Codec<number> = {
@@ -73,7 +73,7 @@ export function jsonCodec<T>(): Codec<T> {
  *
  * @example Store binary data
  * ```ts
- * import { bytesCodec, typed } from "@kvorum/kvorum/client";
+ * import { bytesCodec, typed } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -150,7 +150,7 @@ export interface TypedOptions {
  *
  * @example Store typed settings
  * ```ts
- * import { typed } from "@kvorum/kvorum/client";
+ * import { typed } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

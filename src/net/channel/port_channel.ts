@@ -106,7 +106,7 @@ export class PortChannel implements Channel {
  *
  * @example Connect through a message port
  * ```ts
- * import { connect, portChannel } from "@kvorum/kvorum/client";
+ * import { connect, portChannel } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

@@ -21,7 +21,7 @@ export interface BarrierOptions extends RecipeOptions {
  *
  * @example Delay serving until a migration is done
  * ```ts
- * import { Barrier, passBarrier } from "@kvorum/kvorum/client";
+ * import { Barrier, passBarrier } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -83,7 +83,7 @@ export class Barrier implements AsyncDisposable {
  *
  * @example Wait with a timeout
  * ```ts
- * import { Barrier, KvorumError, passBarrier } from "@kvorum/kvorum/client";
+ * import { Barrier, KvorumError, passBarrier } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

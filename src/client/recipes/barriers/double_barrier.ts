@@ -15,7 +15,7 @@ import { firstOf, nextChange, type RecipeOptions, withWaitLimits } from "../wait
  *
  * @example Start and finish together
  * ```ts
- * import { DoubleBarrier, Session } from "@kvorum/kvorum/client";
+ * import { DoubleBarrier, Session } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

@@ -47,7 +47,7 @@ export const QUEUE_CODEC: unique symbol = /* @__PURE__ */ Symbol.for("kvorum.que
  *
  * @example Drain a queue of either kind
  * ```ts
- * import { type ItemQueue, PriorityQueue, Queue } from "@kvorum/kvorum/client";
+ * import { type ItemQueue, PriorityQueue, Queue } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * async function drain(queue: ItemQueue): Promise<string[]> {
@@ -258,7 +258,7 @@ export abstract class ItemQueue {
  *
  * @example Distribute items among consumers
  * ```ts
- * import { Queue } from "@kvorum/kvorum/client";
+ * import { Queue } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -344,7 +344,7 @@ const PRIORITY_DIGITS = 5;
  *
  * @example Deliver an urgent item first
  * ```ts
- * import { PriorityQueue } from "@kvorum/kvorum/client";
+ * import { PriorityQueue } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

@@ -152,7 +152,7 @@ export function work<T>(
  *
  * @example Send mail, four at a time
  * ```ts
- * import { Queue, work } from "@kvorum/kvorum/client";
+ * import { Queue, work } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

@@ -48,7 +48,7 @@ export interface LiveOptions {
  *
  * @example Count waiting jobs
  * ```ts
- * import { Live } from "@kvorum/kvorum/client";
+ * import { Live } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

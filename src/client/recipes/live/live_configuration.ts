@@ -12,7 +12,7 @@ import { Live, type LiveOptions } from "./live.ts";
  *
  * @example Raise a limit while the program runs
  * ```ts
- * import { liveConfiguration } from "@kvorum/kvorum/client";
+ * import { liveConfiguration } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

@@ -24,7 +24,7 @@ export interface LiveListOptions extends LiveOptions {
  *
  * @example Follow a list of cards
  * ```ts
- * import { liveList } from "@kvorum/kvorum/client";
+ * import { liveList } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

@@ -35,7 +35,7 @@ export interface PresenceOptions {
  *
  * @example List the users in a room
  * ```ts
- * import { Presence } from "@kvorum/kvorum/client";
+ * import { Presence } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

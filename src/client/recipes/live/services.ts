@@ -40,7 +40,7 @@ export interface RegisterOptions extends WaitOptions {
  *
  * @example Register a server
  * ```ts
- * import { endpointsOf, Registration, Session } from "@kvorum/kvorum/client";
+ * import { endpointsOf, Registration, Session } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -134,7 +134,7 @@ export class Registration implements AsyncDisposable {
  *
  * @example Pick a random endpoint
  * ```ts
- * import { endpointsOf, Registration, Session } from "@kvorum/kvorum/client";
+ * import { endpointsOf, Registration, Session } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -163,7 +163,7 @@ export async function endpointsOf(
  *
  * @example Track the endpoints of a service
  * ```ts
- * import { observeEndpoints, Registration, Session } from "@kvorum/kvorum/client";
+ * import { observeEndpoints, Registration, Session } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

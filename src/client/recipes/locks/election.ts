@@ -17,7 +17,7 @@ import { nextChange, type RecipeOptions } from "../wait.ts";
  *
  * @example Campaign, then resign
  * ```ts
- * import { Leadership, Session } from "@kvorum/kvorum/client";
+ * import { Leadership, Session } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -99,7 +99,7 @@ export class Leadership implements AsyncDisposable {
  *
  * @example Read the leader
  * ```ts
- * import { leaderOf, Leadership, Session } from "@kvorum/kvorum/client";
+ * import { leaderOf, Leadership, Session } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -125,7 +125,7 @@ export async function leaderOf(
  *
  * @example Observe leader changes
  * ```ts
- * import { Leadership, observeLeader, Session } from "@kvorum/kvorum/client";
+ * import { Leadership, observeLeader, Session } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

@@ -42,7 +42,7 @@ export interface Leading extends Held {
  *
  * @example Two candidates take turns
  * ```ts
- * import { lead } from "@kvorum/kvorum/client";
+ * import { lead } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

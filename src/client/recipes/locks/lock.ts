@@ -16,7 +16,7 @@ import type { RecipeOptions } from "../wait.ts";
  *
  * @example Use any kind of lock
  * ```ts
- * import { type HeldLock, Lock, Session, WriteLock } from "@kvorum/kvorum/client";
+ * import { type HeldLock, Lock, Session, WriteLock } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * function write(lock: HeldLock): void {
@@ -101,7 +101,7 @@ function tryQueue(
  *
  * @example Acquire and release a lock
  * ```ts
- * import { Lock, Session } from "@kvorum/kvorum/client";
+ * import { Lock, Session } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -148,7 +148,7 @@ function queueOf(session: Session, name: string, kind: "read" | "write"): KeyQue
  *
  * @example Two readers exclude a writer
  * ```ts
- * import { ReadLock, Session, WriteLock } from "@kvorum/kvorum/client";
+ * import { ReadLock, Session, WriteLock } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -191,7 +191,7 @@ export class ReadLock extends HeldLock {
  *
  * @example A writer excludes readers
  * ```ts
- * import { ReadLock, Session, WriteLock } from "@kvorum/kvorum/client";
+ * import { ReadLock, Session, WriteLock } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

@@ -25,7 +25,7 @@ export interface SemaphoreOptions extends HoldOptions {
  *
  * @example At most two downloads across all processes
  * ```ts
- * import { semaphore } from "@kvorum/kvorum/client";
+ * import { semaphore } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

@@ -96,7 +96,7 @@ interface Decision {
  *
  * @example Five mails a minute to each address
  * ```ts
- * import { rateLimit } from "@kvorum/kvorum/client";
+ * import { rateLimit } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

@@ -75,7 +75,7 @@ export interface Run extends Held {
  *
  * @example Run every second, in one process of many
  * ```ts
- * import { schedule } from "@kvorum/kvorum/client";
+ * import { schedule } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

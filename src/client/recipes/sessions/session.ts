@@ -19,7 +19,7 @@ const CLIENT_CLOSED = "the client is closed";
  *
  * @example Detect a lost session
  * ```ts
- * import { Lock, Session, SessionLostError } from "@kvorum/kvorum/client";
+ * import { Lock, Session, SessionLostError } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
@@ -77,7 +77,7 @@ export function checkSession(session: Session): void {
  *
  * @example Keep a key for as long as this process runs
  * ```ts
- * import { Session } from "@kvorum/kvorum/client";
+ * import { Session } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

@@ -55,7 +55,7 @@ export interface Transacted<T> {
  *
  * @example Transfer money
  * ```ts
- * import { transact } from "@kvorum/kvorum/client";
+ * import { transact } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

@@ -34,7 +34,7 @@ export interface DeadLetter {
  *
  * @example Inspect failed jobs and retry them
  * ```ts
- * import { Queue, work } from "@kvorum/kvorum/client";
+ * import { Queue, work } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });

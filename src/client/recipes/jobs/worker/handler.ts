@@ -55,7 +55,7 @@ export interface TypedJob<T> extends Omit<Job, "id">, JobIdentity {
  *
  * @example Give up on an invalid address
  * ```ts
- * import { NonRetryableError, Queue, work } from "@kvorum/kvorum/client";
+ * import { NonRetryableError, Queue, work } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
