@@ -13,16 +13,28 @@ export const PEERS_FLAG: FlagSpec = textFlag(
 /** Flags that select another way into a cluster. */
 const RIVAL_FLAGS = ["initial-cluster", "discovery-token", "join"];
 
+/** Flags that show that a server is meant to have peers. */
+const PEERING_FLAGS = [
+  "listen-peer-urls",
+  "initial-advertise-peer-urls",
+  "peer-secret",
+  "peer-secret-file",
+];
+
 /** The warning for a setting that {@linkcode ignoresPeers} selects. */
-export const PEERS_IGNORED = "ETCD_PEERS or the key peers ignored: other settings name the cluster";
+export const PEERS_IGNORED: string =
+  "ETCD_PEERS or the key peers ignored: other settings name the cluster, or none gives this " +
+  "member a peer URL or a peer secret";
 
 /**
- * Whether a variable or a configuration key gives `peers` beside a rival flag. Releases up to 0.8.0
- * ignored both, and scripts often keep their `--initial-cluster` in a variable of that name.
+ * Whether a variable or a configuration key gives `peers` beside a rival flag, or to a server with
+ * no other setting for peers. Releases up to 0.8.0 ignored both, and scripts often keep their
+ * `--initial-cluster` or their clients' endpoints in a variable of that name.
  */
 export function ignoresPeers(flags: FlagValues, args: readonly string[]): boolean {
   const isArgument = args.some((arg) => /^--?peers(=|$)/.test(arg));
-  return flags.isGiven("peers") && !isArgument && rivalOf(flags) !== undefined;
+  if (!flags.isGiven("peers") || isArgument) return false;
+  return rivalOf(flags) !== undefined || !PEERING_FLAGS.some((name) => flags.isGiven(name));
 }
 
 function rivalOf(flags: FlagValues): string | undefined {
