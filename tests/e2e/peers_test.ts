@@ -109,17 +109,6 @@ Deno.test("one command line forms, heals and grows a cluster under writes and a 
     fs.cpSync(`${all.dir}/c`, `${all.dir}/d`, { recursive: true });
     assertEquals((await all.spawn("d").exited()).code, 1);
     await all.servers.d.line('the storage belongs to member "c"');
-    const etcdFlags = [
-      "--name=d",
-      `--data-dir=${all.dir}/d`,
-      `--listen-client-urls=${all.clientUrls.d}`,
-      `--listen-peer-urls=${all.peerUrls.d}`,
-      `--initial-advertise-peer-urls=${all.peerUrls.d}`,
-    ];
-    all.servers.d = new ServerProcess("d", "", etcdFlags);
-    all.servers.d.start();
-    await all.servers.d.line('the storage belongs to member "c"');
-    await all.servers.d.exited();
     await all.erase("d");
 
     [all.peerUrls.b, all.peerUrls.c] = [all.peerUrls.c, all.peerUrls.b];
@@ -212,6 +201,31 @@ Deno.test("a script's own ETCD_PEERS beside --initial-cluster gets only a warnin
   const environment = (name) => name === "ETCD_PEERS" ? list : undefined;
   const { peers, notes } = await parseServeOptions([`--initial-cluster=${list}`], environment);
   assertEquals([peers, notes.map(({ msg }) => msg.includes("ETCD_PEERS"))], [null, [true]]);
+});
+
+Deno.test("ETCD_PEERS is ignored by a server that has no other setting for peers", async () => {
+  const environment = (name) => name === "ETCD_PEERS" ? "http://10.0.0.1:2379" : undefined;
+  const { peers, notes } = await parseServeOptions(["--name=a"], environment);
+  assertEquals([peers, notes.map(({ msg }) => msg.includes("ETCD_PEERS"))], [null, [true]]);
+  const args = ["--name=a", "--listen-peer-urls=http://10.0.0.1:2380"];
+  await assertRejects(() => parseServeOptions(args, environment), Error, "authenticated peers");
+});
+
+Deno.test("etcd's flags rename and move a member, unless its original runs", async () => {
+  await using all = new Machines();
+  all.usesEtcdFlags = true;
+  await all.start("abc");
+  await all.kill("c");
+  fs.cpSync(`${all.dir}/c`, `${all.dir}/d`, { recursive: true });
+  await all.start("c");
+  const flags = [SECRET, `--initial-cluster=d=${all.peerUrls.d}`];
+  assertEquals((await all.spawn("d", flags).exited()).code, 1);
+  await all.servers.d.line("the storage belongs to member");
+
+  await all.erase("d");
+  await all.kill("c");
+  fs.renameSync(`${all.dir}/c`, `${all.dir}/d`);
+  await all.spawn("d", flags).line("ready to serve");
 });
 
 Deno.test("a waiting member exits with its standard input", async () => {

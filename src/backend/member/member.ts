@@ -51,6 +51,7 @@ import { resign, transferLeadership } from "./leadership.ts";
 import { SUPPORTED_LEVEL_CALL } from "./membership/levels.ts";
 import { publishAttributes } from "./membership/publish.ts";
 import { encodeUrlCheck, serveUrlChecks, URL_CHECK_CALL } from "./membership/url_check.ts";
+import type { CallOptions } from "./peer_calls.ts";
 import { untilReady } from "./readiness.ts";
 import type { MemberCounts, MemberStatus } from "../status.ts";
 
@@ -63,6 +64,8 @@ import type { MemberCounts, MemberStatus } from "../status.ts";
 export class Member implements Backend, AsyncDisposable {
   readonly clusterId: ClusterId;
   readonly memberId: MemberId;
+  /** The name that it was opened with. The member table may still have an earlier one. */
+  readonly name: string;
   /** The ID of this member's storage. */
   readonly instanceId: Uint8Array;
   /** The state machine. Callers only read it; only the log changes it. */
@@ -102,6 +105,7 @@ export class Member implements Backend, AsyncDisposable {
     this.#parts = parts;
     this.clusterId = parts.identity.clusterId;
     this.memberId = parts.identity.memberId;
+    this.name = parts.options.attributes?.name ?? "";
     this.instanceId = parts.identity.storageIdentity.id;
     this.machine = parts.machine;
     this.freezer = memoryFreezer(parts.machine);
@@ -415,15 +419,17 @@ export class Member implements Backend, AsyncDisposable {
    * @throws {MemberError} if the peer does not respond
    */
   async ping(to: MemberId): Promise<void> {
-    await this.#call(SUPPORTED_LEVEL_CALL, EMPTY_BYTES, {}, to);
+    await this.#call(SUPPORTED_LEVEL_CALL, EMPTY_BYTES, {}, { to });
   }
 
   /**
    * Has the peer `by` dial a URL.
-   * @throws {MemberError} unless the peer has reached this member there
+   * @throws {MemberError} unless the peer has reached this member there. The reason is
+   * "not capable" if its release has no such check.
    */
   async confirmPeerUrl(by: MemberId, url: string): Promise<void> {
-    await this.#call(URL_CHECK_CALL, encodeUrlCheck(this.memberId, url), {}, by);
+    const target = { to: by, mayBeUnknown: true };
+    await this.#call(URL_CHECK_CALL, encodeUrlCheck(this.memberId, url), {}, target);
   }
 
   /** Request counters since the member was opened. */
@@ -467,7 +473,7 @@ export class Member implements Backend, AsyncDisposable {
     method: string,
     body: Uint8Array,
     { signal }: WaitOptions,
-    to?: MemberId,
+    target: Pick<CallOptions, "to" | "mayBeUnknown"> = {},
   ): Promise<Uint8Array> {
     const stopped = this.#stopped();
     if (stopped !== null) return Promise.reject(stopped);
@@ -475,7 +481,7 @@ export class Member implements Backend, AsyncDisposable {
     return this.#loop.calls.call(method, body, {
       deadlineAtMs,
       isIdempotent: false,
-      ...(to === undefined ? {} : { to }),
+      ...target,
       ...(signal === undefined ? {} : { signal }),
     });
   }

@@ -16,6 +16,11 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
   /** The member to call. Default: the current leader. */
   readonly to?: MemberId;
+  /**
+   * Whether the member `to` may predate the method. It then responds with "not leader", or as the
+   * leader with "timed out", and the call fails with "not capable". The handler must use neither.
+   */
+  readonly mayBeUnknown?: boolean;
 }
 
 interface Pending {
@@ -131,7 +136,9 @@ export class PeerCalls {
   onResponse(from: MemberId, { id, error, body }: CallResponse): void {
     const pending = this.#pending.get(id);
     if (pending === undefined || pending.sentTo !== from) return;
-    if (error === "not leader") {
+    if (pending.options.mayBeUnknown && (error === "not leader" || error === "timed out")) {
+      this.#settle(id)?.reject(new MemberError("not capable", "The peer runs an older release"));
+    } else if (error === "not leader") {
       // The call had no effect there. The next tick sends it to the current leader.
       pending.sentTo = NO_MEMBER;
     } else if (error === null) {

@@ -49,6 +49,8 @@ export interface MemberList {
   readonly hasLeader?: boolean;
   /** See {@linkcode hasWrites}. Releases before 0.8.0 do not say. */
   readonly hasWrites?: boolean;
+  /** The responder, with the name that it was opened with. Releases before 0.9.0 do not say. */
+  readonly responder?: Pick<MemberRecord, "id" | "name">;
   readonly members: readonly MemberRecord[];
   /** The members that have had data. */
   readonly startedIds: readonly MemberId[];
@@ -75,6 +77,8 @@ export function memberListResponse(self: Member, roster: Roster | null): Respons
     level: machine.level,
     has_leader: self.leader !== NO_MEMBER,
     has_writes: hasWrites(self),
+    member_id: formatId(self.memberId),
+    name: self.name,
     members: machine.members.list().map(({ id, name, peerUrls, isLearner, instanceId }) => ({
       id: formatId(id),
       name,
@@ -89,7 +93,7 @@ export function memberListResponse(self: Member, roster: Roster | null): Respons
 export function parseMemberList(json: unknown): MemberList | null {
   const fields = Object(json) as Record<string, unknown>;
   const { cluster_id: clusterId, index, level = LEVEL_FIRST, members } = fields;
-  const { has_leader: hasLeader, has_writes: hasWrites } = fields;
+  const { has_leader: hasLeader, has_writes: hasWrites, member_id: id, name } = fields;
   if (!isId(clusterId) || ![index, level].every(Number.isSafeInteger) || !Array.isArray(members)) {
     return null;
   }
@@ -101,6 +105,7 @@ export function parseMemberList(json: unknown): MemberList | null {
     level: Number(level),
     ...typeof hasLeader === "boolean" && { hasLeader },
     ...typeof hasWrites === "boolean" && { hasWrites },
+    ...isId(id) && typeof name === "string" && { responder: { id: BigInt(`0x${id}`), name } },
     members: parsed,
     startedIds: parsed.map(({ id }) => id).filter((_, i) => members[i].has_started === true),
   };

@@ -53,10 +53,17 @@ async function isReached(
     await Promise.any(voters.map(({ id }) => member.confirmPeerUrl(id, url)));
     return true;
   } catch (error) {
-    const causes = (error as AggregateError).errors.map((cause, i) => {
+    const failures = (error as AggregateError).errors.map((cause) => {
       if (!(cause instanceof MemberError)) throw cause;
-      return `${JSON.stringify(voters[i].name)}: ${cause.message}`;
+      return cause;
     });
+    // Releases before 0.9.0 cannot check a URL. Waiting for them would strand a cluster whose
+    // members each move as they are upgraded, so the URL counts unless a newer peer has tried it.
+    const reasons = failures.map(({ reason }) => reason);
+    if (reasons.includes("not capable") && !reasons.includes("member not found")) return true;
+    const causes = failures.map(({ message }, i) =>
+      `${JSON.stringify(voters[i].name)}: ${message}`
+    );
     const problem = `No peer has reached this member at its peer URL ${url} ` +
       `(${causes.join("; ")}). Correct the URL, or make it reachable`;
     if (!signal.aborted) report(problem, `unreached ${url}`);

@@ -1,8 +1,6 @@
 /** What a member's stored identity says about the data beside it, and about its owner. */
-import type { InitialMember } from "../../backend/member/membership/identity.ts";
 import { clusterIdOf } from "../../backend/member/membership/member_id.ts";
 import type { Bootstrap } from "../../backend/member/options.ts";
-import { canonicalUrl } from "./peer_urls.ts";
 
 /**
  * Whether a static member list gave this identity to an empty store. The ID of a restored, forced
@@ -21,17 +19,6 @@ export async function startsEmpty({ clusterId, initialMembers }: Bootstrap): Pro
 export function unusedBootstrapMessage(option: string): string {
   return `An earlier start without ${option} prepared this storage for a new, empty cluster. It ` +
     "holds no data: delete it, and start the member again";
-}
-
-/** Whether a process has neither the name nor an address of the member whose storage it opens. */
-export function isOtherMachine(
-  stored: Pick<InitialMember, "name" | "peerUrls">,
-  name: string,
-  peerUrls: readonly string[],
-): boolean {
-  if (stored.name === "" || stored.name === name) return false;
-  const storedUrls = stored.peerUrls.map(canonicalUrl);
-  return !peerUrls.some((url) => storedUrls.includes(canonicalUrl(url)));
 }
 
 /** The error for storage that is opened under another member's name. */

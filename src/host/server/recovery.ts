@@ -4,7 +4,8 @@
 import { existsSync } from "node:fs";
 import type { MemberIdentity } from "../../backend/member/membership/identity.ts";
 import type { Roster } from "../../backend/member/membership/roster.ts";
-import { copiedStorageMessage, isOtherMachine } from "../membership/stored_identity.ts";
+import { checkCopy } from "../membership/legacy/copied_storage.ts";
+import { requestMemberList } from "./peers/join.ts";
 import { holdsData, openStorage } from "./data/data_directory.ts";
 import { dropOtherMembers } from "../membership/force_new_cluster.ts";
 import { CommandError } from "../../base/command_error.ts";
@@ -52,18 +53,24 @@ export function checkRestoredMembers(options: ServeOptions, restored: MemberIden
   );
 }
 
-/** Rejects data under both another name and other peer URLs. etcd's flags may change either one. */
-export function rejectCopiedData(
-  { name, advertisePeerUrls, namesMembers, joinsExisting }: ServeOptions,
-  { memberId }: MemberIdentity,
+/** Applies {@linkcode checkCopy} to a member with etcd's flags. */
+export function checkCopiedData(
+  options: ServeOptions,
+  identity: MemberIdentity,
   roster: Roster,
-): void {
-  const stored = roster.get(memberId);
-  const hasPeers = roster.list().length > 1 || joinsExisting;
-  if (stored === undefined || !namesMembers || !hasPeers) return;
-  if (isOtherMachine(stored, name, advertisePeerUrls)) {
-    throw new CommandError(copiedStorageMessage(stored.name, name));
-  }
+  credential: string,
+  logger: Logger,
+): Promise<void> | null {
+  if (!options.namesMembers) return null;
+  return checkCopy({
+    identity,
+    roster,
+    name: options.name,
+    peerUrls: options.advertisePeerUrls,
+    joins: options.joinsExisting,
+    requestList: (url) => requestMemberList(url, options.peerTls, credential),
+    warn: (advice) => logger.log("warn", "server/serve", "member renamed and moved", { advice }),
+  });
 }
 
 /** Applies `--force-new-cluster`, if it is set. */

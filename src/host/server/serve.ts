@@ -51,8 +51,8 @@ import { parseServeOptions, type ServeOptions } from "../flags/serve_flags.ts";
 import {
   applyForceNewCluster,
   checkAuthority,
+  checkCopiedData,
   checkRestoredMembers,
-  rejectCopiedData,
 } from "./recovery.ts";
 import {
   logNotes,
@@ -306,6 +306,7 @@ async function openMember(
   });
   await applyForceNewCluster(options, logger);
   let self = options.memberId;
+  let copyCheck: Promise<void> | null = null;
   const onNote = (note: string) =>
     logger.log("warn", "server/storage", "restricted the data directory's permissions", { note });
   const storage = await openStorage(options.storage, options.dataDir, onNote);
@@ -321,10 +322,11 @@ async function openMember(
       if (group !== null) group.checkStorage(identity, roster);
       else {
         logNotes(logger, noteKnownMembers(options, self, roster.list()));
-        rejectCopiedData(options, identity, roster);
+        copyCheck = checkCopiedData(options, identity, roster, port.credential, logger);
       }
       return port.open(identity, roster);
     },
+    holdStart: () => copyCheck,
     clock: SERVER_CLOCK,
     prng: PLATFORM_PRNG,
     ...hooks,

@@ -1,6 +1,7 @@
 /** Growth, lost disks, moves and restores of embedded clusters, in virtual time. */
 import { assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
 import * as kvorum from "../../../src/host/embedded/mod.ts";
+import { crc32 } from "../../../src/base/crc32.ts";
 import { membersOf, Programs } from "./simulation/programs.ts";
 
 function test(name, scenario) {
@@ -393,10 +394,67 @@ test("a member may change its name, but a copy of its disk is refused", async (a
   d.copyDisk(c.disk.memory);
   for (const options of [{}, { joins: [a] }, { name: "b", peerUrls: undefined }]) {
     await d.start(options);
-    assertStringIncludes(d.failure ?? "", 'the storage belongs to member "c"');
+    assertStringIncludes(await d.stopped(), 'the storage belongs to member "c"');
+    await all.untilUrls(a, b, c);
   }
   await c.start({ name: "renamed" });
   await all.untilVoters(a, b, { ...c, name: "renamed" });
+});
+
+test("a member changes its name and its address in one start", async (all, a, b, c) => {
+  await bootstrap(all, a, b, c);
+  c.url = "https://moved.test";
+  await c.start({ name: "renamed", joins: [a] });
+  await all.untilUrls({ ...c, name: "renamed" });
+  await c.reported("never start the original");
+
+  // Its old URL still leads to it, which must not count as the original.
+  await c.start({ name: "again", peerUrls: ["https://moved.test:8443"] });
+  assertEquals(await read(all, c), "v");
+});
+
+test("a member with join and no URL changes its name", async (all, a, b, c) => {
+  await bootstrap(all, a, b);
+  for (const name of ["first tab", "second tab"]) {
+    await c.start({ name, joins: [a], peerUrls: [] });
+    await all.untilVoters(a, b, { ...c, name });
+  }
+  assertEquals(c.reports, []);
+});
+
+test("members move in turn beside peers that cannot check a URL", async (all, a, b, c) => {
+  await bootstrap(all, a, b, c);
+  // The peers receive a call that they do not know, as releases before 0.9.0 do.
+  all.isLost = (frame) => {
+    const at = new TextDecoder("latin1").decode(frame).indexOf("members/reach");
+    if (at < 0) return false;
+    frame[at]++;
+    new DataView(frame.buffer, frame.byteOffset).setUint32(0, crc32(frame.subarray(4)), true);
+    return false;
+  };
+  for (const program of [a, b, c]) {
+    program.url = `https://new.${program.name}.test`;
+    await program.start();
+    await all.untilUrls(program);
+  }
+  assertEquals(await read(all, a), "v");
+});
+
+test("an initial member that missed the first election opens with join", async (all, a, b, c) => {
+  const members = membersOf(a, b, c);
+  await c.start({ members });
+  c.kill();
+  for (const program of [a, b]) await program.start({ members });
+  await all.connect(a).put("k", "v");
+  await c.start({ joins: [a] });
+  assertEquals(await read(all, c), "v");
+
+  // The cluster now knows its storage, so a second prepared one is refused.
+  await all.sleep(2_000);
+  c.loseDisk();
+  await c.start({ members });
+  await c.start({ joins: [a] });
+  assertStringIncludes(c.failure ?? "", "holds no data: delete it");
 });
 
 test("a learner is promoted after join.endpoints have gone down", async (all, a, b, c, d) => {

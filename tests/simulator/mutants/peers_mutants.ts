@@ -190,10 +190,17 @@ export const PEERS_MUTANTS: readonly Mutant[] = [
     caughtBy: [LIFE, "a refused start"],
   },
   {
+    name: "membership: join opens prepared storage of a member that has started",
+    file: "host/embedded/legacy/static_start.ts",
+    search: "conflictWith(list, identity, true) === null",
+    replace: "true",
+    caughtBy: [LIFE, "missed the first election"],
+  },
+  {
     name: "membership: a copied disk with join takes another name",
     file: "host/embedded/legacy/static_start.ts",
-    search: "this.#rejectCopy(context);",
-    replace: "",
+    search: "this.#checkCopy(context);",
+    replace: "null;",
     caughtBy: [LIFE, "a copy of its disk"],
   },
   {

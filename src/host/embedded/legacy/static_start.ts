@@ -6,17 +6,13 @@
 import type { Member } from "../../../backend/member/member.ts";
 import type { InitialMember, MemberIdentity } from "../../../backend/member/membership/identity.ts";
 import { StorageError } from "../../../storage/errors.ts";
+import { checkCopy } from "../../membership/legacy/copied_storage.ts";
+import { conflictWith } from "../../membership/legacy/first_start.ts";
 import { hasWrites, respondWithoutData } from "../../membership/member_list.ts";
 import { becomeVoter } from "../../membership/promotion.ts";
 import { readdress } from "../../membership/readdress.ts";
-import {
-  copiedStorageMessage,
-  isOtherMachine,
-  startsEmpty,
-  unusedBootstrapMessage,
-} from "../../membership/stored_identity.ts";
+import { startsEmpty, unusedBootstrapMessage } from "../../membership/stored_identity.ts";
 import { embeddedBootstrap } from "../bootstrap.ts";
-import type { ClusterContext } from "../cluster/context.ts";
 import type { Peers, PeerSettings } from "../cluster/peers.ts";
 import type { StartMode } from "../cluster/start_mode.ts";
 import { type EmbeddedOptions, ownPeerUrls } from "../options.ts";
@@ -39,6 +35,7 @@ export class StaticStart implements StartMode {
   readonly #listed: readonly InitialMember[];
   readonly #joiner: Joiner | null;
   #guard: BootstrapGuard | null = null;
+  #copyCheck: Promise<void> | null = null;
   #member: Member | null = null;
 
   private constructor(
@@ -54,7 +51,7 @@ export class StaticStart implements StartMode {
     this.hooks = {
       bootstrap: () => this.#joiner?.add() ?? embeddedBootstrap(options),
       checkBootstrap: (identity) => this.#checkBootstrap(identity),
-      holdStart: (isFirst) => this.#guard?.hold(isFirst) ?? null,
+      holdStart: (isFirst) => this.#hold(isFirst),
     };
   }
 
@@ -71,7 +68,7 @@ export class StaticStart implements StartMode {
       hasWrites: () => peers.member.then(hasWrites),
       requestList: (urls) => requestList(urls, secret, clock, context.signal),
     };
-    this.#rejectCopy(context);
+    this.#copyCheck = this.#checkCopy(context);
     this.#guard = new BootstrapGuard(context, this.#options.peerUrls ?? []);
     const extraMembers = new ExtraMembers(context, this.#listed);
     peers.observers.push(this.#guard, extraMembers);
@@ -113,22 +110,41 @@ export class StaticStart implements StartMode {
 
   async #checkBootstrap(identity: MemberIdentity): Promise<void> {
     if (this.#joiner === null) return rejectLongerList(identity, this.#listed);
-    if (await startsEmpty(identity)) {
+    if (await startsEmpty(identity) && !await this.#isAwaited(identity)) {
       throw new StorageError(unusedBootstrapMessage("the option join"));
     }
   }
 
-  /** These options may rename a member or move it. Only both at once show a copy. */
-  #rejectCopy({ identity, roster }: ClusterContext): void {
-    const { name } = this.#settings;
-    const stored = roster.get(identity.memberId);
-    const peerUrls = ownPeerUrls(this.#options) ?? [];
-    if (stored === undefined || !isOtherMachine(stored, name, peerUrls)) return;
-    const members = roster.list();
-    const hasMoved = members.length > 1 && peerUrls.length > 0;
-    if (hasMoved || this.#joiner !== null || members.some((other) => other.name === name)) {
-      throw new StorageError(copiedStorageMessage(stored.name, name));
-    }
+  /** Whether the cluster of this identity already has a leader, and has never seen this member. */
+  async #isAwaited(identity: MemberIdentity): Promise<boolean> {
+    const { secret, clock } = this.#settings;
+    // The program cannot close the member before `open` returns.
+    const { signal } = new AbortController();
+    const others = identity.initialMembers.filter(({ id }) => id !== identity.memberId);
+    const requests = others.map(({ peerUrls }) => requestList(peerUrls, secret, clock, signal));
+    const lists = (await Promise.all(requests)).filter((list) => typeof list !== "string");
+    return lists.some(({ clusterId, hasLeader }) =>
+      clusterId === identity.clusterId && hasLeader
+    ) &&
+      lists.every((list) => conflictWith(list, identity, true) === null);
+  }
+
+  #checkCopy({ identity, roster, requestList }: GuardContext): Promise<void> | null {
+    return checkCopy({
+      identity,
+      roster,
+      name: this.#settings.name,
+      peerUrls: ownPeerUrls(this.#options) ?? [],
+      joins: this.#joiner !== null,
+      requestList: (url) => requestList([url]),
+      warn: this.#settings.report,
+    });
+  }
+
+  #hold(isFirst: boolean): Promise<void> | null {
+    const guarded = this.#guard?.hold(isFirst) ?? null;
+    if (this.#copyCheck === null) return guarded;
+    return Promise.all([this.#copyCheck, guarded]).then(() => {});
   }
 }
 

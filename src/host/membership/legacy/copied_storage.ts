@@ -1,0 +1,63 @@
+/**
+ * Tells a copied disk from a member that has changed both its name and its address, which releases
+ * up to 0.8.0 allow. Only a running original proves a copy, so its silence gives a warning. The
+ * option `peers` needs no such guess, because it allows no other name.
+ */
+import type { MemberIdentity } from "../../../backend/member/membership/identity.ts";
+import type { Roster } from "../../../backend/member/membership/roster.ts";
+import type { MemberRecord } from "../../../core/state_machine/member.ts";
+import { StorageError } from "../../../storage/errors.ts";
+import type { MemberList } from "../member_list.ts";
+import { canonicalUrl } from "../peer_urls.ts";
+import { copiedStorageMessage } from "../stored_identity.ts";
+
+/** A process that opens a member's storage. */
+export interface CopyCheck {
+  readonly identity: MemberIdentity;
+  readonly roster: Roster;
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+  /** Whether its options tell it to join a cluster. */
+  readonly joins: boolean;
+  /** Resolves with the member list at a URL, or with the reason why there is none. */
+  readonly requestList: (url: string) => Promise<MemberList | string>;
+  readonly warn: (problem: string) => void;
+}
+
+/**
+ * Checks a process that has neither the name nor an address of the stored member.
+ *
+ * @returns Null if there is nothing to check. Otherwise the member must stay out of Raft until the
+ * promise resolves. It rejects with a `StorageError` if the original runs.
+ * @throws {StorageError} if another member has the new name
+ */
+export function checkCopy(check: CopyCheck): Promise<void> | null {
+  const { identity, roster, name, peerUrls, joins } = check;
+  const stored = roster.get(identity.memberId);
+  if (stored === undefined || stored.name === "" || stored.name === name) return null;
+  const storedUrls = stored.peerUrls.map(canonicalUrl);
+  if (peerUrls.some((url) => storedUrls.includes(canonicalUrl(url)))) return null;
+  const members = roster.list();
+  if (members.some((other) => other.name === name)) {
+    throw new StorageError(copiedStorageMessage(stored.name, name));
+  }
+  const hasPeers = members.length > 1 || joins;
+  return hasPeers && storedUrls.length > 0 ? rejectIfOriginalRuns(check, stored) : null;
+}
+
+async function rejectIfOriginalRuns(check: CopyCheck, stored: MemberRecord): Promise<void> {
+  const { identity, name, requestList, warn } = check;
+  for (const list of await Promise.all(stored.peerUrls.map((url) => requestList(url)))) {
+    if (typeof list === "string" || list.clusterId !== identity.clusterId) continue;
+    // The old URL may now lead to another member, or still to this process.
+    const { responder = stored } = list;
+    if (responder.id === stored.id && responder.name !== name) {
+      throw new StorageError(copiedStorageMessage(stored.name, name));
+    }
+  }
+  warn(
+    `Member ${JSON.stringify(stored.name)} now runs here as ${JSON.stringify(name)}. If this ` +
+      "storage is a copy, never start the original again: both would vote as one member, which " +
+      "can lose data",
+  );
+}
