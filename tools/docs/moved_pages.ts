@@ -7,5 +7,13 @@ export const MOVED_PAGES: readonly string[] = [
   "docs/backup.md",
   "docs/deployment.md",
   "docs/troubleshooting.md",
+  "docs/internals/browsers.md",
+  "docs/internals/client.md",
+  "docs/internals/cloudflare.md",
+  "docs/internals/hosts.md",
+  "docs/internals/older_upgrades.md",
+  "docs/internals/postgresql.md",
+  "docs/internals/serverless.md",
   "docs/reference/embedded_clusters.md",
+  "docs/reference/server.md",
 ];
