@@ -41,9 +41,11 @@ Deno.test("no doc comment of an export shows a raw tag", () => {
   );
 });
 
-Deno.test("the API index describes and links every entry point, the common ones first", () => {
+Deno.test("the API index describes and links every entry point, the core first", () => {
   const index = Deno.readTextFileSync(`${ROOT}/docs/reference/api.md`);
   const paths = [...new Set(inIndexOrder(index, PAGES).map(({ path }) => path))];
-  assertEquals(paths.slice(0, 2), [".", "./serverless"]);
+  const sample = [".", "./embedded", "./serverless", "./storage/file", "./serverless/bucket"];
+  assertEquals(paths[0], ".");
+  assertEquals(paths.filter((path) => sample.includes(path)), sample);
   assertEquals(withPageLinks(index, PAGES).match(/\]\(api\//g).length, ENTRY_POINTS.length);
 });
