@@ -1,4 +1,4 @@
-import { type KvorumClient, KvorumError, lock, Queue, work } from "@kvorum/kvorum/client";
+import { type KvorumClient, KvorumError, lock, Queue, work } from "@kvorum/kvorum";
 
 /** Several elections at the playground's pace fit into this time. */
 const TTL_SECONDS = 15;

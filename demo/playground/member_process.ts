@@ -1,6 +1,6 @@
 import type { ReplicaState } from "@kvorum/kvorum/picture";
 import { proxy, type Remote, transfer, wrap } from "comlink";
-import { type Channel, connect, type KvorumClient, portChannel } from "@kvorum/kvorum/client";
+import { type Channel, connect, type KvorumClient, portChannel } from "@kvorum/kvorum";
 import type { MemberOptions, MemberWorker, Report } from "./member_worker.ts";
 
 /** The close code that tells a client to reconnect. */

@@ -1,4 +1,4 @@
-import { KvorumError } from "@kvorum/kvorum/client";
+import { KvorumError } from "@kvorum/kvorum";
 
 /**
  * Ignores the failure of a request that is retried anyway, during an outage or a reset. Rethrows

@@ -1,4 +1,4 @@
-import type { KvorumClient } from "@kvorum/kvorum/client";
+import type { KvorumClient } from "@kvorum/kvorum";
 
 /** The most keys that fit on the page. */
 const KEYS_MAX = 40;

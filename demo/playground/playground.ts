@@ -7,7 +7,7 @@ import {
   unheard,
 } from "@kvorum/kvorum/picture";
 import { proxy, type Remote, transfer, wrap } from "comlink";
-import { type Channel, type KvorumClient, KvorumError, moveLeader } from "@kvorum/kvorum/client";
+import { type Channel, type KvorumClient, KvorumError, moveLeader } from "@kvorum/kvorum";
 import { Links } from "./links.ts";
 import type { NetworkWorker } from "./network_worker.ts";
 import type { Report } from "./member_worker.ts";

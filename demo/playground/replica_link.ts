@@ -1,4 +1,4 @@
-import { type Channel, portChannel } from "@kvorum/kvorum/client";
+import { type Channel, portChannel } from "@kvorum/kvorum";
 import { UNAVAILABLE } from "./member_process.ts";
 import type { Playground } from "./playground.ts";
 

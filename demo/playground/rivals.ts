@@ -1,4 +1,4 @@
-import { KvorumError, Lock, Session } from "@kvorum/kvorum/client";
+import { KvorumError, Lock, Session } from "@kvorum/kvorum";
 import type { Playground } from "./playground.ts";
 
 /** The name of the lock. */

@@ -1,4 +1,4 @@
-import { KvorumError } from "@kvorum/kvorum/client";
+import { KvorumError } from "@kvorum/kvorum";
 import type { Playground } from "./playground.ts";
 
 const TICK_MS = 50;

@@ -1,4 +1,4 @@
-import { KvorumError, OutcomeUnknownError } from "@kvorum/kvorum/client";
+import { KvorumError, OutcomeUnknownError } from "@kvorum/kvorum";
 import type { Playground } from "./playground.ts";
 
 /** Twice the longest election, and short enough to wait for when there is no quorum. */

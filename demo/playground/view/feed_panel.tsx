@@ -1,4 +1,4 @@
-import type { KvorumClient } from "@kvorum/kvorum/client";
+import type { KvorumClient } from "@kvorum/kvorum";
 import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { ignoreOutage } from "../outage.ts";
