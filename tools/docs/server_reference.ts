@@ -128,7 +128,7 @@ async function scrapeMember(root: string): Promise<string> {
 
 /** Keeps the characters of a help text from being read as Markdown. */
 function plain(text: string): string {
-  return text.replace(/`[^`]*`|[*_[{]|:\/\//g, (match) => match[0] === "`" ? match : `\\${match}`);
+  return text.replace(/`[^`]*`|[*_[{<]|:\/\//g, (match) => match[0] === "`" ? match : `\\${match}`);
 }
 
 function block(text: string): string {
