@@ -61,6 +61,13 @@ Deno.test("each page that has moved holds one link, to its successor", () => {
   }
 });
 
+Deno.test("no link leads to a page that has moved, which the site omits", () => {
+  const stale = LINKS.filter(({ url }) =>
+    MOVED_PAGES.some((name) => url.pathname === ROOT.pathname + name)
+  );
+  assertEquals(stale.map(({ page, target }) => `${page}: ${target}`), []);
+});
+
 Deno.test("each section that has keywords for the search exists", () => {
   const missing = Object.keys(KEYWORDS).filter((section) => {
     const [page, anchor] = section.split("#");
