@@ -4,7 +4,10 @@ import type { ApiPage } from "./api_reference.ts";
 /** An entry point in the first cell of a table's row. */
 const ROW_START = /^\| `(\.[\w/-]*)`/gm;
 
-/** The pages in the order of the index. @throws {Error} if the index omits an entry point. */
+/**
+ * The pages in the order of the index.
+ * @throws {Error} if the index omits an entry point.
+ */
 export function inIndexOrder(index: string, pages: readonly ApiPage[]): ApiPage[] {
   const paths = Array.from(index.matchAll(ROW_START), ([, path]) => path);
   const omitted = pages.find(({ path }) => !paths.includes(path));
@@ -12,7 +15,10 @@ export function inIndexOrder(index: string, pages: readonly ApiPage[]): ApiPage[
   return pages.toSorted((a, b) => paths.indexOf(a.path) - paths.indexOf(b.path));
 }
 
-/** Links each entry point of the index to its page. @throws {Error} if one has no page. */
+/**
+ * Links each entry point of the index to its page.
+ * @throws {Error} if one has no page.
+ */
 export function withPageLinks(index: string, pages: readonly ApiPage[]): string {
   return index.replace(ROW_START, (_, path: string) => {
     const page = pages.find((page) => page.path === path);

@@ -9,7 +9,9 @@ import { dirname } from "node:path";
 import { run } from "../release/npm_package.ts";
 import { readSiteSource } from "./pages.ts";
 
-/** Replaces the playground's page that says where the manual is. The playground may be in a frame. */
+/**
+ * Replaces the playground's page that says where the manual is. The playground may be in a frame.
+ */
 const TO_MANUAL = `<!doctype html><meta charset="utf-8"><title>Kvorum</title>
 <script>top.location.href = new URL("../start/getting_started.html", location.href)</script>
 `;
@@ -28,7 +30,10 @@ export interface ManualOptions {
   readonly writePlayground: (folder: string) => Promise<void>;
 }
 
-/** Builds the site. @throws {Error} if a link leads to no page, or a page cannot be rendered. */
+/**
+ * Builds the site.
+ * @throws {Error} if a link leads to no page, or a page cannot be rendered.
+ */
 export async function buildManual(options: ManualOptions): Promise<void> {
   const { root, output, workFolder, base } = options;
   const template = `${root}/tools/docs/vitepress`;

@@ -34,7 +34,10 @@ const LINK = /^ *```[^]*?^ *```$|\]\((?!\w+:|#)([^)#\s]+)/gm;
 const COMMENT = /^<!-- (?:site: ([\w-]+)|.*) -->\n/gm;
 const UNSEARCHED = "---\nsearch: false\n---\n\n";
 
-/** Reads the pages of the checkout at `root`. @throws {Error} if a page names an unknown part. */
+/**
+ * Reads the pages of the checkout at `root`.
+ * @throws {Error} if a page names an unknown part.
+ */
 export async function readSiteSource(root: string): Promise<SiteSource> {
   const apiIndex = await Deno.readTextFile(`${root}/docs/${API_INDEX}`);
   const api = inIndexOrder(apiIndex, apiPages(await readEntryPoints(root)));

@@ -1,5 +1,5 @@
-// How the site's search matches and ranks. VitePress copies each function into the page as text, so a
-// function that runs there can use nothing else from this file.
+// How the site's search matches and ranks. VitePress copies each function into the page as text, so
+// a function that runs there can use nothing else from this file.
 import { KEYWORDS } from "./keywords.js";
 
 /** Drops the words that every question has, and gives the forms of a word one stem. */
