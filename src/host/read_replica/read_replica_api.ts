@@ -121,7 +121,8 @@ export class ReadReplicaApi {
   async #range(request: RangeRequest, context: CallContext): Promise<RangeResponse> {
     const { key, rangeEnd, serializable } = request;
     const isCovered = (mayRead: MayRead) => mayRead(key, rangeEnd);
-    if (checkRangeRequest(request) === null) {
+    // Only the cluster has the index of a lock's entries, and knows which of them are overdue.
+    if (request.queue === undefined && checkRangeRequest(request) === null) {
       const copy = await this.copyFor(isCovered, serializable, context);
       const response = copy && await this.readCopy(copy, async (header) => {
         const { store } = copy;

@@ -19,6 +19,7 @@ import type { LocalMember } from "../../support/local_member.ts";
 import { GuardedMember, PASSWORD } from "../../api/users.ts";
 import { BreakingCluster } from "./breaking_cluster.ts";
 import { take } from "../../client/transport_suite.ts";
+import { intercept, keysIn } from "../../client/recipes/intercept.ts";
 import { TurningClock } from "../../support/manual_clock.ts";
 import { until } from "../../support/until.ts";
 import { Roles } from "../../../src/client/admin/users.ts";
@@ -108,6 +109,20 @@ Deno.test("ReadReplica.dial() applies a write once when it is retried through an
   assertEquals(channels.length, 2);
   const kv = await client.get("once");
   assertEquals([kv?.version, kv?.modRevision], [1, revision]);
+});
+
+Deno.test("ReadReplica sends a lock none of the data below its name", async () => {
+  await using fixture = await begin();
+  const { client } = await fixture.open();
+  await using session = await Session.open(client);
+  let keyCount = 0;
+  intercept(client, async (_method, _request, send) => {
+    const response = await send();
+    keyCount += keysIn(response);
+    return response;
+  });
+  await Lock.acquire(session, "a");
+  assertEquals(keyCount, 1);
 });
 
 Deno.test("ReadReplica supports cluster-wide locks", async () => {
