@@ -132,6 +132,30 @@ test("the entries of etcd's clients are locks, and other keys keep their dates",
   assertEquals(kvs.map(({ name }) => name[0]), ["a", "b", "c"]);
 });
 
+test("a key with a TTL keeps its date, even if it is named like a reader's entry", async (it) => {
+  const { client } = await open(it);
+  const key = "inbox/read/1700000000000000000";
+  for (const isInSnapshot of [false, true]) {
+    await client.put(key, "", { ttlSeconds: 10 });
+    if (isInSnapshot) await defragment(client);
+    await it.sleep(11_000);
+    assertEquals(await (await open(it)).client.get(key), null);
+  }
+});
+
+test("a lock outlasts a wall clock that steps back and forth by an hour", async (it) => {
+  const { client, clock } = await open(it);
+  const { id } = await client.leases.grant(10);
+  await client.put(`name/${id.toString(16)}`, "", { lease: id });
+  for (let i = 0; i < 20; i++) {
+    clock.jump(0, i % 2 === 0 ? -HOUR_MS : HOUR_MS);
+    await client.put("any", "");
+  }
+  assert(await isHeld(client));
+  await it.sleep(10_500);
+  assert(!await isHeld(client));
+});
+
 test("a fast clock does not let a write pass a cache", async (it) => {
   const lose = (method) => method === "subscribe" ? { ...NEAR, lost: "response" } : NEAR;
   const cached = leasing((await open(it, { fate: lose })).client, "owners/");

@@ -5,7 +5,7 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
   {
     name: "a lock ends by its date",
     file: "backend/serverless/log/lease_expiry.ts",
-    search: "if (!this.locks.has(lease.id)) this.locks.restart(lease);",
+    search: "this.locks.add(lease);",
     replace: "",
     caughtBy: ["backend/serverless/lock_clocks_test.ts", "gives a lock two holders"],
   },
@@ -152,8 +152,8 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
   {
     name: "a failed call releases its session's lock",
     file: "client/recipes/locks/key_queue.ts",
-    search: "!isInUse(session, key)",
-    replace: "heldToken === null",
+    search: "deleteOwnKey(session, key, isUnused)",
+    replace: "deleteOwnKey(session, key, isOwn)",
     caughtBy: ["client/recipes/locks/turns_test.ts", "keeps the lock that its session holds"],
   },
   {

@@ -38,15 +38,15 @@ export function noteRelease(session: object, key: string, token: number): void {
   });
 }
 
-/** Whether a call holds or awaits a lock with this key. */
-export function isInUse(session: object, key: string): boolean {
-  return sessions.get(session)?.has(key) ?? false;
+/** The calls that hold or await a lock with this key. */
+export function usersOf(session: object, key: string): Readonly<Users> {
+  return sessions.get(session)?.get(key) ?? { pendingCount: 0, heldToken: null };
 }
 
 function update(session: object, key: string, change: (users: Users) => void): void {
   const byKey = sessions.get(session) ?? new Map<string, Users>();
   sessions.set(session, byKey);
-  const users = byKey.get(key) ?? { pendingCount: 0, heldToken: null };
+  const users = usersOf(session, key);
   change(users);
   if (users.pendingCount === 0 && users.heldToken === null) byKey.delete(key);
   else byKey.set(key, users);

@@ -20,9 +20,9 @@ import {
   withSessionLease,
 } from "../sessions/session.ts";
 import { outlastOverload, type RecipeOptions, uniqueName, withWaitLimits } from "../wait.ts";
-import { beginAcquire, endAcquire, isInUse, noteRelease } from "./entry_users.ts";
+import { beginAcquire, endAcquire, noteRelease, usersOf } from "./entry_users.ts";
 import { type QueueRange, queueRange } from "./queue_reads.ts";
-import { type QueueEntry, untilFront } from "./turns.ts";
+import { type QueueEntry, untilFront, untilNoWriter } from "./turns.ts";
 
 /** A queue, as one session sees it. */
 export interface KeyQueue extends QueueRange {
@@ -86,7 +86,7 @@ export async function inQueue<T>(
       return result;
     } finally {
       endAcquire(session, key, heldToken);
-      if (!isInUse(session, key)) await abandonEntry(session, key, refusedToken);
+      if (heldToken === null) await abandonEntry(session, key, refusedToken);
     }
   });
 }
@@ -99,7 +99,8 @@ export function waitForFront(
   options: RecipeOptions,
 ): Promise<QueueEntry> {
   return inQueue(session, toQueue, value, options, async (entry, signal) => {
-    await untilFront(session, entry, signal);
+    const isReader = !entry.key.startsWith(entry.prefix);
+    await (isReader ? untilNoWriter : untilFront)(session, entry, signal);
     return entry;
   }, putEntryDespiteOverload);
 }
@@ -145,16 +146,20 @@ export function leaveQueue(session: Session, { key, token }: QueueEntry): Promis
 }
 
 /**
- * Deletes the entry after a failure. The caller's deadline may have passed, so it waits only
- * briefly.
+ * Deletes the entry after a failure, unless another call uses it. The caller's deadline may have
+ * passed, so it waits only briefly.
  *
  * @param token Leave it out after an error, since the key's creation revision may then be unknown.
  */
 export async function abandonEntry(session: Session, key: string, token?: number): Promise<void> {
+  const { pendingCount, heldToken } = usersOf(session, key);
+  if (pendingCount > 0) return;
   const isOwn = token === undefined
     ? compare.lease(key, "==", session.lease)
     : compare.createRevision(key, "==", token);
-  const deleting = deleteOwnKey(session, key, isOwn).catch((error) => {
+  // If another client has deleted the held entry, the failed call has created a newer one.
+  const isUnused = heldToken === null ? isOwn : compare.createRevision(key, ">", heldToken);
+  const deleting = deleteOwnKey(session, key, isUnused).catch((error) => {
     // The delete continues in the background.
     if (!(error instanceof KvorumError)) throw error;
   });

@@ -14,7 +14,7 @@ import type { KvorumClient } from "../../client.ts";
 import { toBytes } from "../../data.ts";
 import { CompactedError } from "../../errors.ts";
 import { type Session, SessionLostError } from "../sessions/session.ts";
-import { busyIfTimedOut, outlastOverload } from "../wait.ts";
+import { busyIfTimedOut, firstOf, nextChange, outlastOverload } from "../wait.ts";
 import type { untilAnyLeaves } from "./departures.ts";
 import { type Line, type QueueRange, readLine } from "./queue_reads.ts";
 
@@ -67,6 +67,33 @@ export async function untilPermitted(
   try {
     while (line.entries.length >= permits) {
       if (await followLine(client, admission, entry, line, signal)) return;
+      line = await read();
+    }
+  } catch (error) {
+    throw busyIfTimedOut(client, error);
+  }
+}
+
+/**
+ * Like {@linkcode untilFront}, for a reader. Data may lie between its entry and those of the
+ * writers, and its user may have no right to that, so it watches single keys and reads again.
+ */
+export async function untilNoWriter(
+  { client }: Session,
+  entry: QueueEntry,
+  signal: AbortSignal,
+): Promise<void> {
+  const read = () => outlastOverload(client, signal, () => readAhead(client, entry, 1, signal));
+  if (entry.otherCount === 0) return;
+  let line = await read();
+  try {
+    while (line.entries.length > 0) {
+      const options = { without: "puts", startRevision: line.revision + 1 } as const;
+      const keys = [line.entries[0].key, entry.key];
+      await firstOf(
+        signal,
+        keys.map((key) => (signal) => nextChange(client, key, { ...options, signal })),
+      );
       line = await read();
     }
   } catch (error) {

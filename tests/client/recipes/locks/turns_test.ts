@@ -92,6 +92,23 @@ for (const [name, call] of Object.entries(SECOND_CALLS)) {
       await callAndAbort();
       assertEquals(await countBelow(client, "l/"), 0);
     }));
+
+  Deno.test(`a failed ${name}() leaves no entry after its session's lock was deleted`, () =>
+    withClient(async ({ client, sessions }) => {
+      const [first, second] = await sessions(2);
+      await client.delete((await Lock.acquire(first, "l")).key);
+      const held = await Lock.acquire(second, "l");
+      if (name === "tryAcquire") assertEquals(await call(first, {}), null);
+      else {
+        const stop = new AbortController();
+        const kind = { acquire: () => call(first, { signal: stop.signal }) };
+        const { acquiring } = await startWaiting(kind, first);
+        stop.abort();
+        await assertRejects(() => acquiring, DOMException);
+      }
+      await held.release();
+      assertEquals(await countBelow(client, "l/"), 0);
+    }));
 }
 
 Deno.test("the last of a session's waiting calls deletes their entry", () =>
@@ -125,6 +142,31 @@ Deno.test("lock() receives none of the data below its name", () =>
     });
     await lock(client, "l", () => {});
     assertEquals(keyCount, 1);
+  }));
+
+Deno.test("a waiting reader receives no event about the data below the lock's name", () =>
+  withClient(async ({ client, sessions }) => {
+    const [writer, reader] = await sessions(2);
+    const { transport } = client;
+    const open = transport.open.bind(transport);
+    let eventCount = 0;
+    transport.open = (...args) => {
+      const stream = open(...args);
+      const next = stream.next.bind(stream);
+      stream.next = async () => {
+        const response = await next();
+        eventCount += response?.events?.length ?? 0;
+        return response;
+      };
+      return stream;
+    };
+    await fill(client, "rows/");
+    const held = await WriteLock.acquire(writer, "l");
+    const { acquiring } = await startWaiting(ReadLock, reader);
+    await client.delete({ prefix: "l/rows/" });
+    await held.release();
+    await acquiring;
+    assertEquals(eventCount, 1);
   }));
 
 Deno.test("locks find their line among data on a server that returns both", () =>
