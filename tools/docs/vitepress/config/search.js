@@ -38,6 +38,8 @@ function boostDocument(url) {
 /** Runs only in the build. A section's ID is its URL, which starts with the site's base. */
 function extractField(section, field) {
   if (field !== "keywords") return section[field];
+  // The guides use the words of many flags, and would outrank the table that defines them.
+  if (section.id.includes("/reference/flags.")) return section.text.match(/--[\w-]+/g)?.join(" ");
   return KEYWORDS[/\w+\/\w+#.*$/.exec(section.id.replace(".html", ""))?.[0]];
 }
 
