@@ -365,7 +365,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   {
     name: "a job is blamed for the crash of another queue",
     file: "client/recipes/jobs/worker/isolation.ts",
-    search: 'scope === "client" ? attempts : undefined',
+    search: "isAloneInClient ? attempts : undefined",
     replace: "attempts",
     caughtBy: ["client/recipes/jobs/job_recovery_test.ts", "takes no job of another queue"],
   },

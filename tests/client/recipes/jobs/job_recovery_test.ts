@@ -219,6 +219,61 @@ Deno.test("a job that runs alone after one crash does not pause its client's oth
     assertEquals(worker.started, ["long 2"]);
   }));
 
+Deno.test("a job that runs alone can await a new worker of its client, and is then not blamed", () =>
+  withEachClaimer(async (fixture) => {
+    const { client, connect } = fixture;
+    for (const name of ["q", "child"]) await new Queue(client, name).enqueue(name);
+    await crash(fixture);
+    const [process, childRan] = [connect(), Promise.withResolvers()];
+    work(process, "q", { ...QUIET, ...PAIRS }, async () => {
+      await work(process, "child", { untilEmpty: true }, () => {});
+      await new Promise(() => childRan.resolve());
+    });
+    await childRan.promise;
+    await process.transport.close();
+    for (const lease of await client.leases.list()) await client.leases.revoke(lease);
+    assertEquals(texts(await take(client, 1, PAIRS)), ["q"]);
+  }));
+
+Deno.test("a drain of the whole client lets a job finish that awaits another", () =>
+  withEachClaimer(async ({ client, connect, pass }) => {
+    await new Queue(client, "parents").enqueue("parent");
+    await new Queue(client, "q").enqueue("crashed", { jobId: "a" });
+    const { kvs: [{ key }] } = await client.range({ prefix: "__q/.retry/" });
+    await client.put(key, JSON.stringify({ attempts: 3, crashedAttempt: 3, sharedCrashes: 3 }));
+    const [process, running] = [connect(), Promise.withResolvers()];
+    const parents = work(
+      process,
+      "parents",
+      { ...QUIET, untilEmpty: true },
+      () => new Promise(running.resolve),
+    );
+    const finishParent = await running.promise;
+    await using worker = startWorker(process);
+    await until(async () => await client.get("__q/.drain") !== null);
+    await new Queue(client, "q").enqueue("child");
+    await until(async () => (await pass(100), worker.started.length === 1));
+    finishParent();
+    await until(async () => (await pass(100), worker.started.length === 2));
+    await parents;
+    assertEquals(worker.started, ["child 1", "crashed 4"]);
+  }));
+
+Deno.test("a worker that stops gives up its drain before its jobs have ended", () =>
+  withEachClaimer(async (fixture) => {
+    const { client, connect, pass } = fixture;
+    await new PriorityQueue(client, "q").enqueue("victim", 1);
+    await crash(fixture);
+    await new PriorityQueue(client, "q").enqueue("long", 0);
+    const worker = startWorker(connect(), { ...PAIRS, gracePeriodMs: Infinity });
+    await until(async () => (await pass(100), await client.get("__q/.drain") !== null));
+    const stopping = worker[Symbol.asyncDispose]();
+    await until(async () => await client.get("__q/.drain") === null);
+    worker.finish("long");
+    await stopping;
+    assertEquals(worker.started, ["long 1"]);
+  }));
+
 Deno.test("a job that is cancelled just before it starts alone leaves no dead letter", () =>
   withEachClaimer(async (fixture) => {
     const { client, connect } = fixture;

@@ -34,13 +34,9 @@ export type Scope = "worker" | "client";
 const SHARED_CRASHES_MAX = 3;
 
 /** Where a claimed job must run alone, if at all. */
-export function scopeOf(
-  record: JobRecord,
-  attemptsMax: number,
-  sharesClient: boolean,
-): Scope | null {
+export function scopeOf(record: JobRecord, attemptsMax: number): Scope | null {
   if (recoveryOf(record, attemptsMax) !== "isolate") return null;
-  return sharesClient && (record.sharedCrashes ?? 0) < SHARED_CRASHES_MAX ? "worker" : "client";
+  return (record.sharedCrashes ?? 0) < SHARED_CRASHES_MAX ? "worker" : "client";
 }
 
 /** The record with which a job returns to the queue after its claim has expired. */

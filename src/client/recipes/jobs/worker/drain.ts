@@ -9,6 +9,8 @@ import type { Scope } from "./crashes.ts";
 export interface Drain {
   readonly id: string;
   readonly scope: Scope;
+  /** By the monotonic clock. */
+  readonly startedMs: number;
   /** The revision of its record at the last step. */
   seenRevision?: number | undefined;
 }
@@ -35,8 +37,7 @@ export async function continueDrain(
     : job?.place !== "retry" || job.record.crashedAttempt !== job.record.attempts;
   drain.seenRevision = job?.kv.modRevision;
   if (hasStarted || isEmpty && job?.place === "retry") {
-    await client.txn().when(compare.lease(keys.drain, "==", lease)).do(op.delete(keys.drain))
-      .commit(wait);
+    await releaseDrain(session, keys);
     if (hasStarted) return [];
     const claim = await claimOne(session, keys, { ...job!, state: "retry", hasValue: false });
     return claim === null ? "waiting" : [claim];
@@ -45,4 +46,10 @@ export async function continueDrain(
   if (holder !== null) return holder.lease === lease ? "waiting" : [];
   const txn = client.txn().when(compare.missing(keys.drain)).do(op.put(keys.drain, "", { lease }));
   return (await withSessionLease(txn.commit(wait))).succeeded ? "waiting" : [];
+}
+
+/** Deletes the drain key if this session holds it, so that another worker can drain. */
+export async function releaseDrain(session: Session, keys: JobKeys): Promise<void> {
+  const isOwn = compare.lease(keys.drain, "==", session.lease);
+  await session.client.txn().when(isOwn).do(op.delete(keys.drain)).commit(untilLost(session));
 }

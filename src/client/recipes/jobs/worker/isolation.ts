@@ -12,6 +12,7 @@ import { nested } from "../layout/nested_txn.ts";
 import { type Claim, isHeld, isRecordUnchanged } from "./claims.ts";
 import type { Scope } from "./crashes.ts";
 import type { Outcome } from "./outcomes.ts";
+import type { JobSlots } from "./slots.ts";
 
 /** How often a worker sends the start of an isolated attempt while the outcome stays unknown. */
 const START_REQUESTS_MAX = 3;
@@ -29,15 +30,23 @@ export async function attemptInIsolation(
   keys: JobKeys,
   claim: Claim,
   scope: Scope,
+  slots: JobSlots,
   runHandler: () => Promise<Outcome>,
 ): Promise<Outcome> {
-  const recording = recordStart(session, keys, claim, scope);
+  let recording = recordStart(session, keys, claim, scope === "client" || !slots.sharesClient);
+  // A worker that starts later is not paused, because the handler may await it.
+  slots.onShared = scope === "client" || slots.sharesClient ? null : () => {
+    slots.onShared = null;
+    recording = recording.then((started) => recordStart(session, keys, started, false));
+    // deno-lint-ignore kvorum/no-silent-catch -- it is awaited below, unless the job is done
+    recording.catch(() => {});
+  };
   try {
     await waitAtMost(session.client.clock, session.remainingMs / 2, recording);
   } catch (error) {
     if (!(error instanceof OutcomeUnknownError)) throw error;
   }
-  const outcome = await runHandler();
+  const outcome = await runHandler().finally(() => slots.onShared = null);
   // A success deletes the record, so it does not matter whether the start was recorded.
   if (outcome.type === "done") return outcome;
   const started = await recording;
@@ -51,13 +60,13 @@ async function recordStart(
   session: Session,
   keys: JobKeys,
   claim: Claim,
-  scope: Scope,
+  isAloneInClient: boolean,
 ): Promise<Claim> {
   const key = keys.active + claim.id;
   const { attempts } = claim.record;
   const record: JobRecord = {
     ...claim.record,
-    isolatedAttempt: scope === "client" ? attempts : undefined,
+    isolatedAttempt: isAloneInClient ? attempts : undefined,
     startedAttempt: attempts,
   };
   const txn = session.client.txn().when(isHeld(keys, claim)).do(

@@ -9,6 +9,8 @@ export class JobSlots {
   readonly count: number;
   /** Wakes the current worker. */
   wake: () => void = () => {};
+  /** Called when the client gets another worker. */
+  onShared: (() => void) | null = null;
   readonly #group: Set<JobSlots>;
   readonly #running = new Set<Promise<void>>();
   #reserved: Scope | null = null;
@@ -17,6 +19,7 @@ export class JobSlots {
     this.count = count;
     this.#group = (groups.get(shutdown) ?? new Set<JobSlots>()).add(this);
     groups.set(shutdown, this.#group);
+    for (const slots of this.#group) slots.onShared?.();
   }
 
   /** How many more jobs may start. */

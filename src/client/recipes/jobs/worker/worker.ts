@@ -24,7 +24,7 @@ import type { Claimer, IdleState, IdleWatch, QueueStatus } from "./claimer.ts";
 import type { Claim } from "./claims.ts";
 import type { Outcome } from "./outcomes.ts";
 import { type Scope, scopeOf, withoutAttempt } from "./crashes.ts";
-import { continueDrain, type Drain } from "./drain.ts";
+import { continueDrain, type Drain, releaseDrain } from "./drain.ts";
 import { SLEEP_MS_MAX } from "./due.ts";
 import type { JobHandler } from "./handler.ts";
 import { attemptInIsolation } from "./isolation.ts";
@@ -44,6 +44,11 @@ const UNKNOWN_ROUNDS_MAX = 3;
 const LOST_CLAIMS_INTERVAL_MS = 10_000;
 /** A busy worker delays the isolated jobs that it returns, or it would claim them again at once. */
 const RETURN_DELAY_MS = 500;
+/**
+ * A drain pauses the client's other queues for this long at first, because their jobs may await
+ * each other. It then lets them run, and tries again for twice as long.
+ */
+const CLIENT_DRAIN_MS = 2_000;
 
 /** What the workers of one call of `work` share across sessions. */
 export interface WorkerContext {
@@ -94,6 +99,8 @@ export class JobWorker {
   /** When the last job that it has returned for lack of room is due, by the wall clock. */
   #delayedUntilMs = -Infinity;
   #drain: Drain | null = null;
+  #mayDrainAtMs = -Infinity;
+  #clientDrainMs = CLIENT_DRAIN_MS;
   /** One after an isolated job, because a crash leaves many of those in a row. */
   #claimsMax = Infinity;
 
@@ -120,7 +127,7 @@ export class JobWorker {
       while (!lost.aborted) {
         this.#failure ??= this.#watch?.failure ?? null;
         if (this.#signal.aborted || this.#failure !== null) this.#state = "stopping";
-        if (this.#state === "stopping") this.#endDrain();
+        if (this.#state === "stopping" && this.#drain) await this.#giveUpDrain().catch(this.#fail);
         const status = this.#status();
         const step = nextStep(this.#situation(status));
         this.#state = step.state;
@@ -302,7 +309,7 @@ export class JobWorker {
     // idle.
     for (const claim of claims) {
       const slots = this.#slots;
-      const scope = scopeOf(claim.record, this.#context.attemptsMax, slots.sharesClient);
+      const scope = scopeOf(claim.record, this.#context.attemptsMax);
       if (slots.free === 0) this.#outcomes.push({ type: "released", claim });
       else if (scope === null || this.#isEmpty(scope)) this.#start(claim, scope);
       else {
@@ -313,7 +320,8 @@ export class JobWorker {
           claim: { ...claim, record },
           dueMs: Math.ceil(dueMs),
         });
-        this.#drain ??= { id: claim.id, scope };
+        const startedMs = this.#session.client.clock.nowMs();
+        if (startedMs >= this.#mayDrainAtMs) this.#drain ??= { id: claim.id, scope, startedMs };
       }
     }
     if (this.#drain !== null) this.#slots.reserve(this.#drain.scope);
@@ -331,9 +339,21 @@ export class JobWorker {
       drain,
       this.#isEmpty(drain.scope),
     );
-    if (result === "waiting") return;
+    if (result !== "waiting") {
+      this.#endDrain();
+      return this.#accept(result);
+    }
+    const nowMs = this.#session.client.clock.nowMs();
+    const pausesOthers = drain.scope === "client" && this.#slots.sharesClient;
+    if (!pausesOthers || nowMs - drain.startedMs < this.#clientDrainMs) return;
+    this.#clientDrainMs *= 2;
+    this.#mayDrainAtMs = nowMs + this.#clientDrainMs;
+    await this.#giveUpDrain();
+  }
+
+  #giveUpDrain(): Promise<void> {
     this.#endDrain();
-    this.#accept(result);
+    return releaseDrain(this.#session, this.#keys);
   }
 
   #endDrain(): void {
@@ -365,7 +385,7 @@ export class JobWorker {
     if (loaded === null) return { type: "done", claim };
     const run = () => this.#runHandler(loaded);
     return await (scope
-      ? attemptInIsolation(this.#session, this.#keys, loaded, scope, run)
+      ? attemptInIsolation(this.#session, this.#keys, loaded, scope, this.#slots, run)
       : run());
   }
 
