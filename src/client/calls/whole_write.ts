@@ -4,11 +4,11 @@ import type { ConnectionStatus } from "../transport/connection_status.ts";
  * Marks a write of several steps. A Worker's request ends when no call is in flight, so it would
  * otherwise drop such a write between two steps if the caller does not await it.
  */
-export async function asWholeWrite<T>(
+export function asWholeWrite<T>(
   { status }: { readonly status: ConnectionStatus },
   writing: Promise<T>,
 ): Promise<T> {
   // The client may come from an earlier release, whose status lacks the method.
   status.keepAlive?.(writing);
-  return await writing;
+  return writing;
 }

@@ -11,6 +11,7 @@ import type { KvorumClient } from "../../client.ts";
 import { pause, waitAtMost } from "../../../platform/wait.ts";
 import { isIdentityExpired, KvorumError } from "../../errors.ts";
 import { writeBehindGrants } from "../../leases/new_lease.ts";
+import { asWholeWrite } from "../../calls/whole_write.ts";
 import { cleanUp } from "./clean_up.ts";
 import { putEntry, singleQueue } from "../locks/key_queue.ts";
 import type { QueueEntry } from "../locks/turns.ts";
@@ -64,7 +65,11 @@ interface Acquisition {
 }
 
 /** Acquires a lock or permit in a session of its own, runs a function, and ends the session. */
-export async function runWhileHeld<T>(
+export function runWhileHeld<T>(...args: Parameters<typeof holdAndRun<T>>): Promise<T> {
+  return asWholeWrite(args[0], holdAndRun(...args));
+}
+
+async function holdAndRun<T>(
   client: KvorumClient,
   name: string,
   options: HoldOptions,

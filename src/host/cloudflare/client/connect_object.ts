@@ -39,7 +39,7 @@ export interface ConnectObjectOptions {
  * Creates a client for the store in a {@linkcode KvorumObject}. It has full access, because the
  * Worker holds the binding. Creating it makes no call to the object.
  *
- * A client may serve one request, or live in a module variable. A watch, a lock or a session always
+ * A client may serve one request, or live in a module variable. A watch or a session always
  * ends with the request that began it. A write that is not awaited finishes after the response.
  *
  * @param namespace The binding of the object's class, such as `env.KVORUM`.

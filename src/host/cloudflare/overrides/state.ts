@@ -18,10 +18,13 @@ export function overrideState(
   const { abort, blockConcurrencyWhile } = state;
   const { getAlarm, setAlarm, deleteAlarm, transaction, deleteAll } = storage;
 
+  /** Whether the subclass has aborted. Its `catch` still runs, and must not set the alarm again. */
+  let isAborting = false;
+
   // Why: an object has one alarm, and the subclass's must not replace the store's.
   const alarmMethods: AlarmStorage = {
     getAlarm: () => isCalledByVitest() ? tasks.alarmForTest() : subclassAlarm.getAlarm(),
-    setAlarm: (time) => subclassAlarm.setAlarm(time),
+    setAlarm: (time) => isAborting ? Promise.resolve() : subclassAlarm.setAlarm(time),
     deleteAlarm: () => isCalledByVitest() ? subclassAlarm.makeDue() : subclassAlarm.deleteAlarm(),
   };
   Object.assign(storage, alarmMethods);
@@ -51,6 +54,7 @@ export function overrideState(
   state.abort = (reason, options) => {
     const endsAlarm = options?.retryAlarm === false && subclassAlarm.hasFired;
     if (!endsAlarm || sections.transaction !== null) return abort.call(state, reason);
+    isAborting = true;
     const reset = () => abort.call(state, reason, options);
     Promise.all([subclassAlarm.deleteAlarm(), tasks.alarm.setForOthers(subclassAlarm)])
       .then(() => storage.sync()).finally(reset);

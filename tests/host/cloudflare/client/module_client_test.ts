@@ -20,7 +20,7 @@ Deno.test("connectObject() outlives a request", { ignore }, async (t) => {
 
   await t.step("so are writes of several steps, also if their client closes", async () => {
     for (let n = 0; n < 4; n++) await act("forgetSteps", n);
-    await until(async () => await act("countSteps") === 12);
+    await until(async () => await act("countSteps") === 16);
   });
 
   await t.step(

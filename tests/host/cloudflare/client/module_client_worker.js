@@ -141,6 +141,11 @@ const ACTIONS = {
         memory.put(`steps/${name}/${n}`, "");
       });
     }
+    lock(
+      shared,
+      "step-lock",
+      () => scheduler.wait(50).then(() => shared.put(`steps/lock/${n}`, "")),
+    );
     new Queue(client, "steps").enqueue("job");
   },
   countSteps: async () => (await shared.range({ prefix: "steps/" })).count,

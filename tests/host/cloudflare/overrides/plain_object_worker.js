@@ -131,7 +131,11 @@ const shopOn = (Base) =>
       if (end === "fraction") await this.storage.setAlarm(Date.now() + 20.99);
       if (end === "quit") {
         report(`rang ${this.ctx.id.name}`);
-        this.ctx.abort("quit", { retryAlarm: false });
+        try {
+          this.ctx.abort("quit", { retryAlarm: false });
+        } finally {
+          this.storage.setAlarm(NEXT_CENTURY_MS);
+        }
       }
       if (end === "later") await this.storage.setAlarm(NEXT_CENTURY_MS + 0.5);
       if (end === "undo") {
