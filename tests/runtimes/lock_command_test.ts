@@ -11,7 +11,7 @@ import { spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { connect, lock } from "../../src/client/mod.ts";
 import { ProcessTree } from "../../src/host/cli/programs/process_tree.ts";
-import { StartedProgram } from "../../src/host/cli/programs/started_program.ts";
+import { StartedProgram } from "../../src/host/runtime/started_program.ts";
 import { Watchdog } from "../../src/host/cli/programs/watchdog.ts";
 import { listFromPs, listProcesses } from "../../src/host/runtime/process_table.ts";
 import { LocalMember } from "../support/local_member.ts";

@@ -20,7 +20,7 @@ import { PLATFORM_CLOCK } from "../../../platform/clock.ts";
 import { exitOf } from "../../runtime/child_process.ts";
 import type { LeaseCountdown } from "../locks/lease_countdown.ts";
 import { ProcessTree } from "./process_tree.ts";
-import type { StartedProgram } from "./started_program.ts";
+import type { StartedProgram } from "../../runtime/started_program.ts";
 import { Watchdog } from "./watchdog.ts";
 import type { Terminal } from "../io/terminal.ts";
 

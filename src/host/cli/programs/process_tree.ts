@@ -7,7 +7,7 @@
 import process from "node:process";
 import { listProcesses, type ProcessEntry } from "../../runtime/process_table.ts";
 import { sendSignal, signallable } from "./signals.ts";
-import type { StartedProgram } from "./started_program.ts";
+import type { StartedProgram } from "../../runtime/started_program.ts";
 
 /** A child process and its descendants, including those whose parent has exited. */
 export class ProcessTree {

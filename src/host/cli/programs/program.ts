@@ -4,7 +4,7 @@ import { callerEnvironment } from "../../runtime/caller_environment.ts";
 import type { LeaseCountdown } from "../locks/lease_countdown.ts";
 import { superviseOnPosix } from "./posix_program.ts";
 import type { Terminal } from "../io/terminal.ts";
-import { startProgram } from "./start_program.ts";
+import { startProgram } from "../../runtime/start_program.ts";
 import { superviseOnWindows } from "./windows_program.ts";
 
 /**

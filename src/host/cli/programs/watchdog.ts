@@ -6,7 +6,7 @@ import { waitAtMost } from "../../../platform/wait.ts";
 import { PLATFORM_CLOCK } from "../../../platform/clock.ts";
 import { exitOf } from "../../runtime/child_process.ts";
 import { sendSignal } from "./signals.ts";
-import type { StartedProgram } from "./started_program.ts";
+import type { StartedProgram } from "../../runtime/started_program.ts";
 import type { Terminal } from "../io/terminal.ts";
 
 /** Signals that would end this process without a shutdown. */

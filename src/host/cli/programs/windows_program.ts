@@ -8,7 +8,7 @@ import { reasonOf } from "../../../base/command_error.ts";
 import type { LeaseCountdown } from "../locks/lease_countdown.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { sendSignal } from "./signals.ts";
-import type { StartedProgram } from "./started_program.ts";
+import type { StartedProgram } from "../../runtime/started_program.ts";
 
 const TASKKILL_TIMEOUT_MS = 5_000;
 

@@ -6,7 +6,7 @@
 import { readFileSync } from "node:fs";
 import process from "node:process";
 import { MessageChannel, receiveMessageOnPort, Worker } from "node:worker_threads";
-import { type ExitStatus, exitStatusOf, killedBy } from "../../runtime/child_process.ts";
+import { type ExitStatus, exitStatusOf, killedBy } from "./child_process.ts";
 import { type ProgramLine, StartedProgram } from "./started_program.ts";
 
 /** The indexes of the two flags that the threads share. */

@@ -1,4 +1,4 @@
-import type { ExitStatus } from "../../runtime/child_process.ts";
+import type { ExitStatus } from "./child_process.ts";
 
 /** What to run. */
 export interface ProgramLine {

@@ -2,8 +2,8 @@
 import { once } from "node:events";
 import process from "node:process";
 import { spawn } from "cross-spawn";
-import { type ExitStatus, exitStatusOf, killedBy } from "../../runtime/child_process.ts";
-import { RUNTIME } from "../../runtime/runtime.ts";
+import { type ExitStatus, exitStatusOf, killedBy } from "./child_process.ts";
+import { RUNTIME } from "./runtime.ts";
 import { canStartOnThread, startOnThread } from "./start_on_thread.ts";
 import { type ProgramLine, StartedProgram } from "./started_program.ts";
 
