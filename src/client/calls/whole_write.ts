@@ -8,7 +8,6 @@ export function asWholeWrite<T>(
   { status }: { readonly status: ConnectionStatus },
   writing: Promise<T>,
 ): Promise<T> {
-  // The client may come from an earlier release, whose status lacks the method.
   status.keepAlive?.(writing);
   return writing;
 }

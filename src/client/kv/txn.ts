@@ -55,11 +55,11 @@ export interface Comparison {
   readonly wire: WireCompare;
 }
 
-const RESULTS: Readonly<Record<Relation, number>> = {
-  "==": CompareResult.EQUAL,
-  ">": CompareResult.GREATER,
-  "<": CompareResult.LESS,
-  "!=": CompareResult.NOT_EQUAL,
+const RESULTS: Readonly<Record<Relation, keyof typeof CompareResult>> = {
+  "==": "EQUAL",
+  ">": "GREATER",
+  "<": "LESS",
+  "!=": "NOT_EQUAL",
 };
 
 function comparison(
@@ -68,7 +68,7 @@ function comparison(
   target: number,
   operand: Partial<WireCompare>,
 ): Comparison {
-  const result = RESULTS[relation];
+  const result = CompareResult[RESULTS[relation]];
   return { wire: { result, target, key: toBytes(key), rangeEnd: EMPTY_BYTES, ...operand } };
 }
 

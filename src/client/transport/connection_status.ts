@@ -54,6 +54,8 @@ export class ConnectionStatus extends EventTarget {
    * @internal
    */
   connectionCount = 0;
+  /** @internal See `ClientContext.keepAlive`. */
+  readonly keepAlive: ((operation: Promise<unknown>) => void) | undefined;
   readonly #keysFallback: KeysFallback = { untilMs: -Infinity };
   #failure: KvorumError | null = null;
 
@@ -62,6 +64,7 @@ export class ConnectionStatus extends EventTarget {
     super();
     this.#clock = clock;
     this.#context = context;
+    this.keepAlive = context.keepAlive;
     this.#sinceMs = clock.wallMs();
   }
 
@@ -140,11 +143,6 @@ export class ConnectionStatus extends EventTarget {
   /** @internal */
   transaction(): HostTransaction | null {
     return this.#context.transaction?.() ?? null;
-  }
-
-  /** @internal See `ClientContext.keepAlive`. */
-  keepAlive(operation: Promise<unknown>): void {
-    this.#context.keepAlive?.(operation);
   }
 
   /** @internal */
