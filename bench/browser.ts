@@ -61,9 +61,13 @@ for (let round = 0; round < ROUNDS; round++) {
 }
 const of = (figures: BrowserFigures[], name: keyof BrowserFigures) =>
   Math.round(median(figures.map((each) => each[name]))).toLocaleString("en");
+function timeOf(figures: BrowserFigures[]): string {
+  const all = figures.map(({ readyMs }) => Math.round(readyMs));
+  return `${median(all)} ms (${Math.min(...all)} to ${Math.max(...all)})`;
+}
 say(`\n${KEYS.toLocaleString("en")} keys, median of ${ROUNDS} browsers`);
-say(`from the server   ${of(first, "readyMs")} ms`);
-say(`from IndexedDB    ${of(again, "openMs")} ms until it opens, ${of(again, "readyMs")} ms`);
+say(`from the server   ${timeOf(first)}`);
+say(`from IndexedDB    ${of(again, "openMs")} ms until it opens, ${timeOf(again)}`);
 say(`reads/s, worker   ${of(again, "readsInWorker")}`);
 say(
   `reads/s, page     ${of(again, "readsOneByOne")} one by one, ${
