@@ -44,6 +44,8 @@ const UNKNOWN_ROUNDS_MAX = 3;
 const LOST_CLAIMS_INTERVAL_MS = 10_000;
 /** A busy worker delays the isolated jobs that it returns, or it would claim them again at once. */
 const RETURN_DELAY_MS = 500;
+/** It then holds off for longer than an idle worker ever does, so that the idle one wins. */
+const YIELD_MS = 2_000;
 /**
  * A drain pauses the client's other queues for this long at first, because their jobs may await
  * each other. It then lets them run, and tries again for twice as long.
@@ -161,7 +163,7 @@ export class JobWorker {
   /** Whether idle workers go first, because they can start the jobs that this one has returned. */
   get #yields(): boolean {
     const sinceDueMs = this.#session.client.clock.wallMs() - this.#delayedUntilMs;
-    return this.#unfinished.size > 0 && sinceDueMs < HOLD_OFF.maxMs;
+    return this.#unfinished.size > 0 && sinceDueMs < YIELD_MS;
   }
 
   #status(): QueueStatus | null {
@@ -181,7 +183,7 @@ export class JobWorker {
       isDraining: this.#drain !== null,
       hasWaited: this.#hasWaited,
       lastRoundAtMs: this.#lastRoundAtMs,
-      holdOffMs: this.#yields ? HOLD_OFF.maxMs : this.#holdOffMs,
+      holdOffMs: this.#yields ? YIELD_MS : this.#holdOffMs,
       untilEmpty: this.#context.untilEmpty,
       awaitsSuccessor: this.#predecessors.length > 0,
       delayedUntilMs: this.#delayedUntilMs,
