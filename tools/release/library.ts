@@ -244,7 +244,9 @@ export function withoutTablePadding(markdown: string): string {
 /** Copies the README and the guide, without images, for offline reading. */
 async function copyGuide(root: string, directory: string, path = ""): Promise<void> {
   const copy = async (file: string) => {
-    const text = await Deno.readTextFile(`${root}/${file}`);
+    // The package's command prints the same help, so the manual need not repeat it.
+    const text = (await Deno.readTextFile(`${root}/${file}`))
+      .replace(/^<!-- generated: commands -->.*<!-- deno-fmt-ignore-end -->/ms, "");
     await Deno.writeTextFile(
       `${directory}/${file}`,
       withoutTablePadding(text).replace(/^!\[[^\]]*\]\([^)]*\)\n\n/gm, ""),
