@@ -7,6 +7,7 @@ import { KVORUM, LocalCluster, ServerProcess } from "../support/local_cluster.ts
 import { lacks } from "../support/programs.ts";
 import { kvorumCommand, SERVER_RUNTIME } from "../support/server_runtime.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
+import { withTypedPassword } from "../support/typed_password.ts";
 import { until } from "../support/until.ts";
 
 const COMMAND = await kvorumCommand(SERVER_RUNTIME);
@@ -71,17 +72,7 @@ Deno.test("a password is typed without echo", { ignore: lacks("script") }, async
   const command = `${QUOTED} ${server.endpoint} --user root`;
   // The first prompts on standard input, the second on the controlling terminal.
   for (const line of [`${command} put a 1`, `echo 1 | ${command} put a`]) {
-    const args = ["-qec", line, "/dev/null"];
-    const child = new Deno.Command("script", { args, stdin: "piped", stdout: "piped" }).spawn();
-    const keyboard = child.stdin.getWriter();
-    let screen = "";
-    for await (const text of child.stdout.pipeThrough(new TextDecoderStream())) {
-      screen += text;
-      if (screen === "Password: ") await keyboard.write(new TextEncoder().encode("secret-word\r"));
-    }
-    await keyboard.close();
-    await child.status;
-    assertEquals(screen.replaceAll("\r", ""), "Password: \nOK\n");
+    assertEquals(await withTypedPassword(line, "secret-word"), "Password: \nOK\n");
   }
 });
 

@@ -8,6 +8,7 @@ import { GuardedMember, PASSWORD } from "../../api/users.ts";
 import { lacks } from "../../support/programs.ts";
 import { ServedMember } from "../../support/served_member.ts";
 import { LocalCluster } from "../../support/local_cluster.ts";
+import { withTypedPassword } from "../../support/typed_password.ts";
 import { etcdctl } from "../../etcdctl/etcdctl.ts";
 import { CliRunner, FakeTerminal } from "./fake_terminal.ts";
 
@@ -161,22 +162,7 @@ Deno.test("kvorum reads piped passwords, and prompts on the terminal when the pi
     const program = fileURLToPath(new URL("../../../src/server/main.ts", import.meta.url));
     const permissions = "--allow-net --allow-read --allow-write --allow-run --allow-env";
     const kvorum = `'${Deno.execPath()}' run -q ${permissions} '${program}' --endpoints ${url}`;
-    // `script` gives the shell a terminal. The password is typed there after the prompt.
-    const shell = async (line: string) => {
-      const args = ["-qec", line, "/dev/null"];
-      const child = new Deno.Command("script", { args, stdin: "piped", stdout: "piped" }).spawn();
-      const keyboard = child.stdin.getWriter();
-      let screen = "";
-      for await (const text of child.stdout.pipeThrough(new TextDecoderStream())) {
-        screen += text;
-        if (screen === "Password: ") {
-          await keyboard.write(new TextEncoder().encode(`${PASSWORD}\r`));
-        }
-      }
-      await keyboard.close();
-      await child.status;
-      return screen.replaceAll("\r", "");
-    };
+    const shell = (line: string) => withTypedPassword(line, PASSWORD);
     const both = `printf '${PASSWORD}\\r\\nnew one' | ${kvorum} user add bob --user root`;
     assertEquals(await shell(both), "User bob created\n");
     assertEquals(await shell(`echo paid | ${kvorum} put orders/1 --user ann`), "Password: \nOK\n");

@@ -7,6 +7,7 @@ import * as files from "../../../../src/backend/serverless/adapters/sqlite/files
 import { sqliteDatabase } from "../../../../src/backend/serverless/adapters/sqlite/mod.ts";
 import { DatabaseUnavailableError } from "../../../../src/backend/serverless/errors.ts";
 import { openStore, StoreDataError } from "../../../../src/host/serverless/mod.ts";
+import { ownDenoCache } from "../../../support/own_deno_cache.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";
 
 const PROGRAM = fileURLToPath(new URL("fault_program.ts", import.meta.url));
@@ -25,8 +26,8 @@ async function runProgram(
 ) {
   const script = `trap '' XFSZ; ulimit -f ${limitKiB}; exec "$@"`;
   const deno = [Deno.execPath(), "run", "-qA", "--no-code-cache", PROGRAM, mode, path];
-  const { stdout, stderr } = await new Deno.Command("bash", { args: ["-c", script, "-", ...deno] })
-    .output();
+  const args = ["-c", script, "-", ...deno];
+  const { stdout, stderr } = await new Deno.Command("bash", { args, env: ownDenoCache() }).output();
   return new TextDecoder().decode(stdout) + new TextDecoder().decode(stderr);
 }
 

@@ -1,5 +1,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { fileURLToPath } from "node:url";
+import { ownDenoCache } from "../../../support/own_deno_cache.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";
 
 async function runProgram(
@@ -11,7 +12,7 @@ async function runProgram(
   const program = fileURLToPath(new URL(name, import.meta.url));
   const deno = [Deno.execPath(), "run", "-qA", "--no-code-cache", program];
   const args = ["-c", script, "-", ...deno, ...rest];
-  const { stdout, stderr } = await new Deno.Command("bash", { args }).output();
+  const { stdout, stderr } = await new Deno.Command("bash", { args, env: ownDenoCache() }).output();
   return new TextDecoder().decode(stdout) + new TextDecoder().decode(stderr);
 }
 
