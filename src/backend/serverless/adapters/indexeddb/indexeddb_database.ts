@@ -1,5 +1,6 @@
 import { promisifyRequest } from "idb-keyval";
 import type { Stoppable } from "../../../../base/clock.ts";
+import type { LeaseId } from "../../../../base/ids.ts";
 import { REQUEST_BYTES_LIMIT } from "../../../../base/limits.ts";
 import { openChannel } from "../../../../platform/page.ts";
 import * as db from "../../database.ts";
@@ -8,7 +9,7 @@ import { Announcer } from "./announcer.ts";
 import { appendEntry, publishPointer, readHead, trimLog } from "./conditional_writes.ts";
 import { Connection, type Tables } from "./connection.ts";
 import { TabLeases } from "./tab_leases.ts";
-import { recordedTip, withTip } from "./tip.ts";
+import { recordedTip, type StoredTip, withTip } from "./tip.ts";
 
 const ENTRIES_PER_READ_MAX = 1_000;
 const MAIL_PER_READ_MAX = 64;
@@ -76,13 +77,19 @@ class IndexedDbDatabase implements TracksTabs {
     if (quiet?.tip?.index === index - 1) {
       // An unchanged tip proves that there is no new entry, which saves two requests. New mail is
       // found after the next append, and its sender keeps trying meanwhile.
-      const [tip, abandonedLeases] = await this.tabs.read(recordedTip);
+      const [tip, abandonedLeases] = await this.#readTip();
       const isSame = tip.index === quiet.tip.index && tip.entryId === quiet.tip.entryId;
       if (isSame && tip.isAtomic) return { ...quiet, abandonedLeases };
     }
     const tail = await this.#readTail(index);
     this.#quietTail = tail.entries.length === 0 ? tail : null;
     return tail;
+  }
+
+  /** A store without leases has no abandoned ones, so one request is enough. */
+  async #readTip(): Promise<[tip: StoredTip, abandoned: LeaseId[]]> {
+    if (this.tabs.needsKeys) return await this.tabs.read(recordedTip);
+    return [await this.#connection.read(recordedTip), []];
   }
 
   async #readTail(index: number): Promise<TabsTail> {

@@ -28,6 +28,7 @@ const LOSSES: Readonly<Record<LockLoss, string>> = {
 /** The leases that are tied to the tabs of one database. */
 export class TabLeases implements Tabs {
   onChange: () => void = () => {};
+  hasLeases: () => boolean = () => true;
   readonly #name: string;
   readonly #connection: Connection;
   readonly #onWarning: (error: Error) => void;
@@ -46,6 +47,11 @@ export class TabLeases implements Tabs {
     this.#name = name;
     this.#connection = connection;
     this.#onWarning = onWarning;
+  }
+
+  /** Whether a lease may be abandoned, or the key of an ended one may be left to delete. */
+  get needsKeys(): boolean {
+    return this.#hasFoundKeys || this.hasLeases();
   }
 
   tie(lease: LeaseId, ttlMs: number, onLost: (reason: string) => void): Stoppable {

@@ -12,7 +12,7 @@ import type { Tables } from "./connection.ts";
 import { TIP } from "./head_keys.ts";
 
 /** The record as it is stored. */
-interface StoredTip extends LogTip {
+export interface StoredTip extends LogTip {
   /** Set if the record can only have been stored together with its entry. */
   readonly isAtomic?: true;
 }
