@@ -9,6 +9,8 @@ export class OutputBuffer {
   bytes: Uint8Array = new Uint8Array(CAPACITY_BYTES);
   /** The number of buffered bytes. */
   length = 0;
+  /** How often the buffered bytes were taken. An offset is valid only while this is unchanged. */
+  takeCount = 0;
   #spare: Uint8Array | null = null;
 
   /** Reserves `byteCount` more bytes. */
@@ -62,6 +64,7 @@ export class OutputBuffer {
     this.bytes = this.#spare ?? new Uint8Array(CAPACITY_BYTES);
     this.#spare = null;
     this.length = 0;
+    this.takeCount++;
     return taken;
   }
 

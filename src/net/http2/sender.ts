@@ -21,6 +21,8 @@ export class Sender {
   framesSent = 0;
   /** Streams with both data and window, in round-robin order. */
   readonly #ready = new Set<Stream>();
+  /** The last DATA frame of `tryMessage`, and its place in the output buffer. */
+  #lastFrame = { streamId: 0, takeCount: 0, start: 0, length: 0 };
   readonly #outputBytesMax: number;
   readonly #onEnd: (stream: Stream) => void;
 
@@ -60,12 +62,34 @@ export class Sender {
     window.availableBytes -= length;
     stream.sendWindow.availableBytes -= length;
     out.reserve(FRAME_HEADER_BYTES + length);
-    writeFrameHeader(out, length, FrameType.DATA, 0, stream.id);
+    this.#beginOrExtendFrame(stream.id, length);
     out.byte(0);
     out.uint32(payload.length);
     out.raw(payload);
     this.framesSent++;
     return true;
+  }
+
+  /**
+   * Makes room in a DATA frame for a message. Consecutive messages of a stream share a frame,
+   * because Go's client allocates a buffer and wakes a goroutine for each frame.
+   */
+  #beginOrExtendFrame(streamId: number, byteCount: number): void {
+    const { out } = this;
+    const frame = this.#lastFrame;
+    const end = out.length;
+    const isAtEnd = frame.takeCount === out.takeCount &&
+      frame.start + FRAME_HEADER_BYTES + frame.length === end;
+    const fits = frame.length + byteCount <= this.peer.frameBytesMax;
+    if (isAtEnd && fits && frame.streamId === streamId) {
+      frame.length += byteCount;
+      out.length = frame.start;
+      writeFrameHeader(out, frame.length, FrameType.DATA, 0, streamId);
+      out.length = end;
+    } else {
+      this.#lastFrame = { streamId, takeCount: out.takeCount, start: end, length: byteCount };
+      writeFrameHeader(out, byteCount, FrameType.DATA, 0, streamId);
+    }
   }
 
   /** Queues a stream, or ends it at once if it has nothing but its end to send. */
