@@ -59,7 +59,7 @@ export const CREDIT_BYTES = 262_144;
  * While the consumer reads large messages, as from history, the window widens to this many of them.
  * The server can then encode one while the client decodes another.
  */
-export const CREDIT_MESSAGES = 4;
+export const CREDIT_MESSAGES = 32;
 /** The limit of a widened window. */
 export const CREDIT_BYTES_MAX = 4_194_304;
 /**

@@ -18,11 +18,11 @@ import type { Backend } from "../../backend/backend.ts";
 import { responseHeader } from "./header.ts";
 import { historyOf } from "./history.ts";
 import type { History } from "../../proto/history.ts";
-import type { Event, KeyValue } from "../../proto/kv.ts";
 import { type CallContext, requireServing } from "../call_context.ts";
 import { type BidiStream, responsesOf } from "../contract.ts";
 import { create } from "../../proto/codec.ts";
 import { watchLimitOf } from "./watch_limit.ts";
+import { fragmentsOf, splitBetweenRevisions } from "./watch_pieces.ts";
 
 /** The source of watches: a member or a read replica. */
 export interface WatchSource
@@ -152,7 +152,7 @@ export class WatchCall extends BaseStream implements BidiStream<WatchRequest, Wa
   readonly #progressIntervalMs: number;
   readonly #onEnd: () => void;
   readonly #stream: WatchStream;
-  /** The remaining fragments of a response. */
+  /** The remaining pieces of a large response. */
   #pieces: WatchResponse[] = [];
   #onDrained: (() => void) | null = null;
   #progressTimer: Stoppable | null = null;
@@ -261,7 +261,7 @@ export class WatchCall extends BaseStream implements BidiStream<WatchRequest, Wa
     if (this.ended) return null;
     const piece = this.#pieces.shift();
     if (piece !== undefined) return piece;
-    const taken = this.#stream.take();
+    const taken = this.#stream.takeMerged();
     if (!this.#stream.full) this.#noteDrained();
     if (taken === null) {
       if (this.#isLeaving && !this.#stream.ready) this.end(rpcError("stopped"));
@@ -269,8 +269,11 @@ export class WatchCall extends BaseStream implements BidiStream<WatchRequest, Wa
     }
     const response = this.#toMessage(taken);
     if (taken.created && this.#wantsHistory && this.history) response.history = this.history();
-    if (!taken.fragment || taken.events.length < 2) return response;
-    this.#pieces = fragmentsOf(response, FRAGMENT_BYTES);
+    if (taken.events.length < 2) return response;
+    const pieces = splitBetweenRevisions(response);
+    this.#pieces = taken.fragment
+      ? pieces.flatMap((it) => fragmentsOf(it, FRAGMENT_BYTES))
+      : pieces;
     return this.#pieces.shift() ?? null;
   }
 
@@ -346,40 +349,6 @@ export class WatchCall extends BaseStream implements BidiStream<WatchRequest, Wa
       events: [...response.events],
     };
   }
-}
-
-/** An upper bound on an event's encoded size, excluding its keys and values. */
-const EVENT_OVERHEAD_BYTES = 96;
-
-/**
- * Splits a response into fragments of about `bytesMax` bytes; all but the last have `fragment` set.
- * A single event is never split. Ref: etcd v3rpc/watch.go, sendFragments.
- */
-export function fragmentsOf(response: WatchResponse, bytesMax: number): WatchResponse[] {
-  const pieces: Event[][] = [];
-  let piece: Event[] = [];
-  let byteLength = 0;
-  for (const event of response.events) {
-    const eventBytes = bytesOf(event);
-    if (piece.length > 0 && byteLength + eventBytes >= bytesMax) {
-      pieces.push(piece);
-      piece = [];
-      byteLength = 0;
-    }
-    piece.push(event);
-    byteLength += eventBytes;
-  }
-  if (pieces.length === 0) return [response];
-  pieces.push(piece);
-  return pieces.map((events, i) => ({ ...response, events, fragment: i < pieces.length - 1 }));
-}
-
-function bytesOf({ kv, prevKv }: Event): number {
-  return EVENT_OVERHEAD_BYTES + bytesOfKeyValue(kv) + bytesOfKeyValue(prevKv);
-}
-
-function bytesOfKeyValue(kv: KeyValue | undefined): number {
-  return kv === undefined ? 0 : kv.key.length + kv.value.length;
 }
 
 /** A key or the range `[key, rangeEnd)`, and the revision to watch it from. */

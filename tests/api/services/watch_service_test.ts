@@ -1,8 +1,8 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { ANONYMOUS_CONTEXT } from "../../../src/api/call_context.ts";
 import { createServices } from "../../../src/api/services/services.ts";
+import { fragmentsOf } from "../../../src/api/services/watch_pieces.ts";
 import {
-  fragmentsOf,
   LEADER_CHECK_MS,
   PROGRESS_INTERVAL_MS,
   type WatchCall,
@@ -15,7 +15,7 @@ import {
 } from "../../../src/base/limits.ts";
 import { RpcError } from "../../../src/base/rpc_error.ts";
 import { create } from "../../../src/proto/codec.ts";
-import { KeyValue, PutRequest } from "../../../src/proto/kv.ts";
+import { KeyValue, PutRequest, TxnRequest } from "../../../src/proto/kv.ts";
 import { WatchCreateRequest, WatchRequest, WatchResponse } from "../../../src/proto/watch.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 import { LocalMember } from "../../support/local_member.ts";
@@ -45,11 +45,30 @@ Deno.test("WatchCall.take() returns events in order, and null when there are non
   await put(1);
   await put(2);
   await readable;
-  for (const [value, revision] of [[1, 2], [2, 3]]) {
-    const response = call.take();
-    assertEquals(response?.header?.revision, revision);
-    assertEquals(response?.events.map(({ kv }) => kv?.value[0]), [value]);
+  const { header, events } = call.take();
+  assertEquals(header.revision, 3);
+  assertEquals(events.map(({ kv }) => [kv.value[0], kv.modRevision]), [[1, 2], [2, 3]]);
+  assertEquals(call.take(), null);
+  call.end();
+});
+
+Deno.test("WatchCall splits history between revisions, where a client can resume", async () => {
+  const { call, services } = setUp();
+  const success = [1, 2, 3].map((i) => ({
+    requestPut: create(PutRequest, { key: Uint8Array.of(i), value: new Uint8Array(7_000) }),
+  }));
+  for (let i = 0; i < 5; i++) {
+    await services.kv.txn(create(TxnRequest, { success }), ANONYMOUS_CONTEXT);
   }
+  watch(call, { key: Uint8Array.of(1), rangeEnd: Uint8Array.of(4), startRevision: 1 });
+  assertEquals(call.take().created, true);
+  const received = [];
+  for (let response; (response = call.take()) !== null;) {
+    received.push(
+      `${response.header.revision}: ${response.events.map(({ kv }) => kv.modRevision)}`,
+    );
+  }
+  assertEquals(received, ["3: 2,2,2,3,3,3", "5: 4,4,4,5,5,5", "6: 6,6,6"]);
   call.end();
 });
 

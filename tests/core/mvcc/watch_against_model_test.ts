@@ -121,7 +121,7 @@ class Consumer {
   }
 
   take(): boolean {
-    const response = this.stream.take();
+    const response = this.stream.takeMerged();
     if (response === null) return this.stream.ready;
     const { watchId, revision, events } = response;
     assertEquals(response.created && events.length > 0, false);

@@ -439,6 +439,28 @@ Deno.test("WatchHub resumes or cancels late watchers at a compaction, without ga
   }
 });
 
+Deno.test("WatchHub loses none of several late commits to a full queue", () => {
+  const store = new MvccStore();
+  const hub = new WatchHub(store, 0);
+  const stream = hub.openStream(() => {});
+  const received = Array.from({ length: 200 }, () => {
+    stream.create(create(WatchCreateRequest, { key: bytesOf("k") }));
+    stream.take();
+    return [];
+  });
+  for (let i = 0; i < 3; i++) {
+    const txn = store.begin();
+    txn.put(bytesOf("k"), bytesOf(`${i}`), 0n);
+    txn.end();
+  }
+  hub.deliver({ units: Infinity });
+  assert(stream.full);
+  for (let response; (response = stream.take()) !== null;) {
+    received[response.watchId].push(response.events.map(({ kv }) => kv.modRevision));
+  }
+  for (const responses of received) assertEquals(responses, [[2, 3, 4]]);
+});
+
 Deno.test("WatchHub sends no progress while late watchers have undelivered events", () => {
   const store = new MvccStore();
   const hub = new WatchHub(store, 1);

@@ -202,11 +202,21 @@ export const MACHINE_MUTANTS: readonly Mutant[] = [
   {
     name: "late watchers skip a revision",
     file: "core/mvcc/watch/watch_hub.ts",
-    search: "else this.#beginMatch(++this.#lateRevision);",
-    replace: "else this.#lateRevision = 0;",
+    search: "this.#beginMatch(this.#lateRevision);",
+    replace: "this.#lateRevision = 0;",
     caughtBy: [
       "core/mvcc/watch_stream_test.ts",
       "WatchHub resumes or cancels late watchers at a compaction, without gaps",
+    ],
+  },
+  {
+    name: "a full queue drops all but the last of several late commits",
+    file: "core/mvcc/watch/watch_stream.ts",
+    search: "watcher.nextRevision = events[0].kv!.modRevision;",
+    replace: "watcher.nextRevision = revision;",
+    caughtBy: [
+      "core/mvcc/watch_stream_test.ts",
+      "WatchHub loses none of several late commits to a full queue",
     ],
   },
   {

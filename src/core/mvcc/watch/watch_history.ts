@@ -7,6 +7,11 @@ import type { StoreView } from "../store_view.ts";
 import type { Watcher } from "./watcher.ts";
 import { EventType, type KeyValue } from "../../../proto/kv.ts";
 
+/**
+ * The size that responses are merged up to, and split at. Smaller ones cost more per event, and
+ * those of twice this size no longer fit the buffers that the protocols reuse.
+ */
+export const RESPONSE_BYTES = 32_768;
 /** One response holds the events of at most this many revisions, as in etcd. */
 const BATCH_REVISIONS_MAX = 1000;
 /** A response ends at the first revision boundary after this many bytes of events. */

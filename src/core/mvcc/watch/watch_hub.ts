@@ -12,7 +12,7 @@ import { RECORD_HEADER_BYTES } from "../record.ts";
 import type { RecordReader } from "../record_log.ts";
 import type { Segment } from "../segment.ts";
 import type { MvccStore, StoreListener } from "../store.ts";
-import { dataBytes, makeEvent } from "./watch_history.ts";
+import { dataBytes, makeEvent, RESPONSE_BYTES } from "./watch_history.ts";
 import { type StreamHub, WatchStream } from "./watch_stream.ts";
 import { NONE_PENDING, type Watcher } from "./watcher.ts";
 import { WatcherIndex } from "./watcher_index.ts";
@@ -27,6 +27,8 @@ const WATCHER_UNITS = 5;
 const GATHERED_EVENTS_MAX = 4_000_000;
 /** The records and events matched during a commit, some tens of milliseconds of work. */
 const MATCH_AT_ONCE_UNITS = 65_536;
+/** The most commits that a late hub gathers into one response. */
+const LATE_COMMITS_MAX = 16;
 /** The budget for catching up late watchers just before a compaction. */
 const COMPACTION_UNITS = 20_000 * WATCHER_UNITS;
 
@@ -36,6 +38,7 @@ const COMPACTION_UNITS = 20_000 * WATCHER_UNITS;
  * A commit is delivered synchronously to at most {@linkcode WATCHERS_AT_ONCE_MAX} watchers, which
  * bounds the delay of a write. If more match, or the commit is very large, the hub is _late_:
  * `deliver` serves the rest in slices, and then replays later commits from the log, in order.
+ * It gathers several of those into one response per watcher, so that it catches up.
  */
 export class WatchHub implements StoreListener, StreamHub {
   readonly store: MvccStore;
@@ -47,8 +50,10 @@ export class WatchHub implements StoreListener, StreamHub {
   /** Watchers with pending events of the current commit, and how many of them have been served. */
   #touched: Watcher[] = [];
   #givenCount = 0;
-  /** The revision being delivered while the hub is late, otherwise 0. */
+  /** The first revision being delivered while the hub is late, otherwise 0. */
   #lateRevision = 0;
+  /** The last revision being delivered while the hub is late. */
+  #throughRevision = 0;
   readonly #watchersAtOnceMax: number;
   readonly #gatheredEventsMax: number;
   readonly #matchAtOnceUnits: number;
@@ -138,7 +143,7 @@ export class WatchHub implements StoreListener, StreamHub {
       this.#give(revision, { units: this.#watchersAtOnceMax * WATCHER_UNITS });
       if (this.#touched.length === 0) return;
     }
-    this.#lateRevision = revision;
+    this.#lateRevision = this.#throughRevision = revision;
     this.onLate();
   }
 
@@ -202,15 +207,30 @@ export class WatchHub implements StoreListener, StreamHub {
 
   #deliver(budget: StepBudget): boolean {
     while (this.isLate) {
-      if (!this.#matchMore(this.#lateRevision, budget)) return false;
+      if (!this.#matchMore(this.#throughRevision, budget)) return false;
       // Too many events make the watchers read history instead.
       if (!this.isLate) break;
-      this.#give(this.#lateRevision, budget);
+      if (this.#mayGatherNext()) {
+        this.#unmatched = this.store.log.readFrom(++this.#throughRevision);
+        continue;
+      }
+      this.#give(this.#throughRevision, budget);
       if (this.#touched.length > 0) return false;
-      if (this.#lateRevision === this.store.revision) this.#lateRevision = 0;
-      else this.#beginMatch(++this.#lateRevision);
+      if (this.#throughRevision === this.store.revision) this.#lateRevision = 0;
+      else {
+        this.#lateRevision = ++this.#throughRevision;
+        this.#beginMatch(this.#lateRevision);
+      }
     }
     return true;
+  }
+
+  /** Whether the next commit may join the gathered events, of which none is delivered yet. */
+  #mayGatherNext(): boolean {
+    const commitCount = this.#throughRevision - this.#lateRevision + 1;
+    return this.#touched.length > 0 && this.#givenCount === 0 &&
+      this.#throughRevision < this.store.revision &&
+      commitCount < LATE_COMMITS_MAX && this.#gatheredBytes < RESPONSE_BYTES;
   }
 
   /**

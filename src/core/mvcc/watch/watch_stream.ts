@@ -2,7 +2,7 @@ import { compareBytes, EMPTY_BYTES } from "../../../base/bytes.ts";
 import { WATCH_QUEUE_RESPONSES_MAX, WATCHES_PER_STREAM_MAX } from "../../../base/limits.ts";
 import { isFromKey, isSingleKey, keyInterval } from "../key_interval.ts";
 import type { Event } from "../results.ts";
-import { eventBytes, readHistory } from "./watch_history.ts";
+import { eventBytes, readHistory, RESPONSE_BYTES } from "./watch_history.ts";
 import type { StoreView } from "../store_view.ts";
 import {
   type WatchCancelReason,
@@ -243,12 +243,34 @@ export class WatchStream implements WatcherOwner {
       this.#catchUp(this.#nextUnsynced());
       if (this.#queue.length > 0) break;
     }
-    const taken = this.#queue.shift() ?? null;
-    if (taken === null) this.#notified = false;
-    else {
-      this.#hub.takenEventCount += taken.events.length;
-      this.#queuedBytes -= this.#bytesOf(taken);
+    if (this.#queue.length > 0) return this.#shift();
+    this.#notified = false;
+    return null;
+  }
+
+  /**
+   * Like `take`, but adds the same watcher's events that are next in the queue, as after a burst
+   * of commits. A client spends more time on a response than on an event.
+   */
+  takeMerged(): WatchResponse | null {
+    const first = this.take();
+    if (first === null || !continues(first, this.#queue[0])) return first;
+    const merged = { ...first, events: [...first.events] };
+    let byteLength = this.#bytesOf(first);
+    while (continues(first, this.#queue[0])) {
+      byteLength += this.#bytesOf(this.#queue[0]);
+      if (byteLength > RESPONSE_BYTES) break;
+      const { revision, events } = this.#shift();
+      merged.revision = revision;
+      merged.events.push(...events);
     }
+    return merged;
+  }
+
+  #shift(): WatchResponse {
+    const taken = this.#queue.shift()!;
+    this.#hub.takenEventCount += taken.events.length;
+    this.#queuedBytes -= this.#bytesOf(taken);
     return taken;
   }
 
@@ -318,12 +340,12 @@ export class WatchStream implements WatcherOwner {
   }
 
   /**
-   * Queues a commit's events for a synced watcher. If the queue is full, the watcher reads them
-   * from history later.
+   * Queues a synced watcher's events through `revision`. If the queue is full, the watcher reads
+   * them from history later.
    */
   offer(watcher: Watcher, revision: number, events: readonly Event[]): void {
     if (this.full) {
-      watcher.nextRevision = revision;
+      watcher.nextRevision = events[0].kv!.modRevision;
       this.fallBehind(watcher);
       return;
     }
@@ -345,6 +367,11 @@ export class WatchStream implements WatcherOwner {
     this.#queuedBytes = 0;
     this.#hub.forget(this);
   }
+}
+
+/** Whether both responses carry events of the same watcher. */
+function continues(first: WatchResponse, next: WatchResponse | undefined): boolean {
+  return next?.watchId === first.watchId && first.events.length > 0 && next.events.length > 0;
 }
 
 function response(

@@ -33,8 +33,8 @@ export const NONE_PENDING: Event[] = [];
 /** The stream that receives a watcher's events. */
 export interface WatcherOwner {
   /**
-   * Queues a commit's events for a synced watcher. If the queue is full, the watcher reads them
-   * from history later.
+   * Queues a synced watcher's events through `revision`. If the queue is full, the watcher reads
+   * them from history later.
    */
   offer(watcher: Watcher, revision: number, events: readonly Event[]): void;
   /** Makes a watcher unsynced, so that it reads history from its `nextRevision`. */
