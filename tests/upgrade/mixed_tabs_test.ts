@@ -212,9 +212,35 @@ async function shareReplica([holder, other], endpoint: string, key: string): Pro
   await until(() =>
     inPage(holder, 'return replica.status.state === "closed" && view.value === 0;')
   );
-  const isErased =
-    'return !(await indexedDB.databases()).some(({ name }) => name.includes("-copy-"));';
-  await until(() => inPage(other, isErased));
+}
+
+/** A script that lists the stored copies and their erasure markers. */
+const LIST_COPIES = `const copies = (await indexedDB.databases()).map(({ name }) => name)
+  .filter((name) => name.includes("-copy-"));`;
+
+function untilDeleted(tab): Promise<void> {
+  return until(() => inPage(tab, `${LIST_COPIES} return copies.length === 0;`));
+}
+
+/**
+ * A worker of 0.6.0 calls `commit()`. If a sign-out ends it at that moment, WebKit blocks the
+ * deletion, and every later request to open, until the tab closes (bug 324094). The marker is
+ * removed only if the copy was emptied first.
+ */
+function untilDeletedOrBlocked(tab): Promise<void> {
+  const script = `${LIST_COPIES}
+    if (copies.length === 0) return true;
+    if (copies.some((name) => name.endsWith(" to erase"))) return false;
+    return await new Promise((resolve) => {
+      const request = indexedDB.open(copies[0]);
+      request.onupgradeneeded = () => request.transaction.abort();
+      request.onsuccess = request.onerror = () => {
+        request.result?.close();
+        resolve(false);
+      };
+      setTimeout(resolve, 5000, true);
+    });`;
+  return until(() => inPage(tab, script));
 }
 
 Deno.test("tabs of 0.6.0 share a store and a replica", { ignore: !hasHistory }, async (t) => {
@@ -229,8 +255,10 @@ Deno.test("tabs of 0.6.0 share a store and a replica", { ignore: !hasHistory }, 
       const url = `http://127.0.0.1:${site.addr.port}`;
       const [old, current] = [await open(`${url}/old/`), await open(`${url}/current/`)];
       await shareStore([old, current]);
-      await shareReplica([old, current], clientUrl, `${name}/first`);
-      await shareReplica([current, old], clientUrl, `${name}/second`);
+      await shareReplica([current, old], clientUrl, `${name}/first`);
+      await untilDeleted(old);
+      await shareReplica([old, current], clientUrl, `${name}/second`);
+      await (name === "WebKit" ? untilDeletedOrBlocked : untilDeleted)(current);
     };
     await t.step({ name: `in ${name}`, ignore: lacks(...needs), fn });
   }
