@@ -41,7 +41,7 @@ const LOAD = `${ROOT}bench/support/coordination_load.ts`;
 
 /** A running cluster. */
 interface Servers {
-  /** The leader's is first. */
+  /** The client URLs, starting with the leader's. */
   readonly urls: string[];
   readonly cpuMicros: () => number;
   /** Writes the history for `catch-up` once, and returns its first revision. */

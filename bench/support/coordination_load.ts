@@ -16,7 +16,7 @@ import { median } from "./median.ts";
 export interface Load {
   readonly kind: keyof typeof LOADS;
   readonly key: string;
-  /** They are spread over the members, starting with the leader. */
+  /** The number of connections, which are spread over the members, starting with the leader. */
   readonly connections: number;
   /** The watchers or contenders, which are spread over the connections. */
   readonly callers: number;

@@ -14,8 +14,7 @@ export class ReplicaLink {
   }
 
   /**
-   * The replica's endpoint. It tries the running members in turn, and leads nowhere while it is
-   * cut.
+   * The replica's endpoint. It dials the running members in turn, and none while the link is cut.
    */
   readonly dial = (): Channel => {
     const { running } = this.#playground;

@@ -48,8 +48,9 @@ export async function* responsesOf<A>(
 }
 
 /**
- * Passes a stream's responses to `send` until it ends. All that are ready are sent in one turn, and
- * so share a frame, unless `send` returns a promise to wait for. The rest stay in the service.
+ * Passes a stream's responses to `send` until the stream ends. Responses that are ready go out in
+ * one turn, so they share a frame. While a promise from `send` is pending, later responses stay in
+ * the service.
  */
 export async function sendResponses<A>(
   stream: Omit<BidiStream<never, A>, "send">,

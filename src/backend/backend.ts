@@ -158,7 +158,10 @@ export interface MakesSpace {
 export interface BlockedExpiry {
   /** These are the leases that end by this reading of the lease clock. */
   readonly endMs: number;
-  /** Safety: the locks among them stay visible, or a waiter would take itself for the holder. */
+  /**
+   * The leases that stay visible although they are due. Safety: if a lock holder's key were hidden,
+   * the next waiter would conclude that it holds the lock.
+   */
   readonly spared: SparedLeases;
   /** Why the expiry cannot be written. */
   readonly error: RpcError;

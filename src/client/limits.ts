@@ -56,16 +56,13 @@ export const RESPONSE_BYTES_MAX = 1_073_741_824;
 /** The flow-control window of a stream: bytes that the server may send ahead of the consumer. */
 export const CREDIT_BYTES = 262_144;
 /**
- * While the consumer reads large messages, as from history, the window widens to this many of them.
- * The server can then encode one while the client decodes another.
+ * For large messages, such as a replay of history, a stream's flow-control window grows to hold
+ * this many. The server can then encode one while the client decodes another.
  */
 export const CREDIT_MESSAGES = 32;
 /** The limit of a widened window. */
 export const CREDIT_BYTES_MAX = 4_194_304;
-/**
- * The window of a snapshot, whose transfer would otherwise stall for a round trip after each
- * message.
- */
+/** The flow-control window of a snapshot. A small one would cost a round trip per message. */
 export const SNAPSHOT_CREDIT_BYTES = 8_388_608;
 /** The default number of keys per request of `entries`. */
 export const PAGE_SIZE = 1_000;

@@ -24,8 +24,8 @@ interface HoldOptions extends Pick<LockOptions, "mode" | "steal" | "signal"> {
   /** Exempts the lock from the invariant above. Only for a browser that does not release it. */
   readonly keepsInCache?: boolean;
   /**
-   * Whether a suspension ends the wait. The work then starts on the page's return, with the lock
-   * lost.
+   * Whether to stop waiting for the lock when the page enters the back/forward cache. The work then
+   * starts when the page returns, with the lock already reported as lost.
    */
   readonly givesUpInCache?: boolean;
 }

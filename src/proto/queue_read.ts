@@ -14,7 +14,8 @@ export const QueueRead: MessageSchema<QueueRead> = new MessageSchema<QueueRead>(
 /** What a serverless instance knows about the entries that a {@linkcode QueueRead} returns. */
 export interface QueueState {
   /**
-   * If some are past their date: the time until the instance ends them, unless they are renewed.
+   * If the leases of some entries are past their deadline: the time until the instance revokes
+   * them, unless they are renewed.
    */
   overdueMs: number;
 }

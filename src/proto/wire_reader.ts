@@ -9,7 +9,9 @@ import * as WireType from "./wire_type.ts";
  */
 export const MESSAGE_DEPTH_MAX = 260;
 
-/** Joins the halves of an ID. Arithmetic on bigints would allocate at each step. */
+/**
+ * A scratch buffer that joins the 32-bit halves of an ID. Bigint arithmetic would allocate more.
+ */
 const ID_BITS = /* @__PURE__ */ new DataView(/* @__PURE__ */ new ArrayBuffer(8));
 
 /**

@@ -65,7 +65,8 @@ async function runChild(
 ): Promise<number> {
   let child: ChildProcess;
   const status = await untilSignal(async (signal) => {
-    // It starts after the listeners, or a signal between the two would end this process alone.
+    // The child starts after the signal listeners. Otherwise an early signal would end this process
+    // and leave the child running.
     child = spawn(path, args, options);
     // After `child.kill`, Deno reports that signal even if the child handles it and exits with 0.
     const forward = () => {

@@ -49,7 +49,7 @@ export interface ContractOptions {
 export async function runContract(host: Host, options: ContractOptions): Promise<Findings> {
   const load = await scaled(() => import("./load.ts"), importPackedLoad)();
   const faults = faultsOf(host, options);
-  // A browser host reopens only its tabs, so its server would never lose the pin.
+  // A browser host restarts only its tabs, so its server would stay pinned to level 5.
   const isBrowser = "backAndForward" in host.faults;
   const level = options.level ?? (faults.includes("previousRelease") && !isBrowser ? 5 : 6);
   if (level === 5) Deno.env.set(LEVEL_VARIABLE, "5");

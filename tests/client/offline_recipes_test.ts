@@ -1,4 +1,6 @@
-/** A recipe honours `signal` and `deadlineMs` wherever in its start the network goes silent. */
+/**
+ * A recipe honours `signal` and `deadlineMs`, at whichever request the network stops responding.
+ */
 import { assertEquals } from "@std/assert";
 import * as kvorum from "../../src/client/mod.ts";
 import { Deployment } from "../backend/serverless/deployment.ts";
@@ -29,7 +31,7 @@ const RECIPES = {
   "DoubleBarrier.enter": (session, wait) => DoubleBarrier.enter(session, "free", 2, wait),
   rateLimit: ({ client }, wait) =>
     kvorum.rateLimit(client, "free", { count: 5, perSeconds: 60, cost: 2, ...wait }),
-  // No signal cancels a commit that was sent, so the network goes silent among the reads.
+  // A signal cannot cancel a commit that was sent, so the network must fail during the reads.
   transact: ({ client }, wait) =>
     kvorum.transact(client, async (keys) => {
       for (let i = 0; i < 8; i++) await keys.get(`free/${i}`);

@@ -124,7 +124,8 @@ Deno.test("a cancelled lock is held until all processes of its program have exit
     // Only its ancestry shows that the second belongs to the program.
     const tools = target === "command" ? ["orphan", "bare", "child"] : ["orphan", "child"];
     for (const tool of tools) await job.pidOf(tool);
-    // By its first listing, the command can tell a signal to its group from one to itself.
+    // After its first process listing, the command can tell whether a signal went to its whole
+    // group.
     await untilChildExits(job.pid);
     Deno.kill(target === "command" ? job.pid : -job.pid, "SIGTERM");
     await job.untilWaiting();
@@ -232,7 +233,7 @@ Deno.test("a lost lock, or the death of a script, stops the script's children", 
 });
 
 Deno.test("a program that survives SIGTERM has ended when the next holder starts", async () => {
-  // A `LocalMember` expires no lease.
+  // A `LocalMember` never expires a lease, so this needs a real server.
   await using cluster = new LocalCluster(1);
   await cluster.start();
   await using job = startJob("trap : TERM; sh tool.sh child; true", {

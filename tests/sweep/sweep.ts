@@ -10,7 +10,7 @@ export type RunResult =
     readonly coverageRuns?: number;
   };
 
-/** One seed in this many runs twice. The seed decides, so a replay repeats the same runs. */
+/** One seed in this many runs twice. The choice depends on the seed, so a replay makes it too. */
 const REPEAT_INTERVAL = 20;
 /** Fewer runs may miss a rare event by chance. */
 const COVERAGE_RUNS_MIN = 200;

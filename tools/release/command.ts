@@ -43,7 +43,7 @@ export async function buildCommand(root: string, directory: string): Promise<Inn
     type: "module",
     engines: { node: ">=20" },
     bin: { kvorum: "bin/kvorum.js" },
-    // Deno cannot read scripts from the archives in which Yarn keeps packages.
+    // Deno cannot read scripts from Yarn's package archives, so Yarn must extract this package.
     preferUnplugged: true,
     // Deno's binaries in the tested version. The package `deno` has an install script, which pnpm
     // rejects.

@@ -26,7 +26,8 @@ const NOT_DEPENDENCIES = /^(@(aws-sdk|smithy)\/|(@types\/)?react@)/;
 /** An import of `@std`, except in the example of a doc comment. */
 const STD_IMPORT = /^(?! *\* ).*\b(?:from |import\()"(@(?:std\/|jsr\/std__)[^"]+)"/gm;
 /**
- * The doc comment of a class member, which esbuild keeps. Editors read it from the declarations.
+ * Matches the doc comment of a class member, which esbuild keeps. Scripts do not need it, because
+ * editors read the declaration files.
  */
 const MEMBER_COMMENT = /^ +\/\*\*(?:[^*]|\*(?!\/))*\*\/\n/gm;
 /**

@@ -73,11 +73,10 @@ export function guardPages(
 }
 
 /**
- * Whether a page of another origin only checks that the server is reachable, as the client does
- * after it has abandoned a connection. That request names no origin, so even an allowed page would
- * log a 403.
- *
- * Safety: it reaches no handler, and the page cannot read the response.
+ * Whether a cross-origin request only probes that the server is reachable, as the client does after
+ * it abandons a connection. A probe has no `Origin` header, so without this exception even an
+ * allowed page would log a 403. Safety: a probe reaches no handler, and the page cannot read the
+ * response.
  */
 function isReachabilityProbe(request: Request): boolean {
   const { method, headers } = request;

@@ -31,7 +31,7 @@ export async function forwardKvConnect(
   if (request.method !== "POST") return errorResponse(STATUS_CODE.MethodNotAllowed, NOT_POST);
   const field = (name: string) => request.headers.get(name);
   const relayed = {
-    // The cluster does not know the replica's base path.
+    // The cluster does not know the replica's base path, so the relayed URL omits it.
     url: basePathOf(request) === "" ? request.url : new URL(path, request.url).href,
     authorization: field("authorization") ?? "",
     databaseId: field("x-denokv-database-id") ?? field("x-transaction-domain-id") ?? "",

@@ -163,7 +163,7 @@ export class IdleWorkers {
       const message = "kvorum: a store that hibernates cannot wait for a due time; watch the queue";
       throw new RpcError(GrpcCode.UNIMPLEMENTED, message);
     }
-    // Rounding can leave an offer unexpired with no time left, which must not spin at one instant.
+    // Rounding can leave an unexpired offer with 0 ms left. A minimum delay prevents a busy loop.
     this.#timer = clock.after(Math.max(1, Math.ceil(delayMs)), () => this.#check());
   }
 

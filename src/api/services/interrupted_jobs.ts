@@ -1,7 +1,8 @@
 /**
- * Finds the interrupted jobs that `Next` misses. That command compares the numbers of records and
- * claims, which is part of the log's format, and the queue `QUEUE/hands` adds keys among the
- * claims.
+ * Finds the interrupted jobs that the `Next` command misses. `Next` detects them by comparing the
+ * number of active jobs with the number of claims. A queue named `QUEUE/hands` stores _foreign
+ * keys_ in the range of the claims, and so distorts that count. The comparison is part of the log's
+ * format and cannot change.
  */
 import { latin1 } from "../../base/bytes.ts";
 import type { MvccStore } from "../../core/mvcc/store.ts";
@@ -9,7 +10,7 @@ import { firstActiveKeys } from "../../core/state_machine/jobs/queue_head.ts";
 import { JOB_ID, type QueueKeys } from "../../core/state_machine/jobs/queue_keys.ts";
 
 const PRIORITY_DIGITS = 5;
-/** The search for foreign keys passes the claims of at most this many priorities. */
+/** The search for foreign keys gives up after skipping the claims of this many priorities. */
 const PRIORITIES_MAX = 16;
 
 /** Whether the queue has foreign keys among its claims, and a claimed job without a worker. */
@@ -18,7 +19,10 @@ export function hasHiddenInterruptedJob(store: MvccStore, keys: QueueKeys): bool
   return firstActiveKeys(store, keys, Infinity).some((key) => !store.get(keys.claimKeyOf(key)));
 }
 
-/** Such a key is a priority, so it sorts before all claims that begin with the same digits. */
+/**
+ * A foreign key sorts before all claims that begin with the same priority digits, so only the first
+ * key of each priority is checked.
+ */
 function hasForeignClaimKeys({ tree, table }: MvccStore, keys: QueueKeys): boolean {
   for (let from = "0", count = 0; count < PRIORITIES_MAX; count++) {
     const { key: start, rangeEnd: end } = keys.between("hands", from);

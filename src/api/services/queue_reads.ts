@@ -1,4 +1,7 @@
-/** Serves `RangeRequest.queue`, with which a lock reads its line without the data beside it. */
+/**
+ * Serves `RangeRequest.queue`, with which a lock reads its queue's entries and skips other keys
+ * under the same prefix.
+ */
 import type { Backend } from "../../backend/backend.ts";
 import { equalBytes, latin1, latin1Bytes, prefixEnd } from "../../base/bytes.ts";
 import { folderOf, isQueueKey, queueFolders } from "../../base/queue_key.ts";
@@ -7,10 +10,10 @@ import { NO_LEASE, type RangeResult } from "../../core/mvcc/results.ts";
 import type { Machine } from "../../core/state_machine/machine.ts";
 import { type RangeRequest, type RangeResponse, SortOrder, SortTarget } from "../../proto/kv.ts";
 
-/** The index is read in one step, so a request for more entries is served by a scan in slices. */
+/** An index read blocks the event loop, so a request for more entries uses a sliced scan. */
 const INDEXED_ENTRIES_MAX = 2_048;
 
-/** Selects the entries of a request's queue in a scan. */
+/** Returns the filter with which a scan keeps only the entries of the requested queue. */
 export function queueFilter({ key }: RangeRequest): RecordFilter {
   const folders = queueFolders(latin1(key));
   return (segment, offset) => {
@@ -21,7 +24,7 @@ export function queueFilter({ key }: RangeRequest): RecordFilter {
   };
 }
 
-/** Gives the result of that scan from the index of queues, or null if the index cannot. */
+/** Reads a queue's entries from the queue index. Returns null if the request needs a scan. */
 export function readIndexedQueue(
   { store, leases: { queues } }: Machine,
   request: RangeRequest,
@@ -48,7 +51,8 @@ export function readIndexedQueue(
 }
 
 /**
- * Safety: the index returns keys of the whole prefix, so permissions must have been checked for it.
+ * Whether the index can serve a request. Safety: the index returns keys of the whole prefix, so the
+ * request, whose range was authorized, must cover the whole prefix.
  */
 function fitsIndex(request: RangeRequest): boolean {
   const { key, rangeEnd, limit, sortTarget, sortOrder } = request;

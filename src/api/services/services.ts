@@ -88,7 +88,7 @@ export interface CallServices extends ServiceSet {
   readonly closed: AbortSignal;
 }
 
-/** The services with what the HTTP protocols need. */
+/** {@linkcode CallServices}, plus the parts that only the HTTP protocols need. */
 export interface Services extends CallServices, HttpServiceSet {
   readonly logins: Logins;
   readonly kvConnect: KvConnect;

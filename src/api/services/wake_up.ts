@@ -166,8 +166,9 @@ class HeldStream extends ForwardingStream<object, object> {
   }
 
   override send(request: object): void {
-    // An instance without watchers does not poll. Its first watch would be checked against outdated
-    // permissions and, without a start revision, would replay what was written before it.
+    // An instance without watchers does not poll, so it must catch up before its first watch. That
+    // watch would otherwise be checked against outdated permissions, and could replay earlier
+    // writes.
     const createsWatch = Boolean((request as WatchRequest).createRequest);
     const isStrict = createsWatch && !this.#backend.machine.isObserved;
     const refreshed = this.#backend.onDemand?.refresh(isStrict) ?? null;

@@ -44,7 +44,7 @@ const HEADERS: Readonly<Record<string, string>> = {
 
 /** The script of the placeholder page below. */
 const RELOAD = "setTimeout(() => location.reload(), 2000)";
-/** Its style sheet. */
+/** The style sheet of the placeholder page. */
 const STYLE =
   "body { font: 1rem/1.5 system-ui; max-width: 40rem; margin: 4rem auto; padding: 1rem }";
 

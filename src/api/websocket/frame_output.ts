@@ -16,8 +16,8 @@ import type { MessageSchema } from "../../proto/schema.ts";
 import { rpcError } from "../errors.ts";
 
 /**
- * A turn's responses are flushed at about this size. The client can then read them while the rest
- * are encoded, and the buffer stays small enough to be kept.
+ * Responses are flushed at about this size, without waiting for the end of the turn. The client can
+ * then read them while the rest are encoded, and the buffer stays small enough to reuse.
  */
 const FRAME_BYTES = 49_152;
 /** A buffer that has grown past this is released: thousands of idle connections must stay cheap. */
@@ -112,7 +112,8 @@ export class FrameOutput {
       writeHead(id, writer);
       const start = writer.beginPart();
       encode(schema, message, writer);
-      // The writer checks its limit only when it grows, and it may have grown for earlier messages.
+      // The writer checks its limit only when its buffer grows. Earlier messages may have grown the
+      // buffer already, so the limit is checked here too.
       if (writer.length > writer.bytesMax) throw new FullWriterError();
       const byteLength = writer.length - start;
       writer.endPart(start);

@@ -73,8 +73,8 @@ export async function bootstrapFromSnapshot(
       return segment;
     });
     await storage.saveSnapshot(manifest, counted);
-    // Safety: last, because a member with an identity and no snapshot would bootstrap an empty
-    // store.
+    // Safety: the identity is saved last. After a crash, a member with an identity but no snapshot
+    // would bootstrap an empty store.
     await storage.saveIdentity(encodeIdentity(identity));
   } finally {
     await storage.close();

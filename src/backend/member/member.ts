@@ -64,7 +64,7 @@ import type { MemberCounts, MemberStatus } from "../status.ts";
 export class Member implements Backend, AsyncDisposable {
   readonly clusterId: ClusterId;
   readonly memberId: MemberId;
-  /** The name that it was opened with. The member table may still have an earlier one. */
+  /** The name that this member was opened with. The member table may still have an older one. */
   readonly name: string;
   /** The ID of this member's storage. */
   readonly instanceId: Uint8Array;
@@ -423,9 +423,9 @@ export class Member implements Backend, AsyncDisposable {
   }
 
   /**
-   * Has the peer `by` dial a URL.
-   * @throws {MemberError} unless the peer has reached this member there. The reason is
-   * "not capable" if its release has no such check.
+   * Requests that the peer `by` dial `url`, to confirm that this member is reachable there.
+   * @throws {MemberError} if it is not. The reason is "not capable" if the peer's release lacks
+   * this check.
    */
   async confirmPeerUrl(by: MemberId, url: string): Promise<void> {
     const target = { to: by, mayBeUnknown: true };

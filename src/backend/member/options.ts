@@ -57,8 +57,8 @@ export interface MemberOptions {
   /** The identity for unused storage, or a function that is called only in that case. */
   readonly bootstrap: Bootstrap | ((storage: UnusedStorage) => Promise<Bootstrap>);
   /**
-   * Called for an initial member whose identity was stored earlier, as by a restore, at every start
-   * until it has had a term. It throws to prevent the start.
+   * Throws to prevent the start of an initial member whose identity is already stored, for example
+   * by a restore. It is called at every start until the member has stored a Raft term.
    */
   readonly checkBootstrap?: (identity: MemberIdentity) => void | Promise<void>;
   /**

@@ -17,8 +17,9 @@ export interface CallOptions {
   /** The member to call. Default: the current leader. */
   readonly to?: MemberId;
   /**
-   * Whether the member `to` may predate the method. It then responds with "not leader", or as the
-   * leader with "timed out", and the call fails with "not capable". The handler must use neither.
+   * Set if the member `to` may run a release without this method. Such a member responds with "not
+   * leader", or with "timed out" if it is the leader. Both are then reported as "not capable", so
+   * the method's handler must not use those two reasons.
    */
   readonly mayBeUnknown?: boolean;
 }

@@ -10,9 +10,9 @@ import { streamRange } from "../kv/stream_range.ts";
 import { compare, op } from "../kv/txn.ts";
 import type { KeyFile, KeyFileEntry } from "./key_file.ts";
 
-/** The TTLs that an export requests at once, well below a connection's limit of pending calls. */
+/** How many TTLs an export requests at once: well below a connection's limit of pending calls. */
 const PAGE_KEYS_MAX = 512;
-/** The keys and values that an export holds meanwhile. */
+/** The most bytes of keys and values that an export buffers while it waits for their TTLs. */
 const PAGE_BYTES_MAX = 8_388_608;
 /** The size of one import transaction, well below the default request limit. */
 const BATCH_BYTES_MAX = 524_288;

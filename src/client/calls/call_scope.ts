@@ -1,11 +1,11 @@
 import type { KvorumClient } from "../client.ts";
 
 /**
- * Identifies the calls of a client that may share a request or wait for each other. That is all of
- * them, except on Cloudflare: each request of a Worker, and each storage transaction of an object,
- * has its own scope.
+ * Returns an object that identifies the calls that may share a request or wait for each other.
+ * Normally all calls of a client have one scope. On Cloudflare, each request of a Worker and each
+ * storage transaction of a Durable Object has its own.
  *
- * @param owner What the calls must have in common, if not the client.
+ * @param owner The object whose calls are grouped. Defaults to the client.
  */
 export function scopeOf(client: KvorumClient, owner: object = client): object {
   const scopes = client.status.scopes();

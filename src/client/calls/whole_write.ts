@@ -1,8 +1,8 @@
 import type { ConnectionStatus } from "../transport/connection_status.ts";
 
 /**
- * Marks a write of several steps. A Worker's request ends when no call is in flight, so it would
- * otherwise drop such a write between two steps if the caller does not await it.
+ * Keeps the host alive during a write of several calls. A Worker's request ends when no call is in
+ * flight, so a write that the caller does not await could otherwise stop between two calls.
  */
 export function asWholeWrite<T>(
   { status }: { readonly status: ConnectionStatus },

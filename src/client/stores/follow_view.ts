@@ -16,9 +16,9 @@ interface ViewSource<T> {
 }
 
 /**
- * Reports a view's values and failures until the signal aborts. A component cannot repeat a call,
- * so a failed view is reopened: soon after an outage, and after a refusal once the login may
- * differ.
+ * Reports a view's values and failures until the signal aborts. A UI component cannot retry, so a
+ * failed view is reopened here: shortly after an outage, or, if the server rejected it, after the
+ * next reconnection or change of user.
  */
 export async function followView<T>(
   client: KvorumClient,

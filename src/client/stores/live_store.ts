@@ -64,7 +64,7 @@ export class TaskStore<T> implements LiveStore<T> {
    * opposite. Starting and stopping are deferred, so that neither causes a request.
    */
   readonly subscribe = (listener: () => void): () => void => {
-    // One function may subscribe twice.
+    // The wrapper lets the same listener subscribe twice, and unsubscribe separately.
     const subscription = () => listener();
     this.#listeners.add(subscription);
     this.#clock.defer(() => this.#startOrStop());
@@ -100,7 +100,7 @@ export class TaskStore<T> implements LiveStore<T> {
       try {
         if (this.#listeners.has(listener)) listener();
       } catch (error) {
-        // As with an event listener, the runtime reports the error, and the others are still told.
+        // Throwing later lets the runtime report the error, while the other listeners still run.
         this.#clock.defer(() => {
           throw error;
         });

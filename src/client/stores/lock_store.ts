@@ -42,7 +42,8 @@ export function lockStore(
     try {
       await lock(client, name, { ...options, signal }, async (held) => {
         held.signal.throwIfAborted();
-        // Safety: `lock` rejects only after its clean-up, when the lock may have another holder.
+        // Safety: `lock` rejects only after its clean-up, when another client may hold the lock
+        // already. So the loss is reported as soon as the signal aborts.
         held.signal.addEventListener("abort", () => set(settled(null, held.signal.reason)));
         set(settled(held));
         await aborted(held.signal);

@@ -5,7 +5,7 @@ import { type KeysByName, Live } from "../recipes/live/live.ts";
 import { followView } from "./follow_view.ts";
 import { type LiveStore, loading, TaskStore } from "./live_store.ts";
 
-/** A view changes its map in place, so each change gets a new wrapper instead of a copy. */
+/** A view mutates its map. A new wrapper per change signals the change without copying the map. */
 export interface RangeKeys {
   readonly keys: KeysByName;
 }

@@ -9,14 +9,14 @@ export const UPSTREAM_EVENT = "upstream";
 
 const states = /* @__PURE__ */ new WeakMap<ConnectionStatus, ConnectionState>();
 
-/** Records the state of the connection behind a client's own. */
+/** Records the state of the worker's connection to the cluster. */
 export function setUpstreamState(status: ConnectionStatus, state: ConnectionState): void {
   if (states.get(status) === state) return;
   states.set(status, state);
   status.dispatchEvent(new Event(UPSTREAM_EVENT));
 }
 
-/** Returns that state, or undefined for a client that is connected directly. */
+/** Returns the state of the worker's connection, or undefined for a directly connected client. */
 export function upstreamStateOf(status: ConnectionStatus): ConnectionState | undefined {
   return states.get(status);
 }

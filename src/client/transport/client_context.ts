@@ -1,23 +1,28 @@
 import type { HostTransaction } from "../calls/host_transaction.ts";
 
-/** Until when expiring puts use etcd's calls, because the store has rejected Kvorum's. */
+/**
+ * After a store rejects Kvorum's call for puts with a TTL, the client uses etcd's calls for a
+ * while. This records for how long.
+ */
 export interface KeysFallback {
   untilMs: number;
 }
 
-/** What a host tells a client about the place in which it runs. A plain client needs none of it. */
+/**
+ * Information from a host, such as a Worker, about a client's environment. All of it is optional.
+ */
 export interface ClientContext {
-  /** What to check when a connected server does not respond. */
+  /** Troubleshooting advice for the error when a connected server does not respond. */
   readonly advice?: () => string | undefined;
   /** Whether each stream takes a connection, of which a browser or a Worker has only six. */
   readonly hasFewStreams?: boolean;
   /** Why the connected server cannot reach the cluster, or "". */
   readonly upstreamProblem?: () => string;
-  /** Each client's scope for the running code, if its calls must stay apart. See `scopeOf`. */
+  /** The call scopes of the current request or transaction, by client. See `scopeOf`. */
   readonly scopes?: () => WeakMap<object, object> | null;
   /** The host's transaction that the running code is in. */
   readonly transaction?: () => HostTransaction | null;
-  /** Names the running code's store, for a client whose requests may reach different stores. */
+  /** Identifies the store of the current request, for a client that can reach several stores. */
   readonly storeId?: () => string | undefined;
   /** The fallback that the short-lived clients of one store share. */
   readonly keysFallback?: () => KeysFallback | undefined;

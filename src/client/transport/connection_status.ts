@@ -127,8 +127,8 @@ export class ConnectionStatus extends EventTarget {
   }
 
   /**
-   * See `ClientContext`. Another copy of the library, of any release, may read this and the next
-   * two.
+   * See `ClientContext`. A copy of the library from another release may read this member and the
+   * next two, so they must stay compatible.
    * @internal
    */
   get keysFallback(): KeysFallback {

@@ -192,7 +192,8 @@ export class MultiplexTransport implements ClientTransport {
         onLost: (reason, isForbidden) => this.#lost(reason, isForbidden),
       });
     } catch (error) {
-      // The first dial throws to the caller of `connect`. A later failure tries the next endpoint.
+      // The first dial runs inside `connect`, whose caller gets the error. After a later failure,
+      // the transport tries the next endpoint.
       if (this.#timer === null) throw error;
       this.#lost(String(error), false);
     }

@@ -48,7 +48,7 @@ export class RetryLoop<Q, A> {
   readonly #calls = new Set<Call<Q, A>>();
   /** The calls that wait for their first attempt, in order. */
   readonly #unsent = new Set<Call<Q, A>>();
-  /** The calls that wait for a retry, with its time. */
+  /** The calls that wait for a retry, each with the time at which it is due. */
   readonly #retries = new Map<Call<Q, A>, number>();
   #isScheduled = false;
 

@@ -39,7 +39,7 @@ export class ServerStream<Q extends object, A extends object> implements ClientS
   /** Whether the stream has been opened at the server. */
   wasSent = false;
   #messages: (readonly [message: A, byteLength: number])[] = [];
-  /** All credit that was granted, less the bytes that were read. */
+  /** The credit granted to the server so far, minus the bytes that the consumer has read. */
   #unusedBytes: number;
   /** Whether the stream has ended. */
   isOver = false;

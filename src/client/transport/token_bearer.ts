@@ -1,4 +1,4 @@
-/** Reads whose token a scoped token is. Only the cluster can check its signature. */
+/** Reads the bearer of a scoped token. It checks no signature: only the cluster can do that. */
 import { MalformedBytesError } from "../../base/byte_reader.ts";
 import { latin1Bytes } from "../../base/bytes.ts";
 import { decode } from "../../proto/codec.ts";
@@ -28,8 +28,8 @@ export function bearerOf(token: string): Pick<TokenScope, "user" | "subject"> | 
  * Identifies a scoped token's bearer as `ScopedRights` does: by its issuer and subject, or without
  * a subject by its whole scope.
  *
- * Safety: the cluster deduplicates a write only for the bearer that first sent it, so no other may
- * retry it. It recognizes the retries of other users itself.
+ * Safety: the cluster deduplicates a write only for the bearer that first sent it, so a retry under
+ * another bearer could apply it twice. For other kinds of login, the cluster detects such a retry.
  */
 export function bearerIdOf(token: string): string | undefined {
   const bearer = bearerOf(token);

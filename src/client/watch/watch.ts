@@ -98,7 +98,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   readonly #signal: AbortSignal | undefined;
   readonly #closing = new AbortController();
   readonly #end = () => {
-    // Without a reason, each call would create an error with a stack trace.
+    // `abort()` without a reason creates an error with a stack trace, which is slow.
     this.#closing.abort("closed");
     this.#stream?.cancel();
   };

@@ -16,7 +16,7 @@ export interface TypedKeyValue<T> extends Pick<KeyValue, Untyped> {
   readonly value: T;
 }
 
-/** A {@linkcode TypedKeyValue} that `JSON.stringify` accepts. */
+/** A {@linkcode TypedKeyValue} that can be passed to `JSON.stringify`. */
 export class TypedEntry<T> implements TypedKeyValue<T> {
   readonly key: Uint8Array;
   readonly name: string;

@@ -12,7 +12,7 @@ export function decoderOf<T>(type: ValueType<T> = jsonCodec<T>()): Pick<Codec<T>
   return codecOf(type as Codec<T, unknown> | StandardSchema<unknown, T>);
 }
 
-/** One version of a key, with its entry or the reason why it has none. */
+/** One version of a key, with its decoded entry or its decoding error. */
 interface Decoded<T> {
   readonly kv: KeyValue;
   readonly entry: TypedKeyValue<T> | null;

@@ -103,7 +103,10 @@ export class RangePass implements Pass<RangeResult> {
     return this;
   }
 
-  /** Leaves out records before the limit applies. A range that stops at its limit ignores this. */
+  /**
+   * Filters the records before the limit applies. It has no effect on a pass that stops scanning at
+   * its limit.
+   */
   filterBy(filter: RecordFilter): this {
     if (this.#fetchMax === Infinity) this.#filter = filter;
     return this;

@@ -54,8 +54,8 @@ export async function findQueues(
 }
 
 /**
- * The queue of a waiting job without a priority. Such a key is written once. The keys of presence
- * and of read-write locks have the same shape, but also a lease.
+ * Returns the queue, if the key is a waiting job without a priority. Presence and read-write locks
+ * use keys of the same shape, but a job's key has no lease and is written only once.
  */
 function queueOfTimedItem({ name, version, lease }: KeyValue): string | undefined {
   const [, queue, time] = TIMED_ITEM.exec(name) ?? [];

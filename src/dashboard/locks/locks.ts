@@ -8,7 +8,7 @@ import type { Span } from "../session/permitted_ranges.ts";
 
 /** Each lock costs a request, so only this many are read. */
 const LOCKS_MAX = 50;
-/** The keys that are read of each lock. */
+/** The most keys that are read per lock. */
 const LINE_MAX = 20;
 const VALUE_LENGTH_MAX = 80;
 const SHARED_KEY = /^([^]+)\/(?:read|write)\/\d{19,}$/;
@@ -28,7 +28,7 @@ export interface LockLine {
   readonly name: string;
   /** The first contenders, oldest first. */
   readonly contenders: readonly Contender[];
-  /** How many newer keys under its name were not read. */
+  /** How many newer keys under the lock's name were not read. */
   readonly unreadCount: number;
 }
 

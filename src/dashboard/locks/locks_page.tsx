@@ -1,4 +1,4 @@
-/** The Locks page. The address holds the `name` of a lock that is shown alone. */
+/** The Locks page. With the URL parameter `name`, it shows only that lock. */
 import type { VNode } from "preact";
 import { LEASES_POLL_MS } from "../leases/leases.ts";
 import type { PageProps } from "../page_props.ts";

@@ -42,7 +42,8 @@ import { WorkerScript } from "./worker_script.ts";
 
 const SIGNED_OUT = "the user has signed out";
 /**
- * A worker reports `catching up` both while it connects and offline. It is offline after this long.
+ * A worker reports `catching up` both while it connects and while it is offline. After this long in
+ * that state, it counts as offline.
  */
 const CONNECTING_MS_MAX = 1_000;
 
@@ -72,7 +73,7 @@ export class BrowserReplica implements AsyncDisposable {
   readonly #closed: Promise<void>;
   #isOpen = false;
   #isSignedOut = false;
-  /** Whether that sign-out and another sign-in both happened while the page was not running. */
+  /** Whether a sign-out and a new sign-in both happened while the page was not running. */
   #isSuperseded = false;
   /** Resolves when the listeners have been told of the sign-out. */
   #signOutReported: Promise<void> | null = null;
@@ -91,7 +92,7 @@ export class BrowserReplica implements AsyncDisposable {
   #upstreamProblem = "";
   #status: WorkerStatus = emptyStatus("catching up", "the replica is opening");
   #statusAtMs = 0;
-  /** The time of the first status since the last `live` one. */
+  /** When the worker's status stopped being `live`. */
   #notLiveSinceMs: number | null = null;
 
   private constructor(options: TabOptions) {
@@ -256,18 +257,19 @@ export class BrowserReplica implements AsyncDisposable {
     const wasClosing = this.#closing.signal.aborted;
     this.#closing.abort();
     this.#status = emptyStatus("closed", SIGNED_OUT);
-    // Safety: the listeners must wait, but the user's data must not. Later calls find no worker.
+    // Safety: the listeners are notified later, but access to the user's data must end now. Without
+    // an election, later calls reach no worker.
     this.#election = null;
     this.#link?.close(ChannelCode.Unavailable, SIGNED_OUT);
     this.client.status.dispatchEvent(new Event(USER_LEAVING_EVENT));
     this.#signOutReported = this.#reportSignOut(wasClosing);
   }
 
-  /** Whether the erasure is complete, and this tab would now erase the copy of a later sign-in. */
+  /** Whether a user has signed in since the sign-out. This tab must not erase that user's copy. */
   async #hasLaterSignIn(): Promise<boolean> {
     const { name } = this.#options;
     if (this.#wasSuspended) return await hasLaterSignIn(name, this.#signIn);
-    // Safety: if storage fails or is blocked, the copy is erased.
+    // Safety: if storage fails or is blocked, the result is false, so the copy is erased.
     const check = () => isCopyOfLaterSignIn(name, this.#signIn, this.#database);
     return await tryStorage(this.#options, new AbortController().signal, check) ?? false;
   }

@@ -12,7 +12,10 @@
 import { holdLock, isStorageBlocked, openChannel } from "../../platform/page.ts";
 import { sessionOf, signOutRecordOf } from "./names.ts";
 
-/** Reaches this page's own replicas before the call returns. An event's type is the name. */
+/**
+ * Notifies this page's own replicas of a sign-out synchronously. An event's type is the replica's
+ * name.
+ */
 const localSignOuts = /* @__PURE__ */ new EventTarget();
 
 /** A tab's part in a session. */
@@ -59,7 +62,9 @@ export async function joinSession(name: string, member: SessionMember): Promise<
   }
 }
 
-/** Tells the running tabs that the theft of the session's lock does not reach. */
+/**
+ * Broadcasts a sign-out, for running tabs that do not notice that the session's lock was stolen.
+ */
 export function announceSignOut(name: string): void {
   localSignOuts.dispatchEvent(new Event(name));
   const channel = openChannel(sessionOf(name));

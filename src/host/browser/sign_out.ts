@@ -58,7 +58,8 @@ const running = /* @__PURE__ */ new Map<string, Promise<unknown>>();
 export async function signOutBrowserReplica(name: string = DEFAULT_NAME): Promise<void> {
   checkEnvironment("sign out of a browser replica");
   writeSignOutNote(name);
-  // A caller that does not await this may clear localStorage on its next line.
+  // A caller that does not await the sign-out may clear localStorage next, so the note is written
+  // again.
   queueMicrotask(() => writeSignOutNote(name));
   const marked = Promise.withResolvers<void>();
   const steps = Promise.allSettled([
@@ -106,8 +107,8 @@ export async function hasLaterSignIn(name: string, record: string | null): Promi
 }
 
 /**
- * Whether a copy belongs to a sign-in that followed the sign-out, which a frozen tab learns of
- * late.
+ * Whether a copy belongs to a sign-in after the sign-out. A frozen tab learns of a sign-out late,
+ * and must not erase such a copy.
  * @param record The tab's own sign-in record.
  */
 export async function isCopyOfLaterSignIn(

@@ -25,7 +25,7 @@ const TOKEN_WAIT_MS = 3_000;
 const CLOSE_MS_MAX = 5_000;
 /** How long after its `open` a worker's first status may arrive. */
 const FIRST_STATUS_WAIT_MS = 3_000;
-/** How long a tab that has the script in memory waits for the one from the network. */
+/** How long a tab waits for the worker's script to download, if it has a copy in memory. */
 const DOWNLOAD_WAIT_MS = 3_000;
 /** Delays before a tab restarts a worker that has failed. */
 export const RESTART = { minMs: 500, maxMs: 10_000 };
@@ -182,7 +182,7 @@ export class TabElection {
     this.#postponeRetake();
     this.#retakes++;
     const wasLive = this.#isLive;
-    // The worker's status already reports the missing token.
+    // The error can be ignored, because the worker's status already reports the missing token.
     const token = await this.#user.nextToken?.().catch(() => null);
     const hasRecovered = this.#isLive && !wasLive;
     if (typeof token !== "string" || this.#remote !== null || hasRecovered) return;
@@ -271,7 +271,8 @@ export class TabElection {
     } catch (error) {
       if (!(error instanceof WorkerStartError) || script.savedUrl === null) throw error;
       await this.#runScript(script.savedUrl, signal).catch((savedError) => {
-        // A policy may forbid `blob:` workers, and the network may only have been slow.
+        // A Content-Security-Policy may forbid `blob:` workers. If the download only timed out, the
+        // original URL gets another attempt.
         const mayLoad = error instanceof WorkerTimeoutError &&
           savedError instanceof WorkerStartError;
         if (!mayLoad) throw savedError;

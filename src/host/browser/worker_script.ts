@@ -12,7 +12,8 @@ export class WorkerScript {
   /** @param closed Frees the script. */
   constructor(url: string | URL, closed: AbortSignal) {
     this.url = typeof url === "string" ? new URL(url, baseUrl()) : url;
-    // No deployment removes such a script, and a Content-Security-Policy may forbid fetching it.
+    // A `blob:` or `data:` script needs no copy, because no deployment removes it. A
+    // Content-Security-Policy may also forbid fetching it.
     if (/^(blob|data):/.test(String(url))) return;
     // deno-lint-ignore kvorum/no-silent-catch -- the worker reports a script that it cannot load
     this.#save(url, closed).catch(() => {});
@@ -27,7 +28,7 @@ export class WorkerScript {
     const response = await fetch(url, { mode: "same-origin", signal: closed });
     const script = await response.blob();
     if (!response.ok || !script.type.includes("javascript") || closed.aborted) return;
-    // On the script's first line, so that stack traces keep their line numbers.
+    // The prelude shares the script's first line, so stack traces keep their line numbers.
     const prelude = `globalThis.${SCRIPT_URL_GLOBAL} = ${
       JSON.stringify(response.url || this.url)
     };`;

@@ -133,7 +133,10 @@ function advertisedPeerUrls(flags: FlagValues, listenUrls: readonly string[]): r
   return [`${isSecure ? "https" : "http"}://${host}:${port}`];
 }
 
-/** The same with `--peers`, where a member that listens on specific addresses advertises those. */
+/**
+ * The advertised peer URLs with `--peers`. They default to the listen URLs, except for a wildcard
+ * address.
+ */
 function groupPeerUrls(flags: FlagValues, listenUrls: readonly string[]): readonly string[] {
   const name = "initial-advertise-peer-urls";
   if (flags.isGiven(name)) return parsePeerUrls(name, flags.get(name));

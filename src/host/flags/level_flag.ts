@@ -24,11 +24,13 @@ export function parseFeatureLevel(flags: FlagValues): number | undefined {
   );
 }
 
-/** The warning for a pin that comes too late, because the level never decreases. */
+/** The warning for a `--feature-level` below the store's level, which never decreases. */
 export const PIN_TOO_LOW =
   "the store's feature level is already above --feature-level, so older releases may not open it";
 
-/** Users expect this variable, because the client's flags have such names. No command reads it. */
+/**
+ * No command reads this variable, but users may set it because the client's variables look alike.
+ */
 export const IGNORED_LEVEL_VARIABLE = "KVORUM_FEATURE_LEVEL";
-/** The warning for that variable. */
+/** The warning for {@linkcode IGNORED_LEVEL_VARIABLE}. */
 export const LEVEL_VARIABLE_IGNORED = `${IGNORED_LEVEL_VARIABLE} is ignored: pass --feature-level`;

@@ -10,7 +10,7 @@ export const PEERS_FLAG: FlagSpec = textFlag(
     "members and replace emptied ones. Requires a peer secret or peer certificates.",
 );
 
-/** Flags that select another way into a cluster. */
+/** Flags that conflict with `--peers`, because they form or join a cluster in another way. */
 const RIVAL_FLAGS = ["initial-cluster", "discovery-token", "join"];
 
 /** Flags that show that a server is meant to have peers. */
@@ -64,7 +64,8 @@ export function parsePeerUrls(flag: string, text: string): string[] {
  * @throws {CommandError} if it is invalid, or contradicts another flag
  */
 export function parsePeers(flags: FlagValues): string[] | null {
-  // Safety: an empty value, as of an unset shell variable, must not start a cluster of one.
+  // Safety: an empty value, such as an unset shell variable, counts as given and is rejected below.
+  // It would otherwise start a cluster of one.
   if (!flags.isGiven("peers")) return null;
   const rival = rivalOf(flags);
   if (rival !== undefined) throw new CommandError(`Give either --peers or --${rival}, not both`);

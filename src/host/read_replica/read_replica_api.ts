@@ -121,7 +121,7 @@ export class ReadReplicaApi {
   async #range(request: RangeRequest, context: CallContext): Promise<RangeResponse> {
     const { key, rangeEnd, serializable } = request;
     const isCovered = (mayRead: MayRead) => mayRead(key, rangeEnd);
-    // Only the cluster has the index of a lock's entries, and knows which of them are overdue.
+    // Only the cluster knows which entries of a lock are overdue, so queue reads go to the cluster.
     if (request.queue === undefined && checkRangeRequest(request) === null) {
       const copy = await this.copyFor(isCovered, serializable, context);
       const response = copy && await this.readCopy(copy, async (header) => {

@@ -325,7 +325,7 @@ export class Replicator {
     if (this.#state !== "closed") this.#options.onChange();
   }
 
-  /** Sorts the keys of a stored copy, which opens without waiting for that. */
+  /** Sorts the keys of a stored copy in the background, after it has opened. */
   #sortKeys({ store }: Copy): void {
     this.slices.finish(() => store.tree.order() || null).catch((error) => {
       if (this.#state !== "closed") this.report(error);

@@ -11,7 +11,7 @@ const originals: Variables = {};
 
 /** Gives variables a value for this process only. */
 export function overrideVariables(names: readonly string[], value: string): void {
-  // All are read first, because Windows ignores the case of a name.
+  // Windows ignores the case of a name, so all old values are saved before any is overwritten.
   for (const name of names) originals[name] = process.env[name];
   for (const name of names) process.env[name] = value;
 }
@@ -24,7 +24,7 @@ export function startingEnvironment(): Variables {
 
 /** The environment with which the user ran the command. */
 export function callerEnvironment(): Variables {
-  // `UTF8_VARIABLE` vouches for this command line, not for those that a program runs.
+  // `UTF8_VARIABLE` describes only this command's arguments, so programs must not inherit it.
   const { [UTF8_VARIABLE]: _vouched, [ADDED_VARIABLE]: added, ...rest } = startingEnvironment();
   if (added !== undefined) delete rest[added];
   return rest;

@@ -36,7 +36,7 @@ export function exitStatusOf(
   return { code: signal === null ? code ?? 1 : 128 + constants.signals[signal], signal };
 }
 
-/** The status of a process that a signal without a name has killed. */
+/** The exit status of a process that an unnamed signal, such as a real-time one, has killed. */
 export function killedBy(signalNumber: number): ExitStatus {
   return { code: 128 + signalNumber, signal: `signal ${signalNumber}` };
 }

@@ -9,7 +9,10 @@ import { RUNTIME } from "./runtime.ts";
  */
 const BLOCKING: readonly string[] = ["GetAddrInfoReqWrap", "GetNameInfoReqWrap", "FSReqCallback"];
 
-/** Deno handles a signal on another thread, so the process can briefly outlive its own. */
+/**
+ * How long the process waits to die after signalling itself. Deno handles signals on another
+ * thread.
+ */
 const OWN_SIGNAL_TIMEOUT_MS = 5_000;
 
 /**

@@ -22,7 +22,7 @@ export interface ProcessEntry {
   readonly isMarked: boolean;
   /** Whether it ignores SIGINT, as a script's background jobs do. Known only on Linux. */
   readonly ignoresInterrupt: boolean;
-  /** Whether it is the program that the caller named, and that is a shell. */
+  /** Whether this is the process `programPid` of `listProcesses`, and is a shell. */
   readonly isShell: boolean;
 }
 
@@ -91,8 +91,8 @@ export async function listFromPs(mark: string, programPid = 0): Promise<ProcessE
 }
 
 /**
- * Parses the two listings of `listFromPs`. Only `commands` has text that a process controls. A row
- * that is forged there repeats the ID of a real row, so an ID with several rows is not marked.
+ * Parses the two listings of `listFromPs`. A process can forge a row in `commands` through its own
+ * arguments. The forged ID then has two rows, so an ID with several rows never counts as marked.
  */
 export function parsePs(
   table: string,

@@ -1,7 +1,8 @@
 /**
  * Node.js and Bun report exit code 0 for a child that a real-time signal has killed. Linux shows
  * the true status in `/proc`, but only until the runtime reaps the child, which it does before it
- * runs any listener. So a thread starts the program, and blocks until this one has read the status.
+ * runs any listener. So a worker thread starts the program and then blocks, which delays the
+ * reaping until the main thread has read the status.
  */
 import { readFileSync } from "node:fs";
 import process from "node:process";

@@ -149,7 +149,8 @@ class LocalCluster {
         this.#leader = plan.name;
         return;
       case `bootstrap delayed: ${OTHER_CLUSTER}`:
-        // The other members stay, so this one would wait forever. It must join them instead.
+        // The other members keep running, so this one would wait forever. It must join them
+        // instead.
         return this.#running.get(plan)?.stop(`Cannot bootstrap: ${OTHER_CLUSTER}`);
       case PIN_TOO_LOW:
         return printError(`${plan.name}: ${line.msg}`);

@@ -63,8 +63,8 @@ export class PeerDialler {
   }
 
   /**
-   * Call when a connection that the peer dialled has ended. A stable one ends the backoff from the
-   * peer's last downtime, which would delay the refused dial that starts a fast failover.
+   * Call when a connection that the peer dialled has ended. If it was stable, the backoff is reset
+   * and the peer is dialled at once, because a refused dial is what triggers a fast failover.
    */
   onInboundEnd(openForMs: number): void {
     if (openForMs < STABLE_MS) return;

@@ -62,9 +62,9 @@ export interface PeerMeshOptions {
 /** A peer's dialler and connections. */
 interface Peer {
   dialler: PeerDialler | null;
-  /** Its URLs in the member list. */
+  /** The peer's URLs in the member list. */
   urls: readonly string[];
-  /** Where it was last found, if its URLs lack that address. */
+  /** The URL at which the peer was last found, if `urls` lacks it. */
   suggestedUrl: string | null;
   dialledUrl: string;
   dialled: PeerConnection | null;

@@ -7,8 +7,8 @@ import { type Admit, refuseHello } from "./hello.ts";
 import type { ConnectionOwner } from "./peer_connection.ts";
 
 /**
- * Checks that a channel leads to a member, and closes it. The accepting end of a handshake proves
- * its identity first, so the probe ends there, and replaces none of the member's connections.
+ * Checks that a channel leads to a member, and closes it. The accepting side proves its identity
+ * first, so the probe stops halfway through the handshake, and replaces no existing connection.
  *
  * @returns Why the member was not reached, or null.
  */

@@ -100,7 +100,7 @@ export async function openDenoKvLogStore(path?: string): Promise<LogStore> {
   }
 }
 
-/** The npm package has this module too, so other runtimes can import it. */
+/** Throws outside Deno. Other runtimes can import this module from the npm package. */
 function requireDeno(): void {
   if ("Deno" in globalThis) return;
   throw new StorageError(

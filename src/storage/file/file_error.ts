@@ -31,7 +31,7 @@ export function codeOf(error: unknown): string {
   return error instanceof Error && "code" in error ? String(error.code) : "";
 }
 
-/** Whether a path exists, for a check that precedes its use and leaves errors to that. */
+/** Whether a path exists. It returns false if access is denied, which opening the path reports. */
 export function isVisible(path: string): boolean {
   try {
     return existsSync(path);

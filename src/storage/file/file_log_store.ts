@@ -42,7 +42,10 @@ export function fileLogStore(directory: string, options: FileLogStoreOptions = {
   return new JournalLogStore(directoryMedium(directory, options));
 }
 
-/** The command keeps a member's data one level down, so a store here would silently start empty. */
+/**
+ * Rejects a server's data directory. The server keeps its log in a subdirectory, so a store opened
+ * here would silently start empty.
+ */
 function rejectServerDirectory(directory: string): void {
   if (isVisible(`${directory}/meta.obj`)) return;
   const reject = (open: string, name: string): never => {

@@ -52,7 +52,7 @@ let kernel: ReturnType<BunFfi["dlopen"]> | undefined;
  * @returns null if the file is open elsewhere.
  */
 export function openUnsharedInBun(path: string): { close(): void } | null {
-  // This throws the usual errors, such as ENOENT. The runtime may overwrite `GetLastError`.
+  // The runtime may overwrite `GetLastError`, so a normal open first reports errors such as ENOENT.
   fs.closeSync(fs.openSync(path, "r+"));
   kernel ??= (process.getBuiltinModule("bun:ffi") as BunFfi).dlopen("kernel32.dll", {
     CreateFileW: { args: ["ptr", "u32", "u32", "ptr", "u32", "u32", "ptr"], returns: "i64" },

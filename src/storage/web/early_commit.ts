@@ -93,9 +93,8 @@ function requestOrAbort<T>(
 }
 
 /**
- * After a write has exceeded the quota, Firefox gives the connection's next one the mode "cleanup".
- * It may delete whatever the quota, but its `add` and `put` throw.
- *
+ * After a write has exceeded the quota, Firefox runs the connection's next write transaction in
+ * "cleanup" mode, in which it can delete, but `add` and `put` throw.
  * Ref: Gecko, `IDBDatabase::Transaction`.
  */
 function refusesValues(transaction: IDBTransaction, error: unknown): boolean {

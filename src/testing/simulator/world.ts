@@ -40,8 +40,8 @@ export class World {
    */
   eventRounds = 8;
   /**
-   * Resolves when no microtask is left, on a runtime that can tell. If set, it ends each round, so
-   * two rounds settle chains of any depth.
+   * Resolves when no microtask is left; null if the runtime cannot detect that. If set, each round
+   * awaits it, so two rounds settle promise chains of any length.
    */
   drainMicrotasks: (() => Promise<void>) | null = null;
   /** Called once when the run exceeds its limits. No further event runs. */

@@ -40,7 +40,7 @@ const PEERS_FAULTS: Partial<Host<Cluster>["faults"]> = {
     for (const server of others) {
       await remove(server, stage);
       await erase(cluster, [server]);
-      // A removed member is right to exit.
+      // A removed member is expected to exit, so its exit is not a problem.
       server.takeProblems();
     }
     await Promise.all(others.map((server) => server.restart()));

@@ -39,7 +39,7 @@ export async function growth(cluster: Cluster, stage: Stage): Promise<void> {
   await join(cluster, others, stage);
 }
 
-/** Starts members on empty disks with the first day's member list. They must not serve. */
+/** Starts members on empty disks with the initial member list. They must not serve. */
 async function startAsNew(
   cluster: Cluster,
   servers: readonly Server[],
@@ -55,7 +55,7 @@ async function startAsNew(
     server.flags = [];
     await server.spawn();
     await stage.until(`${name} to stop`, () => hasLogged(/kvorum member add|^stopped: .* join/));
-    // A server beside another cluster waits instead of exiting.
+    // A server that finds another cluster waits instead of exiting, so it must be killed.
     await server.kill();
     if (hasLogged(/serving client traffic/)) stage.findings.report(`${name} served an empty store`);
     await erase();

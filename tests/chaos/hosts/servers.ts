@@ -24,7 +24,7 @@ export class Server {
   flags: readonly string[] = [];
   /** A module that runs before the command. */
   preload: URL | null = null;
-  /** The program that it runs. */
+  /** The server's command line, for this release or the previous one. */
   commandOf = (isPrevious: boolean): Promise<Program> =>
     isPrevious ? previousCommand() : kvorumCommand(SERVER_RUNTIME);
   readonly #subcommand: string;

@@ -1,4 +1,6 @@
-/** Each safeguard of a sign-out on its own. In `leaving_test.ts`, one can stand in for another. */
+/**
+ * Tests each safeguard of a sign-out alone. In `leaving_test.ts`, one can hide another's failure.
+ */
 import { assertEquals } from "@std/assert";
 import { ChromiumPage } from "../../support/chromium.ts";
 import { lacks } from "../../support/programs.ts";

@@ -12,7 +12,7 @@ const FETCHING_MAX = 600;
 /** The most entries that can be appended while a snapshot is saved. */
 const ENTRIES_DURING_SAVE_MAX = 50;
 
-/** How the fault of a member whose stored snapshot is too old begins. */
+/** The start of the fault message for a member whose stored snapshot is too old. */
 export const OLD_SNAPSHOT = "has its last snapshot at";
 
 /** This many bytes of entries make a snapshot due, however few they are. */

@@ -37,7 +37,7 @@ export interface MemberIdentity {
 }
 
 const VERSION = 2;
-/** The same layout, for storage that has its keys but belongs to no cluster yet. */
+/** The version of a reservation: an identity record with keys, but without a cluster yet. */
 const VERSION_RESERVED = 3;
 /** The format of releases whose storages had a random ID and no keys. */
 const VERSION_WITHOUT_KEYS = 1;
@@ -47,7 +47,7 @@ export function encodeIdentity(identity: MemberIdentity): Uint8Array {
   return encode(VERSION, identity);
 }
 
-/** Encodes the keys of storage that belongs to no cluster yet, in the place of an identity. */
+/** Encodes a reservation, which storage holds instead of an identity until it joins a cluster. */
 export function encodeReservation(storageIdentity: StorageIdentity): Uint8Array {
   const identity = { clusterId: 0n, memberId: 0n, storageIdentity, initialMembers: [] };
   return encode(VERSION_RESERVED, identity);

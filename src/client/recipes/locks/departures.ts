@@ -5,9 +5,12 @@ import type { KvorumClient } from "../../client.ts";
 import type { KeyValue } from "../../kv/key_value.ts";
 import { aborted, firstOf, nextChange } from "../wait.ts";
 
-/** A waiter for more entries opens one watch of the line, and so also receives others' events. */
+/**
+ * The most entries that one waiter watches individually. Beyond that, it watches their whole range,
+ * and so also receives events that it does not need.
+ */
 const WAITER_WATCHES_MAX = 128;
-/** The same once a connection has this many shared watches: a tenth of its streams. */
+/** The most watches of single entries on one connection: a tenth of its limit of streams. */
 const SHARED_WATCHES_MAX = 1_000;
 
 /** The watch of one entry. */
@@ -17,14 +20,14 @@ interface Departure {
   waiterCount: number;
 }
 
-/** By connection, and by `idOf` an entry. */
+/** The shared watches, keyed by connection and then by the entry's `idOf`. */
 const departures = /* @__PURE__ */ new WeakMap<object, Map<string, Departure>>();
 
 /**
- * Resolves when one of the entries has been deleted, or a compaction may have hidden that. Returns
- * null if the connection cannot afford the watches.
+ * Resolves when one of the entries is deleted, or when a compaction may have hidden a deletion.
+ * Returns null if the connection has too few streams to watch each entry.
  *
- * @param revision One at which all of them existed.
+ * @param revision A revision at which all the entries existed.
  */
 export function untilAnyLeaves(
   client: KvorumClient,
@@ -34,7 +37,8 @@ export function untilAnyLeaves(
 ): Promise<void> | null {
   const watched = departuresOf(client);
   const addedCount = entries.filter((entry) => !watched.has(idOf(entry))).length;
-  // The watch of the line would take one stream too.
+  // The fallback, a watch of the whole range, takes a stream too, so one new watch is always
+  // allowed.
   const isAffordable = addedCount <= 1 || watched.size + addedCount <= SHARED_WATCHES_MAX;
   const hasStreams = isAffordable && entries.length <= WAITER_WATCHES_MAX &&
     !client.status.hasFewStreams;
@@ -45,19 +49,27 @@ export function untilAnyLeaves(
   );
 }
 
-/** Names are relative to a namespace, so the revision and the lease tell equal ones apart. */
+/**
+ * Entries in different namespaces can have the same name, so the ID includes the revision and the
+ * lease.
+ */
 function idOf({ createRevision, lease, name }: KeyValue): string {
   return `${createRevision} ${lease} ${name}`;
 }
 
-/** Wrappers such as `namespaced` have the status of the client whose connection they use. */
+/**
+ * A wrapper such as `namespaced` shares its client's `status`, so that identifies the connection.
+ */
 function departuresOf(client: KvorumClient): Map<string, Departure> {
   const scope = scopeOf(client, client.status);
   if (!departures.has(scope)) departures.set(scope, new Map());
   return departures.get(scope)!;
 }
 
-/** Safety: an entry is deleted only once, so a watch from any revision of its life sees that. */
+/**
+ * Safety: an entry is deleted only once, so a watch from any revision at which it existed sees the
+ * deletion. Waiters can therefore share the watch.
+ */
 async function untilLeaves(
   client: KvorumClient,
   entry: KeyValue,

@@ -152,7 +152,8 @@ export function observeLeader(
       const modRevision = leader?.modRevision ?? 0;
       if (modRevision !== last) yield leader;
       last = modRevision;
-      // Later candidates, and data below the name, cannot replace a leader.
+      // Only a change to the leader's own key can replace it, so other keys need no watch
+      // meanwhile.
       const watched = leader?.key ?? { prefix: `${name}/` };
       await nextChange(client, watched, { startRevision: revision + 1, signal });
     }

@@ -12,7 +12,7 @@ interface Users {
   heldToken: number | null;
 }
 
-/** By session, and by key. */
+/** The users of each entry, keyed by session and then by the entry's key. */
 const sessions = /* @__PURE__ */ new WeakMap<object, Map<string, Users>>();
 
 /** Records that a call begins to acquire a lock. */
@@ -21,8 +21,8 @@ export function beginAcquire(session: object, key: string): void {
 }
 
 /**
- * Records the end of that call.
- * @param token Null if it has not acquired the lock.
+ * Records that a call has finished trying to acquire a lock.
+ * @param token The fencing token, or null if the call did not acquire the lock.
  */
 export function endAcquire(session: object, key: string, token: number | null): void {
   update(session, key, (users) => {

@@ -73,7 +73,8 @@ export async function inQueue<T>(
     const { key } = queue;
     let refusedToken: number | undefined;
     let heldToken: number | null = null;
-    // Safety: this comes first, so that no failed call starts a delete after `afterDeletes`.
+    // Safety: the call registers before `afterDeletes` waits. Otherwise another call could fail in
+    // between, and delete the key that both share.
     beginAcquire(session, key);
     try {
       await afterDeletes(session, key, signal);
@@ -125,7 +126,7 @@ export async function putEntry(
   signal: AbortSignal,
 ): Promise<QueueEntry> {
   const { key, prefix } = queue;
-  // Every member applies this transaction, and a count is the only read that scans no keys.
+  // Every member applies this transaction, so it only counts the keys, which needs no scan.
   const { revision, results } = await client.txn()
     .do(op.put(key, value, { lease, previous: true }), op.range({ prefix }, { countOnly: true }))
     .commit({ signal });
@@ -157,7 +158,8 @@ export async function abandonEntry(session: Session, key: string, token?: number
   const isOwn = token === undefined
     ? compare.lease(key, "==", session.lease)
     : compare.createRevision(key, "==", token);
-  // If another client has deleted the held entry, the failed call has created a newer one.
+  // The entry with which another call holds the lock must stay. But if another client has deleted
+  // that entry, the failed call has created a newer one, which must go.
   const isUnused = heldToken === null ? isOwn : compare.createRevision(key, ">", heldToken);
   const deleting = deleteOwnKey(session, key, isUnused).catch((error) => {
     // The delete continues in the background.

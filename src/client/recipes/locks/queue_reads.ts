@@ -12,7 +12,7 @@ import { toRangeResult } from "../../kv/results.ts";
 
 /** How often a caller checks whether an overdue entry has been renewed or deleted. */
 const OVERDUE_POLL_MS = 500;
-/** The time that a caller allows for its requests after an overdue entry has ended. */
+/** The part of a deadline that is reserved for the requests after an overdue entry expires. */
 const OVERDUE_SPARE_MS = 1_000;
 
 /** Where a queue's entries are. */
@@ -46,7 +46,10 @@ export function queueRange(name: string): QueueRange {
   return { prefix: `${name}/`, root: `${name}/` };
 }
 
-/** Whether a key below `root` is an entry of that queue. `keysOnly` would leave its lease out. */
+/**
+ * Whether a key below `root` is an entry of that queue. The check needs the key's lease, so do not
+ * read the key with `keysOnly`.
+ */
 export function isQueueEntry({ name, lease }: KeyValue, root: string): boolean {
   return isKeyOfQueue(name, lease, root);
 }
@@ -80,7 +83,8 @@ export async function readLine(
     if (!isTooMuchData(error)) throw error;
   }
 
-  // A server that ignores `queue`, such as etcd, has returned data in place of entries.
+  // A server that ignores `queue`, such as etcd, has filled the response with other keys. So the
+  // client reads the whole prefix, and filters it here.
   const { limit, descending, ...bounds } = selection;
   const { kvs, revision } = await wholeRange(client, { prefix }, { ...bounds, ...wait }, isEntry);
   const entries = kvs.toSorted((a, b) => a.createRevision - b.createRevision);

@@ -1,13 +1,13 @@
 /**
  * Waits for an entry's turn in a queue. A lock is a semaphore with one permit.
  *
- * A waiter reads the entries nearest to its own. If those are all that are ahead, it watches them
- * leave, and needs no further read. Otherwise it waits until a few of them are left, and reads
- * again. Its cost therefore does not grow with the line.
+ * A waiter reads a limited number of the entries just ahead of its own. If there are no others
+ * ahead, it watches those until they leave, and needs no further read. Otherwise it waits until
+ * only a few of them remain, and reads again. Its cost therefore does not grow with the queue.
  *
- * Safety: an entry that is created later is behind, so the entries ahead can only leave. One watch
- * reports their deletions and that of the waiter's own entry, in order and by whole revisions. The
- * waiter thus knows the line at each revision, as a read at that revision would show it.
+ * Safety: new entries join at the back, so the entries ahead can only leave. One watch reports
+ * their deletions and that of the waiter's own entry, in order and by whole revisions. The waiter
+ * thus knows the queue at each revision, as a read at that revision would show it.
  */
 import { compareBytes, concatBytes, equalBytes } from "../../../base/bytes.ts";
 import type { KvorumClient } from "../../client.ts";
@@ -18,9 +18,14 @@ import { busyIfTimedOut, firstOf, nextChange, outlastOverload } from "../wait.ts
 import type { untilAnyLeaves } from "./departures.ts";
 import { type Line, type QueueRange, readLine } from "./queue_reads.ts";
 
-/** With at most this many waiters ahead, their events cost less than another read and watch. */
+/**
+ * With up to this many waiters ahead, watching them all is cheaper than a second read and watch.
+ */
 const SHORT_LINE_WAITERS = 8;
-/** In a long line, a waiter reads again this many turns before its own, so no hand-over waits. */
+/**
+ * In a long queue, a waiter reads again this many turns before its own, so that the read does not
+ * delay the hand-over of the lock.
+ */
 const EARLY_TURNS = 2;
 
 /** A session's entry in a queue. Only entries below its `prefix` can block it. */
@@ -28,14 +33,17 @@ export interface QueueEntry extends QueueRange {
   readonly key: string;
   /** The revision that created the key. Entries with a smaller one are ahead. */
   readonly token: number;
-  /** The other keys below the prefix when it entered, which bounds the number of entries ahead. */
+  /** How many other keys the prefix had when the entry was created. At most that many are ahead. */
   readonly otherCount: number;
 }
 
 /** What differs between a lock and a semaphore. */
 interface Admission {
   readonly permits: number;
-  /** Watches entries one by one. In a long line, one watch of them all would see many others. */
+  /**
+   * Watches each entry separately. In a long queue, one watch of their range would also report many
+   * unrelated entries.
+   */
   readonly untilAnyLeaves?: typeof untilAnyLeaves;
 }
 
@@ -75,8 +83,8 @@ export async function untilPermitted(
 }
 
 /**
- * Like {@linkcode untilFront}, for a reader. Data may lie between its entry and those of the
- * writers, and its user may have no right to that, so it watches single keys and reads again.
+ * Like {@linkcode untilFront}, for a reader. The range between its entry and the writers' entries
+ * may contain keys that its user may not read. So it watches single keys, and then reads again.
  */
 export async function untilNoWriter(
   { client }: Session,
@@ -127,9 +135,10 @@ export async function readAhead(
   const { key, prefix, token } = entry;
   const nearest = { maxCreateRevision: token, descending: true, limit: limit + 1 };
   const line = await readLine(client, entry, nearest, { signal });
-  // A reader's entry is outside its prefix. If it exists after the read, it existed during it.
+  // A reader's entry is outside the prefix that was read, so it is fetched afterwards. If it still
+  // exists then, it existed during the read.
   const own = key.startsWith(prefix) ? line.entries[0] : await client.get(key, { signal });
-  // Safety: the line may be short because this session's key has expired too.
+  // Safety: the session may have expired with those ahead of it, so its own entry must still exist.
   if (own?.createRevision !== token) throw new SessionLostError();
   return { ...line, entries: line.entries.filter((kv) => kv !== own) };
 }
@@ -142,7 +151,7 @@ async function followLine(
   { entries, more, revision }: Line,
   signal: AbortSignal,
 ): Promise<boolean> {
-  // No permit is free for this waiter while `permits` of these remain.
+  // The waiter cannot get a permit until fewer than `permits` of these entries remain.
   const awaited = more ? entries.slice(EARLY_TURNS, EARLY_TURNS + permits) : entries;
   const leaving = more && untilAnyLeaves?.(client, awaited, revision, signal);
   if (leaving) return await leaving.then(() => false);

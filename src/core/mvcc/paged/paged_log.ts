@@ -127,14 +127,16 @@ export class PagedLog extends RecordLog {
   }
 
   /**
-   * @throws {CorruptedPageError} If the end of the directory is unreadable, so that no page can
-   * follow.
+   * Checks that a page can be appended.
+   * @throws {CorruptedPageError} if the end of the directory is unreadable
    */
   requireAppendable(): void {
     this.#directory.find(this.#positionOf(Infinity, 0));
   }
 
-  /** Moves the tail's records to a page. If that needs an unreadable one, it changes nothing. */
+  /**
+   * Moves the tail's records to a page. If the directory is corrupted, it throws before any change.
+   */
   sealTail(): void {
     const tail = this.#tail;
     if (tail.count === 0) return;

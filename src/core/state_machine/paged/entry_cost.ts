@@ -267,7 +267,10 @@ export class EntryCost {
     }
   }
 
-  /** A write reads its key's newest record, and may add a page to the log. */
+  /**
+   * Throws if a write to `key` would need a corrupted page: the write reads the key's newest
+   * record, and may append a page to the log.
+   */
   #requireReadable(key: Uint8Array): void {
     const { log, table } = this.#state.parts;
     log.requireAppendable();

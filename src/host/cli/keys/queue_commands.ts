@@ -39,7 +39,8 @@ function status(invocation: Invocation): Promise<number> {
     try {
       suggestJobsLevel(invocation, [await statusOf(client, invocation.wait)]);
     } catch (error) {
-      // The counts are the result, and a proxy or a role may not allow this request.
+      // This request only serves a hint, and a proxy or a role may deny it, so its failure is
+      // ignored.
       if (!(error instanceof KvorumError)) throw error;
     }
     return 0;

@@ -26,7 +26,7 @@ import {
 import { REQUEST_BYTES_LIMIT, REQUEST_MESSAGES_MAX } from "../../../base/limits.ts";
 import { boundedInput } from "../io/bounded_input.ts";
 
-/** The text of the largest request, in which an escape such as `\xff` stands for each byte. */
+/** The size of the largest request as text, if every byte is an escape such as `\xff`. */
 const TEXT_BYTES_MAX = 4 * REQUEST_BYTES_LIMIT;
 
 const ESCAPED: Readonly<Record<string, number>> = {

@@ -6,14 +6,14 @@ import type { Session } from "../../../client/mod.ts";
 /** The last renewal is sent with a third of the TTL left, and gets half of that to succeed. */
 const COUNTDOWN_SHARE_OF_TTL = 1 / 6;
 const COUNTDOWN_MS_MAX = 10_000;
-/** Timers do not count the time in which the machine is suspended, so none is longer than this. */
+/** Timers stop while the machine is suspended, so the countdown checks the clocks this often. */
 const CHECK_MS = 250;
 /** The wall clock has jumped if it gains this much on the monotonic clock between two checks. */
 const JUMP_MS = 100;
 /** The deadline of the renewal after a jump. A network needs some seconds after a suspend. */
 const RENEWAL_DEADLINE_MS = 10_000;
 
-/** A program that can be kept from running. Either method may be called repeatedly. */
+/** A program that can be suspended and resumed. Both methods are idempotent. */
 export interface Suspendable {
   suspend(): void;
   resume(): void;
@@ -35,9 +35,9 @@ export class LeaseCountdown implements Disposable {
   #timer: Stoppable | undefined;
   #checkedAt: ClockReading;
   #program: Suspendable | undefined;
-  /** The number of renewals after a jump that await their response. */
+  /** How many renewals that a clock jump has triggered are still in flight. */
   #pendingRenewals = 0;
-  /** The last of those renewals that succeeded. */
+  /** The last successful renewal after a clock jump. */
   #renewal: { readonly ttlMs: number; readonly requestedAt: ClockReading } | undefined;
   readonly #disposed = new AbortController();
 
@@ -59,15 +59,16 @@ export class LeaseCountdown implements Disposable {
   }
 
   /**
-   * Lets the countdown suspend a program while its lease is in doubt, until the result is disposed.
-   * Otherwise the countdown takes its steps as if the time had passed.
+   * Registers a program to suspend while a renewal after a clock jump is in flight, until the
+   * result is disposed. Without a program, the countdown treats the jump as elapsed time.
    */
   suspendInDoubt(program: Suspendable): Disposable {
     this.#program = program;
     return {
       [Symbol.dispose]: () => {
         this.#program = undefined;
-        // Safety: a program that has ended in doubt must not count as a success.
+        // Safety: the lease may have expired before the program ended. The steps that are due are
+        // taken now, so that the run does not count as a success.
         if (this.#pendingRenewals > 0) this.#check();
         program.resume();
       },
@@ -96,7 +97,7 @@ export class LeaseCountdown implements Disposable {
     for (const { shareLeft, due } of this.#steps.filter(({ due }) => !due.signal.aborted)) {
       waitMs = Math.floor(leftMs - shareLeft * this.#lengthMs);
       if (waitMs > 0) break;
-      // The end of the renewal starts the next check.
+      // This needs no timer, because the renewal calls `#check` when it settles.
       if (this.#pendingRenewals > 0 && this.#program) return this.#program.suspend();
       due.abort(new CommandError("The lock's lease could not be renewed"));
     }
@@ -131,7 +132,7 @@ export class LeaseCountdown implements Disposable {
       if (seconds > 0) this.#renewal = { ttlMs: seconds * 1_000, requestedAt };
       else this.#endAfterLossMs ??= client.clock.nowMs() + this.#lengthMs;
     } catch {
-      // The jump then counts as elapsed time, and `stop` reports the missing renewal.
+      // Without a renewal, the clock jump counts as elapsed time, and `stop` reports the failure.
     }
     this.#pendingRenewals--;
     this.#check();

@@ -43,7 +43,7 @@ async function lock(invocation: Invocation, client: KvorumClient): Promise<numbe
       const code = await runProgram(program, env, terminal, countdown);
       if (!countdown.stop.aborted) return code;
       if (held.lost.aborted) throw new CommandError(loss);
-      // Why not the program's code: one that stops early on SIGTERM may also exit with 0.
+      // A program that stops early on SIGTERM may exit with 0, so its exit code is not used.
       throw new CommandError(
         `The lease of the lock ${name} was not renewed in time, so the program was told to stop. ` +
           `It exited with code ${code}; a longer --ttl outlasts longer outages`,

@@ -60,7 +60,7 @@ export async function superviseOnPosix(
     try {
       await refresh();
     } catch {
-      // The list matters only if the program must stop. A failure that lasts is reported then.
+      // The process list is needed only to stop the program, so a lasting failure is reported then.
     }
   };
   // Safety: these steps must not wait for a listing, which can be slow or fail.

@@ -51,7 +51,8 @@ export class ProcessTree {
     await this.#list();
     // Safety: if a process starts another and exits during a listing, that shows neither of them.
     if (this.#members.length === 0) await this.#list();
-    // A process may have started another before it was suspended.
+    // A process may have started a child just before it was suspended, so this repeats until none
+    // is new.
     while (this.#suspendNew()) await this.#list();
   }
 
@@ -110,19 +111,21 @@ export class ProcessTree {
     for (const pid of this.pids) sendSignal(pid, "SIGKILL");
   }
 
-  /** Sends SIGSTOP to all of them, and to those that `refresh` finds before `resume`. */
+  /** Sends SIGSTOP to the program's processes, and to any that `refresh` finds before `resume`. */
   suspend(): void {
     this.#suspended ??= new Set();
     this.#suspendNew();
   }
 
-  /** Resumes the children first, so that no shell takes its command for a stopped job. */
+  /**
+   * Resumes children before their parents, so that a shell never sees its child as a stopped job.
+   */
   resume(): void {
     for (const pid of [...this.#suspended ?? []].reverse()) sendSignal(pid, "SIGCONT");
     this.#suspended = null;
   }
 
-  /** Returns whether it has suspended another process. */
+  /** Suspends the processes that are still running, and returns whether there were any. */
   #suspendNew(): boolean {
     const suspended = this.#suspended;
     if (suspended === null) return false;

@@ -8,7 +8,8 @@ import { startProgram } from "../../runtime/start_program.ts";
 import { superviseOnWindows } from "./windows_program.ts";
 
 /**
- * Identifies a run of a program, and the runs around it, in the environment of all its processes.
+ * The environment variable that marks a program's processes with the IDs of its run and of any
+ * enclosing runs.
  */
 const RUN_VARIABLE = "KVORUM_LOCK_RUN";
 

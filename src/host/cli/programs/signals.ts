@@ -10,7 +10,7 @@ import type { ProcessEntry } from "../../runtime/process_table.ts";
 export function signallable(all: readonly ProcessEntry[], own: ProcessEntry): ProcessEntry[] {
   const parentOf = new Map(all.map(({ pid, parent }) => [pid, parent]));
   const ancestry = new Set([own.pid]);
-  // The iteration also visits the IDs that it adds.
+  // Iterating over a Set also visits the items added meanwhile, so this finds all ancestors.
   for (const pid of ancestry) ancestry.add(parentOf.get(pid) ?? 0);
   return all.filter(({ pid, startedAt }) =>
     pid > 1 && !ancestry.has(pid) && startedAt >= own.startedAt

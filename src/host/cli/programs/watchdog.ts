@@ -14,8 +14,9 @@ const FORWARDED = ["SIGHUP", "SIGQUIT"] as const;
 const READY_TIMEOUT_MS = 30_000;
 
 /**
- * Defines `may_signal PID`, the rule of `signallable`, for the command whose ID is `$command`. It
- * reads processes from the directory `$proc`. Without that it uses `ps`, and compares no ages.
+ * Defines the shell function `may_signal PID`, which applies the rule of `signallable` for the
+ * command with the ID `$command`. It reads processes from the directory `$proc`. If that is
+ * missing, it uses `ps`, and does not compare start times.
  *
  * Safety: a process's name can contain line breaks, so only the last line of `stat` is parsed.
  */
@@ -106,7 +107,7 @@ export class Watchdog implements AsyncDisposable {
       const output = await waitAtMost(PLATFORM_CLOCK, timeoutMs, text(this.#shell.stdout!));
       if (output === undefined) throw new CommandError(message);
     }
-    // Why before the program starts: it can run for a while before its `spawn` returns.
+    // The program can run for a while before `spawn` returns, so the listeners are added first.
     for (const name of FORWARDED) {
       const forward = () => this.#forward(name);
       process.on(name, forward);

@@ -65,7 +65,8 @@ function namesInUse(sections: Sections, profileName: string): string[] {
     if (session !== undefined) titles.add(`sso-session.${session}`);
     if (services !== undefined) titles.add(`services.${services}`);
   }
-  // Safety: the SDK also takes a stray line of a token for a name, if it has an equals sign.
+  // Safety: the SDK parses any line with an equals sign as a setting, so a name may be part of a
+  // secret token.
   return [...titles].flatMap((title) => Object.keys(sections[title] ?? {}))
     .filter((name) => /^(region|[\w.]+_[a-z]+)$/i.test(name));
 }
@@ -74,7 +75,7 @@ function providerOf(region: string, ca: readonly string[] | null): Provider {
   const requestHandler = {
     requestTimeout: SILENCE_MS_MAX,
     throwOnRequestTimeout: true,
-    // The first limit ends with the response's headers.
+    // `requestTimeout` covers only the wait for the headers, so the body needs its own limit.
     socketTimeout: SILENCE_MS_MAX,
     ...(ca && { httpsAgent: { ca: [...ca] } }),
   };

@@ -55,8 +55,8 @@ async function profileSettings(location: string): Promise<S3Settings> {
 }
 
 /**
- * Makes a failure permanent until there have been keys. The store would take it for an outage, and
- * wait.
+ * Marks a provider's failures as permanent until it has returned keys once. Otherwise the store
+ * would treat missing credentials as an outage, and keep retrying.
  */
 function requireFirstKeys(provider: S3Settings["credentials"]): S3Settings["credentials"] {
   let hasHadKeys = false;

@@ -63,7 +63,7 @@ const UNREACHABLE_LOOPBACK_TIMEOUT_MS = 3_000;
 
 /** The interval at which a member of another cluster is polled. */
 const OTHER_CLUSTER_POLL_MS = 500;
-/** Why a bootstrap waits for such a member. `kvorum start` looks for it in the log. */
+/** The logged reason for waiting on a member of another cluster. `kvorum start` matches it. */
 export const OTHER_CLUSTER: string =
   "a member in --initial-cluster already runs in a cluster without this one. " +
   `Replace that member too, or run kvorum member add and start this one with ${JOINING}`;
@@ -171,15 +171,16 @@ export async function rejectBootstrapIfKnown(
           "Cannot bootstrap: another initial member is still opening its data; retry when it is ready",
         );
       }
-      // Safety: silence does not show that a member of another cluster is gone. It may be
-      // restarting.
+      // Safety: a member of another cluster that stops responding may only be restarting, so the
+      // wait continues.
       if (typeof response === "string" && response !== WITHOUT_DATA) continue;
       const conflict = response === WITHOUT_DATA
         ? null
         : conflictWith(response, bootstrap, isEmpty);
       if (conflict === null) foreignUrls.delete(url);
       else if (conflict !== "other cluster") throw conflictError(conflict, bootstrap.memberId);
-      // An operator may restore one member at a time, beside the rest of the old cluster.
+      // Only an empty member waits: an operator may restore members one at a time while the old
+      // cluster runs.
       else if (isEmpty && !foreignUrls.has(url)) {
         foreignUrls.add(url);
         onDelay(url, OTHER_CLUSTER);

@@ -69,7 +69,10 @@ export function peerGroupOf(
   }, cancelled);
 }
 
-/** Serves the group's requests, and passes on the rest. A web page's POST always has an origin. */
+/**
+ * Routes membership requests to the group, and all others to `rest`. A web page's POST always has
+ * an `Origin` header, so it never reaches the group.
+ */
 export function withGroup(group: PeerGroup | null, rest: FetchHandler): FetchHandler {
   if (group === null) return rest;
   return (request) => {
@@ -78,7 +81,7 @@ export function withGroup(group: PeerGroup | null, rest: FetchHandler): FetchHan
   };
 }
 
-/** Records a change of the group as the call with which an operator would make it. */
+/** Audits an automatic membership change as if an operator had made the equivalent call. */
 export function auditChange(log: AuditLog | null, member: Member, event: MemberEvent): void {
   if (log === null || event.type !== "membershipChanged") return;
   const { change, memberId: id, name, peerUrls, isConfirmed } = event;

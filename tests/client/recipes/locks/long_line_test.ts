@@ -46,8 +46,8 @@ function metered(client, cost) {
 /** Lets a whole line form behind its holders, and then serves it. */
 async function costPerWaiter(hold, waiterCount, clientCount) {
   const cost = { requests: 0, keys: 0, watches: 0, events: 0 };
-  // A level puts the member on the test's clock. In real time it would drop the clients of a slow
-  // run.
+  // Setting a level also puts the member on virtual time. On real time, it would disconnect the
+  // clients in a slow run.
   await withClient(async ({ client, connect }) => {
     const clients = numbers(clientCount).map(() => metered(connect(), cost));
     const [formed, tokens] = [Promise.withResolvers(), []];

@@ -4,7 +4,7 @@ import { openChannel, type TabChannel } from "../../../../platform/page.ts";
 import { isHidden, listen } from "../../../../platform/page_events.ts";
 import type { LogTip } from "../../database.ts";
 
-/** The writes within this time share a channel, because opening one costs a fifth of a write. */
+/** Opening a channel costs a fifth of a write, so it stays open this long for further writes. */
 const OPEN_MS = 100;
 
 /**

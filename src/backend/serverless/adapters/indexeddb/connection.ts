@@ -216,9 +216,9 @@ export class Connection {
 }
 
 /**
- * A read has nothing to undo, so it needs no test before it is committed early, and its result
- * holds before the transaction has ended. Only a worker of WebKit waits for that end, because it
- * must run its transactions one at a time.
+ * Runs a read and commits it early, which is always safe because a read has nothing to roll back.
+ * It resolves without waiting for the transaction to complete, except in a WebKit worker, which
+ * must run one transaction at a time.
  */
 function read<T>(database: IDBDatabase, requests: Requests<T>): Promise<T> {
   return new Promise((resolve, reject) => {

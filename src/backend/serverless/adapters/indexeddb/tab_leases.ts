@@ -73,7 +73,7 @@ export class TabLeases implements Tabs {
    */
   async read<T>(requests: Requests<T>): Promise<[result: T, abandoned: LeaseId[]]> {
     if (!this.#hasFoundKeys) {
-      // Looking for one key costs a fraction of `getAll`, even of an empty range.
+      // Looking up one key is much cheaper than `getAll`, even on an empty range.
       const [result, key] = await this.#connection.read((tables) =>
         Promise.all([requests(tables), promisifyRequest(tables.head.getKey(allLeaseKeys()))])
       );
