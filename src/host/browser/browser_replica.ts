@@ -11,8 +11,8 @@ import type { ConnectionState } from "../../client/transport/connection_status.t
 import { abortable } from "../../platform/abortable.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import * as ChannelCode from "../../proto/multiplex/channel_code.ts";
-import { forgetLearners } from "./forget.ts";
-import { toJoinError } from "./join_error.ts";
+import { forgetLearners } from "./legacy/learners.ts";
+import { toJoinError } from "./legacy/join_error.ts";
 import { databaseOf } from "./names.ts";
 import {
   type BrowserReplicaOptions,

@@ -5,7 +5,6 @@
  *
  * Why a database: sites commonly clear localStorage at sign-out and the Cache API at an update.
  */
-import { heldLocks } from "../../platform/page.ts";
 import { StorageError, StorageLockedError } from "../../storage/errors.ts";
 import {
   completesSoon,
@@ -14,7 +13,8 @@ import {
   eraseDatabase,
   openDatabase,
 } from "./databases.ts";
-import { isDatabaseOf, legacyDatabaseOf, nameOf, ownersDatabaseOf } from "./names.ts";
+import { isOpenInLegacyTab } from "./legacy/detection.ts";
+import { isDatabaseOf, legacyDatabaseOf, ownersDatabaseOf } from "./names.ts";
 import { hasSignOutNote, removeSignOutNote } from "./sign_out_note.ts";
 
 const MARKER_SUFFIX = " to erase";
@@ -87,9 +87,4 @@ async function erase(name: string, copy: string): Promise<boolean> {
   if (copy === legacyDatabaseOf(name) && await isOpenInLegacyTab(name)) return false;
   await deleteDatabase(copy + MARKER_SUFFIX);
   return true;
-}
-
-/** Tabs of 0.2.0 and earlier ignore a sign-out, and store their copy again after a deletion. */
-async function isOpenInLegacyTab(name: string): Promise<boolean> {
-  return (await heldLocks()).some((lock) => lock.name === nameOf(name));
 }

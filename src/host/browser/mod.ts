@@ -11,7 +11,7 @@ export type { ClusterId, MemberId } from "../../base/ids.ts";
 export * from "../../client/mod.ts";
 export { BrowserReplica, openBrowserReplica } from "./browser_replica.ts";
 export { forgetBrowserReplica } from "./forget.ts";
-export { JoinError, type JoinReason } from "./join_error.ts";
+export { JoinError, type JoinReason } from "./legacy/join_error.ts";
 export type { BrowserReplicaOptions } from "./options.ts";
 export { signOutBrowserReplica } from "./sign_out.ts";
 export type { BrowserReplicaStatus } from "./status.ts";

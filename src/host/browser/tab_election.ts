@@ -11,12 +11,8 @@ import type { ReplicaWorker } from "./replica_worker.ts";
 import { WorkerWatchdog } from "./worker_watchdog.ts";
 import type { WorkerStatus } from "./status.ts";
 import type { OwnerChange, TabUser } from "./tab_user.ts";
-import {
-  handshake,
-  outdatedWorkerError,
-  WorkerStartError,
-  WorkerTimeoutError,
-} from "./worker_handshake.ts";
+import { outdatedWorkerError } from "./legacy/detection.ts";
+import { handshake, WorkerStartError, WorkerTimeoutError } from "./worker_handshake.ts";
 import type { WorkerScript } from "./worker_script.ts";
 
 /** How long a worker that is not live waits for its token before the other tabs try theirs. */

@@ -1,6 +1,7 @@
 /** Detects a worker script that cannot serve this page, such as a cached one of an old release. */
 import { pause } from "../../platform/wait.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
+import { probeLegacyWorker } from "./legacy/detection.ts";
 
 /** How long a worker script may take to load and respond. */
 const START_TIMEOUT_MS = 30_000;
@@ -10,14 +11,6 @@ export class WorkerStartError extends Error {}
 
 /** The worker's script has neither failed nor responded. */
 export class WorkerTimeoutError extends WorkerStartError {}
-
-/** The error for a worker script of a release whose messages this page cannot read. */
-export function outdatedWorkerError(url: string | URL): Error {
-  return new Error(
-    `The worker ${url} is from Kvorum 0.2.0 or earlier. Build it from the page's release, and ` +
-      "change its URL or update the service worker so that the cached script is replaced",
-  );
-}
 
 /**
  * Resolves when the worker has responded to a first comlink call, or `signal` has aborted.
@@ -30,16 +23,11 @@ export async function handshake(
   signal: AbortSignal,
   timeoutMs: number = START_TIMEOUT_MS,
 ): Promise<void> {
-  // Only a worker of 0.2.0, which does not use comlink, replies to this message. It has no effect.
-  const { port1, port2 } = new MessageChannel();
-  worker.postMessage({ question: { type: "close" }, reply: port2 }, [port2]);
-  const outdated = new Promise((_, reject) => {
-    port1.onmessage = () => reject(outdatedWorkerError(url));
-  });
+  const probe = probeLegacyWorker(worker, url);
   const done = new AbortController();
   const timeout = pause(PLATFORM_CLOCK, timeoutMs, AbortSignal.any([signal, done.signal]));
   try {
-    const hasResponded = await Promise.race([firstCall.then(() => true), outdated, timeout]);
+    const hasResponded = await Promise.race([firstCall.then(() => true), probe.outdated, timeout]);
     if (hasResponded || signal.aborted) return;
     throw new WorkerTimeoutError(
       `The worker ${url} did not respond within ${timeoutMs / 1_000} s: check that this ` +
@@ -47,6 +35,6 @@ export async function handshake(
     );
   } finally {
     done.abort();
-    port1.close();
+    probe.close();
   }
 }

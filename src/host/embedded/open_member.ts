@@ -1,6 +1,6 @@
 import { Member } from "../../backend/member/member.ts";
 import { assert } from "../../base/assert.ts";
-import { asLogStore } from "../../storage/older_log_store.ts";
+import { asLogStore } from "../../storage/legacy.ts";
 import { Peers, type PeerSettings } from "./cluster/peers.ts";
 import type { StartMode } from "./cluster/start_mode.ts";
 import type { EmbeddedOptions } from "./options.ts";

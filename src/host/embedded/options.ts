@@ -9,7 +9,7 @@ import type { Timing } from "../../backend/member/options.ts";
 import type { MemberEvent } from "../../backend/status.ts";
 import type { MaintenanceOptions } from "../../backend/member/maintenance/maintenance.ts";
 import type { LogStore } from "../../storage/log_store.ts";
-import type { OlderLogStore } from "../../storage/older_log_store.ts";
+import type { OlderLogStore } from "../../storage/legacy.ts";
 import { isPeerUrl } from "../membership/peer_urls.ts";
 
 /** An initial member of a cluster. */

@@ -6,7 +6,7 @@ import { readWholeBackup } from "../../backend/serverless/snapshots/whole_backup
 import type { BackupSource } from "../../backend/serverless/snapshots/backup_source.ts";
 import { Machine } from "../../core/state_machine/machine.ts";
 import { StorageError } from "../../storage/errors.ts";
-import { asLogStore } from "../../storage/older_log_store.ts";
+import { asLogStore } from "../../storage/legacy.ts";
 import { dropOtherMembers } from "../membership/force_new_cluster.ts";
 import { clusterIdFor, memberIdFor } from "../membership/peers/ids.ts";
 import { BUMP_REVISION_MAX, bumpRevision, restoredIdentity } from "../membership/restore.ts";

@@ -13,31 +13,8 @@ export const PEERS_FLAG: FlagSpec = textFlag(
 /** Flags that conflict with `--peers`, because they form or join a cluster in another way. */
 const RIVAL_FLAGS = ["initial-cluster", "discovery-token", "join"];
 
-/** Flags that show that a server is meant to have peers. */
-const PEERING_FLAGS = [
-  "listen-peer-urls",
-  "initial-advertise-peer-urls",
-  "peer-secret",
-  "peer-secret-file",
-];
-
-/** The warning for a setting that {@linkcode ignoresPeers} selects. */
-export const PEERS_IGNORED: string =
-  "ETCD_PEERS or the key peers ignored: other settings name the cluster, or none gives this " +
-  "member a peer URL or a peer secret";
-
-/**
- * Whether a variable or a configuration key gives `peers` beside a rival flag, or to a server with
- * no other setting for peers. Releases up to 0.8.0 ignored both, and scripts often keep their
- * `--initial-cluster` or their clients' endpoints in a variable of that name.
- */
-export function ignoresPeers(flags: FlagValues, args: readonly string[]): boolean {
-  const isArgument = args.some((arg) => /^--?peers(=|$)/.test(arg));
-  if (!flags.isGiven("peers") || isArgument) return false;
-  return rivalOf(flags) !== undefined || !PEERING_FLAGS.some((name) => flags.isGiven(name));
-}
-
-function rivalOf(flags: FlagValues): string | undefined {
+/** The name of a given flag that conflicts with `--peers`, if any. */
+export function rivalOf(flags: FlagValues): string | undefined {
   return flags.boolean("secure") ? "secure" : RIVAL_FLAGS.find((name) => flags.get(name));
 }
 

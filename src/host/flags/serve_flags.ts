@@ -39,12 +39,8 @@ import {
 } from "./level_flag.ts";
 import { isHttps, isWildcard } from "./listen_url.ts";
 import { LOG_FLAGS, type LogLevel, parseLogLevel, parseLogOutputs } from "./log_flags.ts";
-import {
-  ignoresPeers,
-  parsePeers,
-  PEERS_IGNORED,
-  requirePeerAuthentication,
-} from "./peers_flag.ts";
+import { ignoresPeers, PEERS_IGNORED } from "./legacy_peers.ts";
+import { parsePeers, requirePeerAuthentication } from "./peers_flag.ts";
 import { parseSecure, SECURE_FLAGS, secureDefaults, type SecureSettings } from "./secure_flags.ts";
 import {
   parseSharedPort,

@@ -9,8 +9,7 @@ import { type Endpoint, endpointUrl } from "../../client/transport/endpoints.ts"
 import { type KeyRange, toInterval } from "../../client/kv/key_range.ts";
 import type { Credentials } from "../../client/transport/login.ts";
 import { decodeBase64Url, encodedScopeOf } from "../../client/transport/token_bearer.ts";
-import { encodeToBytes } from "../../proto/codec.ts";
-import { FeedOpened, type KeySpan } from "../../proto/feed.ts";
+import type { KeySpan } from "../../proto/feed.ts";
 import { toHex } from "../../base/hex.ts";
 
 /** The cost of the cluster's own password hashes, so that a stored owner is no easier to attack. */
@@ -91,13 +90,6 @@ function claimsOf(token: string): Record<string, unknown> {
     if (error instanceof SyntaxError || error instanceof DOMException) return {};
     throw error;
   }
-}
-
-/** Returns the owner that 0.2.0 wrote. It names the selection and the user, and proves neither. */
-export function legacyOwner(options: OwnerOptions): Uint8Array {
-  const user = { key: encodeUtf8(options.user ?? ""), rangeEnd: new Uint8Array() };
-  const spans = [...selectionOf(options), user];
-  return encodeToBytes(FeedOpened, { spans, revision: 0, instances: [] });
 }
 
 function hashOf(text: string): string {

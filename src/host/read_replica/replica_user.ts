@@ -1,12 +1,7 @@
 import { equalBytes, latin1, latin1Bytes } from "../../base/bytes.ts";
 import type { Credentials } from "../../client/transport/login.ts";
-import {
-  legacyOwner,
-  type OwnerOptions,
-  passwordOwner,
-  scopeOf,
-  tokenOwner,
-} from "./copy_owner.ts";
+import { type OwnerOptions, passwordOwner, scopeOf, tokenOwner } from "./copy_owner.ts";
+import { legacyOwner } from "./legacy_owner.ts";
 
 /** Tracks the owner that a read replica's credentials stand for. A token function can change it. */
 export class ReplicaUser {

@@ -1,20 +1,12 @@
 import { concatBytes } from "../../base/bytes.ts";
 import { StorageCorruptedError } from "../errors.ts";
-import {
-  corruptionError,
-  decodeManifest,
-  decodeMeta,
-  encodeManifest,
-  MANIFEST,
-  META,
-} from "../journal/object_record.ts";
-import { readStoredSegment } from "../journal/stored_log.ts";
+import { corruptionError, decodeManifest, encodeManifest } from "../journal/object_record.ts";
 import type { Segment, SegmentRef, SnapshotManifest } from "../common_exports.ts";
 import type { CachedSnapshot, SnapshotCache } from "../snapshot_cache.ts";
 import { retryWhileLocked } from "../sqlite_retry.ts";
 import { explainKvError } from "./fenced_kv.ts";
 import { COMMIT_PAGES_MAX, COMMIT_REMOVALS_MAX, pagesOf, VALUE_BYTES_MAX } from "./kv_limits.ts";
-import { DenoKvMedium } from "./kv_medium.ts";
+import { LegacyCopy } from "./legacy_copy.ts";
 
 /** The value of the head key, as last read or written. */
 interface Head {
@@ -36,9 +28,8 @@ export class DenoKvCache implements SnapshotCache {
   readonly #kv: Deno.Kv;
   readonly #prefix: Deno.KvKey;
   readonly #description: string;
+  readonly #legacy: LegacyCopy;
   #head: Head = { versionstamp: null, manifest: null };
-  /** Whether a copy in the format of 0.2.0, a log store's snapshot, is still to be deleted. */
-  #hasOldCopy = false;
   /** Whether an interrupted write may have left pages behind. */
   #mayHaveStrays = true;
 
@@ -46,6 +37,7 @@ export class DenoKvCache implements SnapshotCache {
     this.#kv = kv;
     this.#prefix = prefix;
     this.#description = description;
+    this.#legacy = new LegacyCopy(kv, prefix, description);
   }
 
   read(): Promise<CachedSnapshot> {
@@ -54,7 +46,7 @@ export class DenoKvCache implements SnapshotCache {
       const manifest = this.#manifestIn(value);
       if (versionstamp !== this.#head.versionstamp) this.#mayHaveStrays = true;
       this.#head = { versionstamp, manifest };
-      if (versionstamp === null) return await this.#readOldCopy();
+      if (versionstamp === null) return await this.#legacy.read((bytes) => this.#manifestIn(bytes));
       const readSegment = (id: string) => this.#explained(() => this.#readSegment(id));
       return { snapshot: manifest && { manifest, readSegment }, version: versionstamp };
     });
@@ -77,23 +69,6 @@ export class DenoKvCache implements SnapshotCache {
     );
     if (pages.length === 0) throw corruptionError(`${this.#description}: segment ${id} is missing`);
     return concatBytes(pages.map(({ value }) => value));
-  }
-
-  async #readOldCopy(): Promise<CachedSnapshot> {
-    const medium = new DenoKvMedium(this.#kv, this.#prefix, this.#description, { readsOnly: true });
-    await medium.lock();
-    const [meta, bytes] = await Promise.all([medium.readObject(META), medium.readObject(MANIFEST)]);
-    const identity = meta && decodeMeta(meta, this.#description).identity;
-    this.#hasOldCopy = meta !== null && identity === null;
-    const manifest = this.#manifestIn(bytes);
-    if (manifest === null) return { snapshot: null, version: "", identity };
-    const readSegment = async (id: string) => {
-      const ref = manifest.segments.find((segment) => segment.id === id);
-      const segment = ref && await readStoredSegment(medium, ref);
-      if (!segment) throw corruptionError(`${this.#description}: segment ${id} is missing`);
-      return segment;
-    };
-    return { snapshot: { manifest, readSegment }, version: "", identity };
   }
 
   replace(manifest: SnapshotManifest, segments: readonly Segment[]): Promise<string | null> {
@@ -147,14 +122,12 @@ export class DenoKvCache implements SnapshotCache {
         keys.push(key);
       }
     }
-    if (this.#hasOldCopy) {
-      const prefix = [...this.#prefix, "object"];
-      keys.push([...this.#prefix, "owner"]);
-      for await (const { key } of this.#kv.list({ prefix })) keys.push(key);
+    if (this.#legacy.exists) {
+      for await (const key of this.#legacy.keys()) keys.push(key);
     }
     const remove = (operation: Deno.AtomicOperation, key: Deno.KvKey) => void operation.delete(key);
     if (await this.#commitEach(keys, COMMIT_REMOVALS_MAX, remove)) {
-      this.#mayHaveStrays = this.#hasOldCopy = false;
+      this.#mayHaveStrays = this.#legacy.exists = false;
     }
   }
 

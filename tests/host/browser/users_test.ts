@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { openBrowserReplica } from "../../../src/host/browser/mod.ts";
 import { authEnable, connect, issueToken, logIn, Roles, Users } from "../../../src/client/mod.ts";
-import { legacyOwner } from "../../../src/host/read_replica/copy_owner.ts";
+import { legacyOwner } from "../../../src/host/read_replica/legacy_owner.ts";
 import { TcpProxy } from "../../support/tcp_proxy.ts";
 import { ChromiumPage } from "../../support/chromium.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";

@@ -3,7 +3,8 @@ import { MvccStore } from "../../../src/core/mvcc/store.ts";
 import { LOAD_WAIT_MS } from "../../../src/host/read_replica/cached_replicator.ts";
 import { PLATFORM_CLOCK } from "../../../src/platform/clock.ts";
 import { encodeToBytes } from "../../../src/proto/codec.ts";
-import { legacyOwner, scopeOf, subjectOf } from "../../../src/host/read_replica/copy_owner.ts";
+import { legacyOwner } from "../../../src/host/read_replica/legacy_owner.ts";
+import { scopeOf, subjectOf } from "../../../src/host/read_replica/copy_owner.ts";
 import {
   connect,
   KvorumError,

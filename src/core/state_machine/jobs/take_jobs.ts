@@ -5,6 +5,7 @@ import type { KeyValue } from "../../../proto/kv.ts";
 import { NO_LEASE } from "../../mvcc/results.ts";
 import type { MvccStore } from "../../mvcc/store.ts";
 import type { WriteTxn } from "../../mvcc/write_txn.ts";
+import { isLegacyItem } from "./legacy.ts";
 import {
   abandonedCount,
   isClaimed,
@@ -20,8 +21,6 @@ export const TAKEN_BYTES_MAX = 262_144;
 const RECORD_BYTES_MAX = 16_384;
 /** The priority of jobs that have none: they come after all others. */
 const NO_PRIORITY = 100_000;
-/** Release 0.2 and 0.3 ended an item's key with ten digits below this, which tell no order. */
-const LEGACY_SUFFIX_END = 0x1_0000_0000;
 /** The fields that describe a job only while it waits. */
 const WAITING_FIELDS = ["inOrder", "releasedAfter", "postponed", "isolatedAttempt"];
 
@@ -95,10 +94,6 @@ function candidateOf(job: WaitingJob, isItem: boolean, arrival: number): Candida
 
 function priorityOf({ id }: WaitingJob): number {
   return id[5] === "/" ? Number(id.slice(0, 5)) : NO_PRIORITY;
-}
-
-function isLegacyItem({ id }: WaitingJob): boolean {
-  return id[23] === "." && id[5] !== "/" && Number(id.slice(13, 23)) < LEGACY_SUFFIX_END;
 }
 
 /** Null if the item is too large, or a worker of release 0.2 is copying it. */

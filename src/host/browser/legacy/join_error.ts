@@ -1,4 +1,5 @@
-import { type ErrorCode, KvorumError } from "../../client/errors.ts";
+/** The error class that programs for release 0.1.0 catch when a replica does not open. */
+import { type ErrorCode, KvorumError } from "../../../client/errors.ts";
 
 /**
  * Why a browser replica did not open. `removed` no longer occurs.
@@ -33,7 +34,7 @@ export class JoinError extends KvorumError {
   }
 }
 
-/** Returns an error that programs of both earlier releases recognize. */
+/** Returns an error with the class that 0.1.0 threw, and the name and code of later releases. */
 export function toJoinError({ code, message }: KvorumError): JoinError {
   const isUnreachable = code === "UNAVAILABLE" || code === "DEADLINE_EXCEEDED";
   const error = new JoinError(isUnreachable ? "unreachable" : "refused", message, code);

@@ -1,7 +1,8 @@
+/** Adapts the log stores that users wrote for release 0.1.0. */
 import type { LogStore, RecoveredLog } from "./log_store.ts";
 
 /**
- * A store written against the first release: it reports `epoch`, and has no `checkOwnership`.
+ * A store written against release 0.1.0: it reports `epoch`, and has no `checkOwnership`.
  *
  * @deprecated Implement {@linkcode LogStore}.
  */
