@@ -30,8 +30,8 @@ export class ForwardingStream<Q, A> implements BidiStream<Q, A> {
     this.#inner.send(request);
   }
 
-  take(): A | null {
-    return this.#inner.take();
+  take(mayMerge?: boolean): A | null {
+    return this.#inner.take(mayMerge);
   }
 
   readable(): Promise<void> {
@@ -61,14 +61,16 @@ export class ExpiringStream<Q, A> extends ForwardingStream<Q, A> {
     this.#clock = clock;
   }
 
-  override take(): A | null {
+  override take(mayMerge?: boolean): A | null {
     if (this.ended) return null;
     if (this.#timer === null && (this.#expiresAtMs = this.#expiry()) < Infinity) {
       const leftMs = Math.max(0, this.#expiresAtMs - this.#clock.wallMs());
       this.#timer = this.#clock.after(leftMs, () => this.#expire());
     }
     // Safety: the timer is late after the process was suspended.
-    if (this.#timer === null || this.#clock.wallMs() < this.#expiresAtMs) return super.take();
+    if (this.#timer === null || this.#clock.wallMs() < this.#expiresAtMs) {
+      return super.take(mayMerge);
+    }
     this.#expire();
     return null;
   }

@@ -255,13 +255,13 @@ export class WatchCall extends BaseStream implements BidiStream<WatchRequest, Wa
   }
 
   /** The next response, or null if none is ready. */
-  take(): WatchResponse | null {
+  take(mayMerge = false): WatchResponse | null {
     // Safety: every response is authorized by the current rights.
     if (this.#checkedVersion !== this.#backend.machine.auth.version) this.#recheckRights();
     if (this.ended) return null;
     const piece = this.#pieces.shift();
     if (piece !== undefined) return piece;
-    const taken = this.#stream.takeMerged();
+    const taken = mayMerge ? this.#stream.takeMerged() : this.#stream.take();
     if (!this.#stream.full) this.#noteDrained();
     if (taken === null) {
       if (this.#isLeaving && !this.#stream.ready) this.end(rpcError("stopped"));

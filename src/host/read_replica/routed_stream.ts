@@ -32,8 +32,8 @@ export class RoutedStream<Q, A> extends BaseStream implements BidiStream<Q, A> {
     this.wakeUp();
   }
 
-  take(): A | null {
-    return this.#chosen?.take() ?? null;
+  take(mayMerge?: boolean): A | null {
+    return this.#chosen?.take(mayMerge) ?? null;
   }
 
   async readable(): Promise<void> {

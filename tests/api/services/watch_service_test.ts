@@ -45,9 +45,11 @@ Deno.test("WatchCall.take() returns events in order, and null when there are non
   await put(1);
   await put(2);
   await readable;
-  const { header, events } = call.take();
-  assertEquals(header.revision, 3);
-  assertEquals(events.map(({ kv }) => [kv.value[0], kv.modRevision]), [[1, 2], [2, 3]]);
+  await put(3);
+  assertEquals(call.take().events.map(({ kv }) => kv.value[0]), [1]);
+  const { header, events } = call.take(true);
+  assertEquals(header.revision, 4);
+  assertEquals(events.map(({ kv }) => [kv.value[0], kv.modRevision]), [[2, 3], [3, 4]]);
   assertEquals(call.take(), null);
   call.end();
 });
