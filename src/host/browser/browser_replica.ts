@@ -236,9 +236,9 @@ export class BrowserReplica implements AsyncDisposable {
     await over.promise;
     signal.removeEventListener("abort", onAbort);
     this.#election = null;
-    // A page that is being suspended has no time to store the copy.
     const isSuspended = signal.aborted && !this.#closing.signal.aborted;
-    await election.close(!this.#isSignedOut && !isSuspended);
+    if (this.#isSignedOut) await election.close("sign-out");
+    else await election.close(isSuspended ? "suspension" : "close");
   }
 
   #onFailure(error: Error): void {

@@ -5,6 +5,7 @@ import { type ErrorCode, KvorumError } from "../../client/errors.ts";
 import type { KeyRange } from "../../client/kv/key_range.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { openChannel, type TabChannel } from "../../platform/page.ts";
+import { finishTransactions } from "../../storage/web/transaction_queue.ts";
 import { CopyDatabase } from "./copy_database.ts";
 import { LocalReplica } from "./local_replica.ts";
 import type { Notice } from "./notice.ts";
@@ -95,6 +96,11 @@ export class ReplicaWorker {
     this.#notices?.close();
     this.#post = null;
     await this.#replica?.close();
+  }
+
+  /** Stops using IndexedDB in WebKit, and resolves when the page can safely end the worker. */
+  finishTransactions(): Promise<void> {
+    return finishTransactions();
   }
 
   /** Serves the client at the other end of a port. */

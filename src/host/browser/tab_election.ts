@@ -1,9 +1,10 @@
 import { proxy, type Remote, transfer, wrap } from "comlink";
 import { backoffMs } from "../../base/backoff.ts";
 import { KvorumError } from "../../client/errors.ts";
-import { pause } from "../../platform/wait.ts";
+import { pause, waitAtMost } from "../../platform/wait.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { hasCurrentLocks, holdLock, openChannel, type TabChannel } from "../../platform/page.ts";
+import { isWebKit } from "../../storage/web/early_commit.ts";
 import { electionOf, nameOf } from "./names.ts";
 import type { Notice } from "./notice.ts";
 import type { TabOptions } from "./options.ts";
@@ -19,6 +20,8 @@ import type { WorkerScript } from "./worker_script.ts";
 const TOKEN_WAIT_MS = 3_000;
 /** How long a worker may take to close its replica. */
 const CLOSE_MS_MAX = 5_000;
+/** How long a sign-out waits for the worker's transaction. The erasure waits longer than this. */
+const IDLE_WAIT_MS = 750;
 /** How long after its `open` a worker's first status may arrive. */
 const FIRST_STATUS_WAIT_MS = 3_000;
 /** How long a tab waits for the worker's script to download, if it has a copy in memory. */
@@ -27,6 +30,12 @@ const DOWNLOAD_WAIT_MS = 3_000;
 export const RESTART = { minMs: 500, maxMs: 10_000 };
 /** Delays before a tab whose token was rejected takes over from another rejected worker. */
 const RETAKE = { minMs: 4_000, maxMs: 60_000 };
+
+/**
+ * Why a tab leaves the election. Its worker first stores the copy only at a `close`, because a
+ * page that is being suspended has no time for that.
+ */
+export type Leaving = "close" | "sign-out" | "suspension";
 
 /** The events of a {@linkcode TabElection}. */
 export interface TabElectionListener {
@@ -60,7 +69,7 @@ export class TabElection {
   /** Aborts this tab's hold on the lock, or its wait for it. */
   #turn = new AbortController();
   #isClosing = false;
-  #savesOnClose = true;
+  #leaving: Leaving | null = null;
   #takesOver = false;
   #isHolder = false;
   /** The last worker that this tab took over from because the cluster rejected it. */
@@ -127,13 +136,10 @@ export class TabElection {
     return port;
   }
 
-  /**
-   * Leaves the election. If this tab runs the worker, that first stores the copy if `saves` is
-   * true.
-   */
-  async close(saves: boolean): Promise<void> {
+  /** Leaves the election, and ends the worker if this tab runs it. */
+  async close(leaving: Leaving): Promise<void> {
     this.#isClosing = true;
-    this.#savesOnClose = saves;
+    this.#leaving = leaving;
     this.#turn.abort();
     this.#watchdog.stop();
     await this.#closed;
@@ -330,7 +336,7 @@ export class TabElection {
       if (!signal.aborted && !this.#reported.signal.aborted) throw outdatedWorkerError(url);
       this.#failures = 0;
       await Promise.race([over, broken]);
-      if (!this.#isHolder || !this.#isClosing || !this.#savesOnClose) return;
+      if (!this.#isHolder || this.#leaving !== "close") return;
       const closed = new AbortController();
       await Promise.race([remote.close(), pause(PLATFORM_CLOCK, CLOSE_MS_MAX, closed.signal)]);
       closed.abort();
@@ -338,7 +344,17 @@ export class TabElection {
       this.#isHolder = false;
       this.#remote = null;
       this.#ownHolder = "";
+      if (hasStarted && this.#leaving === "sign-out" && isWebKit()) await untilIdle(remote);
       worker.terminate();
     }
   }
+}
+
+/**
+ * Waits briefly for a worker's transactions. If a page ends its worker during one, WebKit blocks
+ * the copy's deletion, and so the user's next copy, until the tab closes. Ref: WebKit bug 324094.
+ */
+async function untilIdle(remote: Remote<ReplicaWorker>): Promise<void> {
+  // deno-lint-ignore kvorum/no-silent-catch -- a cached worker script of 0.8.0 lacks this method
+  await waitAtMost(PLATFORM_CLOCK, IDLE_WAIT_MS, remote.finishTransactions().catch(() => {}));
 }

@@ -34,7 +34,12 @@ export class StrictStore {
   }
 
   /** Opens the database, creating it if needed. */
-  static async open(name: string, description: string): Promise<StrictStore> {
+  static open(name: string, description: string): Promise<StrictStore> {
+    // Opening runs transactions too, for which `finishTransactions` must wait.
+    return new TransactionQueue().run(() => StrictStore.#open(name, description));
+  }
+
+  static async #open(name: string, description: string): Promise<StrictStore> {
     try {
       const request = indexedDB.open(name, VERSION);
       let isNew = false;

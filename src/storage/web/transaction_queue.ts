@@ -1,5 +1,26 @@
 import { isWebKitWorker } from "./early_commit.ts";
 
+/** The work that this worker of WebKit has begun on any connection. */
+const running = /* @__PURE__ */ new Set<Promise<unknown>>();
+let isWorkerEnding = false;
+
+/**
+ * Prepares a worker of WebKit for `terminate()`: it starts no further transaction, and the promise
+ * resolves when none is running. Otherwise WebKit may keep the connection until the tab closes.
+ */
+export async function finishTransactions(): Promise<void> {
+  isWorkerEnding = true;
+  await Promise.allSettled(running);
+}
+
+function runUnlessEnding<T>(transact: () => Promise<T>): Promise<T> {
+  // A rejection would reach the application as a storage failure.
+  if (isWorkerEnding) return new Promise(() => {});
+  const result = transact();
+  running.add(result);
+  return result.finally(() => running.delete(result));
+}
+
 /**
  * Runs a connection's IndexedDB transactions one at a time in a worker of WebKit, and at once
  * elsewhere.
@@ -13,10 +34,10 @@ import { isWebKitWorker } from "./early_commit.ts";
 export class TransactionQueue {
   #idle: Promise<unknown> = Promise.resolve();
 
-  /** @param transact Creates at most one transaction, and settles only after that has ended. */
+  /** @param transact Runs one transaction at a time, and settles after the last has ended. */
   run<T>(transact: () => Promise<T>): Promise<T> {
     if (!isWebKitWorker()) return transact();
-    const result = this.#idle.then(transact);
+    const result = this.#idle.then(() => runUnlessEnding(transact));
     // deno-lint-ignore kvorum/no-silent-catch -- the caller receives the failure through `result`
     this.#idle = result.catch(() => {});
     return result;

@@ -17,6 +17,7 @@ import {
   openReplica,
   startSite,
   untilEquals,
+  untilStored,
 } from "./life_site.ts";
 
 const LOGIN = `<!doctype html><script type="module">import "/page.js"; fetch("/arrived");</script>`;
@@ -72,7 +73,7 @@ async function checkLeaving(t: Deno.TestContext, site: LifeSite, tab: Tab): Prom
   for (const [moment, script] of Object.entries(EXITS)) {
     await t.step(`a sign-out holds if the page leaves ${moment}`, async () => {
       await inPage(tab, openReplica(site.clientUrl, "mail/", options));
-      await untilEquals(tab, COPY_COUNT, 1);
+      await untilStored(tab);
       await navigate(site, tab, LEAVE + script);
       // A visitor whose token function fails opens the last user's copy, if there is one.
       const visit = openReplica(site.clientUrl, "mail/", "token: () => Promise.reject(++calls)");

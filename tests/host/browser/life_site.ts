@@ -65,6 +65,22 @@ export const COPY_COUNT =
   `(await indexedDB.databases()).filter(({ name }) => name.includes("-copy-")).length`;
 
 /**
+ * Waits until the worker has stored its copy. A page that leaves during that write can block the
+ * copy's deletion in WebKit (bug 324094).
+ */
+export async function untilStored(tab: Tab): Promise<void> {
+  await untilEquals(tab, COPY_COUNT, 1);
+  const hasManifest = `const result = (request) =>
+      new Promise((resolve) => request.onsuccess = () => resolve(request.result));
+    const { name } = (await indexedDB.databases()).find(({ name }) => name.includes("-copy-"));
+    const database = await result(indexedDB.open(name));
+    const count = await result(database.transaction("kvorum").objectStore("kvorum").count("newest"));
+    database.close();
+    return count === 1;`;
+  await until(() => inPage(tab, hasManifest));
+}
+
+/**
  * Runs a script that leaves the page, and waits until the next page requests `/arrived`.
  *
  * Why: a driver may never respond to a call during which the page leaves, so none is made

@@ -14,7 +14,14 @@ import { until } from "../../support/until.ts";
 import { WebKit } from "../../support/webkit.ts";
 import type { Tab } from "./driven_page.ts";
 import { checkFailedRequests, checkOfflineUserChange } from "./failure_steps.ts";
-import { COPY_COUNT, navigate, openReplica, startSite, untilEquals } from "./life_site.ts";
+import {
+  COPY_COUNT,
+  navigate,
+  openReplica,
+  startSite,
+  untilEquals,
+  untilStored,
+} from "./life_site.ts";
 
 /** Checks a browser that denies a site all storage. */
 async function checkBlockedStorage(t: Deno.TestContext, site, tab: Tab, worker = '"/worker.js"') {
@@ -80,7 +87,7 @@ Deno.test("a page's life in WebKit", { ignore: lacks("webkit", "xvfb") }, async 
       tab,
       `${openReplica(site.clientUrl, "cart/")} const { client } = replica; ${hold(10)}`,
     );
-    await untilEquals(tab, COPY_COUNT, 1);
+    await untilStored(tab);
     await leave(() => lock(site.client, "lock", () => site.client.put("cart/1", "")));
     assertEquals(await inPage(tab, "return wasLost;"), true);
     await untilEquals(tab, "view.value", "cart/1");
@@ -106,7 +113,7 @@ Deno.test("a page's life in WebKit", { ignore: lacks("webkit", "xvfb") }, async 
 
   const signInAgain = async () => {
     await inPage(tab, openReplica(site.clientUrl, "cart/"));
-    await untilEquals(tab, COPY_COUNT, 1);
+    await untilStored(tab);
     await inPage(tab, "await replica.close();");
   };
 

@@ -62,7 +62,7 @@ function openTab({ getsLock }: { getsLock: boolean }) {
     true,
     { onStatus() {}, onFailure: reportError },
   );
-  resources.defer(() => Promise.all([election.close(false), closing.abort()]));
+  resources.defer(() => Promise.all([election.close("suspension"), closing.abort()]));
   return tab;
 }
 

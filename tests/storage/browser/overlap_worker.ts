@@ -2,14 +2,17 @@
 import { get, promisifyRequest, set } from "idb-keyval";
 import { Connection } from "../../../src/backend/serverless/adapters/indexeddb/connection.ts";
 import { StrictStore } from "../../../src/storage/indexeddb/strict_store.ts";
+import { finishTransactions } from "../../../src/storage/web/transaction_queue.ts";
 
 let openCount = 0;
 let openCountMax = 0;
+let onBegin = () => {};
 const { transaction: create } = IDBDatabase.prototype;
 IDBDatabase.prototype.transaction = function (...args) {
   const transaction = create.apply(this, args);
   openCountMax = Math.max(openCountMax, ++openCount);
   for (const type of ["complete", "abort"]) transaction.addEventListener(type, () => openCount--);
+  onBegin();
   return transaction;
 };
 
@@ -28,4 +31,15 @@ const logged = Promise.all([
 connection.close();
 const [, fromConnection] = await logged;
 
-postMessage({ openCountMax, values: [fromStore, fromConnection] });
+// The second write is queued behind the first, and must never start.
+const last = await StrictStore.open("copy", "copy");
+for (const value of ["first", "second"]) set("key", value, last.use);
+await new Promise((resolve) => onBegin = resolve);
+await finishTransactions();
+const openAtEnd = openCount;
+const database = await promisifyRequest(indexedDB.open("copy"));
+const lastValue = await promisifyRequest(
+  database.transaction("kvorum").objectStore("kvorum").get("key"),
+);
+
+postMessage({ openAtEnd, lastValue, openCountMax, values: [fromStore, fromConnection] });

@@ -60,7 +60,7 @@ Deno.test(
 
 // A reload that ends a worker with two open transactions blocks their database (WebKit bug 324094).
 Deno.test(
-  "a worker has one IndexedDB transaction open at a time in WebKit",
+  "a worker has one IndexedDB transaction open at a time in WebKit, and none at its end",
   { ignore: lacks("webkit", "xvfb") },
   async () => {
     const scripts = { "/worker.js": new URL("overlap_worker.ts", import.meta.url) };
@@ -72,6 +72,11 @@ Deno.test(
       worker.onmessage = ({ data }) => resolve(data);
       worker.onerror = ({ message }) => reject(message);
     })`);
-    assertEquals(report, { openCountMax: 1, values: ["copy", "log"] });
+    assertEquals(report, {
+      openAtEnd: 0,
+      lastValue: "first",
+      openCountMax: 1,
+      values: ["copy", "log"],
+    });
   },
 );
