@@ -133,4 +133,18 @@ export const LOG_HISTORY_MUTANTS: readonly Mutant[] = [
       "a rejected append frees replaced snapshots before the store closes",
     ],
   },
+  {
+    name: "steps of a wall clock add up",
+    file: "backend/serverless/log/wall_steps.ts",
+    search: "Math.min(raisedMs, stepMs)",
+    replace: "0",
+    caughtBy: ["backend/serverless/clocks_test.ts", "steps back and forth"],
+  },
+  {
+    name: "a suspension counts as the return of a wall clock",
+    file: "backend/serverless/log/wall_steps.ts",
+    search: "Math.abs(it.aheadMs - aheadMs) <= RETURN_ERROR_MS_MAX",
+    replace: "true",
+    caughtBy: ["backend/serverless/clocks_test.ts", "during a suspension"],
+  },
 ];

@@ -1,0 +1,46 @@
+/** A wall clock that is set right again returns to within this of its earlier setting. */
+const RETURN_ERROR_MS_MAX = 2_000;
+/** The steps back that are remembered. A clock that is set back every day must not fill memory. */
+const SETTINGS_MAX = 16;
+
+/** A setting of the wall clock that a step back has ended. */
+interface Setting {
+  /** The wall clock minus the monotonic clock. */
+  readonly aheadMs: number;
+  /** The lease clock's offset before the step. */
+  readonly offsetMs: number;
+}
+
+/**
+ * Recognizes a wall clock that steps back and later returns. The step back raises the lease clock's
+ * offset, so the return would age every lease unless the offset is lowered again.
+ *
+ * A suspension stops the monotonic clock, so it also looks like a step forward, but it must age the
+ * leases. A step therefore counts as a return only if it ends at an earlier setting.
+ */
+export class WallSteps {
+  #settings: Setting[] = [];
+  #aheadMs: number | null = null;
+
+  /**
+   * Records a reading of the clocks, and returns the lease clock's offset to use with it.
+   *
+   * @param aheadMs The wall clock minus the monotonic clock, as an integer.
+   * @param offsetMs The offset until now.
+   */
+  adjustOffset(aheadMs: number, offsetMs: number): number {
+    const previousMs = this.#aheadMs ?? aheadMs;
+    const stepMs = aheadMs - previousMs;
+    this.#aheadMs = aheadMs;
+    if (Math.abs(stepMs) <= RETURN_ERROR_MS_MAX) return offsetMs;
+    if (stepMs < 0) {
+      this.#settings = [...this.#settings, { aheadMs: previousMs, offsetMs }].slice(-SETTINGS_MAX);
+      return offsetMs;
+    }
+    const settings = this.#settings;
+    this.#settings = settings.filter((it) => it.aheadMs > aheadMs + RETURN_ERROR_MS_MAX);
+    const earlier = settings.find((it) => Math.abs(it.aheadMs - aheadMs) <= RETURN_ERROR_MS_MAX);
+    const raisedMs = earlier === undefined ? 0 : Math.max(0, offsetMs - earlier.offsetMs);
+    return offsetMs - Math.min(raisedMs, stepMs);
+  }
+}
