@@ -6,6 +6,7 @@
  * larger errors therefore start all their instances first.
  */
 import { assertEquals } from "@std/assert";
+import { defragment } from "../../../src/client/admin/maintenance.ts";
 import { KvorumError, lead, lock, semaphore, tryLock } from "../../../src/client/mod.ts";
 import type { Store } from "../../../src/host/serverless/mod.ts";
 import type { SimClock } from "../../../src/testing/simulator/sim_clock.ts";
@@ -34,13 +35,13 @@ interface Process {
   readonly clock: SimClock;
 }
 
-async function start(it: Deployment, aheadMs: number): Promise<Process> {
+async function start(it: Deployment, aheadMs: number, delayChance = 0.01): Promise<Process> {
   const { prng } = it.world;
   if (it instanceof ModelBucket) {
     const opening = it.openInstance({ aheadMs, slotCount: 64 });
     return { clock: it.clocks.at(-1)!, store: await opening };
   }
-  const fate = () => prng.chance(0.01) ? { ...NEAR, requestMs: prng.next() * 3_000 } : NEAR;
+  const fate = () => prng.chance(delayChance) ? { ...NEAR, requestMs: prng.next() * 3_000 } : NEAR;
   return await it.open({ aheadMs, fate });
 }
 
@@ -102,12 +103,48 @@ async function contend(it: Deployment, errorMsMax: number): Promise<string[]> {
   return events;
 }
 
-function simulatorOf(Kind: typeof Deployment, errorMsMax: number): Simulator {
+/**
+ * A holder renews its lock for a while and crashes. All other instances are rarely active, so they
+ * learn of the lock from snapshots. In half of the runs, each lives for one request.
+ */
+async function visitRarely(it: Deployment, errorMsMax: number): Promise<string[]> {
+  const { prng } = it.world;
+  const events: string[] = [];
+  const startSkewed = () => start(it, prng.between(-errorMsMax, errorMsMax), 0);
+  const ttlMs = 1_000 * prng.between(300, 900);
+  const { store: { client: holder } } = await startSkewed();
+  let renewedMs = it.world.nowMs;
+  const { id } = await holder.leases.grant(ttlMs / 1_000);
+  const key = `name/${id.toString(16)}`;
+  await holder.put(key, "", { lease: id });
+  const crashMs = renewedMs + prng.next() * 2 * ttlMs;
+  const regulars = prng.chance(0.5) ? [await startSkewed(), await startSkewed()] : [];
+  // Beyond the TTL, the lock may last for the margin, the clocks' errors and a stalled lease clock.
+  const lateMs = 300_000 + 2 * errorMsMax + 60_000;
+  for (let visit = 0;; visit++) {
+    await it.sleep(prng.between(30_000, 120_000));
+    if (it instanceof OrderedDeployment) it.database.behindMs = prng.between(0, errorMsMax);
+    if (it.world.nowMs < crashMs) {
+      renewedMs = it.world.nowMs;
+      await holder.leases.renew(id);
+    } else events.push("crashed");
+    const { store } = regulars.at(visit % 2) ?? await startSkewed();
+    const isHeld = await store.client.get(key) !== null;
+    const leftMs = renewedMs + ttlMs - it.world.nowMs;
+    if (!isHeld) return [...events, leftMs > 0 ? "overlap" : "freed"];
+    if (leftMs < -lateMs) return [...events, "stuck"];
+    events.push("held");
+    await (prng.chance(0.9) ? defragment(store.client) : store.client.put("any", ""));
+    if (regulars.length === 0) await store.close();
+  }
+}
+
+function simulatorOf(Kind: typeof Deployment, errorMsMax: number, scenario = contend): Simulator {
   return {
     requiredEvents: ["held", "crashed"],
     run: (seed) =>
       new Kind(seed).run(async (it) => {
-        const events = await contend(it, errorMsMax);
+        const events = await scenario(it, errorMsMax);
         assertEquals(events.filter((event) => event === "overlap" || event === "stuck"), []);
         return { digest: `${it.world.eventCount} ${events}`, events };
       }),
@@ -123,4 +160,7 @@ export const LOCK_CLOCKS: Record<string, Simulator> = {
   "new instances and a database clock": simulatorOf(OrderedDeployment, 140_000),
   // Until the next response, a step of an instance's clock adds to the error of a gateway's.
   "new instances in a bucket": simulatorOf(ModelBucket, 45_000),
+  "rare requests": simulatorOf(Deployment, 140_000, visitRarely),
+  "rare requests and a database clock": simulatorOf(OrderedDeployment, 140_000, visitRarely),
+  "rare requests in a bucket": simulatorOf(ModelBucket, 45_000, visitRarely),
 };

@@ -76,6 +76,78 @@ test("a snapshot that hides a renewal restarts a lock's TTL", async (it) => {
   assertEquals(events.map(({ type }) => type), ["snapshotLoaded"]);
 });
 
+test("a snapshot restarts a lock's TTL for a renewal that left its date unchanged", async (it) => {
+  const { client: holder, clock } = await open(it);
+  const { id } = await holder.leases.grant(10);
+  await holder.put(`name/${id.toString(16)}`, "", { lease: id });
+  // The lease clock stands still until this wall clock has caught up.
+  clock.jump(0, -25_000);
+  await holder.leases.renew(id);
+  const { client } = await open(it);
+  await it.sleep(8_000);
+  await holder.leases.renew(id);
+  await defragment(holder);
+  await it.sleep(4_000);
+  assert(await isHeld(client));
+});
+
+/** Replaces the whole log with a snapshot, on an instance that lives only for that. */
+async function replaceLog(it: Deployment, options = {}): Promise<void> {
+  const { client, store } = await open(it, options);
+  await defragment(client);
+  await store.close();
+}
+
+const renewalObjects = (it: Deployment) =>
+  [...it.database.objects.keys()].filter((name) => name.endsWith("-renewals"));
+
+for (const Kind of [Deployment, OrderedDeployment]) {
+  test(`snapshots do not renew a lock for new instances (${Kind.name})`, async (it) => {
+    await crashHolder(it);
+    for (let i = 0; i < 5; i++) {
+      await it.sleep(60_000);
+      await replaceLog(it);
+    }
+    assert(await isHeld((await open(it)).client));
+    assertEquals(renewalObjects(it).length, 2);
+    await it.sleep(10_100);
+    assert(!await isHeld((await open(it)).client));
+    await replaceLog(it);
+    assertEquals(renewalObjects(it), []);
+  }, Kind);
+
+  test(`snapshots do not renew a lock for a running instance (${Kind.name})`, async (it) => {
+    await crashHolder(it);
+    const { client, events } = await open(it);
+    for (const isExpected of [true, true, false]) {
+      await it.sleep(4_000);
+      await replaceLog(it);
+      assertEquals(await isHeld(client), isExpected);
+    }
+    assertEquals(events.filter(({ type }) => type === "snapshotLoaded").length, 3);
+  }, Kind);
+}
+
+test("a snapshot by a slow clock does not age a lock", async (it) => {
+  await hold(it);
+  await replaceLog(it, { aheadMs: -HOUR_MS });
+  assert(await isHeld((await open(it)).client));
+});
+
+test("a snapshot that records no renewals counts as one, once", async (it) => {
+  await crashHolder(it);
+  const { client: running } = await open(it);
+  await it.sleep(200_000);
+  await replaceLog(it);
+  for (const name of renewalObjects(it)) it.database.objects.delete(name);
+  assert(await isHeld(running));
+  await it.sleep(300_000);
+  await replaceLog(it);
+  assert(await isHeld((await open(it)).client));
+  await it.sleep(10_100);
+  assert(!await isHeld((await open(it)).client));
+});
+
 for (const kind of ["renewal", "lock"]) {
   test(`a late append ends no lease behind a missed ${kind}`, async (it) => {
     const { client: holder } = await open(it);

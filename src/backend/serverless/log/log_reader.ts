@@ -6,7 +6,7 @@ import { fallsBehind, isDatabaseFailure, isHandleClosed, StoreDataError } from "
 import type { LogContext } from "./context.ts";
 import type { Instant } from "./freshness.ts";
 import { historyChanged } from "./log_state.ts";
-import { loadSnapshot, measureSnapshot } from "../snapshots/snapshots.ts";
+import { loadSnapshot, measureSnapshot, type Position } from "../snapshots/snapshots.ts";
 
 /** A second read may overlap the first, so that a request does not wait behind a poll. */
 const READS_IN_FLIGHT_MAX = 2;
@@ -27,7 +27,7 @@ interface ReaderContext extends LogContext {
   /** The read that began at `started` has ended at the state's current index. */
   onTail(tail: LogTail, started: Instant): void;
   /** A snapshot has replaced the state. */
-  onRestored(): void;
+  onRestored(position: Position): void;
   /** Whether to apply every entry that the database still has, even if a snapshot costs less. */
   mustReplay(): boolean;
 }
@@ -212,6 +212,6 @@ export class LogReader {
     }
     if (snapshot.index <= state.index) return;
     state.restore(snapshot);
-    onRestored();
+    onRestored(snapshot);
   }
 }

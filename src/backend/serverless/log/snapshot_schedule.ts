@@ -144,7 +144,7 @@ export class SnapshotSchedule {
   }
 
   async #save(): Promise<void> {
-    const { database, engine, state, prng, onEvent, checkHistory } = this.#context;
+    const { database, engine, state, leases, prng, onEvent, checkHistory } = this.#context;
     while (this.#isDue) {
       this.#isDue = false;
       const { index, weight } = state;
@@ -154,7 +154,8 @@ export class SnapshotSchedule {
       try {
         // Safety: no instance could open a snapshot of entries that a failover has undone.
         const check = () => checkHistory(index);
-        const byteLength = await engine.save(database, state.position, prng, check);
+        const position = { ...state.position, lockRenewals: leases.locks.renewals() };
+        const byteLength = await engine.save(database, position, prng, check);
         this.#failure = null;
         if (byteLength !== null) onEvent({ type: "snapshotSaved", index, byteLength });
       } catch (error) {

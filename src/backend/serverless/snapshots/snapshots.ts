@@ -20,6 +20,12 @@ import type { SharedDatabase, SnapshotPointer } from "../database.ts";
 import { readSigned, readText, seal, unseal, writeSigned, writeText } from "../entry.ts";
 import { DatabaseUnavailableError, fallsBehind, StoreDataError } from "../errors.ts";
 import {
+  decodeRenewals,
+  encodeRenewals,
+  type LockRenewals,
+  RENEWALS_SUFFIX,
+} from "./lock_renewals.ts";
+import {
   isNote,
   keptBytesMaxOf,
   noteOf,
@@ -54,6 +60,8 @@ export interface Position {
   readonly evictedThroughMs?: number;
   /** Present once the log has had an ordered entry. */
   readonly recentIds?: RecentIds;
+  /** Absent if the snapshot has no locks, or a release up to 0.8.0 wrote it. */
+  readonly lockRenewals?: LockRenewals;
 }
 
 /** The content of a `ConflictWindow`. */
@@ -256,8 +264,10 @@ async function cleanUp(
     // The snapshots in between list only objects of their own generations, and those of the oldest.
     const isBetween = generation > oldest.pointer.generation &&
       generation < current.pointer.generation;
-    return OWN_OBJECT.test(name) && generation <= current.pointer.generation && !isBetween &&
-      !kept.has(name);
+    // The renewals of locks stay as long as their manifest.
+    const owner = name.endsWith(RENEWALS_SUFFIX) ? name.slice(0, -RENEWALS_SUFFIX.length) : name;
+    return OWN_OBJECT.test(owner) && generation <= current.pointer.generation && !isBetween &&
+      !kept.has(owner);
   });
   await database.deleteObjects(unused, current.pointer);
 }
@@ -294,7 +304,7 @@ export async function saveCheckpoint(
 /** Returns null if the snapshot's generation is taken. */
 async function publish(
   database: SharedDatabase,
-  { header, segments, ...position }: Snapshot,
+  { header, segments, lockRenewals, ...position }: Snapshot,
   generation: number,
   prng: Prng,
   { reusable = [], note = null, beforePublish }: Succession = {},
@@ -306,6 +316,10 @@ async function publish(
   const manifest = { id: `manifest-${nonce}`, bytes: encodeManifest({ ...position, objects }) };
   const uploads = [manifest, ...parts.filter(({ id }) => !stored.has(id))]
     .map(({ id, bytes }) => ({ name: `${generation}/${id}`, bytes }));
+  if (lockRenewals !== undefined && lockRenewals.size > 0) {
+    const name = `${generation}/${manifest.id}${RENEWALS_SUFFIX}`;
+    uploads.push({ name, bytes: encodeRenewals(lockRenewals) });
+  }
   if (note !== null) uploads.push({ name: note, bytes: Uint8Array.of(1) });
   for (const group of groupsOf(uploads, UPLOADS_MAX)) {
     await Promise.all(group.map(({ name, bytes }) => database.putObject(name, bytes)));
@@ -329,7 +343,7 @@ async function download(
   pointer: SnapshotPointer,
   held: Map<string, Uint8Array>,
 ): Promise<Snapshot | null> {
-  const manifest = await readManifest(database, pointer);
+  const manifest = await readManifest(database, pointer, { withRenewals: !database.isExclusive });
   if (manifest === null) return null;
   const { objects, ...position } = manifest;
   const ids = new Set(objects.map(idOf));
@@ -352,8 +366,11 @@ async function download(
 async function readManifest(
   database: SharedDatabase,
   pointer: Pick<SnapshotPointer, "manifest">,
+  { withRenewals = false }: { readonly withRenewals?: boolean } = {},
 ): Promise<Manifest | null> {
-  const [bytes] = await database.getObjects([pointer.manifest]);
+  const names = [pointer.manifest];
+  if (withRenewals) names.push(pointer.manifest + RENEWALS_SUFFIX);
+  const [bytes, renewals] = await database.getObjects(names);
   if (bytes === null) return null;
   try {
     const reader = unseal(bytes);
@@ -366,6 +383,7 @@ async function readManifest(
       objects: Array.from({ length: reader.varint() }, () => readText(reader)),
       ...(reader.remaining > 0 && { evictedThroughMs: readClockReading(reader) }),
       ...(reader.remaining > 0 && { recentIds: readRecentIds(reader) }),
+      ...(renewals && { lockRenewals: decodeRenewals(renewals) }),
     };
   } catch (cause) {
     throw new StoreDataError(`Cannot read the snapshot manifest: ${messageOf(cause)}`, { cause });

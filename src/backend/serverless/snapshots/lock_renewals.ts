@@ -1,0 +1,42 @@
+/**
+ * The last renewal of each lock's lease, which a snapshot stores in an object beside its manifest.
+ * Releases up to 0.8.0 would misread a longer manifest, and they ignore this object.
+ */
+import type { LeaseId } from "../../../base/ids.ts";
+import { readSigned, seal, unseal, writeSigned } from "../entry.ts";
+
+/** The object has the name of its manifest, followed by this. */
+export const RENEWALS_SUFFIX = "-renewals";
+
+/** The log entry that last renewed a lease, or a later one if that is unknown. */
+export interface Renewal {
+  readonly index: number;
+  /** The entry's wall-clock time, which is the lease clock without its offset. */
+  readonly dateMs: number;
+}
+
+/** The renewals by lease. */
+export type LockRenewals = ReadonlyMap<LeaseId, Renewal>;
+
+/** Encodes the object. */
+export function encodeRenewals(renewals: LockRenewals): Uint8Array {
+  return seal((writer) => {
+    writer.varint(renewals.size);
+    for (const [id, { index, dateMs }] of renewals) {
+      writer.uint64(id);
+      writer.varint(index);
+      writeSigned(writer, dateMs);
+    }
+  });
+}
+
+/** Decodes the object. Throws if it is corrupt or needs a newer release. */
+export function decodeRenewals(bytes: Uint8Array): LockRenewals {
+  const reader = unseal(bytes);
+  const renewals = new Map<LeaseId, Renewal>();
+  for (let count = reader.varint(); count > 0; count--) {
+    const id = BigInt.asIntN(64, reader.uint64());
+    renewals.set(id, { index: reader.varint(), dateMs: readSigned(reader) });
+  }
+  return renewals;
+}
