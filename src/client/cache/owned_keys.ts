@@ -127,7 +127,8 @@ export class OwnedKeys {
     const session = this.#session;
     if (session === null || since === 0) return Promise.resolve();
     if (name === markerOf(session)) {
-      // A write to a range covers the marker, and nothing may stay cached without it.
+      // A client that writes a range has revoked the marker too. Without the marker, a wrong wall
+      // clock could end the lease early, so the cache is dropped with its session.
       this.#clear();
       this.#retryAtMs = this.#client.clock.nowMs() + RETRY_MS;
       return this.#run(endSession(session));
@@ -153,9 +154,9 @@ export class OwnedKeys {
       signal,
     });
     try {
-      const options = { startRevision: await this.#mark(session, signal), signal: session.lost };
-      const watch = this.#client.watch({ prefix: this.#prefix }, options);
+      const watch = this.#client.watch({ prefix: this.#prefix }, { signal: session.lost });
       await abortable(watch.opened(), signal);
+      await this.#mark(session, signal);
       if (!this.#isClosed) {
         this.#session = session;
         this.#run(this.#follow(session, watch));
@@ -170,18 +171,17 @@ export class OwnedKeys {
     return null;
   }
 
-  /** Puts the session's marker. Returns the revision to watch from, or zero for the next. */
-  async #mark(session: Session, signal: AbortSignal): Promise<number> {
+  /** Puts the session's marker. The watch must be open, so that it reports a revocation. */
+  async #mark(session: Session, signal: AbortSignal): Promise<void> {
     const marker = this.ownerKeyOf(latin1Bytes(markerOf(session)));
     try {
-      return (await this.#client.put(marker, "", { lease: session.lease, signal })).revision + 1;
+      await this.#client.put(marker, "", { lease: session.lease, signal });
     } catch (error) {
       if (Object(error).code !== "PERMISSION_DENIED") throw error;
       warnOnce(
         'leasing may not write "~session/" below its prefix, so on a serverless store ' +
           "its cache depends on wall clocks",
       );
-      return 0;
     }
   }
 
@@ -289,8 +289,7 @@ export class OwnedKey {
 
   /**
    * Records that the key was acquired at a revision.
-   * @returns false if the owner key has changed
-   * since
+   * @returns false if the owner key has changed since
    */
   acquired(revision: number): boolean {
     if (this.changedAt > revision) return false;
