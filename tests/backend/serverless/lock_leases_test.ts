@@ -128,6 +128,13 @@ for (const Kind of [Deployment, OrderedDeployment]) {
   }, Kind);
 }
 
+test("a renewal that is dated in the future keeps a lock for at most a day", async (it) => {
+  (await hold(it, { aheadMs: 1_000 * HOUR_MS })).clock.kill();
+  await replaceLog(it);
+  await it.sleep(25 * HOUR_MS);
+  assert(!await isHeld((await open(it)).client));
+});
+
 test("a snapshot by a slow clock does not age a lock", async (it) => {
   await hold(it);
   await replaceLog(it, { aheadMs: -HOUR_MS });

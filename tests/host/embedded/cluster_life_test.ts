@@ -457,6 +457,23 @@ test("an initial member that missed the first election opens with join", async (
   assertStringIncludes(c.failure ?? "", "holds no data: delete it");
 });
 
+test("join refuses prepared storage beside a peer without a leader", async (all, a, b, c) => {
+  const members = membersOf(a, b, c);
+  await c.start({ members });
+  c.kill();
+  for (const program of [a, b]) await program.start({ members });
+  await all.connect(a).put("k", "v");
+  b.kill();
+  await all.sleep(10_000);
+  await c.start({ joins: [a] });
+  assertStringIncludes(c.failure ?? "", "holds no data: delete it");
+
+  // The refusal leaves the storage usable with its first options.
+  await c.start({ members });
+  await all.sleep(10_000);
+  assertEquals(await read(all, c), "v");
+});
+
 test("a learner is promoted after join.endpoints have gone down", async (all, a, b, c, d) => {
   await bootstrap(all, a, b, c);
   await d.start({ joins: [a] });

@@ -205,4 +205,18 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     replace: "",
     caughtBy: ["backend/serverless/lock_leases_test.ts", "named like a reader"],
   },
+  {
+    name: "a renewal's date in the future keeps a lock",
+    file: "backend/serverless/log/lock_leases.ts",
+    search: "ttlMs, latestEndMs)",
+    replace: "ttlMs, Infinity)",
+    caughtBy: ["backend/serverless/lock_leases_test.ts", "dated in the future"],
+  },
+  {
+    name: "tryLock waits for an overdue lock beyond its deadline",
+    file: "client/recipes/locks/queue_reads.ts",
+    search: "endMs > deadlineAtMs",
+    replace: "false",
+    caughtBy: ["backend/serverless/lock_leases_test.ts", "outlasts its deadline"],
+  },
 ];
