@@ -15,7 +15,7 @@ export interface IndexedEntry {
 interface Folder {
   /** By creation revision. */
   readonly sorted: IndexedEntry[];
-  /** A lease table learns no revisions, so a new entry waits here for the next search. */
+  /** New entries. The lease table does not know their revisions, so the next search sorts them. */
   readonly added: Set<IndexedEntry>;
 }
 

@@ -9,7 +9,10 @@ import type { EmbeddedOptions } from "./options.ts";
 export interface OpenedMember {
   readonly member: Member;
   readonly peers: Peers;
-  /** Null if the member may serve at once. Otherwise false means that it has stopped first. */
+  /**
+   * Null if the member may serve at once. Otherwise it resolves with true when the member may
+   * serve, or with false if the member stops first.
+   */
   readonly mayServe: Promise<boolean> | null;
 }
 

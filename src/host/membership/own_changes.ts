@@ -1,4 +1,4 @@
-/** What all membership changes have in common that a member makes without an operator's call. */
+/** Proposes and reports the membership changes that a member makes without an operator. */
 import { MemberError } from "../../backend/errors.ts";
 import type { Member } from "../../backend/member/member.ts";
 import type { MemberEvent } from "../../backend/status.ts";

@@ -2,6 +2,7 @@ import { MemberError } from "../../backend/errors.ts";
 import { NO_MEMBER } from "../../base/ids.ts";
 import { pause } from "../../platform/wait.ts";
 import type { MemberRecord } from "../../core/state_machine/member.ts";
+import { acceptsUncheckedUrl } from "./legacy_url_check.ts";
 import { type ChangeContext, proposeChange, releaseOf } from "./own_changes.ts";
 import { canonicalUrl, sameUrls } from "./peer_urls.ts";
 
@@ -38,7 +39,7 @@ async function proposeUrls(context: ChangeContext, peerUrls: readonly string[]):
   if (reached.length === 0 && peerUrls.length > 0) return;
   const change = releaseOf(reached, others()) ?? { kind: "update", id, peerUrls };
   const failure = await proposeChange(context, change, members.get(change.id)?.name ?? "");
-  // Every other reason passes with an election or with the change in progress.
+  // Other failures end with the election or change in progress, so the next retry fixes them.
   if (failure?.reason === "peer url exists") {
     context.report(`Cannot change the peer URLs to ${peerUrls}: another member has one of them`);
   }
@@ -57,10 +58,7 @@ async function isReached(
       if (!(cause instanceof MemberError)) throw cause;
       return cause;
     });
-    // Releases before 0.9.0 cannot check a URL. Waiting for them would strand a cluster whose
-    // members each move as they are upgraded, so the URL counts unless a newer peer has tried it.
-    const reasons = failures.map(({ reason }) => reason);
-    if (reasons.includes("not capable") && !reasons.includes("member not found")) return true;
+    if (acceptsUncheckedUrl(failures)) return true;
     const causes = failures.map(({ message }, i) =>
       `${JSON.stringify(voters[i].name)}: ${message}`
     );

@@ -212,8 +212,9 @@ export class DenoKvDatabase implements db.SharedDatabase {
   }
 
   /**
-   * Makes a commit that changes nothing. A refused commit may have taken effect, but one that is
-   * held back after a refused probe has not, so its failure can be reported as permanent.
+   * Tests with a harmless commit whether the database accepts writes again. A refused append may
+   * still have taken effect, so its outcome is unknown. If the probe is refused, the append is
+   * never sent, so the caller can get a definite failure.
    */
   async #probe(): Promise<void> {
     const key = [...this.#snapshot, "probe"];

@@ -93,7 +93,8 @@ export class ReadBarrier implements OnDemandState {
   }
 
   /**
-   * Whether the last append has failed, but may still take effect, so that no key can be hidden.
+   * Whether the last append has failed with an unknown outcome. It could still renew a due lease,
+   * so a read must not treat that lease's keys as deleted.
    */
   get #isStalled(): boolean {
     return this.#context.writer.failure instanceof DatabaseUnavailableError;

@@ -12,7 +12,7 @@ const OVERDUE_INTERVALS = 3;
 const EARLY_INTERVALS = 1 / 4;
 /** While the database accepts no entry, an instance looks for space to free this often. */
 const FREE_INTERVAL_MS = 10_000;
-/** Callers wait for that cleanup until it is this old. The next rejected write starts it again. */
+/** Callers wait at most this long for that cleanup, so a stalled one cannot delay `close`. */
 const FREE_WAIT_MS = 1_000;
 
 /** What the schedule needs of its instance. */

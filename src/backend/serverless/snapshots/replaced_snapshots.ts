@@ -16,7 +16,10 @@ const SLOW_BYTES_PER_MS = 1_000;
  * segments.
  */
 const KEPT_STORES_MAX = 2;
-/** The same in a local file, which loads far faster than it can be written, and does not shrink. */
+/**
+ * The limit for a local file. An instance loads it quickly, so it rarely needs a replaced snapshot,
+ * and the file does not shrink after a cleanup.
+ */
 const LOCAL_KEPT_STORES_MAX = 1 / 4;
 /** The replaced manifest's name, then `atMs` and `byteLength`. */
 const NOTE = /^(\d+\/manifest-[0-9a-f]{1,16})-replaced-(\d+)-(\d+)$/;

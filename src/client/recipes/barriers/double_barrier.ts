@@ -150,8 +150,7 @@ async function participants(
 
 /**
  * Waits until the barrier opens. The participant that completes the count opens it.
- * @returns the
- * revision at which it opened
+ * @returns the revision at which it opened
  */
 async function untilOpened(
   session: Session,

@@ -19,8 +19,9 @@ import { KvorumError } from "../../errors.ts";
 export type KeysByName = ReadonlyMap<string, KeyValue>;
 
 /**
- * An event of a client's status that makes views drop their keys without calling their subscribers.
- * A sign-out dispatches it at once, and `userchange` when a subscriber may safely leave the page.
+ * The event that a client's status dispatches when a sign-out starts. Views then drop their keys. A
+ * subscriber might leave the page and so interrupt the erasure, so views call their subscribers
+ * only at `userchange`, which follows once the sign-out is durable.
  */
 export const USER_LEAVING_EVENT = "userleaving";
 

@@ -120,7 +120,7 @@ export class Presence<T = unknown> extends Live<readonly ServiceEndpoint<T>[]> {
       // Publish an update that was made during the registration.
       if (this.#data !== metadata) await this.update(this.#data);
       await this.until(() => this.revision >= revision && !this.#isListed, { signal });
-      // Another client may delete the key whenever it appears, so the writes are spaced.
+      // Without a pause, a client that keeps deleting the key would cause a tight loop of writes.
       await pause(this.#client.clock, SESSION_RETRY_MS, signal);
     }
   }

@@ -9,7 +9,12 @@ export interface StartMode {
   readonly waitsForPeers: Promise<void>;
   /** Called before the member connects to any peer. It throws to prevent the start. */
   attach(peers: Peers): void;
-  /** Starts the background tasks. Returns null if the member may serve at once, or else whether. */
+  /**
+   * Starts the background tasks.
+   *
+   * @returns Null if the member may serve at once. Otherwise a promise that resolves with true when
+   * it may serve, or with false if it stops first.
+   */
   start(member: Member, peers: Peers): Promise<boolean> | null;
   /** Serves a request for the member list's path, or returns null for the usual response. */
   respond(request: Request, isPeer: boolean): Promise<Response> | null;

@@ -115,10 +115,15 @@ export class StaticStart implements StartMode {
     }
   }
 
-  /** Whether the cluster of this identity already has a leader, and has never seen this member. */
+  /**
+   * Whether the cluster of this identity already has a leader, and has never seen this member.
+   *
+   * Safety: a peer without a leader may be empty or outdated. This member's vote could then elect
+   * it, and the cluster would serve without its acknowledged writes.
+   */
   async #isAwaited(identity: MemberIdentity): Promise<boolean> {
     const { secret, clock } = this.#settings;
-    // The program cannot close the member before `open` returns.
+    // The program cannot close the member before `open` returns, so this signal never aborts.
     const { signal } = new AbortController();
     const others = identity.initialMembers.filter(({ id }) => id !== identity.memberId);
     const requests = others.map(({ peerUrls }) => requestList(peerUrls, secret, clock, signal));

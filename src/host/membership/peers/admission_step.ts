@@ -55,7 +55,10 @@ export function predecessorsOf(
   });
 }
 
-/** A founder has its name from the start, and a learner its storage ID. */
+/**
+ * A founder is added with only its name, and a learner with only its storage ID. Each publishes the
+ * other field when it starts, so a record with both shows that the member has run.
+ */
 function hasStarted({ name, instanceId }: MemberRecord): boolean {
   return name !== "" && instanceId.length > 0;
 }

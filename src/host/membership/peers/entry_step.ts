@@ -68,7 +68,7 @@ function formStep(own: Profile, listed: readonly Peer[]): EntryStep {
   if (listed.length === 1 && !own.self.peerUrls.includes(listed[0].url)) {
     return wait("not listed", []);
   }
-  // The peers have reached a founder at its entry, which is not proved of its own peer URLs.
+  // A founder's own peer URLs may be wrong, so the cluster stores the listed URL that responded.
   const founders = listed.map(({ url, self: { id, name } }) => {
     return { id, name, peerUrls: [url], isLearner: false };
   });

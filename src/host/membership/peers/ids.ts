@@ -13,7 +13,10 @@ export function memberIdFor(name: string, storageId: Uint8Array): MemberId {
   return idOf(["member", name, toHex(storageId)]);
 }
 
-/** Covers all that the first snapshot holds, so founders with one ID write the same snapshot. */
+/**
+ * Derives a cluster's ID from every field of its first snapshot, so founders that agree on the ID
+ * also write the same snapshot.
+ */
 export function clusterIdFor(founders: readonly InitialMember[]): ClusterId {
   return idOf(["cluster", ...founders.map(({ id, peerUrls }) => [formatId(id), ...peerUrls])]);
 }

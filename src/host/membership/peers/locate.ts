@@ -50,7 +50,8 @@ export async function surveyCluster(context: RunningContext): Promise<Survey> {
           "the members whose data you no longer need",
       );
     } else if (self.id !== member.memberId) {
-      // A joining member has no table yet, and all that an older one knows may have been replaced.
+      // A joining member has no member table, and that of a restarted one may be outdated. Both
+      // therefore learn the current members from their peers.
       roster.merge(members, index);
       mesh.setPeers(roster.addresses());
       mesh.suggestUrl(self.id, url);
