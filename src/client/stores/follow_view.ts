@@ -1,18 +1,18 @@
 import { pause } from "../../platform/wait.ts";
 import type { KvorumClient } from "../client.ts";
 import { SESSION_RETRY_MS } from "../limits.ts";
-import type { Live } from "../recipes/live/live.ts";
+import { type Live, USER_LEAVING_EVENT } from "../recipes/live/live.ts";
 import { isTransient } from "../recipes/sessions/hold.ts";
 import { aborted } from "../recipes/wait.ts";
 import { withSignals } from "../calls/signals.ts";
-import { type LiveState, loading, settled } from "./live_store.ts";
+import { loading, type SetState, settled } from "./live_store.ts";
 
 /** A live view as the source of a store. */
 interface ViewSource<T> {
   /** The value while there is no view. */
   readonly empty: T;
   readonly open: () => Promise<Live<T>>;
-  readonly set: (state: LiveState<T>) => void;
+  readonly set: SetState<T>;
 }
 
 /**
@@ -28,7 +28,7 @@ export async function followView<T>(
   const { clock, status } = client;
   while (!signal.aborted) {
     try {
-      await reportValues(await source.open(), source, signal);
+      await reportValues(status, await source.open(), source, signal);
     } catch (error) {
       source.set(settled(source.empty, error as Error));
       if (status.ended.aborted) return;
@@ -43,17 +43,21 @@ export async function followView<T>(
 
 /** Reports each value until the signal aborts. It throws if the view ends before that. */
 async function reportValues<T>(
+  status: EventTarget,
   live: Live<T>,
   { empty, set }: ViewSource<T>,
   signal: AbortSignal,
 ): Promise<void> {
   const report = () => set(live.hasValue ? settled(live.value) : loading(empty));
+  const onUserLeaving = () => set(loading(empty), { isSilent: true });
+  status.addEventListener(USER_LEAVING_EVENT, onUserLeaving);
   live.subscribe(report);
   report();
   try {
     await withSignals([signal, live.ended], aborted);
     live.ended.throwIfAborted();
   } finally {
+    status.removeEventListener(USER_LEAVING_EVENT, onUserLeaving);
     await live.close();
   }
 }

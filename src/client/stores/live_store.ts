@@ -21,8 +21,11 @@ export interface LiveStore<T> {
   readonly getSnapshot: () => LiveState<T>;
 }
 
+/** Replaces a store's state. With `isSilent`, subscribers are notified only by the next call. */
+export type SetState<T> = (state: LiveState<T>, options?: { readonly isSilent: boolean }) => void;
+
 /** Keeps a store's state current until the signal aborts. */
-type Task<T> = (set: (state: LiveState<T>) => void, signal: AbortSignal) => Promise<void>;
+type Task<T> = (set: SetState<T>, signal: AbortSignal) => Promise<void>;
 
 /** The state before the first result. */
 export function loading<T>(value: T): LiveState<T> {
@@ -86,9 +89,12 @@ export class TaskStore<T> implements LiveStore<T> {
 
   #start(): AbortController {
     const running = new AbortController();
-    const set = (state: LiveState<T>) => {
-      if (running.signal.aborted || isSameState(state, this.#state)) return;
-      this.#state = state;
+    let notified = this.#state;
+    const set: SetState<T> = (state, options) => {
+      if (running.signal.aborted) return;
+      if (!isSameState(state, this.#state)) this.#state = state;
+      if (options?.isSilent || notified === this.#state) return;
+      notified = this.#state;
       this.#notify();
     };
     this.#task(set, running.signal).catch((error) => set(settled(this.#initial.value, error)));

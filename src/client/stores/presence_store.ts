@@ -2,7 +2,7 @@ import type { KvorumClient } from "../client.ts";
 import { Presence, type PresenceOptions } from "../recipes/live/presence.ts";
 import type { ServiceEndpoint } from "../recipes/live/services.ts";
 import { followView } from "./follow_view.ts";
-import { type LiveState, type LiveStore, TaskStore } from "./live_store.ts";
+import { type LiveStore, type SetState, TaskStore } from "./live_store.ts";
 
 /** The participants of a group. */
 export interface PresenceStore<T> extends LiveStore<readonly ServiceEndpoint<T>[]> {
@@ -42,10 +42,10 @@ export function presenceStore<T>(
   const store: LiveStore<typeof empty> = new TaskStore(client.clock, empty, (setState, signal) => {
     let viewState = store.getSnapshot();
     let refusal: Error | null = null;
-    const set = (next: LiveState<typeof empty>) => {
+    const set: SetState<typeof empty> = (next, notice) => {
       const isUnchanged = contentOf(next.value) === contentOf(viewState.value);
       viewState = { ...next, value: isUnchanged ? viewState.value : next.value };
-      setState({ ...viewState, error: viewState.error ?? refusal });
+      setState({ ...viewState, error: viewState.error ?? refusal }, notice);
     };
     const open = async () => {
       const joinedWith = json;
@@ -56,7 +56,8 @@ export function presenceStore<T>(
       refusal = null;
       publish = async () => {
         refusal = await presence.update(JSON.parse(json)).then(() => null, (error) => error);
-        set(viewState);
+        // During a sign-out, the view is loading, and its subscribers must not be called yet.
+        if (!viewState.isLoading) set(viewState);
       };
       if (json !== joinedWith) publish();
       return presence;

@@ -2,6 +2,7 @@ import { assertEquals, assertInstanceOf, assertStrictEquals } from "@std/assert"
 import { z } from "zod";
 import { MemberError } from "../../../src/backend/errors.ts";
 import { authEnable, SessionLostError, Users } from "../../../src/client/mod.ts";
+import { USER_LEAVING_EVENT } from "../../../src/client/recipes/live/live.ts";
 import {
   connectionStore,
   keyStore,
@@ -65,6 +66,24 @@ Deno.test("listStore() drops its keys when the user changes or the client closes
     await client.close();
     await until(() => list.error !== null);
     assertEquals([list.value, list.error.message], [[], "the client is closed"]);
+  }));
+
+Deno.test("stores drop a leaving user's data at once, and notify after the sign-out", () =>
+  withClient(async ({ client }) => {
+    await client.put("a", "1");
+    const stores = [
+      listStore(client, "a"),
+      keyStore(client, "a"),
+      presenceStore(client, "room", 1),
+    ];
+    using mounted = new DisposableStack();
+    const shown = stores.map((store) => mounted.use(mount(store)));
+    await until(() => shown.every(({ isLoading }) => !isLoading));
+    client.status.dispatchEvent(new Event(USER_LEAVING_EVENT));
+    assertEquals(stores.map((store) => store.getSnapshot().value), [[], null, []]);
+    assertEquals(shown.map(({ renders }) => renders), [1, 1, 1]);
+    client.status.userChanged();
+    assertEquals(shown.map(({ value }) => value), [[], null, []]);
   }));
 
 Deno.test("keyStore() does not notify when the same value is written again", () =>
