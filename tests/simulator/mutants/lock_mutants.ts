@@ -168,7 +168,7 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     file: "backend/serverless/log/lock_leases.ts",
     search: "renewals.get(id) ?? ",
     replace: "",
-    caughtBy: ["backend/serverless/lock_clocks_test.ts", "rare requests"],
+    caughtBy: ["backend/serverless/lock_clocks_test.ts", "gives a lock two holders"],
   },
   {
     name: "each snapshot restarts a running countdown",
