@@ -203,12 +203,25 @@ Deno.test("a script's own ETCD_PEERS beside --initial-cluster gets only a warnin
   assertEquals([peers, notes.map(({ msg }) => msg.includes("ETCD_PEERS"))], [null, [true]]);
 });
 
-Deno.test("ETCD_PEERS is ignored by a server that has no other setting for peers", async () => {
-  const environment = (name) => name === "ETCD_PEERS" ? "http://10.0.0.1:2379" : undefined;
-  const { peers, notes } = await parseServeOptions(["--name=a"], environment);
-  assertEquals([peers, notes.map(({ msg }) => msg.includes("ETCD_PEERS"))], [null, [true]]);
-  const args = ["--name=a", "--listen-peer-urls=http://10.0.0.1:2380"];
-  await assertRejects(() => parseServeOptions(args, environment), Error, "authenticated peers");
+Deno.test("ETCD_PEERS is ignored where it holds the endpoints of clients", async () => {
+  const parse = (list, ...args) =>
+    parseServeOptions(["--name=a", ...args], (name) => name === "ETCD_PEERS" ? list : undefined);
+  const peerUrl = "--initial-advertise-peer-urls=http://10.0.0.1:2380";
+  const secret = `--peer-secret=${"s".repeat(32)}`;
+  for (
+    const setup of [
+      ["http://10.0.0.1:2379"],
+      ["http://10.0.0.1:2379", peerUrl],
+      ["http://10.0.0.1:2379", peerUrl, secret, "--advertise-client-urls=http://10.0.0.1:2379"],
+      ["localhost:2379", secret],
+    ]
+  ) {
+    const { peers, notes } = await parse(...setup);
+    assertEquals([peers, notes.some(({ msg }) => msg.includes("ETCD_PEERS"))], [null, true]);
+  }
+  // Neither a forgotten secret nor an unlisted member may lead to a cluster of one.
+  await assertRejects(() => parse("http://10.0.0.1:2380/", peerUrl), Error, "authenticated peers");
+  assertEquals((await parse("http://b:2380", peerUrl, secret)).peers, ["http://b:2380"]);
 });
 
 Deno.test("etcd's flags rename and move a member, unless its original runs", async () => {

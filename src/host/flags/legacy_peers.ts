@@ -2,28 +2,36 @@
  * Releases up to 0.8.0 ignored `ETCD_PEERS` and the configuration key `peers`. Scripts often keep
  * their `--initial-cluster` or their clients' endpoints in that variable, and must keep working.
  */
-import type { FlagValues } from "./flags.ts";
+import { type FlagValues, partsOf } from "./flags.ts";
 import { rivalOf } from "./peers_flag.ts";
 
-/** Flags that show that a server is meant to have peers. */
-const PEERING_FLAGS = [
-  "listen-peer-urls",
-  "initial-advertise-peer-urls",
-  "peer-secret",
-  "peer-secret-file",
-];
+const PEER_URL_FLAGS = ["listen-peer-urls", "initial-advertise-peer-urls"];
+const CLIENT_URL_FLAGS = ["listen-client-urls", "advertise-client-urls"];
+const SECRET_FLAGS = ["peer-secret", "peer-secret-file"];
 
 /** The warning for a setting that {@linkcode ignoresPeers} selects. */
 export const PEERS_IGNORED: string =
-  "ETCD_PEERS or the key peers ignored: other settings name the cluster, or none gives this " +
-  "member a peer URL or a peer secret";
+  "ETCD_PEERS or the key peers ignored: other settings name the cluster, it lists a client URL " +
+  "of this server, or the server has no peer secret. To form a cluster, pass the flag --peers";
 
 /**
  * Whether to ignore a `peers` setting that is not from the command line. It is ignored if it
- * conflicts with another flag, or if the server has no other setting for peers.
+ * conflicts with another flag, or if it cannot be meant as the list of this member's peers.
  */
 export function ignoresPeers(flags: FlagValues, args: readonly string[]): boolean {
   const isArgument = args.some((arg) => /^--?peers(=|$)/.test(arg));
   if (!flags.isGiven("peers") || isArgument) return false;
-  return rivalOf(flags) !== undefined || !PEERING_FLAGS.some((name) => flags.isGiven(name));
+  if (rivalOf(flags) !== undefined) return true;
+  const listed = addressesIn(flags.get("peers"));
+  const isListed = (name: string) => addressesIn(flags.get(name)).some((it) => listed.includes(it));
+  // Safety: if such members ignored their list, each would start a cluster of its own.
+  if (PEER_URL_FLAGS.some((name) => flags.isGiven(name) && isListed(name))) return false;
+  if (CLIENT_URL_FLAGS.some(isListed)) return true;
+  const hasSecret = SECRET_FLAGS.some((name) => flags.isGiven(name));
+  return !hasSecret && !flags.isGiven("peer-trusted-ca-file");
+}
+
+/** The URLs of a list without their schemes, which etcdctl does not require. */
+function addressesIn(list: string): string[] {
+  return partsOf(list).map((url) => url.replace(/^\w+:\/\/|\/$/g, ""));
 }
