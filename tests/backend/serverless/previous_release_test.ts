@@ -71,12 +71,15 @@ for (const [release, kind] of PAIRS) {
     const write = async ({ client }) => {
       for (let i = 0; i < 12; i++) await client.put(`key/${count++}`, new Uint8Array(300_000));
     };
+    // A held lock adds an object to this release's snapshots, which the older one must ignore.
+    const held = await current.client.leases.grant(600);
+    await current.client.put(`held/${held.id.toString(16)}`, "", { lease: held.id });
     // Each release cleans up after the other's snapshots, and catches up from them.
     for (const writers of [[current], [current], [old], [current], [old, current]]) {
       await Promise.all(writers.map(write));
       for (const { client } of [old, current, ...await Promise.all(roots.map(open))]) {
         const { kvs, revision } = await client.range({ prefix: "key/" }, { keysOnly: true });
-        assertEquals([kvs.length, revision], [count, count + 1]);
+        assertEquals([kvs.length, revision], [count, count + 2]);
       }
     }
     // An instance that loses every race depends on the other release to take its mail.
