@@ -75,8 +75,8 @@ export const GUARD_MUTANTS: readonly Mutant[] = [
   {
     name: "a large job is released although its copy may be complete",
     file: "client/recipes/jobs/worker/worker.ts",
-    search: "// original.\n      if (!isRejectedAsFull(error))",
-    replace: "// original.\n      if (!isStoreFull(error))",
+    search: "the only copy.\n        if (!isRejectedAsFull(error))",
+    replace: "the only copy.\n        if (!isStoreFull(error))",
     caughtBy: [
       "client/recipes/jobs/job_head_test.ts",
       "a large job runs although its copy has an unknown outcome",

@@ -5,8 +5,8 @@
  * - `layout/`: the keys that a queue stores, and the reads that find its jobs.
  * - `producer/`: adds, changes and removes jobs.
  * - `worker/`: `sessions.ts` keeps a session while jobs are due. A `JobWorker` claims and runs jobs
- *   for one session. `nextStep` decides what it does, a `Claimer` sends its requests, `JobSlots`
- *   limits its concurrency and `JobHandler` calls the user's function.
+ *   for one session. `nextStep` decides what it does, `NextClaimer` sends its requests, `JobSlots`
+ *   limits its concurrency and `runHandler` calls the user's function.
  */
 import type { Stoppable } from "../../../base/clock.ts";
 import { messageOf } from "../../../base/error_message.ts";
@@ -24,13 +24,12 @@ import { nextChange } from "../wait.ts";
 import {
   type ClaimedJob,
   type Job,
-  JobHandler,
   type JobPolicy,
   NonRetryableError,
   type TypedJob,
 } from "./worker/handler.ts";
 import { DELAY_MS_MAX, JobKeys } from "./layout/keys.ts";
-import { OutageReport } from "./worker/outage.ts";
+import { reportingOutage } from "./worker/outage.ts";
 import { runJobs } from "./worker/sessions.ts";
 import { JobSlots } from "./worker/slots.ts";
 import { type PriorityQueue, type Queue, QUEUE_CODEC } from "./queue.ts";
@@ -234,7 +233,7 @@ async function workOn(
     thrown.push(error);
     stop.abort();
   };
-  const handler = new JobHandler(client, name, policy, decoding(options.codec, run), fail);
+  const handler = decoding(options.codec, run);
   const closing = [client.status.ended, client.shutdown.signal];
   const stop = linkSignals(options.signal, ...closing);
   const interrupt = linkSignals(...closing);
@@ -249,9 +248,10 @@ async function workOn(
   const fallback = { untilMs: client.knowsJobs ? -Infinity : Infinity };
   const context = {
     keys,
-    handler,
+    policy,
+    run: handler,
+    fail,
     slots,
-    attemptsMax: policy.attempts,
     fallback,
     interrupt: interrupt.signal,
     untilEmpty,
@@ -260,13 +260,12 @@ async function workOn(
   const reporting = options.reportStranded === false
     ? null
     : reportStranded(client, keys, onStranded, untilEmpty, stop.signal).catch(fail);
-  const outage = untilEmpty ? new OutageReport(client) : null;
+  const runWorker = (onResponse = () => {}) =>
+    runJobs(client, context, options, stop.signal, onResponse);
   try {
-    await runJobs(client, context, options, stop.signal, () => outage?.sawResponse());
-    outage?.throwIfUnreachable(options.signal);
+    await (untilEmpty ? reportingOutage(client, options.signal, runWorker) : runWorker());
     if (untilEmpty) await reporting;
   } finally {
-    outage?.stop();
     stop.abort();
     await Promise.all([slots.close(), reporting]);
     graceTimer?.stop();

@@ -28,7 +28,7 @@ async function readHead(session, wanted = 1) {
   const head = new JobHead(session, keys);
   const { operations, apply } = head.read(wanted, true);
   const { revision, results } = await session.client.txn().do(...operations).commit();
-  await apply(revision, results, new Set());
+  await apply(revision, results);
   return head;
 }
 

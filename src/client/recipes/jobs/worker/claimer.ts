@@ -1,25 +1,6 @@
-/** What a worker needs from a way of claiming jobs. */
-import type { KeyValue } from "../../../kv/key_value.ts";
-import type { Claim } from "./claims.ts";
+/** What a worker and its claimer exchange. */
+import type { StoredJob } from "../layout/keys.ts";
 import type { Outcome } from "./outcomes.ts";
-
-/** The requests of one worker in one session. Only one is in flight at a time. */
-export interface Claimer {
-  /** Sends one request, which records outcomes and claims jobs. Returns the claimed jobs. */
-  send(round: Round): Promise<Claim[]>;
-  /** Does the work that the next round needs, once the claimed jobs have started. */
-  prepare(): Promise<void>;
-  /** What the last round has shown of the queue. Null if it has shown nothing. */
-  status(): QueueStatus | null;
-  /** Forgets what it has seen of the queue, because the worker has requeued jobs. */
-  reset(): void;
-  /** Whether a job that has replaced this one may still be postponed for it. */
-  mayHaveSuccessor(id: string): boolean;
-  /** Starts to wait for jobs that the status does not show. The caller must close the result. */
-  watch(status: QueueStatus): IdleWatch;
-  /** Notes the size of a job, as a forecast for the next ones. */
-  sawItem(item: KeyValue): void;
-}
 
 /** What a worker wants from one request. */
 export interface Round {
@@ -33,7 +14,7 @@ export interface Round {
    * Whether to search for interrupted jobs. Undefined if the worker has no watch that could tell.
    */
   readonly mustScan: boolean | undefined;
-  /** Whether the worker will call `mayHaveSuccessor` after the round. */
+  /** Whether the worker needs `QueueStatus.retries`, which costs `Next` another read. */
   readonly findsSuccessors: boolean;
   /** Whether it only records outcomes. */
   readonly isEnding: boolean;
@@ -48,6 +29,8 @@ export interface QueueStatus {
   readonly needsRecovery: boolean;
   /** Whether it has left jobs to claim. */
   readonly hasJobs: boolean;
+  /** The first records that wait for an attempt, if the round has read them. */
+  readonly retries: readonly StoredJob[];
   /** When the first retry or delayed job is due, by the wall clock. Infinity if there is none. */
   readonly dueMs: number;
   /** Consecutive rounds in which no job could start, because the first items were being copied. */
@@ -95,4 +78,6 @@ export interface IdleWatch {
 export interface IdleState {
   readonly dueMs: number;
   readonly watch: IdleWatch;
+  /** Whether the session that leaves this state has claimed any job. */
+  readonly hasClaimed?: boolean;
 }

@@ -5,9 +5,8 @@
  */
 import { assert } from "../../../../base/assert.ts";
 import { backoffMs } from "../../../../base/backoff.ts";
-import type { KeyValue } from "../../../kv/key_value.ts";
 import { RETRY } from "../../../limits.ts";
-import type { Claimer, IdleWatch, QueueStatus, Round } from "./claimer.ts";
+import type { IdleWatch, QueueStatus, Round } from "./claimer.ts";
 import { JobWatch } from "./watch.ts";
 import type { DeleteResult, RangeResult } from "../../../kv/results.ts";
 import {
@@ -17,7 +16,6 @@ import {
   type Claim,
   type ClaimChoice,
   claimChoice,
-  hasSuccessor,
   INLINE_BYTES_MAX,
   successorChoices,
 } from "./claims.ts";
@@ -38,14 +36,12 @@ const ALTERNATIVES = 3;
  * How a round's worst claim changes the lookahead. Losing every choice wastes a request, while a
  * lookahead that is too wide only reads more items, so it grows fast and shrinks slowly.
  */
-const LOOKAHEAD_FACTORS = {
-  /** No competitor was seen: the lookahead halves in about seven such rounds. */
-  firstChoice: 0.9,
-  /** A competitor is there but did no harm: the lookahead halves in about 35. */
-  secondChoice: 0.98,
-  laterChoice: 1,
-  noChoice: 2,
-};
+const LOOKAHEAD_GROWTH = 2;
+/**
+ * The factor by the choice that the claim got. The first shows no competitor, and halves the
+ * lookahead in about seven rounds. The second shows a harmless one, and halves it in about 35.
+ */
+const LOOKAHEAD_DECAY = [0.9, 0.98];
 /** After a lost claim, candidates per competing write. A random one is then free 3 times in 4. */
 const CANDIDATES_PER_RIVAL = 4;
 
@@ -53,13 +49,11 @@ const CANDIDATES_PER_RIVAL = 4;
 const PROMOTIONS_MAX = 1_024;
 
 /** Claims by comparing revisions. Workers that read the same jobs race for them. */
-export class CompareClaimer implements Claimer {
-  readonly #head: JobHead;
-  readonly #session: Session;
-  readonly #keys: JobKeys;
+export class CompareClaimer {
+  readonly head: JobHead;
+  readonly session: Session;
+  readonly keys: JobKeys;
   readonly #concurrency: number;
-  /** The jobs that this session has claimed and not yet settled. */
-  readonly #held = new Set<string>();
   /** Candidates per wanted job. It follows the number of workers that race for the same ones. */
   #lookahead = 1;
   /** Whether a claim of the last round lost every choice. */
@@ -72,19 +66,20 @@ export class CompareClaimer implements Claimer {
   #blockedUntilMs = -Infinity;
 
   constructor(session: Session, keys: JobKeys, concurrency: number) {
-    this.#session = session;
-    this.#keys = keys;
+    this.session = session;
+    this.keys = keys;
     this.#concurrency = concurrency;
-    this.#head = new JobHead(session, keys);
+    this.head = new JobHead(session, keys);
   }
 
+  /** Sends the one request in flight, which records outcomes. Returns the jobs that it claims. */
   async send(round: Round): Promise<Claim[]> {
     for (;; this.#divisor *= 2) {
       try {
         return await this.#send(round);
       } catch (error) {
         if (!isTooLarge(error) || this.#divisor > BATCH_BYTES_MAX) throw error;
-        this.#head.omitValues();
+        this.head.omitValues();
       }
     }
   }
@@ -94,13 +89,13 @@ export class CompareClaimer implements Claimer {
    * them. Each claim earns one promotion, so that the cost per job does not grow with the number
    * that are due.
    */
-  async prepare(): Promise<void> {
+  async promote(): Promise<void> {
     const limit = Math.ceil(BATCH_MAX / this.#divisor);
     const budget = this.#promotionCredit;
-    if (budget < limit || !this.#head.mayHideUrgentJob()) return;
-    const keys = this.#keys;
-    const { client } = this.#session;
-    const wait = untilLost(this.#session);
+    if (budget < limit || !this.head.mayHideUrgentJob()) return;
+    const keys = this.keys;
+    const { client } = this.session;
+    const wait = untilLost(this.session);
     const due = { from: keys.scheduled.from, to: keys.firstDueAfter(client.clock.wallMs()) };
     try {
       let moves: Operation<unknown>[] = [];
@@ -120,62 +115,52 @@ export class CompareClaimer implements Claimer {
       if (!isTooLarge(error) || limit === 1) throw error;
       this.#divisor *= 2;
     }
-    const read = this.#head.read(this.#concurrency * this.#lookahead, true);
+    const read = this.head.read(this.#concurrency * this.#lookahead, true);
     const { revision, results } = await client.txn().do(...read.operations).commit(wait);
-    await read.apply(revision, results, this.#held);
+    await read.apply(revision, results);
   }
 
+  /** What the last round has shown of the queue. Null if it has shown nothing. */
   status(): QueueStatus | null {
-    const { view } = this.#head;
+    const { view } = this.head;
     if (view === null) return null;
-    const { revision, isScanned, needsRecovery, queued, retries: [retry] } = view;
+    const { revision, isScanned, needsRecovery, queued, retries } = view;
     return {
       revision,
       isScanned,
       needsRecovery,
       hasJobs: queued.length > 0,
-      dueMs: retry === undefined ? Infinity : this.#keys.dueMsOf(retry.kv),
+      retries,
+      dueMs: retries.length === 0 ? Infinity : this.keys.dueMsOf(retries[0].kv),
       blockedRounds: this.#blockedRounds,
       blockedUntilMs: this.#blockedUntilMs,
       canWait: false,
     };
   }
 
+  /** Forgets what it has seen of the queue, so that the next round reads it again. */
   reset(): void {
-    this.#head.forget();
+    this.head.forget();
   }
 
-  mayHaveSuccessor(id: string): boolean {
-    const { view } = this.#head;
-    return view === null || hasSuccessor(view.retries, id);
-  }
-
+  /** Starts to wait for jobs that the status does not show. The caller must close the result. */
   watch({ revision }: QueueStatus): IdleWatch {
-    return new JobWatch(this.#session.client, this.#keys, revision + 1);
+    return new JobWatch(this.session.client, this.keys, revision + 1);
   }
 
-  sawItem(item: KeyValue): void {
-    this.#head.sawItem(item);
-  }
-
-  /** Takes note of a round that another claimer has sent in this session. */
+  /** Notes the outcomes that a request has recorded, and the jobs that it has claimed. */
   noteRound(recorded: readonly Outcome[], won: readonly Claim[]): void {
-    for (const { claim } of recorded) this.#held.delete(claim.id);
-    this.#noteClaims(won);
-    this.#head.forget();
-  }
-
-  #noteClaims(won: readonly Claim[]): void {
-    for (const { id } of won) this.#held.add(id);
+    for (const { claim } of recorded) this.head.held.delete(claim.id);
+    for (const { id } of won) this.head.held.add(id);
     this.#promotionCredit = Math.min(PROMOTIONS_MAX, this.#promotionCredit + won.length);
   }
 
   async #send({ outcomes, free, hasWaited, mustScan, isEnding }: Round): Promise<Claim[]> {
     assert(!isEnding || free === 0, "A worker that is ending claims no job");
-    const head = this.#head;
+    const head = this.head;
     const batchMax = Math.ceil(BATCH_MAX / this.#divisor);
     const ending = beforeRepeatedJobId(outcomes.slice(0, batchMax));
-    const settled = ending.map((outcome) => outcomeOps(this.#keys, outcome));
+    const settled = ending.map((outcome) => outcomeOps(this.keys, outcome));
     const guard = head.guard(hasWaited);
     const candidates = guard === null ? [] : head.candidates();
     const wanted = Math.min(free, batchMax, head.countInOrder(candidates));
@@ -191,21 +176,20 @@ export class CompareClaimer implements Claimer {
     const keepsView = isUncontested && returnsNoJob && coversNextRound && !isScanned;
     const read = isEnding || keepsView ? null : this.#readHead(isScanned);
     const { revision, results } = await withSessionLease(
-      this.#session.client.txn().do(...claims, ...settled, ...read?.operations ?? [])
-        .commit(untilLost(this.#session)),
+      this.session.client.txn().do(...claims, ...settled, ...read?.operations ?? [])
+        .commit(untilLost(this.session)),
     );
-    for (const { claim } of outcomes.splice(0, settled.length)) this.#held.delete(claim.id);
-    if (isEnding) return [];
     const claimed = chains.length === 0 ? null : results[0] as NestedResult;
     const chosen = (claimed?.results ?? []) as readonly (Chosen | null)[];
     const won = chosen.flatMap((choice, i) =>
       choice === null ? [] : claimOf(chains[i][choice.index], choice, revision) ?? []
     );
     assert(won.length <= free, "A round claims no more jobs than the worker has room for");
-    this.#noteClaims(won);
+    this.noteRound(outcomes.splice(0, settled.length), won);
+    if (isEnding) return [];
     if (chosen.length > 0) this.#adapt(chosen, revision - (head.view as View).revision);
     const pages = results.slice(claims.length + settled.length);
-    if (read !== null) await read.apply(revision, pages, this.#held);
+    if (read !== null) await read.apply(revision, pages);
     else if (won.length === chains.length) head.advance(won.length);
     // A lost claim or a failed guard shows that the view is out of date.
     else head.view = null;
@@ -213,7 +197,7 @@ export class CompareClaimer implements Claimer {
     const next = won.length === 0 ? head.candidates() : [];
     const awaitsOwnCopy = next.length > 0 && head.countInOrder(next) === 0;
     const isBlocked = awaitsOwnCopy || lostEveryClaim && isSameJob(next[0], candidates[0]);
-    const { clock, prng } = this.#session.client;
+    const { clock, prng } = this.session.client;
     this.#blockedUntilMs = isBlocked
       ? clock.nowMs() + backoffMs(RETRY, this.#blockedRounds, prng)
       : -Infinity;
@@ -234,7 +218,7 @@ export class CompareClaimer implements Claimer {
       const { length } = candidate.kv.value;
       const movesValue = candidate.hasValue && length <= Math.min(INLINE_BYTES_MAX, bytesLeft);
       if (movesValue) bytesLeft -= length;
-      const choice = claimChoice(this.#keys, candidate, this.#session.lease, movesValue);
+      const choice = claimChoice(this.keys, candidate, this.session.lease, movesValue);
       (chains[i % first.length] ??= []).push(...this.#choicesFor(candidate, choice, ending));
     });
     return chains;
@@ -249,11 +233,11 @@ export class CompareClaimer implements Claimer {
     const { state, kv, record: { after } } = candidate;
     if (state === "retry" && after !== undefined) {
       const predecessor = ending.find(({ claim }) => claim.id === after)?.claim;
-      const nowMs = this.#session.client.clock.wallMs();
-      return successorChoices(this.#keys, candidate, choice, predecessor, nowMs);
+      const nowMs = this.session.client.clock.wallMs();
+      return successorChoices(this.keys, candidate, choice, predecessor, nowMs);
     }
     if (state !== "queued" || !isTracing()) return [choice];
-    const takeTrace = op.delete(this.#keys.traceOf(kv.name), { previous: true });
+    const takeTrace = op.delete(this.keys.traceOf(kv.name), { previous: true });
     return [{ ...choice, operations: [...choice.operations, takeTrace], tracedItem: kv }];
   }
 
@@ -269,7 +253,7 @@ export class CompareClaimer implements Claimer {
     const priority = priorityOf(pool[Math.max(0, count - 1)].id);
     const higher = pool.filter(({ id }) => priorityOf(id) < priority);
     const equal = pool.filter(({ id }) => priorityOf(id) === priority);
-    const { prng } = this.#session.client;
+    const { prng } = this.session.client;
     const draw = () => equal.splice(prng.between(0, equal.length), 1)[0];
     return [...higher, ...Array.from({ length: count - higher.length }, draw)];
   }
@@ -283,9 +267,9 @@ export class CompareClaimer implements Claimer {
    */
   #readHead(isScanned: boolean): HeadRead {
     const count = this.#concurrency;
-    if (this.#lookahead === 1) return this.#head.read(count, isScanned);
-    const { prng } = this.#session.client;
-    return this.#head.read(
+    if (this.#lookahead === 1) return this.head.read(count, isScanned);
+    const { prng } = this.session.client;
+    return this.head.read(
       2 ** Math.ceil(Math.log2(count * this.#lookahead)),
       isScanned,
       (limit) => {
@@ -300,9 +284,9 @@ export class CompareClaimer implements Claimer {
   #adapt(chosen: readonly (Chosen | null)[], writes: number): void {
     const worstIndex = Math.max(...chosen.map((choice) => choice?.index ?? Infinity));
     this.#hasLost = worstIndex === Infinity;
-    const least = worstIndex === Infinity ? Math.max(1, CANDIDATES_PER_RIVAL * writes) : 1;
-    const scaled = this.#lookahead * lookaheadFactorOf(worstIndex);
-    this.#lookahead = Math.min(HEAD_SIZE_MAX, Math.max(least, scaled));
+    const least = this.#hasLost ? Math.max(1, CANDIDATES_PER_RIVAL * writes) : 1;
+    const factor = this.#hasLost ? LOOKAHEAD_GROWTH : LOOKAHEAD_DECAY[worstIndex] ?? 1;
+    this.#lookahead = Math.min(HEAD_SIZE_MAX, Math.max(least, this.#lookahead * factor));
   }
 }
 
@@ -316,13 +300,6 @@ function claimOf(
   if (tracedItem === undefined) return { ...claim, token };
   const trace = traceOf(tracedItem, (results.at(-1) as DeleteResult).previous[0]);
   return { ...claim, token, record: { ...claim.record, trace } };
-}
-
-/** @param index Of the choice that a claim got; Infinity for none. */
-function lookaheadFactorOf(index: number): number {
-  if (index === 0) return LOOKAHEAD_FACTORS.firstChoice;
-  if (index === 1) return LOOKAHEAD_FACTORS.secondChoice;
-  return index === Infinity ? LOOKAHEAD_FACTORS.noChoice : LOOKAHEAD_FACTORS.laterChoice;
 }
 
 function isSameJob(now: Candidate | undefined, before: Candidate): boolean {

@@ -30,7 +30,7 @@ export function recoveryOf(record: JobRecord, attemptsMax: number): Recovery | n
 /** Where no other job may run beside one: in its own worker, or in all workers of its client. */
 export type Scope = "worker" | "client";
 
-/** After this many crashes of unknown cause, a job is worth pausing the client's other queues. */
+/** After this many crashes of unknown cause, the client's other queues pause while a job runs. */
 const SHARED_CRASHES_MAX = 3;
 
 /** Where a claimed job must run alone, if at all. */

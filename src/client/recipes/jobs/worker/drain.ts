@@ -11,7 +11,8 @@ export interface Drain {
   readonly scope: Scope;
   /** By the monotonic clock. */
   readonly startedMs: number;
-  /** The revision of its record at the last step. */
+  hasKey?: boolean;
+  /** The revision of the job's record at the last step. */
   seenRevision?: number | undefined;
 }
 
@@ -28,24 +29,31 @@ export async function continueDrain(
   drain: Drain,
   isEmpty: boolean,
 ): Promise<Claim[] | "waiting"> {
-  const { client, lease } = session;
-  const wait = untilLost(session);
-  const job = await despiteCompaction(() => findJob(client, keys, drain, wait));
-  // Another busy worker returns the job at once, so only a lasting claim shows that it has started.
+  drain.hasKey ||= await acquireDrain(session, keys);
+  if (!drain.hasKey) return [];
+  const job = await despiteCompaction(() =>
+    findJob(session.client, keys, drain, untilLost(session))
+  );
+  // A busy worker claims the job only to return it, so a claim must last two steps to be a start.
   const hasStarted = job?.place === "active"
     ? job.kv.modRevision === drain.seenRevision
     : job?.place !== "retry" || job.record.crashedAttempt !== job.record.attempts;
   drain.seenRevision = job?.kv.modRevision;
-  if (hasStarted || isEmpty && job?.place === "retry") {
-    await releaseDrain(session, keys);
-    if (hasStarted) return [];
-    const claim = await claimOne(session, keys, { ...job!, state: "retry", hasValue: false });
-    return claim === null ? "waiting" : [claim];
-  }
-  const holder = await client.get(keys.drain, wait);
-  if (holder !== null) return holder.lease === lease ? "waiting" : [];
+  if (!hasStarted && !(isEmpty && job?.place === "retry")) return "waiting";
+  drain.hasKey = false;
+  await releaseDrain(session, keys);
+  if (hasStarted) return [];
+  const claim = await claimOne(session, keys, { ...job!, state: "retry", hasValue: false });
+  return claim === null ? "waiting" : [claim];
+}
+
+/** Creates the drain key unless it exists. Returns whether this session holds it. */
+async function acquireDrain(session: Session, keys: JobKeys): Promise<boolean> {
+  const { client, lease } = session;
+  const holder = await client.get(keys.drain, untilLost(session));
+  if (holder !== null) return holder.lease === lease;
   const txn = client.txn().when(compare.missing(keys.drain)).do(op.put(keys.drain, "", { lease }));
-  return (await withSessionLease(txn.commit(wait))).succeeded ? "waiting" : [];
+  return (await withSessionLease(txn.commit(untilLost(session)))).succeeded;
 }
 
 /** Deletes the drain key if this session holds it, so that another worker can drain. */

@@ -3,10 +3,8 @@ import type { Clock } from "../../../../base/clock.ts";
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
 import type { RangeResult } from "../../../kv/results.ts";
 import { pause } from "../../../../platform/wait.ts";
-import { linkSignals } from "../../../calls/signals.ts";
 import { asOperation } from "../../../tracing/trace_context.ts";
 import { op } from "../../../kv/txn.ts";
-import { aborted } from "../../wait.ts";
 import { JobKeys } from "../layout/keys.ts";
 import { claimedJobsIn, readClaimsOps } from "../layout/states.ts";
 import type { IdleState, IdleWatch } from "./claimer.ts";
@@ -15,7 +13,7 @@ import { JobWatch } from "./watch.ts";
 import { digitsAfter, HEAD_SIZE } from "../layout/queue_items.ts";
 
 /** The wall clock, by which jobs are due, is consulted at least this often. */
-export const SLEEP_MS_MAX = 60_000;
+const SLEEP_MS_MAX = 60_000;
 /** After so many wake-ups without a job, a worker opens a session, which measures its skew anew. */
 const VAIN_WAKE_UPS_MAX = 16;
 
@@ -44,24 +42,21 @@ export async function untilDue(
   signal: AbortSignal,
 ): Promise<void> {
   const { clock } = client;
-  for (let wakeUps = 1; known !== null; wakeUps++) {
-    await untilChanged(clock, known, holdOffMs, signal);
-    const watch: IdleWatch = known.watch;
-    if (!(watch instanceof JobWait) || watch.sinceMs === Infinity) break;
-    // The server has chosen this worker for a job.
-    if (holdOffMs === 0 || wakeUps > VAIN_WAKE_UPS_MAX) return;
-    // Every instance of a store wakes a worker of its own, and this one has lost the last such
-    // race. It reads first, because a session costs three writes.
-    await pause(clock, holdOffMs, signal);
-    const { dueMs } = await readNextDue(client, keys, { signal, deadlineMs: Infinity });
-    if (dueMs <= clock.wallMs()) return;
-    known = { dueMs, watch: watch.repeat() };
-  }
-  while (!signal.aborted) {
+  for (let wakeUps = 1;; wakeUps++) {
+    if (known !== null) await untilChanged(clock, known, holdOffMs, signal);
+    if (signal.aborted) return;
+    const watch: IdleWatch | undefined = known?.watch;
+    const isChosenByServer = watch instanceof JobWait && watch.sinceMs < Infinity;
+    if (isChosenByServer) {
+      if (holdOffMs === 0 || wakeUps > VAIN_WAKE_UPS_MAX) return;
+      // Every instance of a store wakes a worker of its own, and this one has lost the last such
+      // race. It reads first, because a session costs three writes.
+      await pause(clock, holdOffMs, signal);
+    }
     const { dueMs, revision } = await readNextDue(client, keys, { signal, deadlineMs: Infinity });
     if (dueMs <= clock.wallMs()) return;
-    const watch = new JobWatch(client, keys, revision + 1);
-    await untilChanged(clock, { dueMs, watch }, holdOffMs, signal);
+    const next = isChosenByServer ? watch.repeat() : new JobWatch(client, keys, revision + 1);
+    known = { dueMs, watch: next };
   }
 }
 
@@ -72,20 +67,28 @@ async function untilChanged(
   holdOffMs: number,
   signal: AbortSignal,
 ): Promise<void> {
+  const wake = () => watch.wake();
+  signal.addEventListener("abort", wake);
   while (!signal.aborted && !watch.hasEnded && watch.failure === null) {
     const dueInMs = Math.min(dueMs, watch.dueMs) - clock.wallMs();
     const delayMs = watch.isExclusive
       ? Infinity
       : Math.min(dueInMs, watch.sinceMs - clock.nowMs()) + holdOffMs;
     if (delayMs <= 0) break;
-    const woken = linkSignals(signal);
-    watch.wake = () => woken.abort();
-    if (delayMs === Infinity) await aborted(woken.signal);
-    else await pause(clock, Math.ceil(Math.min(delayMs, SLEEP_MS_MAX)), woken.signal);
-    woken.release();
+    await sleep(clock, delayMs, watch);
   }
+  signal.removeEventListener("abort", wake);
   await watch.close();
   if (watch.failure !== null) throw watch.failure.error;
+}
+
+/** Resolves after the delay or `SLEEP_MS_MAX`, or when `sleeper.wake` is called. */
+export function sleep(clock: Clock, delayMs: number, sleeper: { wake(): void }): Promise<void> {
+  const woken = new Promise<void>((resolve) => sleeper.wake = resolve);
+  // Rounded up: a tiny fraction of a millisecond may not advance the clock at all.
+  const wholeMs = Math.ceil(Math.min(delayMs, SLEEP_MS_MAX));
+  const timer = delayMs === Infinity ? null : clock.after(wholeMs, sleeper.wake);
+  return woken.then(() => timer?.stop());
 }
 
 async function readNextDue(

@@ -1,13 +1,14 @@
 import { type Backoff, backoffMs } from "../../../../base/backoff.ts";
-import type { KvorumClient } from "../../../client.ts";
+import type { Clock } from "../../../../base/clock.ts";
 import { KvorumError } from "../../../errors.ts";
 import type { KeyValue } from "../../../kv/key_value.ts";
 import type { Held } from "../../sessions/hold.ts";
+import type { Session } from "../../sessions/session.ts";
 import type { Claim } from "./claims.ts";
 import type { Outcome } from "./outcomes.ts";
 import { recoveryOf } from "./crashes.ts";
 import { describe, detailsOf } from "./errors.ts";
-import { RUNNING_JOB_ID } from "../layout/keys.ts";
+import { type JobKeys, RUNNING_JOB_ID } from "../layout/keys.ts";
 import { inJobSpan } from "../layout/traces.ts";
 import { linkSignals } from "../../../calls/signals.ts";
 import { brand } from "../../../realms.ts";
@@ -87,94 +88,78 @@ export interface JobPolicy {
   readonly onError: (error: unknown, job: Job) => void | Promise<void>;
 }
 
-/** Calls the user's handler, and keeps its errors apart from those of the worker. */
-export class JobHandler {
-  readonly #client: KvorumClient;
-  readonly #queue: string;
-  readonly #policy: JobPolicy;
-  readonly #run: (job: ClaimedJob) => void | Promise<void>;
-  readonly #stop: (error: unknown) => void;
+/** What an attempt needs from its call of `work`. */
+export interface HandlerContext {
+  readonly keys: JobKeys;
+  readonly policy: JobPolicy;
+  readonly run: (job: ClaimedJob) => void | Promise<void>;
+  /** Stops the call with an error that `onError` has thrown. */
+  readonly fail: (error: unknown) => void;
+  /** Aborts the running handlers when the grace period of a shutdown has passed. */
+  readonly interrupt: AbortSignal;
+}
 
-  /** @param stop Receives what `onError` throws. */
-  constructor(
-    client: KvorumClient,
-    queue: string,
-    policy: JobPolicy,
-    run: (job: ClaimedJob) => void | Promise<void>,
-    stop: (error: unknown) => void,
-  ) {
-    this.#client = client;
-    this.#queue = queue;
-    this.#policy = policy;
-    this.#run = run;
-    this.#stop = stop;
-  }
-
-  /**
-   * Runs one attempt, and decides what becomes of the job. Never rejects.
-   * @param interrupts Each aborts the handler when the worker stops or loses the claim.
-   */
-  async attempt(
-    claim: Claim & { readonly item: KeyValue },
-    key: string,
-    interrupts: readonly AbortSignal[],
-  ): Promise<Outcome> {
-    const isInterrupted = () => interrupts.some(({ aborted }) => aborted);
+/** Calls the user's handler once, and decides what becomes of the job. Never rejects. */
+export async function runHandler(
+  session: Session,
+  context: HandlerContext,
+  claim: Claim & { readonly item: KeyValue },
+): Promise<Outcome> {
+  const interrupts = [session.retain(), context.interrupt];
+  const isInterrupted = () => interrupts.some(({ aborted }) => aborted);
+  if (isInterrupted()) return { type: "released", claim };
+  const { clock, prng } = session.client;
+  const { keys, policy: { attempts, backoff, onError } } = context;
+  const { id, item, token, record: { jobId, sharedCrashes, trace } } = claim;
+  const isExhausted = recoveryOf(claim.record, attempts) === "exhausted";
+  const attempt = claim.record.attempts - (isExhausted ? 1 : 0);
+  const linked = linkSignals(...interrupts);
+  if (jobId !== undefined) Object.defineProperty(item, RUNNING_JOB_ID, { value: jobId });
+  const job = { id, jobId, item, token, key: keys.claims + id, signal: linked.signal, attempt };
+  try {
+    if (isExhausted) {
+      throw new KvorumError("ABORTED", "the worker crashed or lost its session during the job");
+    }
+    await inJobSpan(keys.name, id, trace, () => runWithTimeout(clock, context, job, linked.abort));
+    return { type: "done", claim };
+  } catch (error) {
+    // Libraries wrap an abort in errors of their own, so any error after it counts as the abort.
     if (isInterrupted()) return { type: "released", claim };
-    const { clock, prng } = this.#client;
-    const { attempts, backoff } = this.#policy;
-    const { id, item, token, record: { jobId, sharedCrashes, trace } } = claim;
-    const isExhausted = recoveryOf(claim.record, attempts) === "exhausted";
-    const attempt = claim.record.attempts - (isExhausted ? 1 : 0);
-    const linked = linkSignals(...interrupts);
-    if (jobId !== undefined) Object.defineProperty(item, RUNNING_JOB_ID, { value: jobId });
-    const job = { id, jobId, item, token, key, signal: linked.signal, attempt };
     try {
-      if (isExhausted) {
-        throw new KvorumError("ABORTED", "the worker crashed or lost its session during the job");
-      }
-      await inJobSpan(this.#queue, id, trace, () => this.#runInTime(job, linked.abort));
-      return { type: "done", claim };
-    } catch (error) {
-      // Libraries wrap an abort in errors of their own, so any error after it is taken for the
-      // abort.
-      if (isInterrupted()) return { type: "released", claim };
-      await this.#report(error, job);
-      const kept = { ...claim.record, isolatedAttempt: undefined };
-      const record = { ...kept, attempts: attempt, error: describe(error) };
-      const counted = attempt - (sharedCrashes ?? 0);
-      if (isExhausted || counted >= attempts || error instanceof NonRetryableError) {
-        const details = { ...detailsOf(error), failedAtMs: clock.wallMs() };
-        return { type: "dead", claim: { ...claim, record: { ...record, ...details } } };
-      }
-      const dueMs = clock.wallMs() + backoffMs(backoff, counted - 1, prng);
-      return { type: "retry", claim: { ...claim, record }, dueMs };
-    } finally {
-      linked.release();
-    }
-  }
-
-  async #runInTime(job: ClaimedJob, abort: (reason: unknown) => void): Promise<void> {
-    const { timeoutMs } = this.#policy;
-    if (timeoutMs === Infinity) return await this.#run(job);
-    const { promise: expired, reject: expire } = Promise.withResolvers<never>();
-    const timer = this.#client.clock.after(timeoutMs, () => {
-      const error = new KvorumError("DEADLINE_EXCEEDED", `the job timed out after ${timeoutMs} ms`);
-      expire(error);
-      abort(error);
-    });
-    try {
-      await Promise.race([this.#run(job), expired]);
-    } finally {
-      timer.stop();
-    }
-  }
-
-  async #report(error: unknown, job: Job): Promise<void> {
-    try {
-      await this.#policy.onError(error, job);
+      await onError(error, job);
     } catch (thrown) {
-      this.#stop(thrown);
+      context.fail(thrown);
     }
+    const kept = { ...claim.record, isolatedAttempt: undefined };
+    const record = { ...kept, attempts: attempt, error: describe(error) };
+    const counted = attempt - (sharedCrashes ?? 0);
+    if (isExhausted || counted >= attempts || error instanceof NonRetryableError) {
+      const details = { ...detailsOf(error), failedAtMs: clock.wallMs() };
+      return { type: "dead", claim: { ...claim, record: { ...record, ...details } } };
+    }
+    const dueMs = clock.wallMs() + backoffMs(backoff, counted - 1, prng);
+    return { type: "retry", claim: { ...claim, record }, dueMs };
+  } finally {
+    linked.release();
+  }
+}
+
+async function runWithTimeout(
+  clock: Clock,
+  { run, policy: { timeoutMs } }: HandlerContext,
+  job: ClaimedJob,
+  abort: (reason: unknown) => void,
+): Promise<void> {
+  if (timeoutMs === Infinity) return await run(job);
+  const { promise: expired, reject: expire } = Promise.withResolvers<never>();
+  const timer = clock.after(timeoutMs, () => {
+    const error = new KvorumError("DEADLINE_EXCEEDED", `the job timed out after ${timeoutMs} ms`);
+    expire(error);
+    abort(error);
+  });
+  try {
+    await Promise.race([run(job), expired]);
+  } finally {
+    timer.stop();
   }
 }

@@ -4,6 +4,7 @@ import { toInterval } from "../../../kv/key_range.ts";
 import type { KeyValue } from "../../../kv/key_value.ts";
 import type { RangeResult } from "../../../kv/results.ts";
 import { compare, type Comparison, op, type Operation } from "../../../kv/txn.ts";
+import type { QueueStatus } from "./claimer.ts";
 import { BATCH_BYTES_MAX, type Candidate, INLINE_BYTES_MAX } from "./claims.ts";
 import type { JobKeys, StoredJob } from "../layout/keys.ts";
 import {
@@ -32,13 +33,8 @@ const REUSE_MS_MAX = 100;
 const HEAD_BYTES_MAX = 524_288;
 
 /** The head of the queue at one revision. */
-export interface View {
-  readonly revision: number;
+export interface View extends Pick<QueueStatus, "revision" | "isScanned" | "needsRecovery"> {
   readonly atMs: number;
-  /** Whether it includes a search for interrupted jobs. */
-  readonly isScanned: boolean;
-  /** Whether that search suggests that there are some. */
-  readonly needsRecovery: boolean;
   /** Whether it was kept from an earlier round. */
   readonly isReused: boolean;
   /** Whether `queued` has gaps: it holds the first items, and a few of those behind them. */
@@ -57,16 +53,15 @@ export interface View {
 /** Reads to send with a request. */
 export interface HeadRead {
   readonly operations: readonly Operation<unknown>[];
-  /**
-   * Replaces the view.
-   * @param held The ids of the worker's own jobs.
-   */
-  apply(revision: number, results: readonly unknown[], held: ReadonlySet<string>): Promise<void>;
+  /** Replaces the view. */
+  apply(revision: number, results: readonly unknown[]): Promise<void>;
 }
 
 /** One worker's view of its queue. */
 export class JobHead {
   view: View | null = null;
+  /** The IDs of the jobs that this session has claimed and not yet settled. A view omits them. */
+  readonly held = new Set<string>();
   readonly #session: Session;
   readonly #keys: JobKeys;
   #scannedMs = -Infinity;
@@ -181,11 +176,11 @@ export class JobHead {
         ),
         ...isScanned ? countClaimsOps(this.#keys) : [],
       ],
-      apply: (revision, results, held) => {
+      apply: (revision, results) => {
         const [head, ...retries] = results.slice(0, 1 + ranges.length) as RangeResult[];
         const scan = results.slice(1 + ranges.length);
         const isSample = head.kvs.length < Math.min(limit, head.count);
-        return this.#replace(revision, head, retries, scan, held, { hasValues, isSample });
+        return this.#replace(revision, head, retries, scan, { hasValues, isSample });
       },
     };
   }
@@ -195,7 +190,6 @@ export class JobHead {
     head: RangeResult,
     retries: readonly RangeResult[],
     scan: readonly unknown[],
-    held: ReadonlySet<string>,
     { hasValues, isSample }: { readonly hasValues: boolean; readonly isSample: boolean },
   ): Promise<void> {
     const { client, lost } = this.#session;
@@ -217,7 +211,7 @@ export class JobHead {
       const { key, rangeEnd } = toInterval({ from: items.range.from, to });
       isCurrent = { wire: { ...compare.modRevision(key, "<", revision + 1).wire, rangeEnd } };
     }
-    const isFree = ({ id }: Candidate) => !held.has(id);
+    const isFree = ({ id }: Candidate) => !this.held.has(id);
     const hasValue = hasValues && isCurrent !== null;
     const read = found.map(({ id, kv }) => queuedCandidate(id, kv, hasValue));
     this.view = {

@@ -27,14 +27,14 @@ const START_REQUESTS_MAX = 3;
  */
 export async function attemptInIsolation(
   session: Session,
-  keys: JobKeys,
+  { keys, slots }: { readonly keys: JobKeys; readonly slots: JobSlots },
   claim: Claim,
   scope: Scope,
-  slots: JobSlots,
   runHandler: () => Promise<Outcome>,
 ): Promise<Outcome> {
   let recording = recordStart(session, keys, claim, scope === "client" || !slots.sharesClient);
-  // A worker that starts later is not paused, because the handler may await it.
+  // The handler may await a worker that starts later, so that worker is not paused. Its jobs may
+  // then cause a crash, so the record must stop saying that this job runs alone.
   slots.onShared = scope === "client" || slots.sharesClient ? null : () => {
     slots.onShared = null;
     recording = recording.then((started) => recordStart(session, keys, started, false));

@@ -1,6 +1,6 @@
 /**
  * Claims jobs with `Next` and waits for them with `Wait`, from feature level 6. The server chooses
- * the jobs, so workers do not race. A `CompareClaimer` takes over for jobs that `Next` cannot
+ * the jobs, so workers do not race. It falls back to `CompareClaimer` for jobs that `Next` cannot
  * claim, and wherever the store lacks the call.
  */
 import { backoffMs } from "../../../../base/backoff.ts";
@@ -21,10 +21,10 @@ import { KeyValue } from "../../../kv/key_value.ts";
 import { op, type Operation, txnRequest } from "../../../kv/txn.ts";
 import { isTooLarge } from "../../server_errors.ts";
 import { type Session, untilLost, withSessionLease } from "../../sessions/session.ts";
-import type { JobKeys, JobRecord, StoredJob } from "../layout/keys.ts";
+import type { JobKeys, JobRecord } from "../layout/keys.ts";
 import { HEAD_SIZE } from "../layout/queue_items.ts";
-import type { Claimer, IdleWatch, QueueStatus, Round } from "./claimer.ts";
-import { BATCH_MAX, type Claim, hasSuccessor } from "./claims.ts";
+import type { IdleWatch, QueueStatus, Round } from "./claimer.ts";
+import { BATCH_MAX, type Claim } from "./claims.ts";
 import { beforeRepeatedJobId, type Outcome, outcomeOps } from "./outcomes.ts";
 import { CompareClaimer } from "./compare_claimer.ts";
 import { HOLD_OFF } from "./steps.ts";
@@ -32,9 +32,7 @@ import { JobWait } from "./wait.ts";
 
 /** After the store has rejected `Next`, a worker tries it again this much later. */
 const FALLBACK_MS = 60_000;
-/**
- * Rounds by comparison after `Next` was blocked. They double for as long as it then takes no job.
- */
+/** Rounds by comparison after a blocked `Next`. They double while `Next` keeps taking no job. */
 const COMPARE_ROUNDS_MIN = 2;
 const COMPARE_ROUNDS_MAX = 64;
 /** Wake-ups in a row that may yield no job before a worker delays its next `Wait`. */
@@ -46,16 +44,11 @@ export interface NextFallback {
 }
 
 /** Lets the server choose the jobs. */
-export class NextClaimer implements Claimer {
-  readonly #session: Session;
-  readonly #keys: JobKeys;
+export class NextClaimer extends CompareClaimer {
   readonly #fallback: NextFallback;
   readonly #queue: Uint8Array;
-  readonly #compare: CompareClaimer;
   /** Null unless the last round was a `Next` that was not blocked. */
   #status: QueueStatus | null = null;
-  /** The first scheduled jobs, if that round has read them. */
-  #scheduled: readonly StoredJob[] = [];
   /** The worker's wall clock less the server's. */
   #skewMs = 0;
   #compareRoundsLeft = 0;
@@ -64,16 +57,14 @@ export class NextClaimer implements Claimer {
   #waitsSinceClaim = 0;
 
   constructor(session: Session, keys: JobKeys, concurrency: number, fallback: NextFallback) {
-    this.#session = session;
-    this.#keys = keys;
+    super(session, keys, concurrency);
     this.#fallback = fallback;
     this.#queue = toBytes(keys.name);
-    this.#compare = new CompareClaimer(session, keys, concurrency);
   }
 
-  async send(round: Round): Promise<Claim[]> {
+  override async send(round: Round): Promise<Claim[]> {
     this.#status = null;
-    const isAvailable = this.#session.client.clock.nowMs() >= this.#fallback.untilMs;
+    const isAvailable = this.session.client.clock.nowMs() >= this.#fallback.untilMs;
     if (isAvailable && this.#compareRoundsLeft === 0) {
       try {
         return await this.#next(round);
@@ -83,62 +74,49 @@ export class NextClaimer implements Claimer {
         if (error instanceof OutcomeUnknownError && round.free > 0) throw error;
       }
     } else if (this.#compareRoundsLeft > 0) this.#compareRoundsLeft--;
-    const won = await this.#compare.send(round);
+    const won = await super.send(round);
     if (won.length > 0) this.#waitsSinceClaim = 0;
     return won;
   }
 
-  prepare(): Promise<void> {
-    return this.#compare.prepare();
+  override status(): QueueStatus | null {
+    return this.#status ?? super.status();
   }
 
-  status(): QueueStatus | null {
-    return this.#status ?? this.#compare.status();
-  }
-
-  reset(): void {
+  override reset(): void {
     this.#status = null;
     this.#compareRoundsLeft = 0;
-    this.#compare.reset();
+    super.reset();
   }
 
-  mayHaveSuccessor(id: string): boolean {
-    if (this.#status === null) return this.#compare.mayHaveSuccessor(id);
-    return hasSuccessor(this.#scheduled, id);
-  }
-
-  watch(status: QueueStatus): IdleWatch {
-    if (!status.canWait) return this.#compare.watch(status);
-    const { client } = this.#session;
+  override watch(status: QueueStatus): IdleWatch {
+    if (!status.canWait) return super.watch(status);
+    const { client } = this.session;
     const excess = this.#waitsSinceClaim++ - VAIN_WAITS_MAX;
     const delayMs = excess < 0 ? 0 : backoffMs(HOLD_OFF, excess, client.prng);
     const request = { namespace: EMPTY_BYTES, queue: this.#queue, skewMs: this.#skewMs };
     return new JobWait(client, request, delayMs, () => this.#canWait = false);
   }
 
-  sawItem(item: KeyValue): void {
-    this.#compare.sawItem(item);
-  }
-
   async #next({ outcomes, free, findsSuccessors }: Round): Promise<Claim[]> {
-    const keys = this.#keys;
-    const { client } = this.#session;
+    const keys = this.keys;
+    const { client } = this.session;
     const ending = batchOf(outcomes);
     const read = findsSuccessors ? op.range(keys.scheduled, { limit: HEAD_SIZE }) : null;
     const others = ending.filter(({ type }) => type !== "done").map((it) => outcomeOps(keys, it));
     const request = this.#request(ending, read === null ? others : [...others, read], free);
     const response = await withSessionLease(
-      client.call(JOBS.Next, () => request, (response) => response, untilLost(this.#session)),
+      client.call(JOBS.Next, () => request, (response) => response, untilLost(this.session)),
     );
     const { header, txn, taken, stop } = response;
     const won = taken.map((job) => claimOf(keys, job, header!.revision));
-    this.#compare.noteRound(outcomes.splice(0, ending.length), won);
+    this.noteRound(outcomes.splice(0, ending.length), won);
+    this.head.forget();
     const scheduled = read?.toResult(txn!.responses[others.length]).kvs ?? [];
-    this.#scheduled = keys.jobsIn(keys.retry, scheduled);
     if (won.length > 0) this.#waitsSinceClaim = 0;
     if (won.length > 0 || stop === NextStop.EMPTY) this.#compareRounds = COMPARE_ROUNDS_MIN;
     if (stop === NextStop.BLOCKED) this.#compareForAWhile();
-    else this.#noteStatus(response);
+    else this.#noteStatus(response, scheduled);
     return won;
   }
 
@@ -147,7 +125,7 @@ export class NextClaimer implements Claimer {
     operations: readonly Operation<unknown>[],
     free: number,
   ): NextRequest {
-    const { client, lease } = this.#session;
+    const { client, lease } = this.session;
     const request: NextRequest = {
       namespace: EMPTY_BYTES,
       queue: this.#queue,
@@ -160,15 +138,16 @@ export class NextClaimer implements Claimer {
     return operations.length === 0 ? request : { ...request, txn: txnRequest([], operations) };
   }
 
-  #noteStatus({ header, stop, dueMs, wallMs }: NextResponse): void {
-    // Why not from the time of the request: its retries may have outlasted an outage.
-    this.#skewMs = Math.floor(this.#session.client.clock.wallMs()) - wallMs;
+  #noteStatus({ header, stop, dueMs, wallMs }: NextResponse, records: readonly KeyValue[]): void {
+    // Retries may have delayed the request for long, so the skew is measured at the response.
+    this.#skewMs = Math.floor(this.session.client.clock.wallMs()) - wallMs;
     this.#status = {
       revision: header!.revision,
       // An interrupted job would have blocked it.
       isScanned: true,
       needsRecovery: false,
       hasJobs: stop !== NextStop.EMPTY,
+      retries: this.keys.jobsIn(this.keys.retry, records),
       dueMs: dueMs || Infinity,
       blockedRounds: 0,
       blockedUntilMs: -Infinity,
@@ -187,7 +166,7 @@ export class NextClaimer implements Claimer {
     // A role may allow the keys that a worker uses, but not all that `Next` may use.
     const isMissing = error.code === "UNIMPLEMENTED" || error.code === "PERMISSION_DENIED" ||
       failedWith(error, "level too low");
-    if (isMissing) this.#fallback.untilMs = this.#session.client.clock.nowMs() + FALLBACK_MS;
+    if (isMissing) this.#fallback.untilMs = this.session.client.clock.nowMs() + FALLBACK_MS;
     else if (isTooLarge(error)) this.#compareForAWhile();
     else throw error;
   }

@@ -1,4 +1,3 @@
-import type { Stoppable } from "../../../../base/clock.ts";
 import { warnOnce } from "../../../../platform/warnings.ts";
 import type { KvorumClient } from "../../../client.ts";
 import { KvorumError } from "../../../errors.ts";
@@ -6,39 +5,27 @@ import { KvorumError } from "../../../errors.ts";
 /** How often a worker with `untilEmpty` checks whether its store is unreachable. */
 const CHECK_MS = 5_000;
 
-/** Keeps a worker with `untilEmpty` from passing an unreachable store off as an empty queue. */
-export class OutageReport {
-  /** Whether the store has responded to the worker yet. */
-  #hasResponded = false;
-  readonly #client: KvorumClient;
-  readonly #timer: Stoppable;
-
-  /** Logs the first outage, unless {@linkcode OutageReport.stop} comes first. */
-  constructor(client: KvorumClient) {
-    this.#client = client;
-    this.#timer = client.clock.every(CHECK_MS, () => {
-      if (this.#hasResponded && client.status.state !== "lost") return;
-      warnOnce(`work is waiting for the store: ${client.status.reason}`);
-      this.stop();
-    });
-  }
-
-  sawResponse(): void {
-    this.#hasResponded = true;
-  }
-
-  stop(): void {
-    this.#timer.stop();
-  }
-
-  /** @throws {KvorumError} if the caller's signal has ended the worker during an outage */
-  throwIfUnreachable(signal: AbortSignal | undefined): void {
-    if (!signal?.aborted) return;
-    const { state, reason } = this.#client.status;
-    const isTimeout = Object(signal.reason).name === "TimeoutError";
-    if (state !== "lost" && (this.#hasResponded || !isTimeout)) return;
-    const message = `work was stopped before it could tell whether jobs are due: ${reason}`;
-    const code = isTimeout ? "DEADLINE_EXCEEDED" : "UNAVAILABLE";
-    throw new KvorumError(code, message, { cause: signal.reason });
-  }
+/**
+ * Runs a worker with `untilEmpty`, so that an unreachable store does not pass for an empty queue.
+ * It logs the first outage.
+ * @throws {KvorumError} if the caller's signal has ended the worker during an outage
+ */
+export async function reportingOutage(
+  { clock, status }: KvorumClient,
+  signal: AbortSignal | undefined,
+  run: (onResponse: () => void) => Promise<void>,
+): Promise<void> {
+  let hasResponded = false;
+  const timer = clock.every(CHECK_MS, () => {
+    if (hasResponded && status.state !== "lost") return;
+    warnOnce(`work is waiting for the store: ${status.reason}`);
+    timer.stop();
+  });
+  await run(() => hasResponded = true).finally(() => timer.stop());
+  if (!signal?.aborted) return;
+  const isTimeout = Object(signal.reason).name === "TimeoutError";
+  if (status.state !== "lost" && (hasResponded || !isTimeout)) return;
+  const message = `work was stopped before it could tell whether jobs are due: ${status.reason}`;
+  const code = isTimeout ? "DEADLINE_EXCEEDED" : "UNAVAILABLE";
+  throw new KvorumError(code, message, { cause: signal.reason });
 }

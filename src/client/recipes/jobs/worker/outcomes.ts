@@ -30,7 +30,11 @@ export function outcomeOps(keys: JobKeys, outcome: Outcome): Operation<unknown> 
       ...operations,
     ]);
   if (isLastAttempt(record)) return endClaim(discardOps(keys, id, record));
-  if (outcome.type === "done") return endClaim(deleteOps(keys, id, record, hasOnePart));
+  if (outcome.type === "done") {
+    // Why: the server finds one key in a hash table, but must search its ordered index for a range.
+    const value = hasOnePart ? keys.partOf(id, 0) : keys.dataOf(id);
+    return endClaim([...keys.freeJobIdOps(id, record), op.delete(value)]);
+  }
   return endClaim([
     nested([isRecordUnchanged(keys, claim)], keepOps(keys, outcome), discardOps(keys, id, record)),
   ]);
@@ -57,16 +61,6 @@ function keepOps(keys: JobKeys, outcome: Outcome): Operation<unknown>[] {
 
 /** Deletes a cancelled or replaced job, whose item may still be in the queue. */
 function discardOps(keys: JobKeys, id: string, record: JobRecord): Operation<unknown>[] {
-  return [...deleteOps(keys, id, record, false), ...keys.deleteSourceOps(id, record)];
-}
-
-function deleteOps(
-  keys: JobKeys,
-  id: string,
-  record: JobRecord,
-  hasOnePart: boolean,
-): Operation<unknown>[] {
-  // Why: the server finds one key in a hash table, but has to search its ordered index for a range.
-  const value = hasOnePart ? keys.partOf(id, 0) : keys.dataOf(id);
-  return [...keys.freeJobIdOps(id, record), op.delete(value)];
+  const values = [op.delete(keys.dataOf(id)), ...keys.deleteSourceOps(id, record)];
+  return [...keys.freeJobIdOps(id, record), ...values];
 }

@@ -3,13 +3,13 @@ import { CompactedError } from "../../../errors.ts";
 import { compare, op, type Operation } from "../../../kv/txn.ts";
 import { isTooLarge } from "../../server_errors.ts";
 import { type Session, untilLost } from "../../sessions/session.ts";
-import type { JobKeys, StoredJob } from "../layout/keys.ts";
 import { nested } from "../layout/nested_txn.ts";
 import { claimedJobsIn, readClaimsOps } from "../layout/states.ts";
-import { BATCH_MAX, claimOne } from "./claims.ts";
+import { BATCH_MAX } from "./claims.ts";
 import { afterCrash } from "./crashes.ts";
+import type { HandlerContext } from "./handler.ts";
+import { convertLegacyJob } from "./legacy.ts";
 import { outcomeOps, requeueOps } from "./outcomes.ts";
-import { withItem } from "./value.ts";
 
 /**
  * Requeues the jobs whose claims have expired, and those that this session has claimed with a
@@ -25,10 +25,9 @@ import { withItem } from "./value.ts";
  */
 export async function requeueInterrupted(
   session: Session,
-  keys: JobKeys,
+  { keys, policy }: HandlerContext,
   revision: number,
   known: ReadonlySet<string>,
-  attemptsMax: number,
 ): Promise<boolean> {
   const read = (at: number) =>
     session.client.txn().do(...readClaimsOps(keys, at)).commit(untilLost(session));
@@ -46,32 +45,15 @@ export async function requeueInterrupted(
   }
   for (const job of unheld) {
     if (job.place === "item") moves.push(...await convertLegacyJob(session, keys, job));
-    else moves.push(requeueOp(keys, job, attemptsMax));
+    else {
+      // Safety: every claim, cancellation and recovery rewrites or deletes the record.
+      const isStillInterrupted = compare.modRevision(job.kv.key, "==", job.kv.modRevision);
+      const requeue = requeueOps(keys, job.id, afterCrash(job.record, policy.attempts));
+      moves.push(nested([isStillInterrupted], [op.delete(job.kv.key), ...requeue]));
+    }
   }
   await commitInBatches(session, moves);
   return moves.length + unheld.length > 0;
-}
-
-function requeueOp(keys: JobKeys, job: StoredJob, attemptsMax: number): Operation<unknown> {
-  const { id, kv, record } = job;
-  // Safety: every claim, cancellation and recovery rewrites or deletes the record.
-  const isStillInterrupted = compare.modRevision(kv.key, "==", kv.modRevision);
-  return nested([isStillInterrupted], [
-    op.delete(kv.key),
-    ...requeueOps(keys, id, afterCrash(record, attemptsMax)),
-  ]);
-}
-
-/** Claims an item that a worker of release 0.2 has left, and copies it. Returns its release. */
-async function convertLegacyJob(
-  session: Session,
-  keys: JobKeys,
-  job: StoredJob,
-): Promise<Operation<unknown>[]> {
-  const claim = await claimOne(session, keys, { ...job, state: "queued", hasValue: false });
-  if (claim === null) return [];
-  const copied = await withItem(session, keys, claim);
-  return [outcomeOps(keys, { type: "released", claim: copied ?? claim })];
 }
 
 async function commitInBatches(session: Session, moves: Operation<unknown>[]): Promise<void> {

@@ -43,8 +43,8 @@ export async function runJobs(
         if (dueMs > clock.wallMs()) return;
       } else if (hasFailed) await untilDue(client, keys, null, holdOffMs(), signal);
       hasFailed = false;
-      const { hasClaimed, idle } = await runUntilIdle(client, context, options, signal);
-      lostRaces = hasClaimed || isFirst ? 0 : lostRaces + 1;
+      const idle = await runUntilIdle(client, context, options, signal);
+      lostRaces = idle?.hasClaimed || isFirst ? 0 : lostRaces + 1;
       if (!untilEmpty) await untilDue(client, keys, idle, holdOffMs(), signal);
     } catch (error) {
       hasFailed = true;
@@ -58,35 +58,27 @@ export async function runJobs(
   }
 }
 
-/** How the last session of {@linkcode runUntilIdle} ended. */
-interface SessionEnd {
-  hasClaimed: boolean;
-  idle: IdleState | null;
-}
-
 /** Runs jobs, in a new session after each that is lost. */
 async function runUntilIdle(
   client: KvorumClient,
   context: WorkerContext,
   options: HoldOptions,
   signal: AbortSignal,
-): Promise<SessionEnd> {
+): Promise<IdleState | null> {
   const over = linkSignals(signal);
-  const end: SessionEnd = { hasClaimed: false, idle: null };
+  let idle = null as IdleState | null;
   try {
     await runInSessions(
       workerClient(client, context.keys),
       { ...options, signal: over.signal },
       async (session, ended) => {
-        const worker = new JobWorker(session, ended, context);
-        end.idle = await worker.run();
-        end.hasClaimed = worker.hasClaimed;
+        idle = await new JobWorker(session, ended, context).run();
         over.abort();
       },
     );
-    return end;
+    return idle;
   } catch (error) {
-    await end.idle?.watch.close();
+    await idle?.watch.close();
     throw error;
   } finally {
     over.release();

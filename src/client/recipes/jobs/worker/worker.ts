@@ -15,18 +15,17 @@
  */
 import { backoffMs } from "../../../../base/backoff.ts";
 import { OutcomeUnknownError } from "../../../errors.ts";
-import type { KeyValue } from "../../../kv/key_value.ts";
 import { asOperation } from "../../../tracing/trace_context.ts";
 import { isRejectedAsFull, isStoreFull } from "../../server_errors.ts";
 import { type Session, SessionLostError } from "../../sessions/session.ts";
-import { isLastAttempt, type JobKeys } from "../layout/keys.ts";
-import type { Claimer, IdleState, IdleWatch, QueueStatus } from "./claimer.ts";
-import type { Claim } from "./claims.ts";
+import { isLastAttempt } from "../layout/keys.ts";
+import type { IdleState, IdleWatch, QueueStatus } from "./claimer.ts";
+import { type Claim, hasSuccessor } from "./claims.ts";
 import type { Outcome } from "./outcomes.ts";
 import { type Scope, scopeOf, withoutAttempt } from "./crashes.ts";
 import { continueDrain, type Drain, releaseDrain } from "./drain.ts";
-import { SLEEP_MS_MAX } from "./due.ts";
-import type { JobHandler } from "./handler.ts";
+import { sleep } from "./due.ts";
+import { type HandlerContext, runHandler } from "./handler.ts";
 import { attemptInIsolation } from "./isolation.ts";
 import { NextClaimer, type NextFallback } from "./next_claimer.ts";
 import { requeueInterrupted } from "./recovery.ts";
@@ -34,33 +33,26 @@ import type { JobSlots } from "./slots.ts";
 import { HOLD_OFF, nextStep, type Situation, type WorkerState } from "./steps.ts";
 import { withItem } from "./value.ts";
 
-/** A worker that stays busy for this many rounds closes its watches, which deliver every item. */
+/** Watches deliver every item, so a worker that stays busy for this many rounds closes them. */
 const WATCHED_ROUNDS_MAX = 16;
 /** After this many rounds in a row with an unknown outcome, the worker ends its session. */
 const UNKNOWN_ROUNDS_MAX = 3;
-/**
- * Such a round may still be applied later, so the session looks for its claims again this often.
- */
+/** The store may apply such a round late, so the worker looks for its claims this often. */
 const LOST_CLAIMS_INTERVAL_MS = 10_000;
 /** A busy worker delays the isolated jobs that it returns, or it would claim them again at once. */
 const RETURN_DELAY_MS = 500;
-/** It then holds off for longer than an idle worker ever does, so that the idle one wins. */
+/** The hold-off of that worker. It exceeds `HOLD_OFF`, so an idle worker claims the job first. */
 const YIELD_MS = 2_000;
 /**
- * A drain pauses the client's other queues for this long at first, because their jobs may await
- * each other. It then lets them run, and tries again for twice as long.
+ * A running job may await a queue that a drain has paused, and the drain would then never end. So a
+ * drain of the whole client gives up after this time, and later tries again for twice as long.
  */
 const CLIENT_DRAIN_MS = 2_000;
 
 /** What the workers of one call of `work` share across sessions. */
-export interface WorkerContext {
-  readonly keys: JobKeys;
-  readonly handler: JobHandler;
+export interface WorkerContext extends HandlerContext {
   readonly slots: JobSlots;
-  readonly attemptsMax: number;
   readonly fallback: NextFallback;
-  /** Aborts the running handlers when the grace period of a shutdown has passed. */
-  readonly interrupt: AbortSignal;
   /** Whether a worker ends as soon as nothing is due. */
   readonly untilEmpty: boolean;
 }
@@ -71,14 +63,11 @@ export interface WorkerContext {
  * jobs return.
  */
 export class JobWorker {
-  /** Whether it has claimed any job. */
-  hasClaimed = false;
   readonly #session: Session;
   readonly #signal: AbortSignal;
-  readonly #keys: JobKeys;
   readonly #context: WorkerContext;
   readonly #slots: JobSlots;
-  readonly #claimer: Claimer;
+  readonly #claimer: NextClaimer;
   #state: WorkerState = "busy";
   #outcomes: Outcome[] = [];
   /** The claimed jobs that have no outcome yet. */
@@ -91,6 +80,7 @@ export class JobWorker {
   #lastRetry: Promise<unknown> = Promise.resolve();
   /** Rounds since the worker was last idle. */
   #busyRounds = 0;
+  #hasClaimed = false;
   #hasWaited = false;
   #lostRaces = 0;
   #holdOffMs = 0;
@@ -103,7 +93,7 @@ export class JobWorker {
   #drain: Drain | null = null;
   #mayDrainAtMs = -Infinity;
   #clientDrainMs = CLIENT_DRAIN_MS;
-  /** One after an isolated job, because a crash leaves many of those in a row. */
+  /** A crash leaves many isolated jobs in a row, so after such a job a round claims only one. */
   #claimsMax = Infinity;
 
   /** @param signal Aborts when the session is lost or the worker is stopped. */
@@ -111,7 +101,6 @@ export class JobWorker {
     this.#session = session;
     this.#signal = signal;
     this.#context = context;
-    this.#keys = context.keys;
     this.#slots = context.slots;
     this.#claimer = new NextClaimer(session, context.keys, context.slots.count, context.fallback);
   }
@@ -139,7 +128,8 @@ export class JobWorker {
             await this.#round();
             break;
           case "sleep":
-            await this.#sleep(step.delayMs);
+            await sleep(client.clock, step.delayMs, this.#slots);
+            this.#hasWaited = true;
             break;
           case "watch":
             this.#watch ??= this.#claimer.watch(status as QueueStatus);
@@ -196,24 +186,12 @@ export class JobWorker {
     const watch = this.#watch;
     if (watch === null || this.#context.untilEmpty) return null;
     this.#watch = null;
-    return { watch, dueMs };
+    return { watch, dueMs, hasClaimed: this.#hasClaimed };
   }
 
   async #closeWatch(): Promise<void> {
     await this.#watch?.close();
     this.#watch = null;
-  }
-
-  async #sleep(delayMs: number): Promise<void> {
-    const woken = new Promise<void>((resolve) => this.#slots.wake = resolve);
-    // Rounded up: a tiny fraction of a millisecond may not advance the clock at all.
-    const wholeMs = Math.ceil(Math.min(delayMs, SLEEP_MS_MAX));
-    const timer = delayMs === Infinity
-      ? null
-      : this.#session.client.clock.after(wholeMs, this.#slots.wake);
-    await woken;
-    timer?.stop();
-    this.#hasWaited = true;
   }
 
   async #round(): Promise<void> {
@@ -234,10 +212,13 @@ export class JobWorker {
       isEnding,
     };
     try {
-      const claims = await asOperation("claim jobs", () => claimer.send(round));
+      // A drain claims no job, so it needs this request only to record outcomes.
+      const isNeeded = this.#drain === null || this.#outcomes.length > 0;
+      if (!isNeeded) claimer.reset();
+      const claims = isNeeded ? await asOperation("claim jobs", () => claimer.send(round)) : [];
       this.#accept(claims);
       if (!isEnding) {
-        await asOperation("promote jobs", () => claimer.prepare());
+        await asOperation("promote jobs", () => claimer.promote());
         if (this.#needsRecovery()) await asOperation("recover jobs", () => this.#recover());
         if (claims.length === 0 && this.#drain !== null) await this.#continueDrain(this.#drain);
       }
@@ -247,12 +228,12 @@ export class JobWorker {
     this.#unknownRounds = 0;
     this.#hasWaited = false;
     this.#lastRoundAtMs = this.#session.client.clock.nowMs();
-    this.#predecessors = ended.filter((id) => claimer.mayHaveSuccessor(id));
     const status = this.#status();
+    this.#predecessors = ended.filter((id) => status === null || hasSuccessor(status.retries, id));
     if (this.#watch === null) return;
     if (status !== null) this.#watch.read(status.revision, status.isScanned);
-    // An exclusive watch must not take a wake-up that the worker cannot use, and replaces any
-    // other.
+    // `Wait` wakes one worker per job, so a worker without room must close it. Ordinary watches
+    // wake every worker, so they are closed as soon as `Wait` is available.
     const isFull = isEnding || this.#slots.free === 0;
     if (this.#watch.isExclusive ? isFull : status?.canWait) await this.#closeWatch();
   }
@@ -278,16 +259,9 @@ export class JobWorker {
   async #recover(): Promise<void> {
     const claims = [...this.#unfinished, ...this.#outcomes.map(({ claim }) => claim)];
     const known = new Set(claims.map(({ id }) => id));
-    const { attemptsMax } = this.#context;
     const status = this.#claimer.status();
     const revision = status?.needsRecovery ? status.revision : 0;
-    const hasFound = await requeueInterrupted(
-      this.#session,
-      this.#keys,
-      revision,
-      known,
-      attemptsMax,
-    );
+    const hasFound = await requeueInterrupted(this.#session, this.#context, revision, known);
     if (hasFound) this.#claimer.reset();
     if (this.#findLostClaimsAtMs === Infinity) return;
     this.#findLostClaimsAtMs = this.#session.client.clock.nowMs() + LOST_CLAIMS_INTERVAL_MS;
@@ -302,45 +276,35 @@ export class JobWorker {
 
   #accept(claims: readonly Claim[]): void {
     if (claims.length === 0) return;
-    this.hasClaimed = true;
+    this.#hasClaimed = true;
     this.#state = "busy";
     this.#lostRaces = this.#holdOffMs = 0;
-    const dueMs = Math.max(this.#session.client.clock.wallMs(), this.#delayedUntilMs) +
-      RETURN_DELAY_MS;
-    // Invariant: each claimed job starts or returns now, so none waits while another worker is
-    // idle.
+    const { clock } = this.#session.client;
+    const dueMs = Math.ceil(Math.max(clock.wallMs(), this.#delayedUntilMs) + RETURN_DELAY_MS);
+    // Invariant: each claimed job starts or returns now, so none is kept from an idle worker.
     for (const claim of claims) {
-      const slots = this.#slots;
-      const scope = scopeOf(claim.record, this.#context.attemptsMax);
-      if (slots.free === 0) this.#outcomes.push({ type: "released", claim });
+      const scope = scopeOf(claim.record, this.#context.policy.attempts);
+      if (this.#slots.free === 0) this.#outcomes.push({ type: "released", claim });
       else if (scope === null || this.#isEmpty(scope)) this.#start(claim, scope);
       else {
         const record = withoutAttempt(claim.record);
-        this.#delayedUntilMs = Math.ceil(dueMs);
-        this.#outcomes.push({
-          type: "retry",
-          claim: { ...claim, record },
-          dueMs: Math.ceil(dueMs),
-        });
-        const startedMs = this.#session.client.clock.nowMs();
+        this.#delayedUntilMs = dueMs;
+        this.#outcomes.push({ type: "retry", claim: { ...claim, record }, dueMs });
+        const startedMs = clock.nowMs();
         if (startedMs >= this.#mayDrainAtMs) this.#drain ??= { id: claim.id, scope, startedMs };
       }
     }
     if (this.#drain !== null) this.#slots.reserve(this.#drain.scope);
   }
 
-  /** A crash would also count against the jobs whose outcomes are not recorded yet. */
+  /** Whether a job can start alone. Its crash would also interrupt jobs with unsent outcomes. */
   #isEmpty(scope: Scope): boolean {
     return this.#outcomes.length === 0 && this.#slots.isEmpty(scope);
   }
 
   async #continueDrain(drain: Drain): Promise<void> {
-    const result = await continueDrain(
-      this.#session,
-      this.#keys,
-      drain,
-      this.#isEmpty(drain.scope),
-    );
+    const isEmpty = this.#isEmpty(drain.scope);
+    const result = await continueDrain(this.#session, this.#context.keys, drain, isEmpty);
     if (result !== "waiting") {
       this.#endDrain();
       return this.#accept(result);
@@ -355,7 +319,7 @@ export class JobWorker {
 
   #giveUpDrain(): Promise<void> {
     this.#endDrain();
-    return releaseDrain(this.#session, this.#keys);
+    return releaseDrain(this.#session, this.#context.keys);
   }
 
   #endDrain(): void {
@@ -377,38 +341,35 @@ export class JobWorker {
   async #attempt(claim: Claim, scope: Scope | null): Promise<Outcome> {
     // Its worker has crashed or stopped, and it was cancelled or has a successor.
     if (isLastAttempt(claim.record)) return { type: "done", claim };
-    const loaded = await this.#load(claim).catch((error) => {
-      // Safety: if the copy may be complete, a release would restore a record that names the
-      // original.
-      if (!isRejectedAsFull(error)) throw error;
-      return this.#fail(error);
-    });
+    const loaded = await this.#load(claim);
     if (loaded === undefined) return { type: "released", claim };
     if (loaded === null) return { type: "done", claim };
-    const run = () => this.#runHandler(loaded);
-    return await (scope
-      ? attemptInIsolation(this.#session, this.#keys, loaded, scope, this.#slots, run)
-      : run());
+    this.#claimer.head.sawItem(loaded.item);
+    const run = async (): Promise<Outcome> => {
+      // Safety: the process may have been suspended while the response was on its way.
+      if (!this.#session.isLive || this.#signal.aborted) return { type: "released", claim: loaded };
+      return await runHandler(this.#session, this.#context, loaded);
+    };
+    if (scope === null) return await run();
+    return await attemptInIsolation(this.#session, this.#context, loaded, scope, run);
   }
 
-  async #runHandler(claim: Claim & { readonly item: KeyValue }): Promise<Outcome> {
-    // Safety: the process may have been suspended while the response was on its way.
-    if (!this.#session.isLive || this.#signal.aborted) return { type: "released", claim };
-    this.#claimer.sawItem(claim.item);
-    const { handler, interrupt } = this.#context;
-    const interrupts = [this.#session.retain(), interrupt];
-    return await handler.attempt(claim, this.#keys.claims + claim.id, interrupts);
-  }
-
-  /** A full store may have room to copy only one large value at a time, so retries take turns. */
-  #load(claim: Claim): ReturnType<typeof withItem> {
-    const load = () => withItem(this.#session, this.#keys, claim);
-    return load().catch((error) => {
-      // Safety: if the copy may be complete, a retry would take the missing original for a finished
-      // job.
-      if (!isRejectedAsFull(error)) throw error;
-      return this.#lastRetry = this.#lastRetry.then(load, load);
-    });
+  /**
+   * A full store may have room to copy only one large value at a time, so retries take turns.
+   * @returns undefined if the store rejects the retry too
+   */
+  async #load(claim: Claim): Promise<Awaited<ReturnType<typeof withItem>> | undefined> {
+    const load = () => withItem(this.#session, this.#context.keys, claim);
+    for (let isRetry = false;; isRetry = true) {
+      try {
+        return await (isRetry ? this.#lastRetry = this.#lastRetry.then(load, load) : load());
+      } catch (error) {
+        // Safety: after any other error the copy may be complete, and the original gone. A retry
+        // would take that for a finished job, and a release would drop the only copy.
+        if (!isRejectedAsFull(error)) throw error;
+        if (isRetry) return this.#fail(error);
+      }
+    }
   }
 
   readonly #fail = (error: unknown): undefined => {
