@@ -8,7 +8,7 @@ import { isClaimed } from "./model.ts";
 export const nameOf = (item) => decodeUtf8(item.value.subarray(0, 16)).trim();
 
 /** The queue lists the same jobs as the model, with the same states and attempts. */
-export async function compareStates(queue, model, clock) {
+export async function compareStates(queue, model, clock, ids) {
   // Workers keep postponing these, so a list may miss or repeat them.
   const isPostponed = (name) =>
     isClaimed(model.jobs.get(name)?.after) ||
@@ -31,6 +31,13 @@ export async function compareStates(queue, model, clock) {
     else expected.set(name, { state, attempts });
   }
   assertEquals(stored, expected);
+  // Unlike a list, a lookup reads one revision. A claim counts until its worker has returned it.
+  for (const job of model.where((it) => model.isPassedAround(it) && !it.isLast)) {
+    const found = await queue.get({ id: ids.get(job.name) });
+    assert(found !== null && found.state !== "dead", `${job.name} no longer waits`);
+    const isCounted = found.state === "active" || job.hasUncountedClaim;
+    assertEquals(found.attempts, job.attempts + (isCounted ? 1 : 0), `the attempts of ${job.name}`);
+  }
 }
 
 /**
@@ -38,7 +45,7 @@ export async function compareStates(queue, model, clock) {
  * and the holder of the drain key may rest while such a job waits.
  */
 export function checkProgress(model, workers, ready) {
-  const ordinary = ready.filter((job) => !model.isPassedAround(job));
+  const ordinary = ready.filter((job) => !model.waitsToRunAlone(job));
   for (const worker of workers.filter((it) => !it.isCutOff && model.hasRoom(it))) {
     const isBusy = model.runningOn(worker).length > 0;
     if (isBusy && worker.isDraining && ordinary.length < ready.length) continue;

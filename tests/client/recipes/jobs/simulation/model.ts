@@ -95,7 +95,7 @@ export class QueueModel {
     const isCrowded = beside.some((other) => mustBeAlone || other.mustBeAlone);
     assert(!isCrowded && beside.length < worker.concurrency, `${job.name} had no room`);
     Object.assign(job, { state: "running", worker, mustBeAlone, hasUncountedClaim: false });
-    Object.assign(job, { after: undefined, round: null });
+    Object.assign(job, { after: undefined, round: null, wasReturned: false });
   }
 
   /**
@@ -154,8 +154,12 @@ export class QueueModel {
     return this.runningOn(worker).length === 1 && worker.isDraining;
   }
 
-  /** Whether busy workers keep claiming the job, and return it at once with a short delay. */
+  /** Whether a busy worker has claimed the waiting job, and returned it with a short delay. */
   isPassedAround(job) {
+    return this.waitsToRunAlone(job) && job.wasReturned === true;
+  }
+
+  waitsToRunAlone(job) {
     return job?.state === "waiting" && this.mustRunAlone(job) && !this.isExhausted(job);
   }
 

@@ -13,13 +13,13 @@
  * - A crash or stop in the middle of a request: the model must know the worker's jobs. An outage
  *   leaves the store in the same state as such a crash.
  * - The check of order in a round where several workers have room or a claim loses its first
- *   choice, and for jobs that must run alone: handlers then start in another order than the
- *   queue's.
+ *   choice, and for a job that a busy worker has returned because it must run alone: handlers then
+ *   start in another order than the queue's.
  * - The order of retries, returned and delayed jobs, successors and the jobs of one round within a
  *   priority, and of a due job against one without a priority: it depends on timing, or is not
  *   promised.
  * - The listed state of a successor while its predecessor runs: workers keep moving it.
- * - The listed state of a job that waits to run alone: busy workers keep claiming and returning it.
+ * - Whether a returned job is waiting, delayed or briefly active: busy workers keep claiming it.
  * - The moment at which a cancelled job is deleted after a crash: no handler shows it.
  * - The progress of a worker that is cut off: it can make none.
  * - Delays from the producer whose clock is ahead: each would last 360 rounds.
@@ -206,6 +206,13 @@ export class Simulation {
     }
   }
 
+  #noteDelayedJobs(request) {
+    const keys = new JobKeys("q");
+    for (const job of this.#model.where((it) => this.#model.waitsToRunAlone(it))) {
+      job.wasReturned ||= puts(request, keys.dueHintsOf(this.#ids.get(job.name)));
+    }
+  }
+
   async #play(act) {
     const model = this.#model;
     this.trace.push(`round ${++this.#round}`);
@@ -218,13 +225,13 @@ export class Simulation {
     const claimants = this.#workers.filter((worker) => model.hasRoom(worker));
     await Promise.all([...actions, this.#sleep(ROUND_MS)]);
     const started = await this.#replayRound();
-    await compareStates(new Queue(this.#producer, "q"), model, this.#clock);
+    await compareStates(new Queue(this.#producer, "q"), model, this.#clock, this.#ids);
     const ready = model.ready(this.#clock.wallMs());
     checkProgress(model, this.#workers, ready);
     // Workers that race may start jobs out of order, and so may one whose first choice is gone.
     if (claimants.length > 1 || this.#hasLostClaim) return;
     for (const waiting of readyBefore.filter(({ name }) => ready.some((it) => it.name === name))) {
-      if (model.isPassedAround(waiting)) continue;
+      if (model.isPassedAround(model.jobs.get(waiting.name))) continue;
       const passing = started.find((job) => !model.isPassedAround(job) && goesBefore(waiting, job));
       assert(passing === undefined, `${passing?.name} has passed ${waiting.name}`);
     }
@@ -268,7 +275,7 @@ export class Simulation {
       job.hasUncountedClaim &&= await this.#producer.get(`__q/.active/${id}`) !== null;
       if (claim === undefined) continue;
       const worker = this.#workers.find(({ lease }) => lease === claim.lease);
-      if (!worker.isCutOff && this.#model.isPassedAround(job)) {
+      if (!worker.isCutOff && this.#model.waitsToRunAlone(job)) {
         await this.#sleep(RETURN_MS);
         const later = await this.#producer.get(claim.key);
         if (later?.createRevision !== claim.createRevision) continue;
@@ -394,9 +401,10 @@ export class Simulation {
       if (worker.isCutOff && this.#beginsOutage(worker, request)) {
         worker.link.trouble = "deafClient";
       }
+      const txn = request.txn ?? request;
+      if (puts(txn, "__q/.retry/00")) this.#noteDelayedJobs(txn);
       const response = await send();
       this.#count("keys read", keysIn(response));
-      const txn = request.txn ?? request;
       if (puts(txn, "__q/.retry/0.")) this.#noteReturnedJobs(txn);
       if (worker.losesResponse && (method === JOBS.Next || puts(request, "__q/hands/"))) {
         worker.losesResponse = false;
