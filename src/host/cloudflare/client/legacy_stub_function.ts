@@ -11,15 +11,17 @@ import { messageOf } from "../../../base/error_message.ts";
 import type { ClientStream } from "../../../client/transport/transport.ts";
 import { warnOnce } from "../../../platform/warnings.ts";
 import { misuseError, type ObjectStub, requireStub } from "./object_stub.ts";
-import { RequestTransport } from "./request_transport.ts";
+import { RequestTransport, type Route } from "./request_transport.ts";
 
 const FIX = "create a client for each object with connectObject(namespace, name)";
 const KEEPS_FIRST = `The request keeps its first object; ${FIX}`;
+/** How many requests keep their first object although the transport has forgotten them. */
+const REQUESTS_MAX = 32;
 /** A function that returns one object this often in a row does not choose at random. */
 const DRAWS_MIN = 32;
-/** A sample of a random choice has this many draws. */
+/** After this many calls, a function that has repeated an object has shown enough of its pool. */
 const SAMPLE_DRAWS = 64;
-/** Two contexts that both return this many of the same objects share a pool, and are no tenants. */
+/** Tenants share few objects, so two contexts that share this many draw from one random pool. */
 const POOL_MIN = 8;
 /** A function that returns a new object this often in a row never repeats itself. */
 const DRAWS_MAX = 1_024;
@@ -27,18 +29,30 @@ const DRAWS_MAX = 1_024;
 /** The transport of `connectObject(choose)`, which checks each call against the first choice. */
 export function transportOfFunction(source: () => ObjectStub): RequestTransport {
   const choose = warnOfSecondObject(source);
-  return new RequestTransport(choose, (route, objectId) => {
-    const choice = new FirstChoice(choose, objectId);
-    return {
-      call: (...args) => choice.check()?.then(() => route.call(...args)) ?? route.call(...args),
-      open(method, request) {
-        const [checked, open] = [choice.check(), () => route.open(method, request)];
-        return checked ? streamAfter(checked, open) : open();
-      },
-      close: () => choice.idle().then(route.close),
-      scopes: () => choice.otherScopes() ?? route.scopes(),
-    };
+  /** The latest comes first. */
+  const requests: { readonly route: Route; isCurrent(): boolean }[] = [];
+  return new RequestTransport(choose, (route, isCurrent) => {
+    // `isCurrent` is slow for other requests, so it runs only where the object would change.
+    const known = requests.find((it) => it.route.objectId !== route.objectId && it.isCurrent());
+    if (known !== undefined) return known.route;
+    requests.unshift({ route: checkedRoute(route, choose), isCurrent });
+    requests.splice(REQUESTS_MAX);
+    return requests[0].route;
   });
+}
+
+function checkedRoute(route: Route, choose: () => ObjectStub): Route {
+  const choice = new FirstChoice(choose, route.objectId);
+  return {
+    objectId: route.objectId,
+    call: (...args) => choice.check()?.then(() => route.call(...args)) ?? route.call(...args),
+    open(method, request) {
+      const [checked, open] = [choice.check(), () => route.open(method, request)];
+      return checked ? streamAfter(checked, open) : open();
+    },
+    close: () => choice.idle().then(route.close),
+    scopes: () => choice.otherScopes() ?? route.scopes(),
+  };
 }
 
 /** Wraps a client's function, to warn as soon as it has returned two objects. */

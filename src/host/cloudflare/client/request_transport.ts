@@ -19,27 +19,26 @@ import { misuseError, type ObjectStub, RenewableStub } from "./object_stub.ts";
 import { activeSpan, keepAliveFor } from "./workers_module.ts";
 
 /**
- * How many requests can be found without their span. Each that is tried in vain costs an exception.
+ * How many requests the client can recognise without their span. Testing one that is not the
+ * current request costs an exception, so an older request gets a new transport instead.
  */
-const REQUESTS_MAX = 32;
-/** An older request is tried only if a new transport would take it to another object. */
-const RECENT_REQUESTS_MAX = 4;
+const REQUESTS_MAX = 4;
 const NO_REQUEST = "there is no request while the Worker's module loads; call it in a handler";
 const OTHER_REQUEST = "this is a watch or stream that another request opened; open one per request";
 
 /** How the calls of one request reach their object. */
 export interface Route extends Pick<ClientTransport, "call" | "open" | "close"> {
+  readonly objectId: string;
   /** See `ClientContext.scopes`. */
   scopes(): WeakMap<object, object>;
 }
 
 /** Runs in a request as it first uses the client, and returns the route for its calls. */
-type WrapRoute = (route: Route, objectId: string) => Route;
+type WrapRoute = (route: Route, isCurrent: () => boolean) => Route;
 
 /** The part of a client that belongs to one request of the Worker. */
 interface RequestPart {
   isCurrent(): boolean;
-  readonly stub: RenewableStub;
   readonly route: Route;
   /** The writes of several steps that are in progress. */
   readonly operations: Set<Promise<unknown>>;
@@ -58,7 +57,7 @@ export class RequestTransport implements ClientTransport {
   readonly status: ConnectionStatus = new ConnectionStatus(PLATFORM_CLOCK, {
     ...OBJECT_CONTEXT,
     scopes: () => this.#currentPart()?.route.scopes() ?? null,
-    storeId: () => this.#currentPart()?.stub.objectId,
+    storeId: () => this.#currentPart()?.route.objectId,
     keysFallback: () => this.#keysFallback,
     keepAlive: (operation) => this.#keepAlive(operation),
   });
@@ -75,11 +74,10 @@ export class RequestTransport implements ClientTransport {
     this.#source = source;
     this.#wrap = wrap;
     try {
-      // A stub belongs to the request that passes it, and a function chooses its object now.
+      // A stub works only in the request that passes it, so that request gets its part now.
       this.#currentPart();
     } catch {
-      // A function may fail in a framework's build. The first call retries it, and reports the
-      // error.
+      // A binding may fail in a framework's build. The first call retries, and reports the error.
     }
   }
 
@@ -120,9 +118,9 @@ export class RequestTransport implements ClientTransport {
    * reach.
    */
   async close(): Promise<void> {
-    const part = this.#findPart(this.#parts);
+    const part = this.#findPart();
     if (part === undefined || part.operations.size === 0) return await this.#closePart(part);
-    // The response need not wait for them, and one of them may be the caller.
+    // One of these operations may have called `close`, so awaiting them here could deadlock.
     keepAliveFor(Promise.allSettled(part.operations).then(() => this.#closePart(part)));
   }
 
@@ -136,7 +134,7 @@ export class RequestTransport implements ClientTransport {
   async #closePart(part: RequestPart | undefined): Promise<void> {
     if (part !== undefined && part.attempts.size > 0) {
       await Promise.allSettled(part.attempts);
-      // Their repetitions start before this timer ends.
+      // The client repeats a rejected attempt at once, so that write starts before this timer ends.
       await sleep(PLATFORM_CLOCK, 0);
     }
     await part?.route.close();
@@ -145,34 +143,31 @@ export class RequestTransport implements ClientTransport {
 
   /** Returns null outside a request. */
   #currentPart(): RequestPart | null {
-    const part = this.#findPart(this.#parts.slice(0, RECENT_REQUESTS_MAX)) ?? this.#selectPart();
+    const part = this.#findPart() ?? this.#addPart();
     if (part !== null) this.#partsBySpan.set(activeSpan(), part);
     return part;
   }
 
-  #findPart(candidates: readonly RequestPart[]): RequestPart | undefined {
-    return [this.#partsBySpan.get(activeSpan()), ...candidates].find((it) => it?.isCurrent());
+  #findPart(): RequestPart | undefined {
+    return [this.#partsBySpan.get(activeSpan()), ...this.#parts].find((it) => it?.isCurrent());
   }
 
-  /** Adds a part for the source's object, unless the request has already selected another one. */
-  #selectPart(): RequestPart | null {
+  #addPart(): RequestPart | null {
     const isCurrent = currentRequest();
     if (isCurrent === null) return null;
     const stub = new RenewableStub(this.#source, { isFromOtherRequest: this.#parts.length > 0 });
-    const older = this.#parts.slice(RECENT_REQUESTS_MAX);
-    const known = this.#findPart(older.filter((it) => it.stub.objectId !== stub.objectId));
-    if (known !== undefined) return known;
-    this.#keysFallback = sharedKeysFallback(stub.objectId);
     const link = stubLink(stub);
     const transport = new BindingTransport(link, PLATFORM_CLOCK, PLATFORM_PRNG, this.status);
     const scopes = new WeakMap<object, object>();
     const route = this.#wrap({
+      objectId: stub.objectId,
       call: (...args) => transport.call(...args),
       open: (method, request) => transport.open(method, request),
       close: () => transport.close({ finishesWrites: true }),
       scopes: () => scopes,
-    }, stub.objectId);
-    this.#parts.unshift({ isCurrent, stub, route, operations: new Set(), attempts: new Set() });
+    }, isCurrent);
+    this.#keysFallback = sharedKeysFallback(route.objectId);
+    this.#parts.unshift({ isCurrent, route, operations: new Set(), attempts: new Set() });
     this.#parts.splice(REQUESTS_MAX);
     return this.#parts[0];
   }
