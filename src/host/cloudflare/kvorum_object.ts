@@ -133,7 +133,7 @@ export class KvorumObject extends DurableObject {
     run: (run: Run) => void | Promise<void>,
   ): void {
     checkDeclaration(options, run);
-    this.#host.declare(new ScheduleTask(this.#host.client, name, options, run));
+    this.#host.declare(new ScheduleTask(name, options, run));
   }
 
   /**

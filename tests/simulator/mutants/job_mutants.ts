@@ -244,7 +244,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "the search for a delayed job never leaves its first page",
-    file: "client/recipes/jobs/layout/lookup.ts",
+    file: "client/recipes/jobs/layout/legacy_lookup.ts",
     search: "if (!page.more) return null;\n    range.from",
     replace: "return null;\n    range.from",
     caughtBy: [

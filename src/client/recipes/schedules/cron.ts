@@ -1,9 +1,7 @@
 // deno-lint-ignore no-import-prefix -- the client must load without an import map
 import { Cron } from "npm:croner@11.0.1";
 import { checkString } from "../../calls/arguments.ts";
-
-/** The least and the greatest value of each field. */
-const FIELDS = [[0, 59], [0, 23], [1, 31], [1, 12], [0, 7]] as const;
+import { withStrictSteps } from "./legacy.ts";
 
 /**
  * Parses a crontab(5) expression.
@@ -39,18 +37,6 @@ export function cronTimes(cron: string, timeZone?: string): (afterMs: number) =>
   };
   next(0);
   return next;
-}
-
-/**
- * Rewrites the steps that release 0.2 accepted and Croner does not: `5/20` runs to the end of the
- * field, and a step longer than the field selects its first value.
- */
-function withStrictSteps(field: string, index: number): string {
-  const [least, greatest] = FIELDS[index];
-  return field.replace(/(\*|\w+)(-\w+)?\/(\d+)/g, (part, first, last, step) => {
-    if (step > greatest - least) return first === "*" ? least : first;
-    return first === "*" || last !== undefined ? part : `${first}-${greatest}/${step}`;
-  });
 }
 
 function checkTimeZone(timeZone: string): void {

@@ -5,13 +5,13 @@
  *     name/…          its lock
  *     __name/.rule    the rule in force since that time; releases before 0.6 do not write it
  */
-import { warnOnce } from "../../../platform/warnings.ts";
 import { checkNames, checkString, invalidArgument } from "../../calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../../client.ts";
 import { KvorumError } from "../../errors.ts";
 import type { KeyValue } from "../../kv/key_value.ts";
 import { compare, op } from "../../kv/txn.ts";
 import type { Held } from "../sessions/hold.ts";
+import { RuleAccess } from "./legacy.ts";
 import { type RuleOptions, ScheduleRule } from "./schedule_rule.ts";
 import { serverWallMs } from "../server_clock.ts";
 import { type Session, SessionLostError } from "../sessions/session.ts";
@@ -40,6 +40,20 @@ interface NextRun {
   readonly storesRule: boolean;
 }
 
+type TimetableOptions = RuleOptions & { readonly missed?: MissedRuns | undefined };
+
+/**
+ * Validates a schedule, and returns its rule.
+ * @throws {TypeError} if the name or an option is invalid
+ */
+export function checkScheduleOptions(name: string, options: TimetableOptions): ScheduleRule {
+  checkNames(options, ["cron", "timeZone", "everySeconds", "missed", "ttlSeconds"]);
+  checkString(name);
+  const rule = new ScheduleRule(options);
+  if (["all", "latest", "none"].includes(options.missed ?? "all")) return rule;
+  throw invalidArgument("missed", options.missed, "all, latest or none");
+}
+
 /** Reads when a schedule is due, and runs it. */
 export class Timetable {
   readonly #client: KvorumClient;
@@ -51,23 +65,15 @@ export class Timetable {
   #startMs = Infinity;
   /** Whether its rule has been stored. It then replaces another process's only along with a run. */
   #wasRuleStored = false;
-  #mayAccessRule = true;
+  readonly #ruleAccess = new RuleAccess();
 
   /** @throws {TypeError} if an option is invalid */
-  constructor(
-    client: KvorumClient,
-    name: string,
-    options: RuleOptions & { readonly missed?: MissedRuns | undefined },
-  ) {
-    checkNames(options, ["cron", "timeZone", "everySeconds", "missed", "ttlSeconds"]);
+  constructor(client: KvorumClient, name: string, options: TimetableOptions) {
+    this.#rule = checkScheduleOptions(name, options);
     this.#client = client;
-    this.#name = checkString(name);
+    this.#name = name;
     this.#ruleKey = `__${name}/.rule`;
-    this.#rule = new ScheduleRule(options);
     this.#missed = options.missed ?? "all";
-    if (!["all", "latest", "none"].includes(this.#missed)) {
-      throw invalidArgument("missed", options.missed, "all, latest or none");
-    }
   }
 
   /**
@@ -77,7 +83,7 @@ export class Timetable {
   async read(wait: WaitOptions): Promise<NextRun> {
     const client = this.#client;
     const [[last, storedRule = null], serverMs] = await Promise.all([
-      this.#withRuleIfPermitted(async (hasRule) => {
+      this.#ruleAccess.request(async (hasRule) => {
         const reads = [this.#name, ...hasRule ? [this.#ruleKey] : []].map((key) => op.get(key));
         return (await client.txn().do(...reads).commit(wait)).results;
       }),
@@ -87,7 +93,7 @@ export class Timetable {
     const ownMs = client.clock.wallMs();
     const nowMs = trustedMs(ownMs, serverMs ?? ownMs, lastMs);
     const startMs = this.#startMs = Math.min(this.#startMs, nowMs);
-    const isOwnRule = !this.#mayAccessRule || storedRule?.text() === this.#rule.text;
+    const isOwnRule = this.#ruleAccess.isDenied || storedRule?.text() === this.#rule.text;
     this.#wasRuleStored ||= isOwnRule;
     const record = { dueMs: null, nowMs, waitMs: 0, storesRule: !isOwnRule };
     // A last run that both clocks place in the future must not silence the schedule.
@@ -126,7 +132,7 @@ export class Timetable {
       .when(compare.createRevision(key, "==", token))
       .do(op.put(this.#name, new Date(throughMs).toISOString()));
     const rule = op.put(this.#ruleKey, this.#rule.text);
-    await this.#withRuleIfPermitted((hasRule) =>
+    await this.#ruleAccess.request((hasRule) =>
       settle(session, hasRule && storesRule ? record.do(rule) : record)
     );
     return 0;
@@ -138,25 +144,6 @@ export class Timetable {
     if (latestMs === null) return lastMs;
     const lateMsMax = Math.min(LATE_MS_MAX, (this.#rule.next(latestMs) - latestMs) / 2);
     return this.#missed === "none" && nowMs - latestMs > lateMsMax ? latestMs : latestMs - 1;
-  }
-
-  /**
-   * Repeats a request without the rule's key if that is denied. Earlier releases did not need it.
-   */
-  async #withRuleIfPermitted<T>(send: (hasRule: boolean) => Promise<T>): Promise<T> {
-    if (!this.#mayAccessRule) return await send(false);
-    try {
-      return await send(true);
-    } catch (error) {
-      if (!(error instanceof KvorumError && error.code === "PERMISSION_DENIED")) throw error;
-    }
-    const result = await send(false);
-    this.#mayAccessRule = false;
-    warnOnce(
-      "a schedule may not access its key __NAME/.rule, so a changed rule also applies to the past; " +
-        "grant readwrite on that key",
-    );
-    return result;
   }
 }
 

@@ -3,7 +3,7 @@ import { runWhileHeld } from "../../../client/recipes/sessions/hold.ts";
 import { isAtFront, type QueueEntry } from "../../../client/recipes/locks/turns.ts";
 import type { Run, ScheduleOptions } from "../../../client/recipes/schedules/schedule.ts";
 import type { Session } from "../../../client/recipes/sessions/session.ts";
-import { Timetable } from "../../../client/recipes/schedules/timetable.ts";
+import { checkScheduleOptions, Timetable } from "../../../client/recipes/schedules/timetable.ts";
 import { linkSignals } from "../../../client/calls/signals.ts";
 import { type Budget, HANDLER_MS_MAX, unlessHung } from "./budget.ts";
 import type { DeclaredTask } from "./object_tasks.ts";
@@ -22,13 +22,11 @@ export class ScheduleTask implements DeclaredTask {
 
   /** @throws {TypeError} if an option is invalid */
   constructor(
-    client: KvorumClient,
     name: string,
     options: Omit<ScheduleOptions, "signal">,
     handler: (run: Run) => void | Promise<void>,
   ) {
-    // This validates the options. Each run has a client, and so a timetable, of its own.
-    new Timetable(client, name, options);
+    checkScheduleOptions(name, options);
     this.name = `schedule ${name}`;
     this.#key = name;
     this.#options = options;

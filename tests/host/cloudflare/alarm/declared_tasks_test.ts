@@ -98,7 +98,7 @@ Deno.test("ScheduleTask starts at once, and catches up on missed runs", () =>
   withClient(async ({ client, suspend }) => {
     const times = [];
     const run = ({ time }) => void times.push(time.getTime() / 1_000);
-    const task = new ScheduleTask(client, "s", { everySeconds: 1 }, run);
+    const task = new ScheduleTask("s", { everySeconds: 1 }, run);
     await task.refresh(client);
     assertEquals(task.dueMs, 0);
     assertEquals([await task.run(client, new Budget(() => {})), times, task.dueMs], [
@@ -114,7 +114,7 @@ Deno.test("ScheduleTask starts at once, and catches up on missed runs", () =>
 Deno.test("ScheduleTask does not run while another process holds the lock", () =>
   withClient(async ({ client, suspend }) => {
     let runCount = 0;
-    const task = new ScheduleTask(client, "s", { everySeconds: 1 }, () => void runCount++);
+    const task = new ScheduleTask("s", { everySeconds: 1 }, () => void runCount++);
     await task.run(client, new Budget(() => {}));
     await lock(client, "s", async () => {
       assertEquals(await task.run(client, new Budget(() => {})), true);

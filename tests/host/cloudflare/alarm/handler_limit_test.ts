@@ -43,7 +43,7 @@ for (const [timeoutMs, limitMs] of [[undefined, LIMIT_MS], [3_600_000, LIMIT_MS]
 Deno.test("ScheduleTask aborts a run after 9 minutes", () =>
   withClient(async (fixture) => {
     const options = { ...SESSION, everySeconds: 3_600 };
-    const makeTask = (handler) => new ScheduleTask(fixture.client, "s", options, handler);
+    const makeTask = (handler) => new ScheduleTask("s", options, handler);
     // The first alarm only starts the schedule.
     await makeTask(() => {}).run(fixture.client, new Budget(() => {}));
     fixture.sleep(3_600_000);

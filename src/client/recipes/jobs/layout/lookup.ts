@@ -1,7 +1,6 @@
 /** Finds one job, at a cost that does not grow with the backlog. */
 import { invalidArgument } from "../../../calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
-import type { Data } from "../../../data.ts";
 import { CompactedError } from "../../../errors.ts";
 import type { KeyValue } from "../../../kv/key_value.ts";
 import type { RangeResult } from "../../../kv/results.ts";
@@ -16,17 +15,13 @@ import {
   revisionOf,
   type StoredJob,
 } from "./keys.ts";
+import { findUnhintedRecord } from "./legacy_lookup.ts";
 import { infoOf, type JobInfo, type JobState } from "./states.ts";
-import { digitsAfter, keyAfter } from "./queue_items.ts";
 
 /**
- * Dead letters with one `jobId` that a lookup tries. Older releases leave hints to deleted ones.
+ * Dead letters with one `jobId` that a lookup tries. Releases before 0.5 leave stale hints.
  */
 const FAILED_HINTS_MAX = 8;
-/**
- * Keys per request while searching for a record that an older release has written without a hint.
- */
-const SEARCH_PAGE_SIZE = 5_000;
 
 /**
  * Names a job: its `jobId`, or else its `id`. An object, such as a listed job, is always an `id`.
@@ -178,12 +173,5 @@ async function findScheduled(
     const kv = await client.get(`${keys.retry}${due}/${id}`, options);
     if (kv !== null) return kv;
   }
-  const range: { from: Data; to: Data } = { ...digitsAfter(keys.retry) };
-  for (;;) {
-    const page = await client.range(range, { ...options, limit: SEARCH_PAGE_SIZE, keysOnly: true });
-    const found = page.kvs.find(({ name }) => name.endsWith(`/${id}`));
-    if (found !== undefined) return await client.get(found.key, options);
-    if (!page.more) return null;
-    range.from = keyAfter(page.kvs[page.kvs.length - 1]);
-  }
+  return await findUnhintedRecord(client, keys, id, options);
 }

@@ -1,0 +1,25 @@
+import type { KvorumClient, WaitOptions } from "../../../client.ts";
+import type { Data } from "../../../data.ts";
+import type { KeyValue } from "../../../kv/key_value.ts";
+import type { JobKeys } from "./keys.ts";
+import { digitsAfter, keyAfter } from "./queue_items.ts";
+
+/** Keys per request. */
+const SEARCH_PAGE_SIZE = 5_000;
+
+/** Releases before 0.5 write no hint to a job's due time, so this searches all waiting records. */
+export async function findUnhintedRecord(
+  client: KvorumClient,
+  keys: JobKeys,
+  id: string,
+  options: WaitOptions & { readonly revision: number },
+): Promise<KeyValue | null> {
+  const range: { from: Data; to: Data } = { ...digitsAfter(keys.retry) };
+  for (;;) {
+    const page = await client.range(range, { ...options, limit: SEARCH_PAGE_SIZE, keysOnly: true });
+    const found = page.kvs.find(({ name }) => name.endsWith(`/${id}`));
+    if (found !== undefined) return await client.get(found.key, options);
+    if (!page.more) return null;
+    range.from = keyAfter(page.kvs[page.kvs.length - 1]);
+  }
+}
