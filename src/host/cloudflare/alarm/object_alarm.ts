@@ -152,7 +152,7 @@ export class ObjectAlarm {
     await this.#context.storage.setAlarm(this.#armedMs);
   }
 
-  /** Sets the next alarm for all tasks but one, which resets the object without a retry. */
+  /** Sets the next alarm for the other tasks, because this task is about to reset the object. */
   async setForOthers(resetting: AlarmTask): Promise<void> {
     const others = [...this.#budgets.keys()].filter((task) => task !== resetting);
     const dueMs = Math.min(...others.map((it) => this.#running.has(it) ? 0 : this.#dueMsOf(it)));

@@ -12,9 +12,9 @@ const RESUME_MS = 1_000;
 /**
  * Whether the stored time has fired. It then reads as unset, but stays stored for a retry.
  *
- * - `none`: it has not, or the subclass has set or deleted the alarm since.
- * - `hook`: it has, and ends when `onAlarm` returns.
- * - `override`: it has, and ends when the subclass's `alarm` returns.
+ * - `none`: the time has not fired, or the subclass has set or deleted the alarm since.
+ * - `hook`: the time has fired, and is deleted when `onAlarm` returns.
+ * - `override`: the time has fired, and is deleted when the subclass's `alarm` returns.
  */
 type Firing = "none" | "hook" | "override";
 
@@ -22,7 +22,7 @@ type Firing = "none" | "hook" | "override";
  * The call of `onAlarm`. A subclass that replaces a fired alarm is still owed that call.
  *
  * - `idle`: none is pending.
- * - `owed`: the subclass's `alarm` has begun for the time `atMs`, and `onAlarm` has yet to.
+ * - `owed`: the subclass's `alarm` has begun for the time `atMs`, and `onAlarm` has not.
  * - `running`: `onAlarm` runs.
  * - `returned`: `onAlarm` has returned inside the subclass's `alarm`.
  */

@@ -146,9 +146,9 @@ export class BindingTransport implements ClientTransport {
   };
 
   /**
-   * Keeps the socket open until the result is called. An open socket and its pings would keep a
-   * caller that is a Durable Object awake, and billed. A link inside the store's object has
-   * neither.
+   * Keeps the socket open until the returned function is called. A socket and its pings keep a
+   * calling Durable Object awake, and billed, so an unused one is closed. A link inside the store's
+   * own object has no socket and sends no pings, so it stays open.
    */
   #useSocket(user: object): () => void {
     this.#unusedTimer?.stop();
@@ -174,8 +174,8 @@ export class BindingTransport implements ClientTransport {
         throw error;
       });
     };
-    // A transport listens to the status with which it starts, and closes the one with which it
-    // ends. The client outlives its sockets, so they report to its status only in between.
+    // A transport adds a listener to its status when it is created, and closes that status when it
+    // is closed. The client outlives its sockets, so both steps get a throwaway status.
     const ownStatus = new ConnectionStatus(this.#clock, OBJECT_CONTEXT);
     const endpoints = new Endpoints([() => new BindingChannel(dial)], this.#prng, ownStatus);
     const transport = new MultiplexTransport({

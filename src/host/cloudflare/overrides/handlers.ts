@@ -4,7 +4,7 @@ import { warnOnce } from "../../../platform/warnings.ts";
 import type { ObjectTasks } from "../alarm/object_tasks.ts";
 import { TICKET_HEADER, TICKET_URL } from "../binding_protocol.ts";
 
-/** A property by which a function is recognised through a proxy. */
+/** A proxy forwards its target's properties, so this one identifies a function behind a proxy. */
 const ORIGINAL = Symbol("kvorum.original");
 
 /** The methods that a subclass may override. */

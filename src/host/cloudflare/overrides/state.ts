@@ -49,8 +49,9 @@ export function overrideState(
     await Promise.all([deleteAll.call(storage, options), stopping]);
   };
 
-  // Why: the platform would drop the shared alarm, and keep the subclass's, which is a stored time.
-  // A reset discards unsynced writes, so it must wait until both are corrected.
+  // Why: `retryAlarm: false` drops the platform's alarm, which jobs and schedules share, and leaves
+  // the subclass's stored time, which would ring again. So this deletes that time and sets the
+  // alarm for the other tasks. A reset discards unsynced writes, so it comes after both.
   state.abort = (reason, options) => {
     const endsAlarm = options?.retryAlarm === false && subclassAlarm.hasFired;
     if (!endsAlarm || sections.transaction !== null) return abort.call(state, reason);
