@@ -7,7 +7,16 @@ Deno.test(
   "KvorumObject runs jobs whatever its subclass does, or logs why not",
   { ignore },
   async (t) => {
-    const classes = ["Resetting", "Throwing", "Fields", "Assigning", "Configured", "Reloading"];
+    const classes = [
+      "Resetting",
+      "Throwing",
+      "Fields",
+      "Assigning",
+      "Configured",
+      "Reloading",
+      "Instrumented",
+      "Tables",
+    ];
     const worker = new URL("./subclass_worker.js", import.meta.url);
     const { workerd, call, reports, failures } = await startReporting(worker, classes);
     await using _ = workerd;
@@ -35,6 +44,20 @@ Deno.test(
       await call(object, ["forward", "enqueue", "next"]);
       await until(() => reports("edited job").includes("next 3"));
       assertEquals([await call(object, ["getAlarm"]), reports("edited rang")], [alarm, []]);
+    });
+
+    await t.step("handlers behind a proxy run jobs, without a warning", async () => {
+      await call("Instrumented/proxied", ["enqueue", "a"]);
+      await until(() => reports("proxied job").includes("a 1"));
+      assertEquals(workerd.log.match(/\w+ sets \w+/g), null);
+    });
+
+    await t.step("a backup warns of the subclass's own tables, and of no others", async () => {
+      await call("Tables/a", ["enqueue", "job"], ["arm", 3_600_000]);
+      assertEquals(await call("Tables/a", ["backUp"]), [null]);
+      assertEquals(await call("Tables/a", ["backUp", "orders", "users"]), [null]);
+      await until(() => workerd.log.includes("orders"));
+      assertEquals(workerd.log.match(/own tables \(.*?\)/g), ["own tables (orders, users)"]);
     });
 
     await t.step("a handler that replaces the store's is logged at the first event", async () => {

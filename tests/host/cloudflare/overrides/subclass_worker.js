@@ -1,6 +1,6 @@
 /** Subclasses that fail, replace handlers, declare late or are reloaded. They report by logging. */
 import { DurableObject } from "cloudflare:workers";
-import { Queue } from "@kvorum/kvorum";
+import { Queue, snapshot } from "@kvorum/kvorum";
 import { KvorumObject } from "@kvorum/kvorum/cloudflare/slim";
 
 // deno-lint-ignore no-console -- the test reads the log
@@ -54,6 +54,24 @@ export class Assigning extends Base {
     super(state, env);
     this.alarm = () => {};
     this.fetch = () => new Response("");
+  }
+}
+
+/** Sentry's `instrumentDurableObjectWithSentry` wraps the handlers of each instance like this. */
+export const Instrumented = new Proxy(class Instrumented extends Working {}, {
+  construct(target, args) {
+    const object = new target(...args);
+    for (const name of ["alarm", "fetch"]) {
+      object[name] = new Proxy(object[name], { apply: Reflect.apply });
+    }
+    return object;
+  },
+});
+
+export class Tables extends Working {
+  async backUp(...tables) {
+    for (const name of tables) this.ctx.storage.sql.exec(`CREATE TABLE ${name} (id)`);
+    await Array.fromAsync(snapshot(this.localClient()));
   }
 }
 
