@@ -9,6 +9,7 @@ import {
 } from "../../proto/maintenance.ts";
 import { checkWait } from "../calls/arguments.ts";
 import type { Id } from "../calls/arguments.ts";
+import { asWholeWrite } from "../calls/whole_write.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import { KvorumError } from "../errors.ts";
 import { withHexIds } from "../hex_ids.ts";
@@ -163,11 +164,14 @@ export async function disarm(
   alarm?: Alarm,
   options?: WaitOptions,
 ): Promise<readonly Alarm[]> {
-  const ended: Alarm[] = [];
-  for (const each of alarm === undefined ? await alarms(client, options) : [alarm]) {
-    ended.push(...await callAlarm(client, AlarmAction.DEACTIVATE, each, options));
-  }
-  return ended;
+  const clearEach = async () => {
+    const ended: Alarm[] = [];
+    for (const each of alarm === undefined ? await alarms(client, options) : [alarm]) {
+      ended.push(...await callAlarm(client, AlarmAction.DEACTIVATE, each, options));
+    }
+    return ended;
+  };
+  return await asWholeWrite(client, clearEach());
 }
 
 function callAlarm(

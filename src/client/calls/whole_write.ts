@@ -8,6 +8,5 @@ export function asWholeWrite<T>(
   { status }: { readonly status: ConnectionStatus },
   writing: Promise<T>,
 ): Promise<T> {
-  status.keepAlive?.(writing);
-  return writing;
+  return status.keepAlive?.(writing) ?? writing;
 }

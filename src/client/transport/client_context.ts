@@ -27,5 +27,5 @@ export interface ClientContext {
   /** The fallback that the short-lived clients of one store share. */
   readonly keysFallback?: () => KeysFallback | undefined;
   /** Keeps the client and its host alive until a write of several steps has ended. */
-  readonly keepAlive?: (operation: Promise<unknown>) => void;
+  readonly keepAlive?: <T>(operation: Promise<T>) => Promise<T>;
 }

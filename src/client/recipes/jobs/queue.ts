@@ -112,15 +112,11 @@ export abstract class ItemQueue {
 
   /** Like {@linkcode ItemQueue.dequeue}, but returns null if the queue is empty. */
   tryDequeue(options: RecipeOptions = {}): Promise<KeyValue | null> {
-    return withWaitLimits(
-      this.client,
-      options,
-      null,
-      async (signal) => {
-        warnOfNames(options, []);
-        return (await asOperation("dequeue", () => this.#take(signal))).item;
-      },
-    );
+    const taking = withWaitLimits(this.client, options, null, async (signal) => {
+      warnOfNames(options, []);
+      return (await asOperation("dequeue", () => this.#take(signal))).item;
+    });
+    return asWholeWrite(this.client, taking);
   }
 
   /**
@@ -219,7 +215,7 @@ export abstract class ItemQueue {
    * @returns the number of adopted jobs
    */
   adopt(options: AdoptOptions = {}): Promise<number> {
-    return adoptStranded(this.client, this.#keys, options);
+    return asWholeWrite(this.client, adoptStranded(this.client, this.#keys, options));
   }
 
   async #take(signal: AbortSignal): Promise<{ item: KeyValue | null; revision: number }> {

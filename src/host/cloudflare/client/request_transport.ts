@@ -124,11 +124,11 @@ export class RequestTransport implements ClientTransport {
     keepAliveFor(Promise.allSettled(part.operations).then(() => this.#closePart(part)));
   }
 
-  #keepAlive(operation: Promise<unknown>): void {
+  /** Returns a new promise, so that the runtime still reports a failure that no caller handles. */
+  async #keepAlive<T>(operation: Promise<T>): Promise<T> {
     const operations = this.#currentPart()?.operations.add(operation);
-    if (operations === undefined) return;
-    const forget = () => operations.delete(operation);
-    keepAliveFor(operation.then(forget, forget));
+    if (operations !== undefined) keepAliveFor(operation);
+    return await operation.finally(() => operations?.delete(operation));
   }
 
   async #closePart(part: RequestPart | undefined): Promise<void> {

@@ -23,6 +23,19 @@ Deno.test("connectObject() outlives a request", { ignore }, async (t) => {
     await until(async () => await act("countSteps") === 16);
   });
 
+  await t.step("close() lets each kind of such a write finish", async () => {
+    assertEquals(await act("closeDuringWrites"), {
+      requeue: true,
+      delete: true,
+      cancel: true,
+      reschedule: true,
+      purge: 1,
+      adopt: 1,
+      tryDequeue: "waiting",
+      deleteAll: 2,
+    });
+  });
+
   await t.step(
     "a client in a module variable serves consecutive and concurrent requests",
     async () => {
@@ -45,6 +58,11 @@ Deno.test("connectObject() outlives a request", { ignore }, async (t) => {
   });
 
   assertEquals(failures().filter((it) => !it.includes("so a call can reach the wrong one")), []);
+
+  await t.step("the failure of an unawaited write is an unhandled rejection", async () => {
+    await act("failUnawaited");
+    await until(async () => (await act("unhandled")).includes("unawaited"));
+  });
 
   await t.step("a request keeps its first object and its lock, with a warning", async () => {
     assertEquals(await act("switchTenant"), [["name", "secret"], ["name"]]);

@@ -1,7 +1,7 @@
 /** Clients that live in module variables, and writes that no handler awaits. */
 import { env, tracing } from "cloudflare:workers";
 import unsafe from "workerd:unsafe";
-import { lock, Queue, snapshot, transact } from "@kvorum/kvorum";
+import { deleteAll, lock, Queue, snapshot, transact, work } from "@kvorum/kvorum";
 import { connectObject, deleteObject, restoreObject } from "@kvorum/kvorum/cloudflare/client";
 import { openKv } from "@kvorum/kvorum/kv";
 import { KvorumObject } from "@kvorum/kvorum/cloudflare/slim";
@@ -46,6 +46,8 @@ const shared = connectObject(newStub);
 const jobs = new Queue(shared, "jobs");
 const whileLoading = await shared.get("k").catch(messageOf);
 const kvs = [await openKv(shared), await openKv(() => connectObject(newStub()))];
+const unhandled = [];
+addEventListener("unhandledrejection", ({ reason }) => unhandled.push(reason?.message));
 let fromStub;
 let watch;
 let tenant;
@@ -64,7 +66,39 @@ const keysOf = (name) =>
     (kv) => kv.name,
   );
 
+/** Each changes a queue that has a dead letter, a waiting job, a delayed one and a stranded key. */
+const QUEUE_WRITES = {
+  requeue: (queue, deadId) => queue.deadLetters.requeue(deadId),
+  delete: (queue, deadId) => queue.deadLetters.delete(deadId),
+  cancel: (queue) => queue.cancel("late"),
+  reschedule: (queue) => queue.reschedule("late", { delayMs: 0 }),
+  purge: (queue) => queue.purge({ state: "delayed" }),
+  adopt: (queue) => queue.adopt(),
+  tryDequeue: (queue) => queue.tryDequeue().then(String),
+  deleteAll: ({ client, name }) => deleteAll(client, { prefix: `${name}/` }),
+};
+
 const ACTIONS = {
+  async closeDuringWrites() {
+    const results = {};
+    for (const [name, write] of Object.entries(QUEUE_WRITES)) {
+      const queue = new Queue(connectObject(env.Store, "closing"), name);
+      const { id } = await queue.enqueueJob("dead");
+      await work(queue, { attempts: 1, untilEmpty: true, onError() {} }, () => Promise.reject());
+      await queue.enqueue("waiting");
+      await queue.enqueue("", { jobId: "late", delayMs: 3_600_000 });
+      await queue.client.put(`${name}/stranded`, "");
+      [results[name]] = await Promise.all([
+        write(queue, id).catch(messageOf),
+        queue.client.close(),
+      ]);
+    }
+    return results;
+  },
+  failUnawaited() {
+    transact(shared, () => shared.get("k").then(() => Promise.reject(new Error("unawaited"))));
+  },
+  unhandled: () => unhandled,
   async restoreAfterBadTicket() {
     const stub = env.Guarded.getByName("app");
     const responses = await Promise.all([

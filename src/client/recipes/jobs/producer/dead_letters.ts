@@ -1,5 +1,6 @@
 import { invalidArgument, waitOf } from "../../../calls/arguments.ts";
 import { boundWait } from "../../../calls/host_transaction.ts";
+import { asWholeWrite } from "../../../calls/whole_write.ts";
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
 import { compare, op, type Operation } from "../../../kv/txn.ts";
 import type { KeyValue } from "../../../kv/key_value.ts";
@@ -84,13 +85,14 @@ export class DeadLetters {
    * @returns false if there is no such dead letter
    */
   requeue(id: string, options: WaitOptions = {}): Promise<boolean> {
-    return this.#remove(id, options, (record) => {
+    const removing = this.#remove(id, options, (record) => {
       const { jobId } = record;
       const ready = op.put(this.#keys.readyOf(id), JSON.stringify(withoutHistory(record)));
       if (jobId === undefined) return [ready];
       const idKey = this.#keys.ids + jobId;
       return [ready, nested([compare.missing(idKey)], [op.put(idKey, id)])];
     });
+    return asWholeWrite(this.#client, removing);
   }
 
   /**
@@ -98,7 +100,8 @@ export class DeadLetters {
    * @returns false if there is no such dead letter
    */
   delete(id: string, options: WaitOptions = {}): Promise<boolean> {
-    return this.#remove(id, options, () => [op.delete(this.#keys.dataOf(id))]);
+    const removing = this.#remove(id, options, () => [op.delete(this.#keys.dataOf(id))]);
+    return asWholeWrite(this.#client, removing);
   }
 
   /** Deletes a dead letter's record, and runs `alsoOps` in the same transaction. */
