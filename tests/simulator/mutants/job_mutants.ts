@@ -205,7 +205,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   {
     name: "a job's timeout does not abort its signal",
     file: "client/recipes/jobs/worker/handler.ts",
-    search: "      abort(error);\n",
+    search: "    abort(error);\n",
     replace: "",
     caughtBy: [
       "client/recipes/jobs/work_test.ts",
