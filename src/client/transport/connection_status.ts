@@ -55,7 +55,7 @@ export class ConnectionStatus extends EventTarget {
    */
   connectionCount = 0;
   /** @internal See `ClientContext.keepAlive`. */
-  readonly keepAlive: (<T>(operation: Promise<T>) => Promise<T>) | undefined;
+  declare readonly keepAlive: (<T>(operation: Promise<T>) => Promise<T>) | undefined;
   readonly #keysFallback: KeysFallback = { untilMs: -Infinity };
   #failure: KvorumError | null = null;
 
