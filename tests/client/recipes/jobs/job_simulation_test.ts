@@ -10,6 +10,7 @@ const SEED_COUNT = scaled(4, 40);
  * Each reaches a past fault. The faults also have direct tests, since a seed changes with the code.
  */
 const REGRESSION_SEEDS = [
+  820510, // A job is cancelled while its worker returns it, beside one that runs alone.
   5212, // A busy worker wins every race for a job that must run alone.
   1, // Claims whose responses are lost.
   6, // Workers read the backlog of a nested queue.

@@ -201,8 +201,11 @@ export class Simulation {
    */
   #noteReturnedJobs(request) {
     const keys = new JobKeys("q");
-    for (const job of this.#model.where(({ round }) => round !== null)) {
-      if (puts(request, keys.readyOf(this.#ids.get(job.name)))) job.round = null;
+    for (const job of this.#model.where(({ name }) => this.#ids.has(name))) {
+      const id = this.#ids.get(job.name);
+      if (!puts(request, keys.readyOf(id))) continue;
+      job.round = null;
+      if (deletes(request, keys.claims + id)) job.releasedInRound = this.#round;
     }
   }
 
@@ -364,7 +367,8 @@ export class Simulation {
     this.#calls.push(() => {
       if (!isRemoved) this.#model.mayHaveDiscarded(job);
       // A job that is cancelled just as a busy worker returns it counts as claimed, and is deleted.
-      if (!isRemoved && this.#model.isPassedAround(job)) this.#model.remove(job);
+      const wasReleased = job.state === "waiting" && job.releasedInRound === this.#round;
+      if (!isRemoved && (wasReleased || this.#model.isPassedAround(job))) this.#model.remove(job);
       assertEquals(isRemoved, this.#model.cancel(job), `cancel ${job.name}`);
     });
   }
