@@ -13,6 +13,7 @@ function setUp(earlySnapshotMs?: number) {
   const state = { index: 1, weight: 0 };
   const context = {
     engine: { save },
+    leases: { locks: { renewals: () => new Map() } },
     state,
     clock,
     snapshotBytes: 100,
