@@ -154,7 +154,7 @@ function report(name: string, ok: boolean, ms: number): void {
 /** Runs the test suite and returns its tally line. */
 async function runSuite(root: string): Promise<{ ok: boolean; line: string }> {
   const startMs = performance.now();
-  const { ok, output } = await runDeno(root, ["task", "test"], {
+  const { ok, output } = await runDeno(root, ["task", "test", "--tier=unit,smoke"], {
     limitMs: TESTS_LIMIT_MS,
   });
   report("tests", ok, performance.now() - startMs);

@@ -1,7 +1,7 @@
 /**
  * Runs the tests and ends with the line `N passed, M failed[, K skipped]`.
  *
- *     deno task test                the tiers unit and smoke, several processes at a time
+ *     deno task test                the tiers unit and smoke, with costly tests at a smaller size
  *     deno task test --tier=A,B     these tiers: unit, smoke, slow, soak, node, bun, or all
  *     deno task test --verbose      also print every test and its output
  *     deno task test PATH [FLAGS]   these files or folders, with the flags of `deno test`
@@ -20,6 +20,7 @@ import { say } from "./say.ts";
 import { isFile } from "./source_files.ts";
 import { failedIn, failuresIn, skippedIn, type Tally, tallyLine, tallyOf } from "./tally.ts";
 import {
+  asQuick,
   byFolder,
   isUnitTest,
   type Job,
@@ -229,8 +230,10 @@ async function main(given: readonly string[], entries: string): Promise<number> 
     return 2;
   }
   const jobs = TIERS.filter((tier) => wanted.includes(tier) || wanted.includes("all"))
-    .flatMap(jobsOf).map((job) => ({ ...job, flags: [...job.flags, ...flags] }));
-  return conclude(await runAll(jobs, entries, given.includes("--verbose")));
+    .flatMap(jobsOf)
+    .map((job) => ({ ...job, flags: [...job.flags, ...flags] }));
+  const sizedJobs = args.length === 0 ? jobs.map(asQuick) : jobs;
+  return conclude(await runAll(sizedJobs, entries, given.includes("--verbose")));
 }
 
 if (import.meta.main) {

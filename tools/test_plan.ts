@@ -78,10 +78,11 @@ const LONG_TESTS: readonly string[] = [
 const RELATIVE_IMPORT = /^(?:import|export)(?! type )[^;=(]*?"(\.[^"]+)";/gm;
 
 /**
- * The folder whose unit tests share one process with a file. Layers are split by module,
- * and the client into three parts, so that no process runs long after the others.
+ * The folder whose unit tests share one process with a file. Each process loads and compiles the
+ * product again, so only the slowest layers are split, to keep them from running long after the
+ * others.
  */
-const FOLDER = /^tests\/(?:client\/(?:deno_kv|recipes)|(?:(?:core|net|backend|host)\/)?[^/]+)/;
+const FOLDER = /^tests\/(?:client\/(?:deno_kv|recipes)|(?:host\/)?[^/]+)/;
 
 const texts = new Map<string, string>();
 
@@ -141,6 +142,19 @@ export function runsInBackground({ files, env }: Job): boolean {
   // This one waits in real time, and can time out at a low priority.
   if (files.includes("tests/client/recipes/locks/long_line_test.ts")) return false;
   return "KVORUM_SOAK" in env && !files.some(startsProgram);
+}
+
+/**
+ * A job at the smaller sizes of `tests/support/size.ts`. The cores are all busy, so it also
+ * collects garbage less often, and on one thread.
+ */
+export function asQuick(job: Job): Job {
+  const heap = "--single-threaded-gc,--min-semi-space-size=16,--initial-old-space-size=256";
+  return {
+    ...job,
+    flags: [...job.flags, `--v8-flags=${heap}`],
+    env: { ...job.env, KVORUM_QUICK: "1" },
+  };
 }
 
 /** The jobs of a tier, in starting order. */

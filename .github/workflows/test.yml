@@ -43,6 +43,10 @@ jobs:
         with:
           node-version: 24
       - run: npx -y deno@2.9.6 task ok checks
+      # The job `test` runs these at their smaller sizes.
+      - run: npx -y deno@2.9.6 task test --tier=unit
+        env:
+          KVORUM_EXPECTED_SKIPS: "."
 
   tiers:
     if: github.event_name != 'schedule'

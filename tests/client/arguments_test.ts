@@ -6,6 +6,7 @@ import * as kvorum from "../../src/client/mod.ts";
 import type { Connected } from "./connected_client.ts";
 import { everyTransport } from "./every_transport.ts";
 import { LocalMember } from "../support/local_member.ts";
+import { sized } from "../support/size.ts";
 
 const { compare, connect, op, Session } = kvorum;
 
@@ -253,7 +254,7 @@ for (const [name, connected] of Object.entries(everyTransport)) {
         );
         await client.get("neighbour");
       }),
-      { numRuns: 700 },
+      { numRuns: sized(70, 700) },
     );
     for (const [name, [invoke, ...args]] of Object.entries(CALLS)) {
       // Each call must reject at least one of the two; the other may be valid for it.

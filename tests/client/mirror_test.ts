@@ -11,6 +11,7 @@ import {
 } from "../../src/client/mod.ts";
 import { LocalMember } from "../support/local_member.ts";
 import { intercept } from "./recipes/intercept.ts";
+import { sized } from "../support/size.ts";
 
 async function withTwo(
   run: (source: KvorumClient, target: KvorumClient) => Promise<void>,
@@ -177,5 +178,5 @@ Deno.test("mirror() makes any target equal to the source", () =>
           assertEquals(await contents(target, "t/"), await contents(source, "s/"));
         }),
     ),
-    { numRuns: 30 },
+    { numRuns: sized(10, 30) },
   ));

@@ -16,6 +16,7 @@ import { FEED, FeedOpenRequest } from "../../src/proto/feed.ts";
 import { MemberError } from "../../src/backend/errors.ts";
 import { LocalMember } from "../support/local_member.ts";
 import { besideReadReplica, type Connect, type Connected } from "./connected_client.ts";
+import { sized } from "../support/size.ts";
 
 /** On a slow machine, a burst of calls outlasts the default deadline. */
 const LONG_WAIT = { deadlineMs: 300_000 };
@@ -355,16 +356,17 @@ export function transportSuite(
   });
 
   test("moves large values and many calls at a time", async ({ client }) => {
-    const large = new Uint8Array(1_500_000).map((_, i) => i);
+    const callCount = sized(60, 300);
+    const large = new Uint8Array(sized(300_000, 1_500_000)).map((_, i) => i);
     await client.put("large", large, LONG_WAIT);
     assertEquals((await client.get("large", LONG_WAIT))?.value, large);
     const puts = Array.from(
-      { length: 300 },
+      { length: callCount },
       (_, i) => client.put(`n/${i}`, "x".repeat(5 * i), LONG_WAIT),
     );
     const revisions = (await Promise.all(puts)).map(({ revision }) => revision);
-    assertEquals(new Set(revisions).size, 300);
-    assertEquals((await client.range({ prefix: "n/" })).count, 300);
+    assertEquals(new Set(revisions).size, callCount);
+    assertEquals((await client.range({ prefix: "n/" })).count, callCount);
   });
 }
 

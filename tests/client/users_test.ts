@@ -17,6 +17,7 @@ import { LocalMember } from "../support/local_member.ts";
 import { channelPair } from "../../src/net/channel/channel.ts";
 import { Login } from "../../src/proto/login.ts";
 import { GuardedMember, PASSWORD } from "../api/users.ts";
+import { cheapHashes } from "../support/cheap_hashes.ts";
 
 Deno.test("Roles.permissions() returns each range in the form in which it was granted", async () => {
   using server = new MultiplexServer({ backend: new LocalMember() });
@@ -81,6 +82,7 @@ Deno.test("Users and Roles can be added, granted, revoked and removed", async ()
 });
 
 Deno.test("logIn() returns a token for the current password, and authDisable() ends the need for one", async () => {
+  using _hashes = cheapHashes();
   using server = new MultiplexServer({ backend: await GuardedMember.with({ ann: [] }) });
   const dial = () => {
     const [ours, theirs] = channelPair();

@@ -2,9 +2,12 @@ import { assertEquals } from "@std/assert";
 import { CASES } from "./cases.ts";
 import { COLUMNS } from "./meter.ts";
 import { Rig } from "./rig.ts";
+import { sized } from "../support/size.ts";
 
 const PAGE = new URL("README.md", import.meta.url);
 const GENERATED = /(?<=<!-- deno-fmt-ignore -->\n).*/s;
+/** The multiples of its usual size at which each case runs. */
+const FACTORS = sized([1], [1, 10]);
 
 const rowOf = (cells: string[]) => `| ${cells.join(" | ")} |\n`;
 
@@ -21,14 +24,15 @@ Deno.test("the table of costs is current", async (t) => {
   ) {
     const costs = [];
     await t.step(`${call}: ${dimension}`, async () => {
-      for (const factor of [1, 10]) costs.push(await Rig.measure(run, factor * size));
+      for (const factor of FACTORS) costs.push(await Rig.measure(run, factor * size));
     });
     const cells = COLUMNS.map((name) => costs.map((it) => figure(name, it[name])).join(" / "));
-    table += rowOf([call, dimension, `${size} / ${10 * size}`, ...cells]);
+    table += rowOf([call, dimension, FACTORS.map((factor) => factor * size).join(" / "), ...cells]);
   }
   if (Deno.env.has("KVORUM_REWRITE_COSTS")) {
     Deno.writeTextFileSync(PAGE, Deno.readTextFileSync(PAGE).replace(GENERATED, () => table));
   }
   const [committed] = GENERATED.exec(Deno.readTextFileSync(PAGE))!;
-  assertEquals(table, committed, "if the change is intended, run: deno task costs:rewrite");
+  const expected = sized(committed.replaceAll(/ \/ \d+/g, ""), committed);
+  assertEquals(table, expected, "if the change is intended, run: deno task costs:rewrite");
 });

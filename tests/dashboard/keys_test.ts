@@ -30,6 +30,7 @@ import { formatsOf, formatValue, parseValue } from "../../src/dashboard/keys/val
 import { readableRanges } from "../../src/dashboard/session/permitted_ranges.ts";
 import { KV } from "../../src/proto/kv.ts";
 import { BreakingCluster } from "../host/read_replica/breaking_cluster.ts";
+import { sized } from "../support/size.ts";
 
 const ROOT = { user: "", isRoot: true, roles: [] };
 const ALL = readableRanges({ all: true }, ROOT);
@@ -96,7 +97,7 @@ Deno.test("jsonSyntaxError() and indentJson() agree with the platform's JSON", (
         assertEquals(jsonSyntaxError(text) === null, await isValid(text), text);
       },
     ),
-    { numRuns: 3_000 },
+    { numRuns: sized(300, 3_000) },
   );
 });
 

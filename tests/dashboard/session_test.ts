@@ -5,6 +5,7 @@ import { LocalMember } from "../support/local_member.ts";
 import { ServedMember } from "../support/served_member.ts";
 import { TcpProxy } from "../support/tcp_proxy.ts";
 import { until } from "../support/until.ts";
+import { cheapHashes } from "../support/cheap_hashes.ts";
 
 /** Creates a session without its renewal timer, which runs as long as the page. */
 function sessionAt(url: string): DashboardSession {
@@ -14,6 +15,7 @@ function sessionAt(url: string): DashboardSession {
 }
 
 Deno.test("DashboardSession keeps a new login if the user's permissions are slow to load", async () => {
+  using _hashes = cheapHashes();
   await using served = new ServedMember(new LocalMember());
   await using client = connect(served.url);
   await new Users(client).add("root", "secret");

@@ -1,6 +1,7 @@
 import { logStoreSuite } from "@kvorum/kvorum/storage/conformance";
 import { DatabaseSync } from "node:sqlite";
 import { sqliteLogStore } from "../../demo/sqlite_storage.ts";
+import { registerSized } from "../storage/register.ts";
 
 logStoreSuite("sqlite", async () => {
   const directory = await Deno.makeTempDir();
@@ -20,4 +21,4 @@ logStoreSuite("sqlite", async () => {
       await Deno.remove(directory, { recursive: true });
     },
   };
-}, Deno.test);
+}, registerSized);

@@ -7,6 +7,7 @@ import { fromJson, toJson } from "../../src/proto/json.ts";
 import type { MessageSchema } from "../../src/proto/schema.ts";
 import { ALL_SCHEMAS, withGenericCodec } from "./all_schemas.ts";
 import { randomMessage, seeds } from "./random_message.ts";
+import { sized } from "../support/size.ts";
 
 function forAll(runs: number, check: (schema: MessageSchema<object>, prng: SeededPrng) => void) {
   fc.assert(
@@ -81,6 +82,6 @@ Deno.test("decode() rejects random bytes only with MalformedBytesError", () => {
         assertEquals(outcome(schema, bytes), outcome(withGenericCodec(schema), bytes));
       },
     ),
-    { numRuns: 4000 },
+    { numRuns: sized(400, 4000) },
   );
 });

@@ -8,6 +8,7 @@ import { MessagePieces } from "../../src/proto/message_pieces.ts";
 import type { MessageSchema } from "../../src/proto/schema.ts";
 import { ALL_SCHEMAS } from "./all_schemas.ts";
 import { randomMessage, seeds } from "./random_message.ts";
+import { sized } from "../support/size.ts";
 
 /** Collects all pieces. */
 function allOf<P>(pieces: { next(): P; readonly isOver: boolean }): P[] {
@@ -40,7 +41,7 @@ Deno.test("A message's pieces concatenate to the whole, at any piece size", () =
         assertEquals(joined(allOf(pieces)), whole);
       },
     ),
-    { numRuns: 3_000 },
+    { numRuns: sized(300, 3_000) },
   );
 });
 

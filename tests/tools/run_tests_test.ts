@@ -60,7 +60,10 @@ Deno.test.ignore("is skipped", () => {});`,
   assertEquals(end, [1, "1 passed, 1 failed, 1 skipped"]);
   assertMatch(output, /^ +\d+ s {2}tests\/b +0 passed, 1 failed$[^]*^Failed in tests\/b:/m);
   assertMatch(output, /^FAILED in tests\/b: fails$/m);
-  assertStringIncludes(output, "\n  deno task test tests/b/b_test.ts --filter='fails'\n");
+  assertStringIncludes(
+    output,
+    "\n  KVORUM_QUICK=1 deno task test tests/b/b_test.ts --filter='fails'\n",
+  );
   assertEquals(output.includes("passes"), false);
   assertEquals((await run(tree, {}, "--filter=passes")).end, [0, "1 passed, 0 failed"]);
 });
@@ -82,6 +85,20 @@ function support(name: string): Record<string, string> {
   const text = Deno.readTextFileSync(new URL(`../support/${name}`, import.meta.url));
   return { [`tests/support/${name}`]: text };
 }
+
+Deno.test("run_tests uses the smaller sizes only without arguments", async () => {
+  await using tree = new FixtureTree({
+    ...support("size.ts"),
+    "tests/a/a_test.ts": `import { fullSizeTest, sized } from "../support/size.ts";
+Deno.test(sized("quick", "full"), () => {});
+fullSizeTest("limit", () => {});`,
+  });
+  const passed = async (...args: string[]) =>
+    (await run(tree, {}, ...args, "--verbose")).output.match(/^\w+(?= \.\.\. ok )/gm)?.join();
+  assertEquals(await passed(), "quick");
+  assertEquals(await passed("--tier=unit,smoke"), "full,limit");
+  assertEquals(await passed("tests/a"), "full,limit");
+});
 
 Deno.test("run_tests puts each file in the tier that its imports call for", async () => {
   const imports = (path: string) => `import {\n  scaled,\n} from "${path}";\n`;

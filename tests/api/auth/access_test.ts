@@ -17,6 +17,7 @@ import { WatchCreateRequest, WatchRequest, WatchResponse } from "../../../src/pr
 import { PLATFORM_CLOCK } from "../../../src/platform/clock.ts";
 import { TestClient } from "../grpc/grpc_test_client.ts";
 import { type Grant, GuardedMember, PASSWORD } from "../users.ts";
+import { cheapHashes } from "../../support/cheap_hashes.ts";
 
 const DENIED = "etcdserver: permission denied";
 const FROM_KEY = "\0";
@@ -380,6 +381,7 @@ Deno.test("gRPC ends a watch with UNAVAILABLE when its login is invalidated, so 
 });
 
 Deno.test("AuthService throttles password guessing without affecting other clients", async () => {
+  using _hashes = cheapHashes();
   let nowMs = 0;
   const clock = { ...PLATFORM_CLOCK, nowMs: () => nowMs };
   const member = await GuardedMember.with({ ann: [], bob: [] }, clock);
@@ -442,6 +444,7 @@ Deno.test("KvService charges no time slices and raises no alarm for denied write
 });
 
 Deno.test("AuthService issues a token only for the right password, with one error for all failures", async () => {
+  using _hashes = cheapHashes();
   const member = await GuardedMember.with({ ann: [] });
   const { auth } = member.services;
   const anonymous = { caller: Login.Anonymous, requireLeader: false };

@@ -3,6 +3,7 @@ import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
 import { createFetchHandler } from "../../../src/api/fetch_handler.ts";
 import { LocalMember } from "../../support/local_member.ts";
+import { sized } from "../../support/size.ts";
 
 const UNARY_PATHS = [
   ...["range", "put", "deleterange", "txn", "compaction"].map((name) => `/v3/kv/${name}`),
@@ -85,7 +86,7 @@ Deno.test("createFetchHandler() rejects hostile bodies without an internal error
       assert(reply.message !== "" && reply.message === reply.error);
       assertEquals(member.machine.store.revision, revision);
     }),
-    { numRuns: 3_000 },
+    { numRuns: sized(300, 3_000) },
   );
 });
 
@@ -112,6 +113,6 @@ Deno.test("createFetchHandler() rejects hostile watch requests without leaking a
       else await response.body?.cancel();
       assertEquals(member.machine.watches.streamCount, 0);
     }),
-    { numRuns: 1_000 },
+    { numRuns: sized(100, 1_000) },
   );
 });

@@ -1,6 +1,7 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
 import { JsonScanner, JsonSyntaxError } from "../../../src/api/gateway/json_scanner.ts";
+import { sized } from "../../support/size.ts";
 
 const encode = (text: string) => new TextEncoder().encode(text);
 
@@ -104,6 +105,6 @@ Deno.test("JsonScanner.scan() rejects exactly what JSON.parse() rejects", () => 
       }
       assertEquals(scans, parses, text);
     }),
-    { numRuns: 2_000 },
+    { numRuns: sized(200, 2_000) },
   );
 });

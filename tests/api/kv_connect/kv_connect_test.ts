@@ -17,6 +17,7 @@ import { AtomicWrite, Mutation, ReadRange, SnapshotRead } from "../../../src/pro
 import { MemberError } from "../../../src/backend/errors.ts";
 import { until } from "../../support/until.ts";
 import { ServedDatabases } from "./served_databases.ts";
+import { sized } from "../../support/size.ts";
 
 /** Maps versionstamps to their ranks, because only their order is comparable across databases. */
 class Stamps {
@@ -120,7 +121,7 @@ Deno.test("A database behaves like a local one for random atomic writes", async 
         assertEquals(seen[0], seen[1]);
       }
     }),
-    { numRuns: 60 },
+    { numRuns: sized(10, 60) },
   );
   assertEquals(served.errors, []);
 });

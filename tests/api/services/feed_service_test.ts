@@ -19,6 +19,7 @@ import { ManualClock } from "../../support/manual_clock.ts";
 import { LocalMember } from "../../support/local_member.ts";
 import { until } from "../../support/until.ts";
 import { GuardedMember } from "../users.ts";
+import { fullSizeTest } from "../../support/size.ts";
 
 type Feed = BidiStream<FeedRequest, FeedResponse>;
 
@@ -278,26 +279,29 @@ Deno.test("FeedService.rights() reports the caller's permissions", async () => {
   assertEquals([anonymous.enabled, anonymous.name, anonymous.permissions], [true, "", []]);
 });
 
-Deno.test("FeedService rejects feeds once the selected keys reach the server's memory limit", async () => {
-  const { feed } = setUp().services;
-  const key = new Uint8Array(1_048_576).fill(97);
-  const begin = async () => {
-    const call = feed.follow(ANONYMOUS_CONTEXT);
-    open(call, { spans: [{ key, rangeEnd: Uint8Array.of(98) }] });
-    return await next(call) === null ? call.failure?.message : call;
-  };
-  const calls: unknown[] = [];
-  while (typeof calls.at(-1) !== "string") calls.push(await begin());
-  assertEquals(
-    calls.pop(),
-    "kvorum: the limit of 134217728 bytes of selected keys per server is reached: too many requests",
-  );
-  assertEquals(calls.length, WATCHED_KEYS_BYTES_MAX / key.length - 1);
-  for (const call of calls) (call as Feed).end();
-  const last = await begin();
-  assert(typeof last === "object");
-  last.end();
-});
+fullSizeTest(
+  "FeedService rejects feeds once the selected keys reach the server's memory limit",
+  async () => {
+    const { feed } = setUp().services;
+    const key = new Uint8Array(1_048_576).fill(97);
+    const begin = async () => {
+      const call = feed.follow(ANONYMOUS_CONTEXT);
+      open(call, { spans: [{ key, rangeEnd: Uint8Array.of(98) }] });
+      return await next(call) === null ? call.failure?.message : call;
+    };
+    const calls: unknown[] = [];
+    while (typeof calls.at(-1) !== "string") calls.push(await begin());
+    assertEquals(
+      calls.pop(),
+      "kvorum: the limit of 134217728 bytes of selected keys per server is reached: too many requests",
+    );
+    assertEquals(calls.length, WATCHED_KEYS_BYTES_MAX / key.length - 1);
+    for (const call of calls) (call as Feed).end();
+    const last = await begin();
+    assert(typeof last === "object");
+    last.end();
+  },
+);
 
 Deno.test("FeedService admits a permitted reader however many anonymous feeds are idle", async () => {
   const member = await GuardedMember.with({ ann: [["READ", "a"]], eve: [] });

@@ -9,6 +9,7 @@ import { turn, until } from "../../client/recipes/fixture.ts";
 import { LocalMember } from "../../support/local_member.ts";
 import { TurningClock } from "../../support/manual_clock.ts";
 import { next, raiseTo6 } from "./job_calls.ts";
+import { IS_QUICK } from "../../support/size.ts";
 
 function test(name, run) {
   Deno.test(name, async () => {
@@ -154,16 +155,18 @@ test("a job costs the same reads and events with 50 and with 500 waiters", async
   assertEquals(await costWith(49), await costWith(451));
 });
 
-test("a member holds at most 10,000 waiters", async ({ addWaiters, stops, errors, pass }) => {
-  addWaiters(10_001);
-  await pass(0);
-  assertEquals(errors.splice(0), ["kvorum: the limit of 10000 waiting workers is reached"]);
-  stops[0].abort(new Error("left"));
-  await pass(0);
-  addWaiters(1);
-  await pass(0);
-  assertEquals(errors, ["left"]);
-});
+if (!IS_QUICK) {
+  test("a member holds at most 10,000 waiters", async ({ addWaiters, stops, errors, pass }) => {
+    addWaiters(10_001);
+    await pass(0);
+    assertEquals(errors.splice(0), ["kvorum: the limit of 10000 waiting workers is reached"]);
+    stops[0].abort(new Error("left"));
+    await pass(0);
+    addWaiters(1);
+    await pass(0);
+    assertEquals(errors, ["left"]);
+  });
+}
 
 test("waiters leave a member that has lost its leader", async ({ member, addWaiters, errors, pass }) => {
   addWaiters(2);

@@ -13,6 +13,7 @@ import type { Pass } from "../../../src/core/mvcc/pass.ts";
 import type { Compare, RangeRequest } from "../../../src/proto/kv.ts";
 import { until } from "../../support/until.ts";
 import { settle } from "../../support/virtual_time.ts";
+import { sized } from "../../support/size.ts";
 
 const KEYS = 20_000;
 /** More than one slice plus the spare budget may visit, and far less than the store. */
@@ -85,11 +86,15 @@ Deno.test("LongReads visits a bounded number of keys between two heartbeats", as
     const result = await busy.until(reads.read(() => store.beginRange(range(options))));
     assertEquals(result.kvs.length, keyCount, what);
   }
-  const ops = Array.from({ length: 8 }, () => ({ requestRange: range(byValue) }));
+  const rangeCount = sized(2, 8);
+  const ops = Array.from({ length: rangeCount }, () => ({ requestRange: range(byValue) }));
   const request = { compare: Array(20).fill(untouched), success: ops, failure: [] };
   const result = await busy.until(reads.read(() => new ReadTxnPass(store, request)));
   assert(typeof result !== "string" && result.succeeded);
-  assertEquals(result.responses.map(({ range }) => range?.kvs.length), Array(8).fill(KEYS));
+  assertEquals(
+    result.responses.map(({ range }) => range?.kvs.length),
+    Array(rangeCount).fill(KEYS),
+  );
   assert(busy.visitedMax < KEYS_BETWEEN_HEARTBEATS, `${busy.visitedMax}`);
 });
 
@@ -106,7 +111,8 @@ Deno.test("LongReads finishes the reads of a writing transaction after it is app
       ignoreLease: false,
     },
   };
-  const ops = Array.from({ length: 6 }, () => ({ requestRange: range(byValue) }));
+  const count = sized(1, 6);
+  const ops = Array.from({ length: count }, () => ({ requestRange: range(byValue) }));
   const request = { compare: [], success: [...ops, put, ...ops], failure: [] };
   const result = executeTxn(store, request, () => true);
   assert(typeof result !== "string");
@@ -118,7 +124,7 @@ Deno.test("LongReads finishes the reads of a writing transaction after it is app
     const seven = kvs.find(({ key }) => key.length === 5 && key[4] === 0x37);
     values.push(String.fromCharCode(...seven?.value ?? []));
   }
-  assertEquals(values, [...Array(6).fill(`${7 * 7919 % KEYS}`), ...Array(6).fill("new")]);
+  assertEquals(values, [...Array(count).fill(`${7 * 7919 % KEYS}`), ...Array(count).fill("new")]);
   assert(busy.visitedMax < KEYS_BETWEEN_HEARTBEATS, `${busy.visitedMax}`);
 });
 

@@ -6,6 +6,7 @@ import { isQueueEntry } from "../../../src/client/recipes/locks/queue_reads.ts";
 import { KV } from "../../../src/proto/kv.ts";
 import { Deployment } from "../../backend/serverless/deployment.ts";
 import { SEED } from "../../support/seed.ts";
+import { sized } from "../../support/size.ts";
 
 function readQueue(client, range, options) {
   const request = { ...rangeRequest(range, { sortBy: "create", ...options }), queue: {} };
@@ -23,7 +24,7 @@ Deno.test("the index and the scan of a queue return its entries after any writes
     let { client } = (await it.open()).store;
     const leases = [];
     while (leases.length < 6) leases.push((await client.leases.grant(600)).id);
-    for (let step = 1; step <= 400; step++) {
+    for (let step = 1; step <= sized(150, 400); step++) {
       const id = pick(leases);
       const name = pick([id.toString(16), `${id}`, `${10n ** 19n + id}`, "data"]);
       const key = name.length === 20

@@ -2,6 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
 import { LeaseClock } from "../../../src/backend/member/leases/lease_clock.ts";
 import { LogHistory } from "./log_history.ts";
+import { sized } from "../../support/size.ts";
 
 const INITIAL = { term: 0, readingMs: 0 };
 const SILENCE_MS = 1_000;
@@ -182,6 +183,6 @@ Deno.test("LeaseClock of a leader is never ahead of a clock that stamped an entr
         assert(aheadMs <= 0, `a leader's clock is ${aheadMs} ms ahead`);
       }
     }),
-    { numRuns: 1_000 },
+    { numRuns: sized(100, 1_000) },
   );
 });

@@ -6,6 +6,7 @@ import type { RaftNode } from "../../../src/core/raft/node.ts";
 import { LeaseClock } from "../../../src/backend/member/leases/lease_clock.ts";
 import { LeaseKeeper } from "../../../src/backend/member/leases/lease_keeper.ts";
 import { VirtualCluster } from "./virtual_cluster.ts";
+import { fullSizeTest } from "../../support/size.ts";
 
 /** Member 1 as leader of term 1, with a lease clock that starts at 0. It records its proposals. */
 class Fixture {
@@ -120,7 +121,7 @@ Deno.test("LeaseKeeper.timeOf() returns the remaining time in whole seconds", ()
   assertEquals(fixture.keeper.timeOf(2n), { remainingSeconds: -1, grantedSeconds: 0 });
 });
 
-Deno.test("a cluster expires 50,000 leases within a second of their deadline", async () => {
+fullSizeTest("a cluster expires 50,000 leases within a second of their deadline", async () => {
   await using cluster = await VirtualCluster.start(3);
   await cluster.run(500);
   const tables = cluster.nodes.map(({ member }) => member.machine.leases);

@@ -4,6 +4,7 @@ import { CommandKind, decodeBatch } from "../../../src/proto/command.ts";
 import { Login } from "../../../src/proto/login.ts";
 import { MemberError } from "../../../src/backend/errors.ts";
 import { Proposals } from "../../../src/backend/member/proposals.ts";
+import { fullSizeTest } from "../../support/size.ts";
 
 /** Queues a write, and returns its result or the reason for its rejection. */
 function write(proposals: Proposals, deadlineAtMs: number, byteLength = 1): Promise<unknown> {
@@ -110,7 +111,7 @@ Deno.test("Proposals rejects commands while too many bytes are uncommitted", asy
   assertEquals([proposals.failedCount, proposals.byteLength], [4, 0]);
 });
 
-Deno.test("Proposals.rejectAll() handles a very large number of commands", async () => {
+fullSizeTest("Proposals.rejectAll() handles a very large number of commands", async () => {
   const proposals = new Proposals(1n, 1);
   const outcomes = Array.from({ length: 150_000 }, () => write(proposals, 10));
   proposals.rejectAll(new MemberError("stopped", "The member has stopped"));

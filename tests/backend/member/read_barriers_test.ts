@@ -1,6 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { ReadBarriers } from "../../../src/backend/member/read_barriers.ts";
 import { VirtualCluster, type VirtualNode } from "./virtual_cluster.ts";
+import { fullSizeTest } from "../../support/size.ts";
 
 /** Starts a read. The flags are updated when it settles. */
 function read(
@@ -124,7 +125,7 @@ Deno.test("ReadBarriers.rejectAll() rejects reads at every stage", async () => {
   assertEquals([barriers.waitingCount, barriers.failedCount, barriers.wantsRound], [0, 3, false]);
 });
 
-Deno.test("ReadBarriers.rejectAll() handles a very large number of waiters", async () => {
+fullSizeTest("ReadBarriers.rejectAll() handles a very large number of waiters", async () => {
   const barriers = new ReadBarriers(1);
   const waiting = Array.from({ length: 150_000 }, () => barriers.reach(7).catch(String));
   barriers.rejectAll(new Error("The member has stopped"));

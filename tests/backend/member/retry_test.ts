@@ -5,6 +5,7 @@ import { encodeToBytes } from "../../../src/proto/codec.ts";
 import { CommandKind, type RequestAttempt } from "../../../src/proto/command.ts";
 import { PutRequest } from "../../../src/proto/kv.ts";
 import { VirtualCluster, type VirtualNode } from "./virtual_cluster.ts";
+import { fullSizeTest } from "../../support/size.ts";
 
 const machine = { identityBounds: { clients: 4, results: 100, responseBytes: 1_000 } };
 const REQUEST = { client: 7n, sequence: 1 };
@@ -107,27 +108,33 @@ Deno.test("Member reports an unknown outcome for a retry that is older than its 
   await assertRevision(cluster, 14);
 });
 
-Deno.test("Member keeps a result for 30 s at 1,000 new clients a second, and then says unknown", async () => {
-  await using cluster = await VirtualCluster.start(1);
-  const node = cluster.leader!;
-  const startMs = cluster.clock.nowMs();
-  const retry = () =>
-    cluster.wait(put(node, { ...REQUEST, ageMs: cluster.clock.nowMs() - startMs }));
-  const load = async (seconds: number) => {
-    for (let left = seconds; left > 0; left--) {
-      await Promise.all([visit(node, 1_000), cluster.run(1_000)]);
-    }
-  };
-  const original = await cluster.wait(put(node, REQUEST));
-  const forgotten = { client: 8n, sequence: 1 };
-  await cluster.wait(put(node, forgotten));
-  await load(30);
-  assertEquals(await retry(), original);
-  await load(10);
-  const ageMs = cluster.clock.nowMs() - startMs;
-  assertEquals((await cluster.wait(put(node, { ...forgotten, ageMs }))).reason, "identity expired");
-  await assertRevision(cluster, 40_003);
-});
+fullSizeTest(
+  "Member keeps a result for 30 s at 1,000 new clients a second, and then says unknown",
+  async () => {
+    await using cluster = await VirtualCluster.start(1);
+    const node = cluster.leader!;
+    const startMs = cluster.clock.nowMs();
+    const retry = () =>
+      cluster.wait(put(node, { ...REQUEST, ageMs: cluster.clock.nowMs() - startMs }));
+    const load = async (seconds: number) => {
+      for (let left = seconds; left > 0; left--) {
+        await Promise.all([visit(node, 1_000), cluster.run(1_000)]);
+      }
+    };
+    const original = await cluster.wait(put(node, REQUEST));
+    const forgotten = { client: 8n, sequence: 1 };
+    await cluster.wait(put(node, forgotten));
+    await load(30);
+    assertEquals(await retry(), original);
+    await load(10);
+    const ageMs = cluster.clock.nowMs() - startMs;
+    assertEquals(
+      (await cluster.wait(put(node, { ...forgotten, ageMs }))).reason,
+      "identity expired",
+    );
+    await assertRevision(cluster, 40_003);
+  },
+);
 
 Deno.test("Member applies a request that the leader refused during a failed transfer", async () => {
   await using cluster = await VirtualCluster.start(3, { machine });

@@ -23,6 +23,7 @@ import {
 } from "../../../src/host/serverless/mod.ts";
 import { sleep } from "../../support/sleep.ts";
 import { until } from "../../support/until.ts";
+import { cheapHashes } from "../../support/cheap_hashes.ts";
 
 function serve(store: Store) {
   const server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, store.fetch);
@@ -85,6 +86,7 @@ Deno.test("Store.fetch() serves nothing without authentication or the opt-out", 
 });
 
 Deno.test("Store.fetch() enforces users and roles on every instance", async () => {
+  using _hashes = cheapHashes();
   using kv = await Deno.openKv(":memory:");
   await using earlier = await openStore({ kv });
   const [a, b] = await Promise.all([0, 1].map(() => openStore({ kv, rootPassword: "secret" })));
@@ -136,6 +138,7 @@ Deno.test("Store.fetch() logs in a user whose bcrypt hash was imported from etcd
 });
 
 Deno.test("Store.connect() never gives full access to a client with credentials", async () => {
+  using _hashes = cheapHashes();
   using kv = await Deno.openKv(":memory:");
   await using store = await openStore({ kv });
   for (const options of [{ token: undefined }, { token: "" }, { user: "" }, { password: "x" }]) {
@@ -152,6 +155,7 @@ Deno.test("Store.connect() never gives full access to a client with credentials"
 });
 
 Deno.test("Store.fetch() throttles failed logins by the client's address", async () => {
+  using _hashes = cheapHashes();
   using kv = await Deno.openKv(":memory:");
   await using store = await openStore({ kv, rootPassword: "secret" });
   const logIn = async (hostname: string, password: string) => {
@@ -164,6 +168,7 @@ Deno.test("Store.fetch() throttles failed logins by the client's address", async
 });
 
 Deno.test("a read replica follows a serverless store", async () => {
+  using _hashes = cheapHashes();
   using kv = await Deno.openKv(":memory:");
   await using writer = await openStore({ kv, rootPassword: "secret" });
   await using served = serve(await openStore({ kv }));

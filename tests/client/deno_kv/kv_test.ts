@@ -11,6 +11,8 @@ import { tempDirectory } from "../../support/temp_directory.ts";
 import { everyTransport } from "../every_transport.ts";
 import { assertLikeDeno, STEPS } from "./compare.ts";
 import { runProgram } from "./random_program.ts";
+import { cheapHashes } from "../../support/cheap_hashes.ts";
+import { sized } from "../../support/size.ts";
 
 const inProcess = everyTransport["inside one program"];
 
@@ -23,12 +25,12 @@ async function compareOn(client: K.KvorumClient, seeds: readonly number[]) {
 
 Deno.test("openKv() behaves like Deno KV in random programs on a cluster", async () => {
   await using cluster = await TestCluster.start({ members: 3 });
-  await compareOn(cluster.client, Array.from({ length: 12 }, (_, at) => 1 + at));
+  await compareOn(cluster.client, Array.from({ length: sized(1, 12) }, (_, at) => 1 + at));
 });
 
 Deno.test("openKv() behaves like Deno KV in random programs on a SQLite file", async () => {
   await using store = await openStore({ database: sqliteDatabase(`${tempDirectory()}/kv.db`) });
-  await compareOn(store.client, [21, 22, 23]);
+  await compareOn(store.client, sized([21], [21, 22, 23]));
 });
 
 Deno.test("openKv() has Deno's limits on a write", async () => {
@@ -112,6 +114,7 @@ Deno.test("openKv() shares its databases with KV Connect", async () => {
 });
 
 Deno.test("openKv() is for root only, and not for a namespace", async () => {
+  using _hashes = cheapHashes();
   const database = sqliteDatabase(`${tempDirectory()}/kv.db`);
   await using store = await openStore({ database, rootPassword: "secret" });
   await new K.Users(store.client).add("ada", "secret");

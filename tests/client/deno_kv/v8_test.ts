@@ -4,6 +4,7 @@ import { SeededPrng } from "../../../src/base/prng.ts";
 import { decodeV8 as decodeWith } from "../../../src/client/deno_kv/v8_decoder.ts";
 import { encodeV8 } from "../../../src/client/deno_kv/v8_encoder.ts";
 import { describe, one, randomValue } from "./random_values.ts";
+import { sized } from "../../support/size.ts";
 
 // The functions with which Deno KV stores values.
 const { serialize, deserialize } = Deno[Deno.internal].core;
@@ -11,7 +12,7 @@ const decodeV8 = (bytes: Uint8Array) => decodeWith(bytes, (record) => record);
 const encode = (value: unknown) => encodeV8(value, 65_536)!;
 
 Deno.test("encodeV8() and decodeV8() agree with V8 on random values", () => {
-  for (let seed = 1; seed <= 3_000; seed++) {
+  for (let seed = 1; seed <= sized(500, 3_000); seed++) {
     const value = randomValue(new SeededPrng(seed));
     const ofV8 = serialize(value, { forStorage: true });
     const expected = describe(deserialize(ofV8, { forStorage: true }));
@@ -28,7 +29,7 @@ Deno.test("encodeV8() and decodeV8() agree with V8 on random values", () => {
 Deno.test("decodeV8() returns a value or throws a TypeError for any corruption", () => {
   const prng = new SeededPrng(1);
   let rejected = 0;
-  for (let round = 0; round < 20_000; round++) {
+  for (let round = 0; round < sized(2_000, 20_000); round++) {
     const bytes = [...encode(randomValue(prng))];
     const insert = one(prng, [[], [one(prng, bytes)], [prng.between(0, 255)], [
       255,
@@ -47,7 +48,7 @@ Deno.test("decodeV8() returns a value or throws a TypeError for any corruption",
       rejected++;
     }
   }
-  assert(rejected > 5_000, String(rejected));
+  assert(rejected > sized(500, 5_000), String(rejected));
 });
 
 Deno.test("encodeV8() and decodeV8() bound nesting and size", () => {

@@ -121,6 +121,8 @@ class Sessions implements AsyncDisposable {
 
 /** Waits for one turn of the event loop. */
 export function turn(): Promise<void> {
+  // A message channel costs several times as much, but browsers have no `setImmediate`.
+  if ("setImmediate" in globalThis) return new Promise((resolve) => setImmediate(resolve));
   return new Promise((resolve) => {
     const { port1, port2 } = new MessageChannel();
     port1.onmessage = () => {

@@ -13,6 +13,7 @@ import {
 import { TestCluster } from "../../../src/testing/mod.ts";
 import { countBelow, turn, until, withClient } from "../recipes/fixture.ts";
 import { countStreams } from "./count_streams.ts";
+import { cheapHashes } from "../../support/cheap_hashes.ts";
 
 /** Subscribes as a component does, which sees a state only when it is notified. */
 function mount(store) {
@@ -158,6 +159,7 @@ Deno.test("presenceStore() joins after an outage, publishes changes, and leaves"
   }));
 
 Deno.test("A refused store reports the cause, and loads after the next connection", async () => {
+  using _hashes = cheapHashes();
   await using cluster = await TestCluster.start({ members: 1 });
   const users = new Users(cluster.client);
   for (const name of ["root", "ann"]) await users.add(name, "secret");

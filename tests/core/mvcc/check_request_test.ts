@@ -11,6 +11,7 @@ import type { RequestOp, TxnRequest } from "../../../src/proto/kv.ts";
 import { faultOfTxn } from "../../simulator/model/txn_validation.ts";
 import * as arbitrary from "./arbitraries.ts";
 import { rangeRequest } from "./store_harness.ts";
+import { sized } from "../../support/size.ts";
 
 function put(key: string): RequestOp {
   return {
@@ -69,7 +70,7 @@ Deno.test("checkTxnRequest() finds the same overlaps as the reference model", ()
     fc.property(arbitrary.txn, (request) => {
       assertEquals(checkTxnRequest(request), faultOfTxn(request));
     }),
-    { numRuns: 5_000 },
+    { numRuns: sized(500, 5_000) },
   );
 });
 

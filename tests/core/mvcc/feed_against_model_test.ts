@@ -13,6 +13,7 @@ import { KvModel, text } from "../../simulator/model/kv_model.ts";
 import { plainKeyValue } from "../state_machine/plain_result.ts";
 import { type Action, action, key, LEASES, placed, rangeEnd } from "./arbitraries.ts";
 import { rangeRequest } from "./store_harness.ts";
+import { sized } from "../../support/size.ts";
 
 /**
  * Checks feeds against the reference model. Whatever happens to the store, and however far a
@@ -250,6 +251,6 @@ Deno.test("FeedHub delivers the model's state of each replica's keys at every re
       fc.constantFrom(0, 1_000, 100_000),
       run,
     ),
-    { numRuns: 500 },
+    { numRuns: sized(50, 500) },
   );
 });

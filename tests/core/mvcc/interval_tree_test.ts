@@ -4,6 +4,7 @@ import { compareBytes } from "../../../src/base/bytes.ts";
 import { IntervalTree } from "../../../src/core/mvcc/watch/interval_tree.ts";
 import { type KeyInterval, keyInterval } from "../../../src/core/mvcc/key_interval.ts";
 import { bytesOf } from "../../simulator/model/kv_model.ts";
+import { sized } from "../../support/size.ts";
 
 const key = fc.array(fc.constantFrom("\0", "a", "b", "\xff"), { minLength: 1, maxLength: 3 })
   .map((chars) => bytesOf(chars.join("")));
@@ -52,6 +53,6 @@ Deno.test("IntervalTree finds exactly the intervals that contain a key", () => {
         assertEquals(tree.covers(key), expected.length > 0);
       }
     }),
-    { numRuns: 150 },
+    { numRuns: sized(15, 150) },
   );
 });

@@ -9,6 +9,7 @@ import { KeyTree } from "../../../src/core/mvcc/index/key_tree.ts";
 import { RevisionLog } from "../../../src/core/mvcc/revision_log.ts";
 import { TableLoad } from "../../../src/core/mvcc/index/table_load.ts";
 import { bytesOf, text } from "../../simulator/model/kv_model.ts";
+import { sized } from "../../support/size.ts";
 
 const NO_LINKS = { prevMain: 0, prevSub: 0, jumpMain: 0, jumpSub: 0, depth: 0 };
 const DRAFT = { sub: 0, createRevision: 2, version: 1, lease: 0n, ...NO_LINKS };
@@ -121,12 +122,12 @@ Deno.test("KeyTree keeps keys in order and counts the live ones", () => {
         fixture.check(start, "\0");
       },
     ),
-    { numRuns: 60 },
+    { numRuns: sized(10, 60) },
   );
 });
 
 Deno.test("KeyTree grows to several levels and shrinks again", () => {
-  for (const order of ["ascending", "descending", "random"]) {
+  for (const order of sized(["random"], ["ascending", "descending", "random"])) {
     const fixture = new IndexFixture();
     const names = Array.from({ length: 4_000 }, (_, i) => `/registry/pods/${i}/state`);
     const prng = new SeededPrng(4);

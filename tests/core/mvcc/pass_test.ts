@@ -20,6 +20,7 @@ import { bytesOf, KvModel, text } from "../../simulator/model/kv_model.ts";
 import { type Action, action, LEASES, placed } from "./arbitraries.ts";
 import { plainResult } from "../state_machine/plain_result.ts";
 import { rangeRequest, StoreHarness } from "./store_harness.ts";
+import { sized } from "../../support/size.ts";
 
 const leaseExists = (lease: bigint) => LEASES.includes(lease);
 
@@ -136,9 +137,9 @@ Deno.test("Pass returns the state at its start, whatever happens between its ste
       ends.ended += reader.ended;
       ends.compacted += reader.compacted;
     }),
-    { numRuns: 600 },
+    { numRuns: sized(120, 600) },
   );
-  assert(ends.ended > ends.compacted && ends.compacted > 5, JSON.stringify(ends));
+  assert(ends.ended > ends.compacted && ends.compacted > sized(0, 5), JSON.stringify(ends));
 });
 
 Deno.test("RangePass stays within its step budget", () => {

@@ -5,6 +5,7 @@ import { encodeHeader } from "../../../src/core/mvcc/snapshot.ts";
 import { MvccStore } from "../../../src/core/mvcc/store.ts";
 import { plainKeyValue } from "../state_machine/plain_result.ts";
 import { StoreHarness } from "./store_harness.ts";
+import { fullSizeTest } from "../../support/size.ts";
 
 function filled(): StoreHarness {
   const h = new StoreHarness(500);
@@ -79,7 +80,7 @@ Deno.test("MvccStore.restore() of an empty store gives an empty store", () => {
   assertEquals(h.put("a"), 2);
 });
 
-Deno.test("MvccStore.restore() handles keys that are all prefixes of each other", () => {
+fullSizeTest("MvccStore.restore() handles keys that are all prefixes of each other", () => {
   const store = new MvccStore();
   // At this size, a sort that is cubic in the number of keys takes minutes.
   const longest = new Uint8Array(12_000).fill(97);

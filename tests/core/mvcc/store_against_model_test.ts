@@ -6,6 +6,7 @@ import { executeDeleteRange, executePut, executeTxn } from "../../../src/core/mv
 import { KvModel } from "../../simulator/model/kv_model.ts";
 import { type Action, action, LEASES, placed } from "./arbitraries.ts";
 import { plainResult } from "../state_machine/plain_result.ts";
+import { sized } from "../../support/size.ts";
 
 /** Small enough that a short history has many segments. */
 const SEGMENT_BYTES = 600;
@@ -104,7 +105,7 @@ Deno.test("HashedStore agrees with the model over random histories", () => {
         store.snapshot().segments.reduce((sum, { bytes }) => sum + bytes.length, 0),
       );
     }),
-    { numRuns: 800 },
+    { numRuns: sized(80, 800) },
   );
 });
 
@@ -123,6 +124,6 @@ Deno.test("HashedStore has equal bytes and hashes with and without restarts", ()
       assertEquals(restarted.hashKv(0), steady.hashKv(0));
       assertEquals(restarted.keyCount, steady.keyCount);
     }),
-    { numRuns: 200 },
+    { numRuns: sized(20, 200) },
   );
 });

@@ -10,6 +10,7 @@ import { KvModel } from "../../simulator/model/kv_model.ts";
 import { type Action, action, LEASES, placed, watch } from "./arbitraries.ts";
 import type { WatchCreateRequest } from "../../../src/proto/watch.ts";
 import { plainKeyValue } from "../state_machine/plain_result.ts";
+import { sized } from "../../support/size.ts";
 
 /**
  * Checks etcd's watch guarantees against the reference model. Whatever the consumer does, each
@@ -295,7 +296,7 @@ Deno.test("WatchHub delivers the model's events to every watcher, with previous 
   const calm = watchAction.filter(({ do: what }) => what !== "compact");
   fc.assert(
     fc.property(fc.array(calm, { maxLength: 40, size: "max" }), atOnce, atOnce, atOnce, run),
-    { numRuns: 150 },
+    { numRuns: sized(15, 150) },
   );
 });
 
@@ -303,6 +304,6 @@ Deno.test("WatchHub delivers the model's events to every watcher, across compact
   const wild = watchAction.map(withoutPrevKv);
   fc.assert(
     fc.property(fc.array(wild, { maxLength: 40, size: "max" }), atOnce, atOnce, atOnce, run),
-    { numRuns: 150 },
+    { numRuns: sized(15, 150) },
   );
 });

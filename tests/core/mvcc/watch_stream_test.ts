@@ -9,6 +9,7 @@ import { bytesOf, text } from "../../simulator/model/kv_model.ts";
 import { StoreHarness } from "./store_harness.ts";
 import { create } from "../../../src/proto/codec.ts";
 import { WatchCreateRequest } from "../../../src/proto/watch.ts";
+import { fullSizeTest } from "../../support/size.ts";
 
 /** Lower than the default, which takes seconds to reach. */
 const GATHERED_EVENTS_MAX = 500_000;
@@ -379,7 +380,7 @@ Deno.test("WatchStream.close() releases all watchers", () => {
   assertEquals([s.hub.watcherCount, s.hub.keyBytes], [0, 0]);
 });
 
-Deno.test("WatchHub falls back to history for a commit with too many events", () => {
+fullSizeTest("WatchHub falls back to history for a commit with too many events", () => {
   const s = new Fixture();
   const txn = s.store.begin();
   for (let i = 0; i < 2_000; i++) txn.put(bytesOf(`k${i}`), EMPTY_BYTES, 0n);

@@ -12,6 +12,7 @@ import { membersOf } from "../../../src/core/raft/configuration.ts";
 import type { MemberChange, Transition } from "../../../src/core/raft/configuration_change.ts";
 import { command, TestCluster } from "./harness/cluster.ts";
 import type { TestMember, TestOptions } from "./harness/member.ts";
+import { sized } from "../../support/size.ts";
 
 /** One step of a history: the action, the member, and a random number that selects its details. */
 interface Step {
@@ -193,7 +194,7 @@ const BASE = {
   read: 4,
   gone: 3,
 };
-const RUNS = Number(Deno.env.get("KVORUM_RAFT_RUNS") ?? 60);
+const RUNS = Number(Deno.env.get("KVORUM_RAFT_RUNS") ?? sized(10, 60));
 
 function check(weights: Record<string, number>, make: (seed: number) => History): void {
   fc.assert(

@@ -12,6 +12,7 @@ import { type Command, CommandKind, encodeLevel } from "../../../src/proto/comma
 import { Login } from "../../../src/proto/login.ts";
 import { Compare, type PutResponse, RangeRequest, type RequestOp } from "../../../src/proto/kv.ts";
 import * as make from "./batches.ts";
+import { sized } from "../../support/size.ts";
 
 const { bytes } = make;
 
@@ -186,7 +187,7 @@ Deno.test("UserRights agrees with a key-by-key check on random intervals", () =>
       });
     },
   );
-  fc.assert(property, { numRuns: 400, seed: 17 });
+  fc.assert(property, { numRuns: sized(40, 400), seed: 17 });
 });
 
 Deno.test("Machine.apply() authorizes every operation of a transaction, at any depth", () => {
@@ -226,7 +227,7 @@ Deno.test("Machine.apply() authorizes every operation of a transaction, at any d
       assertEquals(isRefused, !isPermitted, JSON.stringify([grants, compared, success, failure]));
     },
   );
-  fc.assert(property, { numRuns: 400, seed: 17 });
+  fc.assert(property, { numRuns: sized(40, 400), seed: 17 });
 });
 
 function text(bytes: Uint8Array): string {

@@ -25,6 +25,7 @@ import { AlarmAction, AlarmType } from "../../../src/proto/maintenance.ts";
 import * as make from "./batches.ts";
 import { plainResult } from "./plain_result.ts";
 import { databaseCommand } from "./random_commands.ts";
+import { sized } from "../../support/size.ts";
 
 const { applyAll, applyOne, batch, bytes, restarted, smallMachine } = make;
 
@@ -57,8 +58,8 @@ Deno.test("Machine.apply() applies database writes identically after restarts, e
     });
     assertEquals(pieces.hash(), whole.hash());
   });
-  fc.assert(property, { numRuns: 300 });
-  assert(done > 500, `${done} writes`);
+  fc.assert(property, { numRuns: sized(30, 300) });
+  assert(done > sized(50, 500), `${done} writes`);
 });
 
 const DATABASE_ID = new Uint8Array(16).fill(7);

@@ -11,6 +11,7 @@ import { RangeRequest } from "../../../src/proto/kv.ts";
 import { SEED } from "../../support/seed.ts";
 import { MemoryPages } from "../mvcc/paged/memory_pages.ts";
 import { bytes, restarted } from "./batches.ts";
+import { sized } from "../../support/size.ts";
 
 /** Random transactions, with leases and compactions, some of which are unfinished. */
 function mutate(machine: Machine, prng: SeededPrng, count: number, valueBytesMax = 40): void {
@@ -79,9 +80,14 @@ function observe({ store, leases }: Machine) {
 }
 
 Deno.test("importFromEtcd() reads what exportToEtcd() wrote, equal at every revision", () => {
-  for (let round = 0; round < 30; round++) {
+  for (let round = sized(1, 0); round < 30; round += sized(7, 1)) {
     const original = new Machine();
-    mutate(original, new SeededPrng(SEED + round), round * 6, round === 29 ? 40_000 : 40);
+    mutate(
+      original,
+      new SeededPrng(SEED + round),
+      round * 6,
+      round === 29 ? sized(10_000, 40_000) : 40,
+    );
     const { machine, index, term } = imported(fileOf(original));
     assertEquals([index, term], [7, 3]);
     assertEquals(observe(machine), observe(original), `seed ${SEED + round}`);
@@ -104,7 +110,7 @@ Deno.test("importFromEtcd() rejects a corrupted file with a clear error, or read
   assertThrows(() => imported(file.subarray(0, -4_096)), MalformedBytesError, "truncated");
   const used = [...file.keys()].filter((at) => file[at] !== 0 || at % 4_096 < 32);
   let rejected = 0;
-  for (let round = 0; round < 600; round++) {
+  for (let round = 0; round < sized(100, 600); round++) {
     const copy = file.slice();
     const at = used[prng.between(0, used.length)];
     copy[at] = prng.chance(0.5) ? copy[at] ^ 1 << prng.between(0, 8) : prng.between(0, 256);
@@ -118,7 +124,7 @@ Deno.test("importFromEtcd() rejects a corrupted file with a clear error, or read
     }
     assertEquals(restarted(machine).store.keyCount, machine.store.keyCount);
   }
-  assert(rejected > 60, `${rejected} were rejected`);
+  assert(rejected > sized(10, 60), `${rejected} were rejected`);
 });
 
 Deno.test("importFromEtcd() keeps the revision and the lease clock across skipped revisions", () => {
@@ -151,7 +157,7 @@ Deno.test("exportToEtcd() sorts many leases in steps and captures them at the ca
 });
 
 Deno.test("exportToEtcd() writes the frozen state of a paged machine while it changes", () => {
-  for (let round = 0; round < 12; round++) {
+  for (let round = 0; round < 12; round += sized(5, 1)) {
     const paging = { medium: new MemoryPages(), pageBytes: 512, cacheBytes: 16_384 };
     const [paged, memory] = [PagedMachine.create(paging), new Machine()];
     for (const each of [paged, memory]) mutate(each, new SeededPrng(SEED + round), round * 15, 900);

@@ -6,6 +6,7 @@ import { encodeToBytes } from "../../../src/proto/codec.ts";
 import { type Command, CommandKind, encodeLevel } from "../../../src/proto/command.ts";
 import { Login } from "../../../src/proto/login.ts";
 import * as make from "./batches.ts";
+import { sized } from "../../support/size.ts";
 
 /** Names that sometimes exist, and hostile ones. */
 const name = fc.oneof(
@@ -91,5 +92,5 @@ Deno.test("Machine.apply() survives arbitrary auth commands, and the result can 
       assertEquals(make.restarted(machine).hash(), machine.hash());
     },
   );
-  fc.assert(property, { numRuns: 500, seed: 17 });
+  fc.assert(property, { numRuns: sized(50, 500), seed: 17 });
 });

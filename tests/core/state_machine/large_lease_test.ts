@@ -6,9 +6,10 @@ import { encodeCommands } from "../../../src/backend/serverless/entry.ts";
 import { expireLeaseCommand } from "../../../src/core/state_machine/own_commands.ts";
 import { type Command, stampBatch } from "../../../src/proto/command.ts";
 import * as make from "./batches.ts";
+import { sized } from "../../support/size.ts";
 
 const { applyAll, bytes, putText } = make;
-const KEY_COUNT = 8 * LARGE_LEASE_KEYS;
+const KEY_COUNT = sized(5, 8) * LARGE_LEASE_KEYS;
 const nameOf = (number: number) => `k/${number.toString().padStart(5, "0")}`;
 
 /**
@@ -18,7 +19,7 @@ function mixedMachine(seed: number, segmentBytes?: number): Machine {
   const prng = new SeededPrng(seed);
   const machine = new Machine({ segmentBytes });
   applyAll(machine, make.leaseGrant({ id: 1n, ttl: 60 }), make.leaseGrant({ id: 2n, ttl: 60 }));
-  const puts = Array.from({ length: 2 * KEY_COUNT }, () => {
+  const puts = Array.from({ length: sized(1.5, 2) * KEY_COUNT }, () => {
     const lease = BigInt(prng.between(0, 3));
     return putText(nameOf(prng.between(0, KEY_COUNT)), "v", { lease });
   });

@@ -28,6 +28,7 @@ import {
   storeCommand,
 } from "./random_commands.ts";
 import { rangeRequest } from "../mvcc/store_harness.ts";
+import { sized } from "../../support/size.ts";
 
 const commands = fc.array(anyCommand, { maxLength: 6 });
 
@@ -101,7 +102,7 @@ Deno.test("Machine rejects malformed bodies without throwing, identically on eve
       assertSameState(machine, other);
       assertEquals(restarted(machine).hash(), machine.hash());
     }),
-    { numRuns: 300 },
+    { numRuns: sized(30, 300) },
   );
 });
 
@@ -119,7 +120,7 @@ Deno.test("Machine.apply() throws only MalformedBytesError for arbitrary bytes",
         assertInstanceOf(error, MalformedBytesError);
       }
     }),
-    { numRuns: 500 },
+    { numRuns: sized(50, 500) },
   );
 });
 
@@ -215,7 +216,7 @@ Deno.test("Machine agrees with the models on keys, transactions, compaction, lea
         }
       }
     }),
-    { numRuns: 200 },
+    { numRuns: sized(20, 200) },
   );
 });
 

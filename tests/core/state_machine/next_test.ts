@@ -15,6 +15,7 @@ import { matchesExpected } from "../../simulator/model/responses.ts";
 import { MemoryPages } from "../mvcc/paged/memory_pages.ts";
 import * as make from "./batches.ts";
 import { publish } from "./paged/paged_harness.ts";
+import { sized } from "../../support/size.ts";
 
 const { applyAll, applyOne, batch, bytes, contents, putText } = make;
 const LEASE = 5n;
@@ -59,7 +60,7 @@ function randomJob(prng, i, hasPriorities) {
 }
 
 Deno.test("Next agrees with its model in memory and in pages, and stays within its footprint", () => {
-  for (let seed = 1; seed <= 8; seed++) {
+  for (let seed = 1; seed <= sized(2, 8); seed++) {
     const prng = new SeededPrng(seed);
     const paged = PagedMachine.create({
       medium: new MemoryPages(),
@@ -72,7 +73,7 @@ Deno.test("Next agrees with its model in memory and in pages, and stays within i
     const running = [];
     let [count, takenCount] = [0, 0];
     const newJobs = () => putsOf(randomJob(prng, ++count, seed % 2 === 0));
-    for (let step = 0; step < 60; step++) {
+    for (let step = 0; step < sized(30, 60); step++) {
       for (let left = prng.chance(0.1) ? 30 : prng.between(0, 2); left > 0; left--) {
         const txn = newJobs();
         model.txn(txn);
@@ -172,7 +173,8 @@ Deno.test("a paged store admits no Next that needs an unreadable page of keys or
     }
   };
   let refusedCount = 0;
-  for (const [id, page] of [...paging.medium.pages]) {
+  const pages = [...paging.medium.pages].filter((_, at) => at % sized(5, 1) === 0);
+  for (const [id, page] of pages) {
     paging.medium.pages.delete(id);
     const isRefused = fails((machine) => {
       const cost = machine.beginEstimate();
@@ -187,7 +189,7 @@ Deno.test("a paged store admits no Next that needs an unreadable page of keys or
     else if (!isUnchecked) assert(!fails((machine) => applyAll(machine, ...entry)), `page ${id}`);
     paging.medium.pages.set(id, page);
   }
-  assert(refusedCount > 10, `${refusedCount}`);
+  assert(refusedCount > sized(2, 10), `${refusedCount}`);
 });
 
 Deno.test("a paged store reserves what a Next adds, and treats one that only finishes as a delete", () => {

@@ -5,6 +5,7 @@ import { LocalMember } from "../../support/local_member.ts";
 import { ServedMember } from "../../support/served_member.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 import { CliRunner } from "./fake_terminal.ts";
+import { fullSizeTest } from "../../support/size.ts";
 
 function open(limits: Parameters<typeof createServices>[1] = {}) {
   const resources = new AsyncDisposableStack();
@@ -143,7 +144,7 @@ Deno.test("kvorum import names the fault of a file and writes nothing", async ()
   assertEquals(await contents(""), []);
 });
 
-Deno.test("kvorum import checks all of a large pipe before it writes", async () => {
+fullSizeTest("kvorum import checks all of a large pipe before it writes", async () => {
   await using fixture = open();
   const { cli, contents } = fixture;
   const keys = Array.from(
@@ -157,7 +158,7 @@ Deno.test("kvorum import checks all of a large pipe before it writes", async () 
   assert((await fixture.client.get("9"))?.text() === keys[9].value);
 });
 
-Deno.test("kvorum import leaves no copy of a large pipe behind", async () => {
+fullSizeTest("kvorum import leaves no copy of a large pipe behind", async () => {
   await using fixture = open();
   const [directory, previous] = [tempDirectory(), Deno.env.get("TMPDIR")];
   Deno.env.set("TMPDIR", directory);

@@ -5,6 +5,7 @@ import { fileLogStore } from "../../../src/storage/file/mod.ts";
 import { memoryLogStore } from "../../../src/storage/memory/memory_log_store.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 import { serveMember } from "./served_member.ts";
+import { cheapHashes } from "../../support/cheap_hashes.ts";
 
 const { InProcessMember, StorageError } = kvorum;
 
@@ -40,6 +41,7 @@ Deno.test("fileLogStore() does not start an empty store in the command's data di
 });
 
 Deno.test("join needs the credentials of root, not only the peer secret", async () => {
+  using _hashes = cheapHashes();
   await using stack = new AsyncDisposableStack();
   const { url: endpoints, client } = await serveMember(stack, { name: "a" });
   const users = new kvorum.Users(client);

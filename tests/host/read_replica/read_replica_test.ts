@@ -23,6 +23,8 @@ import { intercept, keysIn } from "../../client/recipes/intercept.ts";
 import { TurningClock } from "../../support/manual_clock.ts";
 import { until } from "../../support/until.ts";
 import { Roles } from "../../../src/client/admin/users.ts";
+import { cheapHashes } from "../../support/cheap_hashes.ts";
+import { sized } from "../../support/size.ts";
 
 const NIGHT_MS = 8 * 3_600_000;
 const LOCAL = { serializable: true };
@@ -163,7 +165,7 @@ Deno.test("ReadReplica watches lose no event across reconnects and reloads", asy
     }
   })();
   const expected: string[] = [];
-  for (let round = 0; round < 30; round++) {
+  for (let round = 0; round < sized(10, 30); round++) {
     if (round % 3 === 1) cluster.breakOff();
     const { revision, previous } = await writer.put("a/1", `${round}`, { previous: true });
     expected.push(`${revision} put a/1 ${round} ${previous?.text()}`);
@@ -276,6 +278,7 @@ Deno.test("ReadReplica passes on a deletion made at the revision that it loaded"
 });
 
 Deno.test("ReadReplica holds only what its user may read, and drops revoked keys", async () => {
+  using _hashes = cheapHashes();
   const guarded = await GuardedMember.with({ ann: [["READ", "a/", "a0"], ["READ", "c"]] });
   const disk = new MemoryDisk();
   await using fixture = await begin({ user: "root", password: PASSWORD }, guarded);

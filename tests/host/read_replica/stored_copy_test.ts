@@ -27,6 +27,7 @@ import { until } from "../../support/until.ts";
 import { BreakingCluster } from "./breaking_cluster.ts";
 import { MeteredKv } from "./metered_kv.ts";
 import { sharingFirstToken } from "../../../src/client/transport/login.ts";
+import { cheapHashes } from "../../support/cheap_hashes.ts";
 
 const LOCAL = { serializable: true, deadlineMs: 100 };
 const ANN = { user: "ann", password: PASSWORD };
@@ -71,6 +72,7 @@ function guarded(): Promise<GuardedMember> {
 }
 
 Deno.test("ReadReplica opens a stored copy only with the password that loaded it", async () => {
+  using _hashes = cheapHashes();
   await using world = await begin(await guarded());
   await (await world.open(ANN)).close();
   const wrong = { ...ANN, password: "wrong" };
@@ -112,6 +114,7 @@ Deno.test("scopeOf() and subjectOf() ignore order and renewal, and nothing else"
 });
 
 Deno.test("ReadReplica deletes its copy when its password is no longer valid", async () => {
+  using _hashes = cheapHashes();
   const replica = await guarded();
   await using world = await begin(replica);
   const ann = await world.open(ANN);

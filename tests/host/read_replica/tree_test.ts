@@ -10,13 +10,14 @@ import { LocalMember } from "../../support/local_member.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 import { until } from "../../support/until.ts";
 import { BreakingCluster } from "./breaking_cluster.ts";
+import { sized } from "../../support/size.ts";
 
 /**
  * A chain of two read replicas under random writes, compactions, disconnects and restarts. Time is
  * virtual, and the seed determines the run.
  */
 
-const SEEDS = 5;
+const SEEDS = sized(2, 5);
 const STEPS = 120;
 const SELECTED = "b/";
 const LOCAL = { serializable: true };

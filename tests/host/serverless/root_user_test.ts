@@ -5,6 +5,7 @@ import { openStore, restoreStore } from "../../../src/host/serverless/mod.ts";
 import { applyRootPassword } from "../../../src/host/serverless/root_user.ts";
 import { MemoryDatabase } from "../../backend/serverless/memory_database.ts";
 import { LocalMember } from "../../support/local_member.ts";
+import { cheapHashes } from "../../support/cheap_hashes.ts";
 
 /** Opens an instance, and collects its warnings. */
 async function open(database, rootPassword?: string) {
@@ -38,6 +39,7 @@ async function setPassword(database, password: string): Promise<void> {
 }
 
 Deno.test("a new rootPassword replaces the password and ends root's sessions", async () => {
+  using _hashes = cheapHashes();
   const database = new MemoryDatabase();
   await using old = await open(database, "first");
   const { token } = await post(old, "auth/authenticate", { name: "root", password: "first" });
@@ -49,6 +51,7 @@ Deno.test("a new rootPassword replaces the password and ends root's sessions", a
 });
 
 Deno.test("the next open repeats a change of rootPassword that was interrupted", async () => {
+  using _hashes = cheapHashes();
   using member = new LocalMember();
   const services = createServices(member);
   const warnings: string[] = [];
@@ -64,6 +67,7 @@ Deno.test("the next open repeats a change of rootPassword that was interrupted",
 });
 
 Deno.test("an instance with an earlier rootPassword changes nothing", async () => {
+  using _hashes = cheapHashes();
   const database = new MemoryDatabase();
   await deploy(database, "first");
   await Promise.all(["second", "first", "second"].map((each) => deploy(database, each)));
@@ -73,6 +77,7 @@ Deno.test("an instance with an earlier rootPassword changes nothing", async () =
 });
 
 Deno.test("a password set through the API stays until rootPassword changes", async () => {
+  using _hashes = cheapHashes();
   const database = new MemoryDatabase();
   await deploy(database, "first");
   await setPassword(database, "by hand");
@@ -85,6 +90,7 @@ Deno.test("a password set through the API stays until rootPassword changes", asy
 });
 
 Deno.test("a known rootPassword costs no hash and no write", async () => {
+  using _hashes = cheapHashes();
   const database = new MemoryDatabase();
   for (const password of ["first", "second"]) await deploy(database, password);
   const costOf = async (password: string) => {
@@ -101,6 +107,7 @@ Deno.test("a known rootPassword costs no hash and no write", async () => {
 });
 
 Deno.test("a read-only store opens with a new rootPassword, which applies later", async () => {
+  using _hashes = cheapHashes();
   const database = new MemoryDatabase();
   await deploy(database, "first");
   database.isReadOnly = true;
@@ -111,6 +118,7 @@ Deno.test("a read-only store opens with a new rootPassword, which applies later"
 });
 
 Deno.test("a restore brings back no replaced rootPassword, and keeps one set through the API", async () => {
+  using _hashes = cheapHashes();
   const database = new MemoryDatabase();
   await using store = await open(database, "first");
   const restoredPasswords = async () => {
@@ -126,6 +134,7 @@ Deno.test("a restore brings back no replaced rootPassword, and keeps one set thr
 });
 
 Deno.test("a store that has had no rootPassword keeps its password until the option changes", async () => {
+  using _hashes = cheapHashes();
   const database = new MemoryDatabase();
   await using store = await open(database);
   await new Users(store.client).add("root", "by hand");

@@ -1,3 +1,4 @@
+import { Buffer } from "node:buffer";
 import { concatBytes } from "../../../src/base/bytes.ts";
 import { Http1Server } from "../../../src/net/http1/server.ts";
 import type { Socket } from "../../../src/net/sockets/socket.ts";
@@ -55,7 +56,7 @@ class MemorySocket implements Socket {
 
 /** Encodes a string as Latin-1. */
 export function latin1(text: string): Uint8Array {
-  return Uint8Array.from(text, (character) => character.charCodeAt(0));
+  return new Uint8Array(Buffer.from(text, "latin1"));
 }
 
 /** A raw in-memory client of an Http1Server that runs on a manual clock. */
@@ -78,8 +79,7 @@ export class MemoryClient {
   async received(): Promise<string> {
     await turn();
     const bytes = concatBytes(this.socket.written);
-    return Array.from(bytes, (byte) => String.fromCharCode(byte)).join("")
-      .replaceAll(/date: [^\r]*\r\n/g, "");
+    return Buffer.from(bytes).toString("latin1").replaceAll(/date: [^\r]*\r\n/g, "");
   }
 
   /** Disconnects and checks that no timer is left. */

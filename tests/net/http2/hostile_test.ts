@@ -20,6 +20,7 @@ import { ResponseBudget } from "../../../src/net/http2/response_budget.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 import { callFields, message } from "./grpc/grpc_client.ts";
 import { ascii, frameBytes, setting, uint32 } from "./raw_client.ts";
+import { sized } from "../../support/size.ts";
 
 const echo: GrpcHandler = { kind: "unary", handle: (request) => request };
 
@@ -153,7 +154,7 @@ Deno.test("Http2Connection.receive() survives changed, dropped and inserted byte
       const output = feed(cut(bytes, sizes));
       assert(output.length < 10_000);
     }),
-    { numRuns: 400 },
+    { numRuns: sized(40, 400) },
   );
 });
 
@@ -177,6 +178,6 @@ Deno.test("Http2Connection.receive() survives frames in any order with any paylo
       const output = feed([...start, ...bytes]);
       assert(output.length < 10_000);
     }),
-    { numRuns: 400 },
+    { numRuns: sized(40, 400) },
   );
 });

@@ -20,6 +20,7 @@ import {
 } from "../../../src/net/peer/peer_codec.ts";
 import { FRAME_MESSAGES_MAX, MESSAGE_ENTRIES_MAX } from "../../../src/net/peer/peer_limits.ts";
 import { anyMessage, forward, FROM, TO } from "./messages.ts";
+import { sized } from "../../support/size.ts";
 
 Deno.test("decodeMessagesFrame() round-trips encodeMessagesFrame()", () => {
   fc.assert(fc.property(fc.array(anyMessage, { maxLength: 8 }), (messages) => {
@@ -76,7 +77,7 @@ function mustReadOrRefuse(body: Uint8Array): void {
 Deno.test("readMessages() throws only MalformedBytesError, for any input", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), mustReadOrRefuse),
-    { numRuns: 1_000 },
+    { numRuns: sized(100, 1_000) },
   );
   // Random bytes rarely get past the count, so also mutate valid frames.
   const valid = fc.array(anyMessage, { minLength: 1, maxLength: 3 });
@@ -87,7 +88,7 @@ Deno.test("readMessages() throws only MalformedBytesError, for any input", () =>
       for (const [at, value] of changes) body[16 + at % (body.length - 16)] = value;
       mustReadOrRefuse(body);
     }),
-    { numRuns: 2_000 },
+    { numRuns: sized(200, 2_000) },
   );
 });
 

@@ -75,7 +75,8 @@ export function peerTransportSuite(name: string, newHarness: () => TransportHarn
 
   test("splits a message larger than a frame, and drops one over the limit", async (harness) => {
     const [a, b] = await pair(harness);
-    const large = new Uint8Array(2 * PEER_FRAME_BYTES_MAX + 100).map((_, i) => i ^ i >> 12);
+    const large = new Uint8Array(2 * PEER_FRAME_BYTES_MAX + 100);
+    for (let i = 0; i < large.length; i++) large[i] = i ^ i >> 12;
     a.transport.send(2n, [{ type: "forward", batch: large }, forward(PEER_MESSAGE_BYTES_MAX)]);
     await b.until("b has it", () => b.messages.length === 1);
     a.transport.send(2n, [forward(5)]);

@@ -10,6 +10,7 @@ import {
 import { FRAME_ITEMS_MAX } from "../../../src/proto/multiplex/numbers.ts";
 import { decodeClientHello, decodeServerHello } from "../../../src/proto/multiplex/hello.ts";
 import { encodeItems, requestItem, responseItem } from "./items.ts";
+import { sized } from "../../support/size.ts";
 
 Deno.test("decodeRequests() round-trips", () => {
   fc.assert(fc.property(fc.array(requestItem), (items) => {
@@ -48,7 +49,7 @@ Deno.test("The frame decoders throw only MalformedBytesError", () => {
         }
       }
     }),
-    { numRuns: 2_000 },
+    { numRuns: sized(200, 2_000) },
   );
 });
 

@@ -25,9 +25,10 @@ import {
 import type { LogStore, RecoveredLog } from "../../../src/storage/log_store.ts";
 import { logStoreSuite } from "../../../src/storage/conformance/log_store_suite.ts";
 import { KvPlace } from "./kv_place.ts";
+import { registerSized } from "../register.ts";
 
-logStoreSuite("deno_kv", () => new KvPlace(), Deno.test);
-logStoreSuite("deno_kv, laid out", () => new KvPlace(layOutNewFile), Deno.test);
+logStoreSuite("deno_kv", () => new KvPlace(), registerSized);
+logStoreSuite("deno_kv, laid out", () => new KvPlace(layOutNewFile), registerSized);
 
 async function openStore(place: KvPlace): Promise<[LogStore, RecoveredLog]> {
   const store = await place.store();

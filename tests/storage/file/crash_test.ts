@@ -5,6 +5,7 @@ import type { LogStore, RecoveredLog } from "../../../src/storage/log_store.ts";
 import { MemoryDisk } from "../../../src/storage/memory/memory_disk.ts";
 import { memoryLogStore } from "../../../src/storage/memory/memory_log_store.ts";
 import { differenceOf, EMPTY_MODEL, outcomesOf, randomSteps, type Step } from "../log_model.ts";
+import { sized } from "../../support/size.ts";
 
 const SEGMENT_BYTES = 4096;
 
@@ -83,7 +84,7 @@ async function runRandomHistory(seed: number, rounds: number): Promise<void> {
 
 Deno.test("the file log matches the model across random power losses", async () => {
   await fc.assert(fc.asyncProperty(fc.nat(), (seed) => runRandomHistory(seed, 60)), {
-    numRuns: 100,
+    numRuns: sized(10, 100),
     examples: REGRESSION_SEEDS,
   });
 });

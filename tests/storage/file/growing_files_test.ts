@@ -8,6 +8,7 @@ import { WatermarkFile } from "../../../src/storage/file_log/watermark_file.ts";
 import { JournalLogStore } from "../../../src/storage/journal/journal_log_store.ts";
 import { MemoryDisk } from "../../../src/storage/memory/memory_disk.ts";
 import { MemoryMount } from "../../../src/storage/memory/memory_mount.ts";
+import { sized } from "../../support/size.ts";
 
 const SEGMENT_BYTES = 1_048_576;
 const LARGE = 300_000;
@@ -48,7 +49,7 @@ Deno.test("the file log writes large frames once, and zero-fills again when fram
 });
 
 Deno.test("a power loss at any step of a growing log file loses no acknowledged frame", async () => {
-  for (let steps = 0; steps < 24; steps++) {
+  for (let steps = 0; steps < 24; steps += sized(5, 1)) {
     const disk = new MemoryDisk();
     const { store, append, last } = await open(disk);
     await append(FIRST_FRAMES, LARGE);

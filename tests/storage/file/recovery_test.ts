@@ -25,6 +25,7 @@ import {
   segmentOf,
 } from "../../../src/storage/conformance/fixtures.ts";
 import { settle } from "../../support/virtual_time.ts";
+import { sized } from "../../support/size.ts";
 
 const SEGMENT_BYTES = 4096;
 const LOG = "log-000000000001";
@@ -108,8 +109,13 @@ Deno.test("the file log recovers all data or refuses to open after any flipped b
   for (const name of disk.fileNames()) {
     const bytes = disk.find(name)!.read();
     const contentBits = 8 * bytes.findLastIndex((byte) => byte !== 0) + 80;
-    // Flips every bit of the content, and a sample of the zeros after it.
-    for (let bit = 0; bit < bytes.length * 8; bit += bit < contentBits ? 1 : 61) {
+    // Flips every bit of the content, and a sample of the zeros after it. The quick run flips at
+    // least one bit of each byte of the content.
+    for (
+      let bit = 0;
+      bit < bytes.length * 8;
+      bit += bit < contentBits ? sized(7, 1) : sized(427, 61)
+    ) {
       const copy = disk.clone();
       copy.corrupt(name, (bytes) => {
         bytes[bit >>> 3] ^= 1 << (bit & 7);
@@ -134,7 +140,7 @@ Deno.test("the file log recovers all data or refuses to open after any flipped b
       await again.close();
     }
   }
-  assert(refused > 2000, `only ${refused} flips were refused`);
+  assert(refused > sized(280, 2000), `only ${refused} flips were refused`);
 });
 
 Deno.test("the file log reports the file and offset of corruption, and modifies nothing", async () => {

@@ -18,6 +18,7 @@ import {
 } from "../../../src/storage/conformance/fixtures.ts";
 import { logStoreSuite } from "../../../src/storage/conformance/log_store_suite.ts";
 import { settle } from "../../support/virtual_time.ts";
+import { registerSized } from "../register.ts";
 
 for (const segmentBytes of [2048, 256 * 1024]) {
   logStoreSuite(`memory, ${segmentBytes} byte files`, () => {
@@ -32,7 +33,7 @@ for (const segmentBytes of [2048, 256 * 1024]) {
       },
       remove: () => {},
     };
-  }, Deno.test);
+  }, registerSized);
 }
 
 Deno.test("logStoreSuite() fails a store that loses data", async () => {

@@ -25,6 +25,7 @@ import {
 import { CliRunner } from "../../../host/cli/fake_terminal.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";
 import { lacksSymlinks } from "../../../support/system.ts";
+import { sized } from "../../../support/size.ts";
 
 /** Large enough to have a page of its own. */
 const MARKED = "MARKED".repeat(2_000);
@@ -84,7 +85,7 @@ Deno.test("a store that has lost only an overwritten value compacts, warns and k
 });
 
 Deno.test("a key stays writable whichever of its overwritten values is lost", async () => {
-  for (let lost = 0; lost < 6; lost++) {
+  for (let lost = 0; lost < sized(3, 6); lost++) {
     const path = await damagedFile(async (client) => {
       for (let at = 0; at <= lost + 1; at++) await client.put("key", at === lost ? MARKED : "old");
     });

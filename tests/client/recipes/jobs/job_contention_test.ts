@@ -3,6 +3,7 @@ import { assert, assertEquals } from "@std/assert";
 import { PriorityQueue, Queue, work } from "../../../../src/client/mod.ts";
 import { encodeToBytes } from "../../../../src/proto/codec.ts";
 import { countBelow, turn, until, watched, withClient } from "../fixture.ts";
+import { fullSizeTest, sized } from "../../../support/size.ts";
 
 const WORKER_COUNT = 50;
 /** How many places early a job may start, plus the jobs that are claimed but not yet started. */
@@ -56,22 +57,26 @@ function assertEachOnceAndNearlyInOrder(started, count) {
   assertEquals(started.filter((number, place) => number - place > EARLY_MAX), []);
 }
 
-Deno.test("a job of 256 bytes costs at most 4 kB with 50 workers", () =>
-  withClient(async (fixture) => {
-    const queue = new Queue(fixture.client, "q");
-    await Promise.all(numbers(2_000).map((i) => queue.enqueue(payload(i))));
-    const { started, bytes } = await compete(fixture);
-    assertEachOnceAndNearlyInOrder(started, 2_000);
-    assert(bytes <= 4_000 * 2_000, `${bytes / 2_000} bytes per job`);
-  }));
+fullSizeTest(
+  "a job of 256 bytes costs at most 4 kB with 50 workers",
+  () =>
+    withClient(async (fixture) => {
+      const queue = new Queue(fixture.client, "q");
+      await Promise.all(numbers(2_000).map((i) => queue.enqueue(payload(i))));
+      const { started, bytes } = await compete(fixture);
+      assertEachOnceAndNearlyInOrder(started, 2_000);
+      assert(bytes <= 4_000 * 2_000, `${bytes / 2_000} bytes per job`);
+    }),
+);
 
 Deno.test("competing workers do not keep passing the oldest job", () =>
   withClient(async (fixture) => {
+    const jobCount = sized(300, 1_000);
     const queue = new Queue(fixture.client, "q");
-    await Promise.all(numbers(1_000).map((i) => queue.enqueue(`${i}`)));
+    await Promise.all(numbers(jobCount).map((i) => queue.enqueue(`${i}`)));
     const { started } = await compete(fixture);
     let oldestSince = 0;
-    for (const number of numbers(1_000)) {
+    for (const number of numbers(jobCount)) {
       const place = started.indexOf(number);
       assert(place - oldestSince <= PASSED_MAX, `${place - oldestSince} jobs passed ${number}`);
       oldestSince = Math.max(oldestSince, place);

@@ -17,6 +17,7 @@ import { TurningClock } from "../../../support/manual_clock.ts";
 import { countBelow, turn, until, watched, withClient } from "../fixture.ts";
 import { intercept } from "../intercept.ts";
 import { crash, take, texts, withEachClaimer, withNext } from "./job_fixture.ts";
+import { sized } from "../../../support/size.ts";
 
 const numbers = (count) => Array.from({ length: count }, (_, i) => i);
 const HOUR_MS = 3_600_000;
@@ -57,18 +58,19 @@ const KINDS = {
 for (const [kind, optionsOf] of Object.entries(KINDS)) {
   Deno.test(`20 workers start a backlog in order, with one request per job: ${kind}`, () =>
     withNext(async ({ client, connect, suspend }) => {
+      const jobCount = sized(200, 1_000);
       const queue = new Queue(client, "q");
-      await Promise.all(numbers(1_000).map((i) => queue.enqueue(`${i}`, optionsOf(i))));
+      await Promise.all(numbers(jobCount).map((i) => queue.enqueue(`${i}`, optionsOf(i))));
       suspend(1);
       const tokens = [];
       await using workers = startWorkers(connect, 20, ({ item, token }) => {
         tokens[Number(item.text())] = token;
         return turn();
       });
-      await until(() => workers.started.length === 1_000);
+      await until(() => workers.started.length === jobCount);
       assertEquals(tokens, tokens.toSorted((a, b) => a - b));
       // Each worker also opens a session, asks for its first job, and waits after its last.
-      assert(workers.counts.requests <= 1_000 + 3 * 20, `${workers.counts.requests} requests`);
+      assert(workers.counts.requests <= jobCount + 3 * 20, `${workers.counts.requests} requests`);
     }));
 
   Deno.test(`a job wakes one of 50 idle workers: ${kind}`, () =>

@@ -13,13 +13,14 @@ import {
 } from "../../../../src/client/mod.ts";
 import { countBelow, testOnBoth, until, withClient } from "../fixture.ts";
 import { deadLetters, take, texts, withEachClaimer } from "./job_fixture.ts";
+import { sized } from "../../../support/size.ts";
 
 const numbers = (length) => Array.from({ length }, (_, i) => `${i}`);
 
 testOnBoth(
   "concurrent enqueues of one client keep their order, beside another producer",
   async ({ client }) => {
-    const items = numbers(250);
+    const items = numbers(sized(110, 250));
     const ahead = `q/${Date.now() + 3_600_000}9000000000`;
     const kinds = [
       (item) => new Queue(client, "q").enqueue(item),
@@ -37,7 +38,7 @@ testOnBoth(
   },
 );
 
-for (const [length, perMs] of [[200, 200], [1_300, 90]]) {
+for (const [length, perMs] of [[200, 200], [sized(300, 1_300), 90]]) {
   Deno.test(`a backlog of ${length} items written by release 0.2 runs in arrival order`, () =>
     withEachClaimer(async ({ client }) => {
       const items = numbers(length);

@@ -3,6 +3,7 @@ import fc from "fast-check";
 import { KvorumError, PriorityQueue, Queue } from "../../../../src/client/mod.ts";
 import type { LocalMember } from "../../../support/local_member.ts";
 import { countBelow, testOnBoth, turn, until, watched, withClient } from "../fixture.ts";
+import { sized } from "../../../support/size.ts";
 
 testOnBoth("Queue delivers items in arrival order", async ({ client }) => {
   const queue = new Queue(client, "q");
@@ -194,7 +195,7 @@ Deno.test("PriorityQueue and Queue agree with a sorted list", () =>
           assert(await queues[1].tryDequeue() === null);
         }),
     ),
-    { numRuns: 40, seed: 7 },
+    { numRuns: sized(10, 40), seed: 7 },
   ));
 
 Deno.test("Queue keeps the arrival order in a long backlog from producers whose clocks differ", () =>

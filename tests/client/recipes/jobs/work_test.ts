@@ -3,6 +3,7 @@ import { type Job, KvorumError, PriorityQueue, Queue, work } from "../../../../s
 import { aborted } from "../../../../src/client/recipes/wait.ts";
 import { countBelow, testOnBoth, turn, until, withClient } from "../fixture.ts";
 import { crash, deadLetters, take, texts, withEachClaimer } from "./job_fixture.ts";
+import { sized } from "../../../support/size.ts";
 
 testOnBoth(
   "work() hands each item to one worker, and leaves nothing behind",
@@ -203,7 +204,7 @@ Deno.test("work() does not count an attempt that its own shutdown interrupts", (
 Deno.test("work() runs, retries and requeues the largest item that the server accepts", () =>
   withEachClaimer(async ({ client }) => {
     const queue = new Queue(client, "q");
-    let value = Uint8Array.from({ length: 1_572_864 }, (_, i) => i % 251);
+    let value = new Uint8Array(1_572_864).map((_, i) => i % 251);
     while (
       await queue.enqueue(value).then(() => false, ({ code }) => code === "INVALID_ARGUMENT")
     ) {
@@ -261,13 +262,14 @@ Deno.test("work() takes over a job that a worker of release 0.2 left behind, and
   }));
 
 for (const mode of ["a backlog", "an idle queue"]) {
-  Deno.test(`work() sends at most 5 requests per job from 50 workers on ${mode}`, () =>
+  const [workerCount, jobCount] = sized([10, 60], [50, 300]);
+  Deno.test(`work() sends at most 5 requests per job from ${workerCount} workers on ${mode}`, () =>
     withEachClaimer(async ({ client, connect, member, pass }) => {
       const [queue, stop, done] = [new Queue(client, "q"), new AbortController(), []];
-      if (mode === "a backlog") { for (let i = 0; i < 300; i++) await queue.enqueue(`${i}`); }
+      if (mode === "a backlog") { for (let i = 0; i < jobCount; i++) await queue.enqueue(`${i}`); }
       // Below level 6, each worker first sends one `Next` that the store rejects.
-      let requests = member.machine.level < 6 ? -50 : 0;
-      const workers = Array.from({ length: 50 }, () => {
+      let requests = member.machine.level < 6 ? -workerCount : 0;
+      const workers = Array.from({ length: workerCount }, () => {
         const own = connect();
         for (const method of ["call", "open"]) {
           const send = own.transport[method].bind(own.transport);
@@ -278,15 +280,15 @@ for (const mode of ["a backlog", "an idle queue"]) {
           done.push(item.text());
         });
       });
-      for (let i = 0; mode === "an idle queue" && i < 300; i++) {
+      for (let i = 0; mode === "an idle queue" && i < jobCount; i++) {
         await pass(100);
         await queue.enqueue(`${i}`);
       }
-      await until(async () => (await pass(100), done.length >= 300));
-      assert(requests <= 5 * 300, `${requests / 300} requests per job`);
+      await until(async () => (await pass(100), done.length >= jobCount));
+      assert(requests <= 5 * jobCount, `${requests / jobCount} requests per job`);
       stop.abort();
       await Promise.all(workers);
-      assertEquals([done.length, new Set(done).size], [300, 300]);
+      assertEquals([done.length, new Set(done).size], [jobCount, jobCount]);
     }));
 }
 

@@ -10,6 +10,7 @@ import { COUNT, SIZE } from "../../../../src/core/mvcc/paged/tree_node.ts";
 import { SEED } from "../../../support/seed.ts";
 import { scaled } from "../../../support/soak.ts";
 import { MemoryPages } from "./memory_pages.ts";
+import { sized } from "../../../support/size.ts";
 
 /** A tree that can be saved and opened again. */
 class StoredTree {
@@ -39,7 +40,7 @@ class StoredTree {
 const numbered = (n: number) => latin1Bytes(`key/${String(n).padStart(7, "0")}`);
 
 Deno.test("PagedTree agrees with a sorted map, for short and long keys, and leaks no page", () => {
-  for (let seed = SEED; seed < SEED + scaled(4, 16); seed++) {
+  for (let seed = SEED; seed < SEED + scaled(2, 16); seed++) {
     const prng = new SeededPrng(seed);
     const stored = new StoredTree(256, seed % 2 === 0 ? 1 : 100_000);
     const model = new Map<string, [value: number, count: number, size: number]>();
@@ -48,7 +49,7 @@ Deno.test("PagedTree agrees with a sorted map, for short and long keys, and leak
       const n = prng.between(0, 600);
       return `${"k".repeat([0, 0, 13, 14, 15, 16, 400][n % 7])}${n}`;
     };
-    for (let step = 0; step < 5_000; step++) {
+    for (let step = 0; step < sized(2_500, 5_000); step++) {
       const { tree } = stored;
       const key = anyKey();
       if (prng.chance(step % 2_500 < 1_200 ? 0.8 : 0.1)) {

@@ -16,8 +16,9 @@ import * as make from "../batches.ts";
 import { applyOne, batch, bytes } from "../batches.ts";
 import { plainResult } from "../plain_result.ts";
 import { ALL_KEYS, fileOf, finished, inMemory, ORIGIN, publish } from "./paged_harness.ts";
+import { fullSizeTest, sized } from "../../../support/size.ts";
 
-const KEY_COUNT = 10_000;
+const KEY_COUNT = sized(4_000, 10_000);
 const CACHE_BYTES = 100_000;
 const keyOf = (i: number) => bytes(`key/${String(i).padStart(6, "0")}`);
 
@@ -36,7 +37,7 @@ const SNAPSHOT = (() => {
   return machine.snapshot();
 })();
 
-/** A store that has just been opened, with a cache for a dozen of its 600 pages. */
+/** A store that has just been opened, with a cache for a dozen of its hundreds of pages. */
 function largeStore() {
   const paging = { medium: new MemoryPages(), cacheBytes: CACHE_BYTES };
   const built = finished(convertToPaged(SNAPSHOT, paging));
@@ -220,30 +221,36 @@ Deno.test("a stalled watcher of a paged store queues a bounded size, and misses 
   assert(!stream.full);
 });
 
-Deno.test("PagedMachine revokes a lease of over 32 MiB in slices, which survive a restart", () => {
-  const paging = { medium: new MemoryPages(), cacheBytes: CACHE_BYTES };
-  let machine = PagedMachine.create(paging);
-  applyOne(machine, make.leaseGrant({ id: 1n, ttl: 60 }));
-  const value = new Uint8Array(1_048_576);
-  for (let i = 0; i < 35; i++) applyOne(machine, make.put({ key: keyOf(i), value, lease: 1n }));
-  const deadlines: number[] = [];
-  machine.leases.observe({ granted: ({ endsMs }) => deadlines.push(endsMs), revoked() {} });
-  assertEquals(applyOne(machine, make.leaseRevoke({ id: 1n })).reason, null);
-  assertEquals([machine.store.keyCount, deadlines], [3, [0]]);
+fullSizeTest(
+  "PagedMachine revokes a lease of over 32 MiB in slices, which survive a restart",
+  () => {
+    const paging = { medium: new MemoryPages(), cacheBytes: CACHE_BYTES };
+    let machine = PagedMachine.create(paging);
+    applyOne(machine, make.leaseGrant({ id: 1n, ttl: 60 }));
+    const value = new Uint8Array(1_048_576);
+    for (let i = 0; i < 35; i++) applyOne(machine, make.put({ key: keyOf(i), value, lease: 1n }));
+    const deadlines: number[] = [];
+    machine.leases.observe({ granted: ({ endsMs }) => deadlines.push(endsMs), revoked() {} });
+    assertEquals(applyOne(machine, make.leaseRevoke({ id: 1n })).reason, null);
+    assertEquals([machine.store.keyCount, deadlines], [3, [0]]);
 
-  machine = PagedMachine.open(publish(machine), paging);
-  machine.leases.advance(1_000);
-  assertEquals(applyOne(machine, make.leaseRenew({ id: 1n })).response, { id: 1n, ttl: 0 });
-  assertEquals([machine.leases.soonestEndMs(), machine.leases.counts.renewed], [0, 0]);
-  assertEquals(applyOne(machine, make.put({ key: keyOf(0), lease: 1n })).reason, "lease not found");
-  assertEquals(applyOne(machine, make.leaseGrant({ id: 1n, ttl: 60 })).reason, "lease exists");
-  const restored = inMemory(fileOf(machine.beginBackup(ORIGIN)));
-  applyOne(restored, make.leaseExpire({ id: 1n }));
-  assertEquals(restored.store.keyCount, 0);
-  for (const keyCount of [2, 1, 0]) {
-    assertEquals(machine.leases.due(0, 9), [1n]);
-    applyOne(machine, make.leaseExpire({ id: 1n }));
-    assertEquals(machine.store.keyCount, keyCount);
-  }
-  assertEquals([machine.leases.size, machine.leases.byteLength], [0, 0]);
-});
+    machine = PagedMachine.open(publish(machine), paging);
+    machine.leases.advance(1_000);
+    assertEquals(applyOne(machine, make.leaseRenew({ id: 1n })).response, { id: 1n, ttl: 0 });
+    assertEquals([machine.leases.soonestEndMs(), machine.leases.counts.renewed], [0, 0]);
+    assertEquals(
+      applyOne(machine, make.put({ key: keyOf(0), lease: 1n })).reason,
+      "lease not found",
+    );
+    assertEquals(applyOne(machine, make.leaseGrant({ id: 1n, ttl: 60 })).reason, "lease exists");
+    const restored = inMemory(fileOf(machine.beginBackup(ORIGIN)));
+    applyOne(restored, make.leaseExpire({ id: 1n }));
+    assertEquals(restored.store.keyCount, 0);
+    for (const keyCount of [2, 1, 0]) {
+      assertEquals(machine.leases.due(0, 9), [1n]);
+      applyOne(machine, make.leaseExpire({ id: 1n }));
+      assertEquals(machine.store.keyCount, keyCount);
+    }
+    assertEquals([machine.leases.size, machine.leases.byteLength], [0, 0]);
+  },
+);

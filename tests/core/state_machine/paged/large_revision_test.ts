@@ -8,6 +8,7 @@ import { create } from "../../../../src/proto/codec.ts";
 import { WatchCreateRequest } from "../../../../src/proto/watch.ts";
 import { MemoryPages } from "../../mvcc/paged/memory_pages.ts";
 import { bytes } from "../batches.ts";
+import { fullSizeTest } from "../../../support/size.ts";
 
 const ALL = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
 const MIB = 1_048_576;
@@ -39,7 +40,7 @@ function watch({ watches }: Machine, request: Partial<WatchCreateRequest>) {
   };
 }
 
-Deno.test("a watch of a paged store ends as compacted at a revision of over 40 MiB", () => {
+fullSizeTest("a watch of a paged store ends as compacted at a revision of over 40 MiB", () => {
   const machine = PagedMachine.create({ medium: new MemoryPages() });
   const memory = new Machine();
   const [live, liveInMemory] = [machine, memory].map((it) => {
@@ -68,7 +69,7 @@ Deno.test("a watch of a paged store ends as compacted at a revision of over 40 M
   ]);
 });
 
-Deno.test("a watch of a paged store ends as compacted at a revision of too many events", () => {
+fullSizeTest("a watch of a paged store ends as compacted at a revision of too many events", () => {
   const machine = PagedMachine.create({ medium: new MemoryPages() });
   const { log } = machine.store;
   putAll(machine, 1, bytes(""));

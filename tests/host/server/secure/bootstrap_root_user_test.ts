@@ -15,6 +15,7 @@ import { issueCertificate, readIssuer } from "../../../../src/net/tls/certificat
 import { isFor } from "../../../../src/net/tls/certificate_rules.ts";
 import { LocalMember } from "../../../support/local_member.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";
+import { cheapHashes } from "../../../support/cheap_hashes.ts";
 
 /** A member that fails every proposal after `commandsLeft` commands. */
 class CrashingMember extends LocalMember {
@@ -49,6 +50,7 @@ async function canLogIn(member: LocalMember, password: string): Promise<boolean>
 }
 
 Deno.test("bootstrapRootUser() resumes after a crash at any step, with the same password", async () => {
+  using _hashes = cheapHashes();
   for (let commands = 0;; commands++) {
     const member = new CrashingMember();
     const folder = await secureFolder();
@@ -70,6 +72,7 @@ Deno.test("bootstrapRootUser() resumes after a crash at any step, with the same 
 });
 
 Deno.test("bootstrapRootUser() keeps existing users, and applies new-root-password", async () => {
+  using _hashes = cheapHashes();
   const member = new LocalMember();
   const folder = await secureFolder();
   await bootstrapRootUser(member, folder, signal);
@@ -101,6 +104,7 @@ Deno.test("bootstrapRootUser() waits for the leader to create root", async () =>
 });
 
 Deno.test("bootstrapRootUser() re-enables authentication on any member and keeps the password", async () => {
+  using _hashes = cheapHashes();
   const member = new LocalMember();
   const folder = await secureFolder();
   await bootstrapRootUser(member, folder, signal);
