@@ -32,8 +32,8 @@ export const RESTART = { minMs: 500, maxMs: 10_000 };
 const RETAKE = { minMs: 4_000, maxMs: 60_000 };
 
 /**
- * Why a tab leaves the election. Its worker first stores the copy only at a `close`, because a
- * page that is being suspended has no time for that.
+ * Why a tab leaves the election. Only at a `close` does its worker store the copy first: a page
+ * that is being suspended has no time for that.
  */
 export type Leaving = "close" | "sign-out" | "suspension";
 

@@ -14,7 +14,8 @@ export async function finishTransactions(): Promise<void> {
 }
 
 function runUnlessEnding<T>(transact: () => Promise<T>): Promise<T> {
-  // A rejection would reach the application as a storage failure.
+  // The promise never settles, because a rejection would reach the application as a storage
+  // failure.
   if (isWorkerEnding) return new Promise(() => {});
   const result = transact();
   running.add(result);

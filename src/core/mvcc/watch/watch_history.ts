@@ -8,8 +8,9 @@ import type { Watcher } from "./watcher.ts";
 import { EventType, type KeyValue } from "../../../proto/kv.ts";
 
 /**
- * The size that responses are merged up to, and split at. Smaller ones cost more per event, and
- * those of twice this size no longer fit the buffers that the protocols reuse.
+ * The target size of a watch response: smaller ones are merged, and larger ones split. Small
+ * responses cost more per event, and one of twice this size would not fit the protocols' reused
+ * buffers.
  */
 export const RESPONSE_BYTES = 32_768;
 /** One response holds the events of at most this many revisions, as in etcd. */

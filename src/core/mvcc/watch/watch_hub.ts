@@ -225,7 +225,9 @@ export class WatchHub implements StoreListener, StreamHub {
     return true;
   }
 
-  /** Whether the next commit may join the gathered events, of which none is delivered yet. */
+  /**
+   * Whether the next commit may join the gathered events. It may not once any of them is delivered.
+   */
   #mayGatherNext(): boolean {
     const commitCount = this.#throughRevision - this.#lateRevision + 1;
     return this.#touched.length > 0 && this.#givenCount === 0 &&

@@ -249,8 +249,8 @@ export class WatchStream implements WatcherOwner {
   }
 
   /**
-   * Like `take`, but adds the same watcher's events that are next in the queue, as after a burst
-   * of commits. A client spends more time on a response than on an event.
+   * Like `take`, but merges the same watcher's consecutive responses, as after a burst of commits.
+   * That saves the client time, because a response costs it more than an event.
    */
   takeMerged(): WatchResponse | null {
     const first = this.take();
