@@ -304,3 +304,31 @@ test("an alarm is set for the end of a lock's countdown", async (it) => {
   const { clock } = await open(it, { onDue: (atMs) => dueMs = atMs });
   assertAlmostEquals(dueMs - clock.wallMs(), 10_000, 50);
 });
+
+test("a snapshot by a clock that is days behind does not age a lock", async (it) => {
+  await hold(it);
+  await replaceLog(it, { aheadMs: -48 * HOUR_MS });
+  assert(await isHeld((await open(it)).client));
+});
+
+test("a snapshot that hides a lock's release does not end its session", async (it) => {
+  const { client: holder, session } = await hold(it);
+  await holder.put("k", "", { lease: session.lease });
+  const { client } = await open(it);
+  await holder.delete({ prefix: "name/" });
+  await it.sleep(15_000);
+  await defragment(holder);
+  assert(await client.get("k") !== null);
+});
+
+test("a cache writes its marker only after its watch has opened", async (it) => {
+  const { client } = await open(it);
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const watch = client.watch.bind(client);
+  client.watch = (...args) => Object.assign(watch(...args), { opened: () => promise });
+  const read = leasing(client, "owners/").get("k");
+  await it.sleep(1_000);
+  assertEquals((await client.range({ prefix: "owners/" })).count, 0);
+  resolve();
+  await read;
+});

@@ -208,8 +208,8 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
   {
     name: "a renewal's date in the future keeps a lock",
     file: "backend/serverless/log/lock_leases.ts",
-    search: "ttlMs, latestEndMs)",
-    replace: "ttlMs, Infinity)",
+    search: "Math.min(byRenewalMs, byLeaseMs)",
+    replace: "byRenewalMs",
     caughtBy: ["backend/serverless/lock_leases_test.ts", "dated in the future"],
   },
   {

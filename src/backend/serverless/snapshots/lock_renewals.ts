@@ -2,6 +2,7 @@
  * The last renewal of each lock's lease, which a snapshot stores in an object beside its manifest.
  * Releases up to 0.8.0 would misread a longer manifest, and they ignore this object.
  */
+import { messageOf } from "../../../base/error_message.ts";
 import type { LeaseId } from "../../../base/ids.ts";
 import { readSigned, seal, unseal, writeSigned } from "../entry.ts";
 
@@ -31,7 +32,16 @@ export function encodeRenewals(renewals: LockRenewals): Uint8Array {
 }
 
 /** Decodes the object. Throws if it is corrupt or needs a newer release. */
-export function decodeRenewals(bytes: Uint8Array): LockRenewals {
+export function decodeRenewals(bytes: Uint8Array, name: string): LockRenewals {
+  try {
+    return readRenewals(bytes);
+  } catch (cause) {
+    const advice = "the store opens once that object is deleted";
+    throw new Error(`${messageOf(cause)} in the object "${name}"; ${advice}`, { cause });
+  }
+}
+
+function readRenewals(bytes: Uint8Array): LockRenewals {
   const reader = unseal(bytes);
   const renewals = new Map<LeaseId, Renewal>();
   for (let count = reader.varint(); count > 0; count--) {

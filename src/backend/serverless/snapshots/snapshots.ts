@@ -383,7 +383,7 @@ async function readManifest(
       objects: Array.from({ length: reader.varint() }, () => readText(reader)),
       ...(reader.remaining > 0 && { evictedThroughMs: readClockReading(reader) }),
       ...(reader.remaining > 0 && { recentIds: readRecentIds(reader) }),
-      ...(renewals && { lockRenewals: decodeRenewals(renewals) }),
+      ...(renewals && { lockRenewals: decodeRenewals(renewals, names[1]) }),
     };
   } catch (cause) {
     throw new StoreDataError(`Cannot read the snapshot manifest: ${messageOf(cause)}`, { cause });
