@@ -78,8 +78,8 @@ class AuditedStream extends ForwardingStream<Opening, Opened> {
     this.#sendWaiting();
   }
 
-  override take(mayMerge?: boolean): Opened | null {
-    const response = super.take(mayMerge);
+  override take(): Opened | null {
+    const response = super.take();
     if (this.#pending !== undefined && (response?.created || response?.opened)) {
       // A rejected watch carries its error in Go's format.
       const reason = response.cancelReason?.replace(/^rpc error: .*? desc = /, "");

@@ -27,7 +27,7 @@ export interface CallContext {
   readonly requestIdentity?: RequestAttempt;
   /** Whether to fail at once while no leader is known: the metadata `hasleader: true`. */
   readonly requireLeader: boolean;
-  /** Whether the call is a gRPC server stream, whose client may be one of etcd's tools. */
+  /** Whether the call is a gRPC stream, whose client may be one of etcd's tools. */
   readonly isGrpcStream?: boolean;
   /**
    * Whether a range with a limit may return fewer keys and `more`, in place of exceeding a byte

@@ -22,12 +22,8 @@ export interface BidiStream<Q, A> {
    * @throws {RpcError}
    */
   send(request: Q): void;
-  /**
-   * The next response, or null if none is ready.
-   * @param mayMerge Whether a watch may join several commits into one response. The JSON protocols
-   * do not allow it, because scripts often read only a line's first event.
-   */
-  take(mayMerge?: boolean): A | null;
+  /** The next response, or null if none is ready. */
+  take(): A | null;
   /** Resolves when `take` may return a response, or the stream has ended. */
   readable(): Promise<void>;
   /** Resolves when the stream is no longer `full`, or has ended. */
@@ -61,7 +57,7 @@ export async function sendResponses<A>(
   send: (response: A) => Promise<void> | null,
 ): Promise<void> {
   while (!stream.ended) {
-    const response = stream.take(true);
+    const response = stream.take();
     const wait = response === null ? stream.readable() : send(response);
     if (wait !== null) await wait;
   }

@@ -30,8 +30,8 @@ export class ForwardingStream<Q, A> implements BidiStream<Q, A> {
     this.#inner.send(request);
   }
 
-  take(mayMerge?: boolean): A | null {
-    return this.#inner.take(mayMerge);
+  take(): A | null {
+    return this.#inner.take();
   }
 
   readable(): Promise<void> {
@@ -61,16 +61,14 @@ export class ExpiringStream<Q, A> extends ForwardingStream<Q, A> {
     this.#clock = clock;
   }
 
-  override take(mayMerge?: boolean): A | null {
+  override take(): A | null {
     if (this.ended) return null;
     if (this.#timer === null && (this.#expiresAtMs = this.#expiry()) < Infinity) {
       const leftMs = Math.max(0, this.#expiresAtMs - this.#clock.wallMs());
       this.#timer = this.#clock.after(leftMs, () => this.#expire());
     }
     // Safety: the timer is late after the process was suspended.
-    if (this.#timer === null || this.#clock.wallMs() < this.#expiresAtMs) {
-      return super.take(mayMerge);
-    }
+    if (this.#timer === null || this.#clock.wallMs() < this.#expiresAtMs) return super.take();
     this.#expire();
     return null;
   }

@@ -61,7 +61,7 @@ export const CREDIT_BYTES = 262_144;
  */
 export const CREDIT_MESSAGES = 32;
 /** The limit of a widened window. */
-export const CREDIT_BYTES_MAX = 4_194_304;
+export const CREDIT_BYTES_MAX = 1_048_576;
 /** The flow-control window of a snapshot. A small one would cost a round trip per message. */
 export const SNAPSHOT_CREDIT_BYTES = 8_388_608;
 /** The default number of keys per request of `entries`. */

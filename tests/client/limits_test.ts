@@ -173,14 +173,15 @@ Deno.test("Watch bounds its buffer when its consumer stops during a long history
   using server = new MultiplexServer({ backend: new LocalMember() });
   let receivedBytes = 0;
   await using client = connect(() => counted(server.connect(), (bytes) => receivedBytes += bytes));
-  const value = new Uint8Array(100_000);
-  for (let i = 0; i < 100; i++) await client.put("k", value);
+  const value = new Uint8Array(500_000);
+  for (let i = 0; i < 20; i++) await client.put("k", value);
   const batches = client.watch("k", { startRevision: 1 })[Symbol.asyncIterator]();
   assertEquals((await batches.next()).value.revision, 2);
-  for (let i = 0; i < 20; i++) await client.get("other");
+  // The server sends large messages in slices, which need timers to run.
+  await new Promise((resolve) => setTimeout(resolve, 500));
   // One response is being consumed, and the last may exceed the window.
-  assert(receivedBytes < CREDIT_BYTES_MAX + 2 * 1_150_000, `${receivedBytes} bytes came`);
-  for (let i = 3; i <= 101; i++) assertEquals((await batches.next()).value.revision, i);
+  assert(receivedBytes < CREDIT_BYTES_MAX + 2 * value.length, `${receivedBytes} bytes came`);
+  for (let i = 3; i <= 21; i++) assertEquals((await batches.next()).value.revision, i);
 });
 
 Deno.test("a closed Watch ends without an error if its client closes next", async () => {

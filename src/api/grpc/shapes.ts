@@ -194,7 +194,7 @@ export async function serveBidiStream(
   meter: MethodMeter,
   { logins, slices }: ServedApi,
 ): Promise<void> {
-  const context = await bidiContextOf(call, rpc, logins);
+  const context = { ...await bidiContextOf(call, rpc, logins), isGrpcStream: true };
   const stream = await withLeader(() => serve(context), call, slices.clock);
   call.onCancel(() => stream.end());
   // Not awaited: it ends with the stream and never rejects.

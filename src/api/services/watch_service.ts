@@ -7,13 +7,14 @@ import {
 } from "../../base/limits.ts";
 import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
 import type { UserRights } from "../../core/state_machine/auth/user_rights.ts";
+import { RESPONSE_BYTES } from "../../core/mvcc/watch/watch_history.ts";
 import type { WatchHub } from "../../core/mvcc/watch/watch_hub.ts";
 import type { WatchResponse as HubResponse } from "../../core/mvcc/watch/watcher.ts";
 import type { WatchStream } from "../../core/mvcc/watch/watch_stream.ts";
 import { WATCH, WatchCreateRequest, WatchRequest, type WatchResponse } from "../../proto/watch.ts";
 import type { Auditor } from "../audit.ts";
 import { BaseStream } from "../base_stream.ts";
-import { limitError, rpcError } from "../errors.ts";
+import { limitError, rpcError, toRpcError } from "../errors.ts";
 import type { Backend } from "../../backend/backend.ts";
 import { responseHeader } from "./header.ts";
 import { historyOf } from "./history.ts";
@@ -27,7 +28,7 @@ import { fragmentsOf, splitBetweenRevisions } from "./watch_pieces.ts";
 /** The source of watches: a member or a read replica. */
 export interface WatchSource
   extends
-    Pick<Backend, "clusterId" | "memberId" | "term" | "leader" | "clock">,
+    Pick<Backend, "clusterId" | "memberId" | "term" | "leader" | "clock" | "slices">,
     Partial<Pick<Backend, "lateCommits">> {
   readonly machine: {
     readonly watches: WatchHub;
@@ -154,6 +155,8 @@ export class WatchCall extends BaseStream implements BidiStream<WatchRequest, Wa
   readonly #stream: WatchStream;
   /** The remaining pieces of a large response. */
   #pieces: WatchResponse[] = [];
+  /** The state of the slice in which the next piece may be sent. */
+  #slice: "none" | "requested" | "granted" = "none";
   #onDrained: (() => void) | null = null;
   #progressTimer: Stoppable | null = null;
   #leaderTimer: Stoppable | null = null;
@@ -255,13 +258,12 @@ export class WatchCall extends BaseStream implements BidiStream<WatchRequest, Wa
   }
 
   /** The next response, or null if none is ready. */
-  take(mayMerge = false): WatchResponse | null {
+  take(): WatchResponse | null {
     // Safety: every response is authorized by the current rights.
     if (this.#checkedVersion !== this.#backend.machine.auth.version) this.#recheckRights();
     if (this.ended) return null;
-    const piece = this.#pieces.shift();
-    if (piece !== undefined) return piece;
-    const taken = mayMerge ? this.#stream.takeMerged() : this.#stream.take();
+    if (this.#pieces.length > 0) return this.#takePiece();
+    const taken = this.#mayResize ? this.#stream.takeMerged() : this.#stream.take();
     if (!this.#stream.full) this.#noteDrained();
     if (taken === null) {
       if (this.#isLeaving && !this.#stream.ready) this.end(rpcError("stopped"));
@@ -270,18 +272,49 @@ export class WatchCall extends BaseStream implements BidiStream<WatchRequest, Wa
     const response = this.#toMessage(taken);
     if (taken.created && this.#wantsHistory && this.history) response.history = this.history();
     if (taken.events.length < 2) return response;
-    const pieces = splitBetweenRevisions(response);
+    const pieces = this.#mayResize ? splitBetweenRevisions(response) : [response];
     this.#pieces = taken.fragment
       ? pieces.flatMap((it) => fragmentsOf(it, FRAGMENT_BYTES))
       : pieces;
     return this.#pieces.shift() ?? null;
   }
 
+  /**
+   * Whether responses may be merged and split: for gRPC, and for Kvorum's own client, which alone
+   * requests the history. A script that reads JSON often looks only at a line's first event.
+   */
+  get #mayResize(): boolean {
+    return this.#context.isGrpcStream === true || this.#wantsHistory;
+  }
+
+  /**
+   * The protocols encode a small response at once, so many watchers that catch up would delay all
+   * other work. Beyond the budget for responses, each piece therefore waits for a slice.
+   */
+  #takePiece(): WatchResponse | null {
+    const { slices } = this.#backend;
+    if (this.#slice !== "granted" && !slices.mayWrite) return null;
+    if (this.#slice === "granted") this.#slice = "none";
+    slices.noteWritten(RESPONSE_BYTES);
+    return this.#pieces.shift()!;
+  }
+
+  #requestSlice(): void {
+    if (this.#slice === "granted") return this.wakeUp();
+    if (this.#slice === "requested") return;
+    this.#slice = "requested";
+    this.#backend.slices.finish(() => {
+      this.#slice = "granted";
+      this.wakeUp();
+    }).catch((error) => this.end(toRpcError(error)));
+  }
+
   /** Resolves when `take` may return a response, or the stream has ended. */
   readable(): Promise<void> {
-    if (this.ended || this.#pieces.length > 0) return Promise.resolve();
+    if (this.ended) return Promise.resolve();
     return new Promise((resolve) => {
       this.wake = resolve;
+      if (this.#pieces.length > 0) return this.#requestSlice();
       // History without matches is scanned in steps; yield to other work between them.
       if (this.#stream.ready) this.#backend.clock.after(0, () => this.wakeUp());
     });

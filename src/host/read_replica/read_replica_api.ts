@@ -232,6 +232,7 @@ export class ReadReplicaApi {
       memberId,
       term,
       clock: replicator.clock,
+      slices: replicator.slices,
       get leader() {
         return replicator.state === "live" ? memberId : NO_MEMBER;
       },

@@ -32,8 +32,8 @@ export class RoutedStream<Q, A> extends BaseStream implements BidiStream<Q, A> {
     this.wakeUp();
   }
 
-  take(mayMerge?: boolean): A | null {
-    return this.#chosen?.take(mayMerge) ?? null;
+  take(): A | null {
+    return this.#chosen?.take() ?? null;
   }
 
   async readable(): Promise<void> {

@@ -45,12 +45,41 @@ Deno.test("WatchCall.take() returns events in order, and null when there are non
   await put(1);
   await put(2);
   await readable;
-  await put(3);
-  assertEquals(call.take().events.map(({ kv }) => kv.value[0]), [1]);
-  const { header, events } = call.take(true);
-  assertEquals(header.revision, 4);
-  assertEquals(events.map(({ kv }) => [kv.value[0], kv.modRevision]), [[2, 3], [3, 4]]);
-  assertEquals(call.take(), null);
+  for (const [value, revision] of [[1, 2], [2, 3]]) {
+    const response = call.take();
+    assertEquals(response?.header?.revision, revision);
+    assertEquals(response?.events.map(({ kv }) => kv?.value[0]), [value]);
+  }
+  call.end();
+});
+
+Deno.test("WatchCall merges a burst of commits for Kvorum's client", async () => {
+  const { call, put } = setUp();
+  watch(call, { wantsHistory: {} });
+  await Promise.all([put(1), put(2)]);
+  assertEquals(call.take().created, true);
+  const { header, events } = call.take();
+  assertEquals([header.revision, events.map(({ kv }) => kv.value[0])], [3, [1, 2]]);
+  call.end();
+});
+
+Deno.test("WatchCall yields between pieces of history once the budget is spent", async () => {
+  const clock = new ManualClock();
+  const member = new LocalMember(clock);
+  const services = createServices(member);
+  const request = create(PutRequest, { key, value: new Uint8Array(40_000) });
+  for (let i = 0; i < 3; i++) await services.kv.put(request, ANONYMOUS_CONTEXT);
+  const call = services.watch.watch({ ...ANONYMOUS_CONTEXT, isGrpcStream: true });
+  watch(call, { startRevision: 1 });
+  member.slices.noteWritten(Infinity);
+  assertEquals([call.take().created, call.take().header.revision], [true, 2]);
+  for (const revision of [3, 4]) {
+    assertEquals(call.take(), null);
+    const readable = call.readable();
+    clock.advance(1);
+    await readable;
+    assertEquals(call.take().header.revision, revision);
+  }
   call.end();
 });
 
@@ -62,7 +91,12 @@ Deno.test("WatchCall splits history between revisions, where a client can resume
   for (let i = 0; i < 5; i++) {
     await services.kv.txn(create(TxnRequest, { success }), ANONYMOUS_CONTEXT);
   }
-  watch(call, { key: Uint8Array.of(1), rangeEnd: Uint8Array.of(4), startRevision: 1 });
+  watch(call, {
+    key: Uint8Array.of(1),
+    rangeEnd: Uint8Array.of(4),
+    startRevision: 1,
+    wantsHistory: {},
+  });
   assertEquals(call.take().created, true);
   const received = [];
   for (let response; (response = call.take()) !== null;) {

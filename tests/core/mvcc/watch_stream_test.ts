@@ -456,10 +456,15 @@ Deno.test("WatchHub loses none of several late commits to a full queue", () => {
   }
   hub.deliver({ units: Infinity });
   assert(stream.full);
-  for (let response; (response = stream.take()) !== null;) {
+  const oneByOne = [stream.take(), stream.take(), stream.take()];
+  assertEquals(oneByOne.map(({ revision, events }) => [revision, events.length]), [[2, 1], [3, 1], [
+    4,
+    1,
+  ]]);
+  for (let response; (response = stream.takeMerged()) !== null;) {
     received[response.watchId].push(response.events.map(({ kv }) => kv.modRevision));
   }
-  for (const responses of received) assertEquals(responses, [[2, 3, 4]]);
+  for (const responses of received.slice(1)) assertEquals(responses, [[2, 3, 4]]);
 });
 
 Deno.test("WatchHub sends no progress while late watchers have undelivered events", () => {
@@ -499,4 +504,24 @@ Deno.test("WatchStream.cancel() keeps the canceled response of an earlier watch 
     s.stream.cancel(5);
   }
   assertEquals(s.lines(), ["5@1: created", "5@1: canceled", "5@1: created", "5@1: canceled"]);
+});
+
+Deno.test("WatchHub does not add a commit to events that it has partly delivered", () => {
+  const store = new MvccStore();
+  const hub = new WatchHub(store, 1);
+  const streams = Array.from({ length: 2 }, () => {
+    const stream = hub.openStream(() => {});
+    stream.create(create(WatchCreateRequest, { key: bytesOf("k") }));
+    stream.take();
+    return stream;
+  });
+  for (let i = 0; i < 2; i++) {
+    const txn = store.begin();
+    txn.put(bytesOf("k"), bytesOf(`${i}`), 0n);
+    txn.end();
+  }
+  hub.deliver({ units: Infinity });
+  for (const stream of streams) {
+    assertEquals([stream.take()?.revision, stream.take()?.revision], [2, 3]);
+  }
 });

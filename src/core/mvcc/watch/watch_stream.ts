@@ -350,7 +350,14 @@ export class WatchStream implements WatcherOwner {
       return;
     }
     watcher.nextRevision = revision + 1;
-    this.#send(watcher, revision, events);
+    if (events[0].kv.modRevision === revision) return this.#send(watcher, revision, events);
+    // A late hub has gathered several commits. Only `takeMerged` may join them in one response.
+    for (let start = 0, end = 1; start < events.length; end++) {
+      const { modRevision } = events[start].kv;
+      if (events[end]?.kv.modRevision === modRevision) continue;
+      this.#send(watcher, modRevision, events.slice(start, end));
+      start = end;
+    }
   }
 
   /** Makes a watcher unsynced, so that it reads history from its `nextRevision`. */
