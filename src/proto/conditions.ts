@@ -8,11 +8,8 @@
 const CONDITIONS = {
   "compacted": /required revision has been compacted$/,
   "lease not found": /requested lease not found/,
-  "member not found": /member not found/,
   /** The store has reached its quota, and accepts only reads and deletes. */
   "no space": /database space exceeded$/,
-  /** The same, because the storage has filled before the quota. */
-  "storage full": /its storage is full/,
   /** The request exceeds `--max-request-bytes` or `--max-txn-ops`. */
   "request too large": /request is too large|larger than max|too many operations/,
   /** A read exceeds the byte limit of a paged store, so a smaller page may succeed. */
@@ -25,7 +22,6 @@ const CONDITIONS = {
   /** The server is healthy but overloaded, and did not execute the call. */
   "busy": /too many requests$/,
   "no leader": /no leader/,
-  "not leader": /not leader/,
   "leader changed": /^etcdserver: leader changed$/,
   /** The member is a learner, and another member would serve the call. */
   "learner": /supported for learner$/,
@@ -39,13 +35,21 @@ const CONDITIONS = {
   "level too low": /below feature level \d/,
 
   "authentication off": /authentication is not enabled$/,
-  "wrong password": /invalid user ID or password/,
-  "no credentials": /user name is empty/,
   /** The request has no token, or one that is no longer valid. The server did not execute it. */
   "login required": /(auth token|auth store is old|user name is empty)$/,
-  "permission denied": /permission denied$/,
   /** The reason for which a watch was cancelled is any kind of denial. */
   "watch denied": /denied$/,
+} satisfies Record<string, RegExp>;
+
+/** The conditions that the client never checks. They are separate, so that no page loads them. */
+const HOST_CONDITIONS = {
+  "member not found": /member not found/,
+  /** The storage has filled before the quota, so the store accepts only reads and deletes. */
+  "storage full": /its storage is full/,
+  "not leader": /not leader/,
+  "wrong password": /invalid user ID or password/,
+  "no credentials": /user name is empty/,
+  "permission denied": /permission denied$/,
   "no root role": /root user does not have root role$/,
   "role exists": /role name already exists$/,
 } satisfies Record<string, RegExp>;
@@ -56,4 +60,12 @@ export type Condition = keyof typeof CONDITIONS;
 /** Whether a server's error message reports `condition`. */
 export function reportsCondition(message: string, condition: Condition): boolean {
   return CONDITIONS[condition].test(message);
+}
+
+/** The name of any condition that the command, the dashboard or a read replica checks. */
+export type HostCondition = Condition | keyof typeof HOST_CONDITIONS;
+
+/** Like {@linkcode reportsCondition}, for those programs. */
+export function reportsHostCondition(message: string, condition: HostCondition): boolean {
+  return { ...CONDITIONS, ...HOST_CONDITIONS }[condition].test(message);
 }

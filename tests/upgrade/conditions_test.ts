@@ -4,7 +4,7 @@ import { assert, assertEquals } from "@std/assert";
 import { limitError, rpcError } from "../../src/api/errors.ts";
 import { rangeTooLarge, TooMuchDataError } from "../../src/api/services/byte_limits.ts";
 import { NoRoomError } from "../../src/backend/serverless/errors.ts";
-import { reportsCondition } from "../../src/proto/conditions.ts";
+import { reportsHostCondition } from "../../src/proto/conditions.ts";
 
 /** By the server's reason: its sentence, and every condition that a client finds in it. */
 const SENTENCES = {
@@ -84,11 +84,11 @@ Deno.test("the server sends the sentences that released clients match", () => {
   for (const [error, sentence] of CASES) assertEquals(error.message, sentence);
 });
 
-Deno.test("reportsCondition() finds exactly its conditions in a released server's sentence", () => {
+Deno.test("reportsHostCondition() finds exactly its conditions in a released server's sentence", () => {
   for (const [, sentence, ...expected] of CASES) {
-    const found = [...CONDITIONS].filter((condition) => reportsCondition(sentence, condition));
+    const found = [...CONDITIONS].filter((condition) => reportsHostCondition(sentence, condition));
     assertEquals(new Set(found), new Set(expected), sentence);
   }
   const fromGrpc = "grpc: received message larger than max (3000000 vs. 2097152)";
-  assert(reportsCondition(fromGrpc, "request too large"));
+  assert(reportsHostCondition(fromGrpc, "request too large"));
 });

@@ -1,5 +1,5 @@
 import type { VNode } from "preact";
-import { reportsCondition } from "../../proto/conditions.ts";
+import { reportsHostCondition } from "../../proto/conditions.ts";
 import { submitHandler } from "../ui/forms.ts";
 import { useAttempt, useFocus } from "../ui/hooks.ts";
 import { OutageNotice } from "../live/health_panel.tsx";
@@ -20,7 +20,7 @@ export function SignIn({ session, reason }: SignInProps): VNode {
   const signIn = submitHandler((field) => {
     attempt(() => session.signIn(field("user"), field("password")));
   });
-  const isWrong = reportsCondition(problem, "wrong password");
+  const isWrong = reportsHostCondition(problem, "wrong password");
   const message = isWrong ? "Incorrect user name or password." : problem || reason;
   return (
     <main class="sign-in">

@@ -10,7 +10,7 @@ import { LoginRenewedError, TokenRejectedError } from "../../client/transport/lo
 import type { ClientStream, ClientTransport } from "../../client/transport/transport.ts";
 import { KeySet } from "../../core/mvcc/key_set.ts";
 import { create } from "../../proto/codec.ts";
-import { reportsCondition } from "../../proto/conditions.ts";
+import { reportsHostCondition } from "../../proto/conditions.ts";
 import { FEED, type FeedOpened, FeedOpenRequest, type KeySpan } from "../../proto/feed.ts";
 import type { ResponseHeader } from "../../proto/header.ts";
 import type { Event } from "../../proto/kv.ts";
@@ -396,5 +396,6 @@ function revokesAccess(error: unknown): boolean {
   const { code, message } = error;
   if (code === "PERMISSION_DENIED" || code === "UNAUTHENTICATED") return true;
   // etcd gives these two the code INVALID_ARGUMENT.
-  return reportsCondition(message, "wrong password") || reportsCondition(message, "no credentials");
+  return reportsHostCondition(message, "wrong password") ||
+    reportsHostCondition(message, "no credentials");
 }

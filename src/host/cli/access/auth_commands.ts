@@ -1,4 +1,5 @@
-import { failedWith } from "../../../client/errors.ts";
+import { messageOf } from "../../../base/error_message.ts";
+import { reportsHostCondition } from "../../../proto/conditions.ts";
 import { authDisable, authEnable, authStatus, Roles, Users } from "../../../client/mod.ts";
 import type { Command, Invocation } from "../command.ts";
 
@@ -9,9 +10,9 @@ async function enable(invocation: Invocation): Promise<number> {
     await authEnable(client, wait);
   } catch (error) {
     // Like etcdctl, create the root role and grant it to the root user.
-    if (!failedWith(error, "no root role")) throw error;
+    if (!reportsHostCondition(messageOf(error), "no root role")) throw error;
     await new Roles(client).add("root", wait).catch((error) => {
-      if (!failedWith(error, "role exists")) throw error;
+      if (!reportsHostCondition(messageOf(error), "role exists")) throw error;
     });
     await new Users(client).grant("root", "root", wait);
     await authEnable(client, wait);

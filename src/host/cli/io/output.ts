@@ -1,7 +1,7 @@
 import { concatBytes } from "../../../base/bytes.ts";
 import { formatId } from "../../../base/ids.ts";
 import type { KeyValue, KvorumError } from "../../../client/mod.ts";
-import { type Condition, reportsCondition } from "../../../proto/conditions.ts";
+import { type HostCondition, reportsHostCondition } from "../../../proto/conditions.ts";
 
 /** A JSON value. */
 export type Json = string | number | boolean | null | readonly Json[] | {
@@ -95,7 +95,7 @@ function textOf(cell: Cell): string {
 }
 
 /** Advice for the errors of a server. */
-const SERVER_ADVICE: readonly (readonly [condition: Condition, advice: string])[] = [
+const SERVER_ADVICE: readonly (readonly [condition: HostCondition, advice: string])[] = [
   ["no space", "see kvorum doctor for the limit and how to free space"],
   ["compacted", "request a later revision"],
   ["lease not found", "see kvorum lease list"],
@@ -123,7 +123,7 @@ const TEXT_ADVICE: readonly (readonly [part: string, advice: string])[] = [
 export function explain(error: KvorumError): string {
   const { message } = error;
   const advice = TEXT_ADVICE.find(([part]) => message.includes(part)) ??
-    SERVER_ADVICE.find(([condition]) => reportsCondition(message, condition));
+    SERVER_ADVICE.find(([condition]) => reportsHostCondition(message, condition));
   if (advice !== undefined) return `${message}: ${advice[1]}`;
   if (error.code !== "DEADLINE_EXCEEDED") return message;
   return `${message}. Check --endpoints and --command-timeout`;
