@@ -14,19 +14,19 @@ export function contractTables(hosts: readonly Host[], workloads: readonly Workl
   const notes: string[] = [];
   const noteOf = (reason: string) => {
     if (!notes.includes(reason)) notes.push(reason);
-    return `(${notes.indexOf(reason) + 1})`;
+    return `not run (note ${notes.indexOf(reason) + 1})`;
   };
   const guaranteesOf = ({ omittedWorkloads = {} }: Host) => {
     const omitted = Object.entries(omittedWorkloads)
       .map(([name, reason]) => `\`${name}\` ${noteOf(reason)}`);
-    return omitted.length === 0 ? "all" : `all but ${omitted.join(", ")}`;
+    return omitted.length === 0 ? "all pass" : `${omitted.join(", ")}; the rest pass`;
   };
   const cellsOf = (host: Host, faults: object) =>
     (Object.keys(faults) as FaultName[]).map((name) => {
       const fault = host.faults[name]!;
       if ("omitted" in fault) return noteOf(fault.omitted);
-      if (!ERASURES.includes(name)) return "yes";
-      return host.survivesErasure ? "survives" : "data lost";
+      if (!ERASURES.includes(name)) return "passes";
+      return host.survivesErasure ? "data survives" : "data lost";
     });
   const hostRows = hosts.map((
     host,
@@ -40,14 +40,18 @@ export function contractTables(hosts: readonly Host[], workloads: readonly Workl
   );
   return [
     "## Guarantees",
-    table(["Guarantee", "Workload"], workloadRows),
+    table(["Guarantee", "Test workload that checks it"], workloadRows),
     "## By host",
-    "A number refers to the reason below why the suite leaves that combination out.",
-    table(["Host", "Guarantees", ...Object.values(COMMON_FAULTS)], hostRows),
-    table(["Host", ...Object.values(MEMBERSHIP_FAULTS)], clusterRows),
-    table(["Host", ...Object.values(PAGE_FAULTS)], pageRows),
+    "A host passes a fault if the guarantees hold under it. The notes say why a test is not run.",
+    table(["Host", "Tests of the guarantees", ...faultHeadings(COMMON_FAULTS)], hostRows),
+    table(["Host", ...faultHeadings(MEMBERSHIP_FAULTS)], clusterRows),
+    table(["Host", ...faultHeadings(PAGE_FAULTS)], pageRows),
     notes.map((note, i) => `${i + 1}. ${note}`).join("\n"),
   ].join("\n\n");
+}
+
+function faultHeadings(faults: Readonly<Record<string, string>>): string[] {
+  return Object.values(faults).map((title) => `Fault: ${title}`);
 }
 
 function table(headings: readonly string[], rows: readonly string[][]): string {

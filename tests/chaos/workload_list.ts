@@ -58,7 +58,7 @@ export const BASIC_WORKLOADS: readonly Workload[] = [
   },
   {
     name: "mirror",
-    guarantees: ["`watchState` ends at the store's state, also after compaction"],
+    guarantees: ["`watchState` converges to the store's contents, even after compaction"],
     progress: ["mirror updates"],
     prepare: ({ env, truth, findings }) => new Mirror(`${VERIFIED}register/`, env, truth, findings),
   },
@@ -102,7 +102,7 @@ export const WORKLOADS: readonly Workload[] = [
   },
   {
     name: "rules",
-    guarantees: ["A changed schedule runs for no time before the change"],
+    guarantees: ["A changed schedule does not apply its new rule to times before the change"],
     progress: ["rules changed"],
     prepare: inProcesses(1, "rules", () => new RuleChanges()),
   },
