@@ -60,7 +60,7 @@ export const CREDIT_BYTES = 262_144;
  * this many. The server can then encode one while the client decodes another.
  */
 export const CREDIT_MESSAGES = 32;
-/** The limit of a widened window. */
+/** The largest size to which a stream's flow-control window grows. */
 export const CREDIT_BYTES_MAX = 1_048_576;
 /** The flow-control window of a snapshot. A small one would cost a round trip per message. */
 export const SNAPSHOT_CREDIT_BYTES = 8_388_608;

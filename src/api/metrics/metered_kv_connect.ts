@@ -9,8 +9,8 @@ import type { CallMeter, EndCall } from "./metered_calls.ts";
 const METHODS = { snapshot_read: "SnapshotRead", atomic_write: "AtomicWrite", watch: "Watch" };
 
 /**
- * Counts and times KV Connect requests as the service `kvconnect`; a watch until its first
- * response.
+ * Records the count and duration of KV Connect requests, under the service label `kvconnect`. A
+ * watch is timed only until its first response.
  */
 export class KvConnectMeter {
   readonly #starters: ReadonlyMap<string, (address: string) => EndCall>;

@@ -63,7 +63,7 @@ function fitsIndex(request: RangeRequest): boolean {
   return isWholePrefix && isByAge && isPlain && limit > 0 && limit <= INDEXED_ENTRIES_MAX;
 }
 
-/** Adds `RangeResponse.queue`, if one of the entries is overdue. */
+/** Adds `RangeResponse.queue` if the lease of a lock's holder or waiter is past its deadline. */
 export function withQueueState({ onDemand }: Backend, response: RangeResponse): RangeResponse {
   const overdueMs = onDemand?.overdueMs(response.kvs.map(({ lease }) => lease)) ?? 0;
   return overdueMs === 0 ? response : { ...response, queue: { overdueMs } };

@@ -123,7 +123,8 @@ export interface SharedDatabase {
    */
   readonly keepsReplacedSnapshots?: boolean;
   /**
-   * Set it for a file on this machine. Replaced snapshots then take a quarter of the store's size.
+   * Whether the database is a file on this machine. If so, the store limits its old snapshots to a
+   * quarter of its own size.
    */
   readonly isLocal?: boolean;
   /** Set by the store. The adapter calls it for a problem that an operator should fix. */

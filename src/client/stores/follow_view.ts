@@ -9,7 +9,7 @@ import { loading, type SetState, settled } from "./live_store.ts";
 
 /** A live view as the source of a store. */
 interface ViewSource<T> {
-  /** The value while there is no view. */
+  /** The store's value while no live view is open. */
   readonly empty: T;
   readonly open: () => Promise<Live<T>>;
   readonly set: SetState<T>;

@@ -10,7 +10,7 @@ export interface LiveState<T> {
   readonly error: Error | null;
 }
 
-/** A changing state. Its functions need no `this`. */
+/** A state that a user interface can subscribe to. Its methods also work unbound. */
 export interface LiveStore<T> {
   /**
    * Calls `listener` after each change, and returns a function that unsubscribes. The first

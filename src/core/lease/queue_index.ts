@@ -7,13 +7,13 @@ const ENTRY_BYTES = 640;
 /** A queue entry. Its key is Latin-1 text. */
 export interface IndexedEntry {
   readonly keyText: string;
-  /** Zero until its folder is first searched. */
+  /** The key's creation revision. It is 0 until the first search of the key's folder. */
   createRevision: number;
 }
 
 /** The entries whose keys differ only after their last slash. */
 interface Folder {
-  /** By creation revision. */
+  /** The entries, sorted by creation revision. */
   readonly sorted: IndexedEntry[];
   /** New entries. The lease table does not know their revisions, so the next search sorts them. */
   readonly added: Set<IndexedEntry>;
@@ -25,7 +25,7 @@ export interface QueueSearch {
   readonly from: number;
   readonly through: number;
   readonly countMax: number;
-  /** Whether the newest are returned if there are more, or else the oldest. */
+  /** Whether a search that exceeds its limit returns the newest entries, rather than the oldest. */
   readonly prefersNewest: boolean;
   createRevisionOf(keyText: string): number;
 }

@@ -17,7 +17,7 @@ const SHARED_KEY = /^([^]+)\/(?:read|write)\/\d{19,}$/;
 export interface Contender {
   /** In hexadecimal. */
   readonly lease: string;
-  /** The proposal in an election, and usually empty in a lock. */
+  /** The value of the session's key. An election candidate sets it; a lock's is usually empty. */
   readonly value: string;
   readonly token: number;
   readonly isHolder: boolean;

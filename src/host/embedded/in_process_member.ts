@@ -72,9 +72,9 @@ export class InProcessMember implements AsyncDisposable {
   readonly #closed = Promise.withResolvers<Error | undefined>();
   /** Resolves when the member and its background tasks have ended. */
   readonly #ended: Promise<void>;
-  /** Null while a member with `peers` waits for a cluster. */
+  /** The Raft member. With the option `peers`, it is null until a cluster is formed or joined. */
   #opened: OpenedMember | null = null;
-  /** Null until a member with `peers` votes. */
+  /** Serves clients. With the option `peers`, it is null until the member becomes a voter. */
   #stack: ServingStack<Services> | null = null;
 
   private constructor(

@@ -1,4 +1,4 @@
-/** What an embedded member with the option `peers` shows to clients until it votes. */
+/** Responds to clients while an embedded member with the option `peers` is not yet a voter. */
 import { versionResponse } from "../../api/probes.ts";
 import type { MemberStatus } from "../../backend/status.ts";
 import { NO_MEMBER } from "../../base/ids.ts";

@@ -24,7 +24,8 @@ export function ignoresPeers(flags: FlagValues, args: readonly string[]): boolea
   if (rivalOf(flags) !== undefined) return true;
   const listed = addressesIn(flags.get("peers"));
   const isListed = (name: string) => addressesIn(flags.get(name)).some((it) => listed.includes(it));
-  // Safety: if such members ignored their list, each would start a cluster of its own.
+  // Safety: if members ignored a list that is meant as their peers, each would start its own
+  // cluster.
   if (PEER_URL_FLAGS.some((name) => flags.isGiven(name) && isListed(name))) return false;
   if (CLIENT_URL_FLAGS.some(isListed)) return true;
   const hasSecret = SECRET_FLAGS.some((name) => flags.isGiven(name));

@@ -49,7 +49,7 @@ export interface MemberList {
   readonly hasLeader?: boolean;
   /** See {@linkcode hasWrites}. Releases before 0.8.0 do not say. */
   readonly hasWrites?: boolean;
-  /** The responder, with the name that it was opened with. Releases before 0.9.0 do not say. */
+  /** The member that sent the list, with its configured name. Releases before 0.9.0 omit it. */
   readonly responder?: Pick<MemberRecord, "id" | "name">;
   readonly members: readonly MemberRecord[];
   /** The members that have had data. */

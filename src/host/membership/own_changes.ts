@@ -10,7 +10,7 @@ import type { Report } from "./problem_reports.ts";
 /** Members may join at the same time, and a join that was abandoned must not block the next. */
 export const LEARNERS_MAX = 8;
 
-/** A running member, and where it reports. */
+/** A running member, and the callbacks that receive its reports. */
 export interface ChangeContext {
   readonly member: Member;
   /** Aborts when the member stops. */
@@ -50,8 +50,8 @@ export async function proposeChange(
 }
 
 /**
- * The change that takes these URLs from a member that has left them, or null if none has one. The
- * member table allows a URL only once, so two members could not swap their addresses without it.
+ * Returns the change that removes these URLs from their previous owner, or null if they have none.
+ * The member table allows a URL only once, so two members could not swap addresses without it.
  *
  * @param urls Canonical URLs at which a member other than `others` was reached.
  */

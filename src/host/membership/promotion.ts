@@ -9,13 +9,13 @@ const REPORT_AFTER_MS = 15_000;
 
 /** What a joining member does next. */
 export type PromotionStep =
-  /** It is a voter. */
+  /** The member is already a voter. */
   | "done"
-  /** It waits until the cluster has its name and storage ID. */
+  /** The member waits until the cluster has stored its name and storage ID. */
   | "publish"
-  /** It waits until another learner with its name has left. */
+  /** The member waits until another learner with its name has left. */
   | "wait"
-  /** It leaves its name to another member. */
+  /** The member leaves the cluster, because another member has its name. */
   | "leave"
   | "promote";
 

@@ -1,4 +1,4 @@
-/** What a member's stored identity says about the data beside it, and about its owner. */
+/** Checks whether a member's storage starts an empty cluster, or belongs to another member. */
 import { clusterIdOf } from "../../backend/member/membership/member_id.ts";
 import type { Bootstrap } from "../../backend/member/options.ts";
 

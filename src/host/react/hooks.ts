@@ -23,7 +23,9 @@ import {
 import { rangeId } from "../../client/stores/shared_range.ts";
 import { useStore } from "./use_store.ts";
 
-/** A client that keeps its identity between renders. Without one, a hook is loading. */
+/**
+ * A hook's client, which must be the same object in each render. Without one, `isLoading` is true.
+ */
 export type OptionalClient = KvorumClient | null | undefined;
 
 const NO_VALUE = /* @__PURE__ */ loading(null);

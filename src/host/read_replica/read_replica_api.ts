@@ -121,7 +121,8 @@ export class ReadReplicaApi {
   async #range(request: RangeRequest, context: CallContext): Promise<RangeResponse> {
     const { key, rangeEnd, serializable } = request;
     const isCovered = (mayRead: MayRead) => mayRead(key, rangeEnd);
-    // Only the cluster knows which entries of a lock are overdue, so queue reads go to the cluster.
+    // Only the cluster knows whether a lock holder's lease is past its deadline, so it serves the
+    // reads of a lock's queue.
     if (request.queue === undefined && checkRangeRequest(request) === null) {
       const copy = await this.copyFor(isCovered, serializable, context);
       const response = copy && await this.readCopy(copy, async (header) => {

@@ -1,10 +1,10 @@
 import type { ExitStatus } from "./child_process.ts";
 
-/** What to run. */
+/** The program to start, with its arguments and environment. */
 export interface ProgramLine {
   readonly file: string;
   readonly args: string[];
-  /** The whole environment. */
+  /** All of the program's environment variables. */
   readonly env: Record<string, string | undefined>;
   /** Receives standard output. Without it, the program inherits that stream like the other two. */
   readonly onOutput: ((bytes: Uint8Array) => void) | undefined;

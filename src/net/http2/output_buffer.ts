@@ -9,7 +9,7 @@ export class OutputBuffer {
   bytes: Uint8Array = new Uint8Array(CAPACITY_BYTES);
   /** The number of buffered bytes. */
   length = 0;
-  /** How often the buffered bytes were taken. An offset is valid only while this is unchanged. */
+  /** How many times the buffer has been emptied. An offset is valid only until this changes. */
   takeCount = 0;
   #spare: Uint8Array | null = null;
 

@@ -9,7 +9,7 @@ const LOCAL =
   /attempt to write a readonly database|database or disk is full|unable to open database/;
 /** A remote database has refused the access token, or the account's quota is used up. */
 const REFUSED = /status[= ](40[123])\b/;
-/** Deno Deploy's message for that quota. */
+/** Deno Deploy's error message when the account's quota is used up. */
 const EXHAUSTED = /KV \w+ quota is exhausted/;
 
 /** Throws the store's error for a failed read, or another call that changes nothing. */

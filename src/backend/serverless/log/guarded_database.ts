@@ -29,7 +29,7 @@ const OUTAGE_MEMORY_MS = 2_000;
 /** A rejection is reported at most this often. */
 const WARNING_INTERVAL_MS = 60_000;
 
-/** The state of `ABANDONED_CALLS_MAX` for one kind of call. */
+/** Counts the abandoned calls of one kind, to enforce `ABANDONED_CALLS_MAX`. */
 interface Throttle {
   abandonedCount: number;
   startedMs: number;

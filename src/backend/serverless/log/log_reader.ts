@@ -15,7 +15,7 @@ const READS_IN_FLIGHT_MAX = 2;
  * applies.
  */
 const GAPS_PER_READ_MAX = 8;
-/** A read compares the log with the snapshot once this many pages have not reached the tip. */
+/** A reader that is still behind after this many log pages checks if the snapshot is cheaper. */
 const PAGES_BEFORE_COMPARING = 2;
 /** After a commit has failed, a read that takes this long shows that reads are affected too. */
 const LATE_MS = 500;
@@ -173,7 +173,8 @@ export class LogReader {
   }
 
   /**
-   * Loads the snapshot if that costs less than the log up to it. A round trip counts as one page.
+   * Loads the snapshot if that is cheaper than replaying the entries that it covers. A round trip
+   * is assumed to cost as much as one page of the log.
    */
   async #skipIfCheaper(): Promise<void> {
     const { database, engine, state, mustReplay } = this.#context;

@@ -12,7 +12,7 @@ const OVERDUE_INTERVALS = 3;
 const EARLY_INTERVALS = 1 / 4;
 /** While the database accepts no entry, an instance looks for space to free this often. */
 const FREE_INTERVAL_MS = 10_000;
-/** Callers wait at most this long for that cleanup, so a stalled one cannot delay `close`. */
+/** Callers wait at most this long for `freeSpace`, so a stalled cleanup cannot delay `close`. */
 const FREE_WAIT_MS = 1_000;
 
 /** What the schedule needs of its instance. */
@@ -35,7 +35,7 @@ export class SnapshotSchedule {
   readonly #context: ScheduleContext;
   #saving: Promise<void> | null = null;
   #freeing: Promise<void> | null = null;
-  /** Resolves when that cleanup has ended, or has run for `FREE_WAIT_MS`. */
+  /** Resolves when the cleanup of `freeSpace` has ended, or has run for `FREE_WAIT_MS`. */
   #freedOrStalled: Promise<void> | null = null;
   /** When the last search for space started, unless this instance has appended since. */
   #freedMs = -Infinity;
@@ -162,7 +162,7 @@ export class SnapshotSchedule {
         this.#failure = { error: asRequestError(error) };
         onEvent({ type: "snapshotFailed", error });
         if (mayBeFull(error)) this.freeSpace();
-        // The next snapshot needs the space.
+        // If another snapshot is due, it needs the space, so it waits for the whole cleanup.
         await (this.#isDue ? this.#freeing : this.#freedOrStalled);
       }
     }

@@ -1,9 +1,9 @@
-/** A wall clock that is set right again returns to within this of its earlier setting. */
+/** A wall clock counts as corrected if it returns to within this many ms of an earlier setting. */
 const RETURN_ERROR_MS_MAX = 2_000;
-/** The steps back that are remembered. A clock that is set back every day must not fill memory. */
+/** The most backward jumps to remember, so that a clock set back daily cannot fill memory. */
 const SETTINGS_MAX = 16;
 
-/** A setting of the wall clock that a step back has ended. */
+/** How the wall clock was set before it jumped back. */
 interface Setting {
   /** The wall clock minus the monotonic clock. */
   readonly aheadMs: number;

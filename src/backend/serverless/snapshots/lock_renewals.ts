@@ -6,7 +6,7 @@ import { messageOf } from "../../../base/error_message.ts";
 import type { LeaseId } from "../../../base/ids.ts";
 import { readSigned, seal, unseal, writeSigned } from "../entry.ts";
 
-/** The object has the name of its manifest, followed by this. */
+/** The renewals are stored under the name of their snapshot's manifest, plus this suffix. */
 export const RENEWALS_SUFFIX = "-renewals";
 
 /** The log entry that last renewed a lease, or a later one if that is unknown. */
@@ -19,7 +19,7 @@ export interface Renewal {
 /** The renewals by lease. */
 export type LockRenewals = ReadonlyMap<LeaseId, Renewal>;
 
-/** Encodes the object. */
+/** Encodes the renewals for storage. */
 export function encodeRenewals(renewals: LockRenewals): Uint8Array {
   return seal((writer) => {
     writer.varint(renewals.size);
@@ -31,7 +31,7 @@ export function encodeRenewals(renewals: LockRenewals): Uint8Array {
   });
 }
 
-/** Decodes the object. Throws if it is corrupt or needs a newer release. */
+/** Decodes stored renewals. Throws if they are corrupt or need a newer release. */
 export function decodeRenewals(bytes: Uint8Array, name: string): LockRenewals {
   try {
     return readRenewals(bytes);

@@ -128,7 +128,7 @@ export async function loadSnapshot(
   return null;
 }
 
-/** What loading a snapshot would take. */
+/** The cost of loading a snapshot. */
 interface SnapshotCost extends Pick<Position, "weight"> {
   /** The size of the segments to download. */
   readonly byteLength: number;

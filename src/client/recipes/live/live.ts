@@ -238,8 +238,8 @@ export class Live<T> extends EventTarget implements AsyncDisposable {
     try {
       return this.#toValue(keys);
     } catch (error) {
-      // Subscribers get no error, so the view would appear to be current. The error's own text may
-      // quote a value, and is not logged.
+      // Subscribers get no error, so without a warning the view would appear to be current. The
+      // warning omits the error's text, which may quote a stored value.
       if (this.#hasValue) {
         warnOnce(
           "the function of a live view threw, which ends the view; see its ended.reason, or use " +

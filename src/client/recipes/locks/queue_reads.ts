@@ -10,12 +10,12 @@ import { wholeRange } from "../../kv/large_ranges.ts";
 import { rangeRequest } from "../../kv/operation.ts";
 import { toRangeResult } from "../../kv/results.ts";
 
-/** How often a caller checks whether an overdue entry has been renewed or deleted. */
+/** How often a caller checks whether a lease past its deadline has been renewed or revoked. */
 const OVERDUE_POLL_MS = 500;
 /** The part of a deadline that is reserved for the requests after an overdue entry expires. */
 const OVERDUE_SPARE_MS = 1_000;
 
-/** Where a queue's entries are. */
+/** The key range of a lock's holders and waiters. */
 export interface QueueRange {
   /** The prefix of the entries that matter to the caller. */
   readonly prefix: string;

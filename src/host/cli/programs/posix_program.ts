@@ -105,7 +105,7 @@ export async function superviseOnPosix(
  * @returns a function that ends it, and returns the signal that had killed it, if any
  */
 function startGroupSignalDetector(terminal: Terminal): () => Promise<string | null> {
-  // Without a detector, every process gets SIGTERM.
+  // If `cat` cannot run, Ctrl-C goes undetected, so every process also gets SIGTERM.
   const report = (error: unknown): null => {
     if (Object(error).code !== "ENOENT") {
       terminal.printError(`kvorum: Cannot run cat: ${reasonOf(error)}`);

@@ -115,7 +115,10 @@ export class Watchdog implements AsyncDisposable {
     }
   }
 
-  /** Call it in the turn in which `waitUntilReady` resolves, so that no signal is dropped. */
+  /**
+   * Sets the program to guard. Call it in the event loop turn in which `waitUntilReady` resolves,
+   * so that no signal is dropped.
+   */
   setProgram(program: StartedProgram): void {
     this.#program = program;
     this.setProcesses([program.pid]);

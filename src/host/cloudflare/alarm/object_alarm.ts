@@ -231,8 +231,8 @@ export class ObjectAlarm {
     const dueMs = Math.min(this.#nextAlarmMs(), guestDueMs);
     if (this.#armedMs === null || dueMs === Infinity) return;
     const nowMs = this.#context.clock.wallMs();
-    // The platform drops a fraction, so the alarm would ring early. Setting it to the same
-    // millisecond again would then have no effect.
+    // Cloudflare drops fractions of a millisecond, so the alarm would fire early. Setting it to the
+    // same millisecond again would then have no effect.
     const atMs = Math.min(Math.ceil(Math.max(dueMs, nowMs)), nowMs + DELAY_MS_MAX);
     if (this.#armedMs <= atMs + ROUNDING_MS && this.#armedMs > nowMs - OVERDUE_MS) return;
     this.#armedMs = atMs;

@@ -170,7 +170,7 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
     if (!(atMs > 0 && atMs < Infinity)) {
       throw new TypeError(`Cannot set the alarm: expected a time after 1970, got ${atMs}`);
     }
-    // The platform keeps whole milliseconds.
+    // Cloudflare stores an alarm's time in whole milliseconds.
     this.#replace(Math.trunc(atMs));
     // Why: `transactionSync` may roll the time back. This reads it after that, and before `loading`
     // sets the platform's alarm, which an object without a store would adopt after a restart.

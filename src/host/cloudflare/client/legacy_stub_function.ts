@@ -19,17 +19,17 @@ const KEEPS_FIRST = `The request keeps its first object; ${FIX}`;
 const REQUESTS_MAX = 32;
 /** A function that returns one object this often in a row does not choose at random. */
 const DRAWS_MIN = 32;
-/** After this many calls, a function that has repeated an object has shown enough of its pool. */
+/** After this many calls, sampling may stop once the user's function has repeated an object. */
 const SAMPLE_DRAWS = 64;
-/** Tenants share few objects, so two contexts that share this many draw from one random pool. */
+/** If two async contexts share this many objects, the function picks at random, not by tenant. */
 const POOL_MIN = 8;
-/** A function that returns a new object this often in a row never repeats itself. */
+/** A function that returns this many new objects in a row is assumed never to repeat one. */
 const DRAWS_MAX = 1_024;
 
 /** The transport of `connectObject(choose)`, which checks each call against the first choice. */
 export function transportOfFunction(source: () => ObjectStub): RequestTransport {
   const choose = warnOfSecondObject(source);
-  /** The latest comes first. */
+  /** The first object of each recent request, newest first. */
   const requests: { readonly route: Route; isCurrent(): boolean }[] = [];
   return new RequestTransport(choose, (route, isCurrent) => {
     // `isCurrent` is slow for other requests, so it runs only where the object would change.

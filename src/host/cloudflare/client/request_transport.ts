@@ -19,8 +19,8 @@ import { misuseError, type ObjectStub, RenewableStub } from "./object_stub.ts";
 import { activeSpan, keepAliveFor } from "./workers_module.ts";
 
 /**
- * How many requests the client can recognise without their span. Testing one that is not the
- * current request costs an exception, so an older request gets a new transport instead.
+ * How many Worker requests the client can recognise without a tracing span. Each check of another
+ * request costs an exception, so a request older than these gets a new transport instead.
  */
 const REQUESTS_MAX = 4;
 const NO_REQUEST = "there is no request while the Worker's module loads; call it in a handler";
@@ -74,7 +74,8 @@ export class RequestTransport implements ClientTransport {
     this.#source = source;
     this.#wrap = wrap;
     try {
-      // A stub works only in the request that passes it, so that request gets its part now.
+      // A stub works only in the request that passed it, so that request's transport is created
+      // now.
       this.#currentPart();
     } catch {
       // A binding may fail in a framework's build. The first call retries, and reports the error.

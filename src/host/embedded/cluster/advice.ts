@@ -4,10 +4,10 @@
 import { formatId, type MemberId } from "../../../base/ids.ts";
 import { CloseCode, type RefusalCode } from "../../../net/peer/close_code.ts";
 
-/** The step that makes a member a new one. */
+/** Tells the operator how to start a member again as a new one. */
 export const REJOIN = "delete its storage and open it with the option join or peers";
 
-/** The steps that replace a member. */
+/** Tells the operator how to replace a member. */
 export function replacement(id: MemberId): string {
   return `call memberRemove(client, 0x${formatId(id)}n) on the cluster, then ${REJOIN}`;
 }

@@ -30,7 +30,7 @@ export interface PeerSettings {
 export class Peers {
   readonly mesh: PeerMesh;
   readonly context: ClusterContext;
-  /** These receive the events of the connections. */
+  /** The listeners for events of the peer connections. */
   readonly observers: { onEvent(event: TransportEvent): void }[] = [];
   readonly #problems: PeerProblems;
   readonly #stopped = new AbortController();

@@ -1,7 +1,7 @@
 import type { ClusterContext } from "../cluster/context.ts";
 import type { ListResponse } from "./list_request.ts";
 
-/** What the checks against a second cluster know about their member. */
+/** The member's state, for the checks that keep it from starting a second cluster. */
 export interface GuardContext extends ClusterContext {
   /** Whether the member's store has ever had a key. */
   hasWrites(): Promise<boolean>;

@@ -23,7 +23,7 @@ const CALL_MS = 5_000;
 const RETRY_MS = 250;
 /** How often a list must show lost data. The responder may not have applied the removal yet. */
 const LOST_DATA_LISTS = 8;
-/** A learner reports why it has no member list after this time. */
+/** A learner that still has no member list after this time reports the cause. */
 const REPORT_AFTER_MS = 15_000;
 /** Errors that no retry can fix. */
 const PERMANENT_CODES: readonly ErrorCode[] = [

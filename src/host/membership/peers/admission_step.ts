@@ -7,7 +7,7 @@ import { LEARNERS_MAX, releaseOf } from "../own_changes.ts";
 import { canonicalUrl } from "../peer_urls.ts";
 import { memberIdFor } from "./ids.ts";
 
-/** What the admitting member knows. */
+/** The facts from which a voter decides whether to admit a new member. */
 export interface AdmissionFacts {
   /** The member that has responded to a challenge at each of its peer URLs. */
   readonly newcomer: MemberRecord;
@@ -15,7 +15,7 @@ export interface AdmissionFacts {
   readonly members: readonly MemberRecord[];
   /** The members that were neither connected nor responding before that challenge. */
   readonly absentIds: readonly MemberId[];
-  /** The length of the admitting member's fixed list, or 0 if it has none. */
+  /** The length of the admitting member's `peers` list, or 0 if `peers` is a function. */
   readonly listLength: number;
 }
 
@@ -43,7 +43,7 @@ export function admissionStep(facts: AdmissionFacts): AdmissionStep {
     { kind: "addLearner", id, peerUrls, instanceId, learnersMax: LEARNERS_MAX };
 }
 
-/** The members whose place a newcomer takes: its namesakes, and one that was added for its URL. */
+/** The members that a joining one replaces: those with its name, and one added for its URL. */
 export function predecessorsOf(
   { name, peerUrls }: MemberRecord,
   members: readonly MemberRecord[],

@@ -26,7 +26,8 @@ export async function admit(context: RunningContext, sender: Profile): Promise<V
     if (error instanceof MemberError) return refusal(error.message);
     throw error;
   }
-  // The challenge comes last, so that a delayed request cannot remove its sender's successor.
+  // The sender is verified last. Otherwise a delayed request could remove the member that has since
+  // replaced its sender.
   const absentIds = await absentAmong(context, predecessorsOf(newcomer, members.list()));
   const problem = await challenge(context, newcomer);
   if (problem !== null) return refusal(`${problem}. Correct this member's ${wording.peerUrls}`);

@@ -3,7 +3,7 @@ import type { Obstacle } from "./entry_step.ts";
 import type { Failure } from "./exchange.ts";
 import type { Wording } from "./settings.ts";
 
-/** The recovery from a lost majority. */
+/** Tells the operator how to recover from a lost majority. */
 export function recoveryAdvice({ force }: Wording): string {
   return `If a majority has lost its data, stop the surviving members and ${force}`;
 }
@@ -13,7 +13,7 @@ export function withFailures(problem: string, failures: readonly Failure[]): str
   return [problem, ...failures.map(({ text }) => text)].join(". ");
 }
 
-/** Why an empty member waits. */
+/** Explains why a member with empty storage cannot form or join a cluster yet. */
 export function explainObstacle(
   obstacle: Obstacle,
   urls: readonly string[],

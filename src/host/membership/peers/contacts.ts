@@ -5,21 +5,21 @@ import type { Exchange, Failure } from "./exchange.ts";
 import type { Profile } from "./messages.ts";
 import type { GroupSettings } from "./settings.ts";
 
-/** The most URLs to remember beside the list, far above the size of any cluster. */
+/** The most URLs to remember besides those in `peers`. It far exceeds any cluster's size. */
 const LEARNED_MAX = 64;
-/** A survey continues without the result of a `peers` function after this time. */
+/** How long a member waits for a `peers` function before it contacts the URLs that it knows. */
 const DISCOVERY_TIMEOUT_MS = 10_000;
 
 /** The result of one request to every known URL. */
 export interface Survey {
-  /** The profiles, by the canonical URL that responded. */
+  /** Each peer's description of itself, keyed by the canonical URL that responded. */
   readonly profiles: ReadonlyMap<string, Profile>;
   readonly failures: readonly Failure[];
 }
 
 /** The URLs at which members may run: those of `peers`, and those that members have named. */
 export class Contacts {
-  /** The fixed list, canonical and sorted. Empty if a function supplies the peers. */
+  /** The URLs in `peers`, canonical and sorted. Empty if `peers` is a function. */
   readonly list: readonly string[];
   readonly #settings: GroupSettings;
   readonly #exchange: Exchange;

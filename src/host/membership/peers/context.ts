@@ -7,7 +7,7 @@ import type { Exchange } from "./exchange.ts";
 import type { OwnProfile } from "./own_profile.ts";
 import type { GroupSettings } from "./settings.ts";
 
-/** What the parts of this folder share. */
+/** The state that the modules of the `peers` protocol share. */
 export interface GroupContext extends GroupSettings {
   /** Aborts when the member stops. */
   readonly signal: AbortSignal;
@@ -16,7 +16,7 @@ export interface GroupContext extends GroupSettings {
   readonly contacts: Contacts;
 }
 
-/** The same, once the member runs. */
+/** The shared state of the `peers` protocol, plus the running member. */
 export interface RunningContext extends GroupContext {
   readonly member: Member;
   readonly identity: MemberIdentity;

@@ -84,7 +84,7 @@ export class Entrance {
     while (true) {
       const survey = await contacts.survey(own.profile());
       signal.throwIfAborted();
-      // A function may return members that do not exist yet, and never proves that it shows all.
+      // A `peers` function may list members that do not exist yet, and may omit others.
       const failures = contacts.list.length > 0 ? survey.failures : [];
       const rivals = [...survey.profiles]
         .filter(([, peer]) => peer.state !== "empty" && peer.clusterId !== identity.clusterId)

@@ -22,7 +22,7 @@ export type Obstacle =
   | "two clusters"
   /** A peer is about to start a restored or created cluster. */
   | "prepared"
-  /** A function supplies the peers, and it may show only some. */
+  /** `peers` is a function, whose list may be incomplete, so the member must not form a cluster. */
   | "discovery"
   | "not listed"
   | "other list"
@@ -78,7 +78,7 @@ function formStep(own: Profile, listed: readonly Peer[]): EntryStep {
 }
 
 function joinStep(own: Profile, members: readonly Peer[]): EntryStep {
-  // A member that a forced cluster has dropped may still run, but it has no leader.
+  // A member that `forceNewCluster` has dropped may still run, but it has no leader.
   const led = members.filter(({ leader }) => leader !== NO_MEMBER);
   const candidates = led.length > 0 ? led : members;
   const { clusterId } = candidates[0];

@@ -20,17 +20,17 @@ import type { GroupSettings } from "./settings.ts";
 
 const VERSION = "kvorum-peers/1";
 const CHALLENGE_BYTES = 16;
-/** A profile with a hundred members is a tenth of this. */
+/** The size limit of a message: ten times what a cluster of a hundred members needs. */
 const REQUEST_LENGTH_MAX = 262_144;
-/** An admission waits for two requests of its own and for a membership change. */
+/** The timeout of a request to join. Its receiver awaits two requests and a membership change. */
 const TIMEOUTS_MS = { profile: LIST_TIMEOUT_MS, admit: 15_000 } as const;
 
-/** Why a URL gave no message. */
+/** Why a request to a peer URL got no valid response. */
 export interface Failure {
   readonly kind: "failed";
   /** The dialled URL and the cause. */
   readonly text: string;
-  /** Whether only an operator can fix it. */
+  /** Whether the failure lasts until an operator fixes it. */
   readonly isPermanent: boolean;
 }
 

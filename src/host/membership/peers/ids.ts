@@ -6,8 +6,8 @@ import { sha256 } from "../../../base/sha256.ts";
 import { encodeUtf8 } from "../../../base/utf8.ts";
 
 /**
- * Safety: the ID follows from the storage, so an emptied member never takes the ID under which it
- * has voted. It also identifies the name of a learner that has not published one yet.
+ * Derives a member's ID from its name and storage, so the ID also identifies a learner that has not
+ * published its name. Safety: a member with erased storage never reuses an ID that has voted.
  */
 export function memberIdFor(name: string, storageId: Uint8Array): MemberId {
   return idOf(["member", name, toHex(storageId)]);

@@ -14,9 +14,9 @@ import {
 export const NO_CLUSTER: ClusterId = 0n;
 
 const STATES = [
-  // Its storage belongs to no cluster.
+  // The process's storage belongs to no cluster.
   "empty",
-  // Its storage holds a new one-member cluster, as after a restore, which has not started.
+  // The storage holds a new one-member cluster that has not started, as after a restore.
   "prepared",
   "member",
 ] as const;
@@ -24,24 +24,24 @@ const STATES = [
 const KINDS = [
   // Requests the receiver's profile, or responds with it.
   "profile",
-  // Requests that the receiver's cluster add the sender. One of the rest is the response.
+  // Requests that the receiver's cluster add the sender. The kinds below are its responses.
   "admit",
   "admitted",
-  // The cluster made one change for the sender, which requests the next at once.
+  // The cluster made one membership change for the sender, which repeats its request at once.
   "progress",
   // The sender's ID has been in use, so its storage is an old copy and needs a new key.
   "used",
   "refused",
 ] as const;
 
-/** What a process says about itself. */
+/** The description of itself that a process sends to its peers. */
 export interface Profile {
   readonly state: typeof STATES[number];
-  /** Its ID and storage ID, with the name and the peer URLs of its options. */
+  /** The process's member ID and storage ID, and its configured name and peer URLs. */
   readonly self: MemberRecord;
-  /** Its cluster. For an empty member, the cluster that it is willing to form or join. */
+  /** The ID of the process's cluster or, with empty storage, of the one it would form or join. */
   readonly clusterId: ClusterId;
-  /** Its fixed list, canonical and sorted. Empty if a function supplies its peers. */
+  /** The URLs in the process's `peers`, canonical and sorted. Empty if `peers` is a function. */
   readonly list: readonly string[];
   /** The highest feature level that its release supports. */
   readonly levelMax: number;
@@ -49,7 +49,7 @@ export interface Profile {
   /** The applied index that `members` reflects. */
   readonly index: number;
   readonly members: readonly MemberRecord[];
-  /** If it is a founder: all founders, with the storage IDs of those that have started. */
+  /** The cluster's initial members, if this is one of them. Those that started have storage IDs. */
   readonly founders: readonly MemberRecord[];
 }
 

@@ -10,7 +10,7 @@ import { canonicalUrl } from "../peer_urls.ts";
 import type { Profile } from "./messages.ts";
 import type { GroupSettings } from "./settings.ts";
 
-/** What this process says about itself. It says nothing until it has read its storage. */
+/** Describes this process to its peers, once it has read its storage. */
 export class OwnProfile {
   readonly #name: string;
   readonly #peerUrls: readonly string[];

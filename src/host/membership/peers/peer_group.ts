@@ -31,7 +31,7 @@ import type { Message, Profile } from "./messages.ts";
 import { OwnProfile } from "./own_profile.ts";
 import type { GroupSettings } from "./settings.ts";
 
-/** How often a member compares its peer URLs with the stored ones, which a peer may release. */
+/** How often a member checks that the cluster still has its peer URLs, which a peer may remove. */
 const URL_CHECK_MS = 2_000;
 /** How often a new voter checks whether its peers have applied its promotion. */
 const PROMOTION_CHECK_MS = 100;

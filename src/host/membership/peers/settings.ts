@@ -9,17 +9,17 @@ export interface Wording {
   readonly peers: string;
   readonly peerUrls: string;
   readonly peerSecret: string;
-  /** The step that makes a survivor the only member of a new cluster. */
+  /** Tells the operator how to make a survivor the only member of a new cluster. */
   readonly force: string;
 }
 
-/** What a host gives to this folder. */
+/** The settings that a server or an embedded member passes to the `peers` protocol. */
 export interface GroupSettings {
   readonly name: string;
   readonly peerUrls: readonly string[];
   /** A fixed list of peer URLs, or a function that discovers some. */
   readonly peers: readonly string[] | (() => readonly string[] | Promise<readonly string[]>);
-  /** Null only if TLS authenticates the peers in both directions. */
+  /** The peers' shared secret. Null only if mutual TLS authenticates them. */
   readonly secret: PeerSecret | null;
   readonly clock: Clock;
   readonly prng: Prng;

@@ -36,7 +36,7 @@ const AUDIT_CALLS = {
   update: "Cluster/MemberUpdate",
 } as const;
 
-/** The group of a member with `--peers`, or null without the flag. */
+/** Sets up automatic membership for a member with `--peers`. Returns null without the flag. */
 export function peerGroupOf(
   options: ServeOptions,
   logger: Logger,

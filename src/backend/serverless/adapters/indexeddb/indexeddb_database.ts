@@ -75,8 +75,9 @@ class IndexedDbDatabase implements TracksTabs {
   async read(index: number): Promise<TabsTail> {
     const quiet = this.#quietTail;
     if (quiet?.tip?.index === index - 1) {
-      // An unchanged tip proves that there is no new entry, which saves two requests. New mail is
-      // found after the next append, and its sender keeps trying meanwhile.
+      // If the log's last entry is unchanged, there is no new one, which saves two requests. Writes
+      // that other tabs have posted are found after the next append, and those tabs retry
+      // meanwhile.
       const [tip, abandonedLeases] = await this.#readTip();
       const isSame = tip.index === quiet.tip.index && tip.entryId === quiet.tip.entryId;
       if (isSame && tip.isAtomic) return { ...quiet, abandonedLeases };

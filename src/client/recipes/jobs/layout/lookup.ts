@@ -19,7 +19,8 @@ import { findUnhintedRecord } from "./legacy_lookup.ts";
 import { infoOf, type JobInfo, type JobState } from "./states.ts";
 
 /**
- * Dead letters with one `jobId` that a lookup tries. Releases before 0.5 leave stale hints.
+ * The most dead letters that a lookup tries for one `jobId`. It may need several, because releases
+ * before 0.5 leave stale `.failed` keys.
  */
 const FAILED_HINTS_MAX = 8;
 

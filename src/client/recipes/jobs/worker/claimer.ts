@@ -1,4 +1,4 @@
-/** What a worker and its claimer exchange. */
+/** The types that a worker shares with its claimer, which sends the requests that claim jobs. */
 import type { StoredJob } from "../layout/keys.ts";
 import type { Outcome } from "./outcomes.ts";
 
@@ -29,7 +29,7 @@ export interface QueueStatus {
   readonly needsRecovery: boolean;
   /** Whether it has left jobs to claim. */
   readonly hasJobs: boolean;
-  /** The first records that wait for an attempt, if the round has read them. */
+  /** The first delayed jobs and pending retries, if the last request has read them. */
   readonly retries: readonly StoredJob[];
   /** When the first retry or delayed job is due, by the wall clock. Infinity if there is none. */
   readonly dueMs: number;
@@ -78,6 +78,6 @@ export interface IdleWatch {
 export interface IdleState {
   readonly dueMs: number;
   readonly watch: IdleWatch;
-  /** Whether the session that leaves this state has claimed any job. */
+  /** Whether the session that has just ended claimed any job. */
   readonly hasClaimed?: boolean;
 }

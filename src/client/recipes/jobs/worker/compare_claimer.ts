@@ -38,8 +38,9 @@ const ALTERNATIVES = 3;
  */
 const LOOKAHEAD_GROWTH = 2;
 /**
- * The factor by the choice that the claim got. The first shows no competitor, and halves the
- * lookahead in about seven rounds. The second shows a harmless one, and halves it in about 35.
+ * Shrinks the lookahead when a claim wins its first or second candidate job. Winning the first
+ * shows no competing worker, and halves the lookahead in about seven rounds. Winning the second
+ * shows a harmless competitor, and halves it in about 35.
  */
 const LOOKAHEAD_DECAY = [0.9, 0.98];
 /** After a lost claim, candidates per competing write. A random one is then free 3 times in 4. */

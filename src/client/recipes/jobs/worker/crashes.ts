@@ -27,13 +27,13 @@ export function recoveryOf(record: JobRecord, attemptsMax: number): Recovery | n
   return hasReachedHandler && crashedAttempt >= attemptsMax ? "exhausted" : "isolate";
 }
 
-/** Where no other job may run beside one: in its own worker, or in all workers of its client. */
+/** How far a job is isolated: from the other jobs of its worker, or from all of its client's. */
 export type Scope = "worker" | "client";
 
 /** After this many crashes of unknown cause, the client's other queues pause while a job runs. */
 const SHARED_CRASHES_MAX = 3;
 
-/** Where a claimed job must run alone, if at all. */
+/** Returns the scope in which a claimed job must run alone, if it must. */
 export function scopeOf(record: JobRecord, attemptsMax: number): Scope | null {
   if (recoveryOf(record, attemptsMax) !== "isolate") return null;
   return (record.sharedCrashes ?? 0) < SHARED_CRASHES_MAX ? "worker" : "client";

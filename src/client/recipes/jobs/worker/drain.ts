@@ -9,7 +9,7 @@ import type { Scope } from "./crashes.ts";
 export interface Drain {
   readonly id: string;
   readonly scope: Scope;
-  /** By the monotonic clock. */
+  /** When the drain started, by the monotonic clock. */
   readonly startedMs: number;
   hasKey?: boolean;
   /** The revision of the job's record at the last step. */
@@ -34,7 +34,8 @@ export async function continueDrain(
   const job = await despiteCompaction(() =>
     findJob(session.client, keys, drain, untilLost(session))
   );
-  // A busy worker claims the job only to return it, so a claim must last two steps to be a start.
+  // A busy worker may claim the job and return it at once. The job therefore counts as started only
+  // if two consecutive checks see the same claim.
   const hasStarted = job?.place === "active"
     ? job.kv.modRevision === drain.seenRevision
     : job?.place !== "retry" || job.record.crashedAttempt !== job.record.attempts;

@@ -53,7 +53,7 @@ export interface View extends Pick<QueueStatus, "revision" | "isScanned" | "need
 /** Reads to send with a request. */
 export interface HeadRead {
   readonly operations: readonly Operation<unknown>[];
-  /** Replaces the view. */
+  /** Replaces the worker's view of the queue with the results of `operations`. */
   apply(revision: number, results: readonly unknown[]): Promise<void>;
 }
 

@@ -55,7 +55,10 @@ export async function attemptInIsolation(
   return { ...outcome, claim: { ...started, record } };
 }
 
-/** A crash after this record counts against the job, unless another queue may have caused it. */
+/**
+ * Records that a job starts alone. A later crash is then blamed on this job, unless a job of
+ * another queue may have caused it.
+ */
 async function recordStart(
   session: Session,
   keys: JobKeys,

@@ -32,7 +32,10 @@ import { JobWait } from "./wait.ts";
 
 /** After the store has rejected `Next`, a worker tries it again this much later. */
 const FALLBACK_MS = 60_000;
-/** Rounds by comparison after a blocked `Next`. They double while `Next` keeps taking no job. */
+/**
+ * How many rounds use `CompareClaimer` after `Next` meets a job that it cannot claim. The number
+ * doubles while `Next` keeps claiming nothing.
+ */
 const COMPARE_ROUNDS_MIN = 2;
 const COMPARE_ROUNDS_MAX = 64;
 /** Wake-ups in a row that may yield no job before a worker delays its next `Wait`. */

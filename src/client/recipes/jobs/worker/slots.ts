@@ -33,12 +33,12 @@ export class JobSlots {
     return this.#group.size > 1;
   }
 
-  /** Whether no job runs in a scope. */
+  /** Whether no job is running in this worker or, for the scope "client", in the whole client. */
   isEmpty(scope: Scope): boolean {
     return [...scope === "client" ? this.#group : [this]].every((it) => it.#running.size === 0);
   }
 
-  /** Keeps further jobs from starting in a scope, for one that must run alone. Null ends that. */
+  /** Stops new jobs from starting in `scope`, so that one can run alone. Null allows them again. */
   reserve(scope: Scope | null): void {
     this.#reserved = scope;
     for (const slots of this.#group) slots.wake();

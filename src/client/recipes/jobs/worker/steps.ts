@@ -10,7 +10,9 @@ export const HOLD_OFF = { minMs: 50, maxMs: 1_000 };
  * A worker that has sent no request for this long ends its session, and so stops renewing a lease.
  */
 const IDLE_MS = 2_000;
-/** A worker that drains checks this often whether the job still needs it. */
+/**
+ * A worker that makes room for a job to run alone checks this often whether the job still waits.
+ */
 const DRAIN_MS = 1_000;
 /**
  * With `untilEmpty`, a worker stops waiting for items that others are copying after so many rounds.
@@ -57,7 +59,7 @@ export interface Situation {
   readonly untilEmpty: boolean;
   /** Whether a job that has replaced one of this worker's is still postponed. */
   readonly awaitsSuccessor: boolean;
-  /** When the last job that the worker has returned for lack of room is due, by the wall clock. */
+  /** The wall-clock due time of the last job that the worker was too busy to run, and returned. */
   readonly delayedUntilMs: number;
   readonly status: QueueStatus | null;
   readonly watch: Omit<IdleWatch, "failure" | "wake" | "read" | "close"> | null;

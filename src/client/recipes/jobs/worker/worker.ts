@@ -37,11 +37,14 @@ import { withItem } from "./value.ts";
 const WATCHED_ROUNDS_MAX = 16;
 /** After this many rounds in a row with an unknown outcome, the worker ends its session. */
 const UNKNOWN_ROUNDS_MAX = 3;
-/** The store may apply such a round late, so the worker looks for its claims this often. */
+/** A request with an unknown outcome may claim jobs late, so the worker checks this often. */
 const LOST_CLAIMS_INTERVAL_MS = 10_000;
 /** A busy worker delays the isolated jobs that it returns, or it would claim them again at once. */
 const RETURN_DELAY_MS = 500;
-/** The hold-off of that worker. It exceeds `HOLD_OFF`, so an idle worker claims the job first. */
+/**
+ * How long a busy worker leaves jobs to others after it has returned one. This exceeds `HOLD_OFF`,
+ * so an idle worker claims the returned job first.
+ */
 const YIELD_MS = 2_000;
 /**
  * A running job may await a queue that a drain has paused, and the drain would then never end. So a
@@ -88,12 +91,12 @@ export class JobWorker {
   #lastRoundAtMs = 0;
   /** The jobs that it has run, and whose successors are still postponed for them. */
   #predecessors: readonly string[] = [];
-  /** When the last job that it has returned for lack of room is due, by the wall clock. */
+  /** The wall-clock due time of the last job that this worker was too busy to run, and returned. */
   #delayedUntilMs = -Infinity;
   #drain: Drain | null = null;
   #mayDrainAtMs = -Infinity;
   #clientDrainMs = CLIENT_DRAIN_MS;
-  /** A crash leaves many isolated jobs in a row, so after such a job a round claims only one. */
+  /** The most jobs per claim. It is 1 after a job that must run alone, as a crash leaves many. */
   #claimsMax = Infinity;
 
   /** @param signal Aborts when the session is lost or the worker is stopped. */
@@ -212,7 +215,7 @@ export class JobWorker {
       isEnding,
     };
     try {
-      // A drain claims no job, so it needs this request only to record outcomes.
+      // A worker that is making room for a job claims no others, so it only sends outcomes.
       const isNeeded = this.#drain === null || this.#outcomes.length > 0;
       if (!isNeeded) claimer.reset();
       const claims = isNeeded ? await asOperation("claim jobs", () => claimer.send(round)) : [];
