@@ -1,5 +1,5 @@
 /** What differs between browser engines: whether a failed request undoes its transaction. */
-import { assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertMatch } from "@std/assert";
 import { ChromiumPage } from "../../../support/chromium.ts";
 import { Firefox } from "../../../support/firefox.ts";
 import { lacks } from "../../../support/programs.ts";
@@ -31,15 +31,20 @@ for (const { name, ignore, start } of ENGINES) {
     await inPage(tab, "globalThis.errors = []; onerror = (message) => errors.push(message);");
 
     await t.step("it passes the adapter suite", async () => {
-      const failures = await inPage(
+      const count = await inPage(
         tab,
-        `const tests = [], failures = [];
+        `globalThis.tests = [];
         const connect = (name) => kvorum.indexedDbDatabase({ name });
         kvorum.sharedDatabaseSuite("IndexedDB", connect, (...test) => tests.push(test));
-        for (const [title, run] of tests) await run().catch((e) => failures.push(title + ": " + e));
-        return tests.length > 10 ? failures : null;`,
+        return tests.length;`,
       );
-      assertEquals(failures, []);
+      assert(count > 10);
+      // One call per check, because the driver's time limit applies to each call.
+      for (let i = 0; i < count; i++) {
+        const check = `const [title, run] = tests[${i}];
+          return await run().then(() => "", (error) => title + ": " + error);`;
+        assertEquals(await inPage(tab, check), "");
+      }
     });
 
     await t.step("one of two stores wins a race, and both read its value", async () => {
