@@ -3,7 +3,7 @@ import { KvorumError } from "../errors.ts";
 import { aborted } from "../recipes/wait.ts";
 import type { ConnectionState } from "../transport/connection_status.ts";
 import { type LiveStore, TaskStore } from "./live_store.ts";
-import { UPSTREAM_EVENT, upstreamStateOf } from "./upstream.ts";
+import { UPSTREAM_EVENT, upstreamOf } from "./upstream.ts";
 
 /**
  * Returns a store of a client's connection to its cluster. For a browser replica, that is the
@@ -26,12 +26,14 @@ export function connectionStore(client: KvorumClient): LiveStore<ConnectionState
   const { clock, status } = client;
   return new TaskStore<ConnectionState>(clock, "connecting", (set, signal) => {
     let reported: ConnectionState = "connecting";
+    let reportedRefusal: Error | null = null;
     const report = () => {
       const value = stateOf(client);
-      if (value === reported) return;
-      reported = value;
+      const refusal = upstreamOf(status)?.refusal ?? null;
+      if (value === reported && refusal === reportedRefusal) return;
+      [reported, reportedRefusal] = [value, refusal];
       const error = value === "lost"
-        ? new KvorumError("UNAVAILABLE", status.reason)
+        ? refusal ?? new KvorumError("UNAVAILABLE", status.reason)
         : status.failure;
       set({ value, isLoading: value === "connecting", error });
     };
@@ -48,5 +50,5 @@ function stateOf({ status, transport }: KvorumClient): ConnectionState {
   // An in-process transport has no status.
   if (transport.status === undefined) return "connected";
   const isFailover = status.state === "connecting" && status.address !== "";
-  return upstreamStateOf(status) ?? (isFailover ? "connected" : status.state);
+  return upstreamOf(status)?.state ?? (isFailover ? "connected" : status.state);
 }

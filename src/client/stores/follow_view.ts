@@ -6,6 +6,7 @@ import { isTransient } from "../recipes/sessions/hold.ts";
 import { aborted } from "../recipes/wait.ts";
 import { withSignals } from "../calls/signals.ts";
 import { loading, type SetState, settled } from "./live_store.ts";
+import { UPSTREAM_EVENT, upstreamOf } from "./upstream.ts";
 
 /** A live view as the source of a store. */
 interface ViewSource<T> {
@@ -43,12 +44,19 @@ export async function followView<T>(
 
 /** Reports each value until the signal aborts. It throws if the view ends before that. */
 async function reportValues<T>(
-  status: EventTarget,
+  status: KvorumClient["status"],
   live: Live<T>,
   { empty, set }: ViewSource<T>,
   signal: AbortSignal,
 ): Promise<void> {
-  const report = () => set(live.hasValue ? settled(live.value) : loading(empty));
+  const report = () => {
+    if (live.hasValue) return set(settled(live.value));
+    const refusal = upstreamOf(status)?.refusal;
+    set(refusal ? settled(empty, refusal) : loading(empty));
+  };
+  // The view of a refused replica waits for a worker, so it reports no error itself.
+  const onUpstream = () => upstreamOf(status)?.refusal && report();
+  status.addEventListener(UPSTREAM_EVENT, onUpstream);
   const onUserLeaving = () => set(loading(empty), { isSilent: true });
   status.addEventListener(USER_LEAVING_EVENT, onUserLeaving);
   live.subscribe(report);
@@ -58,6 +66,7 @@ async function reportValues<T>(
     live.ended.throwIfAborted();
   } finally {
     status.removeEventListener(USER_LEAVING_EVENT, onUserLeaving);
+    status.removeEventListener(UPSTREAM_EVENT, onUpstream);
     await live.close();
   }
 }

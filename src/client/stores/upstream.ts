@@ -7,16 +7,24 @@ import type { ConnectionState, ConnectionStatus } from "../transport/connection_
 /** The event that a status dispatches when its upstream state changes. */
 export const UPSTREAM_EVENT = "upstream";
 
-const states = /* @__PURE__ */ new WeakMap<ConnectionStatus, ConnectionState>();
+/** The worker's connection to the cluster. */
+export interface Upstream {
+  readonly state: ConnectionState;
+  /** Why the cluster does not let a worker open for the current user, or null. */
+  readonly refusal: Error | null;
+}
+
+const upstreams = /* @__PURE__ */ new WeakMap<ConnectionStatus, Upstream>();
 
 /** Records the state of the worker's connection to the cluster. */
-export function setUpstreamState(status: ConnectionStatus, state: ConnectionState): void {
-  if (states.get(status) === state) return;
-  states.set(status, state);
+export function setUpstream(status: ConnectionStatus, upstream: Upstream): void {
+  const last = upstreams.get(status);
+  if (last?.state === upstream.state && last.refusal?.message === upstream.refusal?.message) return;
+  upstreams.set(status, upstream);
   status.dispatchEvent(new Event(UPSTREAM_EVENT));
 }
 
-/** Returns the state of the worker's connection, or undefined for a directly connected client. */
-export function upstreamStateOf(status: ConnectionStatus): ConnectionState | undefined {
-  return states.get(status);
+/** Returns the worker's connection, or undefined for a directly connected client. */
+export function upstreamOf(status: ConnectionStatus): Upstream | undefined {
+  return upstreams.get(status);
 }

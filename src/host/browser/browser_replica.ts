@@ -6,7 +6,7 @@ import { KvorumClient } from "../../client/client.ts";
 import { KvorumError } from "../../client/errors.ts";
 import { pause } from "../../platform/wait.ts";
 import { USER_LEAVING_EVENT } from "../../client/recipes/live/live.ts";
-import { setUpstreamState } from "../../client/stores/upstream.ts";
+import { setUpstream } from "../../client/stores/upstream.ts";
 import type { ConnectionState } from "../../client/transport/connection_status.ts";
 import { abortable } from "../../platform/abortable.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
@@ -246,7 +246,8 @@ export class BrowserReplica implements AsyncDisposable {
     const isRefusal = error instanceof KvorumError && toJoinError(error).reason === "refused";
     // Safety: the user's session may have ended while the page was suspended.
     if (isRefusal && this.#wasSuspended) this.client.status.userChanged();
-    this.#setStatus(emptyStatus(isRefusal ? "refused" : "catching up", error.message), "");
+    if (isRefusal) this.#setStatus(emptyStatus("refused", error.message), "", error);
+    else this.#setStatus(emptyStatus("catching up", error.message), "");
     if (!(error instanceof KvorumError)) this.#options.onError(error);
   }
 
@@ -294,7 +295,7 @@ export class BrowserReplica implements AsyncDisposable {
     this.#setStatus(emptyStatus("closed", SIGNED_OUT), "");
   }
 
-  #setStatus(status: WorkerStatus, holder: string): void {
+  #setStatus(status: WorkerStatus, holder: string, refusal: Error | null = null): void {
     this.#status = status;
     this.#statusAtMs = PLATFORM_CLOCK.nowMs();
     if (holder !== this.#holder) {
@@ -309,7 +310,7 @@ export class BrowserReplica implements AsyncDisposable {
     this.client.status.servedBy(status.clusterId);
     if (status.state === "live") this.#notLiveSinceMs = null;
     else this.#notLiveSinceMs ??= this.#statusAtMs;
-    setUpstreamState(this.client.status, this.#upstreamState());
+    setUpstream(this.client.status, { state: this.#upstreamState(), refusal });
     try {
       if (this.#isOpen) this.#options.onStatus?.(this.status);
     } catch (error) {

@@ -1,4 +1,5 @@
 import { assertEquals, assertInstanceOf, assertStrictEquals } from "@std/assert";
+import { getEventListeners } from "node:events";
 import { z } from "zod";
 import { MemberError } from "../../../src/backend/errors.ts";
 import { authEnable, SessionLostError, Users } from "../../../src/client/mod.ts";
@@ -10,6 +11,7 @@ import {
   lockStore,
   presenceStore,
 } from "../../../src/client/stores/mod.ts";
+import { setUpstream } from "../../../src/client/stores/upstream.ts";
 import { TestCluster } from "../../../src/testing/mod.ts";
 import { countBelow, turn, until, withClient } from "../recipes/fixture.ts";
 import { countStreams } from "./count_streams.ts";
@@ -85,6 +87,41 @@ Deno.test("stores drop a leaving user's data at once, and notify after the sign-
     assertEquals(shown.map(({ renders }) => renders), [1, 1, 1]);
     client.status.userChanged();
     assertEquals(shown.map(({ value }) => value), [[], null, []]);
+  }));
+
+Deno.test("presenceStore() does not notify when an update ends during a sign-out", () =>
+  withClient(async ({ client }) => {
+    const store = presenceStore(client, "room", 1);
+    using room = mount(store);
+    await until(() => !room.isLoading);
+    // The server refuses this update, so no watch event follows it.
+    store.update("x".repeat(2_000_000));
+    client.status.dispatchEvent(new Event(USER_LEAVING_EVENT));
+    await client.put("a", "1");
+    await turn();
+    assertEquals(room.renders, 1);
+  }));
+
+Deno.test("lockStore() is loading again after its last subscriber has left", () =>
+  withClient(async ({ client }) => {
+    const store = lockStore(client, "lock");
+    using holder = mount(store);
+    await until(() => holder.value !== null);
+    holder.unmount();
+    using next = mount(lockStore(client, "lock"));
+    await until(() => next.value !== null);
+    await turn();
+    assertEquals(store.getSnapshot(), { value: null, isLoading: true, error: null });
+  }));
+
+Deno.test("listStore() removes its sign-out listeners with its last subscriber", () =>
+  withClient(async ({ client }) => {
+    const count = () => getEventListeners(client.status, USER_LEAVING_EVENT).length;
+    using list = mount(listStore(client, "a"));
+    await until(() => !list.isLoading);
+    list.unmount();
+    await turn();
+    assertEquals(count(), 0);
   }));
 
 Deno.test("keyStore() does not notify when the same value is written again", () =>
@@ -182,3 +219,15 @@ Deno.test("A refused store reports the cause, and loads after the next connectio
   await turn();
   assertEquals(connection.value, "closed");
 });
+
+Deno.test("stores report that the cluster refuses a replica's new user", () =>
+  withClient(async ({ client }) => {
+    await client.put("a", "1");
+    using key = mount(keyStore(client, "a"));
+    await until(() => key.value === 1);
+    const refusal = new Error("permission denied");
+    client.status.userChanged();
+    setUpstream(client.status, { state: "lost", refusal });
+    assertEquals([key.value, key.isLoading, key.error], [null, false, refusal]);
+    await until(() => key.value === 1 && key.error === null);
+  }));
