@@ -396,3 +396,49 @@ Deno.test("a worker that has lost a race reads the queue before it opens another
     await new Queue(client, "q").enqueue("job");
     await until(async () => (await pass(100), worker.started.length === 1));
   }));
+
+Deno.test("a drain ends when its job is rescheduled, and does not start the job early", () =>
+  withEachClaimer(async (fixture) => {
+    const { client, pass } = fixture;
+    await using busy = await interruptBesideBusyWorkers(fixture);
+    await until(() => busy.queue.reschedule({ id: busy.id }, { delayMs: 3_600_000 }));
+    for (const worker of busy.workers) worker.finish("long");
+    await until(async () => (await pass(100), await client.get("__q/.drain") === null));
+    await pass(2_000);
+    assertEquals(busy.workers.map(({ started }) => started.length), [2, 2]);
+  }));
+
+Deno.test("a busy worker keeps working while another holds the drain key", () =>
+  withEachClaimer(async (fixture) => {
+    await using busy = await interruptBesideBusyWorkers(fixture);
+    const passTenSeconds = async () => {
+      for (let i = 0; i < 20; i++) await fixture.pass(500);
+    };
+    await passTenSeconds();
+    await busy.queue.enqueue("late");
+    await passTenSeconds();
+    assert(busy.workers.some(({ started }) => started.includes("late 1")));
+  }));
+
+Deno.test("a drain that loses its claim acquires the drain key again", () =>
+  withEachClaimer(async (fixture) => {
+    const { client, connect, pass } = fixture;
+    await new PriorityQueue(client, "q").enqueue("victim", 1);
+    await crash(fixture);
+    await new PriorityQueue(client, "q").enqueue("long", 0);
+    const process = connect();
+    await using worker = startWorker(process, PAIRS);
+    await until(async () => (await pass(100), await client.get("__q/.drain") !== null));
+    let [claims, acquisitions] = [0, 0];
+    intercept(process, async (_method, request, send) => {
+      if (puts(request, "__q/.drain")) acquisitions++;
+      if (puts(request, "__q/hands/") && claims++ === 0) {
+        const { kvs: [{ key, value }] } = await client.range({ prefix: "__q/.retry/" });
+        await client.put(key, value);
+      }
+      return send();
+    });
+    worker.finish("long");
+    await until(async () => (await pass(100), worker.started.length === 2));
+    assertEquals(acquisitions, 1);
+  }));

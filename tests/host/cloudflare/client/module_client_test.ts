@@ -23,6 +23,11 @@ Deno.test("connectObject() outlives a request", { ignore }, async (t) => {
     await until(async () => await act("countSteps") === 16);
   });
 
+  await t.step("such a write finishes although its request closes no client", async () => {
+    await act("forgetAlone");
+    await until(() => act("hasAlone"));
+  });
+
   await t.step("close() lets each kind of such a write finish", async () => {
     assertEquals(await act("closeDuringWrites"), {
       requeue: true,

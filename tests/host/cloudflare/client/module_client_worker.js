@@ -95,6 +95,10 @@ const ACTIONS = {
     }
     return results;
   },
+  forgetAlone() {
+    transact(shared, (memory) => scheduler.wait(200).then(() => memory.put("alone", "")));
+  },
+  hasAlone: async () => await shared.get("alone") !== null,
   failUnawaited() {
     transact(shared, () => shared.get("k").then(() => Promise.reject(new Error("unawaited"))));
   },

@@ -81,6 +81,8 @@ export interface JobRecord {
   readonly after?: string | undefined;
   /** How often a worker has postponed it for that reason. */
   readonly postponed?: number | undefined;
+  /** The due time with which a busy worker last returned it. A drain may skip only that delay. */
+  readonly returnedUntilMs?: number | undefined;
   /** The producer's tracing context. */
   readonly trace?: TraceHeaders | undefined;
   /** Of a dead letter: the stack of its last error. */

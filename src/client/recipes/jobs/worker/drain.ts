@@ -40,10 +40,13 @@ export async function continueDrain(
     ? job.kv.modRevision === drain.seenRevision
     : job?.place !== "retry" || job.record.crashedAttempt !== job.record.attempts;
   drain.seenRevision = job?.kv.modRevision;
-  if (!hasStarted && !(isEmpty && job?.place === "retry")) return "waiting";
+  const isRescheduled = job?.place === "retry" && job.state === "delayed" &&
+    keys.dueMsOf(job.kv) !== job.record.returnedUntilMs;
+  const isOver = hasStarted || isRescheduled;
+  if (!isOver && !(isEmpty && job?.place === "retry")) return "waiting";
   drain.hasKey = false;
   await releaseDrain(session, keys);
-  if (hasStarted) return [];
+  if (isOver) return [];
   const claim = await claimOne(session, keys, { ...job!, state: "retry", hasValue: false });
   return claim === null ? "waiting" : [claim];
 }

@@ -290,7 +290,7 @@ export class JobWorker {
       if (this.#slots.free === 0) this.#outcomes.push({ type: "released", claim });
       else if (scope === null || this.#isEmpty(scope)) this.#start(claim, scope);
       else {
-        const record = withoutAttempt(claim.record);
+        const record = { ...withoutAttempt(claim.record), returnedUntilMs: dueMs };
         this.#delayedUntilMs = dueMs;
         this.#outcomes.push({ type: "retry", claim: { ...claim, record }, dueMs });
         const startedMs = clock.nowMs();
