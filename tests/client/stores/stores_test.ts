@@ -221,7 +221,7 @@ Deno.test("A refused store reports the cause, and loads after the next connectio
 });
 
 Deno.test("stores report that the cluster refuses a replica's new user", () =>
-  withClient(async ({ client }) => {
+  withClient(async ({ client, pass }) => {
     await client.put("a", "1");
     using key = mount(keyStore(client, "a"));
     await until(() => key.value === 1);
@@ -229,5 +229,8 @@ Deno.test("stores report that the cluster refuses a replica's new user", () =>
     client.status.userChanged();
     setUpstream(client.status, { state: "lost", refusal });
     assertEquals([key.value, key.isLoading, key.error], [null, false, refusal]);
-    await until(() => key.value === 1 && key.error === null);
+    await until(async () => {
+      await pass(100);
+      return key.value === 1 && key.error === null;
+    });
   }));
