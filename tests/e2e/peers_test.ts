@@ -224,6 +224,23 @@ Deno.test("ETCD_PEERS is ignored where it holds the endpoints of clients", async
   assertEquals((await parse("http://b:2380", peerUrl, secret)).peers, ["http://b:2380"]);
 });
 
+Deno.test("an empty server refuses an ETCD_PEERS that lists client URLs by mistake", async () => {
+  const [clientUrl, peerUrl, otherUrl] = freePorts(3).map((port) => `http://127.0.0.1:${port}`);
+  const [program, ...args] = KVORUM;
+  const { success, stderr } = await new Deno.Command(program, {
+    args: [
+      ...args,
+      `--data-dir=${tempDirectory()}`,
+      `--listen-client-urls=${clientUrl}`,
+      `--listen-peer-urls=${peerUrl}`,
+      "--exit-with-stdin",
+    ],
+    env: { ETCD_PEERS: `${clientUrl},${otherUrl}` },
+  }).output();
+  assertStringIncludes(new TextDecoder().decode(stderr), "Cannot start a new cluster of one");
+  assertEquals(success, false);
+});
+
 Deno.test("etcd's flags rename and move a member, unless its original runs", async () => {
   await using all = new Machines();
   all.usesEtcdFlags = true;

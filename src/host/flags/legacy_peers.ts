@@ -32,7 +32,22 @@ export function ignoresPeers(flags: FlagValues, args: readonly string[]): boolea
   return !hasSecret && !flags.isGiven("peer-trusted-ca-file");
 }
 
-/** The URLs of a list without their schemes, which etcdctl does not require. */
+/** The error for empty storage, if {@linkcode mayMeanCluster} holds for an ignored setting. */
+export const PEERS_AMBIGUOUS: string =
+  "Cannot start a new cluster of one member: ETCD_PEERS or the key peers lists several servers. " +
+  "To form a cluster, list their peer URLs and set --peer-secret. To run alone, unset the list";
+
+/**
+ * Whether an ignored setting may be a mistaken list of peers. Safety: each empty server would then
+ * start its own cluster, and report that it is ready.
+ */
+export function mayMeanCluster(flags: FlagValues): boolean {
+  const hasPeerUrl = PEER_URL_FLAGS.some((name) => flags.isGiven(name));
+  return hasPeerUrl && rivalOf(flags) === undefined && partsOf(flags.get("peers")).length > 1;
+}
+
+/** The URLs of a list in a comparable form: without schemes, and with `localhost` resolved. */
 function addressesIn(list: string): string[] {
-  return partsOf(list).map((url) => url.replace(/^\w+:\/\/|\/$/g, ""));
+  return partsOf(list).map((url) => url.replace(/^\w+:\/\/|\/$/g, ""))
+    .map((address) => address.replace(/^localhost:/, "127.0.0.1:"));
 }

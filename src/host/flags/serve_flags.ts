@@ -39,7 +39,7 @@ import {
 } from "./level_flag.ts";
 import { isHttps, isWildcard } from "./listen_url.ts";
 import { LOG_FLAGS, type LogLevel, parseLogLevel, parseLogOutputs } from "./log_flags.ts";
-import { ignoresPeers, PEERS_IGNORED } from "./legacy_peers.ts";
+import { ignoresPeers, mayMeanCluster, PEERS_IGNORED } from "./legacy_peers.ts";
 import { parsePeers, requirePeerAuthentication } from "./peers_flag.ts";
 import { parseSecure, SECURE_FLAGS, secureDefaults, type SecureSettings } from "./secure_flags.ts";
 import {
@@ -109,6 +109,8 @@ export interface ServeOptions
   /** Null if auditing is off. */
   readonly audit: AuditSettings | null;
   readonly exitsWithStdin: boolean;
+  /** Whether an ignored `peers` setting forbids a start on empty storage. */
+  readonly hasAmbiguousPeers: boolean;
   /** Warnings about the flags, for the log. */
   readonly notes: readonly FlagNote[];
 }
@@ -163,6 +165,7 @@ export async function parseServeOptions(
     discovery: parseDiscovery(flags),
     ...storage,
     ...cluster,
+    hasAmbiguousPeers: arePeersIgnored && mayMeanCluster(flags),
     ...shared,
     clientPort,
     clientTls,

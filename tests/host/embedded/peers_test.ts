@@ -335,3 +335,16 @@ test("invalid options are rejected", async (_all, a, b) => {
     assertStringIncludes(a.failure ?? "", message);
   }
 });
+
+test("a twin does not replace a member that is still starting", async (all, a, b, c, d) => {
+  // The disk of c hangs once it has stored its key, so c is admitted but never connects.
+  await c.start({ peers: urlsOf(a, b) });
+  await all.sleep(1_000);
+  c.disk.hangsUntil = new Promise(() => {});
+  const peers = await form(all, [a, b]);
+  await all.sleep(10_000);
+  await d.start({ peers, name: "c" });
+  await d.reported("a running member has the same name");
+  c.kill();
+  await untilReady(all, d);
+});
