@@ -1,6 +1,7 @@
 /**
  * Serves a handler below a path. Deno upgrades only the request object that it created, so a
- * handler cannot be given a copy with a shorter URL. The path is recorded beside the request.
+ * handler cannot be given a copy with a shorter URL. Instead, a map records each request's base
+ * path.
  */
 import { TEXT_HEADERS } from "./gateway/not_found.ts";
 import { pathOf } from "./request_url.ts";

@@ -49,8 +49,8 @@ export async function* responsesOf<A>(
 
 /**
  * Passes a stream's responses to `send` until the stream ends. Responses that are ready go out in
- * one turn, so they share a frame. While a promise from `send` is pending, later responses stay in
- * the service.
+ * one event loop turn, so they share a frame. While a promise from `send` is pending, later
+ * responses stay in the service.
  */
 export async function sendResponses<A>(
   stream: Omit<BidiStream<never, A>, "send">,

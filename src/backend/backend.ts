@@ -103,7 +103,10 @@ export interface OnDemandState {
   expireBacklog(footprint?: Footprint): Promise<void> | null;
   /** The leases that are due but cannot be expired because the log is read-only, if any. */
   blockedExpiry(): BlockedExpiry | null;
-  /** Implements `QueueState.overdueMs` for the queue entries on these leases. */
+  /**
+   * If some of these lock leases are past their deadline, returns the time until this instance
+   * revokes them. Returns 0 if the caller need not wait.
+   */
   overdueMs(leases: readonly LeaseId[]): number;
 }
 
@@ -159,8 +162,8 @@ export interface BlockedExpiry {
   /** These are the leases that end by this reading of the lease clock. */
   readonly endMs: number;
   /**
-   * The leases that stay visible although they are due. Safety: if a lock holder's key were hidden,
-   * the next waiter would conclude that it holds the lock.
+   * The leases whose keys stay visible to reads after the lease's deadline. Safety: if a lock
+   * holder's key were hidden, the next waiter would conclude that it holds the lock.
    */
   readonly spared: SparedLeases;
   /** Why the expiry cannot be written. */

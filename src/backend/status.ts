@@ -106,7 +106,7 @@ export type MemberEvent =
   | {
     /** This member changed the membership without an operator's call, as with `peers`. */
     readonly type: "membershipChanged";
-    /** A member is added as a learner, and an update changes its peer URLs. */
+    /** The kind of change. "add" adds a learner, and "update" changes a member's peer URLs. */
     readonly change: "add" | "remove" | "promote" | "update";
     readonly memberId: MemberId;
     readonly name: string;

@@ -19,14 +19,14 @@ export function folderOf(key: string): string {
   return key.slice(0, key.lastIndexOf("/") + 1);
 }
 
-/** Whether a key on this lease is an entry of any queue. */
+/** Whether a key with this lease is named like a holder or waiter of a lock. */
 export function isQueueKey(key: string, lease: bigint): boolean {
   const start = key.lastIndexOf("/") + 1;
   if (lease === 0n || start === 0) return false;
   return isNamedAfter(lease, key.slice(start)) || READ_OR_WRITE.test(key);
 }
 
-/** Whether a key below `prefix` is an entry of that queue, and not of one with a longer name. */
+/** Whether a key below `prefix` is an entry of the queue at `prefix`, and not of a nested queue. */
 export function isKeyOfQueue(key: string, lease: bigint, prefix: string): boolean {
   if (lease === 0n) return false;
   const rest = key.slice(prefix.length);

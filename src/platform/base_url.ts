@@ -8,8 +8,9 @@ interface Scope {
 }
 
 /**
- * The URL against which `fetch` resolves a relative one, or undefined outside pages and workers.
- * Nothing resolves against a `blob:` URL, so a worker from memory uses its original one.
+ * The URL against which `fetch` resolves relative URLs, or undefined outside pages and workers.
+ * Nothing resolves against a `blob:` URL, so a worker started from a blob uses its script's
+ * original URL.
  */
 export function baseUrl(): string | undefined {
   const scope = globalThis as Scope;

@@ -1,4 +1,4 @@
-/** The ways to wait with a time limit. */
+/** Helpers that wait for a promise with a timeout. */
 import type { Clock } from "../base/clock.ts";
 
 /** Waits for a duration. Resolves early, and does not reject, if the signal aborts. */

@@ -41,7 +41,9 @@ const CONDITIONS = {
   "watch denied": /denied$/,
 } satisfies Record<string, RegExp>;
 
-/** The conditions that the client never checks. They are separate, so that no page loads them. */
+/**
+ * The error conditions that the client never checks. A separate table keeps them out of its bundle.
+ */
 const HOST_CONDITIONS = {
   "member not found": /member not found/,
   /** The storage has filled before the quota, so the store accepts only reads and deletes. */
@@ -65,7 +67,7 @@ export function reportsCondition(message: string, condition: Condition): boolean
 /** The name of any condition that the command, the dashboard or a read replica checks. */
 export type HostCondition = Condition | keyof typeof HOST_CONDITIONS;
 
-/** Like {@linkcode reportsCondition}, for those programs. */
+/** Whether an error message reports a condition, including those that the client never checks. */
 export function reportsHostCondition(message: string, condition: HostCondition): boolean {
   return { ...CONDITIONS, ...HOST_CONDITIONS }[condition].test(message);
 }

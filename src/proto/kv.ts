@@ -121,7 +121,7 @@ export interface RangeResponse {
   more: boolean;
   /** The number of keys in the range, regardless of the limit. */
   count: number;
-  /** Not in etcd: may be set if the request has `queue`. */
+  /** Not in etcd: reports overdue lock holders and waiters. Set only if the request has `queue`. */
   queue?: QueueState;
 }
 export const RangeResponse: MessageSchema<RangeResponse> = new MessageSchema<RangeResponse>({

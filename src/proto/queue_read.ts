@@ -4,9 +4,9 @@
 import { MessageSchema, uint32 } from "./schema.ts";
 
 /**
- * Says that the client needs only the entries (`base/queue_key.ts`) of the queue whose prefix is
- * the range's key. A server may still return other keys. Kvorum applies it to the Range call,
- * before `limit`, and ignores it in a transaction.
+ * Restricts a range to the holders and waiters (`base/queue_key.ts`) of the lock at its prefix. A
+ * server may still return other keys. Kvorum applies the filter to the Range call, before `limit`,
+ * and ignores it in a transaction.
  */
 export type QueueRead = Record<never, never>;
 export const QueueRead: MessageSchema<QueueRead> = new MessageSchema<QueueRead>({});

@@ -117,8 +117,8 @@ function mergeWatchResponse(response: WatchResponse, reader: WireReader): void {
     const tag = reader.tag();
     if (tag === 0x0a) response.header = readMessage(ResponseHeader, reader, response.header);
     else if (tag !== 0x5a) mergeField(WatchResponse, response, tag, reader);
-    // Most responses have one event. A literal fits it exactly, while `push` reserves 17 slots in
-    // V8.
+    // Most responses have one event. An array literal allocates one slot, while `push` reserves 17
+    // slots in V8.
     else if (response.events.length === 0) response.events = [readMessage(Event, reader)];
     else response.events.push(readMessage(Event, reader));
   }

@@ -65,8 +65,8 @@ async function runChild(
 ): Promise<number> {
   let child: ChildProcess;
   const status = await untilSignal(async (signal) => {
-    // The child starts after the signal listeners. Otherwise an early signal would end this process
-    // and leave the child running.
+    // The child starts after the signal listeners are added. Otherwise an early signal would end
+    // this process and leave the child running.
     child = spawn(path, args, options);
     // After `child.kill`, Deno reports that signal even if the child handles it and exits with 0.
     const forward = () => {

@@ -20,8 +20,8 @@ export function hasHiddenInterruptedJob(store: MvccStore, keys: QueueKeys): bool
 }
 
 /**
- * A foreign key sorts before all claims that begin with the same priority digits, so only the first
- * key of each priority is checked.
+ * A key of another queue sorts before all claims that begin with the same priority digits, so only
+ * the first key of each priority is checked.
  */
 function hasForeignClaimKeys({ tree, table }: MvccStore, keys: QueueKeys): boolean {
   for (let from = "0", count = 0; count < PRIORITIES_MAX; count++) {

@@ -60,8 +60,8 @@ export class JobsService {
       if (backend.machine.level < JOBS_LEVEL) throw rpcError("level too low for jobs");
     }
     const keys = new QueueKeys(request);
-    // `Next` would let other jobs overtake an interrupted job that it cannot see. If there is one,
-    // the request is sent with a limit of 0, so that it records outcomes and claims nothing.
+    // The `Next` command can miss an interrupted job, and would let other jobs overtake it. If such
+    // a job exists, the limit is set to 0, so `Next` records outcomes but claims no job.
     const needsRecovery = limit > 0 && hasHiddenInterruptedJob(backend.machine.store, keys);
     const success = rangesToFinish(keys, finished)
       .map((range): RequestOp => ({ requestDeleteRange: { ...range, prevKv: false } }));

@@ -10,7 +10,10 @@ import { NO_LEASE, type RangeResult } from "../../core/mvcc/results.ts";
 import type { Machine } from "../../core/state_machine/machine.ts";
 import { type RangeRequest, type RangeResponse, SortOrder, SortTarget } from "../../proto/kv.ts";
 
-/** An index read blocks the event loop, so a request for more entries uses a sliced scan. */
+/**
+ * Reading the index blocks the event loop, so a request for more entries than this uses a scan that
+ * yields to other work.
+ */
 const INDEXED_ENTRIES_MAX = 2_048;
 
 /** Returns the filter with which a scan keeps only the entries of the requested queue. */

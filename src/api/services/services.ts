@@ -65,7 +65,7 @@ import { TokenService } from "./token_service.ts";
 import { withWakeUp } from "./wake_up.ts";
 import { WatchService } from "./watch_service.ts";
 
-/** The services of one backend, as a `ServingStack` serves them over channels. */
+/** The services that clients call over channels, such as WebSockets and message ports. */
 export interface CallServices extends ServiceSet {
   readonly kv: Guarded<typeof KV>;
   readonly keys: Guarded<typeof KEYS>;
@@ -132,7 +132,9 @@ function refuseRelay(): never {
   throw new RpcError(GrpcCode.UNIMPLEMENTED, "kvorum: this store does not serve KV Connect");
 }
 
-/** Creates the services for a host without HTTP, whose bundle then leaves those protocols out. */
+/**
+ * Creates the services for a host that serves no HTTP, so that its bundle omits the HTTP protocols.
+ */
 export function createCallServices(
   backend: Backend,
   options: Partial<ServiceOptions>,

@@ -41,7 +41,7 @@ function bytesOfKeyValue(kv: KeyValue | undefined): number {
 
 /**
  * Splits a batch of history between revisions, into responses of about {@linkcode RESPONSE_BYTES}.
- * The client can then decode one while the server encodes the next.
+ * The client can then decode one response while the server encodes the next.
  */
 export function splitBetweenRevisions(response: WatchResponse): WatchResponse[] {
   const { header, events } = response;

@@ -155,7 +155,7 @@ export class WatchCall extends BaseStream implements BidiStream<WatchRequest, Wa
   readonly #stream: WatchStream;
   /** The remaining pieces of a large response. */
   #pieces: WatchResponse[] = [];
-  /** The state of the slice in which the next piece may be sent. */
+  /** Whether this stream has requested, or been granted, a time slice to send its next piece. */
   #slice: "none" | "requested" | "granted" = "none";
   #onDrained: (() => void) | null = null;
   #progressTimer: Stoppable | null = null;
@@ -280,16 +280,17 @@ export class WatchCall extends BaseStream implements BidiStream<WatchRequest, Wa
   }
 
   /**
-   * Whether responses may be merged and split: for gRPC, and for Kvorum's own client, which alone
-   * requests the history. A script that reads JSON often looks only at a line's first event.
+   * Whether responses may be merged and split. That is safe for gRPC clients and for Kvorum's
+   * client, the only one that sets `#wantsHistory`. A script that reads JSON often looks only at
+   * each response's first event, and would miss the rest.
    */
   get #mayResize(): boolean {
     return this.#context.isGrpcStream === true || this.#wantsHistory;
   }
 
   /**
-   * The protocols encode a small response at once, so many watchers that catch up would delay all
-   * other work. Beyond the budget for responses, each piece therefore waits for a slice.
+   * Small responses are encoded synchronously, so many watchers catching up would delay all other
+   * work. Once the scheduler's budget for responses is spent, each piece waits for a time slice.
    */
   #takePiece(): WatchResponse | null {
     const { slices } = this.#backend;

@@ -102,7 +102,7 @@ function takesGzip(request: Request): boolean {
   return request.headers.has("accept-encoding") && acceptsEncodings(request, "gzip") === "gzip";
 }
 
-/** The source expression by which a content security policy allows an inline script or style. */
+/** Returns the hash that a Content-Security-Policy must list to allow an inline script or style. */
 async function hashSource(text: string): Promise<string> {
   const digest = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(text));
   return `'sha256-${btoa(String.fromCharCode(...new Uint8Array(digest)))}'`;

@@ -16,8 +16,8 @@ import type { MessageSchema } from "../../proto/schema.ts";
 import { rpcError } from "../errors.ts";
 
 /**
- * Responses are flushed at about this size, without waiting for the end of the turn. The client can
- * then read them while the rest are encoded, and the buffer stays small enough to reuse.
+ * Responses are flushed at about this size, without waiting for the end of the event loop turn. The
+ * client can then read them while the rest are encoded, and the buffer stays small enough to reuse.
  */
 const FRAME_BYTES = 49_152;
 /** A buffer that has grown past this is released: thousands of idle connections must stay cheap. */

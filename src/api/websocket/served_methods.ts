@@ -10,7 +10,7 @@ import { rpcError } from "../errors.ts";
 export interface OpenedStream {
   /**
    * Passes each response to `send` until the stream ends or is cancelled. If `send` returns a
-   * promise, the next response is not pulled before that resolves.
+   * promise, the next response is not pulled until the promise resolves.
    *
    * @throws {RpcError} if the server ends the stream
    */

@@ -424,8 +424,8 @@ export class Member implements Backend, AsyncDisposable {
 
   /**
    * Requests that the peer `by` dial `url`, to confirm that this member is reachable there.
-   * @throws {MemberError} if it is not. The reason is "not capable" if the peer's release lacks
-   * this check.
+   * @throws {MemberError} if this member is unreachable. The reason is "not capable" if the peer's
+   * release lacks this check.
    */
   async confirmPeerUrl(by: MemberId, url: string): Promise<void> {
     const target = { to: by, mayBeUnknown: true };

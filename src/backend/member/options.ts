@@ -35,9 +35,9 @@ export interface Bootstrap {
 
 /** Storage that belongs to no cluster. */
 export interface UnusedStorage {
-  /** The keys that an earlier start has reserved, if any. */
+  /** The storage's identity keys, if an earlier start has called `reserve`. */
   readonly reserved: StorageIdentity | null;
-  /** Generates new keys and stores them durably. The storage still counts as unused. */
+  /** Generates new identity keys and stores them durably. The storage still counts as unused. */
   reserve(): Promise<StorageIdentity>;
 }
 

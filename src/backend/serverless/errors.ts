@@ -65,8 +65,8 @@ export function closedError(kind: string): DatabaseRejectedError {
 }
 
 /**
- * Thrown by `append` of an adapter whose log holds a limited number of entries, until a snapshot
- * covers the oldest. The store saves one and retries.
+ * An adapter's `append` throws this if its log has reached its maximum number of entries. The store
+ * then saves a snapshot, which makes room, and retries.
  *
  * @example Usage
  * ```ts

@@ -6,7 +6,7 @@ import type { LogTail, SharedDatabase } from "./database.ts";
 export interface Tabs {
   /** Set by the store. Called when a tab may have gone, or the database may have been deleted. */
   onChange: () => void;
-  /** Set by the store. Whether any lease exists after the entries that it has applied. */
+  /** Returns whether the store's current state has any lease. The store assigns this function. */
   hasLeases: () => boolean;
   /** Makes a lease abandoned if this tab goes before `stop` is called, or `onLost` is called. */
   tie(lease: LeaseId, ttlMs: number, onLost: (reason: string) => void): Stoppable;

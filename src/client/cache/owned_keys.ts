@@ -24,10 +24,10 @@ export const REVOKE = "REVOKE";
 const RETRY_MS = 2_000;
 
 /**
- * The name of a key that a session owns for as long as it lasts, and that holds no data.
+ * The name of the session's marker: a key without data that exists while the session lasts.
  *
- * Safety: it is named like a queue entry, so a serverless store times the lease as it does a
- * lock's.
+ * Safety: the marker is named like a lock's key, so a serverless store protects its lease from
+ * wrong wall clocks, as it does for locks.
  */
 function markerOf({ lease }: Session): string {
   return `~session/${lease.toString(16)}`;
@@ -127,8 +127,8 @@ export class OwnedKeys {
     const session = this.#session;
     if (session === null || since === 0) return Promise.resolve();
     if (name === markerOf(session)) {
-      // A client that writes a range has revoked the marker too. Without the marker, a wrong wall
-      // clock could end the lease early, so the cache is dropped with its session.
+      // Another client's range write has revoked the session's marker key too. Without the marker,
+      // a wrong wall clock could end the lease early, so the cache is dropped with its session.
       this.#clear();
       this.#retryAtMs = this.#client.clock.nowMs() + RETRY_MS;
       return this.#run(endSession(session));
@@ -171,7 +171,7 @@ export class OwnedKeys {
     return null;
   }
 
-  /** Puts the session's marker. The watch must be open, so that it reports a revocation. */
+  /** Writes the session's marker key. Open the watch first, or a revocation could be missed. */
   async #mark(session: Session, signal: AbortSignal): Promise<void> {
     const marker = this.ownerKeyOf(latin1Bytes(markerOf(session)));
     try {

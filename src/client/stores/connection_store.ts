@@ -47,7 +47,7 @@ export function connectionStore(client: KvorumClient): LiveStore<ConnectionState
 
 function stateOf({ status, transport }: KvorumClient): ConnectionState {
   if (status.state === "closed") return "closed";
-  // An in-process transport has no status.
+  // An in-process transport has no connection to lose, so it reports no status.
   if (transport.status === undefined) return "connected";
   const isFailover = status.state === "connecting" && status.address !== "";
   return upstreamOf(status)?.state ?? (isFailover ? "connected" : status.state);

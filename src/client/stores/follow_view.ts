@@ -8,7 +8,7 @@ import { withSignals } from "../calls/signals.ts";
 import { loading, type SetState, settled } from "./live_store.ts";
 import { UPSTREAM_EVENT, upstreamOf } from "./upstream.ts";
 
-/** A live view as the source of a store. */
+/** Describes the live view from which a UI store gets its values. */
 interface ViewSource<T> {
   /** The store's value while no live view is open. */
   readonly empty: T;
@@ -42,7 +42,7 @@ export async function followView<T>(
   }
 }
 
-/** Reports each value until the signal aborts. It throws if the view ends before that. */
+/** Reports each value until the signal aborts. Throws if the view ends first. */
 async function reportValues<T>(
   status: KvorumClient["status"],
   live: Live<T>,
@@ -54,7 +54,8 @@ async function reportValues<T>(
     const refusal = upstreamOf(status)?.refusal;
     set(refusal ? settled(empty, refusal) : loading(empty));
   };
-  // The view of a refused replica waits for a worker, so it reports no error itself.
+  // If the cluster rejects a browser replica's user, the view just keeps waiting for a worker. The
+  // rejection is therefore reported from the worker's connection state.
   const onUpstream = () => upstreamOf(status)?.refusal && report();
   status.addEventListener(UPSTREAM_EVENT, onUpstream);
   const onUserLeaving = () => set(loading(empty), { isSilent: true });

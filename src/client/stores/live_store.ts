@@ -14,14 +14,14 @@ export interface LiveState<T> {
 export interface LiveStore<T> {
   /**
    * Calls `listener` after each change, and returns a function that unsubscribes. The first
-   * subscriber starts the store's work, and the last one to leave ends it.
+   * subscriber starts the store's watch or session, which stops when the last subscriber leaves.
    */
   readonly subscribe: (listener: () => void) => () => void;
   /** Returns the state, which is the same object until it changes. It sends no request. */
   readonly getSnapshot: () => LiveState<T>;
 }
 
-/** Replaces a store's state. With `isSilent`, subscribers are notified only by the next call. */
+/** Replaces a store's state. `isSilent` postpones notifying subscribers until the next call. */
 export type SetState<T> = (state: LiveState<T>, options?: { readonly isSilent: boolean }) => void;
 
 /** Keeps a store's state current until the signal aborts. */
@@ -42,7 +42,9 @@ export function isSameState<T>(a: LiveState<T>, b: LiveState<T>): boolean {
   return a.value === b.value && a.isLoading === b.isLoading && a.error === b.error;
 }
 
-/** A store that runs a task while it has subscribers. If the task throws, that is its error. */
+/**
+ * A store that runs a task while it has subscribers. If the task throws, the store sets `error`.
+ */
 export class TaskStore<T> implements LiveStore<T> {
   readonly #clock: Clock;
   readonly #initial: LiveState<T>;
@@ -63,8 +65,9 @@ export class TaskStore<T> implements LiveStore<T> {
   readonly getSnapshot = (): LiveState<T> => this.#state;
 
   /**
-   * React's StrictMode unsubscribes and subscribes again at once, and Svelte's server does the
-   * opposite. Starting and stopping are deferred, so that neither causes a request.
+   * React's StrictMode unsubscribes and subscribes again at once, and Svelte's server-side
+   * rendering subscribes and unsubscribes at once. Starting and stopping are deferred, so that
+   * neither causes a request.
    */
   readonly subscribe = (listener: () => void): () => void => {
     // The wrapper lets the same listener subscribe twice, and unsubscribe separately.

@@ -6,14 +6,14 @@ import { SessionLostError } from "../recipes/sessions/session.ts";
 import { aborted } from "../recipes/wait.ts";
 import { type LiveStore, settled, TaskStore } from "./live_store.ts";
 
-/** The `ttlSeconds` and `deadlineMs` of `lock`. */
+/** Options of {@linkcode lockStore}: the session's `ttlSeconds`, and `deadlineMs` for the wait. */
 export type LockStoreOptions = Omit<HoldOptions, "signal">;
 
 /**
  * Returns a store that waits for a lock, and holds it while it has subscribers. Its value has the
  * fencing token, and is null unless the lock is held.
  *
- * A lost lock sets `error` to a `SessionLostError`. The store does not acquire it again, because
+ * A lost lock sets `error` to a `SessionLostError`. The store does not reacquire the lock, because
  * another holder may have changed the data that the user is editing.
  *
  * @example Hold a lock while an editor is open

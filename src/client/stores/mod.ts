@@ -1,7 +1,7 @@
 /**
  * Keys, lists, presence, locks and the connection's state as stores for a user interface. A store
- * works while it has subscribers. `@kvorum/kvorum/react` wraps each one in a hook, and Vue or
- * Svelte need a few lines.
+ * is active only while it has subscribers. `@kvorum/kvorum/react` wraps each one in a hook, and Vue
+ * or Svelte need a few lines.
  *
  * @module
  */

@@ -4,15 +4,18 @@ import type { ServiceEndpoint } from "../recipes/live/services.ts";
 import { followView } from "./follow_view.ts";
 import { type LiveStore, type SetState, TaskStore } from "./live_store.ts";
 
-/** The participants of a group. */
+/** A store that lists a group's participants, and publishes this participant's data. */
 export interface PresenceStore<T> extends LiveStore<readonly ServiceEndpoint<T>[]> {
-  /** Replaces this participant's data, unless its JSON is the same. A refusal sets `error`. */
+  /**
+   * Replaces this participant's data, unless its JSON is unchanged. If the server rejects the
+   * write, the store sets `error`.
+   */
   readonly update: (data: T) => void;
 }
 
 /**
- * Returns a store that is one participant of a group while it has subscribers. Its value lists all
- * participants, this one included, and each one's data is its `metadata`.
+ * Returns a store that joins a group for as long as it has subscribers. Its value lists all
+ * participants, this one included, with their data in `metadata`.
  *
  * @example List the users in a room
  * ```ts
@@ -36,7 +39,7 @@ export function presenceStore<T>(
 ): PresenceStore<T> {
   const empty: readonly ServiceEndpoint<T>[] = [];
   let json = toJson(data);
-  /** Writes `json`, once the store has joined. */
+  /** Sends the participant's current data. Null until the store has joined the group. */
   let publish: (() => void) | null = null;
 
   const store: LiveStore<typeof empty> = new TaskStore(client.clock, empty, (setState, signal) => {

@@ -24,8 +24,8 @@ export function rangeId(range: KeyRange): string {
 }
 
 /**
- * Returns the keys of a range. Server-side rendering creates stores that never get a subscriber, so
- * the range is registered only by `subscribe`.
+ * Returns a store of a range's keys. Server-side rendering creates stores that never get a
+ * subscriber, so the range is registered only by `subscribe`.
  */
 export function sharedRange(client: KvorumClient, range: KeyRange): LiveStore<RangeKeys> {
   const id = rangeId(range);

@@ -1,16 +1,19 @@
 /**
- * A browser replica's client is connected to a worker, also while the page is offline. The replica
- * records the state of the worker's own connection here, which is the one that a user cares about.
+ * A browser replica's client connects to a worker, so it stays connected while the page is offline.
+ * A user interface needs the state of the worker's connection to the cluster, so the replica
+ * records that state here.
  */
 import type { ConnectionState, ConnectionStatus } from "../transport/connection_status.ts";
 
-/** The event that a status dispatches when its upstream state changes. */
+/**
+ * The event that `client.status` dispatches when the worker's connection to the cluster changes.
+ */
 export const UPSTREAM_EVENT = "upstream";
 
 /** The worker's connection to the cluster. */
 export interface Upstream {
   readonly state: ConnectionState;
-  /** Why the cluster does not let a worker open for the current user, or null. */
+  /** The error with which the cluster rejected the current user's worker, or null. */
   readonly refusal: Error | null;
 }
 

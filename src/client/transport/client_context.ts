@@ -1,8 +1,8 @@
 import type { HostTransaction } from "../calls/host_transaction.ts";
 
 /**
- * After a store rejects Kvorum's call for puts with a TTL, the client uses etcd's calls for a
- * while. This records for how long.
+ * If a server rejects Kvorum's own call for puts with a TTL, the client falls back to etcd's calls
+ * until `untilMs`.
  */
 export interface KeysFallback {
   untilMs: number;
@@ -18,7 +18,7 @@ export interface ClientContext {
   readonly hasFewStreams?: boolean;
   /** Why the connected server cannot reach the cluster, or "". */
   readonly upstreamProblem?: () => string;
-  /** The call scopes of the current request or transaction, by client. See `scopeOf`. */
+  /** Maps each client to the object that groups its calls in the current request or transaction. */
   readonly scopes?: () => WeakMap<object, object> | null;
   /** The host's transaction that the running code is in. */
   readonly transaction?: () => HostTransaction | null;

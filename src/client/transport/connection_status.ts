@@ -54,7 +54,7 @@ export class ConnectionStatus extends EventTarget {
    * @internal
    */
   connectionCount = 0;
-  /** @internal See `ClientContext.keepAlive`. */
+  /** @internal Keeps the client and its host alive until a multi-step write has finished. */
   declare readonly keepAlive: (<T>(operation: Promise<T>) => Promise<T>) | undefined;
   readonly #keysFallback: KeysFallback = { untilMs: -Infinity };
   #failure: KvorumError | null = null;
@@ -127,8 +127,8 @@ export class ConnectionStatus extends EventTarget {
   }
 
   /**
-   * See `ClientContext`. A copy of the library from another release may read this member and the
-   * next two, so they must stay compatible.
+   * Until when puts with a TTL fall back to etcd's calls. A copy of the library from another
+   * release may read this member and the next two, so they must stay compatible.
    * @internal
    */
   get keysFallback(): KeysFallback {

@@ -157,7 +157,7 @@ export class MultiplexTransport implements ClientTransport {
     return stream;
   }
 
-  /** Returns the error that fails new calls, or null. It reconnects after a denial has lapsed. */
+  /** Returns the error for new calls, or null. Redials once the pause after a rejection ends. */
   #checkUsable(): KvorumError | null {
     if (this.#denial === null && this.#connection === null && this.#redial === null) {
       this.#connect();

@@ -44,7 +44,7 @@ export class ServerStream<Q extends object, A extends object> implements ClientS
   /** Whether the stream has ended. */
   isOver = false;
   #failure: KvorumError | null = null;
-  /** Resolves the `next` that waits for a message. */
+  /** Resolves the pending `next()` call, if there is one. */
   #deliver: ((message: A | Promise<A | null>) => void) | null = null;
 
   constructor(id: number, method: Rpc<Q, A>, relayed: Relayed | undefined, send: Send) {

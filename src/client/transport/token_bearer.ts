@@ -25,8 +25,8 @@ export function bearerOf(token: string): Pick<TokenScope, "user" | "subject"> | 
 }
 
 /**
- * Identifies a scoped token's bearer as `ScopedRights` does: by its issuer and subject, or without
- * a subject by its whole scope.
+ * Identifies a scoped token's bearer as the server does: by the token's issuer and subject. A token
+ * without a subject is identified by its whole scope.
  *
  * Safety: the cluster deduplicates a write only for the bearer that first sent it, so a retry under
  * another bearer could apply it twice. For other kinds of login, the cluster detects such a retry.

@@ -7,7 +7,7 @@ import { TypedEntry, type TypedKeyValue } from "./typed_entry.ts";
 /** Decodes stored values: a codec, or a Standard Schema such as Zod's, which validates JSON. */
 export type ValueType<T> = Pick<Codec<T>, "decode"> | StandardSchema<unknown, T>;
 
-/** The decoder of a type, which is JSON by default. */
+/** Returns the decoder for a codec or schema. The default decodes JSON. */
 export function decoderOf<T>(type: ValueType<T> = jsonCodec<T>()): Pick<Codec<T>, "decode"> {
   return codecOf(type as Codec<T, unknown> | StandardSchema<unknown, T>);
 }
@@ -19,7 +19,7 @@ interface Decoded<T> {
   readonly error: Error | null;
 }
 
-/** The valid keys in key order, and the error of an invalid one. */
+/** The decoded entries in key order, and an error if any value could not be decoded. */
 interface DecodedList<T> {
   readonly entries: readonly TypedKeyValue<T>[];
   readonly error: Error | null;

@@ -1,7 +1,7 @@
 import type { LeaseId } from "../../base/ids.ts";
 import { folderOf, isQueueKey } from "../../base/queue_key.ts";
 
-/** The estimated memory of one entry, if it has a lease and a folder to itself. */
+/** The estimated memory of one entry that shares neither its lease nor its folder. */
 const ENTRY_BYTES = 640;
 
 /** A queue entry. Its key is Latin-1 text. */
@@ -21,7 +21,7 @@ interface Folder {
 
 /** Which entries of a folder a search returns. */
 export interface QueueSearch {
-  /** The bounds of their creation revisions, both inclusive. */
+  /** The lowest and highest creation revision to return, both inclusive. */
   readonly from: number;
   readonly through: number;
   readonly countMax: number;
@@ -31,8 +31,9 @@ export interface QueueSearch {
 }
 
 /**
- * The queue entries (`base/queue_key.ts`) among the attached keys. It finds a waiter's neighbours
- * without scanning the line, or the data that shares its prefix. It is derived, and never stored.
+ * An index of the leased keys that hold or await locks (`base/queue_key.ts`). It finds the entries
+ * next to a waiter without scanning the lock's prefix. It is rebuilt from the leases, and never
+ * stored.
  */
 export class QueueIndex {
   readonly #byLease = new Map<LeaseId, Map<string, IndexedEntry>>();
@@ -49,7 +50,7 @@ export class QueueIndex {
     return this.#byLease.keys();
   }
 
-  /** Adds a key that was attached to a lease, if it is a queue entry. Returns whether it is. */
+  /** Indexes a key that was attached to a lease. Returns false if the key is not a queue entry. */
   add(lease: LeaseId, keyText: string): boolean {
     if (!isQueueKey(keyText, lease)) return false;
     const entry = { keyText, createRevision: 0 };

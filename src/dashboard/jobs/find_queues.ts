@@ -54,8 +54,8 @@ export async function findQueues(
 }
 
 /**
- * Returns the queue, if the key is a waiting job without a priority. Presence and read-write locks
- * use keys of the same shape, but a job's key has no lease and is written only once.
+ * Returns the queue's name if the key is a waiting job without a priority. Presence and read-write
+ * locks use keys of the same shape, but a job's key has no lease and is written only once.
  */
 function queueOfTimedItem({ name, version, lease }: KeyValue): string | undefined {
   const [, queue, time] = TIMED_ITEM.exec(name) ?? [];

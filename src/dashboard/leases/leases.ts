@@ -23,7 +23,7 @@ export interface LeaseRow {
   readonly keys: readonly Uint8Array[] | null;
 }
 
-/** The first leases that the user may inspect. */
+/** A list of the leases that the user may inspect, truncated if there are many. */
 export interface LeaseOverview {
   readonly leaseCount: number;
   /** Whether only the first {@linkcode SCANNED_KEYS_MAX} readable keys were checked for leases. */

@@ -1,4 +1,6 @@
-/** Finds locks and elections through the keys of leases, because they are registered nowhere. */
+/**
+ * The store keeps no list of locks and elections, so this module finds them among the leased keys.
+ */
 import { formatId } from "../../base/ids.ts";
 import { toText } from "../../client/data.ts";
 import type { KvorumClient } from "../../client/mod.ts";
@@ -26,13 +28,16 @@ export interface Contender {
 /** A lock or an election. */
 export interface LockLine {
   readonly name: string;
-  /** The first contenders, oldest first. */
+  /** The lock's oldest holders and waiters, in order of arrival. */
   readonly contenders: readonly Contender[];
   /** How many newer keys under the lock's name were not read. */
   readonly unreadCount: number;
 }
 
-/** Returns the locks of the leases that the Leases page lists, and whether there may be others. */
+/**
+ * Finds locks among the leases on the Leases page, and reports whether the result may be
+ * incomplete.
+ */
 export async function findLocks(
   client: KvorumClient,
   readable: readonly Span[],

@@ -258,8 +258,8 @@ export class BrowserReplica implements AsyncDisposable {
     const wasClosing = this.#closing.signal.aborted;
     this.#closing.abort();
     this.#status = emptyStatus("closed", SIGNED_OUT);
-    // Safety: the listeners are notified later, but access to the user's data must end now. Without
-    // an election, later calls reach no worker.
+    // Safety: the listeners are notified later, but access to the user's data must end now.
+    // Clearing `#election` keeps later calls from reaching a worker.
     this.#election = null;
     this.#link?.close(ChannelCode.Unavailable, SIGNED_OUT);
     this.client.status.dispatchEvent(new Event(USER_LEAVING_EVENT));

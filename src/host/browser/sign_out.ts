@@ -1,7 +1,7 @@
 /**
- * Invariant: once a sign-out has been called, no later page opens a copy from before it, and no
- * replica that was open resumes. That holds wherever the calling page leaves, because of this
- * order:
+ * Invariant: once a sign-out has been called, no later page opens a copy stored before the
+ * sign-out, and no replica that was open resumes. That holds even if the calling page unloads
+ * midway, because of this order:
  *
  * 1. Before the call returns, it writes a note, requests the deletion of the sign-in records, and
  *    tells every tab (`session.ts`). They disconnect their clients and stop their workers.
@@ -58,8 +58,8 @@ const running = /* @__PURE__ */ new Map<string, Promise<unknown>>();
 export async function signOutBrowserReplica(name: string = DEFAULT_NAME): Promise<void> {
   checkEnvironment("sign out of a browser replica");
   writeSignOutNote(name);
-  // A caller that does not await the sign-out may clear localStorage next, so the note is written
-  // again.
+  // A caller that does not await the sign-out may clear localStorage next, so the sign-out's record
+  // there is written again in a microtask.
   queueMicrotask(() => writeSignOutNote(name));
   const marked = Promise.withResolvers<void>();
   const steps = Promise.allSettled([

@@ -24,7 +24,7 @@ const CLOSE_MS_MAX = 5_000;
 const IDLE_WAIT_MS = 750;
 /** How long after its `open` a worker's first status may arrive. */
 const FIRST_STATUS_WAIT_MS = 3_000;
-/** How long a tab waits for the worker's script to download, if it has a copy in memory. */
+/** How long a tab waits for the worker's script to download, before it uses its copy in memory. */
 const DOWNLOAD_WAIT_MS = 3_000;
 /** Delays before a tab restarts a worker that has failed. */
 export const RESTART = { minMs: 500, maxMs: 10_000 };
@@ -32,8 +32,8 @@ export const RESTART = { minMs: 500, maxMs: 10_000 };
 const RETAKE = { minMs: 4_000, maxMs: 60_000 };
 
 /**
- * Why a tab leaves the election. Only at a `close` does its worker store the copy first: a page
- * that is being suspended has no time for that.
+ * Why a tab stops competing to run the worker. Only "close" lets the worker save the replica's data
+ * first; a page that is being suspended has no time to save.
  */
 export type Leaving = "close" | "sign-out" | "suspension";
 
@@ -351,8 +351,8 @@ export class TabElection {
 }
 
 /**
- * Waits briefly for a worker's transactions. If a page ends its worker during one, WebKit blocks
- * the copy's deletion, and so the user's next copy, until the tab closes. Ref: WebKit bug 324094.
+ * Waits briefly for a worker's transactions. If a page ends its worker during a transaction, WebKit
+ * blocks deleting and reopening the database until the tab closes. Ref: WebKit bug 324094.
  */
 async function untilIdle(remote: Remote<ReplicaWorker>): Promise<void> {
   // deno-lint-ignore kvorum/no-silent-catch -- a cached worker script of 0.8.0 lacks this method

@@ -9,7 +9,7 @@ const START_TIMEOUT_MS = 30_000;
 /** The worker's script could not be loaded or run. */
 export class WorkerStartError extends Error {}
 
-/** The worker's script has neither failed nor responded. */
+/** Thrown if the worker's script neither responds nor fails before the timeout. */
 export class WorkerTimeoutError extends WorkerStartError {}
 
 /**

@@ -134,8 +134,8 @@ export class InProcessMember implements AsyncDisposable {
   }
 
   /**
-   * Resolves with true once the member has caught up with a leader and, with `peers`, votes.
-   * Resolves with false if it stops first. It has no timeout.
+   * Resolves with true once the member has caught up with a leader and, with `peers`, has become a
+   * voter. Resolves with false if it stops first. It has no timeout.
    */
   get ready(): Promise<boolean> {
     return this.#ready.promise;

@@ -50,19 +50,20 @@ export interface EmbeddedOptions {
   readonly name?: string;
   /**
    * Where peers dial this member, such as `https://a.example`. If this option is set and the
-   * cluster has other URLs, the member replaces them once a peer has reached it here. Clients can
-   * read these URLs, so put no secret in them.
+   * cluster has other URLs, the member replaces them once a peer has reached it at the new URLs.
+   * Clients can read these URLs, so put no secret in them.
    *
    * @default {those in its entry of `members`}
    */
   readonly peerUrls?: readonly string[];
   /**
-   * The peer URLs of the cluster's members, the same on each. Empty members form a cluster once
-   * every entry says that it is empty. Later, an empty member joins, and replaces a disconnected
-   * member with its name. It requires `name`, `peerUrls` and `peerSecret`.
+   * The peer URLs of the cluster's members, identical on every member. A new cluster forms once all
+   * listed members report empty storage. Later, an empty member joins, and replaces a disconnected
+   * member with its name. This option requires `name`, `peerUrls` and `peerSecret`.
    *
-   * A function discovers the URLs, as from DNS. It never forms a cluster: call `createCluster`
-   * once. The values "sockets" and "ports" are deprecated, and ignored.
+   * Pass a function to discover the URLs, for example from DNS. No cluster then forms
+   * automatically, so call `createCluster` once. The values "sockets" and "ports" are deprecated,
+   * and ignored.
    *
    * @default {none}
    */

@@ -1,4 +1,6 @@
-/** Prepares the storage of a stopped member for a new cluster: empty, restored or forced. */
+/**
+ * Starts a new cluster from a stopped member's storage: empty, from a backup, or with its own data.
+ */
 import { bootstrapFromSnapshot } from "../../backend/member/bootstrap.ts";
 import { generateStorageIdentity } from "../../backend/member/membership/generate_storage_identity.ts";
 import { encodeIdentity, storedIdentity } from "../../backend/member/membership/identity.ts";
@@ -73,9 +75,9 @@ export async function restoreMember(
 }
 
 /**
- * Recovers from the loss of a majority: makes a stopped member the only one of a new cluster with
- * its data. It opens and closes the storage. Writes that had reached only the lost members are
- * lost.
+ * Recovers from the loss of a majority: turns a stopped member into a new one-member cluster that
+ * keeps its data. It opens and closes the storage. Writes that had reached only the lost members
+ * are lost.
  *
  * Stop all other members first, and delete their storage before they join. A majority that still
  * runs would continue as a second cluster.
@@ -115,8 +117,8 @@ export async function forceNewCluster(
 
 /**
  * Reads the position of a stopped member's last log entry. It opens and closes the storage. Among
- * the survivors of a lost majority, force the one with the highest term, and then the highest
- * index.
+ * the survivors of a lost majority, call `forceNewCluster` on the member with the highest term, and
+ * then the highest index.
  *
  * @returns Term 0 and index 0 for storage without a log.
  *
@@ -146,9 +148,10 @@ export async function readLastEntry(
 }
 
 /**
- * Makes empty storage the first member of a new cluster, for a `peers` function, which never forms
- * one. It opens and closes the storage. Call it once, as an operator's step: a program that calls
- * it at every start would create a second cluster after the loss of its disk.
+ * Makes empty storage the first member of a new cluster. Use it if `peers` is a function, because
+ * no cluster then forms automatically. It opens and closes the storage. Call it once, as an
+ * operator's step: a program that calls it at every start would create a second cluster after the
+ * loss of its disk.
  *
  * @throws {StorageError} if the storage already belongs to a cluster
  *

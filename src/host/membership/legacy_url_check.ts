@@ -2,9 +2,9 @@
 import type { MemberError } from "../../backend/errors.ts";
 
 /**
- * Whether a URL may be committed although no voter has confirmed it. Waiting for an older voter
- * would strand a cluster whose members each move as they are upgraded. The URL is therefore
- * accepted, unless a newer voter has dialled it without finding the member.
+ * Whether a URL may be committed although no voter has confirmed it. Voters of older releases
+ * cannot confirm URLs, so waiting would block an upgrade in which every member's address changes.
+ * The URL is therefore accepted, unless a newer voter has dialled it without finding the member.
  */
 export function acceptsUncheckedUrl(failures: readonly MemberError[]): boolean {
   const reasons = failures.map(({ reason }) => reason);

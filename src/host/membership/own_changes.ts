@@ -51,7 +51,8 @@ export async function proposeChange(
 
 /**
  * Returns the change that removes these URLs from their previous owner, or null if they have none.
- * The member table allows a URL only once, so two members could not swap addresses without it.
+ * The member table allows a URL only once, so two members could not swap addresses without this
+ * step.
  *
  * @param urls Canonical URLs at which a member other than `others` was reached.
  */

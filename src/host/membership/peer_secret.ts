@@ -18,7 +18,7 @@ export const PEER_REFUSAL = "The peer secret is missing or wrong.\n";
 export class PeerSecret {
   /** What this member presents: a digest of the first secret, which is a valid header token. */
   readonly credential: string;
-  /** The signing keys, which the credential does not reveal. */
+  /** The signing keys. They cannot be derived from the credential that peers send in a header. */
   readonly #keys: readonly Uint8Array[];
   readonly #accepted: readonly Uint8Array[];
 
@@ -43,7 +43,7 @@ export class PeerSecret {
     return signatureOf(this.#keys[0], text);
   }
 
-  /** Whether any of the secrets gives a text this signature. */
+  /** Whether `signature` is valid for `text` under any accepted secret. */
   hasSigned(text: string, signature: string): boolean {
     const shown = digestOf(signature);
     return this.#keys.some((key) => equalBytes(digestOf(signatureOf(key, text)), shown));

@@ -8,7 +8,7 @@ const REPORTS_MAX = 32;
 /** Tells the operator of a problem. Problems of the same `kind` count as repeats. */
 export type Report = (problem: string, kind?: string) => void;
 
-/** Returns a function that passes on a problem, unless one of its kind was passed on recently. */
+/** Wraps `onProblem` so that it skips a problem if the same kind was reported recently. */
 export function withoutRepeats(clock: Clock, onProblem: (problem: string) => void): Report {
   const reportedAtMs = new Map<string, number>();
   return (problem, kind = problem) => {

@@ -23,10 +23,11 @@ export type PromotionStep =
 export function promotionStep(id: MemberId, members: readonly MemberRecord[]): PromotionStep {
   const own = members.find((member) => member.id === id);
   if (own?.isLearner === false) return "done";
-  // Safety: the cluster must know a voter's storage, or empty storage could take its ID. One entry
-  // publishes it together with the name.
+  // Safety: the cluster must record a voter's storage ID, or a process with empty storage could
+  // take the voter's member ID. One log entry publishes both the storage ID and the name.
   if (own === undefined || own.name === "") return "publish";
-  // Of two learners with one name, the later to publish it always sees the other.
+  // The log orders the names. If two learners publish the same name, the second sees the conflict
+  // before it requests promotion.
   const namesakes = members.filter((other) => other !== own && other.name === own.name);
   if (namesakes.length === 0) return "promote";
   return namesakes.some((other) => !other.isLearner || other.id < id) ? "leave" : "wait";

@@ -33,13 +33,13 @@ async function proposeUrls(context: ChangeContext, peerUrls: readonly string[]):
   const voters = others().filter(({ isLearner }) => !isLearner);
   const reached: string[] = [];
   for (const url of peerUrls) {
-    // A sole voter needs no peer to correct its URLs later.
+    // A sole voter skips the check, because it can correct wrong URLs later without any peer.
     if (voters.length === 0 || await isReached(context, voters, url)) reached.push(url);
   }
   if (reached.length === 0 && peerUrls.length > 0) return;
   const change = releaseOf(reached, others()) ?? { kind: "update", id, peerUrls };
   const failure = await proposeChange(context, change, members.get(change.id)?.name ?? "");
-  // Other failures end with the election or change in progress, so the next retry fixes them.
+  // Other failures come from an election or membership change in progress, so a retry fixes them.
   if (failure?.reason === "peer url exists") {
     context.report(`Cannot change the peer URLs to ${peerUrls}: another member has one of them`);
   }

@@ -3,8 +3,8 @@ import { clusterIdOf } from "../../backend/member/membership/member_id.ts";
 import type { Bootstrap } from "../../backend/member/options.ts";
 
 /**
- * Whether a static member list gave this identity to an empty store. The ID of a restored, forced
- * or agreed cluster depends on more than its members.
+ * Whether this identity starts an empty cluster from a static member list. Only then is the cluster
+ * ID derived from the member IDs alone; a restore, `forceNewCluster` and `peers` use more inputs.
  *
  * Safety: before its first term, such a member has no data, and may have been refused. So it must
  * pass the checks for empty storage again at every start.
@@ -14,7 +14,7 @@ export async function startsEmpty({ clusterId, initialMembers }: Bootstrap): Pro
 }
 
 /**
- * The error for a member that may only join, on storage for which {@linkcode startsEmpty} holds.
+ * The error message for a member that must join, but whose storage would start an empty cluster.
  */
 export function unusedBootstrapMessage(option: string): string {
   return `An earlier start without ${option} prepared this storage for a new, empty cluster. It ` +

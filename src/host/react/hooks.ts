@@ -24,7 +24,8 @@ import { rangeId } from "../../client/stores/shared_range.ts";
 import { useStore } from "./use_store.ts";
 
 /**
- * A hook's client, which must be the same object in each render. Without one, `isLoading` is true.
+ * The client to pass to a hook: the same object in every render. While it is null or undefined, the
+ * hook reports `isLoading`.
  */
 export type OptionalClient = KvorumClient | null | undefined;
 
@@ -86,8 +87,8 @@ export function useList<T = unknown>(
 }
 
 /**
- * Joins a group, and returns all its participants, this one included. Each one's data is its
- * `metadata`. A render with other `data` publishes it.
+ * Joins a group, and returns all its participants, this one included. Each participant's data is in
+ * its `metadata`. When `data` changes, the hook publishes the new value.
  *
  * @example Show who is in a room
  * ```ts

@@ -18,9 +18,9 @@ const OPENING = /* @__PURE__ */ loading(null);
 /**
  * Opens a browser replica, and closes it when the component unmounts. Call it once, near the root.
  *
- * It reopens when an option other than a function changes, and otherwise calls the functions of the
- * latest render. To retry after an error, or to open it after a sign-out, mount the component
- * again.
+ * The replica reopens when an option changes. Function options such as `token` are exempt: the
+ * replica calls their latest version. To retry after an error, or to open it after a sign-out,
+ * mount the component again.
  *
  * @example Count cards, also offline
  * ```ts
@@ -43,7 +43,9 @@ export function useBrowserReplica(
   return useStore(useMemo(() => replicaStore(() => latest.options), [latest]), OPENING);
 }
 
-/** @param latest Returns options that differ only in the identity of their functions. */
+/**
+ * @param latest Returns the latest render's options. Only their functions may differ between calls.
+ */
 function replicaStore(latest: () => BrowserReplicaOptions): LiveStore<BrowserReplica | null> {
   return new TaskStore<BrowserReplica | null>(PLATFORM_CLOCK, null, async (set, signal) => {
     const { token, onError } = latest();

@@ -6,7 +6,7 @@ const subscribeToNothing = () => () => {};
 
 /**
  * Subscribes a component to a store.
- * @param fallback The state without a store, on the server and during hydration. It is a constant.
+ * @param fallback A constant state to return without a store, on the server and during hydration.
  */
 export function useStore<T>(
   store: LiveStore<T> | null | undefined,

@@ -67,8 +67,9 @@ const PART_BYTES_MIN = 1_024;
 /** Restore steps per slice; enough for most copies. */
 const STEPS_AT_ONCE = 32;
 /**
- * A copy with up to this many keys opens before they are sorted, because reading one key needs no
- * order. A range read finishes the sort synchronously, which would block too long in a larger copy.
+ * A copy with up to this many keys opens before its keys are sorted, because reading one key needs
+ * no order. A range read finishes the sort synchronously, which would block too long in a larger
+ * copy.
  */
 const UNSORTED_KEYS_MAX = 200_000;
 const NO_CONFIGURATION = {

@@ -11,7 +11,8 @@ const originals: Variables = {};
 
 /** Gives variables a value for this process only. */
 export function overrideVariables(names: readonly string[], value: string): void {
-  // Windows ignores the case of a name, so all old values are saved before any is overwritten.
+  // Windows ignores the case of variable names, so all old values are saved before any is
+  // overwritten.
   for (const name of names) originals[name] = process.env[name];
   for (const name of names) process.env[name] = value;
 }

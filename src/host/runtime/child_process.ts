@@ -28,7 +28,7 @@ export function exitOf(child: ChildProcess): Promise<ExitStatus> {
   });
 }
 
-/** Converts the arguments of a child's `exit` event. */
+/** Converts the arguments of a child process's `exit` event to an exit status. */
 export function exitStatusOf(
   code: number | null,
   signal: keyof typeof constants.signals | null,

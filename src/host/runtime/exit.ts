@@ -16,8 +16,8 @@ const BLOCKING: readonly string[] = ["GetAddrInfoReqWrap", "GetNameInfoReqWrap",
 const OWN_SIGNAL_TIMEOUT_MS = 5_000;
 
 /**
- * Ends the process by SIGINT, for which it must have no listener left. Where that is impossible,
- * on Windows and as PID 1, returns `code` for the caller to exit with.
+ * Ends the process by SIGINT; remove all SIGINT listeners first. On Windows and as PID 1, the
+ * signal cannot do so, and this returns `code` for the caller to exit with.
  */
 export async function dieByInterrupt(code: number): Promise<number> {
   if (process.platform === "win32" || process.pid === 1) return code;

@@ -16,13 +16,13 @@ export interface ProcessEntry {
   readonly group: number;
   /** Its session, or its process group on systems whose `ps` prints no session. */
   readonly session: number;
-  /** Its start time, in a unit that depends on the system. */
+  /** The process's start time, in a unit that depends on the system. */
   readonly startedAt: number;
   /** Whether its environment contains the text that the caller searched for. */
   readonly isMarked: boolean;
   /** Whether it ignores SIGINT, as a script's background jobs do. Known only on Linux. */
   readonly ignoresInterrupt: boolean;
-  /** Whether this is the process `programPid` of `listProcesses`, and is a shell. */
+  /** Whether the process is a shell. Only the `programPid` passed to `listProcesses` is checked. */
   readonly isShell: boolean;
 }
 

@@ -82,7 +82,7 @@ export function startOnThread({ file, args, env }: ProgramLine): StartedProgram 
   return new StartedProgram(pid, exited);
 }
 
-/** Resolves with the number of the signal that killed a child; 0 if none did, or it is unknown. */
+/** Waits for a child to exit. Resolves with the fatal signal's number, or 0 if none is known. */
 function untilZombie(pid: number): Promise<number> {
   return new Promise((resolve) => {
     const check = () => {
@@ -96,7 +96,7 @@ function untilZombie(pid: number): Promise<number> {
   });
 }
 
-/** Ref: proc_pid_stat(5), fields 3, 4 and 52. */
+/** Reads a child's fatal signal from `/proc`, or 0. Ref: proc_pid_stat(5), fields 3, 4 and 52. */
 function fatalSignalOf(pid: number): number | "running" {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
@@ -105,7 +105,7 @@ function fatalSignalOf(pid: number): number | "running" {
     if (Number(fields[1]) !== process.pid) return 0;
     return fields[0] === "Z" ? Number(fields[49]) & SIGNAL_MASK : "running";
   } catch {
-    // `/proc` is missing or hides the child, so the runtime's report is the only one.
+    // `/proc` is missing or hides the child, so the caller uses the runtime's exit status.
     return 0;
   }
 }

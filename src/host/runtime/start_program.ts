@@ -1,4 +1,4 @@
-/** Starts a user's program with unchanged arguments, and reports how it really ended. */
+/** Starts a user's program with unchanged arguments, and reports its exit code or fatal signal. */
 import { once } from "node:events";
 import process from "node:process";
 import { spawn } from "cross-spawn";
@@ -8,8 +8,8 @@ import { canStartOnThread, startOnThread } from "./start_on_thread.ts";
 import { type ProgramLine, StartedProgram } from "./started_program.ts";
 
 /**
- * Resolves before the event loop's next turn, so that no signal listener runs between the program's
- * start and the caller's next step.
+ * Starts a program. Resolves before the event loop's next turn, so that no signal listener runs
+ * between the program's start and the caller's next step.
  *
  * @throws {Error} if the program cannot be started
  */
@@ -20,8 +20,8 @@ export async function startProgram(line: ProgramLine): Promise<StartedProgram> {
 }
 
 /**
- * Why not `node:child_process`: wherever Deno finds its own path in a command line, it takes the
- * following arguments for those of Node.js, and rewrites them.
+ * Why not `node:child_process`: wherever Deno finds its own path in a command line, it treats the
+ * following arguments as Node.js arguments, and rewrites them.
  *
  * Ref: Deno ext/node/polyfills/internal/child_process.ts, `buildCommand`.
  */

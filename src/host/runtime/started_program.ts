@@ -6,7 +6,7 @@ export interface ProgramLine {
   readonly args: string[];
   /** All of the program's environment variables. */
   readonly env: Record<string, string | undefined>;
-  /** Receives standard output. Without it, the program inherits that stream like the other two. */
+  /** Receives the program's standard output. If undefined, the program inherits this process's. */
   readonly onOutput: ((bytes: Uint8Array) => void) | undefined;
 }
 

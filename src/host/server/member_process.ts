@@ -35,7 +35,8 @@ export class MemberProcess {
   /**
    * Requests a graceful shutdown.
    *
-   * @param failure The listener then sees an exit with this error, even if the signal ends it.
+   * @param failure If set, the exit is reported with this error, even if the shutdown signal ends
+   * the process.
    */
   stop(failure: string | null = null): void {
     if (this.#failure !== null) return;

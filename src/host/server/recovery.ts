@@ -53,7 +53,7 @@ export function checkRestoredMembers(options: ServeOptions, restored: MemberIden
   );
 }
 
-/** Applies {@linkcode checkCopy} to a member with etcd's flags. */
+/** Checks whether a member without `--peers` is starting on a copy of another member's data. */
 export function checkCopiedData(
   options: ServeOptions,
   identity: MemberIdentity,

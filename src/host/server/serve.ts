@@ -247,7 +247,7 @@ async function run(
     makeTokens(member),
     health.problems,
   );
-  // With `--peers`, the ports report "starting" until the member votes.
+  // With `--peers`, the ports report "starting" until the member is a voter.
   const promoted = group?.start(member, port.mesh) ?? null;
   if (promoted === null) clients.serve(secure === null ? handlers : withoutCalls(handlers));
   const ended = untilShutdown(member, signal);

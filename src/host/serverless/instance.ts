@@ -1,4 +1,4 @@
-/** An instance of a serverless store with its own clients. `store.ts` adds outside access. */
+/** Opens a serverless store for clients in this process. `store.ts` adds access over HTTP. */
 import type { CallServices, ServiceOptions } from "../../api/services/services.ts";
 import { ServingStack } from "../../api/serving_stack.ts";
 import { frameBytesMaxFor } from "../../api/websocket/limits.ts";
@@ -53,7 +53,9 @@ interface Serving {
   readonly outside?: { close(): void };
 }
 
-/** Opens an instance. It fails as `openStore` does, and also returns the result of `serve`. */
+/**
+ * Opens a store instance, and returns it with the result of `serve`. Throws as `openStore` does.
+ */
 export async function openInstance<S extends Serving>(
   options: StoreOptions,
   serve: (log: SharedLog, options: Partial<ServiceOptions>) => S,

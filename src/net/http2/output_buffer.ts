@@ -9,7 +9,9 @@ export class OutputBuffer {
   bytes: Uint8Array = new Uint8Array(CAPACITY_BYTES);
   /** The number of buffered bytes. */
   length = 0;
-  /** How many times the buffer has been emptied. An offset is valid only until this changes. */
+  /**
+   * How many times the buffer has been emptied. A change invalidates all offsets into the buffer.
+   */
   takeCount = 0;
   #spare: Uint8Array | null = null;
 

@@ -21,7 +21,7 @@ export class Sender {
   framesSent = 0;
   /** Streams with both data and window, in round-robin order. */
   readonly #ready = new Set<Stream>();
-  /** The last DATA frame of `tryMessage`, and its place in the output buffer. */
+  /** The last DATA frame that `tryMessage` wrote, and its position in the output buffer. */
   #lastFrame = { streamId: 0, takeCount: 0, start: 0, length: 0 };
   readonly #outputBytesMax: number;
   readonly #onEnd: (stream: Stream) => void;

@@ -63,8 +63,9 @@ export class PeerDialler {
   }
 
   /**
-   * Call when a connection that the peer dialled has ended. If it was stable, the backoff is reset
-   * and the peer is dialled at once, because a refused dial is what triggers a fast failover.
+   * Call when a connection that the peer dialled has ended. If the connection was stable, the
+   * backoff is reset and the peer is dialled at once, because a refused dial is what triggers a
+   * fast failover.
    */
   onInboundEnd(openForMs: number): void {
     if (openForMs < STABLE_MS) return;

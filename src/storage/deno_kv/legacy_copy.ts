@@ -6,7 +6,9 @@ import { DenoKvMedium } from "./kv_medium.ts";
 
 /** A read replica's copy as release 0.2.0 stored it: as the snapshot of a log store. */
 export class LegacyCopy {
-  /** Whether `read` has found a copy that is still to be deleted. A member's data never counts. */
+  /**
+   * Whether `read` has found an old replica copy to delete. Never true for a Raft member's data.
+   */
   exists = false;
   readonly #kv: Deno.Kv;
   readonly #prefix: Deno.KvKey;

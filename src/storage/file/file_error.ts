@@ -31,7 +31,9 @@ export function codeOf(error: unknown): string {
   return error instanceof Error && "code" in error ? String(error.code) : "";
 }
 
-/** Whether a path exists. It returns false if access is denied, which opening the path reports. */
+/**
+ * Whether a path exists. Returns false if access is denied; opening the path reports that error.
+ */
 export function isVisible(path: string): boolean {
   try {
     return existsSync(path);

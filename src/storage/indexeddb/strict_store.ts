@@ -35,7 +35,7 @@ export class StrictStore {
 
   /** Opens the database, creating it if needed. */
   static open(name: string, description: string): Promise<StrictStore> {
-    // Opening runs transactions too, for which `finishTransactions` must wait.
+    // Opening a database also runs transactions, so it is queued for `finishTransactions` to await.
     return new TransactionQueue().run(() => StrictStore.#open(name, description));
   }
 

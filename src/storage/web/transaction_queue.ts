@@ -1,11 +1,11 @@
 import { isWebKitWorker } from "./early_commit.ts";
 
-/** The work that this worker of WebKit has begun on any connection. */
+/** In a WebKit worker, the transactions in progress on all connections. */
 const running = /* @__PURE__ */ new Set<Promise<unknown>>();
 let isWorkerEnding = false;
 
 /**
- * Prepares a worker of WebKit for `terminate()`: it starts no further transaction, and the promise
+ * Prepares a WebKit worker for `terminate()`: it starts no further transaction, and the promise
  * resolves when none is running. Otherwise WebKit may keep the connection until the tab closes.
  */
 export async function finishTransactions(): Promise<void> {

@@ -40,8 +40,9 @@ export class World {
    */
   eventRounds = 8;
   /**
-   * Resolves when no microtask is left; null if the runtime cannot detect that. If set, each round
-   * awaits it, so two rounds settle promise chains of any length.
+   * Resolves when no microtask is left. Null if the runtime cannot detect an empty microtask queue.
+   * If set, each round of the simulation awaits it, so two rounds settle promise chains of any
+   * length.
    */
   drainMicrotasks: (() => Promise<void>) | null = null;
   /** Called once when the run exceeds its limits. No further event runs. */

@@ -37,7 +37,10 @@ export interface MemberIdentity {
 }
 
 const VERSION = 2;
-/** The version of a reservation: an identity record with keys, but without a cluster yet. */
+/**
+ * The format version of a reservation: an identity record that holds the storage's cryptographic
+ * keys, but no cluster ID or member ID yet.
+ */
 const VERSION_RESERVED = 3;
 /** The format of releases whose storages had a random ID and no keys. */
 const VERSION_WITHOUT_KEYS = 1;
@@ -47,7 +50,7 @@ export function encodeIdentity(identity: MemberIdentity): Uint8Array {
   return encode(VERSION, identity);
 }
 
-/** Encodes a reservation, which storage holds instead of an identity until it joins a cluster. */
+/** Encodes the record that holds the storage's keys until the member joins a cluster. */
 export function encodeReservation(storageIdentity: StorageIdentity): Uint8Array {
   const identity = { clusterId: 0n, memberId: 0n, storageIdentity, initialMembers: [] };
   return encode(VERSION_RESERVED, identity);

@@ -1,4 +1,4 @@
-/** The peer call with which a member learns whether another one reaches it at a URL. */
+/** A member uses this call to have a peer test whether the member is reachable at a URL. */
 import { ByteReader } from "../../../base/byte_reader.ts";
 import { ByteWriter } from "../../../base/byte_writer.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
@@ -19,7 +19,7 @@ export function encodeUrlCheck(id: MemberId, url: string): Uint8Array {
   return writer.copy();
 }
 
-/** Serves the call, if the transport can dial. */
+/** Registers the handler for URL checks, unless the transport cannot dial URLs. */
 export function serveUrlChecks(calls: PeerCalls, transport: PeerTransport): void {
   const probe = transport.probe?.bind(transport);
   if (probe === undefined) return;

@@ -71,7 +71,9 @@ export class DenoKvDatabase implements db.SharedDatabase {
   readonly #log: KvKey;
   readonly #snapshot: KvKey;
   readonly #closed = new AbortController();
-  /** Whether the database has refused a commit, and accepted no probe since. */
+  /**
+   * Whether the database has rejected a commit, and no test commit (`#probe`) has succeeded since.
+   */
   #isRefusing = false;
 
   /** @param kv Stays open when the store closes. */

@@ -12,7 +12,7 @@ const REFUSED = /status[= ](40[123])\b/;
 /** Deno Deploy's error message when the account's quota is used up. */
 const EXHAUSTED = /KV \w+ quota is exhausted/;
 
-/** Throws the store's error for a failed read, or another call that changes nothing. */
+/** Converts the Deno KV error of a call that changes no data into the store's error, and throws. */
 export function rejectRead(cause: unknown): never {
   if (cause instanceof Error && cause.name === "BadResource") {
     throw new HandleClosedError("the application has closed its Deno KV handle", { cause });

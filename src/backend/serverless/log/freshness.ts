@@ -24,7 +24,7 @@ export class Freshness {
     this.ageMsMax = ageMsMax;
   }
 
-  /** The copy holds every entry that was committed before this instant. */
+  /** This instance has applied every entry that was committed before this instant. */
   get confirmed(): Instant {
     return this.#confirmed;
   }

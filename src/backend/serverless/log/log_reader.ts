@@ -183,7 +183,7 @@ export class LogReader {
     if (snapshot === null || mustReplay()) return;
     const logPages = (snapshot.weight - state.weight) / BYTES_PER_READ_MAX;
     const snapshotCost = snapshot.byteLength / BYTES_PER_READ_MAX + snapshot.roundTrips;
-    // Each page of the log takes a round trip of its own.
+    // Each log page costs two units: one for its bytes and one for its round trip.
     if (snapshotCost < 2 * logPages) await this.#skipToSnapshot();
   }
 

@@ -48,7 +48,7 @@ export class ReadBarrier implements OnDemandState {
     const { database, reader, clock } = this.#context;
     const startedMs = clock.nowMs();
     const deadlineAtMs = startedMs + REQUEST_TIMEOUT_BASE_MS;
-    // A database that fails only its commits still serves reads.
+    // If only commits are failing, the database can still serve this read, so it is attempted.
     let error = reader.isFailing ? this.failFast() : database.stopped;
     while (error === null) {
       try {
@@ -93,8 +93,8 @@ export class ReadBarrier implements OnDemandState {
   }
 
   /**
-   * Whether the last append has failed with an unknown outcome. It could still renew a due lease,
-   * so a read must not treat that lease's keys as deleted.
+   * Whether the last append has failed with an unknown outcome. The append could still renew a
+   * lease that is past its deadline, so a read must not treat that lease's keys as deleted.
    */
   get #isStalled(): boolean {
     return this.#context.writer.failure instanceof DatabaseUnavailableError;
@@ -117,7 +117,9 @@ export class ReadBarrier implements OnDemandState {
     return { endMs: leaseClock.endMs(), spared: leases.locks, error: failure };
   }
 
-  /** Implements `OnDemandState.overdueMs`. */
+  /**
+   * How long a caller should wait for these lock leases to expire, if they are past their deadline.
+   */
   overdueMs(ids: readonly LeaseId[]): number {
     return this.#context.leases.locks.overdueMs(ids);
   }

@@ -7,7 +7,7 @@ const SETTINGS_MAX = 16;
 interface Setting {
   /** The wall clock minus the monotonic clock. */
   readonly aheadMs: number;
-  /** The lease clock's offset before the step. */
+  /** The lease clock's offset before the wall clock jumped back. */
   readonly offsetMs: number;
 }
 

@@ -9,7 +9,7 @@ import { readSigned, seal, unseal, writeSigned } from "../entry.ts";
 /** The renewals are stored under the name of their snapshot's manifest, plus this suffix. */
 export const RENEWALS_SUFFIX = "-renewals";
 
-/** The log entry that last renewed a lease, or a later one if that is unknown. */
+/** The log entry that last renewed a lease. If that entry is unknown, a later entry stands in. */
 export interface Renewal {
   readonly index: number;
   /** The entry's wall-clock time, which is the lease clock without its offset. */

@@ -17,8 +17,8 @@ const SLOW_BYTES_PER_MS = 1_000;
  */
 const KEPT_STORES_MAX = 2;
 /**
- * The limit for a local file. An instance loads it quickly, so it rarely needs a replaced snapshot,
- * and the file does not shrink after a cleanup.
+ * In a local file, replaced snapshots may take this fraction of the store's size. The limit is low
+ * because instances load a local snapshot quickly, and the file never shrinks after a cleanup.
  */
 const LOCAL_KEPT_STORES_MAX = 1 / 4;
 /** The replaced manifest's name, then `atMs` and `byteLength`. */
@@ -34,9 +34,7 @@ export interface Replacement {
   readonly byteLength: number;
 }
 
-/**
- * The space that replaced data may take beside a store of this size, which includes its history.
- */
+/** The most bytes of old snapshots and log entries to keep. `storeBytes` includes the history. */
 export function keptBytesMaxOf(storeBytes: number, isLocal: boolean): number {
   return storeBytes * (isLocal ? LOCAL_KEPT_STORES_MAX : KEPT_STORES_MAX);
 }

@@ -60,7 +60,7 @@ export interface Position {
   readonly evictedThroughMs?: number;
   /** Present once the log has had an ordered entry. */
   readonly recentIds?: RecentIds;
-  /** Absent if the snapshot has no locks, or a release up to 0.8.0 wrote it. */
+  /** The last renewal of each lock's lease. Absent without locks, or if written before 0.9.0. */
   readonly lockRenewals?: LockRenewals;
 }
 
@@ -135,7 +135,10 @@ interface SnapshotCost extends Pick<Position, "weight"> {
   readonly roundTrips: number;
 }
 
-/** Measures the current snapshot for an instance that holds some segments. Null if it is gone. */
+/**
+ * Estimates the cost of loading the current snapshot, apart from the segments in `held`. Returns
+ * null if the snapshot no longer exists.
+ */
 export async function measureSnapshot(
   database: SharedDatabase,
   held: Snapshot["segments"],
@@ -144,7 +147,8 @@ export async function measureSnapshot(
   const manifest = pointer && await readManifest(database, pointer);
   if (manifest === null) return null;
   const ids = segmentsBeyond(manifest, held);
-  // The pointer and the manifest come first, and the header comes with the segments.
+  // The pointer and the manifest take one round trip each. The header and the segments are then
+  // downloaded in parallel.
   const roundTrips = 2 + Math.ceil((1 + ids.length) / DOWNLOADS_MAX);
   return { weight: manifest.weight, byteLength: bytesOfSegments(ids), roundTrips };
 }
@@ -264,7 +268,7 @@ async function cleanUp(
     // The snapshots in between list only objects of their own generations, and those of the oldest.
     const isBetween = generation > oldest.pointer.generation &&
       generation < current.pointer.generation;
-    // The renewals of locks stay as long as their manifest.
+    // An object with lock renewals is kept for as long as its snapshot's manifest.
     const owner = name.endsWith(RENEWALS_SUFFIX) ? name.slice(0, -RENEWALS_SUFFIX.length) : name;
     return OWN_OBJECT.test(owner) && generation <= current.pointer.generation && !isBetween &&
       !kept.has(owner);

@@ -72,7 +72,7 @@ export class Live<T> extends EventTarget implements AsyncDisposable {
   #value: T | undefined = undefined;
   #hasValue = false;
   #revision = 0;
-  /** Whether the keys were dropped, and the subscribers have yet to be told. */
+  /** Whether the view has dropped its keys, but not yet dispatched `change`. */
   #owesChange = false;
 
   /**

@@ -27,9 +27,9 @@ export interface PresenceOptions {
 }
 
 /**
- * One participant of a group, with a live list of all participants in `value`. Each one's data is
- * its `metadata`. A participant rejoins automatically after a disconnection, or if its key is
- * deleted. `T` is the type of that data, which is not validated.
+ * One participant of a group, with a live list of all participants in `value`. Each participant's
+ * data is in its `metadata`. A participant rejoins automatically after a disconnection, or if its
+ * key is deleted. `T` is the type of that data, which is not validated.
  *
  * It uses the keys of {@linkcode Registration}, so it also lists the servers of a service.
  *
@@ -82,7 +82,7 @@ export class Presence<T = unknown> extends Live<readonly ServiceEndpoint<T>[]> {
   }
 
   /**
-   * Joins a group until it is closed. After a failure, the participant does not join later.
+   * Joins a group, and stays in it until `close`. A failed join is not retried in the background.
    *
    * @throws {KvorumError} if the server rejects the registration, or is unreachable until the
    * deadline
@@ -108,7 +108,9 @@ export class Presence<T = unknown> extends Live<readonly ServiceEndpoint<T>[]> {
     return this.#next ??= this.#publishNext();
   }
 
-  /** Registers, and does so again whenever the key is deleted, until the signal aborts. */
+  /**
+   * Writes this participant's key, and rewrites it after each deletion, until the signal aborts.
+   */
   async #stay(session: Session, group: string, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const metadata = this.#data;

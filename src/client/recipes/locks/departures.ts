@@ -10,7 +10,7 @@ import { aborted, firstOf, nextChange } from "../wait.ts";
  * and so also receives events that it does not need.
  */
 const WAITER_WATCHES_MAX = 128;
-/** The most watches of single entries on one connection: a tenth of its limit of streams. */
+/** The most single-entry watches per connection: a tenth of a connection's stream limit. */
 const SHARED_WATCHES_MAX = 1_000;
 
 /** The watch of one entry. */
@@ -37,8 +37,7 @@ export function untilAnyLeaves(
 ): Promise<void> | null {
   const watched = departuresOf(client);
   const addedCount = entries.filter((entry) => !watched.has(idOf(entry))).length;
-  // The fallback, a watch of the whole range, takes a stream too, so one new watch is always
-  // allowed.
+  // Watching the whole range instead would also take a stream, so one new watch is always allowed.
   const isAffordable = addedCount <= 1 || watched.size + addedCount <= SHARED_WATCHES_MAX;
   const hasStreams = isAffordable && entries.length <= WAITER_WATCHES_MAX &&
     !client.status.hasFewStreams;
@@ -58,7 +57,8 @@ function idOf({ createRevision, lease, name }: KeyValue): string {
 }
 
 /**
- * A wrapper such as `namespaced` shares its client's `status`, so that identifies the connection.
+ * Returns a connection's shared watches. They are keyed by `status`, because wrappers such as
+ * `namespaced` share that object with their client.
  */
 function departuresOf(client: KvorumClient): Map<string, Departure> {
   const scope = scopeOf(client, client.status);

@@ -152,8 +152,8 @@ export function observeLeader(
       const modRevision = leader?.modRevision ?? 0;
       if (modRevision !== last) yield leader;
       last = modRevision;
-      // Only a change to the leader's own key can replace it, so other keys need no watch
-      // meanwhile.
+      // The leader changes only when its own key does, so while there is a leader only its key is
+      // watched.
       const watched = leader?.key ?? { prefix: `${name}/` };
       await nextChange(client, watched, { startRevision: revision + 1, signal });
     }

@@ -1,5 +1,5 @@
 /**
- * The calls of a session that use one queue entry. A session has one key per lock, so its calls
+ * Tracks which of a session's calls use each lock key. A session has one key per lock, so its calls
  * share that key.
  *
  * Safety: a failed call may delete the key only if no other call holds or awaits the lock with it.
@@ -8,7 +8,7 @@
 /** The calls that use one key. */
 interface Users {
   pendingCount: number;
-  /** The token with which a call has acquired the lock, until it is released. */
+  /** The fencing token while a call holds the lock, and otherwise null. */
   heldToken: number | null;
 }
 

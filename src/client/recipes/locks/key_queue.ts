@@ -1,7 +1,7 @@
 /**
  * The waiting queue behind locks, semaphores and elections. Each waiter has a key on its session's
  * lease, and creation revisions give the order. The layout is etcd's, so its clients share the
- * queue. This file enters and leaves it, and `turns.ts` waits in it.
+ * queue. This module creates and deletes entries, and `turns.ts` waits for an entry's turn.
  *
  * Ref: etcd client/v3/concurrency, client/v3/experimental/recipes/rwmutex.go.
  */
@@ -52,7 +52,7 @@ export function sharedQueue(session: Session, name: string, kind: string, ahead 
 }
 
 /**
- * Enters a queue and calls `run`. If that fails, is cancelled or returns null, the entry is
+ * Enters a queue and calls `run`. If `run` fails, is cancelled or returns null, the entry is
  * deleted, unless another call of the session uses it.
  *
  * @param toQueue Called after the session has been validated.
@@ -148,7 +148,7 @@ export function leaveQueue(session: Session, { key, token }: QueueEntry): Promis
 
 /**
  * Deletes the entry after a failure, unless another call uses it. The caller's deadline may have
- * passed, so it waits only briefly.
+ * passed, so this waits only briefly for the deletion.
  *
  * @param token Leave it out after an error, since the key's creation revision may then be unknown.
  */
@@ -158,8 +158,8 @@ export async function abandonEntry(session: Session, key: string, token?: number
   const isOwn = token === undefined
     ? compare.lease(key, "==", session.lease)
     : compare.createRevision(key, "==", token);
-  // The entry with which another call holds the lock must stay. But if another client has deleted
-  // that entry, the failed call has created a newer one, which must go.
+  // If another call of this session holds the lock, its key must stay. But if that key was deleted,
+  // the failed call has recreated it at a later revision, and the new key must be deleted.
   const isUnused = heldToken === null ? isOwn : compare.createRevision(key, ">", heldToken);
   const deleting = deleteOwnKey(session, key, isUnused).catch((error) => {
     // The delete continues in the background.

@@ -12,12 +12,12 @@ import { toRangeResult } from "../../kv/results.ts";
 
 /** How often a caller checks whether a lease past its deadline has been renewed or revoked. */
 const OVERDUE_POLL_MS = 500;
-/** The part of a deadline that is reserved for the requests after an overdue entry expires. */
+/** Time kept back from the caller's deadline, to take the lock after an overdue entry expires. */
 const OVERDUE_SPARE_MS = 1_000;
 
 /** The key range of a lock's holders and waiters. */
 export interface QueueRange {
-  /** The prefix of the entries that matter to the caller. */
+  /** The prefix of the entries to read. For a read lock, it covers only the writers. */
   readonly prefix: string;
   /** The part of the prefix that is the recipe's name, with its slash. */
   readonly root: string;
@@ -37,7 +37,7 @@ export interface Line {
   /** Whether the limit left entries out. */
   readonly more: boolean;
   readonly revision: number;
-  /** See `QueueState.overdueMs`. */
+  /** The time until the server revokes the entries whose leases are past their deadline, or 0. */
   readonly overdueMs: number;
 }
 
@@ -93,7 +93,8 @@ export async function readLine(
 }
 
 /**
- * Repeats a read while its entries are overdue, unless they would outlast `deadlineMs`.
+ * Repeats a read until no entry's lease is past its deadline. It gives up at once if those leases
+ * would not be revoked within `deadlineMs`.
  *
  * Why: a new serverless instance keeps a crashed holder's entry for one TTL. A caller that starts
  * its own instance and does not wait would therefore be refused every time.

@@ -17,7 +17,7 @@ export interface SemaphoreOptions extends HoldOptions {
 
 /**
  * Runs a function while holding one of a fixed number of permits, and returns its result. Permits
- * are granted in arrival order. That of a crashed process is released within `ttlSeconds`.
+ * are granted in arrival order. A crashed process's permit is released within `ttlSeconds`.
  *
  * @throws {SessionLostError} if the permit was lost before the function finished
  * @throws {LockBusyError} if all permits are still taken after `deadlineMs`

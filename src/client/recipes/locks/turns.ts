@@ -1,9 +1,10 @@
 /**
  * Waits for an entry's turn in a queue. A lock is a semaphore with one permit.
  *
- * A waiter reads a limited number of the entries just ahead of its own. If there are no others
- * ahead, it watches those until they leave, and needs no further read. Otherwise it waits until
- * only a few of them remain, and reads again. Its cost therefore does not grow with the queue.
+ * A waiter reads a limited number of the entries just ahead of its own. If the read covers every
+ * entry ahead, the waiter watches them until they leave, and needs no further read. Otherwise it
+ * waits until only a few of them remain, and reads again. Its cost therefore does not grow with the
+ * queue.
  *
  * Safety: new entries join at the back, so the entries ahead can only leave. One watch reports
  * their deletions and that of the waiter's own entry, in order and by whole revisions. The waiter
@@ -33,11 +34,14 @@ export interface QueueEntry extends QueueRange {
   readonly key: string;
   /** The revision that created the key. Entries with a smaller one are ahead. */
   readonly token: number;
-  /** How many other keys the prefix had when the entry was created. At most that many are ahead. */
+  /**
+   * The number of other keys below the prefix when this entry was created, which is an upper bound
+   * on the entries ahead.
+   */
   readonly otherCount: number;
 }
 
-/** What differs between a lock and a semaphore. */
+/** How many holders a queue admits, and how its waiters watch the entries ahead. */
 interface Admission {
   readonly permits: number;
   /**
@@ -83,8 +87,9 @@ export async function untilPermitted(
 }
 
 /**
- * Like {@linkcode untilFront}, for a reader. The range between its entry and the writers' entries
- * may contain keys that its user may not read. So it watches single keys, and then reads again.
+ * Waits until no writer is ahead of a reader's entry. A range that spans the reader's and the
+ * writers' entries may contain keys that the user may not read. The reader therefore watches single
+ * keys, and then reads the queue again.
  */
 export async function untilNoWriter(
   { client }: Session,
@@ -138,12 +143,16 @@ export async function readAhead(
   // A reader's entry is outside the prefix that was read, so it is fetched afterwards. If it still
   // exists then, it existed during the read.
   const own = key.startsWith(prefix) ? line.entries[0] : await client.get(key, { signal });
-  // Safety: the session may have expired with those ahead of it, so its own entry must still exist.
+  // Safety: this session may have expired along with the sessions ahead, so check that its entry
+  // still exists.
   if (own?.createRevision !== token) throw new SessionLostError();
   return { ...line, entries: line.entries.filter((kv) => kv !== own) };
 }
 
-/** Returns true when events prove that the entry has a permit, and false to read the line again. */
+/**
+ * Watches the entries ahead. Returns true once the waiter has a permit, or false if the caller must
+ * read the queue again.
+ */
 async function followLine(
   client: KvorumClient,
   { permits, untilAnyLeaves }: Admission,
@@ -169,7 +178,8 @@ async function followLine(
         if (equalBytes(kv.key, own)) throw new SessionLostError();
         remaining.delete(kv.name);
       }
-      // Safety: the events prove nothing about entries that the read has left out.
+      // Safety: if the read was truncated, unseen entries may still be ahead, so the caller reads
+      // again.
       if (remaining.size < permits) return !more;
     }
   } catch (error) {

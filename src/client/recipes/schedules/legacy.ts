@@ -1,4 +1,6 @@
-/** The cron expressions of release 0.2, and the roles of releases before 0.6. */
+/**
+ * Keeps schedules working with cron expressions of release 0.2, and with roles created before 0.6.
+ */
 import { warnOnce } from "../../../platform/warnings.ts";
 import { KvorumError } from "../../errors.ts";
 
@@ -21,7 +23,7 @@ export function withStrictSteps(field: string, index: number): string {
 export class RuleAccess {
   isDenied = false;
 
-  /** Sends a request, and repeats it without the rule's key if the server denies it. */
+  /** Sends a request. If permission is denied, retries it without the key `__NAME/.rule`. */
   async request<T>(send: (hasRule: boolean) => Promise<T>): Promise<T> {
     if (this.isDenied) return await send(false);
     try {

@@ -6,8 +6,8 @@ import { warnOnce } from "../../../platform/warnings.ts";
 import type { KvorumClient } from "../../client.ts";
 
 /**
- * The names of the schedules whose job is running, for each client. Each maps to its warning, so
- * that a page without schedules does not load that text.
+ * The names of the schedules whose job is running, for each client. Each name maps to a function
+ * that logs a warning, which keeps the warning's text out of bundles without schedules.
  */
 const running = /* @__PURE__ */ new WeakMap<KvorumClient, Map<string, () => void>>();
 

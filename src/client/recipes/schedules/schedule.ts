@@ -63,8 +63,8 @@ export interface Run extends Held {
  * otherwise. A run is repeated, with a greater `token`, only if its process crashed or lost its
  * session before finishing it.
  *
- * A changed `cron`, `timeZone` or `everySeconds` applies from the start of the first process that
- * has it. An earlier time is made up only if both the old and the new rule have it.
+ * A changed `cron`, `timeZone` or `everySeconds` applies from the start of the first process with
+ * the new rule. An earlier missed run is made up only if both rules include its time.
  *
  * Between runs, it holds no lease and makes no call.
  *

@@ -79,8 +79,8 @@ export class PagedScrub {
 
   /** Starts or extends the walk after the compact revision has advanced. */
   begin(previousRevision: number): void {
-    // Safety: the compaction is already committed, so a corrupted page must not fail it. The walk
-    // retries this step, and reports the page then.
+    // Safety: the compaction is already committed, so a corrupted page must not fail it. The later
+    // cleanup pass retries this step, and reports the corruption.
     unlessCorrupted(() => this.#log.sealTail());
     this.blockedBy = null;
     // The previous compact revision kept all its records, so it is walked again.

@@ -9,8 +9,8 @@ import { EventType, type KeyValue } from "../../../proto/kv.ts";
 
 /**
  * The target size of a watch response: smaller ones are merged, and larger ones split. Small
- * responses cost more per event, and one of twice this size would not fit the protocols' reused
- * buffers.
+ * responses cost more per event, and a response of twice this size would not fit the protocols'
+ * reused buffers.
  */
 export const RESPONSE_BYTES = 32_768;
 /** One response holds the events of at most this many revisions, as in etcd. */

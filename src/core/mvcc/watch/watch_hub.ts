@@ -27,7 +27,7 @@ const WATCHER_UNITS = 5;
 const GATHERED_EVENTS_MAX = 4_000_000;
 /** The records and events matched during a commit, some tens of milliseconds of work. */
 const MATCH_AT_ONCE_UNITS = 65_536;
-/** The most commits that a late hub gathers into one response. */
+/** The most commits that the hub delivers together when it has fallen behind. */
 const LATE_COMMITS_MAX = 16;
 /** The budget for catching up late watchers just before a compaction. */
 const COMPACTION_UNITS = 20_000 * WATCHER_UNITS;
@@ -37,8 +37,8 @@ const COMPACTION_UNITS = 20_000 * WATCHER_UNITS;
  *
  * A commit is delivered synchronously to at most {@linkcode WATCHERS_AT_ONCE_MAX} watchers, which
  * bounds the delay of a write. If more match, or the commit is very large, the hub is _late_:
- * `deliver` serves the rest in slices, and then replays later commits from the log, in order.
- * It gathers several of those into one response per watcher, so that it catches up.
+ * `deliver` serves the rest in slices, and then replays later commits from the log, in order. It
+ * gathers several commits into one response per watcher, so that it catches up.
  */
 export class WatchHub implements StoreListener, StreamHub {
   readonly store: MvccStore;
@@ -226,7 +226,7 @@ export class WatchHub implements StoreListener, StreamHub {
   }
 
   /**
-   * Whether the next commit may join the gathered events. It may not once any of them is delivered.
+   * Whether the next commit may join the current batch. A batch closes once its delivery starts.
    */
   #mayGatherNext(): boolean {
     const commitCount = this.#throughRevision - this.#lateRevision + 1;

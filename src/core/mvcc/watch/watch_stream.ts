@@ -250,7 +250,7 @@ export class WatchStream implements WatcherOwner {
 
   /**
    * Like `take`, but merges the same watcher's consecutive responses, as after a burst of commits.
-   * That saves the client time, because a response costs it more than an event.
+   * A client handles one response with many events faster than many responses.
    */
   takeMerged(): WatchResponse | null {
     const first = this.take();
@@ -351,7 +351,8 @@ export class WatchStream implements WatcherOwner {
     }
     watcher.nextRevision = revision + 1;
     if (events[0].kv.modRevision === revision) return this.#send(watcher, revision, events);
-    // A late hub has gathered several commits. Only `takeMerged` may join them in one response.
+    // A hub that has fallen behind offers several commits at once. They are queued as one response
+    // per revision, because only `takeMerged` may combine revisions.
     for (let start = 0, end = 1; start < events.length; end++) {
       const { modRevision } = events[start].kv;
       if (events[end]?.kv.modRevision === modRevision) continue;

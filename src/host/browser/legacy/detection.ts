@@ -15,7 +15,10 @@ export function outdatedWorkerError(url: string | URL): Error {
   );
 }
 
-/** Probes a worker. `outdated` rejects if it is from 0.2.0, and otherwise never settles. */
+/**
+ * Probes a worker. `outdated` rejects if the worker's script is from release 0.2.0, and otherwise
+ * never settles.
+ */
 export function probeLegacyWorker(
   worker: Worker,
   url: string | URL,

@@ -39,8 +39,8 @@ function status(invocation: Invocation): Promise<number> {
     try {
       suggestJobsLevel(invocation, [await statusOf(client, invocation.wait)]);
     } catch (error) {
-      // This request only serves a hint, and a proxy or a role may deny it, so its failure is
-      // ignored.
+      // This request only provides a hint for the user. A proxy or a role may deny it, so its
+      // failure is ignored.
       if (!(error instanceof KvorumError)) throw error;
     }
     return 0;

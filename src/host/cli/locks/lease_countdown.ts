@@ -10,7 +10,10 @@ const COUNTDOWN_MS_MAX = 10_000;
 const CHECK_MS = 250;
 /** The wall clock has jumped if it gains this much on the monotonic clock between two checks. */
 const JUMP_MS = 100;
-/** The deadline of the renewal after a jump. A network needs some seconds after a suspend. */
+/**
+ * The timeout of the renewal after a clock jump. The network takes seconds to return after a
+ * suspend.
+ */
 const RENEWAL_DEADLINE_MS = 10_000;
 
 /** A program that can be suspended and resumed. Both methods are idempotent. */
@@ -20,12 +23,12 @@ export interface Suspendable {
 }
 
 /**
- * Times the steps that end a lock's program before its lease can expire. A late renewal postpones
- * the remaining steps. A revoked lease starts the countdown at once.
+ * Times the steps that stop and then kill a lock's program before its lease can expire. A late
+ * renewal postpones the remaining steps. A revoked lease starts the countdown at once.
  *
  * If the wall clock jumps forward, either it was set, and the lease is intact, or the machine was
- * suspended, and the lease may have expired. Only a renewal can tell, so the countdown sends one
- * at once. If a step is due before the response, it suspends the program instead.
+ * suspended, and the lease may have expired. Only a renewal can tell, so the countdown sends one at
+ * once. If a step is due before the response, the countdown suspends the program instead.
  */
 export class LeaseCountdown implements Disposable {
   readonly #session: Session;
@@ -67,8 +70,8 @@ export class LeaseCountdown implements Disposable {
     return {
       [Symbol.dispose]: () => {
         this.#program = undefined;
-        // Safety: the lease may have expired before the program ended. The steps that are due are
-        // taken now, so that the run does not count as a success.
+        // Safety: the lease may have expired before the program ended. The countdown is checked
+        // now, so that the run does not count as a success.
         if (this.#pendingRenewals > 0) this.#check();
         program.resume();
       },
@@ -132,7 +135,8 @@ export class LeaseCountdown implements Disposable {
       if (seconds > 0) this.#renewal = { ttlMs: seconds * 1_000, requestedAt };
       else this.#endAfterLossMs ??= client.clock.nowMs() + this.#lengthMs;
     } catch {
-      // Without a renewal, the clock jump counts as elapsed time, and `stop` reports the failure.
+      // The renewal failed, so the clock jump counts as elapsed time, and `stop` reports the
+      // failure.
     }
     this.#pendingRenewals--;
     this.#check();

@@ -8,8 +8,8 @@
  *    before the program starts, so the program is never unguarded. Only a lock needs one.
  * 3. The program. It stays in the command's process group, so that it can use the terminal.
  * 4. The group signal detector, an idle `cat`. If it dies, a signal such as Ctrl-C has reached the
- *    whole group, and the command sends the program no second one. It starts last, so that it
- *    receives no signal that the program has missed.
+ *    whole group, and the command sends the program no second signal. The detector starts last, so
+ *    that it receives no signal that the program has missed.
  */
 import { spawn } from "node:child_process";
 import process from "node:process";
@@ -34,7 +34,7 @@ const QUIET_POLLS = 10;
  * Starts a program and waits until it has exited. If it must stop, or a signal kills it, stops all
  * of its processes and waits for them too.
  *
- * @param mark Text that is in the program's environment, and in that of no earlier process.
+ * @param mark Text that is in the program's environment, and in no earlier process's.
  */
 export async function superviseOnPosix(
   start: () => Promise<StartedProgram>,
@@ -60,7 +60,8 @@ export async function superviseOnPosix(
     try {
       await refresh();
     } catch {
-      // The process list is needed only to stop the program, so a lasting failure is reported then.
+      // The process list is needed only to stop the program. If listing still fails at that point,
+      // the error is reported there.
     }
   };
   // Safety: these steps must not wait for a listing, which can be slow or fail.

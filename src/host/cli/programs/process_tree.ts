@@ -51,8 +51,8 @@ export class ProcessTree {
     await this.#list();
     // Safety: if a process starts another and exits during a listing, that shows neither of them.
     if (this.#members.length === 0) await this.#list();
-    // A process may have started a child just before it was suspended, so this repeats until none
-    // is new.
+    // A process may have started a child just before it was suspended, so this repeats until it
+    // finds no new process.
     while (this.#suspendNew()) await this.#list();
   }
 

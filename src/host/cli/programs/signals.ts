@@ -4,8 +4,8 @@ import { assert } from "../../../base/assert.ts";
 import type { ProcessEntry } from "../../runtime/process_table.ts";
 
 /**
- * The processes that the command, `own`, can have started. That excludes IDs 0 and 1, the command
- * and its ancestors, and every older process, so an error in a listing cannot reach those.
+ * Returns the processes that this command (`own`) could have started. It excludes PIDs 0 and 1, the
+ * command, its ancestors and all older processes, so a wrong listing cannot get them signalled.
  */
 export function signallable(all: readonly ProcessEntry[], own: ProcessEntry): ProcessEntry[] {
   const parentOf = new Map(all.map(({ pid, parent }) => [pid, parent]));

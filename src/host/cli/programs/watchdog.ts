@@ -15,8 +15,8 @@ const READY_TIMEOUT_MS = 30_000;
 
 /**
  * Defines the shell function `may_signal PID`, which applies the rule of `signallable` for the
- * command with the ID `$command`. It reads processes from the directory `$proc`. If that is
- * missing, it uses `ps`, and does not compare start times.
+ * command with the ID `$command`. It reads processes from the directory `$proc`. If the directory
+ * is missing, it uses `ps`, and does not compare start times.
  *
  * Safety: a process's name can contain line breaks, so only the last line of `stat` is parsed.
  */
@@ -50,10 +50,11 @@ may_signal() {
 `;
 
 /**
- * When its input closes, kills the processes that the last line lists, and the groups that they
- * lead. On Linux it then kills newer ones: those of this session whose environment contains `$1`.
- * It repeats that search, because a process may start another before it is killed.
- * It closes its output once it has inspected this process, which must still be running then.
+ * The watchdog's shell script. When its input closes, it kills the processes that the last input
+ * line lists, and the groups that they lead. On Linux it then kills newer processes: those of this
+ * session whose environment contains `$1`. It repeats that search, because a process may start
+ * another before it is killed. It closes its output once it has inspected this process, which must
+ * still be running then.
  */
 const WATCHDOG = `
 trap '' HUP INT QUIT TERM

@@ -10,7 +10,8 @@ import type { AlarmTask, ObjectAlarm } from "./object_alarm.ts";
 const RESUME_MS = 1_000;
 
 /**
- * Whether the stored time has fired. It then reads as unset, but stays stored for a retry.
+ * Whether the subclass's alarm has fired. `getAlarm` then returns null, but the time stays stored
+ * for a retry.
  *
  * - `none`: the time has not fired, or the subclass has set or deleted the alarm since.
  * - `hook`: the time has fired, and is deleted when `onAlarm` returns.
@@ -19,7 +20,7 @@ const RESUME_MS = 1_000;
 type Firing = "none" | "hook" | "override";
 
 /**
- * The call of `onAlarm`. A subclass that replaces a fired alarm is still owed that call.
+ * The state of the call to `onAlarm`, which must run even if the subclass replaces a fired alarm.
  *
  * - `idle`: none is pending.
  * - `owed`: the subclass's `alarm` has begun for the time `atMs`, and `onAlarm` has not.

@@ -36,7 +36,7 @@ const ADDRESS = "endpoint 1";
  * A batch grows to this size, far below the 32 MiB of an RPC message. A larger call travels alone.
  */
 const BATCH_BYTES_MAX = 1_048_576;
-/** An unused socket stays open this long, because one wait often follows another. */
+/** An unused socket stays open this long, because another watch or blocking call often follows. */
 const UNUSED_SOCKET_MS = 1_000;
 
 /** A request and the number of its method. */
@@ -48,9 +48,9 @@ interface EncodedRequest {
 type EncodedCall = Call<EncodedRequest, Uint8Array>;
 
 /**
- * Sends the calls of one turn to a store's object in one RPC, and retries them like the other
- * transports. Streams and calls that wait for other clients use a WebSocket, which is open only
- * while in use.
+ * Sends the calls of one event loop turn to a Durable Object in one RPC, and retries them like the
+ * other transports. Streams and calls that wait for other clients use a WebSocket, which is open
+ * only while in use.
  */
 export class BindingTransport implements ClientTransport {
   readonly status: ConnectionStatus;
@@ -147,8 +147,8 @@ export class BindingTransport implements ClientTransport {
 
   /**
    * Keeps the socket open until the returned function is called. A socket and its pings keep a
-   * calling Durable Object awake, and billed, so an unused one is closed. A link inside the store's
-   * own object has no socket and sends no pings, so it stays open.
+   * calling Durable Object awake, and billed, so an unused socket is closed. A link inside the
+   * store's own object has no socket and sends no pings, so it stays open.
    */
   #useSocket(user: object): () => void {
     this.#unusedTimer?.stop();

@@ -2,10 +2,10 @@
  * The deprecated form of `connectObject`, whose function may choose another object in each request.
  * Programs for releases before 0.8 need it.
  *
- * If it returns a second object within one request, there are two possible causes. Another request
- * may have changed a shared variable, and the first object is still the right one. Or the caller
- * has entered another `AsyncLocalStorage` context, and the first object is another tenant's.
- * Calling the function again in the context of its first choice tells the two apart.
+ * If the function returns a second object within one request, there are two possible causes.
+ * Another request may have changed a shared variable, and the first object is still the right one.
+ * Or the caller has entered another `AsyncLocalStorage` context, and the first object is another
+ * tenant's. Calling the function again in the context of its first choice tells the two apart.
  */
 import { messageOf } from "../../../base/error_message.ts";
 import type { ClientStream } from "../../../client/transport/transport.ts";
@@ -15,24 +15,33 @@ import { RequestTransport, type Route } from "./request_transport.ts";
 
 const FIX = "create a client for each object with connectObject(namespace, name)";
 const KEEPS_FIRST = `The request keeps its first object; ${FIX}`;
-/** How many requests keep their first object although the transport has forgotten them. */
+/** For how many recent Worker requests the client remembers the Durable Object chosen first. */
 const REQUESTS_MAX = 32;
 /** A function that returns one object this often in a row does not choose at random. */
 const DRAWS_MIN = 32;
-/** After this many calls, sampling may stop once the user's function has repeated an object. */
+/**
+ * After this many test calls of the user's function, sampling may stop if an object has repeated.
+ */
 const SAMPLE_DRAWS = 64;
-/** If two async contexts share this many objects, the function picks at random, not by tenant. */
+/**
+ * If the user's function returns this many of the same objects in two async contexts, it is assumed
+ * to choose at random and not by tenant.
+ */
 const POOL_MIN = 8;
 /** A function that returns this many new objects in a row is assumed never to repeat one. */
 const DRAWS_MAX = 1_024;
 
-/** The transport of `connectObject(choose)`, which checks each call against the first choice. */
+/**
+ * Creates the transport of `connectObject(choose)`. Before each call, it checks whether `choose`
+ * still returns the Durable Object that the Worker request used first.
+ */
 export function transportOfFunction(source: () => ObjectStub): RequestTransport {
   const choose = warnOfSecondObject(source);
-  /** The first object of each recent request, newest first. */
+  /** The route to the first Durable Object of each recent Worker request, newest first. */
   const requests: { readonly route: Route; isCurrent(): boolean }[] = [];
   return new RequestTransport(choose, (route, isCurrent) => {
-    // `isCurrent` is slow for other requests, so it runs only where the object would change.
+    // `isCurrent` is slow for other Worker requests, so it runs only for routes to a different
+    // object.
     const known = requests.find((it) => it.route.objectId !== route.objectId && it.isCurrent());
     if (known !== undefined) return known.route;
     requests.unshift({ route: checkedRoute(route, choose), isCurrent });
@@ -137,7 +146,9 @@ class FirstChoice {
     return true;
   }
 
-  /** Whether the function draws from the caller's pool of objects in the current context too. */
+  /**
+   * Whether the user's function returns at least `POOL_MIN` of `wanted` in this async context too.
+   */
   #sharesPool(wanted: ReadonlySet<string | null>): boolean {
     if (wanted.size < POOL_MIN) return false;
     const shared = new Set<string>();

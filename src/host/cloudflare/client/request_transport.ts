@@ -19,28 +19,31 @@ import { misuseError, type ObjectStub, RenewableStub } from "./object_stub.ts";
 import { activeSpan, keepAliveFor } from "./workers_module.ts";
 
 /**
- * How many Worker requests the client can recognise without a tracing span. Each check of another
- * request costs an exception, so a request older than these gets a new transport instead.
+ * How many recent Worker requests the client tracks when no tracing span identifies them. Ruling
+ * out each tracked request costs an exception, so the list is short. An older request gets a new
+ * transport.
  */
 const REQUESTS_MAX = 4;
 const NO_REQUEST = "there is no request while the Worker's module loads; call it in a handler";
 const OTHER_REQUEST = "this is a watch or stream that another request opened; open one per request";
 
-/** How the calls of one request reach their object. */
+/** The transport that carries one Worker request's calls to its Durable Object. */
 export interface Route extends Pick<ClientTransport, "call" | "open" | "close"> {
   readonly objectId: string;
-  /** See `ClientContext.scopes`. */
+  /** Maps each client to the object that groups its calls in this Worker request. */
   scopes(): WeakMap<object, object>;
 }
 
-/** Runs in a request as it first uses the client, and returns the route for its calls. */
+/**
+ * Called when a Worker request first uses the client. Returns the route for that request's calls.
+ */
 type WrapRoute = (route: Route, isCurrent: () => boolean) => Route;
 
 /** The part of a client that belongs to one request of the Worker. */
 interface RequestPart {
   isCurrent(): boolean;
   readonly route: Route;
-  /** The writes of several steps that are in progress. */
+  /** The multi-step writes in progress. */
   readonly operations: Set<Promise<unknown>>;
   /**
    * The calls in progress that the client repeats as other calls if the store's level is too low.
@@ -125,7 +128,10 @@ export class RequestTransport implements ClientTransport {
     keepAliveFor(Promise.allSettled(part.operations).then(() => this.#closePart(part)));
   }
 
-  /** Returns a new promise, so that the runtime still reports a failure that no caller handles. */
+  /**
+   * Keeps the Worker request alive until `operation` settles. It returns a new promise, so that the
+   * runtime still reports an unhandled rejection.
+   */
   async #keepAlive<T>(operation: Promise<T>): Promise<T> {
     const operations = this.#currentPart()?.operations.add(operation);
     if (operations !== undefined) keepAliveFor(operation);
@@ -135,7 +141,7 @@ export class RequestTransport implements ClientTransport {
   async #closePart(part: RequestPart | undefined): Promise<void> {
     if (part !== undefined && part.attempts.size > 0) {
       await Promise.allSettled(part.attempts);
-      // The client repeats a rejected attempt at once, so that write starts before this timer ends.
+      // The client retries a rejected write at once, so the retry starts before this timer fires.
       await sleep(PLATFORM_CLOCK, 0);
     }
     await part?.route.close();

@@ -4,7 +4,10 @@ import { warnOnce } from "../../../platform/warnings.ts";
 import type { ObjectTasks } from "../alarm/object_tasks.ts";
 import { TICKET_HEADER, TICKET_URL } from "../binding_protocol.ts";
 
-/** A proxy forwards its target's properties, so this one identifies a function behind a proxy. */
+/**
+ * A property that points to the original function. A proxy forwards property reads, so the function
+ * can be recognized behind a proxy.
+ */
 const ORIGINAL = Symbol("kvorum.original");
 
 /** The methods that a subclass may override. */

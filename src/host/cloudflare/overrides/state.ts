@@ -18,7 +18,10 @@ export function overrideState(
   const { abort, blockConcurrencyWhile } = state;
   const { getAlarm, setAlarm, deleteAlarm, transaction, deleteAll } = storage;
 
-  /** Whether the subclass has aborted. Its `catch` still runs, and must not set the alarm again. */
+  /**
+   * Whether the subclass has called `ctx.abort`. Its `catch` blocks still run, and must not set the
+   * alarm again.
+   */
   let isAborting = false;
 
   // Why: an object has one alarm, and the subclass's must not replace the store's.
@@ -49,9 +52,10 @@ export function overrideState(
     await Promise.all([deleteAll.call(storage, options), stopping]);
   };
 
-  // Why: `retryAlarm: false` drops the platform's alarm, which jobs and schedules share, and leaves
-  // the subclass's stored time, which would ring again. So this deletes that time and sets the
-  // alarm for the other tasks. A reset discards unsynced writes, so it comes after both.
+  // Why: `retryAlarm: false` drops Cloudflare's alarm, which jobs and schedules also need. It also
+  // leaves the subclass's alarm time stored, so that alarm would fire again. This wrapper deletes
+  // the stored time and sets the alarm for the other tasks. It resets the object last, because a
+  // reset discards unsynced writes.
   state.abort = (reason, options) => {
     const endsAlarm = options?.retryAlarm === false && subclassAlarm.hasFired;
     if (!endsAlarm || sections.transaction !== null) return abort.call(state, reason);

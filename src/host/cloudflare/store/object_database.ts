@@ -17,8 +17,8 @@ const OPEN_MS_MAX = 5_000;
 /** Safety: an object moves between machines, so its SQLite storage does not have one clock. */
 const CLOCK_SKEW_MS = 500;
 /**
- * The default and the highest quota of release 0.4. That release cannot read pages, so a store in
- * its format converts only beyond this size, and can be rolled back until then.
+ * The default and the highest quota of release 0.4. That release cannot read pages, so its stores
+ * become paged only beyond this size. Until then, a rollback to 0.4 works.
  */
 const MEMORY_BYTES = { default: 16 * 1_048_576, max: 32 * 1_048_576 };
 

@@ -11,7 +11,7 @@ const WORDING: Wording = {
 };
 
 /**
- * Starts a member by the option `peers`.
+ * Returns the startup steps of a member that has the option `peers`.
  *
  * @param closing Aborts when the program closes the member.
  */
@@ -40,7 +40,8 @@ export function groupStart(
 }
 
 async function post(url: string, request: RequestInit): Promise<{ status: number; text: string }> {
-  // A WebSocket follows no redirect, so a URL that needs one is no peer URL.
+  // Peers connect by WebSocket, which follows no redirects, so this request must not follow any
+  // either.
   const response = await fetch(url, { ...request, method: "POST", redirect: "manual" });
   return { status: response.status, text: await response.text() };
 }

@@ -16,6 +16,6 @@ export interface StartMode {
    * it may serve, or with false if it stops first.
    */
   start(member: Member, peers: Peers): Promise<boolean> | null;
-  /** Serves a request for the member list's path, or returns null for the usual response. */
+  /** Handles a request to the member list's URL. Returns null to use the default handler. */
   respond(request: Request, isPeer: boolean): Promise<Response> | null;
 }

@@ -45,11 +45,12 @@ interface Self {
 }
 
 /**
- * Joins a cluster as a learner, with an operator's calls. `becomeVoter` then has it promoted.
+ * Joins a cluster as a learner, through the membership API that an operator would use.
+ * `becomeVoter` then requests the promotion.
  *
- * Each step follows from the cluster's member list and this member's storage, so it continues after
- * a crash or a lost response. A learner does not count toward the quorum, so a join that never
- * finishes costs the cluster nothing.
+ * Each step follows from the cluster's member list and this member's storage, so the join resumes
+ * after a crash or a lost response. A learner does not count toward the quorum, so a join that
+ * never finishes costs the cluster nothing.
  */
 export class Joiner {
   /** The members that the cluster listed last. */
@@ -93,7 +94,7 @@ export class Joiner {
 
   /**
    * Resolves when the member has its own member table or has stopped.
-   * @param onMembers Called when {@linkcode Joiner.members} is new.
+   * @param onMembers Called when {@linkcode Joiner.members} has changed.
    */
   async followList(
     member: Member,

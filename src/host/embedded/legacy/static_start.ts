@@ -1,7 +1,7 @@
 /**
  * Starts a member without the option `peers`: alone, or by the options `members` and `join` of
- * releases up to 0.8.0. Members on message ports start this way too. This folder holds the waits
- * and guesses that keep those options from starting a second cluster.
+ * releases up to 0.8.0. Members on message ports start this way too. This folder holds the delays
+ * and heuristics that keep those options from starting a second cluster.
  */
 import type { Member } from "../../../backend/member/member.ts";
 import type { InitialMember, MemberIdentity } from "../../../backend/member/membership/identity.ts";
@@ -25,7 +25,7 @@ import { requestList } from "./list_request.ts";
 /** The log index that a joiner's list counts as. Its first snapshot then replaces the list. */
 const JOIN_LIST_INDEX = 1;
 
-/** The start of a member without the option `peers`. */
+/** The startup steps of a member without the option `peers`. */
 export class StaticStart implements StartMode {
   readonly hooks: StartMode["hooks"];
   readonly waitsForPeers: Promise<void> = new Promise(() => {});

@@ -1,7 +1,8 @@
 /**
- * Tells a copied disk from a member that has changed both its name and its address, which releases
- * up to 0.8.0 allow. Only a running original proves a copy, so its silence gives a warning. The
- * option `peers` needs no such guess, because it allows no other name.
+ * Distinguishes a copied disk from a member that has changed both its name and its address, which
+ * releases up to 0.8.0 allow. The disk is provably a copy only if the original member responds;
+ * otherwise the member starts with a warning. The option `peers` forbids renaming, so it needs no
+ * such check.
  */
 import type { MemberIdentity } from "../../../backend/member/membership/identity.ts";
 import type { Roster } from "../../../backend/member/membership/roster.ts";
@@ -11,13 +12,13 @@ import type { MemberList } from "../member_list.ts";
 import { canonicalUrl } from "../peer_urls.ts";
 import { copiedStorageMessage } from "../stored_identity.ts";
 
-/** A process that opens a member's storage. */
+/** The stored identity and the configuration that {@linkcode checkCopy} compares. */
 export interface CopyCheck {
   readonly identity: MemberIdentity;
   readonly roster: Roster;
   readonly name: string;
   readonly peerUrls: readonly string[];
-  /** Whether its options tell it to join a cluster. */
+  /** Whether the member is configured to join an existing cluster. */
   readonly joins: boolean;
   /** Resolves with the member list at a URL, or with the reason why there is none. */
   readonly requestList: (url: string) => Promise<MemberList | string>;
@@ -25,7 +26,7 @@ export interface CopyCheck {
 }
 
 /**
- * Checks a process that has neither the name nor an address of the stored member.
+ * Checks for copied storage if both the configured name and URLs differ from the stored ones.
  *
  * @returns Null if there is nothing to check. Otherwise the member must stay out of Raft until the
  * promise resolves. It rejects with a `StorageError` if the original runs.

@@ -11,7 +11,7 @@ import type { Message, Profile } from "./messages.ts";
 
 type Verdict = Pick<Message, "kind" | "text">;
 
-/** Takes one step toward admitting the sender of a request. */
+/** Handles a request to join, and makes at most one membership change for its sender. */
 export async function admit(context: RunningContext, sender: Profile): Promise<Verdict> {
   const { member, contacts, wording } = context;
   const { members, level } = member.machine;

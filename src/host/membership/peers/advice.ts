@@ -1,4 +1,4 @@
-/** What a member with `peers` tells its operator: each problem's cause, and its fix. */
+/** The messages that a member with the option `peers` reports: each problem's cause and fix. */
 import type { Obstacle } from "./entry_step.ts";
 import type { Failure } from "./exchange.ts";
 import type { Wording } from "./settings.ts";
@@ -8,7 +8,7 @@ export function recoveryAdvice({ force }: Wording): string {
   return `If a majority has lost its data, stop the surviving members and ${force}`;
 }
 
-/** Adds the URLs that did not respond, with their causes. */
+/** Appends each failed URL and the cause of its failure to a problem's message. */
 export function withFailures(problem: string, failures: readonly Failure[]): string {
   return [problem, ...failures.map(({ text }) => text)].join(". ");
 }

@@ -17,7 +17,9 @@ export interface Survey {
   readonly failures: readonly Failure[];
 }
 
-/** The URLs at which members may run: those of `peers`, and those that members have named. */
+/**
+ * The URLs at which to look for members: from the option `peers`, and learned from other members.
+ */
 export class Contacts {
   /** The URLs in `peers`, canonical and sorted. Empty if `peers` is a function. */
   readonly list: readonly string[];
@@ -41,11 +43,11 @@ export class Contacts {
     }
   }
 
-  /** Requests the profile at every known URL. */
+  /** Requests each known URL's description of itself. */
   async survey(own: Profile): Promise<Survey> {
     const urls = new Set([...await this.#listed(), ...this.#learned]);
-    // Safety: an empty member keeps the URLs of members, so that their silence prevents a new
-    // cluster even if they are not listed.
+    // Safety: a process with empty storage never forgets a member's URL. An unreachable member then
+    // keeps it from forming a new cluster, even if `peers` omits that member.
     if (own.state === "member") this.#learned.clear();
     const profiles = new Map<string, Profile>();
     const failures: Failure[] = [];

@@ -9,11 +9,17 @@ import { memberIdFor } from "./ids.ts";
 import { NO_CLUSTER } from "./messages.ts";
 
 const RETRY = { minMs: 50, maxMs: 1_000 };
-/** Members that start together find each other within this time, so a report would be noise. */
+/**
+ * Waiting is reported only after this long, because members that start together need time to find
+ * each other.
+ */
 const REPORT_AFTER_MS = 5_000;
 const MISTAKES: readonly Obstacle[] = ["two clusters", "other list", "same name"];
 
-/** The waits of a member before its first start. Both throw the signal's reason when it aborts. */
+/**
+ * Delays a member's first start until its peers allow it. Both public methods throw the signal's
+ * reason when it aborts.
+ */
 export class Entrance {
   readonly #context: GroupContext;
   readonly #startMs: number;
@@ -27,8 +33,8 @@ export class Entrance {
   /**
    * Waits until an empty member has formed a cluster or was admitted to one.
    *
-   * Until then it stores only its key. A founder that crashes after it has agreed thus keeps its
-   * ID, which the others may need for their first election.
+   * Until then it stores only its identity key. An initial member that crashes after agreeing to
+   * form the cluster thus keeps its ID, which the others may need for their first election.
    */
   async enter(storage: UnusedStorage): Promise<Bootstrap> {
     let storageIdentity = storage.reserved ?? await storage.reserve();
@@ -76,7 +82,8 @@ export class Entrance {
   /**
    * Waits until every other peer is empty, before a restored or created one-member cluster starts.
    *
-   * Safety: it needs no vote, so it would serve beside the old cluster, or beside a second restore.
+   * Safety: a one-member cluster needs no other vote, so without this wait it could serve beside
+   * the old cluster, or beside a second restore.
    */
   async confirmAlone(identity: MemberIdentity): Promise<void> {
     const { own, contacts, signal } = this.#context;

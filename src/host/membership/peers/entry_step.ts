@@ -1,8 +1,10 @@
 /**
- * Decides how an empty member enters a cluster. No clock takes part: silence means waiting.
+ * Decides how an empty member enters a cluster. No timeout applies: if a peer does not respond, the
+ * member waits.
  *
- * Forming takes two surveys. A member that finds every entry of its list empty proposes the cluster
- * of exactly these storages, and it forms that cluster once every entry proposes the same one.
+ * Forming a cluster takes two _surveys_, or rounds of requests to all peers. If every listed peer
+ * has empty storage, the member proposes a cluster ID derived from their storage IDs. It forms the
+ * cluster once every listed peer proposes the same ID.
  *
  * Safety: one survey would not do, because its responses are not from one instant. A member could
  * say "empty", then form a cluster and serve, before a delayed request finds the others emptied.
@@ -42,7 +44,7 @@ export type EntryStep =
 /** A profile, and the URL that responded with it. */
 type Peer = Profile & { readonly url: string };
 
-/** Decides the next step from a survey. */
+/** Decides an empty member's next step from its peers' responses. */
 export function entryStep(own: Profile, { profiles, failures }: Survey): EntryStep {
   assert(own.state === "empty", "Only an empty member enters a cluster");
   const peers = Array.from(profiles, ([url, profile]): Peer => ({ ...profile, url }))
@@ -64,11 +66,13 @@ function formStep(own: Profile, listed: readonly Peer[]): EntryStep {
   );
   if (namesakes.length > 0) return wait("same name", namesakes);
   if (!listed.some(({ self }) => self.id === own.self.id)) return wait("not listed", []);
-  // Safety: behind one load balancer's URL, each member could find only itself.
+  // Safety: if the only listed URL is a load balancer, each member could reach itself there and
+  // form its own cluster.
   if (listed.length === 1 && !own.self.peerUrls.includes(listed[0].url)) {
     return wait("not listed", []);
   }
-  // A founder's own peer URLs may be wrong, so the cluster stores the listed URL that responded.
+  // A member's configured peer URLs may be wrong, so the cluster stores the listed URL that
+  // responded.
   const founders = listed.map(({ url, self: { id, name } }) => {
     return { id, name, peerUrls: [url], isLearner: false };
   });
@@ -91,14 +95,15 @@ function joinStep(own: Profile, members: readonly Peer[]): EntryStep {
     });
     return { kind: "form", clusterId, founders };
   }
-  // The leader may still run without `peers`. Any other voter forwards the changes to it.
+  // A leader that runs without the option `peers` cannot admit members. Any other voter can, and
+  // forwards the membership changes to the leader.
   const admitter = led.find(({ self, leader }) => self.id === leader) ??
     led.find(({ self }) => !self.isLearner);
   if (admitter === undefined) return wait("no leader", members);
   return { kind: "join", clusterId, url: admitter.url };
 }
 
-/** Whether a peer formed its cluster with this very storage, which has not started in it yet. */
+/** Whether a peer's cluster lists this process as an initial member that has not started yet. */
 function awaitsFounder({ founders, members }: Profile, { self }: Profile): boolean {
   const founder = founders.find(({ id }) => id === self.id);
   return founder?.instanceId.length === 0 && members.some(({ id }) => id === self.id);

@@ -2,9 +2,10 @@
  * Carries the messages of the `peers` protocol over HTTP, which unlike a WebSocket shows why a
  * request failed.
  *
- * Safety: a response is signed together with its request, which holds a random challenge. So it is
- * fresh, and comes from a process that has the secret itself, not only the header that a proxy may
- * have logged. A request can be replayed, so it only ever prompts its receiver to send a challenge.
+ * Safety: a response is signed together with its request, which holds a random challenge. A valid
+ * response is therefore fresh, and proves that its sender has the secret; a header that a proxy has
+ * logged is not enough. A request can be replayed, so it only ever prompts its receiver to send a
+ * challenge.
  */
 import { MalformedBytesError } from "../../../base/byte_reader.ts";
 import { messageOf } from "../../../base/error_message.ts";
@@ -22,7 +23,10 @@ const VERSION = "kvorum-peers/1";
 const CHALLENGE_BYTES = 16;
 /** The size limit of a message: ten times what a cluster of a hundred members needs. */
 const REQUEST_LENGTH_MAX = 262_144;
-/** The timeout of a request to join. Its receiver awaits two requests and a membership change. */
+/**
+ * Timeouts by request. "admit" is longer, because its receiver makes two requests and a membership
+ * change before it responds.
+ */
 const TIMEOUTS_MS = { profile: LIST_TIMEOUT_MS, admit: 15_000 } as const;
 
 /** Why a request to a peer URL got no valid response. */
@@ -77,7 +81,7 @@ export class Exchange {
     }
   }
 
-  /** Serves a request. */
+  /** Verifies a peer's request, passes it to `handle`, and signs the response. */
   async serve(request: Request, handle: (request: Message) => Promise<Message>): Promise<Response> {
     let body: string;
     try {
@@ -116,7 +120,7 @@ function signed(payload: string, request: string): string {
   return `${VERSION} ${payload} ${request}`;
 }
 
-/** Reads an ASCII body. Returns "" for one that is too long. */
+/** Reads an ASCII body. Returns "" if the body is too long. */
 async function readBody({ body }: Request): Promise<string> {
   if (body === null) return "";
   const reader = body.getReader();

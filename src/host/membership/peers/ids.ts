@@ -1,4 +1,4 @@
-/** The IDs of members and clusters that `peers` starts. */
+/** Derives member IDs and cluster IDs for the option `peers`. */
 import type { InitialMember } from "../../../backend/member/membership/identity.ts";
 import { toHex } from "../../../base/hex.ts";
 import { type ClusterId, formatId, type MemberId } from "../../../base/ids.ts";
@@ -14,8 +14,8 @@ export function memberIdFor(name: string, storageId: Uint8Array): MemberId {
 }
 
 /**
- * Derives a cluster's ID from every field of its first snapshot, so founders that agree on the ID
- * also write the same snapshot.
+ * Derives a cluster's ID from every field of its first snapshot, so initial members that agree on
+ * the ID also write the same snapshot.
  */
 export function clusterIdFor(founders: readonly InitialMember[]): ClusterId {
   return idOf(["cluster", ...founders.map(({ id, peerUrls }) => [formatId(id), ...peerUrls])]);

@@ -10,8 +10,9 @@ const RETRY = { minMs: 250, maxMs: 2_000 };
 const SETTLE_MS = 5_000;
 
 /**
- * Finds the addresses of the other members, at the start and whenever one is disconnected, until
- * the member stops. An address is only a hint: the handshake still proves each peer's storage.
+ * Finds the addresses of the other members, at the start and whenever a member is disconnected,
+ * until the member stops. An address is only a hint: the handshake still verifies each peer's
+ * identity.
  */
 export async function locateMembers(context: RunningContext): Promise<void> {
   const { member, roster, mesh, clock, signal, report, wording } = context;
@@ -35,9 +36,7 @@ export async function locateMembers(context: RunningContext): Promise<void> {
   }
 }
 
-/**
- * Surveys the stored URLs and `peers`, and dials the members of this cluster where they respond.
- */
+/** Queries the stored URLs and `peers`, and dials each member at the URL where it responded. */
 export async function surveyCluster(context: RunningContext): Promise<Survey> {
   const { member, roster, mesh, contacts, own, report, wording } = context;
   contacts.learn(roster.list().flatMap(({ peerUrls }) => peerUrls));
@@ -50,7 +49,7 @@ export async function surveyCluster(context: RunningContext): Promise<Survey> {
           "the members whose data you no longer need",
       );
     } else if (self.id !== member.memberId) {
-      // A joining member has no member table, and that of a restarted one may be outdated. Both
+      // A joining member has no member table, and a restarted member's table may be outdated. Both
       // therefore learn the current members from their peers.
       roster.merge(members, index);
       mesh.setPeers(roster.addresses());

@@ -10,7 +10,7 @@ import {
   writeTexts,
 } from "../../../core/state_machine/member.ts";
 
-/** The cluster ID of an empty member that has chosen none. */
+/** The cluster ID that a member with empty storage reports until it has chosen a cluster. */
 export const NO_CLUSTER: ClusterId = 0n;
 
 const STATES = [
@@ -29,7 +29,8 @@ const KINDS = [
   "admitted",
   // The cluster made one membership change for the sender, which repeats its request at once.
   "progress",
-  // The sender's ID has been in use, so its storage is an old copy and needs a new key.
+  // A member with the sender's ID has already run, so the sender's storage is an outdated copy. The
+  // sender must generate a new identity key.
   "used",
   "refused",
 ] as const;
@@ -39,17 +40,22 @@ export interface Profile {
   readonly state: typeof STATES[number];
   /** The process's member ID and storage ID, and its configured name and peer URLs. */
   readonly self: MemberRecord;
-  /** The ID of the process's cluster or, with empty storage, of the one it would form or join. */
+  /**
+   * The ID of the process's cluster. With empty storage, the cluster that it plans to form or join.
+   */
   readonly clusterId: ClusterId;
   /** The URLs in the process's `peers`, canonical and sorted. Empty if `peers` is a function. */
   readonly list: readonly string[];
-  /** The highest feature level that its release supports. */
+  /** The highest feature level that the process's release supports. */
   readonly levelMax: number;
   readonly leader: MemberId;
   /** The applied index that `members` reflects. */
   readonly index: number;
   readonly members: readonly MemberRecord[];
-  /** The cluster's initial members, if this is one of them. Those that started have storage IDs. */
+  /**
+   * The cluster's initial members, if this process is among them. Only members that have started
+   * have a storage ID.
+   */
   readonly founders: readonly MemberRecord[];
 }
 
@@ -81,7 +87,7 @@ export function encodeMessage({ kind, text, profile }: Message): Uint8Array {
 /**
  * Decodes a message.
  *
- * @throws {MalformedBytesError} if the bytes are not one
+ * @throws {MalformedBytesError} if the bytes are not a valid message
  */
 export function decodeMessage(bytes: Uint8Array): Message {
   const reader = new ByteReader(bytes);

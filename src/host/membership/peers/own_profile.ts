@@ -47,7 +47,8 @@ export class OwnProfile {
       leader: member.leader,
       index: member.status().appliedIndex,
       members: members.list(),
-      // The roster also knows of starts that a restarted member has not applied yet.
+      // After a restart, the member table may not yet show which members have started, so their
+      // storage IDs come from the roster.
       founders: initialMemberRecords(identity.initialMembers).map((founder) => {
         return { ...founder, instanceId: (roster.get(founder.id) ?? founder).instanceId };
       }),

@@ -5,7 +5,7 @@
  *
  * Processes exchange profiles (`messages.ts`, `exchange.ts`) at the URLs that they know
  * (`contacts.ts`). An empty member forms or joins a cluster (`entry_step.ts`, `entrance.ts`). A
- * running one admits others (`admission_step.ts`, `admit.ts`), and finds those that have moved
+ * running member admits others (`admission_step.ts`, `admit.ts`), and finds those that have moved
  * (`locate.ts`). Timers only pace retries and reports.
  */
 import type { Member } from "../../../backend/member/member.ts";
@@ -36,7 +36,7 @@ const URL_CHECK_MS = 2_000;
 /** How often a new voter checks whether its peers have applied its promotion. */
 const PROMOTION_CHECK_MS = 100;
 
-/** One process's part in a cluster that manages its own membership. */
+/** Runs the `peers` protocol for one member: forms or joins a cluster, and admits other members. */
 export class PeerGroup {
   readonly #context: GroupContext;
   readonly #stopped = new AbortController();
@@ -44,7 +44,10 @@ export class PeerGroup {
   #running: RunningContext | null = null;
   readonly #tasks: Promise<void>[] = [];
 
-  /** @param cancelled Stops the group. A wait for a cluster then throws its reason. */
+  /**
+   * @param cancelled Stops the protocol. A pending `bootstrap` then rejects with the signal's
+   * reason.
+   */
   constructor(settings: GroupSettings, cancelled: AbortSignal) {
     const signal = AbortSignal.any([this.#stopped.signal, cancelled]);
     const exchange = new Exchange(settings, signal);
@@ -53,16 +56,19 @@ export class PeerGroup {
     this.#context = { ...settings, signal, exchange, contacts, own };
   }
 
-  /** Implements `MemberOptions.bootstrap`. It waits for peers, without a timeout. */
+  /**
+   * Forms or joins a cluster for a member with empty storage. It waits for peers without a timeout.
+   */
   bootstrap(storage: UnusedStorage): Promise<Bootstrap> {
     return new Entrance(this.#context).enter(storage);
   }
 
   /**
-   * Implements `MemberOptions.checkBootstrap`.
+   * Checks that storage prepared for a new cluster, for example by a restore, may start it.
    *
    * @param onWait Called before it waits for peers.
-   * @throws {StorageError} if the storage would start an empty cluster without an agreement
+   * @throws {StorageError} if the storage would start an empty cluster that the peers have not
+   * agreed on
    */
   async checkBootstrap(identity: MemberIdentity, onWait?: () => void): Promise<void> {
     if (await startsEmpty(identity)) {
@@ -75,7 +81,7 @@ export class PeerGroup {
   }
 
   /**
-   * Call from `MemberOptions.connect`.
+   * Checks that the storage belongs to this member. Call it from `MemberOptions.connect`.
    *
    * @throws {StorageError} if the storage belongs to a member with another name
    */
@@ -88,7 +94,7 @@ export class PeerGroup {
    * Starts the background tasks. If one fails, the member stops with its error.
    *
    * @returns Null for a voter, which may serve at once. Otherwise it resolves with true once the
-   * member votes, or with false if it stops first.
+   * member is a voter, or with false if it stops first.
    */
   start(member: Member, mesh: PeerMesh): Promise<boolean> | null {
     assert(this.#stored !== null, "A member must check its storage before it starts");
@@ -143,8 +149,8 @@ export class PeerGroup {
 
 /**
  * Waits until the peers that follow the leader have applied this member's promotion. A rolling
- * deployment may erase the leader next, and a peer requests no vote from what it takes for a
- * learner.
+ * deployment may erase the leader next, and a peer that still sees this member as a learner would
+ * not request its vote.
  */
 async function untilCounted(context: RunningContext): Promise<void> {
   const { member, clock, signal } = context;

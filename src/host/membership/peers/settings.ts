@@ -4,7 +4,9 @@ import type { Prng } from "../../../base/prng.ts";
 import type { PeerSecret } from "../peer_secret.ts";
 import type { Report } from "../problem_reports.ts";
 
-/** How a host names its options and procedures in a report. */
+/**
+ * The option names and advice in problem reports, which differ for servers and embedded members.
+ */
 export interface Wording {
   readonly peers: string;
   readonly peerUrls: string;
@@ -17,7 +19,7 @@ export interface Wording {
 export interface GroupSettings {
   readonly name: string;
   readonly peerUrls: readonly string[];
-  /** A fixed list of peer URLs, or a function that discovers some. */
+  /** A fixed list of peer URLs, or a function that discovers them. */
   readonly peers: readonly string[] | (() => readonly string[] | Promise<readonly string[]>);
   /** The peers' shared secret. Null only if mutual TLS authenticates them. */
   readonly secret: PeerSecret | null;

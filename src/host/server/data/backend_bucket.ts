@@ -55,7 +55,7 @@ async function profileSettings(location: string): Promise<S3Settings> {
 }
 
 /**
- * Marks a provider's failures as permanent until it has returned keys once. Otherwise the store
+ * Treats a credential provider's failures as permanent until its first success. Otherwise the store
  * would treat missing credentials as an outage, and keep retrying.
  */
 function requireFirstKeys(provider: S3Settings["credentials"]): S3Settings["credentials"] {

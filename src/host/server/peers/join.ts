@@ -1,6 +1,5 @@
 /**
- * Fetches the member lists by which `membership/legacy/first_start.ts` lets a server join or
- * bootstrap.
+ * Fetches the peers' member lists, from which a server decides whether it may join or bootstrap.
  */
 import type { FetchHandler } from "../../../api/serving_stack.ts";
 import { PLATFORM_CLOCK } from "../../../platform/clock.ts";

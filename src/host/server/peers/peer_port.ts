@@ -81,7 +81,7 @@ export class PeerPort {
     return this.#transport;
   }
 
-  /** The transport that {@linkcode PeerPort.open} has created. */
+  /** The connections to the peers. Available only after {@linkcode PeerPort.open}. */
   get mesh(): PeerMesh {
     assert(this.#transport !== null, "The peer port is not open");
     return this.#transport;

@@ -4,7 +4,10 @@ import { openChannel, type TabChannel } from "../../../../platform/page.ts";
 import { isHidden, listen } from "../../../../platform/page_events.ts";
 import type { LogTip } from "../../database.ts";
 
-/** Opening a channel costs a fifth of a write, so it stays open this long for further writes. */
+/**
+ * Opening a channel takes a fifth of the time of a write, so the channel is kept this long for
+ * reuse.
+ */
 const OPEN_MS = 100;
 
 /**

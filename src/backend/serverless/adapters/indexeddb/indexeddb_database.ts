@@ -61,7 +61,10 @@ class IndexedDbDatabase implements TracksTabs {
   readonly #name: string;
   readonly #connection: Connection;
   readonly #announcer: Announcer;
-  /** The last read, if it found no entry and this tab has not learned of one since. */
+  /**
+   * The result of the last read if it found no new log entry. Null once this tab learns of an
+   * entry.
+   */
   #quietTail: TabsTail | null = null;
 
   constructor(name: string) {
@@ -75,9 +78,9 @@ class IndexedDbDatabase implements TracksTabs {
   async read(index: number): Promise<TabsTail> {
     const quiet = this.#quietTail;
     if (quiet?.tip?.index === index - 1) {
-      // If the log's last entry is unchanged, there is no new one, which saves two requests. Writes
-      // that other tabs have posted are found after the next append, and those tabs retry
-      // meanwhile.
+      // If the log's last entry is unchanged, nothing was appended, so two IndexedDB requests can
+      // be skipped. Writes that other tabs have left for this tab to append are then found only
+      // after the next append; those tabs retry meanwhile.
       const [tip, abandonedLeases] = await this.#readTip();
       const isSame = tip.index === quiet.tip.index && tip.entryId === quiet.tip.entryId;
       if (isSame && tip.isAtomic) return { ...quiet, abandonedLeases };
@@ -87,7 +90,9 @@ class IndexedDbDatabase implements TracksTabs {
     return tail;
   }
 
-  /** A store without leases has no abandoned ones, so one request is enough. */
+  /**
+   * Reads the log's last position and the abandoned leases. Without leases, this takes one request.
+   */
   async #readTip(): Promise<[tip: StoredTip, abandoned: LeaseId[]]> {
     if (this.tabs.needsKeys) return await this.tabs.read(recordedTip);
     return [await this.#connection.read(recordedTip), []];

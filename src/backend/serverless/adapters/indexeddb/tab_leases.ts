@@ -37,7 +37,7 @@ export class TabLeases implements Tabs {
   #others: readonly LeaseId[] = [];
   /** Cancels the wait for each of their locks. */
   readonly #waits = new Map<LeaseId, AbortController>();
-  /** Whether the last read found the key of any lease. */
+  /** Whether the last read found any lease record in IndexedDB. */
   #hasFoundKeys = false;
   #followerCount = 0;
   #isUsable: Promise<boolean> | null = null;
@@ -49,7 +49,9 @@ export class TabLeases implements Tabs {
     this.#onWarning = onWarning;
   }
 
-  /** Whether a lease may be abandoned, or the key of an ended one may be left to delete. */
+  /**
+   * Whether reads must fetch the lease records, to find abandoned leases or delete stale records.
+   */
   get needsKeys(): boolean {
     return this.#hasFoundKeys || this.hasLeases();
   }
