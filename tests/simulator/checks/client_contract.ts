@@ -7,6 +7,9 @@ import { KvorumError, OutcomeUnknownError } from "../../../src/client/errors.ts"
 import { TokenRejectedError } from "../../../src/client/transport/login.ts";
 import {
   CHECK_MS,
+  CREDIT_BYTES,
+  CREDIT_BYTES_MAX,
+  CREDIT_MESSAGES,
   FAILOVER_INTERVAL_MS,
   IDLE_PING_MS,
   PING_MS,
@@ -314,6 +317,8 @@ class ClientChannel implements Channel {
   #inFlightBytes = 0;
   /** Open streams, with the received bytes not yet returned as credit. */
   readonly #streams = new Map<number, number>();
+  /** By stream: how far its largest message allows the client to widen the window. */
+  readonly #widenings = new Map<number, number>();
   #hasSentFirstFrame = false;
   #hasCalled = false;
   /** Time of the last message from the server. */
@@ -390,6 +395,8 @@ class ClientChannel implements Channel {
       const waiting = this.#streams.get(id);
       if (type === "message" && waiting !== undefined) {
         this.#streams.set(id, waiting + item.body.length);
+        const wideBytes = Math.min(CREDIT_MESSAGES * item.body.length, CREDIT_BYTES_MAX);
+        this.#widenings.set(id, Math.max(this.#widenings.get(id) ?? 0, wideBytes - CREDIT_BYTES));
       } else this.#streams.delete(id);
     }
   }
@@ -450,7 +457,8 @@ class ClientChannel implements Channel {
         if (size > STREAMS_MAX) this.#report(`has ${size} streams open, more than it uses`);
       } else if (type === "credit") {
         const leftBytes = (this.#streams.get(id) ?? 0) - item.bytes;
-        if (leftBytes < 0) this.#report(`returns unearned credit on stream ${id}`);
+        const widening = this.#widenings.get(id) ?? 0;
+        if (leftBytes < -widening) this.#report(`returns unearned credit on stream ${id}`);
         this.#streams.set(id, leftBytes);
       } else if (!this.#streams.has(id) && !this.#inFlight.has(id)) {
         this.#report(`sends on stream ${id}, which is not open`);
