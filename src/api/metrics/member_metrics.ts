@@ -108,7 +108,7 @@ function proposalMetrics(backend: Backend): readonly Metric[] {
     ),
     counterOf(
       "etcd_server_heartbeat_send_failures_total",
-      "Heartbeats that the leader sent more than one interval late, counted per peer.",
+      "Heartbeats that the leader sent more than one interval late, summed over all peers.",
       () => backend.counts().heartbeatsLate ?? 0,
     ),
     counterOf(

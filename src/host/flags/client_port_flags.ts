@@ -85,13 +85,13 @@ export const CLIENT_PORT_FLAGS: readonly FlagSpec[] = [
   ),
   durationFlag(
     "watch-progress-notify-interval",
-    "Interval between progress notifications to idle watchers; 0 is the default.",
+    "Interval between progress notifications to idle watchers. 0 selects the default.",
     "10m",
     { least: PROGRESS_INTERVAL_MS_MIN, zero: PROGRESS_INTERVAL_MS },
   ),
   durationFlag(
     "warning-unary-request-duration",
-    "Log requests that take at least this long; 0 is the default.",
+    "Log requests that take at least this long. 0 selects the default.",
     "300ms",
     { least: 1, zero: 300 },
   ),

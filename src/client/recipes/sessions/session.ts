@@ -72,8 +72,9 @@ export function checkSession(session: Session): void {
 }
 
 /**
- * A lease that the client keeps alive. Locks and leaderships are attached to one, so they are
- * released within `ttlSeconds` if the process crashes.
+ * A lease that the client keeps alive. Locks and leaderships are attached to it. If the process
+ * crashes, they are released when the lease expires, normally `ttlSeconds` after its last renewal.
+ * Time without a leader does not count, and a new serverless instance may wait one more TTL.
  *
  * @example Keep a key for as long as this process runs
  * ```ts
