@@ -70,14 +70,20 @@ export const COPY_COUNT =
  */
 export async function untilStored(tab: Tab): Promise<void> {
   await untilEquals(tab, COPY_COUNT, 1);
-  const hasManifest = `const result = (request) =>
+  await untilHasKey(tab, "-copy-", "newest");
+}
+
+/** Waits until the database whose name contains `part` has a key. */
+export async function untilHasKey(tab: Tab, part: string, key: string): Promise<void> {
+  const hasKey = `const result = (request) =>
       new Promise((resolve) => request.onsuccess = () => resolve(request.result));
-    const { name } = (await indexedDB.databases()).find(({ name }) => name.includes("-copy-"));
+    const name = (await indexedDB.databases()).find(({ name }) => name.includes("${part}"))?.name;
+    if (name === undefined) return false;
     const database = await result(indexedDB.open(name));
-    const count = await result(database.transaction("kvorum").objectStore("kvorum").count("newest"));
+    const count = await result(database.transaction("kvorum").objectStore("kvorum").count("${key}"));
     database.close();
     return count === 1;`;
-  await until(() => inPage(tab, hasManifest));
+  await until(() => inPage(tab, hasKey));
 }
 
 /**

@@ -20,6 +20,7 @@ import {
   openReplica,
   startSite,
   untilEquals,
+  untilHasKey,
   untilStored,
 } from "./life_site.ts";
 
@@ -212,12 +213,32 @@ Deno.test("a page's life in Chromium", { ignore: lacks("chromium") }, async (t) 
     await t.step("a frozen tab that resumes keeps the copy of a later sign-in", async () => {
       await using frozen = await older.context().newPage();
       await frozen.goto(site.url);
-      for (const tab of [newer, frozen]) await inPage(tab, openReplica(site.clientUrl, "mail/"));
+      const signIn = async () => {
+        await inPage(newer, openReplica(site.clientUrl, "mail/"));
+        await untilStored(newer);
+        await untilHasKey(newer, "-owners", "owners");
+      };
+      await signIn();
+      // A tab reads the list of owners after it has opened. If it froze during that read, it would
+      // block the list, and the later sign-in could leave no record.
+      await inPage(
+        frozen,
+        `const hasRead = Promise.withResolvers();
+        const { close } = IDBDatabase.prototype;
+        IDBDatabase.prototype.close = function () {
+          close.call(this);
+          if (globalThis.replica && this.name.endsWith("-owners")) hasRead.resolve();
+        };
+        ${openReplica(site.clientUrl, "mail/")}
+        await hasRead.promise;
+        await indexedDB.databases();`,
+      );
       const process = await chromium.processOf(frozen);
       Deno.kill(process, "SIGSTOP");
       try {
-        const signIn = openReplica(site.clientUrl, "mail/");
-        await inPage(newer, `await replica.signOut(); ${signIn} await replica.close();`);
+        await inPage(newer, "await replica.signOut();");
+        await signIn();
+        await inPage(newer, "await replica.close();");
       } finally {
         Deno.kill(process, "SIGCONT");
       }
