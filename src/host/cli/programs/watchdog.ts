@@ -133,7 +133,9 @@ export class Watchdog implements AsyncDisposable {
   /** Ends the watchdog, and leaves the processes running. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#listeners.disposeAsync();
-    this.#shell.kill("SIGKILL");
+    // Deno's `kill()` closes the shell's input first, and the shell would then kill the processes.
+    const { pid, exitCode, signalCode } = this.#shell;
+    if (pid !== undefined && exitCode === null && signalCode === null) sendSignal(pid, "SIGKILL");
     await this.#exited;
   }
 
