@@ -224,6 +224,37 @@ Deno.test("ETCD_PEERS is ignored where it holds the endpoints of clients", async
   assertEquals((await parse("http://b:2380", peerUrl, secret)).peers, ["http://b:2380"]);
 });
 
+Deno.test("ETCD_PEERS is ignored beside --backend, and --peers is refused", async () => {
+  const list = "http://a:2379,http://b:2379";
+  const environment = (name) => name === "ETCD_PEERS" ? list : undefined;
+  const { notes } = await parseServeOptions(["--backend=sqlite:store.db"], environment);
+  assertEquals(notes.map(({ msg }) => msg.includes("ETCD_PEERS")), [true]);
+  await assertRejects(
+    () => parseServeOptions(["--backend=sqlite:store.db", `--peers=${list}`], environment),
+    Error,
+    "--peers applies to a Raft member",
+  );
+});
+
+Deno.test("an unusable ETCD_PEERS is ambiguous only on a server that expects peers", async () => {
+  const endpoints = "http://127.0.0.1:2379,http://b:2379";
+  const peerUrl = "--listen-peer-urls=http://127.0.0.1:2380";
+  for (
+    const [list, args, expected] of [
+      [endpoints, [peerUrl, SECRET], true],
+      ["", [peerUrl, SECRET], true],
+      [undefined, [peerUrl, SECRET], false],
+      [endpoints, [peerUrl], false],
+      ["", [peerUrl], false],
+      ["", [peerUrl, SECRET, "--initial-cluster=default=http://localhost:2380"], false],
+      ["", [peerUrl, SECRET, "--name=a", "--peers=http://127.0.0.1:2380"], false],
+    ]
+  ) {
+    const options = await parseServeOptions(args, (name) => ({ ETCD_PEERS: list })[name]);
+    assertEquals(options.hasAmbiguousPeers, expected, `${list} ${args}`);
+  }
+});
+
 Deno.test("an empty server refuses an ETCD_PEERS that lists client URLs by mistake", async () => {
   const [clientUrl, peerUrl, otherUrl] = freePorts(3).map((port) => `http://127.0.0.1:${port}`);
   const [program, ...args] = KVORUM;
@@ -233,6 +264,7 @@ Deno.test("an empty server refuses an ETCD_PEERS that lists client URLs by mista
       `--data-dir=${tempDirectory()}`,
       `--listen-client-urls=${clientUrl}`,
       `--listen-peer-urls=${peerUrl}`,
+      SECRET,
       "--exit-with-stdin",
     ],
     env: { ETCD_PEERS: `${clientUrl},${otherUrl}` },

@@ -7,7 +7,7 @@ import { rivalOf } from "./peers_flag.ts";
 
 const PEER_URL_FLAGS = ["listen-peer-urls", "initial-advertise-peer-urls"];
 const CLIENT_URL_FLAGS = ["listen-client-urls", "advertise-client-urls"];
-const SECRET_FLAGS = ["peer-secret", "peer-secret-file"];
+const AUTHENTICATION_FLAGS = ["peer-secret", "peer-secret-file", "peer-trusted-ca-file"];
 
 /** The warning for a setting that {@linkcode ignoresPeers} selects. */
 export const PEERS_IGNORED: string =
@@ -28,22 +28,26 @@ export function ignoresPeers(flags: FlagValues, args: readonly string[]): boolea
   // cluster.
   if (PEER_URL_FLAGS.some((name) => flags.isGiven(name) && isListed(name))) return false;
   if (CLIENT_URL_FLAGS.some(isListed)) return true;
-  const hasSecret = SECRET_FLAGS.some((name) => flags.isGiven(name));
-  return !hasSecret && !flags.isGiven("peer-trusted-ca-file");
+  return !AUTHENTICATION_FLAGS.some((name) => flags.isGiven(name));
 }
 
-/** The error for empty storage, if {@linkcode mayMeanCluster} holds for an ignored setting. */
+/** The error for empty storage, if {@linkcode mayMeanCluster} holds. */
 export const PEERS_AMBIGUOUS: string =
-  "Cannot start a new cluster of one member: ETCD_PEERS or the key peers lists several servers. " +
-  "To form a cluster, list their peer URLs and set --peer-secret. To run alone, unset the list";
+  "Cannot start a new cluster of one member: ETCD_PEERS or the key peers is empty, or lists a " +
+  "client URL of this server. To form a cluster, list the peer URLs. To run alone, unset the list";
 
 /**
- * Whether an ignored setting may be a mistaken list of peers. Safety: each empty server would then
- * start its own cluster, and report that it is ready.
+ * Whether a server that is set up for peers has an unused list that may be a mistake.
+ *
+ * Safety: each empty server would then start its own cluster, and report that it is ready.
+ *
+ * @param variable The value of `ETCD_PEERS`, since `flags` treats an empty variable as unset.
  */
-export function mayMeanCluster(flags: FlagValues): boolean {
-  const hasPeerUrl = PEER_URL_FLAGS.some((name) => flags.isGiven(name));
-  return hasPeerUrl && rivalOf(flags) === undefined && partsOf(flags.get("peers")).length > 1;
+export function mayMeanCluster(flags: FlagValues, variable: string | undefined): boolean {
+  const isGiven = (name: string) => flags.isGiven(name);
+  const expectsPeers = PEER_URL_FLAGS.some(isGiven) && AUTHENTICATION_FLAGS.some(isGiven);
+  if (!expectsPeers || rivalOf(flags) !== undefined) return false;
+  return variable === "" || partsOf(flags.get("peers")).length > 1;
 }
 
 /** The URLs of a list in a comparable form: without schemes, and with `localhost` resolved. */

@@ -130,7 +130,9 @@ export async function parseServeOptions(
   const read = (specs: readonly FlagSpec[]) =>
     parseFlags(specs, current, file === null ? environment : undefined);
   const given = read(specs);
-  const backend = parseServedBackend(given, RAFT_FLAGS);
+  const arePeersIgnored = ignoresPeers(given, args);
+  const raftFlags = RAFT_FLAGS.filter((name) => name !== "peers" || !arePeersIgnored);
+  const backend = parseServedBackend(given, raftFlags);
   const secure = parseSecure(given);
   const featureLevel = parseFeatureLevel(given);
   if (secure !== null && (featureLevel ?? AUTH_LEVEL) < AUTH_LEVEL) {
@@ -144,7 +146,6 @@ export async function parseServeOptions(
   const name = flags.get("name");
   const gates = parseFeatureGates(flags);
   const storage = parseStorage(flags, name, gates.comparesCompactions);
-  const arePeersIgnored = ignoresPeers(flags, args);
   const cluster = await parseCluster(flags, name, arePeersIgnored ? null : parsePeers(flags));
   const clientPort = parseClientPort(flags);
   const clientTls = parseClientTls(flags, clientPort, storage.dataDir);
@@ -165,7 +166,8 @@ export async function parseServeOptions(
     discovery: parseDiscovery(flags),
     ...storage,
     ...cluster,
-    hasAmbiguousPeers: arePeersIgnored && mayMeanCluster(flags),
+    hasAmbiguousPeers: cluster.peers === null &&
+      mayMeanCluster(flags, file === null ? environment("ETCD_PEERS") : undefined),
     ...shared,
     clientPort,
     clientTls,
