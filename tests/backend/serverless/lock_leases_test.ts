@@ -1,5 +1,6 @@
 /** The rules of lease time in a shared log, one at a time. `lock_clocks.ts` combines them. */
-import { assert, assertAlmostEquals, assertEquals, assertLess } from "@std/assert";
+import { assert, assertAlmostEquals, assertEquals, assertLess, assertRejects } from "@std/assert";
+import { StoreDataError } from "../../../src/backend/serverless/errors.ts";
 import { defragment } from "../../../src/client/admin/maintenance.ts";
 import { leasing, Lock, lock, Session, tryLock } from "../../../src/client/mod.ts";
 import { Deployment, NEAR, OrderedDeployment } from "./deployment.ts";
@@ -154,6 +155,36 @@ test("a snapshot that records no renewals counts as one, once", async (it) => {
   await it.sleep(10_100);
   assert(!await isHeld((await open(it)).client));
 });
+
+test("the error for corrupt renewals names the object to delete", async (it) => {
+  await hold(it);
+  await replaceLog(it);
+  const name = `${it.database.pointer.manifest}-renewals`;
+  it.database.objects.get(name)[1] ^= 1;
+  await assertRejects(
+    () => open(it),
+    StoreDataError,
+    `checksum mismatch in the object "${name}"; the store opens once that object is deleted`,
+  );
+  it.database.objects.delete(name);
+  assert(await isHeld((await open(it)).client));
+});
+
+test("a snapshot restarts a lock's TTL for a renewal at the index of a lost one", async (it) => {
+  const { client } = await open(it);
+  const { id } = await client.leases.grant(10);
+  await client.put(`name/${id.toString(16)}`, "", { lease: id });
+  const promote = it.database.detachStandby();
+  await client.leases.renew(id);
+  const lostIndex = it.database.tip.index;
+  await it.sleep(8_000);
+  promote();
+  await (await open(it)).client.leases.renew(id);
+  assertEquals(it.database.tip.index, lostIndex);
+  await replaceLog(it);
+  await it.sleep(4_000);
+  assert(await isHeld(client));
+}, OrderedDeployment);
 
 for (const kind of ["renewal", "lock"]) {
   test(`a late append ends no lease behind a missed ${kind}`, async (it) => {
