@@ -129,12 +129,17 @@ for (const Kind of [Deployment, OrderedDeployment]) {
   }, Kind);
 }
 
-test("a renewal that is dated in the future keeps a lock for at most a day", async (it) => {
-  (await hold(it, { aheadMs: 1_000 * HOUR_MS })).clock.kill();
-  await replaceLog(it);
-  await it.sleep(25 * HOUR_MS);
-  assert(!await isHeld((await open(it)).client));
-});
+for (const hasOneClock of [false, true]) {
+  test(`tryLock() frees a lock that is dated in the future (one clock: ${hasOneClock})`, async (it) => {
+    Object.assign(it.database, { hasOneClock });
+    (await hold(it, { aheadMs: 1_000 * HOUR_MS })).clock.kill();
+    await replaceLog(it);
+    await it.sleep(25 * HOUR_MS);
+    const { client } = await open(it);
+    assertEquals(await isHeld(client), !hasOneClock);
+    assert(await acquires(client));
+  });
+}
 
 test("a snapshot by a slow clock does not age a lock", async (it) => {
   await hold(it);
@@ -362,4 +367,11 @@ test("a cache writes its marker only after its watch has opened", async (it) => 
   assertEquals((await client.range({ prefix: "owners/" })).count, 0);
   resolve();
   await read;
+});
+
+test("an instance that is days behind keeps a lock that its earlier writes have aged", async (it) => {
+  await hold(it);
+  const slow = { aheadMs: -48 * HOUR_MS };
+  for (const options of [slow, {}, slow]) await replaceLog(it, options);
+  assert(!await acquires((await open(it, slow)).client));
 });

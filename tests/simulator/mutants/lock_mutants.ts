@@ -68,8 +68,8 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
   {
     name: "corrections of the lease clock age a lock",
     file: "backend/serverless/log/lock_leases.ts",
-    search: "hasOneClock ? 0 : CORRECTIONS_MS_MAX",
-    replace: "0",
+    search: "this.#hasOneClock = hasOneClock",
+    replace: "this.#hasOneClock = true",
     caughtBy: ["backend/serverless/lock_leases_test.ts", "keep correcting each other"],
   },
   {
@@ -250,8 +250,8 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
   {
     name: "a slow clock's snapshot overrides a correct renewal",
     file: "backend/serverless/log/lock_leases.ts",
-    search: "isInFuture || this.#correctionsMs === 0",
-    replace: "true",
+    search: "this.#hasOneClock ?",
+    replace: "true ?",
     caughtBy: ["backend/serverless/lock_leases_test.ts", "days behind"],
   },
 ];
