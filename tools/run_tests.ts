@@ -2,7 +2,7 @@
  * Runs the tests and ends with the line `N passed, M failed[, K skipped]`.
  *
  *     deno task test                the tiers unit and smoke, with costly tests at a smaller size
- *     deno task test --tier=A,B     these tiers: unit, smoke, slow, soak, node, bun, or all
+ *     deno task test --tier=A,B     these tiers: unit, sized, smoke, slow, soak, node, bun, or all
  *     deno task test --verbose      also print every test and its output
  *     deno task test PATH [FLAGS]   these files or folders, with the flags of `deno test`
  *     deno task test --filter=TEXT  the tests of any tier whose names contain TEXT
@@ -229,7 +229,9 @@ async function main(given: readonly string[], entries: string): Promise<number> 
     say(`Unknown tier "${unknown}". Tiers: ${TIERS.join(", ")}, all.`);
     return 2;
   }
-  const jobs = TIERS.filter((tier) => wanted.includes(tier) || wanted.includes("all"))
+  const tiers = TIERS.filter((tier) => wanted.includes(tier) || wanted.includes("all"));
+  // The tier `unit` includes `sized`.
+  const jobs = tiers.filter((tier) => tier !== "sized" || !tiers.includes("unit"))
     .flatMap(jobsOf)
     .map((job) => ({ ...job, flags: [...job.flags, ...flags] }));
   const sizedJobs = args.length === 0 ? jobs.map(asQuick) : jobs;

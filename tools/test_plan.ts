@@ -3,7 +3,7 @@ import { posix } from "node:path";
 import { isFile, sourceFiles } from "./source_files.ts";
 
 /** The tiers, longest first. CONTRIBUTING.md describes them. */
-export const TIERS = ["soak", "slow", "node", "bun", "smoke", "unit"] as const;
+export const TIERS = ["soak", "slow", "node", "bun", "smoke", "unit", "sized"] as const;
 
 /** The name of a tier. */
 export type Tier = typeof TIERS[number];
@@ -56,6 +56,7 @@ const SLOWEST = [
 ].map((name) => `tests/${name}`);
 
 const SCALED_MODULE = "tests/support/soak.ts";
+const SIZED_MODULE = "tests/support/size.ts";
 const STARTS_PROGRAM = /\bDeno\.Command\b|"node:child_process"|\blacks\(/;
 const LONG_SIMULATION =
   /^tests\/(?:simulator|chaos)\/(?!mutants\/)|\/(?:ordered_|job_)?simulation_test\.ts$/;
@@ -166,6 +167,11 @@ export function jobsOf(tier: Tier): Job[] {
   return unorderedJobsOf(tier).sort((a, b) => rank(a) - rank(b));
 }
 
+function unitJobsOf(files: readonly string[]): Job[] {
+  return [...byFolder(files.filter(isUnitTest))]
+    .map(([name, files]) => ({ name, files, flags: [], env: {} }));
+}
+
 function unorderedJobsOf(tier: Tier): Job[] {
   const job = (file: string, env: Job["env"] = {}, flags: string[] = []): Job => {
     return { name: `${file} (${tier})`, files: [file], flags, env };
@@ -173,8 +179,9 @@ function unorderedJobsOf(tier: Tier): Job[] {
   const files = testFiles("tests");
   switch (tier) {
     case "unit":
-      return [...byFolder(files.filter(isUnitTest))]
-        .map(([name, files]) => ({ name, files, flags: [], env: {} }));
+      return unitJobsOf(files);
+    case "sized":
+      return unitJobsOf(files.filter((file) => withHelpers(file).includes(SIZED_MODULE)));
     case "smoke":
       return Object.entries(SMOKE_TESTS).filter(([file]) => files.includes(file))
         .map(([file, name]) => job(file, { KVORUM_TEST_SOURCE: "1" }, [`--filter=${name}`]));

@@ -44,7 +44,7 @@ jobs:
           node-version: 24
       - run: npx -y deno@2.9.6 task ok checks
       # The job `test` runs these at their smaller sizes.
-      - run: npx -y deno@2.9.6 task test --tier=unit
+      - run: npx -y deno@2.9.6 task test --tier=sized
         env:
           KVORUM_EXPECTED_SKIPS: "."
 

@@ -6,7 +6,7 @@ export const IS_QUICK: boolean = Deno.env?.get("KVORUM_QUICK") === "1";
 
 /**
  * The size of a costly unit test. Unlike `scaled`, it does not add the file to the soak tier,
- * because CI runs the unit tier at full size.
+ * because CI runs the file at full size in the tier `sized`.
  */
 export function sized<T>(quick: T, full: T): T {
   return IS_QUICK ? quick : full;

@@ -97,6 +97,8 @@ fullSizeTest("limit", () => {});`,
     (await run(tree, {}, ...args, "--verbose")).output.match(/^\w+(?= \.\.\. ok )/gm)?.join();
   assertEquals(await passed(), "quick");
   assertEquals(await passed("--tier=unit,smoke"), "full,limit");
+  assertEquals(await passed("--tier=sized"), "full,limit");
+  assertEquals(await passed("--tier=all"), "full,limit");
   assertEquals(await passed("tests/a"), "full,limit");
 });
 
@@ -119,6 +121,7 @@ Deno.test("run_tests puts each file in the tier that its imports call for", asyn
     return [...output.matchAll(/^(.*) \.\.\. ok /gm)].map(([, name]) => name).sort().join(", ");
   };
   assertEquals(await passed(), "model short, plain");
+  assertEquals(await passed("--tier=sized"), "");
   assertEquals(await passed("--tier=slow"), "server, world");
   assertEquals(await passed("--tier=soak"), "kill long, model long");
   assertEquals(

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { KVORUM, LocalCluster } from "../support/local_cluster.ts";
-import { checkOut, hasHistory, RELEASES } from "./releases.ts";
+import { cachedRelease, hasHistory, RELEASES } from "./releases.ts";
 
 for (const storage of ["file", "deno-kv"]) {
   Deno.test(
@@ -9,7 +9,7 @@ for (const storage of ["file", "deno-kv"]) {
       ignore: !hasHistory,
     },
     async () => {
-      const { program } = await checkOut(RELEASES["0.2.0"]);
+      const { program } = await cachedRelease(RELEASES["0.2.0"]);
       await using cluster = new LocalCluster(1);
       const [member] = cluster.members;
       let version = 0;

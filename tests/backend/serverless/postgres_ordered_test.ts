@@ -6,7 +6,7 @@ import { postgresDatabase } from "../../../src/backend/serverless/adapters/postg
 import { connect } from "../../../src/client/mod.ts";
 import { KvorumError, type Store } from "../../../src/host/serverless/mod.ts";
 import { until } from "../../support/until.ts";
-import { checkOut, hasHistory, RELEASES } from "../../upgrade/releases.ts";
+import { cachedRelease, hasHistory, RELEASES } from "../../upgrade/releases.ts";
 import { MovingAddress } from "./moving_address.ts";
 import { postgresIgnored as ignore, PostgresServer } from "./postgres_server.ts";
 import { openOnPostgres as open } from "./postgres_store.ts";
@@ -164,7 +164,7 @@ Deno.test("postgresDatabase() orders appends", { ignore }, async (t) => {
     name: "only after the level is raised, which stops an instance of 0.6.0",
     ignore: !hasHistory,
     async fn() {
-      const { program } = await checkOut(RELEASES["0.6.0"]);
+      const { program } = await cachedRelease(RELEASES["0.6.0"]);
       const flags = ["--backend", server.url, "--backend-name", "upgraded"];
       await using instance = await serveBackend(flags, program);
       await using old = connect(instance.clientUrl);

@@ -4,7 +4,13 @@ import { connect, lock } from "../../../src/client/mod.ts";
 import { sleep } from "../../support/sleep.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 import { until } from "../../support/until.ts";
-import { cachedRelease, checkOut, hasHistory, RELEASES, ROOT } from "../../upgrade/releases.ts";
+import {
+  cachedRelease,
+  cachedRelease,
+  hasHistory,
+  RELEASES,
+  ROOT,
+} from "../../upgrade/releases.ts";
 import { postgresIgnored, PostgresServer } from "./postgres_server.ts";
 import { openOnPostgres } from "./postgres_store.ts";
 import { serveBackend } from "./serve_backend.ts";
@@ -15,7 +21,7 @@ Deno.test("instances of 0.3.0 run beside new ones, also after row security is en
   await using server = await PostgresServer.create("fsync=off");
   await server.sql(`CREATE ROLE app LOGIN; CREATE ROLE web LOGIN;
     ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO app, web`);
-  const { program } = await checkOut(RELEASES["0.3.0"]);
+  const { program } = await cachedRelease(RELEASES["0.3.0"]);
   const start = (role: string) =>
     serveBackend(["--backend", server.url.replace("kvorum@", `${role}@`)], program);
   {
