@@ -5,7 +5,7 @@ import { fragmentsOf } from "../../../src/api/services/watch_pieces.ts";
 import {
   LEADER_CHECK_MS,
   PROGRESS_INTERVAL_MS,
-  type WatchCall,
+  WatchCall,
   WatchService,
 } from "../../../src/api/services/watch_service.ts";
 import {
@@ -105,6 +105,29 @@ Deno.test("WatchCall splits history between revisions, where a client can resume
     );
   }
   assertEquals(received, ["3: 2,2,2,3,3,3", "5: 4,4,4,5,5,5", "6: 6,6,6"]);
+  call.end();
+});
+
+Deno.test("WatchCall leaves no gap in a compacted watch when rights change", async () => {
+  const member = new LocalMember();
+  const { kv } = createServices(member);
+  const auth = { isEnabled: true, version: 1, rightsOf: () => ({ mayRead: () => true }) };
+  const source = { slices: member.slices, machine: { watches: member.machine.watches, auth } };
+  const context = { ...ANONYMOUS_CONTEXT, isGrpcStream: true };
+  const call = new WatchCall(source, context, PROGRESS_INTERVAL_MS, () => {});
+  watch(call);
+  call.take();
+  // A merged response of these events is just large enough to be split again.
+  const request = create(PutRequest, { key, value: new Uint8Array(1_000) });
+  const revision = 2 * WATCH_QUEUE_RESPONSES_MAX;
+  for (let i = 0; i < revision; i++) await kv.put(request, ANONYMOUS_CONTEXT);
+  await kv.compact({ revision, physical: false }, ANONYMOUS_CONTEXT);
+  const responses = [call.take(), call.take(), call.take()];
+  auth.version++;
+  for (let response; (response = call.take()) !== null;) responses.push(response);
+  const revisions = responses.flatMap(({ events }) => events.map(({ kv }) => kv.modRevision));
+  assertEquals(revisions, revisions.map((_, i) => i + 2));
+  assertEquals(responses.at(-1).compactRevision, revision);
   call.end();
 });
 

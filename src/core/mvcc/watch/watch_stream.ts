@@ -153,7 +153,7 @@ export class WatchStream implements WatcherOwner {
 
   /**
    * Cancels the watches for which `shouldEnd` returns true, for example after a permission is
-   * revoked.
+   * revoked. Afterwards, only watches that still exist have queued events.
    */
   endWhere(
     shouldEnd: (key: Uint8Array, rangeEnd: Uint8Array) => boolean,
@@ -164,6 +164,11 @@ export class WatchStream implements WatcherOwner {
       const rangeEnd = interval === null ? EMPTY_BYTES : interval.end ?? ZERO_KEY;
       if (shouldEnd(key, rangeEnd)) ids.add(id);
     }
+    // Safety: the caller drops the events that it has taken for a compacted watch, because it can
+    // no longer authorize them. The queued events would follow a gap.
+    this.#queue = this.#queue.filter(({ watchId, created, canceled }) =>
+      this.has(watchId) || watchId === NO_WATCH_ID || created || canceled
+    );
     this.#cancelAll(ids, cancelReason);
   }
 
