@@ -42,6 +42,8 @@ export const WatchCreateRequest = /* @__PURE__ */ defineMessage(() => ({
   fragment: bool(8),
   /** Not in etcd: requests `history` in the first response. */
   wantsHistory: message(100, () => Empty),
+  /** Not in etcd: lets the server merge this stream's responses, and split them by revision. */
+  acceptsResizing: message(101, () => Empty),
 }));
 export type WatchCreateRequest = MessageOf<typeof WatchCreateRequest>;
 

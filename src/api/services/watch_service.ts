@@ -149,6 +149,12 @@ export class WatchCall extends BaseStream implements BidiStream<WatchRequest, Wa
   /** Identifies the watched history to clients that request it. */
   history: (() => History) | null = null;
   #wantsHistory = false;
+  /**
+   * Whether responses may be merged and split: over gRPC, or if the client accepts it. A script
+   * that reads JSON often looks only at each response's first event. A client of 0.8 never widens
+   * its flow-control window, so smaller responses would cost it more round trips.
+   */
+  #mayResize: boolean;
   readonly #backend: WatchSource;
   readonly #progressIntervalMs: number;
   readonly #onEnd: () => void;
@@ -180,6 +186,7 @@ export class WatchCall extends BaseStream implements BidiStream<WatchRequest, Wa
   ) {
     super();
     this.#context = context;
+    this.#mayResize = context.isGrpcStream === true;
     this.#auditor = auditor;
     this.#checkedVersion = backend.machine.auth.version;
     this.#backend = backend;
@@ -213,6 +220,7 @@ export class WatchCall extends BaseStream implements BidiStream<WatchRequest, Wa
         return;
       }
       this.#wantsHistory ||= createRequest.wantsHistory !== undefined;
+      this.#mayResize ||= createRequest.acceptsResizing !== undefined;
       this.#backend.lateCommits?.expectWatcher();
       this.#stream.create(createRequest);
       if (createRequest.progressNotify) this.#reportProgress();
@@ -277,15 +285,6 @@ export class WatchCall extends BaseStream implements BidiStream<WatchRequest, Wa
       ? pieces.flatMap((it) => fragmentsOf(it, FRAGMENT_BYTES))
       : pieces;
     return this.#pieces.shift() ?? null;
-  }
-
-  /**
-   * Whether responses may be merged and split. That is safe for gRPC clients and for Kvorum's
-   * client, the only one that sets `#wantsHistory`. A script that reads JSON often looks only at
-   * each response's first event, and would miss the rest.
-   */
-  get #mayResize(): boolean {
-    return this.#context.isGrpcStream === true || this.#wantsHistory;
   }
 
   /**

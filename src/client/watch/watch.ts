@@ -128,6 +128,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
       progressNotify: true,
       fragment: true,
       wantsHistory: {},
+      acceptsResizing: {},
     });
     checkRequest(WatchCreateRequest, this.#request);
     checkWait(options);

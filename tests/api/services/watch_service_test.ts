@@ -55,11 +55,20 @@ Deno.test("WatchCall.take() returns events in order, and null when there are non
 
 Deno.test("WatchCall merges a burst of commits for Kvorum's client", async () => {
   const { call, put } = setUp();
-  watch(call, { wantsHistory: {} });
+  watch(call, { acceptsResizing: {} });
   await Promise.all([put(1), put(2)]);
   assertEquals(call.take().created, true);
   const { header, events } = call.take();
   assertEquals([header.revision, events.map(({ kv }) => kv.value[0])], [3, [1, 2]]);
+  call.end();
+});
+
+Deno.test("WatchCall does not split history for a client of 0.8, whose window is fixed", async () => {
+  const { call, services } = setUp();
+  const request = create(PutRequest, { key, value: new Uint8Array(100_000) });
+  for (let i = 0; i < 10; i++) await services.kv.put(request, ANONYMOUS_CONTEXT);
+  watch(call, { startRevision: 1, fragment: true, wantsHistory: {} });
+  assertEquals([call.take().created, call.take().events.length], [true, 10]);
   call.end();
 });
 
@@ -95,7 +104,7 @@ Deno.test("WatchCall splits history between revisions, where a client can resume
     key: Uint8Array.of(1),
     rangeEnd: Uint8Array.of(4),
     startRevision: 1,
-    wantsHistory: {},
+    acceptsResizing: {},
   });
   assertEquals(call.take().created, true);
   const received = [];
