@@ -65,13 +65,14 @@ export class ServerStream<Q extends object, A extends object> implements ClientS
     return new Promise((resolve) => this.#deliver = resolve);
   }
 
-  /** Counts a message as read, and refills the window once half of it is used. */
+  /** Counts a message as read, and refills the window in steps of half its initial size. */
   #read(message: A, byteLength: number): A {
     this.#unusedBytes -= byteLength;
     const wideBytes = Math.min(CREDIT_MESSAGES * byteLength, CREDIT_BYTES_MAX);
     const windowBytes = Math.max(this.#creditBytes, wideBytes);
-    if (!this.isOver && this.#unusedBytes <= windowBytes / 2) {
-      const bytes = windowBytes - this.#unusedBytes;
+    const bytes = windowBytes - this.#unusedBytes;
+    // Why: waiting for half of a widened window would halve the bytes per round trip.
+    if (!this.isOver && bytes >= this.#creditBytes / 2) {
       this.#unusedBytes = windowBytes;
       this.#send((writer) => writeCredit(this.#id, bytes, writer));
     }
