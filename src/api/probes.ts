@@ -187,7 +187,11 @@ class HealthChecks {
       );
     metrics.add(
       this.#counts,
-      gauges("etcd_server_healthcheck", "The latest result of each check.", latest),
+      gauges(
+        "etcd_server_healthcheck",
+        "The latest result of each /livez and /readyz check: 1 if it passed, otherwise 0.",
+        latest,
+      ),
     );
   }
 

@@ -57,19 +57,19 @@ function serverMetrics(backend: Backend): readonly Metric[] {
     ),
     gauge(
       "etcd_debugging_auth_revision",
-      "The revision of the users and roles.",
+      "A number that rises with each change to users or roles.",
       () => backend.machine.auth.revision,
     ),
     one("etcd_server_id", "This member's ID, as a label.", "server_id", formatId(memberId)),
     one(
       "etcd_server_version",
-      "The compatible etcd version, as a label.",
+      "The etcd version that Kvorum reports to clients, as a label.",
       "server_version",
       ETCD_SERVER_VERSION,
     ),
     one(
       "etcd_cluster_version",
-      "The compatible etcd cluster version, as a label.",
+      "The etcd cluster version that Kvorum reports to clients, as a label.",
       "cluster_version",
       ETCD_CLUSTER_VERSION.replace(/\.\d+$/, ""),
     ),
@@ -88,12 +88,12 @@ function proposalMetrics(backend: Backend): readonly Metric[] {
   return [
     gauge(
       "etcd_server_proposals_committed_total",
-      "The index of the last committed entry.",
+      "The index of the last committed Raft log entry.",
       () => backend.status().commitIndex,
     ),
     gauge(
       "etcd_server_proposals_applied_total",
-      "The index of the last applied entry.",
+      "The index of the last applied Raft log entry.",
       () => backend.status().appliedIndex,
     ),
     gauge(
@@ -108,7 +108,8 @@ function proposalMetrics(backend: Backend): readonly Metric[] {
     ),
     counterOf(
       "etcd_server_heartbeat_send_failures_total",
-      "Heartbeats that the leader sent more than one interval late, summed over all peers.",
+      "Heartbeats that the leader sent more than one heartbeat interval late, summed over " +
+        "all peers.",
       () => backend.counts().heartbeatsLate ?? 0,
     ),
     counterOf(
@@ -118,7 +119,7 @@ function proposalMetrics(backend: Backend): readonly Metric[] {
     ),
     counterOf(
       "etcd_server_slow_read_indexes_total",
-      "Read index requests that timed out and were retried.",
+      "Requests to confirm a linearizable read (read index) that timed out and were retried.",
       () => backend.counts().readIndexesSlow,
     ),
     counterOf(
@@ -146,7 +147,7 @@ function storeMetrics({ machine }: Backend): readonly Metric[] {
     ),
     gauge(
       "etcd_mvcc_db_total_size_in_use_in_bytes",
-      "Store bytes in use, excluding compacted history not yet freed.",
+      "Store size in bytes, without history that is compacted but not yet freed.",
       () => machine.bytesInUse,
     ),
     gauge(

@@ -9,14 +9,16 @@ import { pathAfterScheme } from "../runtime/system_syntax.ts";
 const LOCATION_FLAGS: readonly FlagSpec[] = [
   textFlag(
     "backend",
-    "Use a shared database in place of Raft and a data directory: postgres://..., sqlite:PATH, " +
-      "s3://BUCKET/PREFIX, the http(s):// URL of a Deno KV database, or file:PATH for a local one.",
+    "Database that holds the store, instead of a Raft cluster: postgres://..., " +
+      "sqlite:PATH, s3://BUCKET/PREFIX, the http(s):// URL of a Deno KV database, or " +
+      "file:PATH for a Deno KV file.",
   ),
   textFlag("backend-name", "Name of the store in the --backend database.", "default"),
   textFlag("backend-schema", "PostgreSQL schema of the store's tables."),
   booleanFlag(
     "backend-paged",
-    "Keep a sqlite: store in pages, so that it can exceed memory. One process then owns the file.",
+    "Let a SQLite store grow larger than memory, by loading its data on demand. Only one " +
+      "process can then open the file.",
   ),
 ];
 
@@ -28,9 +30,10 @@ export const BACKEND_FLAGS: readonly FlagSpec[] = [
   ...LOCATION_FLAGS,
   textFlag(
     "backend-listen-url",
-    "Direct PostgreSQL URL for change notifications, if --backend names a pooler.",
+    "Direct PostgreSQL URL on which to listen for changes. Set it if --backend points to a " +
+      "connection pooler, such as PgBouncer.",
   ),
-  textFlag("backend-pool-size", "Most PostgreSQL connections for statements.", "4"),
+  textFlag("backend-pool-size", "Maximum number of PostgreSQL connections that run queries.", "4"),
 ];
 
 /** A shared database. */

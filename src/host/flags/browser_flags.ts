@@ -8,10 +8,14 @@ export const BROWSER_FLAGS: readonly FlagSpec[] = [
     "cors",
     "Comma-separated browser origins to allow, such as https://shop.example, https://*.example or *. Default: same origin only",
   ),
-  textFlag("host-whitelist", "Comma-separated Host names accepted on plain HTTP. Default: any"),
+  textFlag(
+    "host-whitelist",
+    "Comma-separated names to accept in the Host header of requests without TLS. Default: any",
+  ),
   textFlag(
     "dashboard",
-    "Directory of the dashboard served at /, or off. Default: the built-in one",
+    "Directory with the web dashboard to serve at /, or off to serve none. Default: the " +
+      "built-in dashboard",
   ),
 ];
 

@@ -58,11 +58,13 @@ export const CLIENT_PORT_FLAGS: readonly FlagSpec[] = [
   ),
   textFlag(
     "advertise-client-urls",
-    "Client URLs to advertise. Default: --listen-client-urls, unless that is a wildcard address",
+    "URLs at which clients reach this member. Default: --listen-client-urls, unless that " +
+      "is a wildcard address",
   ),
   textFlag(
     "listen-client-http-urls",
-    "URLs for HTTP and WebSocket clients; --listen-client-urls then serve gRPC only.",
+    "Separate URLs to listen on for HTTP and WebSocket clients. If set, " +
+      "--listen-client-urls serves only gRPC.",
   ),
   textFlag(
     "listen-metrics-urls",

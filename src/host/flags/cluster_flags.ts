@@ -30,19 +30,25 @@ export const CLUSTER_FLAGS: readonly FlagSpec[] = [
   ),
   textFlag(
     "initial-advertise-peer-urls",
-    "Peer URLs to advertise. When listening on 0.0.0.0, the machine's address replaces the default.",
+    "URLs at which the other members reach this one. If it listens on 0.0.0.0, the default " +
+      "uses the machine's address instead of localhost.",
     "http://localhost:2380",
   ),
   textFlag(
     "initial-cluster",
-    "Members for cluster bootstrap, as NAME=URL,NAME=URL. Default: this member alone",
+    "Names and peer URLs of the initial members, as NAME=URL,NAME=URL. Default: this " +
+      "member alone",
   ),
   textFlag(
     "initial-cluster-token",
     "Bootstrap token that distinguishes clusters with the same URLs.",
     "etcd-cluster",
   ),
-  textFlag("initial-cluster-state", "new to bootstrap a cluster, or existing to join one.", "new"),
+  textFlag(
+    "initial-cluster-state",
+    "Whether this member bootstraps a cluster (new) or joins a running one (existing).",
+    "new",
+  ),
   numberFlag("heartbeat-interval", "Time (ms) between a leader's heartbeats.", 100, {
     least: 1,
     most: ELECTION_TIMEOUT_MS_MAX / HEARTBEATS_PER_ELECTION_MIN,
@@ -58,10 +64,11 @@ export const CLUSTER_FLAGS: readonly FlagSpec[] = [
   ),
   textFlag(
     "read-mode",
-    "How linearizable reads are confirmed: read-index or lease. Must match on all members.",
+    "How the leader confirms a linearizable read: read-index (contacts a majority) or " +
+      "lease (faster, but unsafe if clocks drift or pause). Must match on all members.",
     "read-index",
   ),
-  numberFlag("max-learners", "Maximum number of learners.", 1),
+  numberFlag("max-learners", "Maximum number of learners (non-voting members) in the cluster.", 1),
   booleanFlag(
     "strict-reconfig-check",
     "Reject membership changes that would lose quorum.",

@@ -10,7 +10,11 @@ import {
 
 /** The flags of etcd's v3 discovery. */
 export const DISCOVERY_FLAGS: readonly FlagSpec[] = [
-  textFlag("discovery-token", "Bootstrap by v3 discovery, under this unique token."),
+  textFlag(
+    "discovery-token",
+    "Unique token under which the members of a new cluster find each other, using etcd's " +
+      "v3 discovery.",
+  ),
   textFlag("discovery-endpoints", "Comma-separated client URLs of the discovery cluster."),
   durationFlag("discovery-request-timeout", "Timeout for each discovery request.", "5s", {
     least: 1,
@@ -19,10 +23,13 @@ export const DISCOVERY_FLAGS: readonly FlagSpec[] = [
   ...[
     booleanFlag(
       "discovery-insecure-transport",
-      "Use plain HTTP for endpoints without a scheme.",
+      "Use plain HTTP for discovery endpoints without a scheme.",
       true,
     ),
-    booleanFlag("discovery-insecure-skip-tls-verify", "Do not verify the discovery cluster."),
+    booleanFlag(
+      "discovery-insecure-skip-tls-verify",
+      "Do not verify the discovery cluster's TLS certificate.",
+    ),
   ].map((flag) => ({ ...flag, takesValue: true })),
   textFlag("discovery-cacert", "CA bundle (PEM) that verifies the discovery cluster."),
   textFlag("discovery-cert", "Client certificate (PEM) for the discovery cluster."),

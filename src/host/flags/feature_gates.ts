@@ -39,7 +39,8 @@ const GATES_OF_FLAGS: Readonly<Record<string, string>> = {
 /** `--feature-gates`. */
 export const FEATURE_GATES_FLAG: FlagSpec = textFlag(
   "feature-gates",
-  "Comma-separated NAME=true or NAME=false. Only InitialCorruptCheck and CompactHashCheck have an effect.",
+  "etcd feature gates, as comma-separated NAME=true or NAME=false. Only " +
+    "InitialCorruptCheck and CompactHashCheck have an effect.",
 );
 
 /** The parsed feature gates. */

@@ -6,8 +6,9 @@ import { parseInteger } from "./values.ts";
 /** The flag that pins the feature level of a cluster or a serverless store. */
 export const LEVEL_FLAG: FlagSpec = textFlag(
   "feature-level",
-  "Create the store at this feature level or raise it to it, and let no request raise it further. " +
-    "By default a new store gets the newest level.",
+  "Pin the feature level, which decides the features that the store offers and the " +
+    "releases that can run it. The store is created at or raised to this level, and no " +
+    "request raises it further. By default a new store gets the newest level.",
 );
 
 /**

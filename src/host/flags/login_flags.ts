@@ -10,12 +10,13 @@ const OPTIONS = ["sign-method", "priv-key", "pub-key", "ttl"] as const;
 export const LOGIN_FLAGS: readonly FlagSpec[] = [
   textFlag(
     "auth-token",
-    "Token type: simple, or jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m.",
+    "Type of the tokens issued at login: simple, or JWT in the form " +
+      "jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m.",
     "simple",
   ),
   numberFlag(
     "auth-token-ttl",
-    "Idle time (seconds) after which a simple token expires.",
+    "Idle time (seconds) after which a login token of type simple expires.",
     TOKEN_SECONDS,
     {
       least: 1,

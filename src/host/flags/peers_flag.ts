@@ -6,8 +6,9 @@ import { isHttps } from "./listen_url.ts";
 /** The flag with which members manage their own membership. */
 export const PEERS_FLAG: FlagSpec = textFlag(
   "peers",
-  "Comma-separated peer URLs of the members, the same on each. They form a cluster, admit new " +
-    "members and replace emptied ones. Requires a peer secret or peer certificates.",
+  "Comma-separated peer URLs of all members; give every member the same list. The " +
+    "members then form a cluster automatically, admit new members, and readmit a member " +
+    "that has lost its data. Requires a peer secret or peer certificates.",
 );
 
 /** Flags that conflict with `--peers`, because they form or join a cluster in another way. */

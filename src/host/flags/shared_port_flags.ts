@@ -8,8 +8,8 @@ import { parseListenUrl } from "./listen_url.ts";
 export const PEER_SECRET_FLAGS: readonly FlagSpec[] = [
   textFlag(
     "peer-secret",
-    "Secret that peers must present. Required if a peer URL is also a client URL. " +
-      "Prefer $ETCD_PEER_SECRET: other users can see flags.",
+    "Secret that peers must present. Required if a peer URL is also a client URL. Prefer " +
+      "$ETCD_PEER_SECRET: other users can see flags in the process list.",
   ),
   textFlag("peer-secret-file", "File that contains the peer secret."),
 ];

@@ -17,7 +17,8 @@ export const START_ALIAS_FLAGS: readonly FlagSpec[] = [{ ...MEMBERS_FLAG, name: 
 export const START_FLAGS: readonly FlagSpec[] = [
   numberFlag(
     "port",
-    "Client port N of the first member. Its peer port is N+1; the next members use N+10, N+20, …",
+    "Client port of the first member. Each further member's port is 10 higher. A member's " +
+      "peer port is its client port plus 1.",
     2_379,
     { least: 1 },
   ),

@@ -22,26 +22,32 @@ export type StorageKind = typeof STORAGES[number];
 /** `--storage`. */
 export const STORAGE_FLAG: FlagSpec = textFlag(
   "storage",
-  "Storage backend: file, deno-kv, or memory (lost at exit). auto detects existing data, and " +
-    "uses file for a new directory.",
+  "Storage backend: file, deno-kv, or memory (lost at exit). With auto, an existing " +
+    "directory keeps its backend, and a new one uses file.",
   "auto",
 );
 
 /** The flags for storage, snapshots and compaction. */
 export const STORAGE_FLAGS: readonly FlagSpec[] = [
-  textFlag("data-dir", "Path of the data directory. Default: NAME.kvorum."),
+  textFlag("data-dir", "Path of the data directory. Default: NAME.kvorum, where NAME is --name."),
   STORAGE_FLAG,
   booleanFlag(
     "force-new-cluster",
     "Drop all other members and continue as a new one-member cluster with this member's data. " +
       "Use it once, after a permanent loss of quorum.",
   ),
-  numberFlag("snapshot-count", "Entries applied between snapshots. 0 uses the default.", 10_000, {
-    zero: SNAPSHOT_ENTRIES,
-  }),
+  numberFlag(
+    "snapshot-count",
+    "Number of Raft log entries to apply between two snapshots. 0 uses the default.",
+    10_000,
+    {
+      zero: SNAPSHOT_ENTRIES,
+    },
+  ),
   numberFlag(
     "snapshot-catchup-entries",
-    "Entries kept after a snapshot so that slow followers can catch up. 0 uses the default.",
+    "Number of Raft log entries to keep after a snapshot, so that slow followers can catch " +
+      "up. 0 uses the default.",
     5_000,
     { zero: SNAPSHOT_CATCH_UP_ENTRIES },
   ),
@@ -52,8 +58,9 @@ export const STORAGE_FLAGS: readonly FlagSpec[] = [
   ),
   textFlag(
     "auto-compaction-retention",
-    "History to keep: hours, a duration such as 30m, or revisions. 0 keeps all. If unset, old " +
-      "history is compacted as the quota nears.",
+    "How much history to keep. In periodic mode, a number of hours or a duration such as " +
+      "30m; in revision mode, a number of revisions. 0 keeps all. If unset, old history is " +
+      "compacted when the store nears its quota.",
   ),
   numberFlag(
     "quota-backend-bytes",
@@ -69,7 +76,8 @@ export const STORAGE_FLAGS: readonly FlagSpec[] = [
   ),
   durationFlag(
     "compact-hash-check-time",
-    "Interval between comparisons of compaction hashes. Requires the CompactHashCheck feature gate.",
+    "Interval between corruption checks that compare the hashes that members compute when " +
+      "they compact. Requires the CompactHashCheck feature gate.",
     "1m",
     { least: 1_000 },
   ),

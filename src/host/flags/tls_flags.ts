@@ -21,26 +21,48 @@ export const TLS_FLAGS: readonly FlagSpec[] = [
     "Server certificate (PEM) for https client URLs. Reloaded when it changes.",
   ),
   textFlag("key-file", "Private key (PEM) of --cert-file."),
-  textFlag("trusted-ca-file", "CA bundle for client certificates. Makes them mandatory."),
+  textFlag(
+    "trusted-ca-file",
+    "CA bundle that verifies client certificates. If set, every client must present one.",
+  ),
   booleanFlag("client-cert-auth", "Require client certificates; the common name is the user name."),
-  textFlag("client-cert-allowed-cn", "Common names, one of which a client certificate must have."),
-  textFlag("client-cert-allowed-hostname", "Hosts, one of which a client certificate must cover."),
+  textFlag(
+    "client-cert-allowed-cn",
+    "Accept only client certificates with one of these common names.",
+  ),
+  textFlag(
+    "client-cert-allowed-hostname",
+    "Accept only client certificates that are valid for one of these hosts.",
+  ),
   textFlag("client-crl-file", "Certificate revocation lists (PEM or DER) for clients."),
   booleanFlag("auto-tls", "Generate a self-signed server certificate if --cert-file is not set."),
   textFlag("peer-cert-file", "Certificate (PEM) for https peer URLs. Reloaded when it changes."),
   textFlag("peer-key-file", "Private key (PEM) of --peer-cert-file."),
-  textFlag("peer-trusted-ca-file", "CA bundle for peer certificates. Makes them mandatory."),
+  textFlag(
+    "peer-trusted-ca-file",
+    "CA bundle that verifies peer certificates. If set, every peer must present one.",
+  ),
   booleanFlag("peer-client-cert-auth", "Require certificates from connecting peers."),
-  textFlag("peer-client-cert-file", "Certificate for dialling peers. Default: --peer-cert-file"),
+  textFlag(
+    "peer-client-cert-file",
+    "Certificate to present when connecting to peers. Default: --peer-cert-file",
+  ),
   textFlag("peer-client-key-file", "Private key (PEM) of --peer-client-cert-file."),
-  textFlag("peer-cert-allowed-cn", "Common names, one of which a peer certificate must have."),
-  textFlag("peer-cert-allowed-hostname", "Hosts, one of which a peer certificate must cover."),
+  textFlag("peer-cert-allowed-cn", "Accept only peer certificates with one of these common names."),
+  textFlag(
+    "peer-cert-allowed-hostname",
+    "Accept only peer certificates that are valid for one of these hosts.",
+  ),
   booleanFlag(
     "peer-skip-client-san-verification",
     "Do not compare a connecting peer's certificate with its source address.",
   ),
   textFlag("peer-crl-file", "Certificate revocation lists (PEM or DER) for peers."),
-  booleanFlag("peer-auto-tls", "Generate a self-signed peer certificate: no authentication."),
+  booleanFlag(
+    "peer-auto-tls",
+    "Generate a self-signed peer certificate, which encrypts traffic but does not " +
+      "authenticate peers.",
+  ),
   numberFlag("self-signed-cert-validity", "Validity (years) of generated certificates.", 1, {
     least: 1,
     zero: 1,

@@ -9,7 +9,7 @@ const NO_DISCOVERY =
 
 /** Flags that are accepted with a warning, because ignoring them weakens no guarantee. */
 export const IGNORED_FLAGS: readonly FlagSpec[] = [
-  ...group("The log is always stored in the data directory.", { "wal-dir": "string" }),
+  ...group("The write-ahead log is always stored in the data directory.", { "wal-dir": "string" }),
   ...group("Applies to etcd's WAL and bbolt files only.", {
     "max-wals": "number",
     "max-snapshots": "number",
@@ -20,16 +20,16 @@ export const IGNORED_FLAGS: readonly FlagSpec[] = [
   ...group("Skipping defragmentation: storage frees space automatically.", {
     "bootstrap-defrag-threshold-megabytes": "number",
   }),
-  ...group("Compaction paces itself.", {
+  ...group("Kvorum sets the pace of compaction automatically.", {
     "compaction-batch-limit": "number",
     "compaction-sleep-interval": "duration",
   }),
   ...group("Acknowledged writes are always synced to disk.", { "unsafe-no-fsync": "boolean" }),
   ...group("Pre-vote is always on.", { "pre-vote": "boolean" }),
-  ...group("Election ticks are never fast-forwarded.", {
+  ...group("Kvorum never fast-forwards the election timer at startup.", {
     "initial-election-tick-advance": "boolean",
   }),
-  ...group("Pings detect unresponsive peers.", {
+  ...group("Kvorum detects unresponsive peers with pings instead.", {
     "raft-read-timeout": "duration",
     "raft-write-timeout": "duration",
   }),
@@ -46,7 +46,7 @@ export const IGNORED_FLAGS: readonly FlagSpec[] = [
     "client-key-file": "string",
   }),
   ...group("Passwords are hashed with PBKDF2.", { "bcrypt-cost": "number" }),
-  ...group("The log format is always JSON, at one level.", {
+  ...group("Logs are always JSON, and --log-level applies to all components.", {
     "logger": "string",
     "log-format": "string",
     "log-package-levels": "string",
@@ -56,7 +56,7 @@ export const IGNORED_FLAGS: readonly FlagSpec[] = [
     "log-rotation-config-json": "string",
   }),
   ...group("Use the runtime's inspector for profiling.", { "enable-pprof": "boolean" }),
-  ...group("There is one set of metrics.", { "metrics": "string" }),
+  ...group("The server always exports all of its metrics.", { "metrics": "string" }),
   ...group("Slow requests are logged; see --warning-unary-request-duration.", {
     "warning-apply-duration": "duration",
   }),

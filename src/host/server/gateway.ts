@@ -22,7 +22,11 @@ import {
 export const GATEWAY_FLAGS: readonly FlagSpec[] = [
   textFlag("listen-addr", "HOST:PORT to listen on.", "127.0.0.1:23790"),
   textFlag("endpoints", "Comma-separated client addresses of the members.", "127.0.0.1:2379"),
-  durationFlag("retry-delay", "Time for which a failed endpoint is tried last.", "1m"),
+  durationFlag(
+    "retry-delay",
+    "How long the gateway prefers the other endpoints after one has failed.",
+    "1m",
+  ),
 ];
 
 const IGNORED = group("It applies to SRV discovery only.", {

@@ -51,7 +51,10 @@ export const REPLICA_FLAGS: readonly FlagSpec[] = [
   textFlag("cacert", "CA certificate (PEM) that verifies the endpoints."),
   textFlag("cert", "Client certificate (PEM) to present to the endpoints."),
   textFlag("key", "Private key (PEM) of --cert."),
-  booleanFlag("insecure-skip-tls-verify", "Do not verify the endpoints. For tests only."),
+  booleanFlag(
+    "insecure-skip-tls-verify",
+    "Do not verify the endpoints' TLS certificates. For tests only.",
+  ),
   ...LOG_FLAGS.filter(({ name }) => name !== "log-outputs"),
   ...HTTP2_FLAGS,
   ...BROWSER_FLAGS.filter(({ name }) => name !== "dashboard"),

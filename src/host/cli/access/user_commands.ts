@@ -8,7 +8,7 @@ import { readInput } from "../io/bounded_input.ts";
 
 const INTERACTIVE: FlagSpec = booleanFlag(
   "interactive",
-  "Prompt for the password unless it is piped; false always reads standard input.",
+  "Prompt for the password unless it is piped. If false, always read it from standard input.",
   true,
 );
 

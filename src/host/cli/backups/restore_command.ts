@@ -238,7 +238,8 @@ const FLAGS: readonly FlagSpec[] = [
   booleanFlag("new-ca", "Create a new certificate authority. Clients need its ca.pem."),
   numberFlag(
     "bump-revision",
-    "Number of revisions to skip; use more than were written since the snapshot.",
+    "Add this number to the restored revision. Use more than the number of revisions " +
+      "written since the snapshot.",
     0,
     { least: 0, most: BUMP_REVISION_MAX },
   ),

@@ -34,10 +34,12 @@ export const SNAPSHOT_COMMANDS: readonly Command[] = [
     name: "snapshot save",
     usage: "FILE",
     help: "Save a backup of a running cluster to a file",
-    description: "The snapshot has all keys, history, leases, users and roles of one member, and " +
-      "works without a quorum unless a password must be checked; then stop the member and use " +
-      "kvorum data DIR --snapshot FILE. It has no certificates: for a --secure cluster, also keep a copy " +
-      'of ca.pem and ca-key.pem from the "secure" directory.',
+    description:
+      "The snapshot has all keys, history, leases, users and roles of one member. Saving it " +
+      "needs no quorum, but logging in with a password does. If you cannot log in, stop the " +
+      "member and use kvorum data DIR --snapshot FILE. The snapshot has no certificates: for " +
+      'a --secure cluster, also keep a copy of ca.pem and ca-key.pem from the "secure" ' +
+      "directory.",
     examples: [
       ["Save a backup", "kvorum snapshot save backup.snapshot"],
       ["Write it to standard output", "kvorum snapshot save - | gzip > backup.snapshot.gz"],

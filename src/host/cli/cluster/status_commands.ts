@@ -199,7 +199,8 @@ export const STATUS_COMMANDS: readonly Command[] = [
     name: "level raise",
     usage: "LEVEL",
     help: "Raise the feature level, which rules out a rollback",
-    description: 'Every member must be up and support the level. "kvorum status" shows both.',
+    description:
+      'Every member must be up and support the level. Check that with "kvorum status --cluster".',
     examples: [["Use every feature of this release", `kvorum level raise ${LEVEL}`]],
     run: raiseLevel,
   },

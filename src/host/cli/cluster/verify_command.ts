@@ -212,14 +212,15 @@ export const VERIFY_COMMAND: Command = {
     durationFlag("duration", "How long the clients run.", "30s", { least: 1_000 }),
     numberFlag(
       "clients",
-      "Number of clients, raised to one more than the endpoints. With --backend, each has its own instance.",
+      "Number of clients. The command runs at least one more client than there are " +
+        "endpoints. With --backend, each client opens the store separately.",
       4,
       {
         least: 2,
         most: 32,
       },
     ),
-    numberFlag("rate", "Most requests per second, of all clients together.", 100, {
+    numberFlag("rate", "Maximum requests per second, for all clients together.", 100, {
       least: 1,
       most: 5_000,
     }),

@@ -9,7 +9,10 @@ export const CREDENTIAL_FLAGS: readonly FlagSpec[] = [
     "user",
     "Log in as NAME or NAME:PASSWORD. A missing password is read from a pipe, or prompted for.",
   ),
-  textFlag("password", "Password of --user. Prefer KVORUM_PASSWORD: other users can see flags."),
+  textFlag(
+    "password",
+    "Password of --user. Prefer KVORUM_PASSWORD: other users can see flags in the process list.",
+  ),
 ];
 
 /**

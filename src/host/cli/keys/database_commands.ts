@@ -185,7 +185,8 @@ const RESUME = booleanFlag("resume", "Resume an interrupted copy after the targe
 
 const EXPIRE = textFlag(
   "expire",
-  "Expire entries that have no known expiry time, by key prefix: sessions=720h,oauth/states=10m.",
+  "Lifetimes for entries whose expiry time is unknown, as PREFIX=DURATION pairs, such as " +
+    "sessions=720h,oauth/states=10m.",
 );
 
 /** `kvorum kv`: Deno KV databases. */

@@ -127,12 +127,16 @@ export const KEY_FILE_COMMANDS: readonly Command[] = [
     name: "import",
     usage: "FILE",
     help: "Write the keys of an exported JSON file",
-    description: "Checks the whole file before it writes a key. With -, reads standard input.",
+    description:
+      "Checks the whole file before it writes a key. If FILE is -, reads standard input.",
     examples: [["Copy keys to another prefix", "kvorum import config.json --prefix staging/"]],
     flags: [
-      textFlag("prefix", "Prefix that replaces the one in the file, unless it is empty."),
+      textFlag(
+        "prefix",
+        "Import the keys under this prefix. If empty, they keep the exported prefix.",
+      ),
       booleanFlag("overwrite", "Replace keys that exist with another value."),
-      booleanFlag("dry-run", "Report the counts and write nothing."),
+      booleanFlag("dry-run", "Print how many keys would change, and write nothing."),
     ],
     readsInput: ({ args }) => STDIN_NAMES.includes(args[0]),
     run: importFile,

@@ -229,7 +229,7 @@ export const QUEUE_COMMANDS: readonly Command[] = [
   {
     name: "queue get",
     usage: "NAME JOB",
-    help: "Show one job, given its job ID or its ID",
+    help: "Show one job, by the ID or JOB ID that queue list prints",
     examples: [["Show a job's state and last error", "kvorum queue get mails reminder-7"]],
     flags: STORE_FLAGS,
     run: onQueue(get),
@@ -251,7 +251,9 @@ export const QUEUE_COMMANDS: readonly Command[] = [
       ["Run it at a time", "kvorum queue reschedule mails reminder-7 --at 2030-01-31T09:00Z"],
     ],
     flags: [
-      durationFlag("delay", "Time until the job may run.", "0s", { most: DELAY_MS_MAX }),
+      durationFlag("delay", "Time until the job may run, such as 10m.", "0s", {
+        most: DELAY_MS_MAX,
+      }),
       textFlag("at", "When the job may run, in ISO 8601."),
       ...STORE_FLAGS,
     ],
@@ -271,7 +273,7 @@ export const QUEUE_COMMANDS: readonly Command[] = [
   {
     name: "queue requeue",
     usage: "NAME [ID]",
-    help: "Retry dead letters with a new set of attempts",
+    help: "Retry dead letters (failed jobs) with a new set of attempts",
     examples: [["Retry all dead letters", "kvorum queue requeue mails --all"]],
     flags: [ALL, ...STORE_FLAGS],
     run: onQueue((invocation, queue) => changeDeadLetters(invocation, queue, "requeue")),
@@ -279,7 +281,7 @@ export const QUEUE_COMMANDS: readonly Command[] = [
   {
     name: "queue delete",
     usage: "NAME [ID]",
-    help: "Delete dead letters permanently",
+    help: "Delete dead letters (failed jobs) permanently",
     examples: [["Delete all dead letters", "kvorum queue delete mails --all"]],
     flags: [ALL, ...STORE_FLAGS],
     run: onQueue((invocation, queue) => changeDeadLetters(invocation, queue, "delete")),
@@ -288,7 +290,8 @@ export const QUEUE_COMMANDS: readonly Command[] = [
     name: "queue adopt",
     usage: "NAME",
     help: "Turn keys stored with put into jobs",
-    description: "Every key below NAME/ that is not a queue's item and has no lease becomes a job.",
+    description:
+      "Every key below NAME/ becomes a job, unless it already belongs to a queue or has a lease.",
     examples: [["Run the jobs that were stored with put", "kvorum queue adopt mails"]],
     flags: STORE_FLAGS,
     run: onQueue(adopt),

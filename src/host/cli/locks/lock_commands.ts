@@ -20,7 +20,7 @@ import { LeaseCountdown } from "./lease_countdown.ts";
 
 const TTL_FLAG = numberFlag(
   "ttl",
-  "Session TTL (seconds): the delay before takeover if this process crashes.",
+  "Session TTL (seconds): if this process crashes, the next in line waits up to this long.",
   60,
 );
 
@@ -123,12 +123,12 @@ export const LOCK_COMMANDS: readonly Command[] = [
     name: "lock",
     usage: "NAME [-- PROGRAM …]",
     help: "Acquire a distributed lock",
-    description: "Holds the lock while PROGRAM runs and exits with its exit code, or without " +
-      "PROGRAM until interrupted. PROGRAM gets the lock key in ETCD_LOCK_KEY and a " +
-      "fencing token in ETCD_LOCK_REV. If the command is interrupted or cannot renew the lock, " +
-      "PROGRAM receives SIGTERM, as do the processes that it leaves behind, and the command waits " +
-      "for all of them. Any that remain are killed before the lock expires. To survive a hang-up, " +
-      "start the command with setsid, not with nohup.",
+    description: "Holds the lock while PROGRAM runs, and exits with PROGRAM's exit code. Without " +
+      "PROGRAM, holds the lock until interrupted. PROGRAM gets the lock key in ETCD_LOCK_KEY " +
+      "and a fencing token in ETCD_LOCK_REV. If the command is interrupted or cannot renew " +
+      "the lock, PROGRAM receives SIGTERM, as do the processes that it leaves behind, and " +
+      "the command waits for all of them. Any that remain are killed before the lock " +
+      "expires. To survive a hang-up, start the command with setsid, not with nohup.",
     examples: [["Run a script on one machine at a time", "kvorum lock migration -- ./migrate.sh"], [
       "Hold the lock until Ctrl-C",
       "kvorum lock migration",

@@ -56,7 +56,8 @@ export class HealthMonitor implements Stoppable {
     this.#readDiskSpace();
     sources.metrics.metrics.add(gauges(
       "kvorum_certificate_expiry_timestamp_seconds",
-      "When the first of this member's TLS certificates expires, in seconds since the Unix epoch.",
+      "The earliest expiry time among this member's TLS certificates, in seconds since the " +
+        "Unix epoch.",
       () => {
         const endMs = Math.min(...this.#certificates.certificates.map(({ toMs }) => toMs));
         return endMs === Infinity ? [] : [[{}, endMs / 1_000]];
@@ -64,7 +65,8 @@ export class HealthMonitor implements Stoppable {
     ));
     sources.metrics.metrics.add(gauge(
       "kvorum_memory_limit_used_ratio",
-      "The used share of the heap or container limit that is fullest. At 1 this member rejects puts.",
+      "Memory that the store uses, as a fraction of what the heap or the container allows " +
+        "it, whichever is fuller. At 1, this member rejects puts.",
       () => sources.member.memoryUse().share,
     ));
     this.#timer = clock.every(TICK_MS, () => this.#tick());

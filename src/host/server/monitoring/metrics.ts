@@ -42,7 +42,8 @@ export class ServerMetrics {
   );
   readonly #sendFailures = this.metrics.counter(
     "etcd_network_peer_sent_failures_total",
-    "Messages to each peer that were dropped: it was disconnected, or its queue was full.",
+    "Messages to each peer that were dropped because the peer was disconnected or its send " +
+      "queue was full.",
   );
   readonly #sent = this.metrics.counter(
     "etcd_network_peer_sent_bytes_total",
@@ -61,7 +62,7 @@ export class ServerMetrics {
       this.#roundTrips,
       gauge(
         "kvorum_disk_pending_write_seconds",
-        "How long the oldest unfinished log write has been pending.",
+        "How long the oldest unfinished write to the Raft log has waited for the disk, in seconds.",
         () => this.disk.pendingMs / 1_000,
       ),
       gauges(
@@ -153,8 +154,12 @@ function linuxMetrics(): readonly Metric[] {
     ),
     gauge("process_open_fds", "Open file descriptors.", openFiles),
     gauge("process_max_fds", "The limit on open file descriptors.", openFilesMax),
-    gauge("os_fd_used", "Open file descriptors, under etcd's name.", openFiles),
-    gauge("os_fd_limit", "The limit on open file descriptors, under etcd's name.", openFilesMax),
+    gauge("os_fd_used", "Open file descriptors; the same as process_open_fds.", openFiles),
+    gauge(
+      "os_fd_limit",
+      "The limit on open file descriptors; the same as process_max_fds.",
+      openFilesMax,
+    ),
   ];
 }
 
