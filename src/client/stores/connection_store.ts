@@ -1,9 +1,9 @@
 import type { KvorumClient } from "../client.ts";
 import { KvorumError } from "../errors.ts";
 import { aborted } from "../recipes/wait.ts";
-import type { ConnectionState } from "../transport/connection_status.ts";
+import { type ConnectionState, REFUSAL_EVENT } from "../transport/connection_status.ts";
 import { type LiveStore, TaskStore } from "./live_store.ts";
-import { UPSTREAM_EVENT, upstreamOf } from "./upstream.ts";
+import { UPSTREAM_EVENT, upstreamStateOf } from "./upstream.ts";
 
 /**
  * Returns a store of a client's connection to its cluster. For a browser replica, that is the
@@ -26,10 +26,10 @@ export function connectionStore(client: KvorumClient): LiveStore<ConnectionState
   const { clock, status } = client;
   return new TaskStore<ConnectionState>(clock, "connecting", (set, signal) => {
     let reported: ConnectionState = "connecting";
-    let reportedRefusal: Error | null = null;
+    let reportedRefusal: Error | undefined;
     const report = () => {
       const value = stateOf(client);
-      const refusal = upstreamOf(status)?.refusal ?? null;
+      const { refusal } = status;
       if (value === reported && refusal === reportedRefusal) return;
       [reported, reportedRefusal] = [value, refusal];
       const error = value === "lost"
@@ -37,7 +37,7 @@ export function connectionStore(client: KvorumClient): LiveStore<ConnectionState
         : status.failure;
       set({ value, isLoading: value === "connecting", error });
     };
-    for (const type of ["connected", "lost", "closed", UPSTREAM_EVENT]) {
+    for (const type of ["connected", "lost", "closed", UPSTREAM_EVENT, REFUSAL_EVENT]) {
       status.addEventListener(type, report, { signal });
     }
     report();
@@ -50,5 +50,5 @@ function stateOf({ status, transport }: KvorumClient): ConnectionState {
   // An in-process transport has no connection to lose, so it reports no status.
   if (transport.status === undefined) return "connected";
   const isFailover = status.state === "connecting" && status.address !== "";
-  return upstreamOf(status)?.state ?? (isFailover ? "connected" : status.state);
+  return upstreamStateOf(status) ?? (isFailover ? "connected" : status.state);
 }

@@ -5,8 +5,11 @@ import { type Live, USER_LEAVING_EVENT } from "../recipes/live/live.ts";
 import { isTransient } from "../recipes/sessions/hold.ts";
 import { aborted } from "../recipes/wait.ts";
 import { withSignals } from "../calls/signals.ts";
-import { loading, type SetState, settled } from "./live_store.ts";
-import { UPSTREAM_EVENT, upstreamOf } from "./upstream.ts";
+import { REFUSAL_EVENT } from "../transport/connection_status.ts";
+import { type LiveState, loading, type SetState, settled } from "./live_store.ts";
+
+/** The events after which a store's error may no longer apply. */
+const USER_EVENTS = ["userchange", REFUSAL_EVENT];
 
 /** Describes the live view from which a UI store gets its values. */
 interface ViewSource<T> {
@@ -27,12 +30,22 @@ export async function followView<T>(
   signal: AbortSignal,
 ): Promise<void> {
   const { clock, status } = client;
+  const { empty } = source;
+  let hasValue = false;
+  const set: SetState<T> = (state, options) => {
+    hasValue = !state.isLoading && state.error === null;
+    source.set(state, options);
+  };
+  const replaceError = () => {
+    if (!hasValue) set(stateWithoutValue(status, empty));
+  };
+  for (const type of USER_EVENTS) status.addEventListener(type, replaceError);
   while (!signal.aborted) {
     try {
-      await reportValues(status, await source.open(), source, signal);
+      await reportValues(status, await source.open(), { ...source, set }, signal);
     } catch (error) {
-      source.set(settled(source.empty, error as Error));
-      if (status.ended.aborted) return;
+      set(settled(empty, error as Error));
+      if (status.ended.aborted) break;
       await withSignals(
         [signal, status.ended],
         (over) =>
@@ -40,6 +53,12 @@ export async function followView<T>(
       );
     }
   }
+  for (const type of USER_EVENTS) status.removeEventListener(type, replaceError);
+}
+
+/** An open view retries a rejected token without an error, so the store reports the refusal. */
+function stateWithoutValue<T>({ refusal }: KvorumClient["status"], empty: T): LiveState<T> {
+  return refusal ? settled(empty, refusal) : loading(empty);
 }
 
 /** Reports each value until the signal aborts. Throws if the view ends first. */
@@ -49,15 +68,7 @@ async function reportValues<T>(
   { empty, set }: ViewSource<T>,
   signal: AbortSignal,
 ): Promise<void> {
-  const report = () => {
-    if (live.hasValue) return set(settled(live.value));
-    const refusal = upstreamOf(status)?.refusal;
-    set(refusal ? settled(empty, refusal) : loading(empty));
-  };
-  // If the cluster rejects a browser replica's user, the view just keeps waiting for a worker. The
-  // rejection is therefore reported from the worker's connection state.
-  const onUpstream = () => upstreamOf(status)?.refusal && report();
-  status.addEventListener(UPSTREAM_EVENT, onUpstream);
+  const report = () => set(live.hasValue ? settled(live.value) : stateWithoutValue(status, empty));
   const onUserLeaving = () => set(loading(empty), { isSilent: true });
   status.addEventListener(USER_LEAVING_EVENT, onUserLeaving);
   live.subscribe(report);
@@ -67,15 +78,14 @@ async function reportValues<T>(
     live.ended.throwIfAborted();
   } finally {
     status.removeEventListener(USER_LEAVING_EVENT, onUserLeaving);
-    status.removeEventListener(UPSTREAM_EVENT, onUpstream);
     await live.close();
   }
 }
 
-/** Resolves when the client has reconnected, its user has changed, or the signal aborts. */
+/** Resolves at a reconnection, at a change of the user or refusal, or when the signal aborts. */
 async function nextLogin(status: EventTarget, signal: AbortSignal): Promise<void> {
   const happened = new AbortController();
-  for (const type of ["connected", "userchange"]) {
+  for (const type of ["connected", ...USER_EVENTS]) {
     status.addEventListener(type, () => happened.abort(), { signal: happened.signal });
   }
   await withSignals([signal, happened.signal], aborted);

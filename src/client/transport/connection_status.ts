@@ -10,6 +10,9 @@ const STORES_MAX = 10_000;
 
 const CLUSTER_ADVICE = "check that a majority of members is running and connected";
 
+/** The event that a status dispatches when its `refusal` changes. */
+export const REFUSAL_EVENT = "refusal";
+
 /** The state of a client's connection to its cluster. */
 export type ConnectionState = "connecting" | "connected" | "lost" | "closed";
 
@@ -56,6 +59,12 @@ export class ConnectionStatus extends EventTarget {
   connectionCount = 0;
   /** @internal Keeps the client and its host alive until a multi-step write has finished. */
   declare readonly keepAlive: (<T>(operation: Promise<T>) => Promise<T>) | undefined;
+  /**
+   * Set while a browser replica has no worker because the cluster rejects its user. All calls and
+   * streams then fail with this error.
+   * @internal
+   */
+  declare refusal: KvorumError | undefined;
   readonly #keysFallback: KeysFallback = { untilMs: -Infinity };
   #failure: KvorumError | null = null;
 

@@ -10,7 +10,7 @@ import {
 import type { ServerHello } from "../../proto/multiplex/hello.ts";
 import type { Rpc } from "../../proto/rpc.ts";
 import { type Awaited, Connection, type ConnectionOptions } from "./connection.ts";
-import type { ConnectionStatus } from "./connection_status.ts";
+import { type ConnectionStatus, REFUSAL_EVENT } from "./connection_status.ts";
 import type { Endpoints } from "./endpoints.ts";
 import { errorFromStatus, isAuthDisabled, isLoginExpired, KvorumError } from "../errors.ts";
 import type { LeaderSearch } from "./leader_search.ts";
@@ -57,10 +57,7 @@ export class MultiplexTransport implements ClientTransport {
   #connection: Connection | null = null;
   /** The connection, once calls may be sent over it. */
   #ready: Connection | null = null;
-  /**
-   * The error with which calls fail at once: the client is closed, or its login or origin was
-   * rejected.
-   */
+  /** Fails calls at once if the client is closed, or its login or origin was rejected. */
   #denial: KvorumError | null = null;
   #redial: Stoppable | null = null;
   /** The timeout of the current login. */
@@ -82,6 +79,9 @@ export class MultiplexTransport implements ClientTransport {
       new options.leaderSearch(this.#endpoints.count, this.#clock, this);
     // Safety: the cluster deduplicates a write only for the user that first sent it.
     this.status.addEventListener("userchange", () => this.#abandonWrites(userChangedError()));
+    this.status.addEventListener(REFUSAL_EVENT, () => {
+      if (this.status.refusal) this.#failAll(this.status.refusal);
+    });
     this.#connect();
     this.#checkAfter(CHECK_MS);
   }
@@ -162,7 +162,7 @@ export class MultiplexTransport implements ClientTransport {
     if (this.#denial === null && this.#connection === null && this.#redial === null) {
       this.#connect();
     }
-    return this.#denial;
+    return this.#denial ?? this.status.refusal ?? null;
   }
 
   /** Closes the transport. Its calls and streams fail with the status's `failure`, if any. */

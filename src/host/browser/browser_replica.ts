@@ -8,6 +8,7 @@ import { pause } from "../../platform/wait.ts";
 import { USER_LEAVING_EVENT } from "../../client/recipes/live/live.ts";
 import { setUpstream } from "../../client/stores/upstream.ts";
 import type { ConnectionState } from "../../client/transport/connection_status.ts";
+import { TokenRejectedError } from "../../client/transport/login.ts";
 import { abortable } from "../../platform/abortable.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import * as ChannelCode from "../../proto/multiplex/channel_code.ts";
@@ -40,6 +41,7 @@ import {
 import { identify, type OwnerChange, tryStorage } from "./tab_user.ts";
 import { WorkerScript } from "./worker_script.ts";
 
+const OPENING = "the replica is opening";
 const SIGNED_OUT = "the user has signed out";
 /**
  * A worker reports `catching up` both while it connects and while it is offline. After this long in
@@ -90,7 +92,7 @@ export class BrowserReplica implements AsyncDisposable {
   #link: Channel | null = null;
   #holder = "";
   #upstreamProblem = "";
-  #status: WorkerStatus = emptyStatus("catching up", "the replica is opening");
+  #status: WorkerStatus = emptyStatus("catching up", OPENING);
   #statusAtMs = 0;
   /** When the worker's status stopped being `live`. */
   #notLiveSinceMs: number | null = null;
@@ -200,6 +202,10 @@ export class BrowserReplica implements AsyncDisposable {
     if (this.#wasSuspended && database !== this.#database) this.client.status.userChanged();
     this.#wasSuspended = false;
     this.#database = database;
+    // The refusal concerned earlier credentials, so calls wait for the worker again.
+    if (this.client.status.refusal) this.#setStatus(emptyStatus("catching up", OPENING), "");
+    // A listener may have signed out.
+    if (signal.aborted) return;
     const over = Promise.withResolvers<void>();
     const onAbort = () => over.resolve();
     signal.addEventListener("abort", onAbort);
@@ -246,7 +252,7 @@ export class BrowserReplica implements AsyncDisposable {
     const isRefusal = error instanceof KvorumError && toJoinError(error).reason === "refused";
     // Safety: the user's session may have ended while the page was suspended.
     if (isRefusal && this.#wasSuspended) this.client.status.userChanged();
-    if (isRefusal) this.#setStatus(emptyStatus("refused", error.message), "", error);
+    if (isRefusal) this.#setStatus(emptyStatus("refused", error.message), "", toRefusal(error));
     else this.#setStatus(emptyStatus("catching up", error.message), "");
     if (!(error instanceof KvorumError)) this.#options.onError(error);
   }
@@ -262,6 +268,8 @@ export class BrowserReplica implements AsyncDisposable {
     // Clearing `#election` keeps later calls from reaching a worker.
     this.#election = null;
     this.#link?.close(ChannelCode.Unavailable, SIGNED_OUT);
+    // A caller might leave the page at a rejection, so calls wait until the sign-out is durable.
+    this.client.status.refusal = undefined;
     this.client.status.dispatchEvent(new Event(USER_LEAVING_EVENT));
     this.#signOutReported = this.#reportSignOut(wasClosing);
   }
@@ -295,7 +303,7 @@ export class BrowserReplica implements AsyncDisposable {
     this.#setStatus(emptyStatus("closed", SIGNED_OUT), "");
   }
 
-  #setStatus(status: WorkerStatus, holder: string, refusal: Error | null = null): void {
+  #setStatus(status: WorkerStatus, holder: string, refusal?: KvorumError): void {
     this.#status = status;
     this.#statusAtMs = PLATFORM_CLOCK.nowMs();
     if (holder !== this.#holder) {
@@ -310,7 +318,7 @@ export class BrowserReplica implements AsyncDisposable {
     this.client.status.servedBy(status.clusterId);
     if (status.state === "live") this.#notLiveSinceMs = null;
     else this.#notLiveSinceMs ??= this.#statusAtMs;
-    setUpstream(this.client.status, { state: this.#upstreamState(), refusal });
+    setUpstream(this.client.status, this.#upstreamState(), refusal);
     try {
       if (this.#isOpen) this.#options.onStatus?.(this.status);
     } catch (error) {
@@ -330,6 +338,15 @@ export class BrowserReplica implements AsyncDisposable {
     const port = this.#election?.connect() ?? new MessageChannel().port1;
     return this.#link = new PortChannel(port, false);
   }
+}
+
+/**
+ * Returns the error for the calls of a user whose worker did not open. Only a missing permission
+ * ends watches and views, because a later token or another tab can fix rejected credentials.
+ */
+function toRefusal(error: KvorumError): KvorumError {
+  if (error.code === "PERMISSION_DENIED") return error;
+  return new TokenRejectedError(error.code, error.message, { retryable: true });
 }
 
 /**

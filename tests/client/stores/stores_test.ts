@@ -2,7 +2,7 @@ import { assertEquals, assertInstanceOf, assertStrictEquals } from "@std/assert"
 import { getEventListeners } from "node:events";
 import { z } from "zod";
 import { MemberError } from "../../../src/backend/errors.ts";
-import { authEnable, SessionLostError, Users } from "../../../src/client/mod.ts";
+import { authEnable, KvorumError, SessionLostError, Users } from "../../../src/client/mod.ts";
 import { USER_LEAVING_EVENT } from "../../../src/client/recipes/live/live.ts";
 import {
   connectionStore,
@@ -208,6 +208,9 @@ Deno.test("A refused store reports the cause, and loads after the next connectio
   using key = mount(keyStore(client, "a"));
   await until(() => key.error !== null);
   assertEquals([key.error.code, connection.value], ["PERMISSION_DENIED", "connected"]);
+  client.status.userChanged();
+  assertEquals([key.isLoading, key.error], [true, null]);
+  await until(() => key.error !== null);
   await users.grant("ann", "root");
   await cluster.stop(0);
   await until(() => connection.value === "lost");
@@ -225,10 +228,14 @@ Deno.test("stores report that the cluster refuses a replica's new user", () =>
     await client.put("a", "1");
     using key = mount(keyStore(client, "a"));
     await until(() => key.value === 1);
-    const refusal = new Error("permission denied");
+    const refusal = new KvorumError("PERMISSION_DENIED", "permission denied");
     client.status.userChanged();
-    setUpstream(client.status, { state: "lost", refusal });
+    setUpstream(client.status, "lost", refusal);
     assertEquals([key.value, key.isLoading, key.error], [null, false, refusal]);
+    assertStrictEquals(await client.put("a", "2").catch((error) => error), refusal);
+    await turn();
+    setUpstream(client.status, "connecting");
+    assertEquals([key.isLoading, key.error], [true, null]);
     await until(async () => {
       await pass(100);
       return key.value === 1 && key.error === null;

@@ -1,0 +1,81 @@
+/** A browser replica whose new user gets no worker, because the cluster rejects that user. */
+import { assertEquals } from "@std/assert";
+import { authEnable, connect, issueToken, Users } from "../../../src/client/mod.ts";
+import { inPage } from "../../backend/serverless/indexeddb/site.ts";
+import { ChromiumPage } from "../../support/chromium.ts";
+import { lacks } from "../../support/programs.ts";
+import { TcpProxy } from "../../support/tcp_proxy.ts";
+import { tempDirectory } from "../../support/temp_directory.ts";
+import { openReplica, startSite, untilEquals } from "./life_site.ts";
+
+const ROOT = { user: "root", password: "root!" };
+const PUT = 'replica.client.put("team/1", "1").then(() => "written", (error) => error.code)';
+/** Opens a store, and records each state that its subscriber sees in `shown`. */
+const MOUNT = `const store = kvorum.keyStore(replica.client, "team/1");
+  globalThis.shown = [];
+  store.subscribe(() => {
+    const { value, isLoading, error } = store.getSnapshot();
+    shown.push(isLoading ? "loading" : value ?? error?.code);
+  });`;
+
+Deno.test(
+  "openBrowserReplica() reports a refused user",
+  { ignore: lacks("chromium") },
+  async (t) => {
+    await using site = await startSite();
+    await using root = connect(site.clientUrl, ROOT);
+    await new Users(root).add(ROOT.user, ROOT.password);
+    await new Users(root).grant(ROOT.user, "root");
+    await authEnable(root);
+    await root.put("team/1", "1");
+    await using wire = new TcpProxy(Number(new URL(site.clientUrl).port));
+    await using chromium = await ChromiumPage.open(tempDirectory(), site.url);
+    const { page } = chromium;
+    const valueOf = (expression: string) => inPage(page, `return await ${expression};`);
+    const signIn = async (subject: string, prefix: string) => {
+      const permissions = [{ access: "readwrite", range: { prefix } }] as const;
+      const { token } = await issueToken(root, { subject, ttlSeconds: 3600, permissions });
+      await inPage(page, `globalThis.token = "${token}";`);
+      wire.cut();
+    };
+    const step = (name: string, body: () => Promise<void>) =>
+      t.step(name, async () => {
+        await signIn("ann", "team/");
+        const options = 'select: { prefix: "team/" }, token: () => token';
+        await inPage(page, openReplica(wire.url, "team/", options) + MOUNT);
+        await untilEquals(page, "replica.status.state + shown.at(-1)", "live1");
+        await body().finally(() => inPage(page, "await replica.signOut();"));
+      });
+
+    for (const [who, subject] of [["a new user", "bob"], ["the same user", "ann"]]) {
+      await step(`calls and views fail if ${who} may not read the selection`, async () => {
+        await signIn(subject, "other/");
+        await untilEquals(page, "replica.status.state", "refused");
+        assertEquals(await valueOf(PUT), "PERMISSION_DENIED");
+        await untilEquals(page, "view.ended.reason?.code + view.value", "PERMISSION_DENIED");
+        await untilEquals(page, "shown.at(-1)", "PERMISSION_DENIED");
+
+        await inPage(page, "shown.length = 0;");
+        await signIn("cy", "team/");
+        await untilEquals(page, "shown.at(-1)", 1);
+        assertEquals([await valueOf("shown[0]"), await valueOf(PUT)], ["loading", "written"]);
+      });
+    }
+
+    await step("a rejected token fails calls, and views resume with the next one", async () => {
+      const transition = (type: string) =>
+        `dispatchEvent(new PageTransitionEvent("${type}", { persisted: true }));`;
+      await inPage(page, transition("pagehide"));
+      await untilEquals(page, "replica.status.reason", "the page was suspended");
+      await inPage(page, `token = "Bad Gateway"; ${transition("pageshow")}`);
+      await untilEquals(page, "replica.status.state + view.value", "refused");
+      assertEquals(await valueOf(PUT), "UNAUTHENTICATED");
+      await untilEquals(page, "shown.at(-1)", "UNAUTHENTICATED");
+
+      await inPage(page, "shown.length = 0;");
+      await signIn("ann", "team/");
+      await untilEquals(page, "`${view.value} ${shown.at(-1)}`", "team/1 1");
+      assertEquals([await valueOf("shown[0]"), await valueOf(PUT)], ["loading", "written"]);
+    });
+  },
+);
