@@ -92,7 +92,7 @@ export interface RangeRequest {
   maxCreateRevision: number;
   /** Not in etcd: requests only some of the keys. */
   sample?: RangeSample;
-  /** Not in etcd: requests only the entries of a lock's queue. */
+  /** Not in etcd: requests only the keys of a lock's holders and waiters. */
   queue?: QueueRead;
 }
 export const RangeRequest: MessageSchema<RangeRequest> = new MessageSchema<RangeRequest>({
@@ -121,7 +121,10 @@ export interface RangeResponse {
   more: boolean;
   /** The number of keys in the range, regardless of the limit. */
   count: number;
-  /** Not in etcd: reports overdue lock holders and waiters. Set only if the request has `queue`. */
+  /**
+   * Not in etcd: reports lock holders and waiters whose leases are past their deadline. Set only if
+   * the request has `queue`.
+   */
   queue?: QueueState;
 }
 export const RangeResponse: MessageSchema<RangeResponse> = new MessageSchema<RangeResponse>({

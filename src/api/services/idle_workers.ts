@@ -163,7 +163,8 @@ export class IdleWorkers {
       const message = "kvorum: a store that hibernates cannot wait for a due time; watch the queue";
       throw new RpcError(GrpcCode.UNIMPLEMENTED, message);
     }
-    // Rounding can leave an unexpired offer with 0 ms left. A minimum delay prevents a busy loop.
+    // Rounding can make the delay 0 ms just before it is time to wake another worker. A minimum
+    // delay prevents a busy loop.
     this.#timer = clock.after(Math.max(1, Math.ceil(delayMs)), () => this.#check());
   }
 

@@ -1,8 +1,11 @@
 /**
- * Finds the interrupted jobs that the `Next` command misses. `Next` detects them by comparing the
- * number of active jobs with the number of claims. A queue named `QUEUE/hands` stores _foreign
- * keys_ in the range of the claims, and so distorts that count. The comparison is part of the log's
- * format and cannot change.
+ * A job is _interrupted_ if it is active, but its worker's claim has expired. This module finds
+ * those that `Next`, the command that claims jobs, misses.
+ *
+ * `Next` detects them by comparing the number of active jobs with the number of claims. Claims are
+ * stored below `__QUEUE/hands/`. A queue named `QUEUE/hands` stores its own keys, the _foreign
+ * keys_, in that range, and so distorts that count. The comparison is part of the log's format and
+ * cannot change.
  */
 import { latin1 } from "../../base/bytes.ts";
 import type { MvccStore } from "../../core/mvcc/store.ts";

@@ -60,8 +60,9 @@ export class JobsService {
       if (backend.machine.level < JOBS_LEVEL) throw rpcError("level too low for jobs");
     }
     const keys = new QueueKeys(request);
-    // The `Next` command can miss an interrupted job, and would let other jobs overtake it. If such
-    // a job exists, the limit is set to 0, so `Next` records outcomes but claims no job.
+    // The `Next` command can miss a job whose claim has expired, and would let other jobs overtake
+    // it. If such a job exists, the limit is set to 0, so `Next` records outcomes but claims no
+    // job.
     const needsRecovery = limit > 0 && hasHiddenInterruptedJob(backend.machine.store, keys);
     const success = rangesToFinish(keys, finished)
       .map((range): RequestOp => ({ requestDeleteRange: { ...range, prevKv: false } }));

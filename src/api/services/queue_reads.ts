@@ -1,6 +1,6 @@
 /**
- * Serves `RangeRequest.queue`, with which a lock reads its queue's entries and skips other keys
- * under the same prefix.
+ * Serves `RangeRequest.queue`, with which a lock reads the keys of its holders and waiters (the
+ * _entries_ of its queue), and skips other keys under the same prefix.
  */
 import type { Backend } from "../../backend/backend.ts";
 import { equalBytes, latin1, latin1Bytes, prefixEnd } from "../../base/bytes.ts";

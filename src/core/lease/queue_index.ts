@@ -1,10 +1,10 @@
 import type { LeaseId } from "../../base/ids.ts";
 import { folderOf, isQueueKey } from "../../base/queue_key.ts";
 
-/** The estimated memory of one entry that shares neither its lease nor its folder. */
+/** The estimated memory per indexed key, if it shares neither its lease nor its `Folder`. */
 const ENTRY_BYTES = 640;
 
-/** A queue entry. Its key is Latin-1 text. */
+/** An _entry_: the key of a lock's holder or waiter, as Latin-1 text. */
 export interface IndexedEntry {
   readonly keyText: string;
   /** The key's creation revision. It is 0 until the first search of the key's folder. */

@@ -1,16 +1,18 @@
 /**
- * Invariant: once a sign-out has been called, no later page opens a copy stored before the
- * sign-out, and no replica that was open resumes. That holds even if the calling page unloads
- * midway, because of this order:
+ * Invariant: once a sign-out has been called, no later page opens a _copy_ (a replica's data)
+ * stored before the sign-out, and no replica that was open resumes. That holds even if the calling
+ * page unloads midway, because of this order:
  *
- * 1. Before the call returns, it writes a note, requests the deletion of the sign-in records, and
- *    tells every tab (`session.ts`). They disconnect their clients and stop their workers.
+ * 1. Before the call returns, it writes a note to localStorage, requests the deletion of the
+ *    sign-in records, and tells every tab (`session.ts`). They disconnect their clients and stop
+ *    their workers.
  * 2. It marks each copy for erasure (`erasure.ts`), and removes the note.
  * 3. It erases each copy, and then that copy's marker.
  *
- * An open that finds the note or a marker completes the erasure first. The application's listeners
- * may clear localStorage and leave, so none runs before its tab's copy is marked. A page that
- * returns from the back/forward cache resumes only if it finds its sign-in record.
+ * A replica that opens and finds the note or a marker completes the erasure first. The
+ * application's listeners may clear localStorage and leave the page, so none runs before its tab's
+ * copy is marked. A page that returns from the back/forward cache resumes only if it finds its
+ * _sign-in record_, which is stored when a replica opens and exists until the next sign-out.
  */
 import { waitAtMost } from "../../platform/wait.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
@@ -58,7 +60,7 @@ const running = /* @__PURE__ */ new Map<string, Promise<unknown>>();
 export async function signOutBrowserReplica(name: string = DEFAULT_NAME): Promise<void> {
   checkEnvironment("sign out of a browser replica");
   writeSignOutNote(name);
-  // A caller that does not await the sign-out may clear localStorage next, so the sign-out's record
+  // A caller that does not await the sign-out may clear localStorage next, so the sign-out's note
   // there is written again in a microtask.
   queueMicrotask(() => writeSignOutNote(name));
   const marked = Promise.withResolvers<void>();

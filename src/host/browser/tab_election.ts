@@ -20,7 +20,10 @@ import type { WorkerScript } from "./worker_script.ts";
 const TOKEN_WAIT_MS = 3_000;
 /** How long a worker may take to close its replica. */
 const CLOSE_MS_MAX = 5_000;
-/** How long a sign-out waits for the worker's transaction. The erasure waits longer than this. */
+/**
+ * How long a sign-out waits for the worker's IndexedDB transaction to end. The timeout for erasing
+ * the replica's data is longer.
+ */
 const IDLE_WAIT_MS = 750;
 /** How long after its `open` a worker's first status may arrive. */
 const FIRST_STATUS_WAIT_MS = 3_000;

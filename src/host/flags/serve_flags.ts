@@ -109,7 +109,10 @@ export interface ServeOptions
   /** Null if auditing is off. */
   readonly audit: AuditSettings | null;
   readonly exitsWithStdin: boolean;
-  /** Whether an ignored `peers` setting forbids a start on empty storage. */
+  /**
+   * Whether the server ignores a `peers` setting that may have been meant to form a cluster. It
+   * then refuses to start on empty storage, where it would form a cluster of its own.
+   */
   readonly hasAmbiguousPeers: boolean;
   /** Warnings about the flags, for the log. */
   readonly notes: readonly FlagNote[];

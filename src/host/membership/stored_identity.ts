@@ -6,8 +6,8 @@ import type { Bootstrap } from "../../backend/member/options.ts";
  * Whether this identity starts an empty cluster from a static member list. Only then is the cluster
  * ID derived from the member IDs alone; a restore, `forceNewCluster` and `peers` use more inputs.
  *
- * Safety: before its first term, such a member has no data, and may have been refused. So it must
- * pass the checks for empty storage again at every start.
+ * Safety: before its first Raft term, such a member has no data, and its earlier start may have
+ * been refused. So it must pass the checks for empty storage again at every start.
  */
 export async function startsEmpty({ clusterId, initialMembers }: Bootstrap): Promise<boolean> {
   return clusterId === await clusterIdOf(initialMembers.map(({ id }) => id));

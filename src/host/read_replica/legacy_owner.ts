@@ -1,4 +1,4 @@
-/** Recognizes the stored copies of release 0.2.0. */
+/** Recognizes the data that a read replica of release 0.2.0 has stored. */
 import { encodeUtf8 } from "../../base/utf8.ts";
 import { encodeToBytes } from "../../proto/codec.ts";
 import { FeedOpened } from "../../proto/feed.ts";

@@ -97,7 +97,7 @@ export class PeerMesh implements PeerTransport, ConnectionOwner {
   readonly #handshaking = new Set<PeerConnection>();
   /** Connections with messages to flush. */
   readonly #dirty = new Set<PeerConnection>();
-  /** The channels of the probes in progress. */
+  /** The open channels with which `probe` tests whether a member is reachable at a URL. */
   readonly #probes = new Set<Channel>();
   readonly #events: TransportEvents;
   #listener: PeerListener | null = null;

@@ -29,7 +29,7 @@ const OUTAGE_MEMORY_MS = 2_000;
 /** A rejection is reported at most this often. */
 const WARNING_INTERVAL_MS = 60_000;
 
-/** Counts the abandoned calls of one kind, to enforce `ABANDONED_CALLS_MAX`. */
+/** Counts calls that have timed out but still run, to enforce `ABANDONED_CALLS_MAX`. */
 interface Throttle {
   abandonedCount: number;
   startedMs: number;

@@ -15,7 +15,10 @@ const READS_IN_FLIGHT_MAX = 2;
  * applies.
  */
 const GAPS_PER_READ_MAX = 8;
-/** A reader that is still behind after this many log pages checks if the snapshot is cheaper. */
+/**
+ * The log is read in _pages_, one per database read. A reader that is still behind after this many
+ * checks whether loading the snapshot is cheaper.
+ */
 const PAGES_BEFORE_COMPARING = 2;
 /** After a commit has failed, a read that takes this long shows that reads are affected too. */
 const LATE_MS = 500;
@@ -183,7 +186,7 @@ export class LogReader {
     if (snapshot === null || mustReplay()) return;
     const logPages = (snapshot.weight - state.weight) / BYTES_PER_READ_MAX;
     const snapshotCost = snapshot.byteLength / BYTES_PER_READ_MAX + snapshot.roundTrips;
-    // Each log page costs two units: one for its bytes and one for its round trip.
+    // Costs are counted in round trips. A log page costs two: its own, and one for its bytes.
     if (snapshotCost < 2 * logPages) await this.#skipToSnapshot();
   }
 

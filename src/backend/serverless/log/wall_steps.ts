@@ -7,13 +7,16 @@ const SETTINGS_MAX = 16;
 interface Setting {
   /** The wall clock minus the monotonic clock. */
   readonly aheadMs: number;
-  /** The lease clock's offset before the wall clock jumped back. */
+  /** The ms that the lease clock added to the wall clock before the jump. */
   readonly offsetMs: number;
 }
 
 /**
- * Recognizes a wall clock that steps back and later returns. The step back raises the lease clock's
- * offset, so the return would age every lease unless the offset is lowered again.
+ * Recognizes a wall clock that steps back and later returns.
+ *
+ * The lease clock, which times leases, is the wall clock plus an _offset_ in ms. It must not go
+ * back, so `LeaseClock` raises the offset after a large step back. When the wall clock returns, the
+ * lease clock would jump forward and age every lease, unless the offset is lowered again.
  *
  * A suspension stops the monotonic clock, so it also looks like a step forward, but it must age the
  * leases. A step therefore counts as a return only if it ends at an earlier setting.
@@ -23,10 +26,13 @@ export class WallSteps {
   #aheadMs: number | null = null;
 
   /**
-   * Records a reading of the clocks, and returns the lease clock's offset to use with it.
+   * Records a reading of the clocks, and returns the offset: the ms that the lease clock adds to
+   * the wall clock. The offset stays the same unless the wall clock has just returned to an earlier
+   * setting. It then drops by as much as it was raised since the step back, but by no more than the
+   * step forward.
    *
    * @param aheadMs The wall clock minus the monotonic clock, as an integer.
-   * @param offsetMs The offset until now.
+   * @param offsetMs The offset before this reading.
    */
   adjustOffset(aheadMs: number, offsetMs: number): number {
     const previousMs = this.#aheadMs ?? aheadMs;

@@ -12,7 +12,7 @@ export const RENEWALS_SUFFIX = "-renewals";
 /** The log entry that last renewed a lease. If that entry is unknown, a later entry stands in. */
 export interface Renewal {
   readonly index: number;
-  /** The entry's wall-clock time, which is the lease clock without its offset. */
+  /** The entry's wall-clock time, without the correction that the lease clock adds to it. */
   readonly dateMs: number;
 }
 

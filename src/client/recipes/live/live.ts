@@ -20,8 +20,8 @@ export type KeysByName = ReadonlyMap<string, KeyValue>;
 
 /**
  * The event that a client's status dispatches when a sign-out starts. Views then drop their keys. A
- * subscriber might leave the page and so interrupt the erasure, so views call their subscribers
- * only at `userchange`, which follows once the sign-out is durable.
+ * subscriber might leave the page and so interrupt the erasure of the user's stored data, so views
+ * call their subscribers only at `userchange`, which follows once the sign-out is durable.
  */
 export const USER_LEAVING_EVENT = "userleaving";
 

@@ -1,4 +1,7 @@
-/** Waits for entries to leave a queue. The waiters of one connection share a watch per entry. */
+/**
+ * Waits for the deletion of _entries_: the keys of a lock's holders and waiters. The waiters of one
+ * connection share a watch per entry.
+ */
 import { scopeOf } from "../../calls/call_scope.ts";
 import { withSignals } from "../../calls/signals.ts";
 import type { KvorumClient } from "../../client.ts";

@@ -12,7 +12,7 @@ interface Users {
   heldToken: number | null;
 }
 
-/** The users of each entry, keyed by session and then by the entry's key. */
+/** The calls that use each lock key, by session and then by key. */
 const sessions = /* @__PURE__ */ new WeakMap<object, Map<string, Users>>();
 
 /** Records that a call begins to acquire a lock. */
@@ -31,7 +31,7 @@ export function endAcquire(session: object, key: string, token: number | null): 
   });
 }
 
-/** Records that the entry with this token is being deleted. */
+/** Records that the lock key with this fencing token is being deleted. */
 export function noteRelease(session: object, key: string, token: number): void {
   update(session, key, (users) => {
     if (users.heldToken === token) users.heldToken = null;

@@ -1,4 +1,7 @@
-/** Reads the entries of a queue, and leaves out the data that shares its prefix. */
+/**
+ * Reads the _entries_ of a lock's queue: the keys of its holders and waiters. It leaves out other
+ * data that shares their prefix.
+ */
 import { isKeyOfQueue } from "../../../base/queue_key.ts";
 import { KV, type RangeResponse } from "../../../proto/kv.ts";
 import { pause } from "../../../platform/wait.ts";
@@ -12,7 +15,10 @@ import { toRangeResult } from "../../kv/results.ts";
 
 /** How often a caller checks whether a lease past its deadline has been renewed or revoked. */
 const OVERDUE_POLL_MS = 500;
-/** Time kept back from the caller's deadline, to take the lock after an overdue entry expires. */
+/**
+ * A caller that waits for a lease past its deadline to be revoked reserves this much of its
+ * `deadlineMs` for taking the lock afterwards.
+ */
 const OVERDUE_SPARE_MS = 1_000;
 
 /** The key range of a lock's holders and waiters. */

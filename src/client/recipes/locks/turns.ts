@@ -1,5 +1,6 @@
 /**
- * Waits for an entry's turn in a queue. A lock is a semaphore with one permit.
+ * Waits for a turn in a lock's queue, in which each holder and waiter has a key: its _entry_. A
+ * lock is a semaphore with one permit.
  *
  * A waiter reads a limited number of the entries just ahead of its own. If the read covers every
  * entry ahead, the waiter watches them until they leave, and needs no further read. Otherwise it

@@ -165,7 +165,8 @@ export class WatchStream implements WatcherOwner {
       if (shouldEnd(key, rangeEnd)) ids.add(id);
     }
     // Safety: the caller drops the events that it has taken for a compacted watch, because it can
-    // no longer authorize them. The queued events would follow a gap.
+    // no longer authorize them. The queued events are dropped too, or the client would receive them
+    // with earlier events missing.
     this.#queue = this.#queue.filter(({ watchId, created, canceled }) =>
       this.has(watchId) || watchId === NO_WATCH_ID || created || canceled
     );

@@ -52,9 +52,9 @@ may_signal() {
 /**
  * The watchdog's shell script. When its input closes, it kills the processes that the last input
  * line lists, and the groups that they lead. On Linux it then kills newer processes: those of this
- * session whose environment contains `$1`. It repeats that search, because a process may start
- * another before it is killed. It closes its output once it has inspected this process, which must
- * still be running then.
+ * POSIX session whose environment contains `$1`, the text that marks the program's processes. It
+ * repeats that search, because a process may start another before it is killed. It closes its
+ * output once it has inspected this process, which must still be running then.
  */
 const WATCHDOG = `
 trap '' HUP INT QUIT TERM

@@ -48,7 +48,10 @@ export class SubclassAlarm implements AlarmTask, AlarmStorage {
   #storedMs = Infinity;
   #firing: Firing = "none";
   #call: HookCall = { kind: "idle" };
-  /** The fired alarm that the subclass has replaced, which a rollback may bring back. */
+  /**
+   * The fired alarm that the subclass has replaced. It applies again if the storage transaction
+   * that replaced it rolls back.
+   */
   #replaced: { readonly atMs: number; readonly firing: Firing } | null = null;
 
   constructor(

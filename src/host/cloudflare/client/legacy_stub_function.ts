@@ -20,7 +20,8 @@ const REQUESTS_MAX = 32;
 /** A function that returns one object this often in a row does not choose at random. */
 const DRAWS_MIN = 32;
 /**
- * After this many test calls of the user's function, sampling may stop if an object has repeated.
+ * The client calls the user's function repeatedly to learn which objects it returns. After this
+ * many calls, it may stop if an object has repeated.
  */
 const SAMPLE_DRAWS = 64;
 /**

@@ -19,9 +19,9 @@ import { misuseError, type ObjectStub, RenewableStub } from "./object_stub.ts";
 import { activeSpan, keepAliveFor } from "./workers_module.ts";
 
 /**
- * How many recent Worker requests the client tracks when no tracing span identifies them. Ruling
- * out each tracked request costs an exception, so the list is short. An older request gets a new
- * transport.
+ * How many recent Worker requests the client tracks when no tracing span identifies them. Testing
+ * whether a tracked request is the current one throws an exception if it is not. That is slow, so
+ * the list is short. An older request gets a new transport.
  */
 const REQUESTS_MAX = 4;
 const NO_REQUEST = "there is no request while the Worker's module loads; call it in a handler";

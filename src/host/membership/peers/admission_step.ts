@@ -1,4 +1,4 @@
-/** Decides the next membership change for an empty member that wants to join. */
+/** Decides the next membership change for a member with empty storage that wants to join. */
 import { assert } from "../../../base/assert.ts";
 import type { MemberId } from "../../../base/ids.ts";
 import type { MemberRecord } from "../../../core/state_machine/member.ts";

@@ -31,7 +31,7 @@ export class Entrance {
   }
 
   /**
-   * Waits until an empty member has formed a cluster or was admitted to one.
+   * Waits until a member with empty storage has formed a cluster or has been admitted to one.
    *
    * Until then it stores only its identity key. An initial member that crashes after agreeing to
    * form the cluster thus keeps its ID, which the others may need for their first election.
@@ -80,7 +80,8 @@ export class Entrance {
   }
 
   /**
-   * Waits until every other peer is empty, before a restored or created one-member cluster starts.
+   * Waits until every other peer has empty storage, before a restored or created one-member cluster
+   * starts.
    *
    * Safety: a one-member cluster needs no other vote, so without this wait it could serve beside
    * the old cluster, or beside a second restore.

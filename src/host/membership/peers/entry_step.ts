@@ -1,14 +1,15 @@
 /**
- * Decides how an empty member enters a cluster. No timeout applies: if a peer does not respond, the
- * member waits.
+ * Decides how an _empty_ member, whose storage belongs to no cluster, enters a cluster. No timeout
+ * applies: if a peer does not respond, the member waits.
  *
  * Forming a cluster takes two _surveys_, or rounds of requests to all peers. If every listed peer
  * has empty storage, the member proposes a cluster ID derived from their storage IDs. It forms the
  * cluster once every listed peer proposes the same ID.
  *
  * Safety: one survey would not do, because its responses are not from one instant. A member could
- * say "empty", then form a cluster and serve, before a delayed request finds the others emptied.
- * A proposal shows that its member was still empty when all the proposed storages existed.
+ * say "empty", then form a cluster and serve, before a delayed request finds that the others have
+ * lost their storage. A proposal shows that its member was still empty when all the storage IDs
+ * behind the proposed cluster ID existed.
  */
 import type { InitialMember } from "../../../backend/member/membership/identity.ts";
 import { assert } from "../../../base/assert.ts";
@@ -41,7 +42,7 @@ export type EntryStep =
   }
   | { readonly kind: "join"; readonly clusterId: ClusterId; readonly url: string };
 
-/** A profile, and the URL that responded with it. */
+/** A peer's description of itself, and the URL that responded with it. */
 type Peer = Profile & { readonly url: string };
 
 /** Decides an empty member's next step from its peers' responses. */

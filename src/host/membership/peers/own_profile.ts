@@ -48,7 +48,7 @@ export class OwnProfile {
       index: member.status().appliedIndex,
       members: members.list(),
       // After a restart, the member table may not yet show which members have started, so their
-      // storage IDs come from the roster.
+      // storage IDs come from the roster, which also covers log entries that are not applied yet.
       founders: initialMemberRecords(identity.initialMembers).map((founder) => {
         return { ...founder, instanceId: (roster.get(founder.id) ?? founder).instanceId };
       }),

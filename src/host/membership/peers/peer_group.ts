@@ -3,10 +3,10 @@
  * cluster. A host calls {@linkcode PeerGroup} from the hooks of `Member.open`, and passes it the
  * requests of peers.
  *
- * Processes exchange profiles (`messages.ts`, `exchange.ts`) at the URLs that they know
- * (`contacts.ts`). An empty member forms or joins a cluster (`entry_step.ts`, `entrance.ts`). A
- * running member admits others (`admission_step.ts`, `admit.ts`), and finds those that have moved
- * (`locate.ts`). Timers only pace retries and reports.
+ * Processes exchange descriptions of themselves (`messages.ts`, `exchange.ts`) at the URLs that
+ * they know (`contacts.ts`). A member with empty storage forms or joins a cluster (`entry_step.ts`,
+ * `entrance.ts`). A running member admits others (`admission_step.ts`, `admit.ts`), and finds those
+ * that have moved (`locate.ts`). Timers only pace retries and reports.
  */
 import type { Member } from "../../../backend/member/member.ts";
 import type { MemberIdentity } from "../../../backend/member/membership/identity.ts";

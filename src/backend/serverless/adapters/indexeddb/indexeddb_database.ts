@@ -91,7 +91,8 @@ class IndexedDbDatabase implements TracksTabs {
   }
 
   /**
-   * Reads the log's last position and the abandoned leases. Without leases, this takes one request.
+   * Reads the log's last position and the leases whose tabs are gone. Without leases, this takes
+   * one request.
    */
   async #readTip(): Promise<[tip: StoredTip, abandoned: LeaseId[]]> {
     if (this.tabs.needsKeys) return await this.tabs.read(recordedTip);

@@ -81,7 +81,10 @@ export interface JobRecord {
   readonly after?: string | undefined;
   /** How often a worker has postponed it for that reason. */
   readonly postponed?: number | undefined;
-  /** The due time with which a busy worker last returned it. A drain may skip only that delay. */
+  /**
+   * The due time that a worker set when it was too busy to run the job alone, and put it back. A
+   * worker that has made room for the job may start it early only if it still has this due time.
+   */
   readonly returnedUntilMs?: number | undefined;
   /** The producer's tracing context. */
   readonly trace?: TraceHeaders | undefined;

@@ -7,7 +7,10 @@ import { digitsAfter, keyAfter } from "./queue_items.ts";
 /** Keys per request. */
 const SEARCH_PAGE_SIZE = 5_000;
 
-/** Releases before 0.5 write no hint to a job's due time, so this searches all waiting records. */
+/**
+ * Finds a job's record by searching all of `.retry`. Releases before 0.5 do not write the `~DUE`
+ * key that tells where the record is.
+ */
 export async function findUnhintedRecord(
   client: KvorumClient,
   keys: JobKeys,

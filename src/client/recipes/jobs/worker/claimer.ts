@@ -14,7 +14,7 @@ export interface Round {
    * Whether to search for interrupted jobs. Undefined if the worker has no watch that could tell.
    */
   readonly mustScan: boolean | undefined;
-  /** Whether the worker needs `QueueStatus.retries`, which costs `Next` another read. */
+  /** Whether the worker needs `QueueStatus.retries`, which adds a read to a `Next` request. */
   readonly findsSuccessors: boolean;
   /** Whether it only records outcomes. */
   readonly isEnding: boolean;

@@ -47,8 +47,9 @@ export interface ClaimChoice extends Choice {
 
 /**
  * Claims a job.
- * @param movesValue Whether this request also carries the value out of the queue. Otherwise the
- * item stays in place until the worker has copied it, so that an item of any size can be claimed.
+ * @param movesValue Whether this request also moves the value from the queue's item to the job's
+ * `.data` keys. Otherwise the item stays in place until the worker has copied it, so that an item
+ * of any size can be claimed.
  */
 export function claimChoice(
   keys: JobKeys,

@@ -38,9 +38,10 @@ const ALTERNATIVES = 3;
  */
 const LOOKAHEAD_GROWTH = 2;
 /**
- * Shrinks the lookahead when a claim wins its first or second candidate job. Winning the first
- * shows no competing worker, and halves the lookahead in about seven rounds. Winning the second
- * shows a harmless competitor, and halves it in about 35.
+ * Factors that shrink the _lookahead_: how many candidates the worker reads per job that it wants.
+ * The first applies if every claim got its first candidate, which suggests that no worker competes.
+ * It halves the lookahead in about seven rounds. The second applies if a claim needed its second
+ * candidate, and halves the lookahead in about 35.
  */
 const LOOKAHEAD_DECAY = [0.9, 0.98];
 /** After a lost claim, candidates per competing write. A random one is then free 3 times in 4. */

@@ -30,7 +30,10 @@ export function recoveryOf(record: JobRecord, attemptsMax: number): Recovery | n
 /** How far a job is isolated: from the other jobs of its worker, or from all of its client's. */
 export type Scope = "worker" | "client";
 
-/** After this many crashes of unknown cause, the client's other queues pause while a job runs. */
+/**
+ * Once a job has crashed this often beside other jobs, the client's other queues also pause while
+ * it runs.
+ */
 const SHARED_CRASHES_MAX = 3;
 
 /** Returns the scope in which a claimed job must run alone, if it must. */

@@ -5,7 +5,10 @@ import { despiteCompaction, findJob } from "../layout/lookup.ts";
 import { type Claim, claimOne } from "./claims.ts";
 import type { Scope } from "./crashes.ts";
 
-/** A job that must run alone, which a busy worker has returned and now makes room for. */
+/**
+ * A busy worker that claims a job that must run alone puts it back in the queue. It then _drains_:
+ * it starts no further job, and lets its running jobs finish, to make room for that one.
+ */
 export interface Drain {
   readonly id: string;
   readonly scope: Scope;
@@ -17,11 +20,13 @@ export interface Drain {
 }
 
 /**
- * Takes one step of a drain. Only the worker that holds the queue's drain key continues, so the
- * others stay at work. The job remains in the queue meanwhile, where any idle worker can take it.
+ * Takes one step of a drain. Only the worker that holds the queue's drain key (`.drain`) continues
+ * to drain, so the others keep running jobs. The job remains in the queue meanwhile, where any idle
+ * worker can take it.
  *
  * @param isEmpty Whether the worker could start the job now.
- * @returns "waiting", or else the claims with which the drain has ended
+ * @returns "waiting" until the drain ends. Then the job's claim, or none if this worker did not get
+ * the job.
  */
 export async function continueDrain(
   session: Session,

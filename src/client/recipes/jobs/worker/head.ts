@@ -60,7 +60,10 @@ export interface HeadRead {
 /** One worker's view of its queue. */
 export class JobHead {
   view: View | null = null;
-  /** The IDs of the jobs that this session has claimed and not yet settled. A view omits them. */
+  /**
+   * The IDs of this session's claimed jobs whose outcome is not recorded yet. The worker's view of
+   * the queue omits them.
+   */
   readonly held = new Set<string>();
   readonly #session: Session;
   readonly #keys: JobKeys;

@@ -142,7 +142,8 @@ export class NextClaimer extends CompareClaimer {
   }
 
   #noteStatus({ header, stop, dueMs, wallMs }: NextResponse, records: readonly KeyValue[]): void {
-    // Retries may have delayed the request for long, so the skew is measured at the response.
+    // Retries may have delayed the request, so the worker compares its clock with the server's when
+    // the response arrives.
     this.#skewMs = Math.floor(this.session.client.clock.wallMs()) - wallMs;
     this.#status = {
       revision: header!.revision,

@@ -6,8 +6,8 @@ import { KvorumError } from "../../../errors.ts";
 const CHECK_MS = 5_000;
 
 /**
- * Runs a worker with `untilEmpty`, so that an unreachable store does not pass for an empty queue.
- * It logs the first outage.
+ * Runs a worker that has the option `untilEmpty`, and logs its first outage. The caller could
+ * otherwise mistake an unreachable store for an empty queue.
  * @throws {KvorumError} if the caller's signal has ended the worker during an outage
  */
 export async function reportingOutage(

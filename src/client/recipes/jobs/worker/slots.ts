@@ -44,7 +44,10 @@ export class JobSlots {
     for (const slots of this.#group) slots.wake();
   }
 
-  /** Fills a slot, or a whole scope, until an attempt ends. The attempt must not reject. */
+  /**
+   * Counts an attempt as running until it ends. With a `scope`, no other job starts in that worker
+   * or client meanwhile. The attempt must not reject.
+   */
   occupy(attempt: Promise<void>, scope: Scope | null): void {
     if (scope !== null) this.reserve(scope);
     const running: Promise<void> = attempt.then(() => {

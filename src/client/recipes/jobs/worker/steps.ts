@@ -59,7 +59,10 @@ export interface Situation {
   readonly untilEmpty: boolean;
   /** Whether a job that has replaced one of this worker's is still postponed. */
   readonly awaitsSuccessor: boolean;
-  /** The wall-clock due time of the last job that the worker was too busy to run, and returned. */
+  /**
+   * The wall-clock due time of the last job that the worker put back in the queue, because it was
+   * too busy to run that job alone.
+   */
   readonly delayedUntilMs: number;
   readonly status: QueueStatus | null;
   readonly watch: Omit<IdleWatch, "failure" | "wake" | "read" | "close"> | null;

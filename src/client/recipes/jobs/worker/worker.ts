@@ -33,13 +33,22 @@ import type { JobSlots } from "./slots.ts";
 import { HOLD_OFF, nextStep, type Situation, type WorkerState } from "./steps.ts";
 import { withItem } from "./value.ts";
 
-/** Watches deliver every item, so a worker that stays busy for this many rounds closes them. */
+/**
+ * A watch delivers every new item, which a busy worker does not need. The worker closes its watches
+ * after this many busy _rounds_: requests that record outcomes and claim jobs.
+ */
 const WATCHED_ROUNDS_MAX = 16;
 /** After this many rounds in a row with an unknown outcome, the worker ends its session. */
 const UNKNOWN_ROUNDS_MAX = 3;
-/** A request with an unknown outcome may claim jobs late, so the worker checks this often. */
+/**
+ * A request with an unknown outcome may still claim jobs later. After such a request, the worker
+ * searches this often for claims of its session that it does not know.
+ */
 const LOST_CLAIMS_INTERVAL_MS = 10_000;
-/** A busy worker delays the isolated jobs that it returns, or it would claim them again at once. */
+/**
+ * A busy worker _returns_ a job that must run alone: it puts the job back in the queue. It adds
+ * this delay, or it would claim the job again at once.
+ */
 const RETURN_DELAY_MS = 500;
 /**
  * How long a busy worker leaves jobs to others after it has returned one. This exceeds `HOLD_OFF`,
@@ -47,7 +56,8 @@ const RETURN_DELAY_MS = 500;
  */
 const YIELD_MS = 2_000;
 /**
- * A running job may await a queue that a drain has paused, and the drain would then never end. So a
+ * A _drain_ starts no new jobs until the running ones have ended, so that one job can run alone. A
+ * running job may await a queue that the drain has paused, and the drain would then never end. So a
  * drain of the whole client gives up after this time, and later tries again for twice as long.
  */
 const CLIENT_DRAIN_MS = 2_000;
@@ -96,7 +106,10 @@ export class JobWorker {
   #drain: Drain | null = null;
   #mayDrainAtMs = -Infinity;
   #clientDrainMs = CLIENT_DRAIN_MS;
-  /** The most jobs per claim. It is 1 after a job that must run alone, as a crash leaves many. */
+  /**
+   * The most jobs to claim in one request. It is 1 after a job that must run alone, because a crash
+   * interrupts many jobs, so the next ones probably must run alone too.
+   */
   #claimsMax = Infinity;
 
   /** @param signal Aborts when the session is lost or the worker is stopped. */
@@ -235,8 +248,9 @@ export class JobWorker {
     this.#predecessors = ended.filter((id) => status === null || hasSuccessor(status.retries, id));
     if (this.#watch === null) return;
     if (status !== null) this.#watch.read(status.revision, status.isScanned);
-    // `Wait` wakes one worker per job, so a worker without room must close it. Ordinary watches
-    // wake every worker, so they are closed as soon as `Wait` is available.
+    // The server's `Wait` call wakes only one worker per job, so a worker with no free slot must
+    // cancel that call. Ordinary watches wake every worker, so they are closed as soon as `Wait` is
+    // available.
     const isFull = isEnding || this.#slots.free === 0;
     if (this.#watch.isExclusive ? isFull : status?.canWait) await this.#closeWatch();
   }
@@ -284,7 +298,8 @@ export class JobWorker {
     this.#lostRaces = this.#holdOffMs = 0;
     const { clock } = this.#session.client;
     const dueMs = Math.ceil(Math.max(clock.wallMs(), this.#delayedUntilMs) + RETURN_DELAY_MS);
-    // Invariant: each claimed job starts or returns now, so none is kept from an idle worker.
+    // Invariant: each claimed job now starts or goes back to the queue, so that no job waits here
+    // while another worker is idle.
     for (const claim of claims) {
       const scope = scopeOf(claim.record, this.#context.policy.attempts);
       if (this.#slots.free === 0) this.#outcomes.push({ type: "released", claim });
@@ -300,7 +315,10 @@ export class JobWorker {
     if (this.#drain !== null) this.#slots.reserve(this.#drain.scope);
   }
 
-  /** Whether a job can start alone. Its crash would also interrupt jobs with unsent outcomes. */
+  /**
+   * Whether a job can start alone. All outcomes must be recorded first, because they would be lost
+   * if the job crashed the process.
+   */
   #isEmpty(scope: Scope): boolean {
     return this.#outcomes.length === 0 && this.#slots.isEmpty(scope);
   }
