@@ -96,18 +96,18 @@ async function confinementOf(
   const urls = [...given].filter(([name]) => name.endsWith("-urls")).flatMap(([, list]) =>
     partsOf(list)
   );
-  const members = partsOf(given.get("initial-cluster") ?? "").map((part) =>
-    part.replace(/^[^=]*=/, "")
-  );
+  const members = ["initial-cluster", "peers"].flatMap((name) => partsOf(given.get(name) ?? ""))
+    .map((part) => part.replace(/^[^=]*=/, ""));
   const sockets = urls.filter((url) => url.startsWith("unix://")).map((url) => url.slice(7));
   const manager = environment[NOTIFY_SOCKET] ?? "";
   const notifying = manager.startsWith("@") ? [] : [manager];
   const hosts = [...urls, ...members].filter((url) => !url.startsWith("unix://"))
     .map((url) => URL.parse(url)?.hostname ?? "");
   const backend = await backendNeeds(given, environment);
-  // `--secure` listens on all addresses unless a flag names one.
+  // With `--secure`, a listener without a flag listens on all addresses.
+  const hasDefaultListener = !given.has("listen-client-urls") || !given.has("listen-peer-urls");
   const isReachable = given.has("join") || given.has("discovery-token") ||
-    isSecure && hosts.length === 0 || backend.isRemote;
+    isSecure && hasDefaultListener || backend.isRemote;
   const usesRoots = !isSecure && needsRootCertificates(given, members) || backend.isRemote;
   inputs.push(...backend.read, ...backend.write);
   const outputs = [...logs, ...backend.write];

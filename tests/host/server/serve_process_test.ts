@@ -33,3 +33,21 @@ Deno.test("serveProcess() grants Unix sockets by absolute path", async () => {
 
   assertStringIncludes(net!, `unix:${resolve("data/peer.sock")}`);
 });
+
+Deno.test("serveProcess() lets --secure listen on all addresses unless flags name both", async () => {
+  const isOpen = async (...flags: string[]) =>
+    (await serveProcess(["--secure", ...flags], {})).args.includes("--allow-net");
+  const clients = "--listen-client-urls=https://127.0.0.1:2379";
+  const peers = "--listen-peer-urls=https://127.0.0.1:2380";
+  assertEquals(await Promise.all([isOpen(), isOpen(clients), isOpen(peers)]), [true, true, true]);
+  assertEquals(await isOpen(clients, peers), false);
+});
+
+Deno.test("serveProcess() grants the same for --peers as for --initial-cluster", async () => {
+  const permissions = async (flag: string) =>
+    (await serveProcess([flag], {})).args.filter((arg) => arg.startsWith("--allow-"));
+  assertEquals(
+    await permissions("--peers=https://b.example"),
+    await permissions("--initial-cluster=b=https://b.example"),
+  );
+});
