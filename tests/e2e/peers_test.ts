@@ -253,6 +253,13 @@ Deno.test("an unusable ETCD_PEERS is ambiguous only on a server that expects pee
     const options = await parseServeOptions(args, (name) => ({ ETCD_PEERS: list })[name]);
     assertEquals(options.hasAmbiguousPeers, expected, `${list} ${args}`);
   }
+  const path = `${tempDirectory()}/etcd.yaml`;
+  const settings = [peerUrl, SECRET].map((flag) => flag.slice(2).replace("=", ": "));
+  for (const line of ["peers:", 'peers: ""', ""]) {
+    fs.writeFileSync(path, [...settings, line].join("\n"));
+    const options = await parseServeOptions([`--config-file=${path}`], () => "");
+    assertEquals(options.hasAmbiguousPeers, line !== "", line);
+  }
 });
 
 Deno.test("an empty server refuses an ETCD_PEERS that lists client URLs by mistake", async () => {

@@ -44,6 +44,8 @@ export interface ConfigFile {
   readonly args: string[];
   /** Keys that match no flag. etcd ignores them. */
   readonly unknownKeys: string[];
+  /** Keys without a value. Their flags keep their defaults. */
+  readonly emptyKeys: string[];
 }
 
 /** A number as the file spells it: the flag's own parser decides what `010` means. */
@@ -75,14 +77,12 @@ export async function readConfigFile(
   if (!isMapping(content)) {
     throw new CommandError(`--config-file ${path} must be a mapping of flag names to values`);
   }
-  const file: ConfigFile = { args: [], unknownKeys: [] };
+  const file: ConfigFile = { args: [], unknownKeys: [], emptyKeys: [] };
   for (const { key, name, value } of settingsIn(content, "", "")) {
     const kind = specOf ? specOf(name)?.kind : isPlain(value) ? "string" : undefined;
     if (kind === undefined) file.unknownKeys.push(key);
-    // A key without a value keeps its default.
-    else if (value !== null && value !== "") {
-      file.args.push(`--${name}=${textOf(key, kind, value)}`);
-    }
+    else if (value === null || value === "") file.emptyKeys.push(key);
+    else file.args.push(`--${name}=${textOf(key, kind, value)}`);
   }
   return file;
 }

@@ -12,7 +12,7 @@ const AUTHENTICATION_FLAGS = ["peer-secret", "peer-secret-file", "peer-trusted-c
 /** The warning for a setting that {@linkcode ignoresPeers} selects. */
 export const PEERS_IGNORED: string =
   "ETCD_PEERS or the key peers ignored: other settings name the cluster, it lists a client URL " +
-  "of this server, or the server has no peer secret. To form a cluster, pass the flag --peers";
+  "of this server, or the server has no peer secret. Only the flag --peers is never ignored";
 
 /**
  * Whether to ignore a `peers` setting that is not from the command line. It is ignored if it
@@ -41,13 +41,13 @@ export const PEERS_AMBIGUOUS: string =
  *
  * Safety: each empty server would then start its own cluster, and report that it is ready.
  *
- * @param variable The value of `ETCD_PEERS`, since `flags` treats an empty variable as unset.
+ * @param isEmpty Whether the variable or key is present but empty. `flags` treats that as unset.
  */
-export function mayMeanCluster(flags: FlagValues, variable: string | undefined): boolean {
+export function mayMeanCluster(flags: FlagValues, isEmpty: boolean): boolean {
   const isGiven = (name: string) => flags.isGiven(name);
   const expectsPeers = PEER_URL_FLAGS.some(isGiven) && AUTHENTICATION_FLAGS.some(isGiven);
   if (!expectsPeers || rivalOf(flags) !== undefined) return false;
-  return variable === "" || partsOf(flags.get("peers")).length > 1;
+  return isEmpty || partsOf(flags.get("peers")).length > 1;
 }
 
 /** The URLs of a list in a comparable form: without schemes, and with `localhost` resolved. */

@@ -170,7 +170,7 @@ export async function parseServeOptions(
     ...storage,
     ...cluster,
     hasAmbiguousPeers: cluster.peers === null &&
-      mayMeanCluster(flags, file === null ? environment("ETCD_PEERS") : undefined),
+      mayMeanCluster(flags, file?.emptyKeys.includes("peers") ?? environment("ETCD_PEERS") === ""),
     ...shared,
     clientPort,
     clientTls,
