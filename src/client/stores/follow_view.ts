@@ -56,7 +56,7 @@ export async function followView<T>(
   for (const type of USER_EVENTS) status.removeEventListener(type, replaceError);
 }
 
-/** An open view retries a rejected token without an error, so the store reports the refusal. */
+/** An open view retries a refusal without an error, so the store itself reports it. */
 function stateWithoutValue<T>({ refusal }: KvorumClient["status"], empty: T): LiveState<T> {
   return refusal ? settled(empty, refusal) : loading(empty);
 }

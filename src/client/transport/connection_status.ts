@@ -60,11 +60,12 @@ export class ConnectionStatus extends EventTarget {
   /** @internal Keeps the client and its host alive until a multi-step write has finished. */
   declare readonly keepAlive: (<T>(operation: Promise<T>) => Promise<T>) | undefined;
   /**
-   * Set while a browser replica has no worker because the cluster rejects its user. All calls and
-   * streams then fail with this error.
+   * Set while a browser replica has no worker because the cluster rejects its user.
    * @internal
    */
   declare refusal: KvorumError | undefined;
+  /** @internal The `refusal`, if it makes all calls and streams fail at once. */
+  declare denial: KvorumError | undefined;
   readonly #keysFallback: KeysFallback = { untilMs: -Infinity };
   #failure: KvorumError | null = null;
 

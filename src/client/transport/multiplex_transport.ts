@@ -80,7 +80,7 @@ export class MultiplexTransport implements ClientTransport {
     // Safety: the cluster deduplicates a write only for the user that first sent it.
     this.status.addEventListener("userchange", () => this.#abandonWrites(userChangedError()));
     this.status.addEventListener(REFUSAL_EVENT, () => {
-      if (this.status.refusal) this.#failAll(this.status.refusal);
+      if (this.status.denial) this.#failAll(this.status.denial);
     });
     this.#connect();
     this.#checkAfter(CHECK_MS);
@@ -162,7 +162,7 @@ export class MultiplexTransport implements ClientTransport {
     if (this.#denial === null && this.#connection === null && this.#redial === null) {
       this.#connect();
     }
-    return this.#denial ?? this.status.refusal ?? null;
+    return this.#denial ?? this.status.denial ?? null;
   }
 
   /** Closes the transport. Its calls and streams fail with the status's `failure`, if any. */

@@ -91,6 +91,8 @@ export class BrowserReplica implements AsyncDisposable {
   /** The client's current connection, and the worker at its other end. */
   #link: Channel | null = null;
   #holder = "";
+  /** The user whose keys stay in live views while a change of permissions replaces the worker. */
+  #keptUser: string | null = null;
   #upstreamProblem = "";
   #status: WorkerStatus = emptyStatus("catching up", OPENING);
   #statusAtMs = 0;
@@ -199,7 +201,10 @@ export class BrowserReplica implements AsyncDisposable {
     if (signal.aborted) return;
     const database = databaseOf(name, user.owner);
     // Safety: another user may have signed in meanwhile.
-    if (this.#wasSuspended && database !== this.#database) this.client.status.userChanged();
+    const isOtherUser = this.#keptUser !== null && user.name !== this.#keptUser;
+    const resumesOtherCopy = this.#wasSuspended && database !== this.#database;
+    if (isOtherUser || resumesOtherCopy) this.client.status.userChanged();
+    this.#keptUser = null;
     this.#wasSuspended = false;
     this.#database = database;
     // The refusal concerned earlier credentials, so calls wait for the worker again.
@@ -214,7 +219,8 @@ export class BrowserReplica implements AsyncDisposable {
     const onOwnerChange = ({ isSameUser }: OwnerChange) => {
       if (isOver || signal.aborted) return;
       isOver = true;
-      if (!isSameUser) this.client.status.userChanged();
+      if (isSameUser) this.#keptUser = user.name;
+      else this.client.status.userChanged();
       const reason = isSameUser ? "the user's permissions have changed" : "the user has changed";
       this.#setStatus(emptyStatus("catching up", reason), "");
       over.resolve();
@@ -269,6 +275,7 @@ export class BrowserReplica implements AsyncDisposable {
     this.#election = null;
     this.#link?.close(ChannelCode.Unavailable, SIGNED_OUT);
     // A caller might leave the page at a rejection, so calls wait until the sign-out is durable.
+    this.client.status.denial = undefined;
     this.client.status.refusal = undefined;
     this.client.status.dispatchEvent(new Event(USER_LEAVING_EVENT));
     this.#signOutReported = this.#reportSignOut(wasClosing);
@@ -341,11 +348,10 @@ export class BrowserReplica implements AsyncDisposable {
 }
 
 /**
- * Returns the error for the calls of a user whose worker did not open. Only a missing permission
- * ends watches and views, because a later token or another tab can fix rejected credentials.
+ * Returns the error for the calls of a user whose worker did not open. A later token may be
+ * accepted, so the error is retryable: watches then resume, and locks are still released.
  */
 function toRefusal(error: KvorumError): KvorumError {
-  if (error.code === "PERMISSION_DENIED") return error;
   return new TokenRejectedError(error.code, error.message, { retryable: true });
 }
 

@@ -37,6 +37,8 @@ export interface OwnerChange {
 export interface TabUser {
   /** Names the stored copy: see `read_replica/copy_owner.ts`. */
   readonly owner: string;
+  /** The name under which the cluster knows the user, or "" if that is unknown. */
+  readonly name: string;
   /**
    * The owner of this user's last copy under other permissions, if there is one. The worker takes
    * from it the keys that the cluster still lets the user read.
@@ -98,6 +100,7 @@ export async function identify(options: TabOptions, signal: AbortSignal): Promis
   });
   return {
     owner: entry.owner,
+    name: entry.user,
     mayShare: false,
     nextToken: () => request().then(check),
     lateChange,
@@ -119,7 +122,7 @@ async function passwordUser(options: TabOptions, signal: AbortSignal): Promise<T
   const afterOpen = (isOpen: boolean) =>
     isOpen &&
     tryStorage(options, signal, () => rememberOwner(name, { owner, user }, hasEarlierPassword));
-  return { owner, mayShare: true, afterOpen };
+  return { owner, name: user, mayShare: true, afterOpen };
 }
 
 async function tokenUser(
@@ -149,6 +152,7 @@ async function tokenUser(
   let reuseUntilMs = PLATFORM_CLOCK.nowMs() + TOKEN_REUSE_MS;
   return {
     owner,
+    name: entry.user,
     predecessor: superseded.find((old) => old.owner.startsWith(`${scope}.`))?.owner,
     mayShare: verified !== null,
     async nextToken() {

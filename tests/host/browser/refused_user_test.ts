@@ -32,50 +32,63 @@ Deno.test(
     await using chromium = await ChromiumPage.open(tempDirectory(), site.url);
     const { page } = chromium;
     const valueOf = (expression: string) => inPage(page, `return await ${expression};`);
-    const signIn = async (subject: string, prefix: string) => {
+    const tokenOf = async (subject: string, prefix: string) => {
       const permissions = [{ access: "readwrite", range: { prefix } }] as const;
-      const { token } = await issueToken(root, { subject, ttlSeconds: 3600, permissions });
-      await inPage(page, `globalThis.token = "${token}";`);
+      return (await issueToken(root, { subject, ttlSeconds: 3600, permissions })).token;
+    };
+    /** @param first A token that the page's function returns once, before this user's. */
+    const signIn = async (subject: string, prefix: string, ...first: string[]) => {
+      const token = await tokenOf(subject, prefix);
+      await inPage(page, `Object.assign(globalThis, ${JSON.stringify({ token, first })});`);
       wire.cut();
     };
     const step = (name: string, body: () => Promise<void>) =>
       t.step(name, async () => {
         await signIn("ann", "team/");
-        const options = 'select: { prefix: "team/" }, token: () => token';
+        const options = 'select: { prefix: "team/" }, token: () => first.pop() ?? token';
         await inPage(page, openReplica(wire.url, "team/", options) + MOUNT);
         await untilEquals(page, "replica.status.state + shown.at(-1)", "live1");
         await body().finally(() => inPage(page, "await replica.signOut();"));
       });
 
     for (const [who, subject] of [["a new user", "bob"], ["the same user", "ann"]]) {
-      await step(`calls and views fail if ${who} may not read the selection`, async () => {
+      await step(`calls fail and views wait while ${who} may not read the selection`, async () => {
         await signIn(subject, "other/");
         await untilEquals(page, "replica.status.state", "refused");
         assertEquals(await valueOf(PUT), "PERMISSION_DENIED");
-        await untilEquals(page, "view.ended.reason?.code + view.value", "PERMISSION_DENIED");
-        await untilEquals(page, "shown.at(-1)", "PERMISSION_DENIED");
+        // The same user keeps the value that the page has already shown.
+        await untilEquals(page, "shown.at(-1)", subject === "ann" ? 1 : "PERMISSION_DENIED");
 
         await inPage(page, "shown.length = 0;");
         await signIn("cy", "team/");
-        await untilEquals(page, "shown.at(-1)", 1);
-        assertEquals([await valueOf("shown[0]"), await valueOf(PUT)], ["loading", "written"]);
+        await untilEquals(page, "`${view.value} ${shown.at(-1)}`", "team/1 1");
+        const beforeValue = await valueOf("shown[shown.indexOf(1) - 1]");
+        assertEquals([beforeValue, await valueOf(PUT)], ["loading", "written"]);
       });
     }
 
-    await step("a rejected token fails calls, and views resume with the next one", async () => {
+    await step("views empty if another user follows a change of permissions", async () => {
+      await signIn("bob", "other/", await tokenOf("ann", "t"));
+      await untilEquals(page, "replica.status.state", "refused");
+      assertEquals(await valueOf("`${view.value}${shown.at(-1)}`"), "PERMISSION_DENIED");
+    });
+
+    await step("after a rejected token, calls and views resume with the next one", async () => {
       const transition = (type: string) =>
         `dispatchEvent(new PageTransitionEvent("${type}", { persisted: true }));`;
       await inPage(page, transition("pagehide"));
       await untilEquals(page, "replica.status.reason", "the page was suspended");
       await inPage(page, `token = "Bad Gateway"; ${transition("pageshow")}`);
       await untilEquals(page, "replica.status.state + view.value", "refused");
-      assertEquals(await valueOf(PUT), "UNAUTHENTICATED");
+      const get = 'replica.client.get("team/1", { deadlineMs: Infinity })';
+      await inPage(page, `globalThis.read = ${get}.then((kv) => kv.text(), ({ code }) => code);`);
       await untilEquals(page, "shown.at(-1)", "UNAUTHENTICATED");
 
       await inPage(page, "shown.length = 0;");
       await signIn("ann", "team/");
       await untilEquals(page, "`${view.value} ${shown.at(-1)}`", "team/1 1");
       assertEquals([await valueOf("shown[0]"), await valueOf(PUT)], ["loading", "written"]);
+      assertEquals(await valueOf("read"), "1");
     });
   },
 );
