@@ -43,6 +43,9 @@ export function contractTables(hosts: readonly Host[], workloads: readonly Workl
     table(["Guarantee", "Test workload that checks it"], workloadRows),
     "## By host",
     "A host passes a fault if the guarantees hold under it. The notes say why a test is not run.",
+    '"Data survives" means that the store loses nothing when the test erases one member\'s data ' +
+    'or a replica\'s copy. "Data lost" means that the test erases the only copy. Writes that are ' +
+    "acknowledged afterwards must still be kept.",
     table(["Host", "Tests of the guarantees", ...faultHeadings(COMMON_FAULTS)], hostRows),
     table(["Host", ...faultHeadings(MEMBERSHIP_FAULTS)], clusterRows),
     table(["Host", ...faultHeadings(PAGE_FAULTS)], pageRows),
