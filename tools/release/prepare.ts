@@ -15,11 +15,14 @@ import { emptyDirectory } from "./npm_package.ts";
 /** Files of dependencies that no runtime loads. Their licences stay. */
 const NOT_LOADED =
   /(?<!licen[cs]e)\.md$|\.(map|html|yml|[cm]?ts|test\.js)$|\/(tests?|docs)$|^yaml\/browser$/i;
-/**
- * Builds for `require` and script tags, where the library imports the ES module, and other hashes.
- */
-const NOT_IMPORTED =
-  /^(aws4fetch|croner)\/dist\/.*\.(cjs|umd)\b|^bcryptjs\/umd$|^comlink\/.*\.min\.|^@noble\/hashes\/(argon2|_?blake|sha3|scrypt|eskdf|webcrypto)/;
+/** Other builds of packages whose ES module the library imports, and hashes it does not use. */
+const NOT_IMPORTED = [
+  /^(aws4fetch|croner)\/dist\/.*\.(cjs|umd)\b/,
+  /^bcryptjs\/umd$/,
+  /^comlink\/.*\.min\./,
+  /^idb-keyval\/dist\/(compat|umd)\./,
+  /^@noble\/hashes\/(argon2|_?blake|sha3|scrypt|eskdf|webcrypto)/,
+];
 /** The last line of a script that has a source map. */
 const SOURCE_MAP_COMMENT = /^\/\/# sourceMappingURL=.*\.map$/m;
 /** The declaration in `src/api/site/embedded_site.ts`, as a bundler writes it. */
@@ -81,7 +84,7 @@ async function prune(name: string, directory: string): Promise<void> {
   const paths = (): string[] => readdirSync(directory, { recursive: true, encoding: "utf8" });
   for (const path of paths()) {
     const specifier = `${name}/${path.replaceAll(sep, "/")}`;
-    if (!NOT_LOADED.test(specifier) && !NOT_IMPORTED.test(specifier)) continue;
+    if (![NOT_LOADED, ...NOT_IMPORTED].some((it) => it.test(specifier))) continue;
     rmSync(`${directory}/${path}`, { recursive: true, force: true });
   }
   // Vite's development server reports each source map that a script names and the package lacks.
