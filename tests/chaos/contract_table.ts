@@ -40,14 +40,22 @@ export function contractTables(hosts: readonly Host[], workloads: readonly Workl
   );
   return [
     "## Guarantees",
+    "A workload is a test program. It is named after one of the features that it uses.",
     table(["Guarantee", "Test workload that checks it"], workloadRows),
     "## By host",
     "A host passes a fault if the guarantees hold under it. The notes say why a test is not run.",
+    "In the first table, the test upgrades from the previous release, kills or freezes a process " +
+    "or tab, drops replies, and drops all traffic without closing a connection. It also fills " +
+    "the storage, rolls back a storage transaction around a write, and erases the storage.",
     '"Data survives" means that the store loses nothing when the test erases one member\'s data ' +
     'or a replica\'s copy. "Data lost" means that the test erases the only copy. Writes that are ' +
     "acknowledged afterwards must still be kept.",
     table(["Host", "Tests of the guarantees", ...faultHeadings(COMMON_FAULTS)], hostRows),
+    "Only a Raft cluster has the next faults. After two disks are lost, the test forces a new " +
+    "cluster from the third, as an operator must.",
     table(["Host", ...faultHeadings(MEMBERSHIP_FAULTS)], clusterRows),
+    "In a browser, a tab also leaves its page and returns, reloads while its worker writes, is " +
+    "hidden behind another tab, and has its site data cleared.",
     table(["Host", ...faultHeadings(PAGE_FAULTS)], pageRows),
     notes.map((note, i) => `${i + 1}. ${note}`).join("\n"),
   ].join("\n\n");

@@ -85,7 +85,7 @@ export const BASIC_WORKLOADS: readonly Workload[] = [
   },
   {
     name: "reminders",
-    guarantees: ["A cancelled job does not run, and a rescheduled one waits"],
+    guarantees: ["A cancelled job does not run, and a rescheduled one waits for its new time"],
     progress: [],
     prepare: inProcesses(2, "reminders", () => new Reminders()),
   },
@@ -108,7 +108,7 @@ export const WORKLOADS: readonly Workload[] = [
   },
   {
     name: "bulk",
-    guarantees: ["Large values stay intact; mass deletes and mass expiry leave no key"],
+    guarantees: ["Large values stay intact; when many keys are deleted or expire, none remains"],
     progress: ["bulk rounds"],
     prepare: inProcesses(1, "bulk", () => new Bulk()),
   },
