@@ -105,6 +105,7 @@ async function stopTabsAndErase(name: string, onMarked: () => void): Promise<voi
  */
 export async function hasLaterSignIn(name: string, record: string | null): Promise<boolean> {
   const records = await signInRecords(name);
+  // The note is read last, because a tab that has just resumed may still see a removed note.
   return !hasSignOutNote(name) && records.length > 0 && records.every((it) => it !== record);
 }
 
@@ -118,7 +119,7 @@ export async function isCopyOfLaterSignIn(
   record: string | null,
   database: string | null,
 ): Promise<boolean> {
-  if (record === null || running.has(name) || hasSignOutNote(name)) return false;
+  if (record === null || running.has(name)) return false;
   if (!await hasLaterSignIn(name, record)) return false;
   return (await recentOwners(name)).some(({ owner }) => databaseOf(name, owner) === database);
 }

@@ -233,6 +233,15 @@ Deno.test("a page's life in Chromium", { ignore: lacks("chromium") }, async (t) 
         await hasRead.promise;
         await indexedDB.databases();`,
       );
+      // A resumed tab replays the changes of localStorage, so it may briefly see the old sign-out's
+      // note. This makes it see the note until its first response from IndexedDB.
+      await inPage(
+        frozen,
+        `const { getItem } = Storage.prototype;
+        const databases = indexedDB.databases.bind(indexedDB);
+        Storage.prototype.getItem = () => "";
+        indexedDB.databases = () => databases().finally(() => Storage.prototype.getItem = getItem);`,
+      );
       const process = await chromium.processOf(frozen);
       Deno.kill(process, "SIGSTOP");
       try {
