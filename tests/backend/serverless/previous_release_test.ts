@@ -4,13 +4,7 @@ import { connect, lock } from "../../../src/client/mod.ts";
 import { sleep } from "../../support/sleep.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 import { until } from "../../support/until.ts";
-import {
-  cachedRelease,
-  cachedRelease,
-  hasHistory,
-  RELEASES,
-  ROOT,
-} from "../../upgrade/releases.ts";
+import { cachedRelease, hasHistory, RELEASES, ROOT } from "../../upgrade/releases.ts";
 import { postgresIgnored, PostgresServer } from "./postgres_server.ts";
 import { openOnPostgres } from "./postgres_store.ts";
 import { serveBackend } from "./serve_backend.ts";

@@ -2,6 +2,5 @@
 import * as browser from "@kvorum/kvorum/browser";
 import { openStore } from "@kvorum/kvorum/serverless";
 import { indexedDbDatabase } from "@kvorum/kvorum/serverless/indexeddb";
-import { keyStore } from "@kvorum/kvorum/stores";
 
-Object.assign(globalThis, { kvorum: { ...browser, openStore, indexedDbDatabase, keyStore } });
+Object.assign(globalThis, { kvorum: { ...browser, openStore, indexedDbDatabase } });

@@ -18,11 +18,11 @@ export interface LifeSite extends AsyncDisposable {
 const PAGE = `<!doctype html><script type="module" src="/page.js"></script>`;
 
 /** A cluster, and a site on which a page's query parameters become headers of its response. */
-export async function startSite(): Promise<LifeSite> {
+export async function startSite(pageFile = "life_page.ts"): Promise<LifeSite> {
   await using resources = new AsyncDisposableStack();
   const cluster = resources.use(new LocalCluster(1, ["--storage", "memory", "--cors", "*"]));
   const [page, worker, busy] = await Promise.all([
-    bundleProgram(new URL("life_page.ts", import.meta.url)),
+    bundleProgram(new URL(pageFile, import.meta.url)),
     bundleProgram(new URL("../../chaos/hosts/replica_worker.ts", import.meta.url)),
     bundleProgram(new URL("busy_worker.ts", import.meta.url)),
     cluster.start(),

@@ -22,7 +22,7 @@ Deno.test(
   "openBrowserReplica() reports a refused user",
   { ignore: lacks("chromium") },
   async (t) => {
-    await using site = await startSite();
+    await using site = await startSite("store_page.ts");
     await using root = connect(site.clientUrl, ROOT);
     await new Users(root).add(ROOT.user, ROOT.password);
     await new Users(root).grant(ROOT.user, "root");
