@@ -91,8 +91,8 @@ export class BrowserReplica implements AsyncDisposable {
   /** The client's current connection, and the worker at its other end. */
   #link: Channel | null = null;
   #holder = "";
-  /** The user whose keys stay in live views while a change of permissions replaces the worker. */
-  #keptUser: string | null = null;
+  /** The user whom the client's views and writes belong to. Null after a reported change. */
+  #userName: string | null = null;
   #upstreamProblem = "";
   #status: WorkerStatus = emptyStatus("catching up", OPENING);
   #statusAtMs = 0;
@@ -201,10 +201,10 @@ export class BrowserReplica implements AsyncDisposable {
     if (signal.aborted) return;
     const database = databaseOf(name, user.owner);
     // Safety: another user may have signed in meanwhile.
-    const isOtherUser = this.#keptUser !== null && user.name !== this.#keptUser;
-    const resumesOtherCopy = this.#wasSuspended && database !== this.#database;
-    if (isOtherUser || resumesOtherCopy) this.client.status.userChanged();
-    this.#keptUser = null;
+    const isSameName = user.name !== "" && user.name === this.#userName;
+    const mayBeOther = this.#wasSuspended || this.#userName !== null && !isSameName;
+    if (mayBeOther && database !== this.#database) this.client.status.userChanged();
+    this.#userName = user.name;
     this.#wasSuspended = false;
     this.#database = database;
     // The refusal concerned earlier credentials, so calls wait for the worker again.
@@ -219,8 +219,10 @@ export class BrowserReplica implements AsyncDisposable {
     const onOwnerChange = ({ isSameUser }: OwnerChange) => {
       if (isOver || signal.aborted) return;
       isOver = true;
-      if (isSameUser) this.#keptUser = user.name;
-      else this.client.status.userChanged();
+      if (!isSameUser) {
+        this.#userName = null;
+        this.client.status.userChanged();
+      }
       const reason = isSameUser ? "the user's permissions have changed" : "the user has changed";
       this.#setStatus(emptyStatus("catching up", reason), "");
       over.resolve();

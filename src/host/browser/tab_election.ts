@@ -189,6 +189,7 @@ export class TabElection {
     const wasLive = this.#isLive;
     // The error can be ignored, because the worker's status already reports the missing token.
     const token = await this.#user.nextToken?.().catch(() => null);
+    if (token && typeof token !== "string") return this.#listener.onOwnerChange(token);
     const hasRecovered = this.#isLive && !wasLive;
     if (typeof token !== "string" || this.#remote !== null || hasRecovered) return;
     this.#takeoverToken = token;

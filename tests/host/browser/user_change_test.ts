@@ -1,14 +1,19 @@
-/** A browser replica whose new user gets no worker, because the cluster rejects that user. */
+/** A browser replica whose user changes without a sign-out, or is refused by the cluster. */
 import { assertEquals } from "@std/assert";
 import { authEnable, connect, issueToken, Users } from "../../../src/client/mod.ts";
 import { inPage } from "../../backend/serverless/indexeddb/site.ts";
 import { ChromiumPage } from "../../support/chromium.ts";
 import { lacks } from "../../support/programs.ts";
+import { sleep } from "../../support/sleep.ts";
 import { TcpProxy } from "../../support/tcp_proxy.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 import { openReplica, startSite, untilEquals } from "./life_site.ts";
 
 const ROOT = { user: "root", password: "root!" };
+/** Longer than a tab reuses its first token. */
+const TOKEN_REUSE_MS = 10_500;
+const COUNT_CHANGES = `globalThis.changes = 0;
+  replica.client.status.addEventListener("userchange", () => changes++);`;
 const PUT = 'replica.client.put("team/1", "1").then(() => "written", (error) => error.code)';
 /** Opens a store, and records each state that its subscriber sees in `shown`. */
 const MOUNT = `const store = kvorum.keyStore(replica.client, "team/1");
@@ -19,7 +24,7 @@ const MOUNT = `const store = kvorum.keyStore(replica.client, "team/1");
   });`;
 
 Deno.test(
-  "openBrowserReplica() reports a refused user",
+  "openBrowserReplica() reports a changed or refused user",
   { ignore: lacks("chromium") },
   async (t) => {
     await using site = await startSite("store_page.ts");
@@ -89,6 +94,28 @@ Deno.test(
       await untilEquals(page, "`${view.value} ${shown.at(-1)}`", "team/1 1");
       assertEquals([await valueOf("shown[0]"), await valueOf(PUT)], ["loading", "written"]);
       assertEquals(await valueOf("read"), "1");
+    });
+
+    await step("a tab notices its new user when the worker's tab gets no token", async () => {
+      await using other = await page.context().newPage();
+      await other.goto(site.url);
+      await inPage(other, `globalThis.token = "${await tokenOf("ann", "team/")}";`);
+      const options = 'select: { prefix: "team/" }, token: () => token';
+      await inPage(other, openReplica(wire.url, "team/", options));
+      await sleep(TOKEN_REUSE_MS);
+      await inPage(other, `token = "${await tokenOf("bob", "other/")}";`);
+      await inPage(page, "delete globalThis.token;");
+      wire.cut();
+      await untilEquals(other, "replica.status.state + view.value", "refused");
+    });
+
+    await step("a tab notices its new user after Clear-Site-Data", async () => {
+      await inPage(page, `${COUNT_CHANGES} token = "${await tokenOf("cy", "team/")}";`);
+      await using newer = await page.context().newPage();
+      await newer.goto(`${site.url}?clear-site-data="storage"`);
+      const options = `select: { prefix: "team/" }, token: "${await tokenOf("ann", "team/")}"`;
+      await inPage(newer, openReplica(wire.url, "team/", options));
+      await untilEquals(page, "replica.status.state + changes", "live1");
     });
   },
 );
