@@ -255,7 +255,7 @@ Deno.test("an unusable ETCD_PEERS is ambiguous only on a server that expects pee
   }
   const path = `${tempDirectory()}/etcd.yaml`;
   const settings = [peerUrl, SECRET].map((flag) => flag.slice(2).replace("=", ": "));
-  for (const line of ["peers:", 'peers: ""', ""]) {
+  for (const line of ["peers:", 'peers: ""', "peers: []", ""]) {
     fs.writeFileSync(path, [...settings, line].join("\n"));
     const options = await parseServeOptions([`--config-file=${path}`], () => "");
     assertEquals(options.hasAmbiguousPeers, line !== "", line);

@@ -7,12 +7,17 @@ import { rivalOf } from "./peers_flag.ts";
 
 const PEER_URL_FLAGS = ["listen-peer-urls", "initial-advertise-peer-urls"];
 const CLIENT_URL_FLAGS = ["listen-client-urls", "advertise-client-urls"];
-const AUTHENTICATION_FLAGS = ["peer-secret", "peer-secret-file", "peer-trusted-ca-file"];
+/** A server needs one of these flags to use its list of peers. */
+export const AUTHENTICATION_FLAGS: readonly string[] = [
+  "peer-secret",
+  "peer-secret-file",
+  "peer-trusted-ca-file",
+];
 
 /** The warning for a setting that {@linkcode ignoresPeers} selects. */
 export const PEERS_IGNORED: string =
-  "ETCD_PEERS or the key peers ignored: other settings name the cluster, it lists a client URL " +
-  "of this server, or the server has no peer secret. Only the flag --peers is never ignored";
+  "ETCD_PEERS or the key peers ignored: other settings name the cluster, the list is empty or " +
+  "has a client URL of this server, or the server has no peer secret";
 
 /**
  * Whether to ignore a `peers` setting that is not from the command line. It is ignored if it
@@ -21,8 +26,8 @@ export const PEERS_IGNORED: string =
 export function ignoresPeers(flags: FlagValues, args: readonly string[]): boolean {
   const isArgument = args.some((arg) => /^--?peers(=|$)/.test(arg));
   if (!flags.isGiven("peers") || isArgument) return false;
-  if (rivalOf(flags) !== undefined) return true;
   const listed = addressesIn(flags.get("peers"));
+  if (rivalOf(flags) !== undefined || listed.length === 0) return true;
   const isListed = (name: string) => addressesIn(flags.get(name)).some((it) => listed.includes(it));
   // Safety: if members ignored a list that is meant as their peers, each would start its own
   // cluster.
@@ -47,7 +52,7 @@ export function mayMeanCluster(flags: FlagValues, isEmpty: boolean): boolean {
   const isGiven = (name: string) => flags.isGiven(name);
   const expectsPeers = PEER_URL_FLAGS.some(isGiven) && AUTHENTICATION_FLAGS.some(isGiven);
   if (!expectsPeers || rivalOf(flags) !== undefined) return false;
-  return isEmpty || partsOf(flags.get("peers")).length > 1;
+  return isEmpty || isGiven("peers") && partsOf(flags.get("peers")).length !== 1;
 }
 
 /** The URLs of a list in a comparable form: without schemes, and with `localhost` resolved. */

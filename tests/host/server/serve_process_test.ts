@@ -44,10 +44,11 @@ Deno.test("serveProcess() lets --secure listen on all addresses unless flags nam
 });
 
 Deno.test("serveProcess() grants the same for --peers as for --initial-cluster", async () => {
-  const permissions = async (flag: string) =>
-    (await serveProcess([flag], {})).args.filter((arg) => arg.startsWith("--allow-"));
+  const permissions = async (flags: string[], environment = {}) =>
+    (await serveProcess(flags, environment)).args.filter((arg) => arg.startsWith("--allow-"));
   assertEquals(
-    await permissions("--peers=https://b.example"),
-    await permissions("--initial-cluster=b=https://b.example"),
+    await permissions(["--peers=https://b.example"], { ETCD_PEER_SECRET: "secret" }),
+    await permissions(["--initial-cluster=b=https://b.example"]),
   );
+  assertEquals(await permissions([], { ETCD_PEERS: "https://b.example" }), await permissions([]));
 });
