@@ -12,8 +12,9 @@ const RETRY_MS = 1_000;
  * Resolves when the cluster has the member's peer URLs, or the member has stopped. A member that
  * has moved still reaches its peers, over the connections that it dials.
  *
- * Safety: URLs are committed only after a peer has reached the member there. Otherwise a deployment
- * with wrong URLs would leave no member able to dial another, and no quorum to correct them.
+ * Safety: the URLs are committed only after another voter has reached the member at one of them.
+ * Otherwise a deployment with wrong URLs would leave no member able to dial another, and no quorum
+ * to correct them. The exceptions are a sole voter, and the case in `legacy_url_check.ts`.
  */
 export async function readdress(context: ChangeContext, given: readonly string[]): Promise<void> {
   const { member, signal } = context;

@@ -60,8 +60,8 @@ export interface Situation {
   /** Whether a job that has replaced one of this worker's is still postponed. */
   readonly awaitsSuccessor: boolean;
   /**
-   * The wall-clock due time of the last job that the worker put back in the queue, because it was
-   * too busy to run that job alone.
+   * The wall-clock due time of the last job that the worker put back in the queue. That job must
+   * run with no other job beside it (see `crashes.ts`), and the worker was still busy.
    */
   readonly delayedUntilMs: number;
   readonly status: QueueStatus | null;
