@@ -152,7 +152,8 @@ async function tokenUser(
   let reuseUntilMs = PLATFORM_CLOCK.nowMs() + TOKEN_REUSE_MS;
   return {
     owner,
-    name: entry.user,
+    // Scoped tokens without a subject all have their issuer's name, whoever holds them.
+    name: bearerOf(first)?.subject === "" ? "" : entry.user,
     predecessor: superseded.find((old) => old.owner.startsWith(`${scope}.`))?.owner,
     mayShare: verified !== null,
     async nextToken() {

@@ -109,13 +109,23 @@ Deno.test(
       await untilEquals(other, "replica.status.state + view.value", "refused");
     });
 
-    await step("a tab notices its new user after Clear-Site-Data", async () => {
-      await inPage(page, `${COUNT_CHANGES} token = "${await tokenOf("cy", "team/")}";`);
-      await using newer = await page.context().newPage();
-      await newer.goto(`${site.url}?clear-site-data="storage"`);
-      const options = `select: { prefix: "team/" }, token: "${await tokenOf("ann", "team/")}"`;
-      await inPage(newer, openReplica(wire.url, "team/", options));
-      await untilEquals(page, "replica.status.state + changes", "live1");
-    });
+    for (const [kind, before, after] of [["with", "ann", "cy"], ["without"]]) {
+      await t.step(
+        `after Clear-Site-Data, a tab notices another token ${kind} a subject`,
+        async () => {
+          const token = await tokenOf(before, "team/");
+          const options = 'select: { prefix: "team/" }, token: () => token';
+          const open = `globalThis.token = "${token}"; ${openReplica(wire.url, "team/", options)}`;
+          await inPage(page, open);
+          await untilEquals(page, "replica.status.state", "live");
+          await inPage(page, `${COUNT_CHANGES} token = "${await tokenOf(after, "t")}";`);
+          await using newer = await page.context().newPage();
+          await newer.goto(`${site.url}?clear-site-data="storage"`);
+          await inPage(newer, open);
+          await untilEquals(page, "replica.status.state + changes", "live1");
+          for (const tab of [newer, page]) await inPage(tab, "await replica.close();");
+        },
+      );
+    }
   },
 );
