@@ -308,8 +308,8 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     search: "return hasReachedHandler && ",
     replace: "return ",
     caughtBy: [
-      "client/recipes/jobs/job_recovery_test.ts",
-      "a job reaches a handler however many of its claims are lost in outages",
+      "client/recipes/jobs/job_crashes_test.ts",
+      "a job runs alone from its second crash on, and dies only of a crash in isolation",
     ],
   },
   {
