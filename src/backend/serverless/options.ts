@@ -72,7 +72,7 @@ export interface StoreOptions extends StoreLocation {
   readonly retainedRevisions?: number;
   /**
    * The largest expected difference (ms) between the instances' clocks. Keys expire this much
-   * later. Does not apply to PostgreSQL, where leases follow the database's clock.
+   * later, except on PostgreSQL, where they expire by the database's clock.
    *
    * @default {500} or no delay on SQLite, whose instances share one clock
    */
