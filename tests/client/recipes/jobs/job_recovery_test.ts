@@ -442,3 +442,19 @@ Deno.test("a drain that loses its claim acquires the drain key again", () =>
     await until(async () => (await pass(100), worker.started.length === 2));
     assertEquals(acquisitions, 1);
   }));
+
+Deno.test("list() yields an interrupted job once, although a worker requeues it meanwhile", () =>
+  withEachClaimer(async (fixture) => {
+    const { client } = fixture;
+    const queue = new PriorityQueue(client, "q");
+    await queue.enqueue("job", 1);
+    await crash(fixture);
+    const list = queue.list("waiting");
+    assertEquals((await list.next()).value.item.text(), "job");
+    await queue.enqueue("long", 0);
+    await using worker = startWorker(client);
+    await until(async () =>
+      worker.started.length > 0 && await countBelow(client, "__q/.retry/") > 0
+    );
+    assertEquals(await Array.fromAsync(list), []);
+  }));

@@ -215,7 +215,11 @@ export async function* listJobs(
   const { held, unheld } = claimedJobsIn(keys, results);
   if (state === "active") return yield* withItems(held);
   yield* withItems(unheld);
-  yield* records(keys.retry, keys.ready.from, dueEnd);
+  // A worker may have requeued those jobs since they were read.
+  const listed = new Set(unheld.map(({ id }) => id));
+  for await (const job of records(keys.retry, keys.ready.from, dueEnd)) {
+    if (!listed.has(job.id)) yield job;
+  }
   const claimed = new Set([...held, ...unheld].map(({ id }) => id));
   const { from, to } = keys.items.range;
   for await (const kvs of pages(from, to, (kv) => keys.items.searchAfter(kv))) {
