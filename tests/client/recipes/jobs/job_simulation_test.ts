@@ -10,6 +10,8 @@ const SEED_COUNT = scaled(4, 40);
  * Each reaches a past fault. The faults also have direct tests, since a seed changes with the code.
  */
 const REGRESSION_SEEDS = [
+  910714, // An interrupted job is requeued while it is listed.
+  910728, // A job is claimed and returned in the round in which it is enqueued.
   820510, // A job is cancelled while its worker returns it, beside one that runs alone.
   5212, // A busy worker wins every race for a job that must run alone.
   1, // Claims whose responses are lost.

@@ -93,6 +93,8 @@ export class Simulation {
   #hasLostClaim = false;
   /** The `id` of each job that has made another a duplicate in this round. */
   #duplicatedIds = new Set();
+  /** The requests of this round that have returned jobs to the front of their priority. */
+  #returns = [];
   #world;
   #prng;
   #clock;
@@ -200,6 +202,7 @@ export class Simulation {
    * A job returns to the front of its priority if its claim was lost, or beside an isolated one.
    */
   #noteReturnedJobs(request) {
+    this.#returns.push(request);
     const keys = new JobKeys("q");
     for (const job of this.#model.where(({ name }) => this.#ids.has(name))) {
       const id = this.#ids.get(job.name);
@@ -223,6 +226,7 @@ export class Simulation {
     const readyBefore = model.ready(startMs).map((job) => ({ ...job }));
     this.#touched.clear();
     this.#duplicatedIds.clear();
+    this.#returns = [];
     this.#hasLostClaim = false;
     const actions = act();
     const claimants = this.#workers.filter((worker) => model.hasRoom(worker));
@@ -349,6 +353,8 @@ export class Simulation {
     this.#count(!isAdded ? "duplicates" : replace ? "replacements" : "jobs");
     const job = { name, priority, dueMs, jobId, replace, round: delayMs ? null : this.#round };
     this.#calls.push(() => {
+      // A worker may have claimed and returned the job before the model learned of it.
+      if (this.#returns.some((it) => puts(it, new JobKeys("q").readyOf(id)))) job.round = null;
       if (isAdded) this.#model.mayHaveDiscarded(this.#model.holderOf(jobId));
       assertEquals(isAdded, this.#model.enqueue(job), `whether ${name} is added`);
       if (isAdded) Object.assign(this.#model.jobs.get(name), { isLarge, isLong });
