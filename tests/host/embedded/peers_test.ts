@@ -42,6 +42,19 @@ function probe({ member, url }) {
   return Promise.all(["/livez", "/readyz", "/health"].map(statusOf));
 }
 
+test("a joined voter that restarts without a quorum runs its checks", async (all, a, b, c, d) => {
+  const peers = await form(all, [a, b, c]);
+  await d.start({ peers });
+  await untilReady(all, d);
+  await all.connect(d).put("k", "later");
+  await all.sleep(1_000);
+  for (const program of [a, b, c]) program.kill();
+  await d.start({ peers });
+  await all.sleep(1_000);
+  const response = await d.member.fetch(new Request(`${d.url}/readyz?verbose`));
+  assertStringIncludes(await response.text(), "serializable_read ok");
+});
+
 test("a majority waits for the last entry, and names it", async (all, a, b, c) => {
   const peers = urlsOf(a, b, c);
   await startAll([a, b], { peers });
@@ -123,6 +136,36 @@ test("a learner is not ready", async (all, a, b, c, d) => {
   all.isLost = () => false;
   await untilReady(all, d);
 });
+
+test(
+  "a learner that restarts with an uncommitted promotion is not ready",
+  async (all, a, b, c, d) => {
+    const peers = await form(all, [a, b, c]);
+    const isPromotion = (bytes) => new TextDecoder().decode(bytes).includes("members/change");
+    all.isLost = isPromotion;
+    await d.start({ peers });
+    await d.reported("not a voter yet");
+    // Only the leader and the learner get the promotion, and the other two then overwrite it.
+    const leader = [a, b, c].find(({ member }) => member.status.role === "leader");
+    const others = [a, b, c].filter((it) => it !== leader);
+    const { lastIndex } = d.member.status;
+    let hasRequested = false;
+    all.isLost = (bytes) => {
+      if (isPromotion(bytes) && !hasRequested) leader.side = d.side = 1;
+      hasRequested ||= isPromotion(bytes);
+      return false;
+    };
+    await all.until("the promotion", () => d.member.status.lastIndex > lastIndex);
+    await all.sleep(100);
+    leader.kill();
+    all.isLost = isPromotion;
+    await d.start({ peers });
+    d.side = 0;
+    await all.connect(...others).put("k", "later");
+    await all.sleep(10_000);
+    assertEquals([d.isReady, await probe(d)], [false, [200, 503, 503]]);
+  },
+);
 
 test("a new voter is not ready until its peers count its vote", async (all, a, b, c, d) => {
   const peers = await form(all, [a, b, c]);

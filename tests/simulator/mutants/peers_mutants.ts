@@ -108,9 +108,16 @@ export const PEERS_MUTANTS: readonly Mutant[] = [
   {
     name: "membership: a learner with peers is ready",
     file: "host/membership/peers/peer_group.ts",
-    search: "roster.get(member.memberId)?.isLearner === false",
+    search: "roster.isCommittedVoter(member.memberId, member.status().commitIndex)",
     replace: "true",
     caughtBy: [PEERS, "a learner is not ready"],
+  },
+  {
+    name: "membership: an uncommitted promotion makes a learner ready",
+    file: "backend/member/membership/roster.ts",
+    search: " && record.index <= commitIndex",
+    replace: "",
+    caughtBy: [PEERS, "with an uncommitted promotion"],
   },
   {
     name: "membership: a new voter is ready before its peers count it",

@@ -60,6 +60,16 @@ export class Roster {
     return this.#unapplied.get(id)?.member ?? this.#table.get(id);
   }
 
+  /**
+   * Whether a member is known to be a voter by `commitIndex`. Unlike `get`, it ignores a later
+   * promotion, which a new leader may still overwrite.
+   */
+  isCommittedVoter(id: MemberId, commitIndex: number): boolean {
+    const record = this.#unapplied.get(id);
+    const isCommitted = record !== undefined && record.index <= commitIndex;
+    return (isCommitted ? record.member : this.#table.get(id))?.isLearner === false;
+  }
+
   /** All members. */
   list(): MemberRecord[] {
     const ids = new Set([...this.#table.list().map(({ id }) => id), ...this.#unapplied.keys()]);

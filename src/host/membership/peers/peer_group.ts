@@ -109,7 +109,7 @@ export class PeerGroup {
       });
     const promotion = run(becomeVoter(context, context.name));
     this.#tasks.push(promotion, run(locateMembers(context)), run(keepUrls(context)));
-    if (roster.get(member.memberId)?.isLearner === false) return null;
+    if (roster.isCommittedVoter(member.memberId, member.status().commitIndex)) return null;
     const voting = run(promotion.then(() => untilCounted(context)));
     this.#tasks.push(voting);
     return voting.then(() => !signal.aborted);
