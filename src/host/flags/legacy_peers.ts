@@ -17,7 +17,8 @@ export const AUTHENTICATION_FLAGS: readonly string[] = [
 /** The warning for a setting that {@linkcode ignoresPeers} selects. */
 export const PEERS_IGNORED: string =
   "ETCD_PEERS or the key peers ignored: other settings name the cluster, the list is empty or " +
-  "has a client URL of this server, or the server has no peer secret";
+  "has a client URL of this server, or the server has no peer secret. Unset the list, or to " +
+  "form a cluster with it, list the peer URLs and set a peer secret";
 
 /**
  * Whether to ignore a `peers` setting that is not from the command line. It is ignored if it
