@@ -75,11 +75,7 @@ export class RevisionLog extends RecordLog {
 
   /** Appends a segment. The previous tail must not grow afterwards. */
   #push(segment: Segment): void {
-    const last = this.#order.at(-1);
-    if (last !== undefined) {
-      last.next = segment;
-      this.#bytesBeforeTail += last.bytes.length;
-    }
+    this.#bytesBeforeTail += this.#order.at(-1)?.bytes.length ?? 0;
     this.#order.push(segment);
     this.version++;
   }
@@ -169,8 +165,7 @@ export class RevisionLog extends RecordLog {
 
   /** @inheritdoc */
   override readFrom(main: number, sub = 0): RecordReader {
-    const segment = this.#order[Math.max(0, this.ordinalOf(main, sub))];
-    return new RevisionReader(segment, segment.ordinalFrom(main, sub));
+    return new RevisionReader(this, main, sub);
   }
 
   /** @inheritdoc */
@@ -224,30 +219,42 @@ export class RevisionLog extends RecordLog {
     if (replacement !== null) {
       this.bytesInUse += replacement.length;
       this.#bytesBeforeTail += replacement.bytes.length;
-      replacement.next = this.#order[ordinal + 1] ?? null;
     }
-    if (ordinal > 0) this.#order[ordinal - 1].next = this.#order[ordinal];
   }
 }
 
-/** Reads records in revision order, across segments, to the current end of the log. */
+/**
+ * Reads records in revision order, across segments, to the current end of the log. It finds each
+ * further segment by revision, because compaction may have replaced the one that it is reading.
+ */
 class RevisionReader implements RecordReader {
   segment: Segment;
   /** The offset of the current record in `segment`. */
   offset = 0;
-  #ordinal: number;
+  readonly #log: RevisionLog;
+  #ordinal = 0;
 
-  constructor(segment: Segment, ordinal: number) {
-    this.segment = segment;
-    this.#ordinal = ordinal;
+  constructor(log: RevisionLog, main: number, sub: number) {
+    this.#log = log;
+    this.segment = log.tail;
+    this.#seek(main, sub);
+  }
+
+  /** Moves before the first record at or after a revision, or to the end of the tail. */
+  #seek(main: number, sub: number): void {
+    const { segments } = this.#log;
+    let at = Math.max(0, this.#log.ordinalOf(main, sub));
+    do {
+      this.segment = segments[at++];
+      this.#ordinal = this.segment.ordinalFrom(main, sub);
+    } while (this.#ordinal === this.segment.count && at < segments.length);
   }
 
   /** Advances to the next record. Returns false at the end; a later append makes more available. */
   next(): boolean {
     while (this.#ordinal >= this.segment.count) {
-      if (this.segment.next === null) return false;
-      this.segment = this.segment.next;
-      this.#ordinal = 0;
+      if (this.segment === this.#log.tail) return false;
+      this.#seek(this.segment.lastMain, this.segment.lastSub + 1);
     }
     this.offset = this.segment.offsetAt(this.#ordinal++);
     return true;

@@ -42,6 +42,9 @@ export interface RecordCopier {
  * A sealed segment is immutable, so responses and snapshots can share its bytes.
  *
  * Invariant: bytes below `length` never change, even while the segment grows.
+ *
+ * Invariant: a segment refers to no other. A response may outlive its segment's place in the log,
+ * and would then keep all later history in memory.
  */
 export class Segment {
   /** The number by which index addresses refer to this segment. */
@@ -52,8 +55,6 @@ export class Segment {
   length = 0;
   /** Records in use. */
   count = 0;
-  /** The segment that follows in the log. */
-  next: Segment | null = null;
   /**
    * A lower bound on the compact revision at which a record here becomes garbage. The scrub skips
    * segments whose bound has not been reached.
@@ -195,6 +196,11 @@ export class Segment {
   /** The main revision of the last record. */
   get lastMain(): number {
     return this.#mains[this.count - 1];
+  }
+
+  /** The sub-revision of the last record. */
+  get lastSub(): number {
+    return this.sub(this.#offsets[this.count - 1]);
   }
 
   /** The offset of the record with this ordinal. */

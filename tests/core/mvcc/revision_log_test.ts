@@ -3,6 +3,7 @@ import { InvariantError } from "../../../src/base/assert.ts";
 import { SeededPrng } from "../../../src/base/prng.ts";
 import { AT_JUMP_MAIN, AT_PREV_MAIN } from "../../../src/core/mvcc/record.ts";
 import { bytesOf, text } from "../../simulator/model/kv_model.ts";
+import { collectGarbage } from "../../support/heap.ts";
 import { StoreHarness } from "./store_harness.ts";
 
 /** The number of links that `seek` follows from a key's newest record to `revision`. */
@@ -129,4 +130,37 @@ Deno.test("RevisionLog uses an empty tail for an oversized record", () => {
   h.put("large", "x".repeat(5_000));
   h.put("a", "1");
   assertEquals(h.store.log.segments.map(({ count }) => count), [1, 1]);
+});
+
+Deno.test("RevisionLog frees compacted history although an older result is still in use", async () => {
+  const h = new StoreHarness();
+  h.put("hot", "first");
+  const [held] = h.range("hot").kvs;
+  const segments = [];
+  for (let round = 0; round < 10; round++) {
+    for (let i = 0; i < 50; i++) h.put("hot", `${i}`);
+    segments.push(new WeakRef(h.store.log.tail));
+    for (let i = 0; i < 50; i++) h.put("hot", `${i}`);
+    h.compact(h.store.revision);
+  }
+  await collectGarbage();
+  assertEquals(segments.filter((segment) => segment.deref() !== undefined).length, 0);
+  assertEquals(text(held.value), "first");
+});
+
+Deno.test("RevisionLog.readFrom() reads each kept record once, wherever a scrub interrupts it", () => {
+  for (let readCount = 0; readCount <= 60; readCount++) {
+    const h = new StoreHarness();
+    for (let i = 0; i < 60; i++) h.put(i % 7 === 0 ? `kept${i}` : "hot");
+    const reader = h.store.log.readFrom(0);
+    const read = [];
+    const readOne = () => reader.next() && read.push(reader.segment.main(reader.offset));
+    for (let i = 0; i < readCount; i++) readOne();
+    h.compact(50);
+    for (let i = 0; i < 20; i++) h.put("hot");
+    while (readOne());
+    const kept = h.records().map((line) => parseInt(line));
+    assertEquals(read.filter((revision) => kept.includes(revision)), kept);
+    assertEquals(read, [...new Set(read)].sort((a, b) => a - b));
+  }
 });

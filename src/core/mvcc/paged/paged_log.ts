@@ -356,7 +356,7 @@ class PagedReader implements RecordReader {
         if (this.#page?.isDead(this.#ordinal) === true) this.#ordinal++;
         else break;
       } else if (segment === this.#log.tail) return false;
-      else this.#seek(segment.lastMain, segment.sub(segment.offsetAt(segment.count - 1)) + 1);
+      else this.#seek(segment.lastMain, segment.lastSub + 1);
     }
     this.offset = this.segment.offsetAt(this.#ordinal++);
     return true;
