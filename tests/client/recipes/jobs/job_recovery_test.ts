@@ -154,6 +154,29 @@ Deno.test("if all workers are busy, one drains for a job that must run alone", (
     await until(async () => (await fixture.pass(100), hasRun("victim 2")(draining)));
   }));
 
+Deno.test("returned jobs are due within 500 ms, however many a worker has returned", () =>
+  withEachClaimer(async ({ client, connect, pass }) => {
+    const [queue, dying, interrupted] = [new Queue(client, "q"), connect(), []];
+    await times(20, () => queue.enqueue("short"));
+    const hang = (job) => new Promise(() => interrupted.push(job));
+    work(dying, "q", { ...QUIET, concurrency: 20 }, hang);
+    await until(() => interrupted.length === 20);
+    await queue.enqueue("long");
+    await using worker = startWorker(connect(), PAIRS);
+    await until(() => worker.started.length === 1);
+    // Another worker drains, so this one keeps claiming and returning jobs.
+    await client.put("__q/.drain", "");
+    const { lease } = await client.get(interrupted[0].key);
+    await dying.transport.close();
+    await client.leases.revoke(lease);
+    await until(async () => (await pass(10), (await queue.counts()).delayed === 20));
+    const delays = await Array.fromAsync(
+      queue.list("delayed"),
+      ({ runAt }) => runAt - client.clock.wallMs(),
+    );
+    assert(Math.max(...delays) <= 501, `${delays}`);
+  }));
+
 Deno.test("a job that waits to run alone does not start after its cancellation", () =>
   withEachClaimer(async (fixture) => {
     const { client, pass } = fixture;

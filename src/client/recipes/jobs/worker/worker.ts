@@ -297,7 +297,7 @@ export class JobWorker {
     this.#state = "busy";
     this.#lostRaces = this.#holdOffMs = 0;
     const { clock } = this.#session.client;
-    const dueMs = Math.ceil(Math.max(clock.wallMs(), this.#delayedUntilMs) + RETURN_DELAY_MS);
+    const dueMs = Math.ceil(clock.wallMs() + RETURN_DELAY_MS);
     // Invariant: each claimed job now starts or goes back to the queue, so that no job waits here
     // while another worker is idle.
     for (const claim of claims) {
