@@ -35,8 +35,11 @@ const CONTENT_VARIABLE = "ETCD__CONFIG_CONTENT_";
 const CONTENT_PARTS = /.{1,100000}/g;
 /** macOS limits the whole environment to 1 MiB. */
 const CONTENT_BYTES_MAX = 524_288;
-/** Far above any configuration, so that only a wrong path or an endless pipe reaches it. */
-const FILE_BYTES_MAX = 16 * 1_048_576;
+/**
+ * Far above any configuration. The parser blocks the process, and needs up to 60 times the file's
+ * size in memory.
+ */
+const FILE_BYTES_MAX = 1_048_576;
 const DESCRIPTOR_PATH = /^\/(dev\/stdin|(dev|proc\/self)\/fd\/\d+)$/;
 
 /** A configuration file as command-line flags. */

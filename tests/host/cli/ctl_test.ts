@@ -75,6 +75,14 @@ Deno.test("kvorum accepts etcdctl's -w, also before the command and from the env
     assertEquals([await ctl(["get", "a"], terminal), terminal.text], [0, json]);
   }));
 
+Deno.test("kvorum txn refuses a section of over 50,000 lines, however it ends", () =>
+  withCli(async (cli) => {
+    for (const end of ["", "\n", "\n\nget k\n"]) {
+      const input = "\n" + "get k\n".repeat(50_000) + "get k" + end;
+      assertStringIncludes(await cli.fails("txn", input), "exceeds the limit of 50000 lines");
+    }
+  }));
+
 Deno.test("kvorum txn reads etcdctl's input format", () =>
   withCli(async (cli) => {
     await cli.succeeds("put flag 1");

@@ -238,7 +238,7 @@ const args = [...FLAGS[name], fileURLToPath(SCRIPT), ...process.argv.slice(2)];
 const isServer = /^(serve|replica|grpc-proxy)$/.test(process.argv[2] ?? "");
 const addsThreads = name === "bun" && (isServer || process.argv[2] === "start") && addBunThreads();
 const needsExec = !isOwnRuntime || name === "node" && isServer || addsThreads;
-passConfigFile(needsExec ? 524_288 : 16 * 1_048_576);
+passConfigFile(needsExec ? 524_288 : 1_048_576);
 const canExec = process.platform !== "win32" && (LAUNCHER === "node" || isOwnRuntime);
 // `execve` would close these, and the program would find a file of its runtime under the same
 // number.

@@ -23,11 +23,16 @@ import {
   rangeOf,
   rangeOptionsOf,
 } from "./key_flags.ts";
-import { REQUEST_BYTES_LIMIT, REQUEST_MESSAGES_MAX } from "../../../base/limits.ts";
+import { REQUEST_BYTES_LIMIT } from "../../../base/limits.ts";
 import { boundedInput } from "../io/bounded_input.ts";
 
 /** The size of the largest request as text, if every byte is an escape such as `\xff`. */
 const TEXT_BYTES_MAX = 4 * REQUEST_BYTES_LIMIT;
+/**
+ * Five times the largest transaction that a member can be set to accept. Each line becomes an
+ * argument of one call, and about 120,000 arguments overflow the stack.
+ */
+const SECTION_LINES_MAX = 50_000;
 
 const ESCAPED: Readonly<Record<string, number>> = {
   a: 7,
@@ -183,6 +188,12 @@ export async function* paragraphs(
 ): AsyncGenerator<string[], void, undefined> {
   let rest = "";
   let lines: string[] = [];
+  function add(line: string): void {
+    if (lines.push(line) <= SECTION_LINES_MAX) return;
+    throw new CommandError(
+      `A section of the transaction exceeds the limit of ${SECTION_LINES_MAX} lines`,
+    );
+  }
   for await (const bytes of boundedInput(input, TEXT_BYTES_MAX)) {
     // One character per byte, because a chunk may end within a UTF-8 sequence.
     const parts = Buffer.from(bytes).toString("latin1").split("\n");
@@ -190,20 +201,15 @@ export async function* paragraphs(
     rest = parts.pop() ?? "";
     for (const part of parts.map(decodeLine)) {
       if (part.startsWith("#")) continue;
-      if (part !== "") lines.push(part);
+      if (part !== "") add(part);
       else {
         yield lines;
         lines = [];
       }
     }
-    if (lines.length > REQUEST_MESSAGES_MAX) {
-      throw new CommandError(
-        `A section of the transaction exceeds the limit of ${REQUEST_MESSAGES_MAX} lines`,
-      );
-    }
   }
   const last = decodeLine(rest);
-  if (last !== "" && !last.startsWith("#")) lines.push(last);
+  if (last !== "" && !last.startsWith("#")) add(last);
   yield lines;
 }
 
