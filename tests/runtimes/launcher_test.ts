@@ -153,8 +153,8 @@ Deno.test("the command refuses endless input within 2 GB of memory", { ignore },
     ['"$@" put key < /dev/zero', "32 MiB"],
     ['"$@" user add ann --interactive=false < /dev/zero', "32 MiB"],
     ['"$@" txn < /dev/zero', "128 MiB"],
-    ['yes | "$@" txn', "200000 lines"],
-    ['"$@" serve --config-file /dev/zero', "16 MiB"],
+    ['yes | "$@" txn', "50000 lines"],
+    ['"$@" serve --config-file /dev/zero', "1 MiB"],
     ['yes | "$@" serve --config-file /dev/stdin', "512 KiB"],
   ];
   await using served = new ServedMember(new LocalMember());
@@ -169,6 +169,17 @@ Deno.test("the command refuses endless input within 2 GB of memory", { ignore },
       assertEquals(code, 1);
     }
   }
+});
+
+Deno.test("a lock runs its program on Node.js in a removed directory", { ignore }, async () => {
+  await using served = new ServedMember(new LocalMember());
+  const script = 'mkdir old && cd old && rmdir ../old && exec "$@" lock job -- echo ran';
+  const { code, stdout } = await new Deno.Command("sh", {
+    args: ["-c", script, "sh", await node(), await unpackedCommand()],
+    cwd: tempDirectory(),
+    env: { KVORUM_RUNTIME: "node", KVORUM_ENDPOINTS: served.url },
+  }).output();
+  assertEquals([code, new TextDecoder().decode(stdout)], [0, "ran\n"]);
 });
 
 Deno.test("the command adds only the lock's variables to a program's", { ignore }, async () => {

@@ -4,7 +4,6 @@ import process from "node:process";
 import { spawn } from "cross-spawn";
 import { type ExitStatus, exitStatusOf, killedBy } from "./child_process.ts";
 import { RUNTIME } from "./runtime.ts";
-import { canStartOnThread, startOnThread } from "./start_on_thread.ts";
 import { type ProgramLine, StartedProgram } from "./started_program.ts";
 
 /**
@@ -16,7 +15,7 @@ import { type ProgramLine, StartedProgram } from "./started_program.ts";
 export async function startProgram(line: ProgramLine): Promise<StartedProgram> {
   const mayRunDeno = [line.file, ...line.args].some((word) => /\bdeno(\.exe)?$/i.test(word));
   if (RUNTIME === "deno" && (process.platform !== "win32" || mayRunDeno)) return startOnDeno(line);
-  return canStartOnThread(line) ? startOnThread(line) : await startAsChild(line);
+  return await startAsChild(line);
 }
 
 /**
@@ -42,7 +41,12 @@ function startOnDeno({ file, args, env, onOutput }: ProgramLine): StartedProgram
   return new StartedProgram(child.pid, exited, outputEnded);
 }
 
-/** Why cross-spawn: on Windows, `npm` is a batch file, whose arguments cmd.exe would interpret. */
+/**
+ * Node.js and Bun report exit code 0 for a child that a real-time signal has killed, and reap it
+ * before any listener could read its true status.
+ *
+ * Why cross-spawn: on Windows, `npm` is a batch file, whose arguments cmd.exe would interpret.
+ */
 async function startAsChild({ file, args, env, onOutput }: ProgramLine): Promise<StartedProgram> {
   const child = spawn(file, args, {
     env,
