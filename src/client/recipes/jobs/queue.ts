@@ -99,7 +99,8 @@ export abstract class ItemQueue {
     return withWaitLimits(this.client, options, null, async (signal) => {
       warnOfNames(options, []);
       for (;;) {
-        const { item, revision } = await asOperation("dequeue", () => this.#take(signal));
+        const take = () => this.#take(signal, this.client.shutdown.signal);
+        const { item, revision } = await asOperation("dequeue", take);
         if (item !== null) return item;
         await nextChange(this.client, this.#keys.items.range, {
           without: "deletes",
@@ -218,7 +219,11 @@ export abstract class ItemQueue {
     return asWholeWrite(this.client, adoptStranded(this.client, this.#keys, options));
   }
 
-  async #take(signal: AbortSignal): Promise<{ item: KeyValue | null; revision: number }> {
+  /** @param closing Prevents a claim, which a Worker's client could still send after `close`. */
+  async #take(
+    signal: AbortSignal,
+    closing?: AbortSignal,
+  ): Promise<{ item: KeyValue | null; revision: number }> {
     const { client } = this;
     const { range } = this.#keys.items;
     const head = { limit: HEAD_SIZE, keysOnly: true };
@@ -228,6 +233,7 @@ export abstract class ItemQueue {
       const items = await this.#keys.items.first(client, page, true, signal);
       if (items.length === 0) return { item: null, revision };
       signal.throwIfAborted();
+      closing?.throwIfAborted();
       const choices = items.slice(0, depth).map(({ kv: { key, modRevision } }) => ({
         conditions: [compare.modRevision(key, "==", modRevision)],
         operations: [op.delete(key, { previous: true })],

@@ -60,6 +60,7 @@ function checkedRoute(route: Route, choose: () => ObjectStub): Route {
       const [checked, open] = [choice.check(), () => route.open(method, request)];
       return checked ? streamAfter(checked, open) : open();
     },
+    endWaits: route.endWaits,
     close: () => choice.idle().then(route.close),
     scopes: () => choice.otherScopes() ?? route.scopes(),
   };

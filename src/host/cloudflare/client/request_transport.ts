@@ -30,6 +30,8 @@ const OTHER_REQUEST = "this is a watch or stream that another request opened; op
 /** The transport that carries one Worker request's calls to its Durable Object. */
 export interface Route extends Pick<ClientTransport, "call" | "open" | "close"> {
   readonly objectId: string;
+  /** Ends the streams and the calls that wait for other clients, and rejects new ones. */
+  endWaits(): void;
   /** Maps each client to the object that groups its calls in this Worker request. */
   scopes(): WeakMap<object, object>;
 }
@@ -118,11 +120,12 @@ export class RequestTransport implements ClientTransport {
   }
 
   /**
-   * Writes that have started still finish. So do the calls of other requests, which it cannot
-   * reach.
+   * Ends streams and waits at once. Writes that have started still finish. So do the calls of other
+   * requests, which it cannot reach.
    */
   async close(): Promise<void> {
     const part = this.#findPart();
+    part?.route.endWaits();
     if (part === undefined || part.operations.size === 0) return await this.#closePart(part);
     // One of these operations may have called `close`, so awaiting them here could deadlock.
     keepAliveFor(Promise.allSettled(part.operations).then(() => this.#closePart(part)));
@@ -170,6 +173,7 @@ export class RequestTransport implements ClientTransport {
       objectId: stub.objectId,
       call: (...args) => transport.call(...args),
       open: (method, request) => transport.open(method, request),
+      endWaits: () => transport.endWaits(),
       close: () => transport.close({ finishesWrites: true }),
       scopes: () => scopes,
     }, isCurrent);

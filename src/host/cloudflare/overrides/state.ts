@@ -1,4 +1,5 @@
 /** Every method of the platform that an object replaces, with the reason for each. */
+import { warnOnce } from "../../../platform/warnings.ts";
 import type { ObjectTasks } from "../alarm/object_tasks.ts";
 import type { AlarmStorage, ObjectState } from "../platform.ts";
 import type { CriticalSections } from "../store/critical_sections.ts";
@@ -58,6 +59,12 @@ export function overrideState(
   // reset discards unsynced writes.
   state.abort = (reason, options) => {
     const endsAlarm = options?.retryAlarm === false && subclassAlarm.hasFired;
+    if (options?.retryAlarm === false && !endsAlarm && subclassAlarm.needsOwnInvocation) {
+      warnOnce(
+        "An override of alarm() called ctx.abort while the subclass had no alarm due. The override " +
+          "also runs before jobs and schedules, so the reset stops them; define onAlarm() instead",
+      );
+    }
     if (!endsAlarm || sections.transaction !== null) return abort.call(state, reason);
     isAborting = true;
     const reset = () => abort.call(state, reason, options);

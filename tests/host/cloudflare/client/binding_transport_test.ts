@@ -209,7 +209,7 @@ Deno.test("BindingTransport retries a failed batch as one call", async () => {
   assertEquals(new Set(await Promise.all(reads)), new Set(["ok"]));
 });
 
-Deno.test("BindingTransport closes its socket while no stream uses it", async () => {
+Deno.test("BindingTransport closes its socket as soon as no stream uses it", async () => {
   using server = new MultiplexServer({ backend: new LocalMember() });
   let openCount = 0;
   const dial = () => {
@@ -232,7 +232,6 @@ Deno.test("BindingTransport closes its socket while no stream uses it", async ()
     for (const watch of watches) {
       assertEquals(openCount, 1);
       await watch.close();
-      clock.advance(2_000);
     }
     assertEquals([openCount, client.status.state], [0, "connected"]);
   }

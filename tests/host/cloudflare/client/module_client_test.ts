@@ -41,6 +41,14 @@ Deno.test("connectObject() outlives a request", { ignore }, async (t) => {
     });
   });
 
+  await t.step("close() ends watches and waits while such a write runs", async () => {
+    assertEquals(await act("closeDuringWaits"), {
+      ends: ["CANCELLED", "CANCELLED", "CANCELLED"],
+      waiting: 1,
+      hasWritten: true,
+    });
+  });
+
   await t.step(
     "a client in a module variable serves consecutive and concurrent requests",
     async () => {

@@ -95,6 +95,26 @@ const ACTIONS = {
     }
     return results;
   },
+  async closeDuringWaits() {
+    const [client, other] = [1, 2].map(() => connectObject(env.Store, "closing"));
+    const gate = Promise.withResolvers();
+    const writing = transact(client, (memory) => gate.promise.then(() => memory.put("slow", "")));
+    await new Queue(other, "full").enqueue("job");
+    const watch = client.watch("k");
+    await watch.opened();
+    const waits = [
+      Array.fromAsync(watch),
+      new Queue(client, "empty").dequeue(),
+      new Queue(client, "full").dequeue(),
+    ];
+    const ending = Promise.all(waits.map((wait) => wait.then(() => "ended", ({ code }) => code)));
+    await client.close();
+    const ends = await ending;
+    gate.resolve();
+    await writing;
+    const { waiting } = await new Queue(other, "full").counts();
+    return { ends, waiting, hasWritten: await other.get("slow") !== null };
+  },
   forgetAlone() {
     transact(shared, (memory) => scheduler.wait(200).then(() => memory.put("alone", "")));
   },

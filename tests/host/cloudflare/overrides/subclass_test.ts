@@ -16,6 +16,7 @@ Deno.test(
       "Reloading",
       "Instrumented",
       "Tables",
+      "Quitting",
     ];
     const worker = new URL("./subclass_worker.js", import.meta.url);
     const { workerd, call, reports, failures } = await startReporting(worker, classes);
@@ -58,6 +59,12 @@ Deno.test(
       assertEquals(await call("Tables/a", ["backUp", "orders", "users"]), [null]);
       await until(() => workerd.log.includes("orders"));
       assertEquals(workerd.log.match(/own tables \(.*?\)/g), ["own tables (orders, users)"]);
+    });
+
+    await t.step("an override that resets the object before its jobs is logged", async () => {
+      await call("Quitting/a", ["enqueue", "job"]);
+      await until(() => workerd.log.includes("so the reset stops them; define onAlarm()"));
+      await call("Quitting/a", ["deleteStore"]);
     });
 
     await t.step("a handler that replaces the store's is logged at the first event", async () => {

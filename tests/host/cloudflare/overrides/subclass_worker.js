@@ -44,6 +44,12 @@ export class Throwing extends Working {
   }
 }
 
+export class Quitting extends Working {
+  alarm() {
+    this.ctx.abort("quit", { retryAlarm: false });
+  }
+}
+
 export class Fields extends Base {
   alarm = () => {};
   fetch = () => new Response("");
