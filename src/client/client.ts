@@ -160,6 +160,11 @@ export class KvorumClient implements AsyncDisposable {
    * @internal
    */
   readonly knowsJobs: boolean;
+  /**
+   * See `ClientTransport.fence`.
+   * @internal
+   */
+  readonly fence: (() => Promise<void> | null) | undefined;
   readonly #isWrapper: boolean;
 
   /**
@@ -178,6 +183,8 @@ export class KvorumClient implements AsyncDisposable {
       ? settings
       : null;
     this.knowsJobs = !(settings instanceof KvorumClient) || settings.knowsJobs === true;
+    this.fence = transport.fence?.bind(transport) ??
+      (settings instanceof KvorumClient ? settings.fence : undefined);
     this.#isWrapper = inner !== null;
     this.shutdown = inner?.shutdown ?? new Shutdown();
   }

@@ -90,10 +90,11 @@ export class KvorumError extends Error {
 }
 
 /**
- * A write was sent but got no response. It was applied either once or not at all, so read the key
- * before repeating the write.
+ * A write was sent but got no response. It is applied once or not at all, and may still be on its
+ * way, so a read cannot show that it has failed. If the client sends one write at a time, its next
+ * successful write settles the outcome: the failed write has taken effect by then, or never will.
  *
- * @example Check whether the write was applied
+ * @example Find out whether the write was applied
  * ```ts
  * import { OutcomeUnknownError } from "@kvorum/kvorum";
  * import { TestCluster } from "@kvorum/kvorum/testing";
@@ -103,6 +104,7 @@ export class KvorumError extends Error {
  *   await cluster.client.put("orders/7", "paid");
  * } catch (error) {
  *   if (!(error instanceof OutcomeUnknownError)) throw error;
+ *   await cluster.client.put("orders/7/checked", ""); // The failed put cannot follow this one.
  *   console.log("the order is", (await cluster.client.get("orders/7"))?.text());
  * }
  * ```

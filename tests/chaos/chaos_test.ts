@@ -1,8 +1,9 @@
 import { assert, assertEquals } from "@std/assert";
 import { scaled } from "../support/soak.ts";
+import { assertPasses, suiteSeeds } from "../sweep/simulator.ts";
 import { PROBED } from "./job_probes.ts";
 import { REMINDED } from "./reminders.ts";
-import { simulateChaos } from "./simulated_environment.ts";
+import { LATE_REQUESTS, simulateChaos } from "./simulated_environment.ts";
 
 /** The number of simulated minutes, each with its own seed. */
 const MINUTES = Number(Deno.env.get("KVORUM_CHAOS_MINUTES") ?? scaled(1, 5));
@@ -41,4 +42,8 @@ Deno.test("clients lose no write, event, lock or job under simulated network fau
     assert((counts.get(what) ?? 0) > MINUTES, `${what}: ${counts.get(what)}`);
   }
   assertEquals(PROBED.filter((what) => !counts.has(what)), []);
+});
+
+Deno.test("no failed write lands late, and a burst outlasts a failover", async () => {
+  await assertPasses(LATE_REQUESTS, suiteSeeds(4));
 });

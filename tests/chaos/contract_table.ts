@@ -45,7 +45,8 @@ export function contractTables(hosts: readonly Host[], workloads: readonly Workl
     "## By host",
     "A host passes a fault if the guarantees hold under it. The notes say why a test is not run.",
     "In the first table, the test upgrades from the previous release, kills or freezes a process " +
-    "or tab, drops replies, and drops all traffic without closing a connection. It also fills " +
+    "or tab, and drops replies. A silent connection drops all traffic without closing, or delivers " +
+    "requests after their client has given them up. The test also fills " +
     "the storage, rolls back a storage transaction around a write, and erases the storage.",
     '"Data survives" means that the store loses nothing when the test erases one member\'s data ' +
     'or a replica\'s copy. "Data lost" means that the test erases the only copy. Writes that are ' +

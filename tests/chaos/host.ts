@@ -3,6 +3,7 @@ import type { Prng } from "../../src/base/prng.ts";
 import type { ClientTransport, KvorumClient } from "../../src/client/mod.ts";
 import type { Link } from "../../src/testing/simulated_link.ts";
 import type { ProgramName } from "../support/programs.ts";
+import type { Stall } from "../support/tcp_proxy.ts";
 import type { Environment, Findings } from "./environment.ts";
 
 /** The faults that only a browser has, with their headings in the manual. */
@@ -49,9 +50,11 @@ export interface Route {
 /** A host that has started. */
 export interface RunningHost extends AsyncDisposable {
   /** The connections that faults may break. */
-  readonly links: readonly Link[];
+  readonly links: readonly (Link & { stall(): Stall })[];
   /** The route of one more client of a workload. */
   route(): Route;
+  /** A route whose calls all pass a link, if some of `route` do not. */
+  plainRoute?(): Route;
   /** A route that passes no link and no read replica. */
   directRoute(): Route;
   /** Ends every process or tab abruptly, and starts it again on the stored data. */

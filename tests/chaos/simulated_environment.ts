@@ -2,8 +2,8 @@
  * The contract's workloads in simulated time, with faults on the clients' connections.
  *
  * Left out:
- * - Partitions between members, disk faults, membership changes, and two members down at once: the
- *   subject is the client. The Raft simulator has them.
+ * - Partitions between members, disk faults, membership changes, and, except for a burst, two
+ *   members down at once: the subject is the client. The Raft simulator has them.
  * - Clock drift: the workloads compare the times of leases and schedules on one clock.
  * - Compaction and a quota: the final checks read the whole history. `probeFullStore` runs after
  *   them.
@@ -30,16 +30,26 @@ import { Verdict } from "../simulator/verdict.ts";
 import { World } from "../../src/testing/simulator/world.ts";
 import { SimulatedLink } from "../../src/testing/simulated_link.ts";
 import { outcomeOf, type Simulator } from "../sweep/simulator.ts";
-import type { Environment, Findings } from "./environment.ts";
+import { burst } from "./burst.ts";
+import { type Environment, Findings } from "./environment.ts";
 import { chaos } from "./chaos.ts";
 import { breakWires } from "./faults.ts";
 import { PROBED, probeFullStore, probeJobs } from "./job_probes.ts";
+import { stallConnections, StallingChannel } from "./late_requests.ts";
+import { BASIC_WORKLOADS, WRITE_ORDER } from "./workload_list.ts";
+import { ORDER_EVENTS } from "./write_order.ts";
 
 const TIMEOUTS = { connectTimeoutMs: 3_000, silenceTimeoutMs: 3_000 };
 const MEMBERS = 3;
 /** The mean time between member crashes, and the mean downtime. */
 const UP_MS = 12_000;
 const DOWN_MS = 3_000;
+/**
+ * In one of this many runs, the first crash takes a majority down while a burst of writes waits at
+ * the last member. The outage outlasts a member's timeout, so that the client has to retry them.
+ */
+const BURST_EVERY = 4;
+const OUTAGE_MS = 9_000;
 
 /** Clients and their recipes, for one simulated minute per seed. */
 export const CLIENTS: Simulator = {
@@ -47,15 +57,29 @@ export const CLIENTS: Simulator = {
   run: async (seed) => outcomeOf(await simulateChaos(seed, 60_000)),
 };
 
+/** The order of writes, and bursts. The few connections stall often, and a seed is short. */
+export const LATE_REQUESTS: Simulator = {
+  requiredEvents: [...ORDER_EVENTS, "connections that delivered after their end", "bursts"],
+  run: async (seed) => outcomeOf(await simulateChaos(seed, 30_000, { isOrderOnly: true })),
+};
+
 /** Runs chaos in simulated time against three members, which crash at random. */
-export async function simulateChaos(seed: number, durationMs: number): Promise<Findings> {
+export async function simulateChaos(
+  seed: number,
+  durationMs: number,
+  { isOrderOnly = false } = {},
+): Promise<Findings> {
   const world = new World(seed);
   const verdict = new Verdict(world, false);
   const drawn = optionsOf(seed, NO_OVERRIDES);
   const { identityBounds: _tiny, ...bounds } = drawn.bounds;
   const isOrdered = drawn.network.isOrdered || drawn.timing.appendBytesMax === 1;
+  const isBurstRun = isOrderOnly && seed % BURST_EVERY === 0;
+  // After a majority has restarted, the lease clock may lag. Its check looks for crashes here.
+  const crash = { gapMs: UP_MS, durationMs: OUTAGE_MS };
   const options = {
     ...drawn,
+    faults: { ...drawn.faults, ...isBurstRun && { crash } },
     network: { ...drawn.network, isOrdered },
     bounds,
     memberCount: MEMBERS,
@@ -69,6 +93,7 @@ export async function simulateChaos(seed: number, durationMs: number): Promise<F
   const prng = world.prng.fork("chaos");
   const servers = new Map<CheckedNode, { server: MultiplexServer; generation: number }>();
   const links: SimulatedLink[] = [];
+  const connections = new Set<StallingChannel>();
 
   /** Connects to the node's current process. */
   const reach = (node: CheckedNode): Channel | null => {
@@ -83,9 +108,12 @@ export async function simulateChaos(seed: number, durationMs: number): Promise<F
     }
     return entry.server.connect();
   };
-  const connect = (isReliable: boolean): KvorumClient => {
-    const mine = cluster.nodes.map((node) =>
-      new SimulatedLink(clock, prng.fork("link"), () => reach(node))
+  const connect = (isReliable: boolean, nodes = cluster.nodes): KvorumClient => {
+    const mine = nodes.map((node) =>
+      new SimulatedLink(clock, prng.fork("link"), () => {
+        const server = reach(node);
+        return server === null || isReliable ? server : new StallingChannel(server, connections);
+      })
     );
     if (!isReliable) links.push(...mine);
     const transport = new MultiplexTransport({
@@ -106,35 +134,46 @@ export async function simulateChaos(seed: number, durationMs: number): Promise<F
   const env: Environment = { clock, prng, links, connect: () => connect(false) };
   const truth = connect(true);
   const crashes = prng.fork("crashes");
+  const findings = new Findings();
+  let burstEnded: Promise<void> | null = null;
   let isOver = false;
   const crashNext = (): void => {
     clock.after(crashes.next() * 2 * UP_MS, () => {
       const up = cluster.upNodes();
       if (isOver || up.length < MEMBERS) return isOver ? undefined : crashNext();
-      const node = up[crashes.between(0, up.length)];
-      node.crash(crashes.chance(0.5) ? "power" : "process");
-      clock.after(crashes.next() * 2 * DOWN_MS, () => {
-        node.start();
+      const chosen = up[crashes.between(0, up.length)];
+      const hasBurst = isBurstRun && burstEnded === null;
+      const down = hasBurst ? up.filter((node) => node !== chosen) : [chosen];
+      if (hasBurst) burstEnded = burst(connect(true, [chosen]), findings);
+      for (const node of down) node.crash(crashes.chance(0.5) ? "power" : "process");
+      clock.after(hasBurst ? OUTAGE_MS : crashes.next() * 2 * DOWN_MS, () => {
+        for (const node of down) node.start();
         crashNext();
       });
     });
   };
   crashNext();
 
-  let findings: Findings | null = null;
+  let isFinished = false;
   let failure: unknown = null;
-  const run = async (): Promise<Findings> => {
-    const findings = await chaos(env, {
+  const run = async (): Promise<void> => {
+    await chaos(env, {
       truth,
+      findings,
+      workloads: isOrderOnly ? [WRITE_ORDER] : [...BASIC_WORKLOADS, WRITE_ORDER],
       async scenario(env, findings) {
-        await Promise.all([breakWires(durationMs)(env, findings), probeJobs(env, truth, findings)]);
+        await Promise.all([
+          breakWires(durationMs)(env, findings),
+          stallConnections(connections, durationMs)(env, findings),
+          isOrderOnly || probeJobs(env, truth, findings),
+        ]);
       },
     });
-    await probeFullStore(env, truth, findings);
-    return findings;
+    await burstEnded;
+    if (!isOrderOnly) await probeFullStore(env, truth, findings);
   };
-  run().then((result) => findings = result, (error) => failure = error);
-  const isDone = () => findings !== null || failure !== null || verdict.violation !== null;
+  run().then(() => isFinished = true, (error) => failure = error);
+  const isDone = () => isFinished || failure !== null || verdict.violation !== null;
   await world.runUntil(durationMs, isDone);
   isOver = true;
   await world.runUntil(durationMs + 180_000, isDone);
@@ -142,7 +181,7 @@ export async function simulateChaos(seed: number, durationMs: number): Promise<F
   if (verdict.violation !== null) {
     throw new Error(`${verdict.violation.rule}: ${verdict.violation.text}`);
   }
-  if (findings === null) throw new Error("The run did not come to its end within three minutes");
+  if (!isFinished) throw new Error("The run did not come to its end within three minutes");
   // This would hang after a failure, because a session's release needs the stopped clock.
   await truth.close();
   for (const node of cluster.nodes) node.crash("process");

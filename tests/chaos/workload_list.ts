@@ -11,6 +11,7 @@ import { Mirror } from "./mirror.ts";
 import { Reminders } from "./reminders.ts";
 import { RuleChanges } from "./rule_changes.ts";
 import { Workloads } from "./workloads.ts";
+import { WriteOrder } from "./write_order.ts";
 
 /** What a workload runs with. */
 export interface Setting {
@@ -90,6 +91,17 @@ export const BASIC_WORKLOADS: readonly Workload[] = [
     prepare: inProcesses(2, "reminders", () => new Reminders()),
   },
 ];
+
+/**
+ * Only simulations run it. On some real hosts, the workloads' clients share the client of a tab or
+ * an object, so the fault `silence` checks these guarantees with clients of its own.
+ */
+export const WRITE_ORDER: Workload = {
+  name: "order",
+  guarantees: [],
+  progress: [],
+  prepare: inProcesses(2, "order", () => new WriteOrder()),
+};
 
 /** Every workload of the contract. */
 export const WORKLOADS: readonly Workload[] = [

@@ -537,11 +537,12 @@ Deno.test("leasing() fences a delayed write whose outcome was reported as unknow
     const held = Promise.withResolvers<void>();
     const late = Promise.withResolvers<boolean>();
     const arrived = new Promise<void>((resolve) => {
-      member.propose = async (...args) => {
+      member.propose = async (kind, body) => {
         member.propose = propose;
         resolve();
         await held.promise;
-        const result = await propose.apply(member, args);
+        // Without its identity, as on etcd, only the lost ownership can stop the write.
+        const result = await propose.call(member, kind, body);
         late.resolve((result.response as { succeeded: boolean }).succeeded);
         return result;
       };

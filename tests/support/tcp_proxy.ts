@@ -4,7 +4,20 @@ import { sleep } from "./sleep.ts";
 interface Pair {
   readonly client: Deno.TcpConn;
   readonly server: Deno.TcpConn;
+  /** The client's bytes that a stall keeps back. */
+  held?: Uint8Array[];
 }
+
+/** Connections whose requests are kept back. */
+export interface Stall {
+  /** Closes them at the client, but not at the server. */
+  detach(): void;
+  /** Delivers their requests to the server, and closes them. */
+  deliver(): Promise<void>;
+}
+
+/** The time that a server gets for late requests, before the next bytes may cancel them. */
+const LATE_PAUSE_MS = 50;
 
 export class TcpProxy implements AsyncDisposable {
   /** Whether the client's bytes are forwarded. */
@@ -47,6 +60,31 @@ export class TcpProxy implements AsyncDisposable {
       close(server);
     }
     this.#pairs.clear();
+  }
+
+  /** Keeps back what clients send from now on, on the connections that are open. */
+  stall(): Stall {
+    const pairs = [...this.#pairs];
+    for (const pair of pairs) pair.held = [];
+    const detach = () => pairs.forEach(({ client }) => close(client));
+    const deliverOne = async ({ server, held }: Pair) => {
+      try {
+        for (const [i, bytes] of held!.entries()) {
+          for (let at = 0; at < bytes.length;) at += await server.write(bytes.subarray(at));
+          if (i < 5) await sleep(LATE_PAUSE_MS);
+        }
+      } catch {
+        // The server has closed the connection.
+      }
+      close(server);
+    };
+    return {
+      detach,
+      async deliver() {
+        detach();
+        await Promise.all(pairs.map(deliverOne));
+      },
+    };
   }
 
   /** Waits until this many connections have been accepted. */
@@ -95,6 +133,7 @@ export class TcpProxy implements AsyncDisposable {
       for (;;) {
         const length = await from.read(buffer);
         if (length === null) break;
+        if (isRequest && pair.held?.push(buffer.slice(0, length))) continue;
         if (!isRequest) this.responseBytes += length;
         if (!(isRequest ? this.passesRequests : this.passesResponses)) continue;
         const passed = isRequest ? Math.min(length, this.cutAfterBytes) : length;
@@ -114,7 +153,7 @@ export class TcpProxy implements AsyncDisposable {
     }
     this.#pairs.delete(pair);
     close(pair.client);
-    close(pair.server);
+    if (pair.held === undefined) close(pair.server);
   }
 }
 

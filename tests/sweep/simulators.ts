@@ -14,6 +14,7 @@ export const SIMULATORS: Readonly<Record<string, () => Promise<Simulator>>> = {
   "embedded": async () => (await import("../host/embedded/simulation/simulation.ts")).EMBEDDED,
   "peers": async () => (await import("../host/embedded/simulation/peers_simulation.ts")).PEERS,
   "clients": async () => (await import("../chaos/simulated_environment.ts")).CLIENTS,
+  "late-requests": async () => (await import("../chaos/simulated_environment.ts")).LATE_REQUESTS,
   "jobs": async () => {
     const jobs = await import("../client/recipes/jobs/simulation/simulate.ts");
     return { run: jobs.simulateJobs, requiredEvents: jobs.REQUIRED_EVENTS };

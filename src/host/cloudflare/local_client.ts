@@ -53,6 +53,7 @@ export function directClient(
       const stream = inner.open(method, request);
       return { ...stream, next: () => catchUpTurn.deliver(stream.next()) };
     },
+    fence: () => inner.fence(),
     close: () => inner.close(),
   };
   return connect([], { transport });

@@ -17,18 +17,20 @@ export class InProcessTransport implements ClientTransport {
   readonly status: ConnectionStatus | undefined;
   readonly #serve: (rpc: Rpc) => Served;
   readonly #close: () => Promise<void>;
+  readonly #cluster: ClientTransport;
 
   /**
    * @param serve Returns the handler of a call.
    * @param close Closes the read replica.
-   * @param status The status of the replica's connection to the cluster.
+   * @param cluster The replica's connection to the cluster, which numbers the forwarded writes.
    */
   constructor(
     serve: (rpc: Rpc) => Served,
     close: () => Promise<void>,
-    status: ConnectionStatus | undefined,
+    cluster: ClientTransport,
   ) {
-    this.status = status;
+    this.status = cluster.status;
+    this.#cluster = cluster;
     this.#serve = serve;
     this.#close = close;
   }
@@ -68,6 +70,10 @@ export class InProcessTransport implements ClientTransport {
     const controller = new AbortController();
     const responses = served.serve(request, { ...context, signal: controller.signal });
     return clientStream(method.response, responses as AsyncIterable<A>, () => controller.abort());
+  }
+
+  fence(): Promise<void> | null {
+    return this.#cluster.fence?.() ?? null;
   }
 
   close(): Promise<void> {

@@ -66,7 +66,7 @@ export class ReadReplica implements AsyncDisposable {
     const served = new InProcessTransport(
       (rpc) => api.serve(rpc),
       () => this.close(),
-      cluster.transport.status,
+      cluster.transport,
     );
     this.client = new KvorumClient(served, cluster);
   }

@@ -48,6 +48,7 @@ export function scopedTransport(inner: ClientTransport, check: ScopeCheck): Clie
       const error = check();
       return error === null ? inner.open(...args) : failedStream(error);
     },
+    fence: () => inner.fence?.() ?? null,
     close: () => inner.close(),
   };
 }

@@ -35,9 +35,13 @@ class RunningObject implements RunningHost {
   }
 
   route(): Route {
-    if (this.#routeCount++ % 2 === 0) return { endpoints: [this.links[0].url] };
+    if (this.#routeCount++ % 2 === 0) return this.plainRoute();
     const transport = new TransactionTransport(this.workerd.url, this.links[0], this.transactions);
     return { endpoints: [], transport };
+  }
+
+  plainRoute(): Route {
+    return { endpoints: [this.links[0].url] };
   }
 
   directRoute(): Route {

@@ -1,9 +1,10 @@
 /** Real connections that can fail, and the faults of every host that has them. */
 import type { Link, Trouble } from "../../../src/testing/simulated_link.ts";
 import { sleep } from "../../support/sleep.ts";
-import { TcpProxy } from "../../support/tcp_proxy.ts";
+import { type Stall, TcpProxy } from "../../support/tcp_proxy.ts";
 import { breakWires } from "../faults.ts";
 import type { RunningHost, Stage } from "../host.ts";
+import { lateWrites } from "./late_writes.ts";
 
 /** Longer than a client waits for a ping, and than it once tried to release a lock. */
 const SILENCE_MS = 4_000;
@@ -45,6 +46,10 @@ export class ProxyLink implements Link, AsyncDisposable {
     this.#proxy.cutAfterBytes = 7;
   }
 
+  stall(): Stall {
+    return this.#proxy.stall();
+  }
+
   [Symbol.asyncDispose](): Promise<void> {
     return this.#proxy[Symbol.asyncDispose]();
   }
@@ -78,8 +83,14 @@ export async function lostReplies({ links }: RunningHost, stage: Stage): Promise
 
 /**
  * Drops replies, and then everything. A lock call that times out meanwhile must not keep the lock.
+ * Then keeps requests back, and delivers them after their clients have moved on.
  */
-export async function silence({ links }: RunningHost, stage: Stage): Promise<void> {
+export async function silence(host: RunningHost, stage: Stage): Promise<void> {
+  await dropTraffic(host, stage);
+  await lateWrites(host, stage);
+}
+
+async function dropTraffic({ links }: RunningHost, stage: Stage): Promise<void> {
   const { env, truth, kvorum } = stage;
   await using client = env.connect();
   const name = `silent/${stage.prng.id()}`;

@@ -179,6 +179,14 @@ export class TabTransport implements ClientTransport {
     };
   }
 
+  /** Waits for the fence of the tab's client. A page that has gone has no writes in flight. */
+  fence(): Promise<void> | null {
+    if (!this.#tab.isReady) return null;
+    return this.#tab.run({ command: "fence" }).then(() => {}, (error) => {
+      if (!(error instanceof PageGoneError)) throw error;
+    });
+  }
+
   close(): Promise<void> {
     this.status.closed();
     return Promise.resolve();

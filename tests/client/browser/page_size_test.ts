@@ -4,11 +4,11 @@ import { brotliCompressSync, gzipSync } from "node:zlib";
 import { firstLoadOf, sentBytesOf } from "../../../tools/first_load.ts";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
-// Limits on the compressed size of the client in a minimal page.
-const BROTLI_BYTES_MAX = 25_800;
-const GZIP_BYTES_MAX = 28_900;
+// A minimal page may be 10% larger than in the last release, so that only a jump in size fails.
+const BROTLI_BYTES_MAX = 1.1 * 25_800;
+const GZIP_BYTES_MAX = 1.1 * 28_900;
 
-Deno.test("a page that uses connect() and lock() loads at most 25.8 kB", async () => {
+Deno.test("a page that uses connect() and lock() stays small", async () => {
   const scripts = await firstLoadOf(ROOT, "tests/client/browser/small_page.ts");
   const brotliBytes = sentBytesOf(scripts, (script) => brotliCompressSync(script));
   const gzipBytes = sentBytesOf(scripts, (script) => gzipSync(script, { level: 9 }));

@@ -15,6 +15,7 @@ import { RAFT_MUTANTS } from "./raft_mutants.ts";
 import { READ_REPLICA_MUTANTS } from "./read_replica_mutants.ts";
 import { SERVERLESS_MUTANTS } from "./serverless_mutants.ts";
 import { STORAGE_MUTANTS } from "./storage_mutants.ts";
+import { WRITE_ORDER_MUTANTS } from "./write_order_mutants.ts";
 import type { Mutant } from "./mutant_source.ts";
 
 /** All known bugs. */
@@ -28,6 +29,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...AUTH_MUTANTS,
   ...READ_REPLICA_MUTANTS,
   ...CLIENT_MUTANTS,
+  ...WRITE_ORDER_MUTANTS,
   ...JOB_MUTANTS,
   ...NET_MUTANTS,
   ...SERVERLESS_MUTANTS,

@@ -10,6 +10,8 @@ interface Users {
   pendingCount: number;
   /** The fencing token while a call holds the lock, and otherwise null. */
   heldToken: number | null;
+  /** Whether a put of the key has failed, and may still arrive. */
+  hasFailedPut: boolean;
 }
 
 /** The calls that use each lock key, by session and then by key. */
@@ -31,6 +33,11 @@ export function endAcquire(session: object, key: string, token: number | null): 
   });
 }
 
+/** Records that a put of the key has an unknown outcome. */
+export function noteFailedPut(session: object, key: string): void {
+  update(session, key, (users) => users.hasFailedPut = true);
+}
+
 /** Records that the lock key with this fencing token is being deleted. */
 export function noteRelease(session: object, key: string, token: number): void {
   update(session, key, (users) => {
@@ -40,7 +47,8 @@ export function noteRelease(session: object, key: string, token: number): void {
 
 /** The calls that hold or await a lock with this key. */
 export function usersOf(session: object, key: string): Readonly<Users> {
-  return sessions.get(session)?.get(key) ?? { pendingCount: 0, heldToken: null };
+  return sessions.get(session)?.get(key) ??
+    { pendingCount: 0, heldToken: null, hasFailedPut: false };
 }
 
 function update(session: object, key: string, change: (users: Users) => void): void {

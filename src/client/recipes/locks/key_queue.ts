@@ -11,6 +11,7 @@ import type { Data } from "../../data.ts";
 import { KvorumError } from "../../errors.ts";
 import type { PutResult, RangeResult } from "../../kv/results.ts";
 import { compare, op } from "../../kv/txn.ts";
+import { isRejected } from "../../leases/new_lease.ts";
 import { CLEANUP_MS } from "../../limits.ts";
 import { afterDeletes, deleteOwnKey } from "../sessions/clean_up.ts";
 import {
@@ -20,7 +21,7 @@ import {
   withSessionLease,
 } from "../sessions/session.ts";
 import { outlastOverload, type RecipeOptions, uniqueName, withWaitLimits } from "../wait.ts";
-import { beginAcquire, endAcquire, noteRelease, usersOf } from "./entry_users.ts";
+import { beginAcquire, endAcquire, noteFailedPut, noteRelease, usersOf } from "./entry_users.ts";
 import { type QueueRange, queueRange } from "./queue_reads.ts";
 import { type QueueEntry, untilFront, untilNoWriter } from "./turns.ts";
 
@@ -120,16 +121,21 @@ function putEntryDespiteOverload(
  * @throws {KvorumError} `NOT_FOUND` if the lease has ended
  */
 export async function putEntry(
-  { client, lease }: Entrant,
+  entrant: Entrant,
   queue: KeyQueue,
   value: Data,
   signal: AbortSignal,
 ): Promise<QueueEntry> {
+  const { client, lease } = entrant;
   const { key, prefix } = queue;
   // Every member applies this transaction, so it only counts the keys, which needs no scan.
   const { revision, results } = await client.txn()
     .do(op.put(key, value, { lease, previous: true }), op.range({ prefix }, { countOnly: true }))
-    .commit({ signal });
+    .commit({ signal })
+    .catch((error) => {
+      if (!isRejected(error)) noteFailedPut(entrant, key);
+      throw error;
+    });
   const [{ previous }, { count }] = results as [PutResult, RangeResult];
   const token = previous?.createRevision ?? revision;
   return { ...queue, token, otherCount: key.startsWith(prefix) ? count - 1 : count };
@@ -142,8 +148,10 @@ export function isSharedId(id: string): boolean {
 
 /** Deletes the entry, unless it is already gone. */
 export function leaveQueue(session: Session, { key, token }: QueueEntry): Promise<void> {
+  // A usual release needs no fence, and so never waits for the client's other writes.
+  const { hasFailedPut } = usersOf(session, key);
   noteRelease(session, key, token);
-  return deleteOwnKey(session, key, compare.createRevision(key, "==", token));
+  return deleteOwnKey(session, key, compare.createRevision(key, "==", token), hasFailedPut);
 }
 
 /**

@@ -11,6 +11,7 @@ import type { KvorumClient } from "../../client.ts";
 import { pause, waitAtMost } from "../../../platform/wait.ts";
 import { isIdentityExpired, KvorumError } from "../../errors.ts";
 import { writeBehindGrants } from "../../leases/new_lease.ts";
+import { behindFence } from "../../calls/fence.ts";
 import { asWholeWrite } from "../../calls/whole_write.ts";
 import { cleanUp } from "./clean_up.ts";
 import { putEntry, singleQueue } from "../locks/key_queue.ts";
@@ -120,8 +121,10 @@ async function enterAndAcquire(
     entering.catch(() => {});
     const session = await opening.catch((error) => {
       interrupted.abort(error);
-      // The grant may have arrived, and an entry on its lease would block the queue.
-      cleanUp(client, () => client.leases.revoke(proposed), { ttlMs: 1_000 * ttlSeconds });
+      // The grant may have arrived or still arrive, and an entry on its lease would block the
+      // queue.
+      const revoke = () => behindFence(client, () => client.leases.revoke(proposed));
+      cleanUp(client, revoke, { ttlMs: 1_000 * ttlSeconds });
       throw error;
     });
     try {

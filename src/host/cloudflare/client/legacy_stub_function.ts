@@ -61,6 +61,7 @@ function checkedRoute(route: Route, choose: () => ObjectStub): Route {
       return checked ? streamAfter(checked, open) : open();
     },
     endWaits: route.endWaits,
+    fence: route.fence,
     close: () => choice.idle().then(route.close),
     scopes: () => choice.otherScopes() ?? route.scopes(),
   };

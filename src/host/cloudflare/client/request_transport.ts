@@ -32,6 +32,8 @@ export interface Route extends Pick<ClientTransport, "call" | "open" | "close"> 
   readonly objectId: string;
   /** Ends the streams and the calls that wait for other clients, and rejects new ones. */
   endWaits(): void;
+  /** See `ClientTransport.fence`. */
+  fence(): Promise<void> | null;
   /** Maps each client to the object that groups its calls in this Worker request. */
   scopes(): WeakMap<object, object>;
 }
@@ -119,6 +121,11 @@ export class RequestTransport implements ClientTransport {
     };
   }
 
+  /** Each request of a Worker numbers its own writes, so the fence covers only those. */
+  fence(): Promise<void> | null {
+    return this.#findPart()?.route.fence() ?? null;
+  }
+
   /**
    * Ends streams and waits at once. Writes that have started still finish. So do the calls of other
    * requests, which it cannot reach.
@@ -174,6 +181,7 @@ export class RequestTransport implements ClientTransport {
       call: (...args) => transport.call(...args),
       open: (method, request) => transport.open(method, request),
       endWaits: () => transport.endWaits(),
+      fence: () => transport.fence(),
       close: () => transport.close({ finishesWrites: true }),
       scopes: () => scopes,
     }, isCurrent);
