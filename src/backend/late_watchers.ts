@@ -1,7 +1,10 @@
+import type { SliceScheduler } from "../base/slice_scheduler.ts";
+import type { WatchHub } from "../core/mvcc/watch/watch_hub.ts";
 import type { Backend } from "./backend.ts";
 
 /**
- * Delivers events in time slices to the watchers that were too many to notify during apply.
+ * Serves watchers in time slices: those that were too many to notify during apply, and those that
+ * read history.
  * @param fail Receives an error that ends the delivery. It has no effect once the backend has
  * stopped.
  */
@@ -16,4 +19,14 @@ export function deliverInSlices(
       fail(error);
     }
   };
+  runBacklogInSlices(watches, slices, fail);
+}
+
+/** Runs a hub's backlog in time slices, whenever it has work. */
+export function runBacklogInSlices(
+  { backlog }: WatchHub,
+  slices: SliceScheduler,
+  fail: (error: unknown) => void,
+): void {
+  backlog.onWork = () => void slices.finish((budget) => backlog.step(budget) || null).catch(fail);
 }

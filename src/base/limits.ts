@@ -134,6 +134,8 @@ export const FEED_INTERVALS_MAX = 1_000;
 export const FEED_INTERVALS_TOTAL_MAX = 200_000;
 /** Responses waiting for one watch stream's reader before its watchers fall back to history. */
 export const WATCH_QUEUE_RESPONSES_MAX = 128;
+/** The same for the size of their events, behind which a new watch's first response waits. */
+export const WATCH_QUEUE_BYTES_MAX = 4_194_304;
 /** The longest delay that timers support, 24 days. A longer one would fire at once. */
 export const TIMER_MS_MAX = 2 ** 31 - 1;
 

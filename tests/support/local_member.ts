@@ -9,6 +9,7 @@ import {
   NO_DATA_LIMITS,
   type ProposeOptions,
 } from "../../src/backend/backend.ts";
+import { runBacklogInSlices } from "../../src/backend/late_watchers.ts";
 import { ByteWriter } from "../../src/base/byte_writer.ts";
 import type { Clock } from "../../src/base/clock.ts";
 import type { Prng } from "../../src/base/prng.ts";
@@ -78,6 +79,9 @@ export class LocalMember implements Backend, Disposable {
 
   constructor(readonly clock: Clock = PLATFORM_CLOCK, readonly prng: Prng = PLATFORM_PRNG) {
     this.slices = new SliceScheduler(clock);
+    runBacklogInSlices(this.machine.watches, this.slices, (error) => {
+      if (!(error instanceof MemberError)) throw error;
+    });
     this.machine.members.bootstrap([{
       id: MEMBER_ID,
       name: "default",

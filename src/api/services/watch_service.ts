@@ -7,6 +7,7 @@ import {
 } from "../../base/limits.ts";
 import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
 import type { UserRights } from "../../core/state_machine/auth/user_rights.ts";
+import type { ResponseSizes } from "../../core/mvcc/watch/response_queue.ts";
 import { RESPONSE_BYTES } from "../../core/mvcc/watch/watch_history.ts";
 import type { WatchHub } from "../../core/mvcc/watch/watch_hub.ts";
 import type { WatchResponse as HubResponse } from "../../core/mvcc/watch/watcher.ts";
@@ -14,7 +15,7 @@ import type { WatchStream } from "../../core/mvcc/watch/watch_stream.ts";
 import { WATCH, WatchCreateRequest, WatchRequest, type WatchResponse } from "../../proto/watch.ts";
 import type { Auditor } from "../audit.ts";
 import { BaseStream } from "../base_stream.ts";
-import { limitError, rpcError, toRpcError } from "../errors.ts";
+import { limitError, rpcError } from "../errors.ts";
 import type { Backend } from "../../backend/backend.ts";
 import { responseHeader } from "./header.ts";
 import { historyOf } from "./history.ts";
@@ -23,7 +24,6 @@ import { type CallContext, requireServing } from "../call_context.ts";
 import { type BidiStream, responsesOf } from "../contract.ts";
 import { create } from "../../proto/codec.ts";
 import { watchLimitOf } from "./watch_limit.ts";
-import { fragmentsOf, splitBetweenRevisions } from "./watch_pieces.ts";
 
 /** The source of watches: a member or a read replica. */
 export interface WatchSource
@@ -106,6 +106,8 @@ export class WatchService {
 
 /** A response of this size or more is fragmented, if the watcher allows it. */
 const FRAGMENT_BYTES = REQUEST_BYTES_MAX + REQUEST_OVERHEAD_BYTES;
+const RESIZED: ResponseSizes = { targetBytes: RESPONSE_BYTES, fragmentBytes: FRAGMENT_BYTES };
+const NOT_RESIZED: ResponseSizes = { targetBytes: null, fragmentBytes: FRAGMENT_BYTES };
 
 /** etcd's texts for the hub's cancel reasons. Any other reason is passed through. */
 const CANCEL_TEXTS: ReadonlyMap<string, string> = new Map([
@@ -150,19 +152,14 @@ export class WatchCall extends BaseStream implements BidiStream<WatchRequest, Wa
   history: (() => History) | null = null;
   #wantsHistory = false;
   /**
-   * Whether responses may be merged and split: over gRPC, or if the client accepts it. A script
-   * that reads JSON often looks only at each response's first event. A client of 0.8 never widens
-   * its flow-control window, so smaller responses would cost it more round trips.
+   * Responses are merged and split only over gRPC, or if the client accepts it. A script that reads
+   * JSON often looks only at each response's first event.
    */
-  #mayResize: boolean;
+  #sizes: ResponseSizes;
   readonly #backend: WatchSource;
   readonly #progressIntervalMs: number;
   readonly #onEnd: () => void;
   readonly #stream: WatchStream;
-  /** The remaining pieces of a large response. */
-  #pieces: WatchResponse[] = [];
-  /** Whether this stream has requested, or been granted, a time slice to send its next piece. */
-  #slice: "none" | "requested" | "granted" = "none";
   #onDrained: (() => void) | null = null;
   #progressTimer: Stoppable | null = null;
   #leaderTimer: Stoppable | null = null;
@@ -186,7 +183,7 @@ export class WatchCall extends BaseStream implements BidiStream<WatchRequest, Wa
   ) {
     super();
     this.#context = context;
-    this.#mayResize = context.isGrpcStream === true;
+    this.#sizes = context.isGrpcStream === true ? RESIZED : NOT_RESIZED;
     this.#auditor = auditor;
     this.#checkedVersion = backend.machine.auth.version;
     this.#backend = backend;
@@ -220,7 +217,7 @@ export class WatchCall extends BaseStream implements BidiStream<WatchRequest, Wa
         return;
       }
       this.#wantsHistory ||= createRequest.wantsHistory !== undefined;
-      this.#mayResize ||= createRequest.acceptsResizing !== undefined;
+      if (createRequest.acceptsResizing !== undefined) this.#sizes = RESIZED;
       this.#backend.lateCommits?.expectWatcher();
       this.#stream.create(createRequest);
       if (createRequest.progressNotify) this.#reportProgress();
@@ -262,7 +259,6 @@ export class WatchCall extends BaseStream implements BidiStream<WatchRequest, Wa
     if (user.isRoot) return;
     const isOver = (key: Uint8Array, rangeEnd: Uint8Array) => !user.mayRead(key, rangeEnd);
     this.#stream.endWhere(isOver, goErrorOf(rpcError("permission denied")));
-    this.#pieces = this.#pieces.filter(({ watchId }) => this.#stream.has(watchId));
   }
 
   /** The next response, or null if none is ready. */
@@ -270,8 +266,7 @@ export class WatchCall extends BaseStream implements BidiStream<WatchRequest, Wa
     // Safety: every response is authorized by the current rights.
     if (this.#checkedVersion !== this.#backend.machine.auth.version) this.#recheckRights();
     if (this.ended) return null;
-    if (this.#pieces.length > 0) return this.#takePiece();
-    const taken = this.#mayResize ? this.#stream.takeMerged() : this.#stream.take();
+    const taken = this.#stream.take(this.#sizes, this.#backend.slices.spare);
     if (!this.#stream.full) this.#noteDrained();
     if (taken === null) {
       if (this.#isLeaving && !this.#stream.ready) this.end(rpcError("stopped"));
@@ -279,34 +274,7 @@ export class WatchCall extends BaseStream implements BidiStream<WatchRequest, Wa
     }
     const response = this.#toMessage(taken);
     if (taken.created && this.#wantsHistory && this.history) response.history = this.history();
-    if (taken.events.length < 2) return response;
-    const pieces = this.#mayResize ? splitBetweenRevisions(response) : [response];
-    this.#pieces = taken.fragment
-      ? pieces.flatMap((it) => fragmentsOf(it, FRAGMENT_BYTES))
-      : pieces;
-    return this.#pieces.shift() ?? null;
-  }
-
-  /**
-   * Small responses are encoded synchronously, so many watchers catching up would delay all other
-   * work. Once the scheduler's budget for responses is spent, each piece waits for a time slice.
-   */
-  #takePiece(): WatchResponse | null {
-    const { slices } = this.#backend;
-    if (this.#slice !== "granted" && !slices.mayWrite) return null;
-    if (this.#slice === "granted") this.#slice = "none";
-    slices.noteWritten(RESPONSE_BYTES);
-    return this.#pieces.shift()!;
-  }
-
-  #requestSlice(): void {
-    if (this.#slice === "granted") return this.wakeUp();
-    if (this.#slice === "requested") return;
-    this.#slice = "requested";
-    this.#backend.slices.finish(() => {
-      this.#slice = "granted";
-      this.wakeUp();
-    }).catch((error) => this.end(toRpcError(error)));
+    return response;
   }
 
   /** Resolves when `take` may return a response, or the stream has ended. */
@@ -314,9 +282,10 @@ export class WatchCall extends BaseStream implements BidiStream<WatchRequest, Wa
     if (this.ended) return Promise.resolve();
     return new Promise((resolve) => {
       this.wake = resolve;
-      if (this.#pieces.length > 0) return this.#requestSlice();
-      // History without matches is scanned in steps; yield to other work between them.
-      if (this.#stream.ready) this.#backend.clock.after(0, () => this.wakeUp());
+      // The stream notifies a caller only after it has taken everything.
+      if (this.#stream.isNotified && this.#stream.ready) {
+        this.#backend.clock.after(0, () => this.wakeUp());
+      }
     });
   }
 
@@ -378,7 +347,7 @@ export class WatchCall extends BaseStream implements BidiStream<WatchRequest, Wa
       canceled,
       compactRevision,
       cancelReason: CANCEL_TEXTS.get(cancelReason) ?? cancelReason,
-      fragment: false,
+      fragment: response.fragment,
       events: [...response.events],
     };
   }

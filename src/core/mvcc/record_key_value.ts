@@ -2,7 +2,7 @@ import type { ByteWriter } from "../../base/byte_writer.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { NO_LEASE } from "./results.ts";
 import * as at from "./record.ts";
-import type { Segment } from "./segment.ts";
+import { Segment } from "./segment.ts";
 import type { StoredMessage } from "../../proto/stored_message.ts";
 import type { KeyValue } from "../../proto/kv.ts";
 
@@ -25,8 +25,8 @@ let touched = 0;
  * straight from the segment to the output. Every access to `key` or `value` creates a new view.
  */
 export class RecordKeyValue implements KeyValue, StoredMessage {
-  readonly segment: Segment;
-  readonly offset: number;
+  segment: Segment;
+  offset: number;
   /**
    * The size of the protobuf encoding. Computed eagerly, while the record is still in the CPU cache
    * from the lookup.
@@ -65,6 +65,15 @@ export class RecordKeyValue implements KeyValue, StoredMessage {
 
   get lease(): bigint {
     return this.segment.lease(this.offset);
+  }
+
+  /** Moves the view to a copy of its record, unless that fills most of its segment anyway. */
+  detach(): void {
+    const { segment, offset } = this;
+    const byteCount = segment.recordBytes(offset);
+    if (byteCount >= segment.bytes.length / 2) return;
+    this.segment = Segment.of(segment.part(offset, byteCount).slice(), "a detached record");
+    this.offset = 0;
   }
 
   /**

@@ -1,4 +1,5 @@
 import { backoffMs } from "../../base/backoff.ts";
+import { runBacklogInSlices } from "../../backend/late_watchers.ts";
 import { pause } from "../../platform/wait.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Clock, Stoppable } from "../../base/clock.ts";
@@ -319,6 +320,7 @@ export class Replicator {
     const before = this.#copy;
     this.#copy = copy;
     before?.retire(copy === null);
+    if (copy !== null) runBacklogInSlices(copy.watches, this.slices, this.#onBackgroundError);
     if (copy?.store.tree.isOrdered === false) this.#sortKeys(copy);
     // The next copy may never reach the awaited revisions.
     if (copy === null) this.#cutOff();
@@ -327,10 +329,12 @@ export class Replicator {
 
   /** Sorts the keys of a stored copy in the background, after it has opened. */
   #sortKeys({ store }: Copy): void {
-    this.slices.finish(() => store.tree.order() || null).catch((error) => {
-      if (this.#state !== "closed") this.report(error);
-    });
+    this.slices.finish(() => store.tree.order() || null).catch(this.#onBackgroundError);
   }
+
+  readonly #onBackgroundError = (error: unknown): void => {
+    if (this.#state !== "closed") this.report(error);
+  };
 
   #failed(error: unknown): void {
     if (this.#state === "closed") return;

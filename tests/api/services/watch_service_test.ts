@@ -1,7 +1,6 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { ANONYMOUS_CONTEXT } from "../../../src/api/call_context.ts";
 import { createServices } from "../../../src/api/services/services.ts";
-import { fragmentsOf } from "../../../src/api/services/watch_pieces.ts";
 import {
   LEADER_CHECK_MS,
   PROGRESS_INTERVAL_MS,
@@ -15,8 +14,8 @@ import {
 } from "../../../src/base/limits.ts";
 import { RpcError } from "../../../src/base/rpc_error.ts";
 import { create } from "../../../src/proto/codec.ts";
-import { KeyValue, PutRequest, TxnRequest } from "../../../src/proto/kv.ts";
-import { WatchCreateRequest, WatchRequest, WatchResponse } from "../../../src/proto/watch.ts";
+import { PutRequest, TxnRequest } from "../../../src/proto/kv.ts";
+import { WatchCreateRequest, WatchRequest } from "../../../src/proto/watch.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 import { LocalMember } from "../../support/local_member.ts";
 
@@ -63,7 +62,7 @@ Deno.test("WatchCall merges a burst of commits for Kvorum's client", async () =>
   call.end();
 });
 
-Deno.test("WatchCall does not split history for a client of 0.8, whose window is fixed", async () => {
+Deno.test("WatchCall does not split history for a client that has not allowed it", async () => {
   const { call, services } = setUp();
   const request = create(PutRequest, { key, value: new Uint8Array(100_000) });
   for (let i = 0; i < 10; i++) await services.kv.put(request, ANONYMOUS_CONTEXT);
@@ -72,7 +71,7 @@ Deno.test("WatchCall does not split history for a client of 0.8, whose window is
   call.end();
 });
 
-Deno.test("WatchCall yields between pieces of history once the budget is spent", async () => {
+Deno.test("WatchCall reads history in a time slice once the budget is spent", async () => {
   const clock = new ManualClock();
   const member = new LocalMember(clock);
   const services = createServices(member);
@@ -80,15 +79,12 @@ Deno.test("WatchCall yields between pieces of history once the budget is spent",
   for (let i = 0; i < 3; i++) await services.kv.put(request, ANONYMOUS_CONTEXT);
   const call = services.watch.watch({ ...ANONYMOUS_CONTEXT, isGrpcStream: true });
   watch(call, { startRevision: 1 });
-  member.slices.noteWritten(Infinity);
-  assertEquals([call.take().created, call.take().header.revision], [true, 2]);
-  for (const revision of [3, 4]) {
-    assertEquals(call.take(), null);
-    const readable = call.readable();
-    clock.advance(1);
-    await readable;
-    assertEquals(call.take().header.revision, revision);
-  }
+  member.slices.spare.units = 0;
+  assertEquals([call.take().created, call.take()], [true, null]);
+  const readable = call.readable();
+  clock.advance(1);
+  await readable;
+  assertEquals([2, 3, 4].map(() => call.take().header.revision), [2, 3, 4]);
   call.end();
 });
 
@@ -126,7 +122,6 @@ Deno.test("WatchCall leaves no gap in a compacted watch when rights change", asy
   const call = new WatchCall(source, context, PROGRESS_INTERVAL_MS, () => {});
   watch(call);
   call.take();
-  // A merged response of these events is just large enough to be split again.
   const request = create(PutRequest, { key, value: new Uint8Array(1_000) });
   const revision = 2 * WATCH_QUEUE_RESPONSES_MAX;
   for (let i = 0; i < revision; i++) await kv.put(request, ANONYMOUS_CONTEXT);
@@ -202,21 +197,6 @@ Deno.test("WatchCall sends progress notifications to watches that request them",
   assertEquals(progress[0]?.events, []);
   call.end();
   assertEquals(clock.timers, 0);
-});
-
-Deno.test("fragmentsOf() splits between events and flags all but the last fragment", () => {
-  const event = (bytes: number) => ({
-    type: 0,
-    kv: create(KeyValue, { key, value: new Uint8Array(bytes) }),
-  });
-  const events = [300, 300, 300, 2_000, 10].map(event);
-  const whole = create(WatchResponse, { watchId: 5, events });
-  assertEquals(fragmentsOf(whole, 1_000_000), [whole]);
-  const pieces = fragmentsOf(whole, 1_000);
-  assertEquals(pieces.map((piece) => piece.events.length), [2, 1, 1, 1]);
-  assertEquals(pieces.map((piece) => piece.fragment), [true, true, true, false]);
-  assertEquals(pieces.flatMap((piece) => piece.events), events);
-  assertEquals(fragmentsOf({ ...whole, events: [event(5_000)] }, 1_000).length, 1);
 });
 
 Deno.test("WatchCall.send() rejects watches over the per-stream limit until one is cancelled", () => {

@@ -26,7 +26,7 @@ type WatchAction =
   | { do: "take"; stream: number; count: number }
   | { do: "progress"; stream: number }
   | { do: "tick"; stream: number }
-  | { do: "flood"; count: number }
+  | { do: "flood"; count: number; spacing: number }
   | { do: "deliver"; units: number };
 
 const stream = fc.constantFrom(0, 1);
@@ -58,7 +58,9 @@ const watchAction: fc.Arbitrary<WatchAction> = fc.oneof(
     weight: 1,
     arbitrary: fc.record({
       do: fc.constant("flood" as const),
-      count: fc.constantFrom(20, 140, 300),
+      count: fc.constantFrom(20, 140, 300, 1_100),
+      // With few of the watched keys, the watchers that are behind need a shared scan.
+      spacing: fc.constantFrom(1, 1, 100, 400),
     }),
   },
   {
@@ -92,10 +94,12 @@ class Consumer {
   readonly seen = new Map<number, Seen>();
   readonly stream: WatchStream;
   readonly #model: KvModel;
+  readonly #hub: WatchHub;
   notified = false;
 
   constructor(hub: WatchHub, model: KvModel) {
     this.#model = model;
+    this.#hub = hub;
     this.stream = hub.openStream(() => this.notified = true);
   }
 
@@ -122,8 +126,11 @@ class Consumer {
   }
 
   take(): boolean {
-    const response = this.stream.takeMerged();
-    if (response === null) return this.stream.ready;
+    const response = this.stream.take({ targetBytes: 2_000, fragmentBytes: Infinity });
+    if (response === null) {
+      this.#hub.backlog.step({ units: 50 });
+      return this.stream.ready;
+    }
     const { watchId, revision, events } = response;
     assertEquals(response.created && events.length > 0, false);
     if (watchId < 0) {
@@ -161,6 +168,8 @@ class Consumer {
     assert(revision >= last);
     seen.lastRevision = last;
     seen.events.push(...events.map(plain));
+    // Some clients resume after the header's revision.
+    this.#checkProgress(revision, [seen]);
   }
 
   #checkProgress(revision: number, watchers: Seen[]): void {
@@ -240,7 +249,7 @@ function run(
       case "flood":
         for (let i = 0; i < action.count; i++) {
           const request = {
-            key: Uint8Array.of(0x61 + i % 3),
+            key: Uint8Array.of(i % action.spacing === 0 ? 0x61 + i % 3 : 0x7a),
             value: Uint8Array.of(i),
             lease: 0n,
             prevKv: false,
@@ -279,6 +288,7 @@ function run(
         break;
       case "deliver":
         hub.deliver({ units: action.units });
+        hub.backlog.step({ units: action.units });
         break;
     }
     assertEquals(store.revision, model.revision);

@@ -13,6 +13,7 @@ import { fullSizeTest } from "../../support/size.ts";
 
 /** Lower than the default, which takes seconds to reach. */
 const GATHERED_EVENTS_MAX = 500_000;
+const RESIZED = { targetBytes: 32_768, fragmentBytes: Infinity };
 
 class Fixture extends StoreHarness {
   readonly hub: WatchHub = new WatchHub(this.store, undefined, GATHERED_EVENTS_MAX);
@@ -39,6 +40,7 @@ class Fixture extends StoreHarness {
     while (this.stream.ready) {
       const response = this.stream.take();
       if (response !== null) all.push(response);
+      else this.hub.backlog.step({ units: 4_096 });
     }
     return all;
   }
@@ -282,12 +284,12 @@ Deno.test("WatchStream.requestProgress() responds only when every watcher is up 
   assertEquals(s.lines(), [], "no watchers");
   s.put("a");
   s.watch("a");
-  s.watch("b", "", { startRevision: 1 });
+  s.watch("a", "", { startRevision: 1, watchId: 7 });
   s.stream.requestProgress();
-  assertEquals(s.lines(), ["0@2: created", "1@2: created"], "one has history to read");
-  s.stream.requestProgress();
-  assertEquals(s.lines(), ["-1@2:"]);
-  const id = s.watch("c", "", { startRevision: 9 });
+  assertEquals(s.lines(), ["0@2: created", "7@2: created", "7@2: a=", "-1@2:"]);
+  s.stream.cancel(7);
+  s.drain();
+  const id = s.watch("c", "", { startRevision: 9, watchId: 2 });
   s.stream.requestProgress();
   assertEquals(s.lines(), ["2@2: created"], "one waits for the future");
   s.stream.cancel(id);
@@ -461,13 +463,13 @@ Deno.test("WatchHub loses none of several late commits to a full queue", () => {
     4,
     1,
   ]]);
-  for (let response; (response = stream.takeMerged()) !== null;) {
+  for (let response; (response = stream.take(RESIZED)) !== null;) {
     received[response.watchId].push(response.events.map(({ kv }) => kv.modRevision));
   }
   for (const responses of received.slice(1)) assertEquals(responses, [[2, 3, 4]]);
 });
 
-Deno.test("WatchHub sends no progress while late watchers have undelivered events", () => {
+Deno.test("WatchHub reports no revision whose events late watchers have yet to receive", () => {
   const store = new MvccStore();
   const hub = new WatchHub(store, 1);
   const request = create(WatchCreateRequest, { key: bytesOf("k"), progressNotify: true });
@@ -482,11 +484,14 @@ Deno.test("WatchHub sends no progress while late watchers have undelivered event
   txn.end();
   late.requestProgress();
   late.progressTick();
-  assertEquals([hub.isLate, late.take()], [true, null]);
+  assertEquals([hub.isLate, line(late.take()), late.take()], [true, "0@1:", null]);
   hub.deliver({ units: Infinity });
-  late.requestProgress();
-  const received = [late.take(), late.take()];
-  assertEquals(received.map((response) => response?.events.length), [1, 0]);
+  const received = [late.take(), late.take(), late.take()];
+  assertEquals(received.map((response) => response && line(response)), [
+    "0@2: k=1",
+    "-1@2:",
+    null,
+  ]);
 });
 
 Deno.test("WatchStream omits a compacted prevKv even if the record is still stored", () => {

@@ -190,6 +190,10 @@ export class WatchClient {
       break;
     }
     this.nextRevision = last + 1;
+    const [covered] = this.#expected(revision);
+    if (covered !== undefined) {
+      this.#report(`the header's revision ${revision} covers the unsent ${describeEvent(covered)}`);
+    }
   }
 
   /** The undelivered events through a revision. */

@@ -65,8 +65,8 @@ export const MACHINE_MUTANTS: readonly Mutant[] = [
   {
     name: "a progress notification overtakes events",
     file: "core/mvcc/watch/watch_stream.ts",
-    search: "return !this.#unsynced.has(watcher) &&",
-    replace: "return",
+    search: "this.#progressRequests.length === 0 || this.#unsynced.size > 0",
+    replace: "this.#progressRequests.length === 0",
     caughtBy: [
       "core/mvcc/watch_stream_test.ts",
       "WatchStream.requestProgress() responds only when every watcher is up to date",

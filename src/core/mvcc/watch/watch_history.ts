@@ -1,10 +1,10 @@
-import { compareBytes, equalBytes } from "../../../base/bytes.ts";
+import { type StepBudget, UNIT_BYTES } from "../../../base/step_budget.ts";
 import type { Event } from "../results.ts";
 import { AT_PREV_MAIN, AT_PREV_SUB } from "../record.ts";
 import { RecordKeyValue } from "../record_key_value.ts";
 import type { RecordAddress, Segment } from "../segment.ts";
 import type { StoreView } from "../store_view.ts";
-import type { Watcher } from "./watcher.ts";
+import type { FoundHistory, Watcher } from "./watcher.ts";
 import { EventType, type KeyValue } from "../../../proto/kv.ts";
 
 /**
@@ -14,11 +14,19 @@ import { EventType, type KeyValue } from "../../../proto/kv.ts";
  */
 export const RESPONSE_BYTES = 32_768;
 /** One response holds the events of at most this many revisions, as in etcd. */
-const BATCH_REVISIONS_MAX = 1000;
+export const BATCH_REVISIONS_MAX = 1000;
 /** A response ends at the first revision boundary after this many bytes of events. */
 const BATCH_BYTES = 1_048_576;
-/** The approximate number of log records scanned per step, a few milliseconds of work. */
-const SCAN_RECORDS = 50_000;
+/** A step ends at the first revision boundary after this many records, a few milliseconds. */
+const STEP_RECORDS = 50_000;
+/**
+ * Each event lets its watcher read this many more records of other keys alone. The work of a
+ * watcher thus follows its events, and not the length of the history.
+ */
+const SKIPS_PER_EVENT = 64;
+const SKIPS_MAX = 4_096;
+/** Budget units for passing over a record. */
+const SKIP_UNITS = 0.25;
 /**
  * The most records followed along a single key's chain. Beyond that, the step scans the log
  * instead.
@@ -28,48 +36,67 @@ const CHAIN_RECORDS = 4_000;
 /**
  * Returns the next bounded batch of events that a watcher has missed, and advances its
  * `nextRevision`. The watcher has caught up once that exceeds the store's revision. `nextRevision`
- * must not be compacted.
+ * must not be compacted. If `skipsLeft` runs out, a shared scan must find the next events.
  *
+ * @param budget Is charged for reading the batch and for encoding it, but does not shorten it.
  * @returns "too large" if the events of `nextRevision` exceed the store's `ReadBounds`.
  */
-export function readHistory(store: StoreView, watcher: Watcher): Event[] | "too large" {
-  const chain = watcher.interval === null ? recordsOfKey(store, watcher) : null;
-  const batch = new HistoryBatch(store, watcher);
-  if (chain !== null) {
-    for (let i = chain.length - 1; i >= 0; i--) {
-      if (!batch.add(chain[i].segment, chain[i].offset)) return batch.result;
+export function readHistory(
+  store: StoreView,
+  watcher: Watcher,
+  budget: StepBudget,
+): Event[] | "too large" {
+  const batch = new HistoryBatch(store, watcher, budget);
+  if (watcher.found !== null) readFound(store, watcher, watcher.found, batch);
+  else {
+    const chain = watcher.interval === null ? recordsOfKey(store, watcher, budget) : null;
+    if (chain === null) readLog(store, watcher, batch);
+    else if (chain.reverse().every(({ segment, offset }) => batch.add(segment, offset))) {
+      watcher.nextRevision = store.revision + 1;
     }
-    watcher.nextRevision = store.revision + 1;
-    return batch.events;
   }
-  const { key, interval } = watcher;
-  const reader = store.log.readFrom(watcher.nextRevision);
-  let bytesLeft = store.parts.bounds.watchStepBytes;
-  let scannedRevision = 0;
-  for (let records = 0; reader.next(); records++) {
+  return batch.result;
+}
+
+/** Reads the log from the watcher's next revision. */
+function readLog(store: StoreView, watcher: Watcher, batch: HistoryBatch): void {
+  for (const reader = store.log.readFrom(watcher.nextRevision); reader.next();) {
     const { segment, offset } = reader;
-    const main = segment.main(offset);
-    const isSpent = records >= SCAN_RECORDS || bytesLeft <= 0;
-    // A step ends only between two revisions.
-    if (isSpent && main !== scannedRevision) {
-      watcher.nextRevision = main;
-      return batch.events;
-    }
-    bytesLeft -= segment.recordBytes(offset);
-    const recordKey = segment.key(offset);
-    const matches = interval === null
-      ? equalBytes(recordKey, key)
-      : compareBytes(recordKey, interval.start) >= 0 &&
-        (interval.end === null || compareBytes(recordKey, interval.end) < 0);
-    if (matches && !batch.add(segment, offset)) return batch.result;
-    scannedRevision = main;
+    if (!batch.visit(segment, offset)) return;
+    if (watcher.covers(segment.key(offset)) && watcher.wants(segment.isTombstone(offset))) {
+      watcher.skipsLeft = Math.min(watcher.skipsLeft + SKIPS_PER_EVENT, SKIPS_MAX);
+      if (!batch.add(segment, offset)) return;
+    } else if (--watcher.skipsLeft <= 0) return batch.endBefore(segment.main(offset));
   }
   watcher.nextRevision = store.revision + 1;
-  return batch.events;
+}
+
+/** Reads the revisions that a shared scan has found. */
+function readFound(
+  store: StoreView,
+  watcher: Watcher,
+  { revisions, before }: FoundHistory,
+  batch: HistoryBatch,
+): void {
+  for (const { revision, firstSub, lastSub } of revisions) {
+    if (revision < watcher.nextRevision) continue;
+    for (const reader = store.log.readFrom(revision, firstSub); reader.next();) {
+      const { segment, offset } = reader;
+      if (!batch.visit(segment, offset)) return;
+      if (watcher.covers(segment.key(offset)) && !batch.add(segment, offset)) return;
+      if (segment.sub(offset) === lastSub) break;
+    }
+  }
+  watcher.nextRevision = before;
+  watcher.found = null;
 }
 
 /** The missed records of a single-key watcher, newest first; null if there are too many. */
-function recordsOfKey(store: StoreView, watcher: Watcher): RecordAddress[] | null {
+function recordsOfKey(
+  store: StoreView,
+  watcher: Watcher,
+  budget: StepBudget,
+): RecordAddress[] | null {
   const { log, table } = store;
   const addresses: RecordAddress[] = [];
   const entry = table.find(watcher.key);
@@ -79,7 +106,9 @@ function recordsOfKey(store: StoreView, watcher: Watcher): RecordAddress[] | nul
   let bytesLeft = store.parts.bounds.watchStepBytes;
   while (segment.main(offset) >= watcher.nextRevision) {
     if (addresses.length === CHAIN_RECORDS || bytesLeft <= 0) return null;
-    if (segment !== addresses.at(-1)?.segment) bytesLeft -= segment.length;
+    const readBytes = segment === addresses.at(-1)?.segment ? 0 : segment.length;
+    bytesLeft -= readBytes;
+    budget.units -= SKIP_UNITS + readBytes / store.parts.bounds.unitBytes;
     addresses.push({ segment, offset });
     if (!findPrevious(store, segment, offset)) break;
     segment = log.segment;
@@ -103,6 +132,11 @@ class HistoryBatch {
   readonly events: Event[] = [];
   readonly #store: StoreView;
   readonly #watcher: Watcher;
+  readonly #budget: StepBudget;
+  /** The revision of the last visited record, and the number and size of all visited ones. */
+  #visitedRevision = 0;
+  #visitedCount = 0;
+  #visitedBytes = 0;
   #lastRevision = 0;
   #revisions = 0;
   #bytes = 0;
@@ -113,14 +147,37 @@ class HistoryBatch {
   #revisionBytes = 0;
   #isTooLarge = false;
 
-  constructor(store: StoreView, watcher: Watcher) {
+  constructor(store: StoreView, watcher: Watcher, budget: StepBudget) {
     this.#store = store;
     this.#watcher = watcher;
+    this.#budget = budget;
   }
 
   /** The events before a revision that is too large are delivered first. */
   get result(): Event[] | "too large" {
     return this.#isTooLarge && this.events.length === 0 ? "too large" : this.events;
+  }
+
+  /** Counts a record as read. Returns false if the step has read enough, and ends before it. */
+  visit(segment: Segment, offset: number): boolean {
+    const { watchStepBytes, unitBytes } = this.#store.parts.bounds;
+    const main = segment.main(offset);
+    const isSpent = this.#visitedCount++ >= STEP_RECORDS || this.#visitedBytes >= watchStepBytes;
+    if (isSpent && main !== this.#visitedRevision) {
+      this.endBefore(main);
+      return false;
+    }
+    const byteLength = segment.recordBytes(offset);
+    this.#visitedRevision = main;
+    this.#visitedBytes += byteLength;
+    this.#budget.units -= SKIP_UNITS + byteLength / unitBytes;
+    return true;
+  }
+
+  /** Ends the batch without the events of a revision, at which the watcher then resumes. */
+  endBefore(revision: number): void {
+    if (revision === this.#lastRevision) this.events.length = this.#revisionStart;
+    this.#watcher.nextRevision = revision;
   }
 
   /**
@@ -131,7 +188,7 @@ class HistoryBatch {
     const main = segment.main(offset);
     if (main !== this.#lastRevision) {
       if (this.#revisions === BATCH_REVISIONS_MAX || this.#bytes >= BATCH_BYTES) {
-        this.#watcher.nextRevision = main;
+        this.endBefore(main);
         return false;
       }
       this.#lastRevision = main;
@@ -141,7 +198,9 @@ class HistoryBatch {
     }
     if (!this.#watcher.wants(segment.isTombstone(offset))) return true;
     const event = makeEvent(this.#store, segment, offset, this.#watcher.prevKv);
-    this.#bytes += eventBytes(event);
+    const byteLength = eventBytes(event);
+    this.#bytes += byteLength;
+    this.#budget.units -= 1 + byteLength / UNIT_BYTES;
     this.events.push(event);
     const { revisionEventsMax, revisionBytesMax } = this.#store.parts.bounds;
     this.#revisionBytes += dataBytes(event);
@@ -149,10 +208,8 @@ class HistoryBatch {
     // A single event is already in memory, whatever its size.
     this.#isTooLarge = count > revisionEventsMax ||
       count > 1 && this.#revisionBytes > revisionBytesMax;
-    if (!this.#isTooLarge) return true;
-    this.events.length = this.#revisionStart;
-    this.#watcher.nextRevision = main;
-    return false;
+    if (this.#isTooLarge) this.endBefore(main);
+    return !this.#isTooLarge;
   }
 }
 

@@ -1,7 +1,7 @@
 /**
  * etcd's watches. {@linkcode WatchHub} matches each commit against the `WatcherIndex` and queues
  * events on each client's `WatchStream`. A watcher that falls behind catches up from the revision
- * log (`watch_history.ts`).
+ * log (`watch_history.ts`), in the time slices of the `Backlog`.
  *
  * @module
  */
@@ -12,6 +12,7 @@ import { RECORD_HEADER_BYTES } from "../record.ts";
 import type { RecordReader } from "../record_log.ts";
 import type { Segment } from "../segment.ts";
 import type { MvccStore, StoreListener } from "../store.ts";
+import { Backlog } from "./backlog.ts";
 import { dataBytes, makeEvent, RESPONSE_BYTES } from "./watch_history.ts";
 import { type StreamHub, WatchStream } from "./watch_stream.ts";
 import { NONE_PENDING, type Watcher } from "./watcher.ts";
@@ -44,7 +45,11 @@ export class WatchHub implements StoreListener, StreamHub {
   readonly store: MvccStore;
   /** The watchers that receive commits directly, as opposed to reading history. */
   readonly synced: WatcherIndex;
+  /** The work for watchers that are behind. The hub's owner runs it in time slices. */
+  readonly backlog: Backlog;
   readonly #streams = new Set<WatchStream>();
+  /** The streams whose progress responses wait for late commits. */
+  #awaitingDelivery = new Set<WatchStream>();
   /** A scratch list of the watchers that match the current record. */
   readonly #found: Watcher[] = [];
   /** Watchers with pending events of the current commit, and how many of them have been served. */
@@ -83,6 +88,7 @@ export class WatchHub implements StoreListener, StreamHub {
     this.store = store;
     this.#watchersAtOnceMax = watchersAtOnceMax;
     this.synced = new WatcherIndex(store.hashSeed);
+    this.backlog = new Backlog(store, store.hashSeed);
     store.listeners = [...store.listeners, this];
   }
 
@@ -109,6 +115,23 @@ export class WatchHub implements StoreListener, StreamHub {
   /** Whether committed changes are still waiting to be delivered to synced watchers. */
   get isLate(): boolean {
     return this.#lateRevision > 0;
+  }
+
+  /** Every synced watcher has been offered its events through this revision. */
+  get deliveredRevision(): number {
+    return this.isLate ? this.#lateRevision - 1 : this.store.revision;
+  }
+
+  /** Calls the stream's `reportProgress` when `deliveredRevision` has grown. */
+  awaitDelivery(stream: WatchStream): void {
+    this.#awaitingDelivery.add(stream);
+  }
+
+  #reportProgress(): void {
+    if (this.#awaitingDelivery.size === 0) return;
+    const streams = this.#awaitingDelivery;
+    this.#awaitingDelivery = new Set();
+    for (const stream of streams) stream.reportProgress();
   }
 
   /** The number of watchers that are catching up from history. */
@@ -221,6 +244,7 @@ export class WatchHub implements StoreListener, StreamHub {
         this.#lateRevision = ++this.#throughRevision;
         this.#beginMatch(this.#lateRevision);
       }
+      this.#reportProgress();
     }
     return true;
   }
@@ -241,6 +265,9 @@ export class WatchHub implements StoreListener, StreamHub {
    * canceled.
    */
   onCompact(revision: number): void {
+    for (const stream of this.#streams) {
+      if (stream.noteCompaction(revision)) this.backlog.schedule(stream);
+    }
     if (!this.isLate || this.#lateRevision > revision) return;
     this.deliver({ units: COMPACTION_UNITS });
     if (this.isLate && this.#lateRevision <= revision) this.#readHistoryAfter(revision);
@@ -289,10 +316,13 @@ export class WatchHub implements StoreListener, StreamHub {
       if (watcher.nextRevision <= revisionBefore) watcher.nextRevision = revisionBefore + 1;
       if (watcher.nextRevision <= this.store.revision) watcher.stream.fallBehind(watcher);
     }
+    this.#reportProgress();
   }
 
   /** Removes a closed stream. */
   forget(stream: WatchStream): void {
     this.#streams.delete(stream);
+    this.#awaitingDelivery.delete(stream);
+    this.backlog.forgetStream(stream);
   }
 }

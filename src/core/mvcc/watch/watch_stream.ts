@@ -1,10 +1,18 @@
 import { compareBytes, EMPTY_BYTES } from "../../../base/bytes.ts";
-import { WATCH_QUEUE_RESPONSES_MAX, WATCHES_PER_STREAM_MAX } from "../../../base/limits.ts";
+import {
+  WATCH_QUEUE_BYTES_MAX,
+  WATCH_QUEUE_RESPONSES_MAX,
+  WATCHES_PER_STREAM_MAX,
+} from "../../../base/limits.ts";
+import { type StepBudget, unlimited } from "../../../base/step_budget.ts";
 import { isFromKey, isSingleKey, keyInterval } from "../key_interval.ts";
 import type { Event } from "../results.ts";
-import { eventBytes, readHistory, RESPONSE_BYTES } from "./watch_history.ts";
+import type { Backlog, WaitingStream } from "./backlog.ts";
+import { AS_QUEUED, ResponseQueue, type ResponseSizes } from "./response_queue.ts";
+import { readHistory } from "./watch_history.ts";
 import type { StoreView } from "../store_view.ts";
 import {
+  FIRST_SKIPS,
   type WatchCancelReason,
   Watcher,
   type WatcherOwner,
@@ -18,8 +26,11 @@ export interface StreamHub {
   readonly store: StoreView;
   /** The watchers that receive commits directly, as opposed to reading history. */
   readonly synced: WatcherIndex;
-  /** Whether committed changes are still waiting to be delivered to synced watchers. */
-  readonly isLate: boolean;
+  readonly backlog: Backlog;
+  /** Every synced watcher has been offered its events through this revision. */
+  readonly deliveredRevision: number;
+  /** Calls the stream's `reportProgress` when `deliveredRevision` has grown. */
+  awaitDelivery(stream: WatchStream): void;
   /** The number of watchers on all streams. The streams maintain it. */
   watcherCount: number;
   /** The total size of those watchers' keys. */
@@ -32,8 +43,10 @@ export interface StreamHub {
 
 /** The watch ID of a response that belongs to no single watcher. */
 const NO_WATCH_ID: -1 = -1;
-/** The most history steps that one `take` runs without finding an event. */
-const EMPTY_STEPS_MAX = 4;
+/** Budget units for waking a consumer, and for sending it a small response. */
+const RESPONSE_UNITS = 20;
+/** Budget units for copying an event out of its segment. */
+const DETACH_UNITS = 4;
 const NO_EVENTS: readonly Event[] = [];
 const ZERO_KEY = new Uint8Array(1);
 
@@ -42,14 +55,14 @@ const ZERO_KEY = new Uint8Array(1);
  * returns null, and again after `onReady`.
  *
  * - A _synced_ watcher receives each commit directly, while the queue is not full.
- * - An _unsynced_ watcher reads history in bounded steps during `take`, and becomes synced when it
- *   catches up.
+ * - An _unsynced_ watcher reads history in bounded steps as its responses are taken, and becomes
+ *   synced when it catches up. If few records concern it, a scan of the hub's `Backlog` finds them.
  *
  * A commit that finds the queue full makes the watcher unsynced from that revision. A slow consumer
  * therefore uses bounded memory, delays no other client, and misses no event unless compaction
  * overtakes it.
  */
-export class WatchStream implements WatcherOwner {
+export class WatchStream implements WatcherOwner, WaitingStream {
   readonly #hub: StreamHub;
   readonly #onReady: () => void;
   readonly #watchers = new Map<number, Watcher>();
@@ -60,11 +73,23 @@ export class WatchStream implements WatcherOwner {
   readonly #compactedIds = new Set<number>();
   /** Watchers that are catching up from history. */
   readonly #unsynced = new Set<Watcher>();
-  /** The unsynced watchers still to be served in the current round. */
+  /** Those of them that are not in a shared scan. */
+  readonly #reading = new Set<Watcher>();
+  /** The reading watchers still to be served in the current round. */
   #round: Iterator<Watcher> = [][Symbol.iterator]();
-  #queue: WatchResponse[] = [];
-  /** The size of the queued events. */
-  #queuedBytes = 0;
+  readonly #queue = new ResponseQueue();
+  /** The last batch of history. The next is read once this one has been taken. */
+  #batch: WatchResponse | null = null;
+  /** The error of a read in a time slice, which the next `take` throws. */
+  #failure: { readonly error: unknown } | null = null;
+  /** The watchers that are due a progress notification. */
+  readonly #dueProgress = new Set<Watcher>();
+  /** For each progress request that has no response yet, the store's revision when it arrived. */
+  #progressRequests: number[] = [];
+  /** No progress is reported below this revision, because a client would resume too early. */
+  #progressFloor = 0;
+  /** Whether a compaction has passed the queued events. */
+  #holdsCompacted = false;
   #nextId = 0;
   /** Whether `onReady` has been called since `take` last returned null. */
   #notified = false;
@@ -74,17 +99,21 @@ export class WatchStream implements WatcherOwner {
     this.#onReady = onReady;
   }
 
-  /**
-   * Whether `take` may have a response. If it returned null while this is true, call it again soon.
-   */
+  /** Whether a response is queued, or a watcher has not caught up. */
   get ready(): boolean {
     return this.#queue.length > 0 || this.#unsynced.size > 0;
   }
 
+  /** Whether `take` must return null before `onReady` is called again. */
+  get isNotified(): boolean {
+    return this.#notified;
+  }
+
   /** Whether the queue is full. The caller should then stop reading this client's requests. */
   get full(): boolean {
+    const { watchStepBytes } = this.#hub.store.parts.bounds;
     return this.#queue.length >= WATCH_QUEUE_RESPONSES_MAX ||
-      this.#queuedBytes >= this.#hub.store.parts.bounds.watchStepBytes;
+      this.#queue.byteLength >= Math.min(WATCH_QUEUE_BYTES_MAX, watchStepBytes);
   }
 
   /** The number of watchers. */
@@ -94,7 +123,7 @@ export class WatchStream implements WatcherOwner {
 
   /** The number of queued events. */
   get pendingEventCount(): number {
-    return this.#queue.reduce((sum, { events }) => sum + events.length, 0);
+    return this.#queue.eventCount;
   }
 
   /** The number of watchers that are catching up from history. */
@@ -130,8 +159,8 @@ export class WatchStream implements WatcherOwner {
     this.#hub.watcherCount++;
     this.#hub.keyBytes += watcher.keyBytes;
     this.#hub.store.onObserversChanged?.();
-    this.#push({ ...response(watcher, revision), created: true });
-    if (behind) this.#unsynced.add(watcher);
+    this.#push({ ...response(id, revision), created: true });
+    if (behind) this.fallBehind(watcher);
     else this.#hub.synced.add(watcher);
     return id;
   }
@@ -164,18 +193,9 @@ export class WatchStream implements WatcherOwner {
       const rangeEnd = interval === null ? EMPTY_BYTES : interval.end ?? ZERO_KEY;
       if (shouldEnd(key, rangeEnd)) ids.add(id);
     }
-    // Safety: the caller drops the events that it has taken for a compacted watch, because it can
-    // no longer authorize them. The queued events are dropped too, or the client would receive them
-    // with earlier events missing.
-    this.#queue = this.#queue.filter(({ watchId, created, canceled }) =>
-      this.has(watchId) || watchId === NO_WATCH_ID || created || canceled
-    );
+    // Safety: the events of a compacted watch can no longer be authorized.
+    this.#queue.dropWhere((id) => id !== NO_WATCH_ID && !this.#watchers.has(id));
     this.#cancelAll(ids, cancelReason);
-  }
-
-  /** Whether a watch with this ID exists. */
-  has(watchId: number): boolean {
-    return this.#watchers.has(watchId);
   }
 
   /** Cancels a watch and drops its queued events. An unknown ID is ignored. */
@@ -184,12 +204,7 @@ export class WatchStream implements WatcherOwner {
   }
 
   #cancelAll(ids: ReadonlySet<number>, cancelReason: string): void {
-    // Keep "created" and "canceled" responses, which may belong to an earlier watch with the same
-    // ID.
-    this.#queue = this.#queue.filter((queued) =>
-      !ids.has(queued.watchId) || queued.created || queued.canceled
-    );
-    this.#queuedBytes = this.#queue.reduce((sum, queued) => sum + this.#bytesOf(queued), 0);
+    this.#queue.dropWhere((id) => ids.has(id));
     for (const id of ids) {
       const watcher = this.#watchers.get(id);
       if (watcher !== undefined) this.#forget(watcher);
@@ -204,24 +219,27 @@ export class WatchStream implements WatcherOwner {
       this.#hub.keyBytes -= watcher.keyBytes;
       this.#hub.store.onObserversChanged?.();
     }
-    this.#unsynced.delete(watcher);
-    this.#hub.synced.delete(watcher);
+    this.#reading.delete(watcher);
+    this.#dueProgress.delete(watcher);
+    if (this.#unsynced.delete(watcher)) this.#hub.backlog.forgetWatcher(watcher);
+    else this.#hub.synced.delete(watcher);
   }
 
   /**
    * Handles a progress request. The response guarantees that all events through its revision
-   * precede it. No response is sent if the stream has no watchers, is full, or has a watcher that
-   * is behind or starts at a future revision; the client must then retry.
+   * precede it, so it waits until all watchers have caught up. No response is sent if the stream
+   * has no watchers, is full, or has a watcher that starts at a future revision; the client must
+   * then retry.
    */
   requestProgress(): void {
-    if (this.#watchers.size === 0 || this.full || this.#hub.isLate) return;
-    for (const watcher of this.#watchers.values()) if (!this.#hasProgress(watcher)) return;
-    this.#push(this.#plainResponse(NO_WATCH_ID));
+    if (this.full || this.#progressRequests.length >= WATCH_QUEUE_RESPONSES_MAX) return;
+    this.#progressRequests.push(this.#hub.store.revision);
+    this.reportProgress();
   }
 
-  /** A response at the current revision that has no events and is never fragmented. */
+  /** A response at the current revision that has no events. */
   #plainResponse(id: number): WatchResponse {
-    return response({ id, fragment: false }, this.#hub.store.revision);
+    return response(id, this.#hub.store.revision);
   }
 
   /**
@@ -229,91 +247,155 @@ export class WatchStream implements WatcherOwner {
    * last call.
    */
   progressTick(includesBusy = false): void {
-    if (this.#hub.isLate) return;
     for (const watcher of this.#watchers.values()) {
       if (!watcher.progressNotify) continue;
-      if ((watcher.quiet || includesBusy) && this.#hasProgress(watcher) && !this.full) {
-        this.#push(response(watcher, this.#hub.store.revision));
-      }
+      if ((watcher.quiet || includesBusy) && !this.full) this.#dueProgress.add(watcher);
       watcher.quiet = true;
     }
-  }
-
-  #hasProgress(watcher: Watcher): boolean {
-    return !this.#unsynced.has(watcher) && watcher.startRevision <= this.#hub.store.revision;
-  }
-
-  /** Returns the next response, or null if there is none yet. */
-  take(): WatchResponse | null {
-    for (let step = 0; step < EMPTY_STEPS_MAX && this.#unsynced.size > 0 && !this.full; step++) {
-      this.#catchUp(this.#nextUnsynced());
-      if (this.#queue.length > 0) break;
-    }
-    if (this.#queue.length > 0) return this.#shift();
-    this.#notified = false;
-    return null;
+    this.reportProgress();
   }
 
   /**
-   * Like `take`, but merges the same watcher's consecutive responses, as after a burst of commits.
-   * A client handles one response with many events faster than many responses.
+   * Prepares for a compaction. Returns whether the stream then has work for `step`.
+   *
+   * A client resumes after the last revision that it has heard of, so a quiet watcher is told the
+   * current one once its own is in the older half of the remaining history.
    */
-  takeMerged(): WatchResponse | null {
-    const first = this.take();
-    if (first === null || !continues(first, this.#queue[0])) return first;
-    const merged = { ...first, events: [...first.events] };
-    let byteLength = this.#bytesOf(first);
-    while (continues(first, this.#queue[0])) {
-      byteLength += this.#bytesOf(this.#queue[0]);
-      if (byteLength > RESPONSE_BYTES) break;
-      const { revision, events } = this.#shift();
-      merged.revision = revision;
-      merged.events.push(...events);
+  noteCompaction(compactRevision: number): boolean {
+    const middle = (compactRevision + this.#hub.store.revision) / 2;
+    for (const watcher of this.#watchers.values()) {
+      if (watcher.progressNotify && watcher.reportedRevision < middle) {
+        this.#dueProgress.add(watcher);
+      }
     }
-    return merged;
+    this.#holdsCompacted = this.#queue.byteLength > 0;
+    return this.#holdsCompacted || this.#dueProgress.size > 0;
   }
 
-  #shift(): WatchResponse {
-    const taken = this.#queue.shift()!;
-    this.#hub.takenEventCount += taken.events.length;
-    this.#queuedBytes -= this.#bytesOf(taken);
+  /** Queues the progress responses that are due, as far as the hub and the queue allow. */
+  reportProgress(): void {
+    if (this.#dueProgress.size === 0 && this.#progressRequests.length === 0) return;
+    const revision = this.#hub.deliveredRevision;
+    if (revision < this.#progressFloor) return this.#hub.awaitDelivery(this);
+    for (const watcher of this.#dueProgress) {
+      if (this.full) return;
+      this.#dueProgress.delete(watcher);
+      if (this.#unsynced.has(watcher) || watcher.startRevision > revision) continue;
+      watcher.reportedRevision = revision;
+      this.#push(response(watcher.id, revision));
+    }
+    if (this.#progressRequests.length === 0 || this.#unsynced.size > 0) return;
+    if (!this.#hasStarted(revision)) this.#progressRequests = [];
+    while (this.#progressRequests.length > 0 && !this.full) {
+      if (this.#progressRequests[0] > revision) return this.#hub.awaitDelivery(this);
+      this.#progressRequests.shift();
+      this.#push(response(NO_WATCH_ID, revision));
+    }
+  }
+
+  /** Whether the stream has watchers, and none of them starts after a revision. */
+  #hasStarted(revision: number): boolean {
+    for (const { startRevision } of this.#watchers.values()) {
+      if (startRevision > revision) return false;
+    }
+    return this.#watchers.size > 0;
+  }
+
+  /**
+   * Returns the next response, or null if there is none yet.
+   * @param budget For reading history. Once it is spent, the stream reads on in a time slice.
+   */
+  take(sizes: ResponseSizes = AS_QUEUED, budget: StepBudget = unlimited()): WatchResponse | null {
+    const failure = this.#failure;
+    this.#failure = null;
+    if (failure !== null) throw failure.error;
+    this.#readHistory(budget);
+    this.reportProgress();
+    const taken = this.#queue.take(sizes);
+    if (taken === null) this.#notified = false;
+    else this.#hub.takenEventCount += taken.events.length;
+    if (this.#batch !== null && !this.#queue.includes(this.#batch)) this.#batch = null;
     return taken;
   }
 
-  #bytesOf({ events }: WatchResponse): number {
-    return events.reduce((sum, event) => sum + eventBytes(event), 0);
+  /** Does the work for which the stream has waited in the hub's backlog. */
+  step(budget: StepBudget): void {
+    const queuedBefore = this.#queue.length;
+    if (this.#holdsCompacted) budget.units -= DETACH_UNITS * this.#queue.detachEvents();
+    this.#holdsCompacted = false;
+    try {
+      this.#readHistory(budget);
+    } catch (error) {
+      if (!this.#hub.store.parts.isReadFailure(error)) throw error;
+      this.#failure = { error };
+      this.#wake();
+    }
+    this.reportProgress();
+    budget.units -= RESPONSE_UNITS * (1 + this.#queue.length - queuedBefore);
+  }
+
+  /** Reads history until it has queued a batch, or no watcher can read on. */
+  #readHistory(budget: StepBudget): void {
+    while (this.#reading.size > 0 && this.#batch === null && !this.full) {
+      const watcher = this.#nextReading();
+      const { compactRevision } = this.#hub.store;
+      if (watcher.nextRevision < compactRevision) {
+        this.#cancelAsCompacted(watcher, compactRevision, "");
+      } else if (budget.units > 0) this.#catchUp(watcher, budget);
+      else return this.#hub.backlog.schedule(this);
+    }
   }
 
   /**
-   * Picks unsynced watchers round-robin. It iterates over a copy, because repeatedly taking a
+   * Picks reading watchers round-robin. It iterates over a copy, because repeatedly taking a
    * `Set`'s first element rescans its deleted slots.
    */
-  #nextUnsynced(): Watcher {
+  #nextReading(): Watcher {
     for (;;) {
       const { value, done } = this.#round.next();
-      if (done === true) this.#round = [...this.#unsynced].values();
-      else if (this.#unsynced.has(value)) return value;
+      if (done === true) this.#round = [...this.#reading].values();
+      else if (this.#reading.has(value)) return value;
     }
   }
 
-  /**
-   * Runs one history step for an unsynced watcher, or cancels it if its next revision is compacted.
-   */
-  #catchUp(watcher: Watcher): void {
-    const { store } = this.#hub;
-    if (watcher.nextRevision < store.compactRevision) {
-      return this.#cancelAsCompacted(watcher, store.compactRevision, "");
-    }
-    const events = readHistory(store, watcher);
+  /** Runs one history step for an unsynced watcher. */
+  #catchUp(watcher: Watcher, budget: StepBudget): void {
+    const { store, backlog } = this.#hub;
+    budget.units -= RESPONSE_UNITS;
+    const events = readHistory(store, watcher, budget);
     if (events === "too large") {
       // Why: every client recovers from a compaction by reading the keys again, which it can do in
       // pages.
       return this.#cancelAsCompacted(watcher, watcher.nextRevision + 1, "revision too large");
     }
+    // Safety: some clients resume after the header's revision, so it covers only what was read.
+    if (events.length > 0) this.#batch = this.#send(watcher, watcher.nextRevision - 1, events);
+    if (watcher.nextRevision > store.revision) this.#sync(watcher);
+    else if (watcher.skipsLeft <= 0) {
+      watcher.skipsLeft = FIRST_SKIPS;
+      this.#reading.delete(watcher);
+      backlog.scanFor(watcher);
+    }
+  }
+
+  #sync(watcher: Watcher): void {
+    watcher.skipsLeft = FIRST_SKIPS;
+    this.#reading.delete(watcher);
     this.#unsynced.delete(watcher);
-    if (watcher.nextRevision > store.revision) this.#hub.synced.add(watcher);
-    else this.#unsynced.add(watcher);
-    if (events.length > 0) this.#send(watcher, store.revision, events);
+    this.#hub.synced.add(watcher);
+    // The client's next reconnection would otherwise repeat a long scan, or come too late for it.
+    const { revision, compactRevision } = this.#hub.store;
+    const isStale =
+      watcher.reportedRevision + 1 < Math.max(compactRevision, revision - FIRST_SKIPS);
+    if (watcher.progressNotify && isStale) this.#dueProgress.add(watcher);
+  }
+
+  /** Takes back a watcher that leaves a shared scan. */
+  resume(watcher: Watcher): void {
+    if (watcher.nextRevision > this.#hub.store.revision) this.#sync(watcher);
+    else this.#reading.add(watcher);
+    this.reportProgress();
+    this.#wake();
   }
 
   #cancelAsCompacted(
@@ -325,17 +407,20 @@ export class WatchStream implements WatcherOwner {
     if (this.#compactedIds.size >= WATCHES_PER_STREAM_MAX) this.#compactedIds.clear();
     this.#compactedIds.add(watcher.id);
     // etcd leaves the header's revision at 0 here.
-    this.#push({ ...response(watcher, 0), canceled: true, compactRevision, cancelReason });
+    this.#push({ ...response(watcher.id, 0), canceled: true, compactRevision, cancelReason });
   }
 
-  #send(watcher: Watcher, revision: number, events: readonly Event[]): void {
+  #send(watcher: Watcher, revision: number, events: readonly Event[]): WatchResponse {
     watcher.quiet = false;
-    this.#push(response(watcher, revision, events));
+    watcher.reportedRevision = events[events.length - 1].kv.modRevision;
+    const sent = response(watcher.id, revision, events);
+    this.#push(sent, watcher.fragment);
+    return sent;
   }
 
-  #push(response: WatchResponse): void {
-    this.#queue.push(response);
-    this.#queuedBytes += this.#bytesOf(response);
+  #push(response: WatchResponse, mayFragment = false): void {
+    this.#progressFloor = Math.max(this.#progressFloor, response.revision);
+    this.#queue.push(response, mayFragment);
     this.#wake();
   }
 
@@ -356,9 +441,9 @@ export class WatchStream implements WatcherOwner {
       return;
     }
     watcher.nextRevision = revision + 1;
-    if (events[0].kv.modRevision === revision) return this.#send(watcher, revision, events);
+    if (events[0].kv.modRevision === revision) return void this.#send(watcher, revision, events);
     // A hub that has fallen behind offers several commits at once. They are queued as one response
-    // per revision, because only `takeMerged` may combine revisions.
+    // per revision, because not every consumer accepts several revisions in one response.
     for (let start = 0, end = 1; start < events.length; end++) {
       const { modRevision } = events[start].kv;
       if (events[end]?.kv.modRevision === modRevision) continue;
@@ -371,36 +456,28 @@ export class WatchStream implements WatcherOwner {
   fallBehind(watcher: Watcher): void {
     this.#hub.synced.delete(watcher);
     this.#unsynced.add(watcher);
+    this.#reading.add(watcher);
     this.#wake();
   }
 
   /** Removes all watches and discards the queue. */
   close(): void {
     for (const watcher of this.#watchers.values()) this.#forget(watcher);
-    this.#queue = [];
-    this.#queuedBytes = 0;
+    this.#queue.clear();
+    this.#batch = null;
     this.#hub.forget(this);
   }
 }
 
-/** Whether both responses carry events of the same watcher. */
-function continues(first: WatchResponse, next: WatchResponse | undefined): boolean {
-  return next?.watchId === first.watchId && first.events.length > 0 && next.events.length > 0;
-}
-
-function response(
-  watcher: Pick<Watcher, "id" | "fragment">,
-  revision: number,
-  events = NO_EVENTS,
-): WatchResponse {
+function response(watchId: number, revision: number, events = NO_EVENTS): WatchResponse {
   return {
-    watchId: watcher.id,
+    watchId,
     revision,
     created: false,
     canceled: false,
     compactRevision: 0,
     cancelReason: "",
-    fragment: watcher.fragment,
+    fragment: false,
     events,
   };
 }

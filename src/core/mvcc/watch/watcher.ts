@@ -1,3 +1,4 @@
+import { compareBytes, equalBytes } from "../../../base/bytes.ts";
 import { type WatchCreateRequest, WatchFilter } from "../../../proto/watch.ts";
 import type { Event } from "../results.ts";
 import type { KeyInterval } from "../key_interval.ts";
@@ -13,7 +14,7 @@ export type WatchCancelReason =
 /** A response in a stream's queue. */
 export interface WatchResponse {
   watchId: number;
-  /** The revision for the response's header. */
+  /** The revision for the response's header. With events, it covers none that are still to come. */
   revision: number;
   created: boolean;
   canceled: boolean;
@@ -21,7 +22,7 @@ export interface WatchResponse {
   compactRevision: number;
   /** A {@linkcode WatchCancelReason}, or the text passed to `WatchStream.refuse` or `endWhere`. */
   cancelReason: string;
-  /** Whether the API may split a large response into fragments. */
+  /** Whether the next response has more events of the same revisions. */
   fragment: boolean;
   /** Empty in a progress notification. */
   events: readonly Event[];
@@ -39,7 +40,25 @@ export interface WatcherOwner {
   offer(watcher: Watcher, revision: number, events: readonly Event[]): void;
   /** Makes a watcher unsynced, so that it reads history from its `nextRevision`. */
   fallBehind(watcher: Watcher): void;
+  /** Takes back a watcher that leaves a `HistoryScan`. */
+  resume(watcher: Watcher): void;
 }
+
+/** A revision in which a `HistoryScan` has found a watcher's records, and where they are. */
+export interface FoundRevision {
+  readonly revision: number;
+  readonly firstSub: number;
+  lastSub: number;
+}
+
+/** All revisions with events for a watcher, from its `nextRevision` to `before`. */
+export interface FoundHistory {
+  readonly revisions: FoundRevision[];
+  readonly before: number;
+}
+
+/** The records of other keys that a watcher reads alone, before it needs a shared scan. */
+export const FIRST_SKIPS = 256;
 
 /** One watch on a stream. */
 export class Watcher {
@@ -56,6 +75,12 @@ export class Watcher {
   readonly fragment: boolean;
   /** All matching events before this revision have been queued. */
   nextRevision: number;
+  /** The revision after which the client would resume, given the responses queued so far. */
+  reportedRevision: number;
+  /** The result of a shared scan, until its events have been read. */
+  found: FoundHistory | null = null;
+  /** The records of other keys that it may still read alone. Each event allows some more. */
+  skipsLeft: number = FIRST_SKIPS;
   /** Whether no event was sent since the last progress tick. */
   quiet = true;
   /**
@@ -85,11 +110,20 @@ export class Watcher {
     this.progressNotify = request.progressNotify;
     this.fragment = request.fragment;
     this.nextRevision = nextRevision;
+    this.reportedRevision = nextRevision - 1;
   }
 
   /** The size of its key and range end. */
   get keyBytes(): number {
     return this.key.length + (this.interval?.end?.length ?? 0);
+  }
+
+  /** Whether it watches a key. */
+  covers(key: Uint8Array): boolean {
+    const { interval } = this;
+    if (interval === null) return equalBytes(key, this.key);
+    return compareBytes(key, interval.start) >= 0 &&
+      (interval.end === null || compareBytes(key, interval.end) < 0);
   }
 
   /** Whether the filters allow a delete (`tombstone`) or a put. */

@@ -55,7 +55,6 @@ export class QueueTask implements DeclaredTask {
       for (let response = stream.take(); response !== null; response = stream.take()) {
         for (const event of response.events) this.#note(event, clock.wallMs());
       }
-      if (stream.ready) clock.after(0, takeEvents);
       onChange();
     };
     const ranges = [items.range, { prefix: retry }, { prefix: claims }];
