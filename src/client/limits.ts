@@ -55,13 +55,6 @@ export const FRAME_BYTES = 262_144;
 export const RESPONSE_BYTES_MAX = 1_073_741_824;
 /** The flow-control window of a stream: bytes that the server may send ahead of the consumer. */
 export const CREDIT_BYTES = 262_144;
-/**
- * For large messages, such as a replay of history, a stream's flow-control window grows to hold
- * this many messages. The server can then encode one message while the client decodes another.
- */
-export const CREDIT_MESSAGES = 32;
-/** The largest size to which a stream's flow-control window grows. */
-export const CREDIT_BYTES_MAX = 1_048_576;
 /** The flow-control window of a snapshot. A small window would cost a round trip per message. */
 export const SNAPSHOT_CREDIT_BYTES = 8_388_608;
 /** The default number of keys per request of `entries`. */

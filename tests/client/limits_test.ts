@@ -1,11 +1,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { MultiplexServer } from "../../src/api/websocket/multiplex_server.ts";
 import { connect, FetchTransport, KvorumError } from "../../src/client/mod.ts";
-import { CREDIT_BYTES, CREDIT_BYTES_MAX } from "../../src/client/limits.ts";
-import { ServerStream } from "../../src/client/transport/server_stream.ts";
-import { ByteWriter } from "../../src/base/byte_writer.ts";
-import { create, encode } from "../../src/proto/codec.ts";
-import { WATCH, WatchResponse } from "../../src/proto/watch.ts";
+import { CREDIT_BYTES } from "../../src/client/limits.ts";
 import { decodeRequests } from "../../src/proto/multiplex/frame.ts";
 import type { Channel } from "../../src/net/channel/channel.ts";
 import { LocalMember } from "../support/local_member.ts";
@@ -184,26 +180,8 @@ Deno.test("Watch bounds its buffer when its consumer stops during a long history
   // The server sends large messages in slices, which need timers to run.
   await new Promise((resolve) => setTimeout(resolve, 500));
   // One response is being consumed, and the last may exceed the window.
-  assert(receivedBytes < CREDIT_BYTES_MAX + 2 * value.length, `${receivedBytes} bytes came`);
+  assert(receivedBytes < CREDIT_BYTES + 2 * value.length, `${receivedBytes} bytes came`);
   for (let i = 3; i <= 21; i++) assertEquals((await batches.next()).value.revision, i);
-});
-
-Deno.test("ServerStream receives most of a widened window in every round trip", async () => {
-  const body = new ByteWriter();
-  encode(WatchResponse, create(WatchResponse, { cancelReason: "x".repeat(34_000) }), body);
-  let creditBytes = CREDIT_BYTES;
-  const stream = new ServerStream(1, WATCH.Watch, undefined, (write) => {
-    const frame = new ByteWriter();
-    write(frame);
-    for (const { bytes } of decodeRequests(frame.view())) creditBytes += bytes;
-  });
-  for (let trip = 0; trip < 10; trip++) {
-    let count = 0;
-    for (; creditBytes > 0; creditBytes -= body.length, count++) stream.push(body.view());
-    while (count-- > 0) await stream.next();
-    assert(creditBytes > CREDIT_BYTES_MAX * 7 / 8, `${creditBytes} bytes of credit`);
-    assert(creditBytes <= CREDIT_BYTES_MAX);
-  }
 });
 
 Deno.test("a closed Watch ends without an error if its client closes next", async () => {

@@ -17,13 +17,13 @@ import {
   writeMessageHead,
   writeResponseHead,
 } from "../../proto/multiplex/frame.ts";
-import { AUTHENTICATE, PROTOCOL_VERSION } from "../../proto/multiplex/numbers.ts";
+import { AUTHENTICATE, PROTOCOL_VERSION, SNAPSHOT } from "../../proto/multiplex/numbers.ts";
 import {
   decodeClientHello,
   type ServerHello,
   writeServerHello,
 } from "../../proto/multiplex/hello.ts";
-import { FrameAssembler } from "../../proto/multiplex/parts.ts";
+import { FrameAssembler, isPong } from "../../proto/multiplex/parts.ts";
 import type { AuthenticateRequest, AuthenticateResponse } from "../../proto/auth.ts";
 import { Login } from "../../proto/login.ts";
 import type { CallContext } from "../call_context.ts";
@@ -32,7 +32,7 @@ import { reported, rpcError } from "../errors.ts";
 import { FrameOutput } from "./frame_output.ts";
 import type { MultiplexLimits } from "./limits.ts";
 import type { Reading } from "../../proto/codec.ts";
-import { decodeRequest, type MultiplexMethods } from "./served_methods.ts";
+import { decodeRequest, type HeldRequests, type MultiplexMethods } from "./served_methods.ts";
 import { ServedStream } from "./served_stream.ts";
 
 /** Messages that may arrive on a stream while its caller is being authenticated. */
@@ -61,6 +61,8 @@ export interface SavedConnection {
   readonly caller: number;
   readonly token: string;
   readonly streamIds: readonly number[];
+  /** Whether its streams keep to a window. Releases before 0.10.0 do not save this. */
+  readonly hasWindow?: boolean;
 }
 
 /** One client's connection. The responses of one turn are sent in one frame. */
@@ -98,6 +100,8 @@ export class Connection {
   #callBytes = 0;
   /** The bytes of the messages in `#opening`. */
   #earlyBytes = 0;
+  /** Shared by the streams, for the requests that wait until their responses are read. */
+  readonly #heldRequests: HeldRequests;
   readonly #reading: Reading = { hasUnknown: false };
 
   /** @param caller The login that applies until the client logs in. */
@@ -109,6 +113,7 @@ export class Connection {
     this.#channel = channel;
     this.#assembler = new FrameAssembler(host.limits.frameBytesMax);
     this.#unread = new BudgetShare(host.unread);
+    this.#heldRequests = { bytesLeft: host.limits.callBytesMax };
     this.#lastReceivedMs = host.clock.nowMs();
     this.#output = new FrameOutput(
       channel,
@@ -141,6 +146,7 @@ export class Connection {
       caller: this.#token === "" ? this.#caller : Login.Anonymous,
       token: this.#token,
       streamIds: [...this.#streams.keys(), ...this.#opening.keys(), ...this.#repeatable],
+      hasWindow: this.#output.hasWindow,
     };
   }
 
@@ -148,7 +154,8 @@ export class Connection {
    * Continues a saved connection. Its streams end with a retryable error, so the client reopens
    * them.
    */
-  resume({ client, caller, token, streamIds }: SavedConnection): void {
+  resume({ client, caller, token, streamIds, hasWindow }: SavedConnection): void {
+    if (hasWindow === true) this.#output.useWindow();
     this.#client = client;
     this.#hasSentHello = true;
     this.#caller = caller;
@@ -203,6 +210,7 @@ export class Connection {
         return this.close(ChannelCode.Unavailable, reason);
       }
       if (frame === null) return;
+      if (isPong(message, frame)) this.#output.onEcho();
       if (this.#client === null) this.#onClientHello(frame);
       else if (!this.#hasSentHello) {
         throw new MalformedBytesError("Request sent before the server's hello");
@@ -215,12 +223,13 @@ export class Connection {
 
   #onClientHello(frame: Uint8Array): void {
     if (frame.length === 0) return;
-    const { version, client } = decodeClientHello(frame);
+    const { version, client, echoesExactly } = decodeClientHello(frame);
     if (version !== PROTOCOL_VERSION) {
       const reason = `protocol version ${version} is unsupported; use ${PROTOCOL_VERSION}`;
       return this.close(ChannelCode.WrongVersion, reason);
     }
     this.#client = client;
+    if (echoesExactly === true) this.#output.useWindow();
     const ready = this.#host.untilReady();
     if (ready === null) return this.#sendHello();
     // A client with other endpoints times out and tries the next.
@@ -426,7 +435,7 @@ export class Connection {
       // Fail the whole stream here; the watch service would fail each watch instead, as etcd does.
       const context = { caller, remote: this.#remote, requireLeader };
       this.#host.logins.requireAuthenticated(context, rpc.name);
-      const opened = served.open(body, context);
+      const opened = served.open(body, context, this.#heldRequests);
       stream = new ServedStream(opened, creditBytes);
     } catch (thrown) {
       return this.#refuse(id, thrown, rpc.name);
@@ -434,7 +443,10 @@ export class Connection {
     this.#streams.set(id, stream);
     // Not awaited: it never rejects, and ends with the connection at the latest.
     stream.run({
-      message: (response) => this.#output.send(id, writeMessageHead, rpc.response, response),
+      // A snapshot fills the link on purpose. The window would cost it a round trip per message.
+      message: rpc.number === SNAPSHOT
+        ? (response) => this.#output.send(id, writeMessageHead, rpc.response, response)
+        : (response) => this.#output.sendPaced(id, rpc.response, response),
       ended: (failure) => {
         if (!this.#streams.delete(id)) return;
         if (failure === null) this.#output.write((writer) => writeEnd(id, writer));

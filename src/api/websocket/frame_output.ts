@@ -9,11 +9,18 @@ import type { SliceScheduler } from "../../base/slice_scheduler.ts";
 import { encode } from "../../proto/codec.ts";
 import { MessagePieces } from "../../proto/message_pieces.ts";
 import type { Channel } from "../../net/channel/channel.ts";
-import { writeEnd, writePartHead } from "../../proto/multiplex/frame.ts";
-import { beginFrame, hasItems, sendFrame } from "../../proto/multiplex/parts.ts";
+import { writeEnd, writeMessageHead, writePartHead } from "../../proto/multiplex/frame.ts";
+import {
+  beginFrame,
+  FrameAssembler,
+  hasItems,
+  PING,
+  sendFrame,
+} from "../../proto/multiplex/parts.ts";
 import { MORE } from "../../proto/multiplex/numbers.ts";
 import type { MessageSchema } from "../../proto/schema.ts";
 import { rpcError } from "../errors.ts";
+import { ECHO_BYTES, StreamWindow, WINDOW_BYTES } from "./stream_window.ts";
 
 /**
  * Responses are flushed at about this size, without waiting for the end of the event loop turn. The
@@ -26,6 +33,8 @@ const KEPT_BYTES = 65_536;
 const BUFFERED_BYTES_MAX = 1_048_576;
 /** The largest message that is still sent at once under backpressure. */
 const TINY_BYTES_MAX = 1_024;
+/** A larger message of a stream goes in parts, so that it cannot exceed the window by much. */
+const PACED_WHOLE_BYTES_MAX = WINDOW_BYTES / 2;
 /** The polling interval under backpressure, because channels have no drain event. */
 const BUFFER_CHECK_MS = 5;
 
@@ -46,6 +55,8 @@ export class FrameOutput {
   readonly #large = new Set<number>();
   /** Resolves when the most recently queued part is written. */
   #lastPart: Promise<void> = Promise.resolve();
+  /** Null unless the client echoes exactly, which those before 0.10.0 do not promise. */
+  #window: StreamWindow | null = null;
 
   /** @param onStuck Called when the client has stopped reading and must be disconnected. */
   constructor(
@@ -59,6 +70,21 @@ export class FrameOutput {
     this.#unsentBytesMax = unsentBytesMax;
     this.#onStuck = onStuck;
     beginFrame(this.#writer);
+  }
+
+  /** Whether {@linkcode FrameOutput.sendPaced} keeps to a window. */
+  get hasWindow(): boolean {
+    return this.#window !== null;
+  }
+
+  /** Starts to bound the stream messages in flight. */
+  useWindow(): void {
+    this.#window = new StreamWindow();
+  }
+
+  /** Handles the client's response to an echo request. */
+  onEcho(): void {
+    this.#window?.noteEcho();
   }
 
   /** Appends to the current frame. */
@@ -84,17 +110,49 @@ export class FrameOutput {
     schema: MessageSchema<object>,
     message: object,
   ): number | Promise<number> {
+    return this.#sendAtOnce(id, writeHead, schema, message, WHOLE_MESSAGE_BYTES_MAX) ??
+      this.#sendLarge(id, writeHead, schema, message, null);
+  }
+
+  /** Like `send`, for a stream's message, which waits for the connection's window. */
+  sendPaced(id: number, schema: MessageSchema<object>, message: object): number | Promise<number> {
+    const window = this.#window;
+    if (window === null) return this.send(id, writeMessageHead, schema, message);
+    if (!window.isOpen && !this.#isClosed) {
+      const isTiny = isWithin(TINY_BYTES_MAX, schema, message);
+      return whenOpen(window, id, isTiny, () => this.sendPaced(id, schema, message));
+    }
+    const sent = this.#sendAtOnce(id, writeMessageHead, schema, message, PACED_WHOLE_BYTES_MAX);
+    if (sent === null) return this.#sendLarge(id, writeMessageHead, schema, message, window);
+    this.#count(window, sent);
+    return sent;
+  }
+
+  #count(window: StreamWindow, byteLength: number): void {
+    if (!window.noteSent(byteLength)) return;
+    this.flush();
+    if (this.#isClosed) return;
+    window.noteEchoRequest(true);
+    this.#channel.send(PING);
+  }
+
+  /** Sends a message whole and returns its length, or returns null if it must go in parts. */
+  #sendAtOnce(
+    id: number,
+    writeHead: WriteHead,
+    schema: MessageSchema<object>,
+    message: object,
+    wholeBytesMax: number,
+  ): number | null {
     if (this.#isClosed) return 0;
     const isBehind = this.#channel.bufferedBytes > BUFFERED_BYTES_MAX;
     const smallBytesMax = isBehind ? TINY_BYTES_MAX : SMALL_RESPONSE_BYTES_MAX;
     const small = this.#sendWhole(id, writeHead, schema, message, smallBytesMax);
     if (small !== null) return small;
-    if (!isBehind && this.#slices.mayWrite) {
-      const whole = this.#sendWhole(id, writeHead, schema, message, WHOLE_MESSAGE_BYTES_MAX);
-      this.#slices.noteWritten(whole ?? WHOLE_MESSAGE_BYTES_MAX);
-      if (whole !== null) return whole;
-    }
-    return this.#sendLarge(id, writeHead, schema, message);
+    if (isBehind || !this.#slices.mayWrite) return null;
+    const whole = this.#sendWhole(id, writeHead, schema, message, wholeBytesMax);
+    this.#slices.noteWritten(whole ?? wholeBytesMax);
+    return whole;
   }
 
   /** Sends a message at once and returns its length, or returns null if it exceeds `bytesMax`. */
@@ -133,6 +191,7 @@ export class FrameOutput {
     writeHead: WriteHead,
     schema: MessageSchema<object>,
     message: object,
+    window: StreamWindow | null,
   ): Promise<number> {
     const pieces = new MessagePieces(schema, message);
     const signal = {
@@ -144,25 +203,37 @@ export class FrameOutput {
     try {
       const byteLength = await this.#slices.run(() => pieces.measure(), signal);
       let isFirst = true;
-      const writePart = async () => {
-        await this.#waitForDrain();
-        const piece = await this.#slices.run(() => pieces.next(), signal);
+      const writePart = (part: Uint8Array, isLast: boolean) => {
         this.write((writer) => {
           writePartHead(id, writer);
-          const start = writer.beginPart(piece.length);
-          writer.byte(pieces.isOver ? 0 : MORE);
+          const start = writer.beginPart(part.length);
+          writer.byte(isLast ? 0 : MORE);
           if (isFirst) {
             writeHead(id, writer);
             writer.varint(byteLength);
           }
-          writer.raw(piece);
-          writer.endPart(start, piece.length);
+          writer.raw(part);
+          writer.endPart(start, part.length);
         });
         isFirst = false;
+        if (window !== null) this.#count(window, part.length);
       };
-      // One part at a time per connection: otherwise all waiting messages would refill the buffer
+      const writePiece = async () => {
+        await this.#waitForDrain();
+        const piece = await this.#slices.run(() => pieces.next(), signal);
+        if (window === null) return writePart(piece, pieces.isOver);
+        let start = 0;
+        do {
+          const part = piece.subarray(start, start += ECHO_BYTES);
+          const isLast = pieces.isOver && start >= piece.length;
+          signal.throwIfAborted();
+          if (window.isOpen) writePart(part, isLast);
+          else await whenOpen(window, id, false, () => writePart(part, isLast));
+        } while (start < piece.length);
+      };
+      // One piece at a time per connection: otherwise all waiting messages would refill the buffer
       // at once.
-      while (!pieces.isOver) await (this.#lastPart = this.#lastPart.then(writePart, writePart));
+      while (!pieces.isOver) await (this.#lastPart = this.#lastPart.then(writePiece, writePiece));
       return byteLength;
     } finally {
       this.#large.delete(id);
@@ -183,8 +254,9 @@ export class FrameOutput {
     }
   }
 
-  /** Stops sending the large message of a cancelled call or stream. */
+  /** Stops sending the large or waiting message of a cancelled call or stream. */
   cancel(id: number): void {
+    this.#window?.cancel(id);
     if (this.#large.delete(id)) this.write((writer) => writeEnd(id, writer));
   }
 
@@ -213,7 +285,10 @@ export class FrameOutput {
       beginFrame(this.#writer);
       return this.#onStuck();
     }
-    sendFrame(this.#writer, false, (message) => this.#channel.send(message));
+    sendFrame(this.#writer, false, (message) => {
+      if (FrameAssembler.requestsEcho(message)) this.#window?.noteEchoRequest(false);
+      this.#channel.send(message);
+    });
     if (this.#writer.length > KEPT_BYTES) this.#writer = new ByteWriter(1_024);
     beginFrame(this.#writer);
   }
@@ -222,5 +297,40 @@ export class FrameOutput {
   close(): void {
     this.#isClosed = true;
     this.#large.clear();
+    this.#window?.close();
+  }
+}
+
+/** Calls `send` once the window is open. Rejects if the stream is cancelled first. */
+function whenOpen<T>(
+  window: StreamWindow,
+  id: number,
+  isTiny: boolean,
+  send: () => T | Promise<T>,
+): Promise<T> {
+  return new Promise((resolve, reject) => {
+    window.hold(id, isTiny, {
+      send() {
+        try {
+          resolve(send());
+        } catch (error) {
+          reject(error);
+        }
+      },
+      drop: () => reject(rpcError("canceled")),
+    });
+  });
+}
+
+/** Whether a message's encoding has at most `bytesMax` bytes. It encodes no more than that. */
+function isWithin(bytesMax: number, schema: MessageSchema<object>, message: object): boolean {
+  const writer = new ByteWriter(bytesMax);
+  writer.bytesMax = bytesMax;
+  try {
+    encode(schema, message, writer);
+    return true;
+  } catch (error) {
+    if (error instanceof FullWriterError) return false;
+    throw error;
   }
 }

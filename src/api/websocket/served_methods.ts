@@ -2,9 +2,9 @@
 import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
 import type { Rpc } from "../../proto/rpc.ts";
 import type { CallContext } from "../call_context.ts";
-import { sendResponses, type Served, type ServedAs } from "../contract.ts";
+import { type BidiStream, sendResponses, type Served, type ServedAs } from "../contract.ts";
 import { requestDecoder } from "../decode_request.ts";
-import { rpcError } from "../errors.ts";
+import { rpcError, toRpcError } from "../errors.ts";
 
 /** An open stream of either shape. */
 export interface OpenedStream {
@@ -24,6 +24,14 @@ export interface OpenedStream {
   cancel(): void;
 }
 
+/** The memory of one connection for requests that wait because their stream is full. */
+export interface HeldRequests {
+  bytesLeft: number;
+}
+
+/** The memory that a held request takes beside its bytes. */
+const HELD_REQUEST_BYTES = 256;
+
 /** A call that this protocol carries as a stream. */
 interface ServedStreams {
   readonly rpc: Rpc;
@@ -31,7 +39,7 @@ interface ServedStreams {
    * Opens a stream with its first message.
    * @throws {RpcError}
    */
-  open(body: Uint8Array, context: CallContext): OpenedStream;
+  open(body: Uint8Array, context: CallContext, held: HeldRequests): OpenedStream;
 }
 
 /** The methods by number. */
@@ -86,7 +94,7 @@ function openerOfServerStream({ rpc, serve }: ServedAs<"serverStream">): ServedS
 function openerOfBidiStream({ rpc, serve }: ServedAs<"bidiStream">): ServedStreams {
   return {
     rpc,
-    open(body, context) {
+    open(body, context, held) {
       const request = decodeRequest(rpc.request, body);
       const stream = serve(context);
       stream.send(request);
@@ -95,17 +103,43 @@ function openerOfBidiStream({ rpc, serve }: ServedAs<"bidiStream">): ServedStrea
           await sendResponses(stream, send);
           if (stream.failure !== null) throw stream.failure;
         },
-        receive(further) {
-          if (stream.full) {
-            throw new RpcError(
-              GrpcCode.RESOURCE_EXHAUSTED,
-              "kvorum: too many unread responses on this stream",
-            );
-          }
-          stream.send(decodeRequest(rpc.request, further));
-        },
+        receive: receiverOf(rpc, stream, held),
         cancel: () => stream.end(),
       };
     },
+  };
+}
+
+/**
+ * Passes further requests to a stream. The connection cannot stop reading for one stream, so the
+ * requests of a full stream wait here, in order, until its client has read some responses.
+ */
+function receiverOf(
+  rpc: Rpc,
+  stream: BidiStream<object, object>,
+  held: HeldRequests,
+): (body: Uint8Array) => void {
+  const waiting: Uint8Array[] = [];
+  const sendWaiting = async () => {
+    while (waiting.length > 0) {
+      if (stream.full && !stream.ended) await stream.drained();
+      const body = waiting.shift()!;
+      held.bytesLeft += HELD_REQUEST_BYTES + body.length;
+      try {
+        if (!stream.ended) stream.send(decodeRequest(rpc.request, body));
+      } catch (error) {
+        stream.end(toRpcError(error));
+      }
+    }
+  };
+  return (body) => {
+    if (waiting.length === 0 && !stream.full) return stream.send(decodeRequest(rpc.request, body));
+    if (held.bytesLeft < HELD_REQUEST_BYTES + body.length) {
+      const message = "kvorum: too many unread responses on this stream";
+      throw new RpcError(GrpcCode.RESOURCE_EXHAUSTED, message);
+    }
+    held.bytesLeft -= HELD_REQUEST_BYTES + body.length;
+    // Not awaited: it never rejects, and ends with the stream at the latest.
+    if (waiting.push(body.slice()) === 1) sendWaiting();
   };
 }

@@ -9,12 +9,7 @@ import {
 } from "../../proto/multiplex/frame.ts";
 import type { Rpc } from "../../proto/rpc.ts";
 import type { KvorumError } from "../errors.ts";
-import {
-  CREDIT_BYTES,
-  CREDIT_BYTES_MAX,
-  CREDIT_MESSAGES,
-  SNAPSHOT_CREDIT_BYTES,
-} from "../limits.ts";
+import { CREDIT_BYTES, SNAPSHOT_CREDIT_BYTES } from "../limits.ts";
 import type { ClientStream } from "./transport.ts";
 
 /** Calls `write` with the current connection's frame, or does nothing if there is no connection. */
@@ -39,8 +34,8 @@ export class ServerStream<Q extends object, A extends object> implements ClientS
   /** Whether the stream has been opened at the server. */
   wasSent = false;
   #messages: (readonly [message: A, byteLength: number])[] = [];
-  /** The credit granted to the server so far, minus the bytes that the consumer has read. */
-  #unusedBytes: number;
+  /** The bytes that the consumer has read since credit was last returned. */
+  #readBytes = 0;
   /** Whether the stream has ended. */
   isOver = false;
   #failure: KvorumError | null = null;
@@ -54,7 +49,6 @@ export class ServerStream<Q extends object, A extends object> implements ClientS
     this.#send = send;
     this.isBackup = method.name.endsWith("/Snapshot");
     this.#creditBytes = this.isBackup ? SNAPSHOT_CREDIT_BYTES : CREDIT_BYTES;
-    this.#unusedBytes = this.#creditBytes;
   }
 
   next(): Promise<A | null> {
@@ -65,15 +59,11 @@ export class ServerStream<Q extends object, A extends object> implements ClientS
     return new Promise((resolve) => this.#deliver = resolve);
   }
 
-  /** Counts a message as read, and refills the window in steps of half its initial size. */
+  /** Counts a message as read, and returns credit in steps of half the window. */
   #read(message: A, byteLength: number): A {
-    this.#unusedBytes -= byteLength;
-    const wideBytes = Math.min(CREDIT_MESSAGES * byteLength, CREDIT_BYTES_MAX);
-    const windowBytes = Math.max(this.#creditBytes, wideBytes);
-    const bytes = windowBytes - this.#unusedBytes;
-    // Why: waiting for half of a widened window would halve the bytes per round trip.
+    const bytes = this.#readBytes += byteLength;
     if (!this.isOver && bytes >= this.#creditBytes / 2) {
-      this.#unusedBytes = windowBytes;
+      this.#readBytes = 0;
       this.#send((writer) => writeCredit(this.#id, bytes, writer));
     }
     return message;

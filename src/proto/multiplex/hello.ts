@@ -2,13 +2,15 @@
 import type { ByteWriter } from "../../base/byte_writer.ts";
 import type { ClusterId, MemberId } from "../../base/ids.ts";
 import { WireReader } from "../wire_reader.ts";
-import { HAS_TEXT_PING, MAGIC, READS_AGE } from "./numbers.ts";
+import { ECHOES_EXACTLY, HAS_TEXT_PING, MAGIC, READS_AGE } from "./numbers.ts";
 
 /** The client's first frame. */
 export interface ClientHello {
   readonly version: number;
   /** The client's random ID. Together with a sequence number it identifies a write. */
   readonly client: bigint;
+  /** Whether its empty frames tell the server how much it has received. */
+  readonly echoesExactly?: boolean;
 }
 
 /** The limits that a client must observe. */
@@ -43,10 +45,11 @@ export function writeClientHello(hello: ClientHello, writer: ByteWriter): void {
   writer.uint32(MAGIC);
   writer.byte(hello.version);
   writer.uint64(hello.client);
+  if (hello.echoesExactly) writer.byte(ECHOES_EXACTLY);
 }
 
 /**
- * Reads a client's hello.
+ * Reads a client's hello. Bytes after the known ones are for later versions.
  * @throws {MalformedBytesError}
  */
 export function decodeClientHello(frame: Uint8Array): ClientHello {
@@ -54,7 +57,8 @@ export function decodeClientHello(frame: Uint8Array): ClientHello {
   const head = readHead(reader, 13);
   const client = head.getBigUint64(5, true);
   if (client === 0n) throw reader.malformed("the hello has client ID 0");
-  return { version: head.getUint8(4), client };
+  const echoesExactly = reader.hasMore && reader.byte() === ECHOES_EXACTLY;
+  return { version: head.getUint8(4), client, ...(echoesExactly && { echoesExactly }) };
 }
 
 /** Appends a server's hello. */

@@ -12,9 +12,13 @@ export const MAGIC = 0x4d52564b;
 export const HAS_TEXT_PING = 1;
 /** The optional byte after that one: the server accepts `HAS_AGE`. */
 export const READS_AGE = 1;
+/** The optional byte after a client's ID: it responds to each echo request with one empty frame. */
+export const ECHOES_EXACTLY = 1;
 
 /** The method number of Authenticate, which sets a connection's login. */
 export const AUTHENTICATE = 73;
+/** The method number of Snapshot, which has a flow control of its own. */
+export const SNAPSHOT = 47;
 /** The method numbers for the entries of a Deno KV database, which no namespace can contain. */
 export const DATABASE_READ = 102;
 export const DATABASE_WRITE = 103;

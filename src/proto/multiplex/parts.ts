@@ -22,6 +22,11 @@ export const PING: Uint8Array = Uint8Array.of(ECHO);
 /** An empty message. */
 export const PONG: Uint8Array = Uint8Array.of(0);
 
+/** Whether a message, which has completed `frame`, is a {@linkcode PONG}. */
+export function isPong(message: Uint8Array, frame: Uint8Array): boolean {
+  return frame.length === 0 && message[0] === 0;
+}
+
 /** Begins a frame in a writer: its first byte becomes the flags. */
 export function beginFrame(writer: ByteWriter): void {
   writer.reset();

@@ -7,9 +7,6 @@ import { KvorumError, OutcomeUnknownError } from "../../../src/client/errors.ts"
 import { TokenRejectedError } from "../../../src/client/transport/login.ts";
 import {
   CHECK_MS,
-  CREDIT_BYTES,
-  CREDIT_BYTES_MAX,
-  CREDIT_MESSAGES,
   FAILOVER_INTERVAL_MS,
   IDLE_PING_MS,
   PING_MS,
@@ -23,7 +20,7 @@ import type {
 } from "../../../src/client/transport/transport.ts";
 import { create } from "../../../src/proto/codec.ts";
 import { KV, RangeRequest } from "../../../src/proto/kv.ts";
-import type { Relayed } from "../../../src/proto/multiplex/frame.ts";
+import type { Relayed, ServerItem } from "../../../src/proto/multiplex/frame.ts";
 import { decodeRequests, decodeResponses } from "../../../src/proto/multiplex/frame.ts";
 import { decodeServerHello, type ServerHello } from "../../../src/proto/multiplex/hello.ts";
 import { FrameAssembler } from "../../../src/proto/multiplex/parts.ts";
@@ -311,14 +308,14 @@ class ClientChannel implements Channel {
   readonly #observer: ClientObserver;
   readonly #sent = new FrameAssembler(FRAME_BYTES_MAX);
   readonly #incoming = new FrameAssembler(FRAME_BYTES_MAX);
+  /** Reassembles the messages that arrive in parts, by stream. */
+  readonly #parts = new Map<number, FrameAssembler>();
   #hello: ServerHello | null = null;
   /** Calls in flight, by ID. */
   readonly #inFlight = new Map<number, { readonly method: number; readonly bytes: number }>();
   #inFlightBytes = 0;
   /** Open streams, with the received bytes not yet returned as credit. */
   readonly #streams = new Map<number, number>();
-  /** By stream: how far its largest message allows the client to widen the window. */
-  readonly #widenings = new Map<number, number>();
   #hasSentFirstFrame = false;
   #hasCalled = false;
   /** Time of the last message from the server. */
@@ -377,7 +374,7 @@ class ClientChannel implements Channel {
       this.#hello = decodeServerHello(frame);
       return;
     }
-    for (const item of decodeResponses(frame)) {
+    for (const item of decodeResponses(frame).flatMap((item) => this.#whole(item))) {
       const { id, type } = item;
       const pending = this.#inFlight.get(id);
       this.#inFlightBytes -= pending?.bytes ?? 0;
@@ -389,16 +386,21 @@ class ClientChannel implements Channel {
         // Only streams count: the caller of a unary call may have stopped waiting.
         if (this.#streams.has(id)) this.#refused(item);
       }
-      // A multi-part response ends with its last part.
-      if (type === "part") continue;
       this.#inFlight.delete(id);
       const waiting = this.#streams.get(id);
       if (type === "message" && waiting !== undefined) {
         this.#streams.set(id, waiting + item.body.length);
-        const wideBytes = Math.min(CREDIT_MESSAGES * item.body.length, CREDIT_BYTES_MAX);
-        this.#widenings.set(id, Math.max(this.#widenings.get(id) ?? 0, wideBytes - CREDIT_BYTES));
       } else this.#streams.delete(id);
     }
+  }
+
+  /** The items that a received one completes. */
+  #whole(item: ServerItem): ServerItem[] {
+    if (item.type !== "part") return [item];
+    const parts = this.#parts.get(item.id) ?? new FrameAssembler(FRAME_BYTES_MAX);
+    this.#parts.set(item.id, parts);
+    const frame = parts.take(item.body);
+    return frame === null ? [] : decodeResponses(frame);
   }
 
   /** Checks that the client leaves an unavailable server, unless it has just failed over. */
@@ -457,8 +459,7 @@ class ClientChannel implements Channel {
         if (size > STREAMS_MAX) this.#report(`has ${size} streams open, more than it uses`);
       } else if (type === "credit") {
         const leftBytes = (this.#streams.get(id) ?? 0) - item.bytes;
-        const widening = this.#widenings.get(id) ?? 0;
-        if (leftBytes < -widening) this.#report(`returns unearned credit on stream ${id}`);
+        if (leftBytes < 0) this.#report(`returns unearned credit on stream ${id}`);
         this.#streams.set(id, leftBytes);
       } else if (!this.#streams.has(id) && !this.#inFlight.has(id)) {
         this.#report(`sends on stream ${id}, which is not open`);

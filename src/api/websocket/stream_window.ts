@@ -1,0 +1,86 @@
+/**
+ * The bytes of stream messages that may be on their way to a client. At 0.8 Mbit/s they take 2.6 s,
+ * which a lease's renewal can afford to wait.
+ */
+export const WINDOW_BYTES = 262_144;
+/** The server requests an echo after this many bytes of stream messages. */
+export const ECHO_BYTES: number = WINDOW_BYTES / 4;
+
+/** A message that waits for the window. */
+export interface WaitingMessage {
+  /** Sends it. */
+  send(): void;
+  /** Called instead of `send` if its stream is cancelled. */
+  drop(): void;
+}
+
+/**
+ * Bounds the bytes that all streams of a connection have in flight, so that the response to a call
+ * never waits long behind them on a slow link. A stream's own credit cannot do that, because the
+ * credits of many streams add up.
+ *
+ * The client responds to each echo request at once, whether or not its program reads the streams.
+ * An unread stream therefore takes nothing from the others.
+ */
+export class StreamWindow {
+  #sentBytes = 0;
+  /** The value of `#sentBytes` at the last echo request for the window. */
+  #markedBytes = 0;
+  #receivedBytes = 0;
+  /** For each echo that is on its way, the bytes that it confirms. */
+  readonly #echoes: number[] = [];
+  /** The waiting messages by stream ID, oldest first. Tiny ones, such as progress, go first. */
+  readonly #tiny = new Map<number, WaitingMessage>();
+  readonly #others = new Map<number, WaitingMessage>();
+
+  /** Whether a message may be sent now. If so, none is waiting. */
+  get isOpen(): boolean {
+    return this.#sentBytes - this.#receivedBytes < WINDOW_BYTES;
+  }
+
+  /** Counts a sent message. Returns whether the caller must now request an echo. */
+  noteSent(byteLength: number): boolean {
+    this.#sentBytes += byteLength;
+    if (this.#sentBytes - this.#markedBytes < ECHO_BYTES) return false;
+    this.#markedBytes = this.#sentBytes;
+    return true;
+  }
+
+  /**
+   * Counts an echo request of any purpose, because the client responds to all in order.
+   * @param isMark Whether it follows all bytes that were passed to `noteSent`.
+   */
+  noteEchoRequest(isMark: boolean): void {
+    this.#echoes.push(isMark ? this.#sentBytes : 0);
+  }
+
+  /** Handles an echo, and sends the messages that then fit. */
+  noteEcho(): void {
+    this.#receivedBytes = Math.max(this.#receivedBytes, this.#echoes.shift() ?? 0);
+    for (const line of [this.#tiny, this.#others]) {
+      for (const [id, message] of line) {
+        if (!this.isOpen) return;
+        line.delete(id);
+        message.send();
+      }
+    }
+  }
+
+  /** Holds a stream's next message until the window opens. */
+  hold(id: number, isTiny: boolean, message: WaitingMessage): void {
+    (isTiny ? this.#tiny : this.#others).set(id, message);
+  }
+
+  /** Drops a stream's waiting message, if it has one. */
+  cancel(id: number): void {
+    for (const line of [this.#tiny, this.#others]) {
+      line.get(id)?.drop();
+      line.delete(id);
+    }
+  }
+
+  /** Drops all waiting messages. */
+  close(): void {
+    for (const id of [...this.#tiny.keys(), ...this.#others.keys()]) this.cancel(id);
+  }
+}
