@@ -28,6 +28,13 @@ export class SplitWatch extends BaseStream implements Watches {
   /** The first side's response to a progress request, held until the other side responds. */
   #progress: { readonly side: Watches; readonly response: WatchResponse } | null = null;
 
+  /** The watches that the client knows to be running, by ID. A side without any reports nothing. */
+  readonly #running = new Map<Watches, Set<number>>();
+  /** The side whose last response was a fragment with more to follow. */
+  #fragmented: Watches | null = null;
+  /** The side that sent the last response. The other goes first, so that neither is starved. */
+  #last: Watches | null = null;
+
   constructor(sides: WatchSides) {
     super();
     this.#sides = sides;
@@ -53,7 +60,7 @@ export class SplitWatch extends BaseStream implements Watches {
     if (this.ended) return;
     const { createRequest } = request;
     if (createRequest === undefined) {
-      this.#progress = null;
+      if (request.progressRequest !== undefined) this.#progress = null;
       for (const side of this.#open) side.send(request);
     } else if (this.#sides.isLocal(createRequest)) {
       (this.#local ??= this.#sides.openLocal()).send(request);
@@ -65,21 +72,52 @@ export class SplitWatch extends BaseStream implements Watches {
     this.wakeUp();
   }
 
+  /**
+   * The sides from which the next response may come. Safety: etcd's Go client discards another
+   * watch's response between two fragments.
+   */
+  get #next(): Watches[] {
+    if (this.#fragmented !== null) return [this.#fragmented];
+    return this.#last === this.#local ? this.#open.reverse() : this.#open;
+  }
+
   take(): WatchResponse | null {
-    for (const side of this.#open) {
+    const progress = this.#progress;
+    if (progress !== null && this.#fragmented === null && !this.#hasOtherWatches(progress.side)) {
+      this.#progress = null;
+      return progress.response;
+    }
+    for (const side of this.#next) {
       for (let response; (response = side.take()) !== null;) {
-        const whole = this.#mergeProgress(side, response);
+        const isReport = response.watchId === -1 && !response.created && !response.canceled;
+        const whole = isReport ? this.#mergeProgress(side, response) : this.#note(side, response);
         if (whole !== null) return whole;
       }
     }
     return null;
   }
 
+  /** Records what a response tells the client about one of its watches. */
+  #note(side: Watches, response: WatchResponse): WatchResponse {
+    const { watchId, created, canceled, fragment } = response;
+    this.#last = side;
+    this.#fragmented = fragment ? side : null;
+    if (canceled) this.#running.get(side)?.delete(watchId);
+    else if (created) {
+      this.#running.set(side, (this.#running.get(side) ?? new Set()).add(watchId));
+      // Safety: a held response says nothing about the history that the new watch has yet to send.
+      if (this.#progress?.side === side) this.#progress = null;
+    }
+    return response;
+  }
+
+  #hasOtherWatches(side: Watches): boolean {
+    return [...this.#running].some(([other, ids]) => other !== side && ids.size > 0);
+  }
+
   /** Merges progress responses: the stream's progress is the lower revision of the two sides. */
   #mergeProgress(side: Watches, response: WatchResponse): WatchResponse | null {
-    const { watchId, created, canceled } = response;
-    const isReport = watchId === -1 && !created && !canceled;
-    if (!isReport || this.#local === null || this.#remote === null) return response;
+    if (!this.#hasOtherWatches(side)) return response;
     const other = this.#progress;
     this.#progress = { side, response };
     if (other === null || other.side === side) return null;
@@ -91,7 +129,7 @@ export class SplitWatch extends BaseStream implements Watches {
     if (this.ended) return Promise.resolve();
     return new Promise((resolve) => {
       this.wake = resolve;
-      for (const side of this.#open) side.readable().then(resolve);
+      for (const side of this.#next) side.readable().then(resolve);
     });
   }
 
