@@ -36,10 +36,17 @@ export class ResponseQueue {
   #queue: Queued[] = [];
   /** The watch whose last response was a fragment with more to follow, or null. */
   #fragmentedId: number | null = null;
+  /** The events that were taken last. An idle consumer may still refer to them. */
+  #lastTaken: readonly Event[] = [];
 
   /** The number of queued responses. */
   get length(): number {
     return this.#queue.length;
+  }
+
+  /** Whether it refers to any events, queued or taken last. */
+  get holdsEvents(): boolean {
+    return this.byteLength > 0 || this.#lastTaken.length > 0;
   }
 
   /** The number of queued events. */
@@ -71,12 +78,12 @@ export class ResponseQueue {
   }
 
   /**
-   * Copies the queued events out of their segments, which compaction can then free. Returns their
-   * number. A larger response than a batch of history is left alone: it fills its segments.
+   * Copies the events that it holds out of their segments, which compaction can then free. Returns
+   * their number. A response larger than a batch of history is left alone: it fills its segments.
    */
   detachEvents(): number {
     let count = 0;
-    for (const { response: { events } } of this.#queue) {
+    for (const events of [this.#lastTaken, ...this.#queue.map(({ response }) => response.events)]) {
       if (events.length > BATCH_REVISIONS_MAX) continue;
       count += events.length;
       for (const { kv, prevKv } of events) {
@@ -84,6 +91,7 @@ export class ResponseQueue {
         if (prevKv instanceof RecordKeyValue) prevKv.detach();
       }
     }
+    this.#lastTaken = [];
     return count;
   }
 
@@ -93,6 +101,8 @@ export class ResponseQueue {
     if (this.#fragmentedId !== null) this.#bringForward(this.#fragmentedId);
     const response = this.#isWhole(sizes) ? this.#shift() : this.#cut(sizes);
     this.#fragmentedId = response.fragment ? response.watchId : null;
+    const { events } = response;
+    if (events.length > 0) this.#lastTaken = events.length > BATCH_REVISIONS_MAX ? [] : events;
     return response;
   }
 
@@ -155,6 +165,7 @@ export class ResponseQueue {
   /** Discards all responses. */
   clear(): void {
     this.#queue = [];
+    this.#lastTaken = [];
     this.byteLength = 0;
   }
 }

@@ -88,7 +88,7 @@ export class WatchStream implements WatcherOwner, WaitingStream {
   #progressRequests: number[] = [];
   /** No progress is reported below this revision, because a client would resume too early. */
   #progressFloor = 0;
-  /** Whether a compaction has passed the queued events. */
+  /** Whether a compaction may remove the segments of the queue's events. */
   #holdsCompacted = false;
   #nextId = 0;
   /** Whether `onReady` has been called since `take` last returned null. */
@@ -268,7 +268,7 @@ export class WatchStream implements WatcherOwner, WaitingStream {
         this.#dueProgress.add(watcher);
       }
     }
-    this.#holdsCompacted = this.#queue.byteLength > 0;
+    this.#holdsCompacted = this.#queue.holdsEvents;
     return this.#holdsCompacted || this.#dueProgress.size > 0;
   }
 
