@@ -67,6 +67,14 @@ export function requireServing(
 }
 
 /**
+ * Whether a backend receives no more commits, so that its watchers must move to another. A member
+ * with a hung disk still knows the leader.
+ */
+export function isCutOff({ leader, isDiskHung }: Pick<Backend, "leader" | "isDiskHung">): boolean {
+  return leader === NO_MEMBER || isDiskHung === true;
+}
+
+/**
  * The context for the later steps of a call. `hasleader` applies only at the start, so that an
  * election does not fail a call in progress. Ref: etcd v3rpc/interceptor.go.
  */

@@ -43,6 +43,8 @@ export interface Backend extends Host {
   readonly clientUrls?: readonly string[];
   readonly term: number;
   readonly isLearner: boolean;
+  /** Whether a storage write hangs, so that the backend applies nothing that others commit. */
+  readonly isDiskHung?: boolean;
   /** Read-only for the services. The object must stay the same when a snapshot is restored. */
   readonly machine: Machine;
   readonly prng: Prng;

@@ -141,3 +141,5 @@ export const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** The used share of a quota or a memory limit from which `kvorum doctor` warns. */
 export const QUOTA_WARNING_SHARE = 0.8;
+/** A storage write that is still pending after this long counts as hung. */
+export const HUNG_FSYNC_MS = 5_000;

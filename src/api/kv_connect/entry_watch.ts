@@ -1,6 +1,6 @@
 import type { Stoppable } from "../../base/clock.ts";
 import { concatBytes } from "../../base/bytes.ts";
-import { NO_MEMBER } from "../../base/ids.ts";
+import { isCutOff } from "../call_context.ts";
 import { entriesPrefix } from "../../core/state_machine/databases/layout.ts";
 import type { WatchStream } from "../../core/mvcc/watch/watch_stream.ts";
 import { create, encodeToBytes } from "../../proto/codec.ts";
@@ -132,7 +132,7 @@ class EntryWatch {
   }
 
   #tick(): void {
-    this.#leaderMissed = this.#options.backend.leader === NO_MEMBER ? this.#leaderMissed + 1 : 0;
+    this.#leaderMissed = isCutOff(this.#options.backend) ? this.#leaderMissed + 1 : 0;
     if (this.#leaderMissed >= LEADER_MISSED_MAX) return this.close();
     this.#isHeartbeatDue = true;
     this.#wake();

@@ -1,5 +1,4 @@
 import type { Stoppable } from "../../base/clock.ts";
-import { NO_MEMBER } from "../../base/ids.ts";
 import {
   REQUEST_BYTES_MAX,
   REQUEST_OVERHEAD_BYTES,
@@ -20,7 +19,7 @@ import type { Backend } from "../../backend/backend.ts";
 import { responseHeader } from "./header.ts";
 import { historyOf } from "./history.ts";
 import type { History } from "../../proto/history.ts";
-import { type CallContext, requireServing } from "../call_context.ts";
+import { type CallContext, isCutOff, requireServing } from "../call_context.ts";
 import { type BidiStream, responsesOf } from "../contract.ts";
 import { create } from "../../proto/codec.ts";
 import { watchLimitOf } from "./watch_limit.ts";
@@ -29,7 +28,7 @@ import { watchLimitOf } from "./watch_limit.ts";
 export interface WatchSource
   extends
     Pick<Backend, "clusterId" | "memberId" | "term" | "leader" | "clock" | "slices">,
-    Partial<Pick<Backend, "lateCommits">> {
+    Partial<Pick<Backend, "lateCommits" | "isDiskHung">> {
   readonly machine: {
     readonly watches: WatchHub;
     readonly auth: KnownRights;
@@ -80,6 +79,7 @@ export class WatchService {
   watch(context: CallContext): WatchCall {
     if (this.#closed) throw rpcError("stopped");
     requireServing(this.#backend, context, { allowLearner: false });
+    if (context.requireLeader && isCutOff(this.#backend)) throw rpcError("no leader");
     const call = new WatchCall(
       this.#backend,
       context,
@@ -333,7 +333,7 @@ export class WatchCall extends BaseStream implements BidiStream<WatchRequest, Wa
   #watchLeader(): void {
     let missed = 0;
     this.#leaderTimer = this.#backend.clock.every(LEADER_CHECK_MS, () => {
-      missed = this.#backend.leader === NO_MEMBER ? missed + 1 : 0;
+      missed = isCutOff(this.#backend) ? missed + 1 : 0;
       if (missed >= LEADER_MISSED_MAX) this.end(rpcError("no leader"));
     });
   }

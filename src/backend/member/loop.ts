@@ -82,6 +82,7 @@ export class Loop {
   #defragmentCount = 0;
   #turnScheduled = false;
   #isWriting = false;
+  #writingSinceMs = 0;
   /** See `MemberOptions.holdStart`. */
   #isHeld: boolean;
   #stopped = false;
@@ -385,9 +386,15 @@ export class Loop {
     this.#onEvent({ type: "leader", ...change });
   }
 
+  /** How long the storage write in progress has taken so far, or 0 if there is none. */
+  get writingMs(): number {
+    return this.#isWriting ? this.#parts.options.clock.nowMs() - this.#writingSinceMs : 0;
+  }
+
   #persist(write: Write): void {
     assert(!this.#isWriting, "Only one storage write may be in progress");
     this.#isWriting = true;
+    this.#writingSinceMs = this.#parts.options.clock.nowMs();
     this.#writeDone = this.#write(write).then(
       () => {
         this.#isWriting = false;

@@ -15,7 +15,7 @@ import {
   type MemberId,
   NO_MEMBER,
 } from "../../base/ids.ts";
-import { REQUEST_BYTES_LIMIT } from "../../base/limits.ts";
+import { HUNG_FSYNC_MS, REQUEST_BYTES_LIMIT } from "../../base/limits.ts";
 import type { Prng } from "../../base/prng.ts";
 import type { SliceScheduler } from "../../base/slice_scheduler.ts";
 import { leaseRenewal, renewedSeconds } from "../../core/state_machine/own_commands.ts";
@@ -375,6 +375,11 @@ export class Member implements Backend, AsyncDisposable {
   get leader(): MemberId {
     // After a failure Raft is no longer driven, so its state is stale.
     return this.#loop.failure === null ? this.#parts.raft.leader : NO_MEMBER;
+  }
+
+  /** Whether a storage write hangs, so that this member applies nothing that others commit. */
+  get isDiskHung(): boolean {
+    return this.#loop.writingMs >= HUNG_FSYNC_MS;
   }
 
   /** Whether this member is a non-voting learner. */

@@ -1,13 +1,11 @@
 /** The health model: which observations are problems, and what the operator should do next. */
 import type { MemoryUse } from "../../../backend/member/maintenance/memory_guard.ts";
 import { formatId, type MemberId, NO_MEMBER } from "../../../base/ids.ts";
-import { QUOTA_WARNING_SHARE } from "../../../base/limits.ts";
+import { HUNG_FSYNC_MS, QUOTA_WARNING_SHARE } from "../../../base/limits.ts";
 import { AlarmType, type HealthProblem } from "../../../proto/maintenance.ts";
 
 /** Ref: etcd server/storage/wal/wal.go warns from the same duration. */
 export const SLOW_FSYNC_MS = 1_000;
-/** A write that is still pending after this long counts as hung. */
-const HUNG_FSYNC_MS = 5_000;
 /**
  * A certificate is reported in the last tenth of its lifetime, and at most this long before its
  * end.
