@@ -71,6 +71,7 @@ const LONG_TESTS: readonly string[] = [
   "core/state_machine/paged/against_memory",
   "dashboard/recorder",
   "dashboard/stories",
+  "endurance/retained_memory",
   "host/cli/delete_in_parts",
   "host/cli/key_file_reader",
   "host/verify/verify_command",

@@ -10,7 +10,7 @@ export async function collectGarbage(): Promise<void> {
     collect = vm.runInNewContext("gc");
   }
   // A `WeakRef` keeps its target until the turn ends, and buffers are freed after their collection.
-  for (let round = 0; round < 3; round++) {
+  for (let round = 0; round < 2; round++) {
     await new Promise((resolve) => setTimeout(resolve));
     collect!();
   }

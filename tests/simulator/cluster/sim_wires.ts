@@ -30,6 +30,8 @@ export interface WireNetwork {
   isOnAgain(id: MemberId): boolean;
   /** The latency of a reliably delivered frame. */
   delayMs(from: MemberId, to: MemberId): number;
+  /** The bandwidth of a link for reliably delivered frames. It is unlimited by default. */
+  bytesPerSecond?(from: MemberId, to: MemberId): number;
   /** Whether a frame occupies a low-bandwidth link until it arrives. */
   isBulky(bytes: Uint8Array): boolean;
   /** Whether a frame may be lost, duplicated or reordered. */
@@ -120,6 +122,8 @@ class WireEnd implements Channel {
   #lastArrivalMs = 0;
   readonly #travelling: (() => void)[] = [];
   #fullUntilMs = 0;
+  /** When the link will have transmitted all bytes sent so far. */
+  #busyUntilMs = 0;
   /** Frames waiting for a cut link to heal. */
   #stalled: (() => void)[] = [];
 
@@ -166,7 +170,7 @@ class WireEnd implements Channel {
     const { network, world } = this.#wires;
     if (!network.isUnreliable(bytes)) {
       const copy = bytes.slice();
-      this.#travel(() => this.#arrive(copy));
+      this.#travel(() => this.#arrive(copy), copy.length);
       if (network.isBulky(bytes)) this.#fullUntilMs = this.#lastArrivalMs;
       return;
     }
@@ -233,12 +237,14 @@ class WireEnd implements Channel {
   }
 
   /** Runs `arrive` at the other end, after everything sent earlier. */
-  #travel(arrive: () => void): void {
+  #travel(arrive: () => void, byteLength = 0): void {
     const { process: { id, clock }, to } = this;
     // A process that crashed in the middle of a turn sends nothing more.
     if (clock.isDead) return;
     const { network, world } = this.#wires;
-    const atMs = Math.max(world.nowMs + network.delayMs(id, to), this.#lastArrivalMs);
+    const transmitMs = 1_000 * byteLength / (network.bytesPerSecond?.(id, to) ?? Infinity);
+    this.#busyUntilMs = Math.max(this.#busyUntilMs, world.nowMs) + transmitMs;
+    const atMs = Math.max(this.#busyUntilMs + network.delayMs(id, to), this.#lastArrivalMs);
     this.#lastArrivalMs = atMs;
     // Rounding can swap two timers for the same instant, so each one takes the oldest frame.
     this.#travelling.push(arrive);
