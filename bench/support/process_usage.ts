@@ -42,3 +42,9 @@ export function segmentsSent(pids: readonly number[]): number {
     .filter(([, pid]) => pids.includes(Number(pid)))
     .reduce((sum, [, , segments]) => sum + Number(segments), 0);
 }
+
+/** The resident set size of a process. */
+export function residentBytes(pid: number): number {
+  const status = Deno.readTextFileSync(`/proc/${pid}/status`);
+  return Number(/^VmRSS:\s+(\d+) kB/m.exec(status)![1]) * 1_024;
+}

@@ -21,7 +21,7 @@ const STORE_BYTES = KEY_COUNT * VALUE.length;
 const ROUNDS = 20;
 /** The heap is compared between two spans of this many rounds, by their lowest values. */
 const SPAN = 3;
-/** Between the spans, ten times the store is written. One segment kept per round would be 5 times. */
+/** Between the spans, ten times the store is written. One kept segment per round exceeds this. */
 const GROWTH_BYTES_MAX = 2 * STORE_BYTES;
 
 /** An open watch. */
