@@ -5,11 +5,7 @@ import type { BidiStream, Served } from "../../api/contract.ts";
 import { rpcError } from "../../api/errors.ts";
 import { LongReads } from "../../api/services/long_reads.ts";
 import { partsOf, requireStreamable } from "../../api/services/range_parts.ts";
-import {
-  type KnownRights,
-  PROGRESS_INTERVAL_MS,
-  WatchCall,
-} from "../../api/services/watch_service.ts";
+import { type KnownRights, WatchCall } from "../../api/services/watch_service.ts";
 import type { ClientTransport, RelayedCall } from "../../client/transport/transport.ts";
 import { rangeResponse } from "../../core/state_machine/kv_response.ts";
 import { checkRangeRequest } from "../../core/mvcc/check_request.ts";
@@ -33,6 +29,13 @@ import type { Copy } from "./copy.ts";
 import { SplitWatch } from "./split_watch.ts";
 import type { Replicator } from "./replicator.ts";
 import { forwardCall, ForwardedStream, forwardServerStream } from "./forwarding.ts";
+
+/**
+ * The interval between progress notifications to idle watchers. It is shorter than a member's,
+ * because a read replica does not learn of the cluster's compactions. A client that moves from it
+ * to the cluster thus resumes at a recent revision.
+ */
+const PROGRESS_INTERVAL_MS = 30_000;
 
 /** The clients of a read replica and their rights. */
 export interface ReadReplicaCallers extends KnownRights {
