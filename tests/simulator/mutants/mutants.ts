@@ -2,6 +2,7 @@ import { AUTH_MUTANTS } from "./auth_mutants.ts";
 import { CLIENT_MUTANTS } from "./client_mutants.ts";
 import { CLOUDFLARE_MUTANTS } from "./cloudflare_mutants.ts";
 import { EMBEDDED_MUTANTS } from "./embedded_mutants.ts";
+import { ENDURANCE_MUTANTS } from "./endurance_mutants.ts";
 import { GUARD_MUTANTS } from "./guard_mutants.ts";
 import { JOB_MUTANTS } from "./job_mutants.ts";
 import { LOCK_MUTANTS } from "./lock_mutants.ts";
@@ -26,6 +27,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...EMBEDDED_MUTANTS,
   ...PEERS_MUTANTS,
   ...MACHINE_MUTANTS,
+  ...ENDURANCE_MUTANTS,
   ...AUTH_MUTANTS,
   ...READ_REPLICA_MUTANTS,
   ...CLIENT_MUTANTS,

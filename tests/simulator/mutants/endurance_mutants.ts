@@ -1,0 +1,180 @@
+import type { Mutant } from "./mutant_source.ts";
+
+const SIMULATOR = [
+  "simulator/endurance_test.ts",
+  "A majority serves crowds, bursts and slow links beside a lasting fault",
+] as const;
+const HEAP = [
+  "endurance/retained_memory_test.ts",
+  "stays level over",
+] as const;
+
+/** Bugs that need size, time, a slow link or a lasting fault to show. */
+export const ENDURANCE_MUTANTS: readonly Mutant[] = [
+  {
+    name: "a segment refers to the next",
+    file: "core/mvcc/revision_log.ts",
+    search: "    this.#order.push(segment);\n",
+    replace:
+      "    Object.assign(this.#order.at(-1) ?? {}, { next: segment });\n    this.#order.push(segment);\n",
+    caughtBy: HEAP,
+  },
+  {
+    name: "an idle watch keeps the segment of its last event",
+    file: "core/mvcc/watch/response_queue.ts",
+    search: "[this.#lastTaken, ...this.#queue",
+    replace: "[...this.#queue",
+    caughtBy: HEAP,
+  },
+  {
+    name: "unread events keep their segments",
+    file: "core/mvcc/watch/watch_stream.ts",
+    search: "this.#holdsCompacted = this.#queue.holdsEvents;",
+    replace: "",
+    caughtBy: [
+      "core/mvcc/watch_endurance_test.ts",
+      "keeps unread events, but not their compacted segments",
+    ],
+  },
+  {
+    name: "each quiet watcher scans the history alone",
+    file: "core/mvcc/watch/watch_stream.ts",
+    search: "else if (watcher.skipsLeft <= 0) {",
+    replace:
+      "else if (watcher.skipsLeft <= 0) {\n      watcher.skipsLeft = Infinity;\n    } else if (watcher.skipsLeft < 0) {",
+    caughtBy: SIMULATOR,
+  },
+  {
+    name: "watchers read history outside the budget",
+    file: "api/services/watch_service.ts",
+    search: "this.#sizes, this.#backend.slices.spare",
+    replace: "this.#sizes",
+    caughtBy: SIMULATOR,
+  },
+  {
+    name: "a watcher joins a scan that has passed its revision",
+    file: "core/mvcc/watch/history_scan.ts",
+    search: "if (watcher.nextRevision < firstWhole)",
+    replace: "if (watcher.nextRevision < 0 * firstWhole)",
+    caughtBy: ["core/mvcc/watch_endurance_test.ts", "misses nothing that lies behind a scan"],
+  },
+  {
+    name: "a scan continues behind a compaction",
+    file: "core/mvcc/watch/history_scan.ts",
+    search: " && this.#main >= this.#store.compactRevision",
+    replace: "",
+    caughtBy: [
+      "core/mvcc/watch_endurance_test.ts",
+      "cancels a watch if a compaction overtakes its scan",
+    ],
+  },
+  {
+    name: "all watchers share one scan, however far behind",
+    file: "core/mvcc/watch/backlog.ts",
+    search: "const DISTANCE_FACTOR = 16;",
+    replace: "const DISTANCE_FACTOR = Infinity;",
+    caughtBy: ["core/mvcc/watch_endurance_test.ts", "does not make a recent watcher wait"],
+  },
+  {
+    name: "a header covers history that is still to come",
+    file: "core/mvcc/watch/watch_stream.ts",
+    search: "this.#send(watcher, watcher.nextRevision - 1, events)",
+    replace: "this.#send(watcher, store.revision, events)",
+    caughtBy: [
+      "core/mvcc/watch_endurance_test.ts",
+      "reports no revision in a header before all its events",
+    ],
+  },
+  {
+    name: "a compaction leaves quiet watchers behind",
+    file: "core/mvcc/watch/watch_stream.ts",
+    search: "watcher.reportedRevision < middle",
+    replace: "watcher.reportedRevision < 0 * middle",
+    caughtBy: SIMULATOR,
+  },
+  {
+    name: "a late hub answers no progress request",
+    file: "core/mvcc/watch/watch_hub.ts",
+    search: "return this.isLate ? this.#lateRevision - 1 : this.store.revision;",
+    replace: "return this.isLate ? 0 : this.store.revision;",
+    caughtBy: [
+      "core/mvcc/watch_endurance_test.ts",
+      "answers every progress request while it stays late",
+    ],
+  },
+  {
+    name: "a stream queues any number of bytes",
+    file: "core/mvcc/watch/watch_stream.ts",
+    search: "Math.min(WATCH_QUEUE_BYTES_MAX, watchStepBytes)",
+    replace: "watchStepBytes",
+    caughtBy: ["core/mvcc/watch_endurance_test.ts", "behind a bounded number of bytes"],
+  },
+  {
+    name: "another watch follows a cancelled fragment",
+    file: "core/mvcc/watch/response_queue.ts",
+    search: "if (at > 0) this.#queue.unshift(...this.#queue.splice(at, 1));",
+    replace: "",
+    caughtBy: [
+      "core/mvcc/watch_endurance_test.ts",
+      "follows a fragment with its watch's cancellation",
+    ],
+  },
+  {
+    name: "a connection has no window",
+    file: "api/websocket/connection.ts",
+    search: "if (echoesExactly === true) this.#output.useWindow();",
+    replace: "",
+    caughtBy: SIMULATOR,
+  },
+  {
+    name: "a large message ignores the window",
+    file: "api/websocket/frame_output.ts",
+    search: "const PACED_WHOLE_BYTES_MAX = WINDOW_BYTES / 2;",
+    replace: "const PACED_WHOLE_BYTES_MAX = WINDOW_BYTES * 8;",
+    caughtBy: ["api/websocket/stream_window_test.ts", "bytes share one window, and lose nothing"],
+  },
+  {
+    name: "tiny messages wait behind all events",
+    file: "api/websocket/stream_window.ts",
+    search: "(isTiny ? this.#tiny : this.#others).set",
+    replace: "this.#others.set",
+    caughtBy: ["api/websocket/stream_window_test.ts", "A new watch's response passes the events"],
+  },
+  {
+    name: "a hung disk keeps its watches",
+    file: "api/call_context.ts",
+    search: " || isDiskHung === true",
+    replace: "",
+    caughtBy: SIMULATOR,
+  },
+  {
+    name: "a request ends a full stream",
+    file: "api/websocket/served_methods.ts",
+    search: "if (held.bytesLeft < HELD_REQUEST_BYTES + body.length) {",
+    replace: "if (held.bytesLeft < Infinity) {",
+    caughtBy: [
+      "host/read_replica/split_watch_test.ts",
+      "opens a further watch on a stream that is far behind",
+    ],
+  },
+  {
+    name: "a read replica awaits the progress of a side without watches",
+    file: "host/read_replica/split_watch.ts",
+    search: "other !== side && ids.size > 0",
+    replace: "other !== side && ids.size >= 0",
+    caughtBy: [
+      "host/read_replica/split_watch_test.ts",
+      "reports progress after the last watch of one side is cancelled",
+    ],
+  },
+  {
+    name: "a read replica mixes other responses among fragments",
+    file: "host/read_replica/split_watch.ts",
+    search: "this.#fragmented = fragment ? side : null;",
+    replace: "",
+    caughtBy: [
+      "host/read_replica/split_watch_test.ts",
+      "sends no other watch's response between two fragments",
+    ],
+  },
+];
