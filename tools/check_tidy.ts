@@ -3,8 +3,10 @@ import { entryPoints } from "./check_layers.ts";
 import { LONG_FILES } from "./ratchet.ts";
 import { isFile, sourceFiles } from "./source_files.ts";
 
-/** A longer source file needs a reason in `ratchet.ts`. */
+/** A source file with more lines of code needs a reason in `ratchet.ts`. */
 const LINES_MAX = 500;
+/** An empty line, or one that holds only a comment. */
+const NOT_CODE = /^\s*(?:$|\/\/|\/\*|\*(?: |\/|$))/;
 const FOLDERS = ["src", "tests", "bench", "demo", "tools"];
 // The markers are split so that this file does not match itself.
 const LEFTOVER = new RegExp(`\\b(?:FIX${"ME"}|XX${"X"})\\b`);
@@ -24,7 +26,8 @@ export function checkTidy(
     const lines = text.trimEnd().split("\n");
     const name = file.slice(file.lastIndexOf("/") + 1);
     if (!/^[a-z0-9_.]+$/.test(name)) problems.push(`${file}: file names must be snake_case`);
-    if (file.startsWith("src/")) problems.push(...sizeProblems(file, lines.length, longFiles));
+    const codeCount = lines.filter((line) => !NOT_CODE.test(line)).length;
+    if (file.startsWith("src/")) problems.push(...sizeProblems(file, codeCount, longFiles));
     lines.forEach((line, at) => {
       if (LEFTOVER.test(line)) {
         problems.push(`${file}:${at + 1} has a leftover marker: ${line.trim()}`);
@@ -68,7 +71,7 @@ function sizeProblems(
   const isLong = lines > LINES_MAX;
   if (isLong === Object.hasOwn(longFiles, file)) return [];
   return isLong
-    ? [`${file}: ${lines} lines; split it, or give the reason in tools/ratchet.ts`]
+    ? [`${file}: ${lines} lines of code; split it, or give the reason in tools/ratchet.ts`]
     : [`${file}: under the line limit, remove it from tools/ratchet.ts`];
 }
 

@@ -3,7 +3,7 @@
  * findings and a hint.
  *
  *     deno task ok               everything
- *     deno task ok checks        everything but the tests
+ *     deno task ok checks        only the static checks
  *     deno task ok lint layers   the named steps
  */
 import { messageOf } from "../src/base/error_message.ts";
@@ -96,7 +96,7 @@ export const CHECKS: readonly Step[] = [
   },
   {
     name: "script sizes",
-    advice: "inspect the bundle without --minify; the limits are in tools/ratchet.ts",
+    advice: "inspect the bundle without --minify; the released sizes are in tools/sizes.ts",
     run: checkSize,
   },
   { name: "docs", advice: "every export needs a doc comment and explicit types", run: checkDocs },
@@ -115,6 +115,22 @@ export const CHECKS: readonly Step[] = [
     advice: "see tools/check_tidy.ts",
     run: (root) => Promise.resolve(checkTidy(root)),
   },
+];
+
+/** Short forms of what CI runs in full. They belong to `ok`, but not to its `checks`. */
+const SAMPLES: readonly Step[] = [
+  command(
+    "test files",
+    ["run", "-A", "--no-check", "tools/load_tests.ts"],
+    "a test file, perhaps of a slow tier, fails as soon as it is imported",
+    { limitMs: 600_000 },
+  ),
+  command(
+    "simulators",
+    ["task", "sweep", "--runs", "1", "--seed", "1", "--jobs", "1"],
+    "replay the seed with the command above",
+    { limitMs: 600_000 },
+  ),
 ];
 
 const TESTS_LIMIT_MS = 30 * 60_000;
@@ -165,7 +181,7 @@ async function runSuite(root: string): Promise<{ ok: boolean; line: string }> {
 
 async function main(wanted: readonly string[]): Promise<number> {
   const root = Deno.cwd();
-  const names = [...CHECKS.map((step) => step.name), "checks", "tests"];
+  const names = [...[...CHECKS, ...SAMPLES].map((step) => step.name), "checks", "tests"];
   const unknown = wanted.find((name) => !names.includes(name));
   if (unknown !== undefined) {
     say(`Unknown step "${unknown}". Steps: ${names.join(", ")}.`);
@@ -173,7 +189,10 @@ async function main(wanted: readonly string[]): Promise<number> {
   }
   const chosen = (name: string) => wanted.length === 0 || wanted.includes(name);
   const startMs = performance.now();
-  const steps = CHECKS.filter(({ name }) => chosen("checks") || chosen(name));
+  const steps = [
+    ...CHECKS.filter(({ name }) => chosen("checks") || chosen(name)),
+    ...SAMPLES.filter(({ name }) => chosen(name)),
+  ];
   if (steps.filter(({ run }) => run === checkBundle || run === checkSize).length > 1) {
     await installBundler();
   }

@@ -6,6 +6,7 @@ import { NOT_ON_NPM } from "../../tools/release/library.ts";
 import { pagesOf } from "../docs/examples.ts";
 import { runPages } from "../docs/run_page.ts";
 import { freePorts } from "../support/free_ports.ts";
+import { compareSize } from "../../tools/sizes.ts";
 import { npmProgram } from "../runtimes/npm_program.ts";
 import { bun, RUNTIMES, runtimesIgnored } from "../runtimes/runtimes.ts";
 import { installedTarball } from "./installed.ts";
@@ -94,9 +95,9 @@ async function install(t, source, manualRuntime) {
   });
 
   if (!hasDeno) {
-    await t.step("the install is under 11 MB", async () => {
+    await t.step("the install is at most 10% larger than in the last release", async () => {
       const usage = await project.run("du", "--summarize", "--bytes", "node_modules");
-      assert(parseInt(usage) < 11_000_000, usage);
+      assertEquals(compareSize("the npm install without Deno, uncompressed", parseInt(usage)), []);
     });
   }
 

@@ -6,10 +6,13 @@ const version = {
   "mod.ts": `export { VERSION } from "./src/version.ts";`,
   "src/version.ts": `export const VERSION = "1.2.3";`,
 };
-const lines = (count: number) => "//\n".repeat(count);
+const lines = (count: number) => "run();\n".repeat(count);
 
 Deno.test("checkTidy() accepts a tidy tree", async () => {
-  await using tree = new FixtureTree({ ...version, "src/core/raft/a.ts": lines(500) });
+  await using tree = new FixtureTree({
+    ...version,
+    "src/core/raft/a.ts": `${lines(500)}// One.\n\n/**\n * Two.\n */\n`,
+  });
   assertEquals(checkTidy(tree.root, {}), []);
 });
 
@@ -25,7 +28,7 @@ Deno.test("checkTidy() requires a reason for a long source file", async () => {
     name,
   ) => [`src/core/raft/${name}.ts`, "One table."]);
   assertEquals(checkTidy(tree.root, Object.fromEntries(reasons)), [
-    "src/core/raft/long.ts: 501 lines; split it, or give the reason in tools/ratchet.ts",
+    "src/core/raft/long.ts: 501 lines of code; split it, or give the reason in tools/ratchet.ts",
     "src/core/raft/short.ts: under the line limit, remove it from tools/ratchet.ts",
     "src/core/raft/gone.ts no longer exists: remove it from tools/ratchet.ts",
   ]);

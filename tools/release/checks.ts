@@ -7,6 +7,7 @@ import { RUNTIMES } from "../../tests/runtimes/runtimes.ts";
 import { entryPoints } from "../check_layers.ts";
 import { CHECKS, type Step } from "../ok.ts";
 import { say } from "../say.ts";
+import { compareSize } from "../sizes.ts";
 import { isFile } from "../source_files.ts";
 import { fetchWhenReady } from "./fetch_when_ready.ts";
 import { checkContainer } from "./container.ts";
@@ -177,9 +178,6 @@ async function checkVite(root: string): Promise<string[]> {
   }
 }
 
-/** Limit for the gzipped script of a minimal page built with Vite, including Vite's own code. */
-const PAGE_BYTES_MAX = 19_700;
-
 /** Checks that bundlers tree-shake the package. */
 async function checkPageSize(root: string): Promise<string[]> {
   await using project = await FreshProject.create(1);
@@ -191,7 +189,7 @@ async function checkPageSize(root: string): Promise<string[]> {
   const assets = `${project.directory}/dist/assets`;
   const { name } = [...Deno.readDirSync(assets)].find((file) => file.name.startsWith("index-"))!;
   const { length } = gzipSync(await Deno.readFile(`${assets}/${name}`), { level: 9 });
-  return length <= PAGE_BYTES_MAX ? [] : [`${length} bytes exceed the limit of ${PAGE_BYTES_MAX}`];
+  return compareSize("that page, built by Vite from the package", length);
 }
 
 const REQUIRING = `const { TestCluster } = require("@kvorum/kvorum/testing");

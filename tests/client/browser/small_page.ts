@@ -1,4 +1,4 @@
-/** A minimal use of the client, whose bundle `page_size_test.ts` measures. */
+/** A minimal use of the client, whose bundle `tools/check_size.ts` measures. */
 import { connect, lock } from "../../../src/client/mod.ts";
 
 const client = connect(location.origin);
