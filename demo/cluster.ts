@@ -43,7 +43,7 @@ const member = await InProcessMember.open({
 });
 Deno.serve(
   { hostname, port: Number(port) },
-  (request) => servePage(request) ?? member.fetch(request),
+  (request, info) => servePage(request) ?? member.fetch(request, info),
 );
 Deno.addSignalListener("SIGINT", () => member.close());
 if (Deno.build.os !== "windows") Deno.addSignalListener("SIGTERM", () => member.close());

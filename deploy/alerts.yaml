@@ -19,6 +19,15 @@ groups:
         annotations:
           summary: Prometheus cannot scrape {{ $labels.instance }}.
 
+      # Also fires if service discovery has dropped the member, so that `up` has no sample for it.
+      - alert: KvorumVoterAway
+        expr: |
+          max by (job, voter) (kvorum_voter_connected{job=~".*kvorum.*"}) == 0
+        for: 10m
+        labels: { severity: warning, problem: member-down }
+        annotations:
+          summary: Voter {{ $labels.voter }} of {{ $labels.job }} stays away. Start it, or remove it.
+
       - alert: KvorumClusterDown
         expr: |
           max by (job) (up{job=~".*kvorum.*"}) == 0

@@ -1,7 +1,11 @@
 # Three members on one machine. Build the image with Containerfile, and then run:
 #
 #     echo PEER_SECRET=$(openssl rand -hex 32) > .env
+#     echo ROOT_PASSWORD=$(openssl rand -hex 16) >> .env
 #     docker compose up --detach
+#
+# Clients log in as root. After the first start, add CLUSTER_ID=… to .env, with the ID that `kvorum
+# status` shows, so that the members never form another cluster. Give each cluster its own secret.
 #
 # A member whose volume is deleted replaces itself. See docs/operate/cluster.md.
 x-member: &member
@@ -14,6 +18,9 @@ x-member: &member
     - --listen-client-urls=http://0.0.0.0:2379
     - --listen-peer-urls=http://0.0.0.0:2380
     - --peers=http://a:2380,http://b:2380,http://c:2380
+    - --expected-cluster-id=${CLUSTER_ID:-}
+    - --auth-root-password-file=/run/secrets/root-password
+  secrets: [root-password]
 
 services:
   a:
@@ -43,6 +50,10 @@ services:
       ETCD_PEER_SECRET: ${PEER_SECRET:?}
     ports: ["127.0.0.1:2399:2379"]
     volumes: ["c:/var/lib/kvorum"]
+
+secrets:
+  root-password:
+    environment: ROOT_PASSWORD
 
 volumes:
   a:

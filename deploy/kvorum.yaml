@@ -29,8 +29,9 @@ initial-advertise-peer-urls: http://127.0.0.1:2380
 
 # ---- Cluster bootstrap ----
 
-# For members that form and heal their cluster automatically, replace the three settings below with
-# `peers` and `peer-secret-file`. See docs/operate/cluster.md.
+# For members that form and heal their cluster automatically, replace `initial-cluster` and
+# `initial-cluster-state` with `peers` and `peer-secret-file`. After the first start, also set
+# `expected-cluster-id` to the ID that `kvorum status` shows. See docs/operate/cluster.md.
 
 # The initial members; use the same list on each. Read only at the first start.
 initial-cluster: a=http://127.0.0.1:2380
@@ -50,6 +51,11 @@ auto-compaction-retention: "1"
 
 # The store size in bytes at which puts are rejected. 0 means 2 GiB.
 quota-backend-bytes: 0
+
+# ---- Authentication ----
+
+# Creates the user root, and enables authentication before the member serves clients.
+# auth-root-password-file: /etc/kvorum/root-password
 
 # ---- TLS ----
 

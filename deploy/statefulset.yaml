@@ -1,9 +1,11 @@
 # Three members on Kubernetes. Push the image of Containerfile, set `image` below, and then run:
 #
-#     kubectl create secret generic kvorum --from-literal=peer-secret=$(openssl rand -hex 32)
+#     kubectl create secret generic kvorum --from-literal=peer-secret=$(openssl rand -hex 32) \
+#       --from-literal=root-password=$(openssl rand -hex 16)
 #     kubectl apply --filename statefulset.yaml
 #
-# Clients connect to http://kvorum:2379. See docs/operate/cluster.md.
+# Clients connect to http://kvorum:2379, and log in as root. After the first start, set CLUSTER_ID
+# below. Give each cluster its own secret. See docs/operate/cluster.md.
 apiVersion: v1
 kind: Service
 metadata:
@@ -74,7 +76,12 @@ spec:
             - --listen-peer-urls=http://0.0.0.0:2380
             - --initial-advertise-peer-urls=http://$(POD_NAME).kvorum-peers:2380
             - --peers=http://kvorum-0.kvorum-peers:2380,http://kvorum-1.kvorum-peers:2380,http://kvorum-2.kvorum-peers:2380
+            - --expected-cluster-id=$(CLUSTER_ID)
+            - --auth-root-password-file=/run/secrets/kvorum/root-password
           env:
+            # The ID that `kvorum status` shows. With it, the members never form another cluster.
+            - name: CLUSTER_ID
+              value: ""
             - name: POD_NAME
               valueFrom:
                 fieldRef: { fieldPath: metadata.name }
@@ -94,6 +101,12 @@ spec:
             periodSeconds: 2
           volumeMounts:
             - { name: data, mountPath: /var/lib/kvorum }
+            - { name: root-password, mountPath: /run/secrets/kvorum, readOnly: true }
+      volumes:
+        - name: root-password
+          secret:
+            secretName: kvorum
+            items: [{ key: root-password, path: root-password }]
   volumeClaimTemplates:
     - metadata:
         name: data

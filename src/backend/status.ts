@@ -115,5 +115,14 @@ export type MemberEvent =
     /** False if no response arrived, so that the change may or may not have been applied. */
     readonly isConfirmed: boolean;
   }
+  | {
+    /** This member is a founder of a new, empty cluster, which the option `peers` has formed. */
+    readonly type: "clusterFormed";
+    readonly clusterId: ClusterId;
+    /** This member's ID. */
+    readonly memberId: MemberId;
+    /** The names of all founders. */
+    readonly names: readonly string[];
+  }
   | { readonly type: "removed" }
   | { readonly type: "failed"; readonly error: Error };

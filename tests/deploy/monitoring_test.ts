@@ -23,6 +23,7 @@ const FSYNC = "etcd_disk_wal_fsync_duration_seconds_bucket";
 /** One sample per minute from member `a` of a healthy cluster. Member `b` always has the same. */
 const HEALTHY = {
   up: "1x20",
+  'kvorum_voter_connected voter="c"': "1x20",
   etcd_server_has_leader: "1x20",
   etcd_server_proposals_committed_total: "0+100x20",
   etcd_server_proposals_applied_total: "0+100x20",
@@ -36,12 +37,15 @@ const HEALTHY = {
   [`${FSYNC} le="2.048"`]: "0+100x20",
   [`${FSYNC} le="+Inf"`]: "0+100x20",
 };
+const AWAY = { 'kvorum_voter_connected voter="c"': "0x20" };
 /** The alerts that must fire, and no others, when `a` and `b` differ like this. */
 const FAULTS: [alerts: string[], a: object, b?: object][] = [
   [[], {}],
   [["NoQuorum"], { etcd_server_has_leader: "0x20" }, { etcd_server_has_leader: "0x20" }],
   [["MemberDown"], { up: "0x20" }],
   [["MemberDown", "ClusterDown"], { up: "0x20" }, { up: "0x20" }],
+  [[], AWAY],
+  [["VoterAway"], AWAY, AWAY],
   [["MemberIsolated"], { etcd_server_has_leader: "0x20" }],
   [["MemberLagging"], { etcd_server_proposals_applied_total: "0x20" }],
   [["LeaderUnstable"], { etcd_server_leader_changes_seen_total: "0+1x20" }],

@@ -192,8 +192,61 @@ Deno.test("--peers is rejected without a name or authentication, or beside its r
       [[...valid, "--initial-cluster=a=http://a:2380"], "not both"],
       [[...valid, "--initial-cluster-state=existing"], "remove --initial-cluster-state"],
       [[...valid, "--secure"], "not both"],
+      [[...valid, "--expected-cluster-id=12345678901234567890"], "must be the hexadecimal ID"],
+      [["--expected-cluster-id=abc"], "requires --peers"],
     ]
   ) await assertRejects(() => parseServeOptions(args, () => undefined), Error, message);
+});
+
+Deno.test("a repeated --peers gets a warning", async () => {
+  const args = ["--name=a", SECRET, "--peers", "http://a:2380", "--peers=http://b:2380"];
+  const { peers, notes } = await parseServeOptions(args, () => undefined);
+  assertEquals([peers, notes.map(({ using }) => using)], [["http://b:2380"], ["http://b:2380"]]);
+});
+
+Deno.test("--auth-root-password-file reads one line, and rejects an unusable file", async () => {
+  const path = `${tempDirectory()}/password`;
+  const parse = (...args) =>
+    parseServeOptions([`--auth-root-password-file=${path}`, ...args], () => undefined);
+  await assertRejects(parse, Error, "Cannot read --auth-root-password-file");
+  for (const text of ["two words", "two words\n", "\uFEFFtwo words\r\n"]) {
+    fs.writeFileSync(path, text);
+    assertEquals((await parse()).rootPassword, "two words");
+  }
+  await assertRejects(() => parse("--secure"), Error, "not both");
+  await assertRejects(() => parse("--feature-level=2"), Error, "at least 3");
+  await assertRejects(() => parse("--min-password-length=10"), Error, "at least 10");
+  await assertRejects(() => parse("--backend=sqlite:store.db"), Error, "applies to a Raft member");
+  await assertRejects(() => parse("--auth-root-password-file="), Error, "Cannot read");
+  for (const text of ["", "\n", "two\nlines"]) {
+    fs.writeFileSync(path, text);
+    await assertRejects(parse, Error, "must hold one line");
+  }
+});
+
+Deno.test("a server logs its new cluster, and serves no client before authentication", async () => {
+  await using all = new Machines();
+  fs.writeFileSync(`${all.dir}/password`, "a long password\n");
+  const flags = [
+    SECRET,
+    `--peers=${all.peerUrls.a}`,
+    `--auth-root-password-file=${all.dir}/password`,
+  ];
+  const server = all.spawn("a", flags);
+  const request = { method: "POST", body: '{"key":"aw==","serializable":true}' };
+  const statuses = new Set();
+  await until(async () => {
+    const response = await fetch(`${all.clientUrls.a}/v3/kv/range`, request).catch(() => null);
+    await response?.body.cancel();
+    return statuses.add(response?.status).has(400);
+  }, 5);
+  assert(!statuses.has(200));
+  const id = JSON.parse(await server.line("formed a new, empty cluster"))["cluster-id"];
+
+  await all.erase("a");
+  await all.spawn("a", [...flags, `--expected-cluster-id=${id}`]).line(
+    `No peer belongs to the cluster ${id}`,
+  );
 });
 
 Deno.test("a script's own ETCD_PEERS beside --initial-cluster gets only a warning", async () => {

@@ -1,5 +1,6 @@
 import { formatId, type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import type { MemberEvent } from "../../backend/status.ts";
+import type { MembersTable } from "../../core/state_machine/members.ts";
 import { Counter, gauges, type Metric } from "./metric.ts";
 
 /** Metrics derived from a member's events. */
@@ -26,14 +27,21 @@ export class EventMetrics {
   }
 
   /** The metrics to register. */
-  metrics(self: MemberId): readonly Metric[] {
+  metrics(self: MemberId, members: MembersTable): readonly Metric[] {
     const Local = formatId(self);
     const peers = gauges(
       "etcd_network_active_peers",
       "1 for each connected peer.",
       () => Array.from(this.#peers, (peer) => [{ Local, Remote: formatId(peer) }, 1]),
     );
-    return [this.#leaderChanges, this.#snapshotsSaved, this.#snapshotsInstalled, peers];
+    const voters = gauges(
+      "kvorum_voter_connected",
+      "For each other voter, 1 if it is connected to this member, otherwise 0.",
+      () =>
+        members.list().filter(({ id, isLearner }) => id !== self && !isLearner)
+          .map(({ id, name }) => [{ voter: name || formatId(id) }, Number(this.#peers.has(id))]),
+    );
+    return [this.#leaderChanges, this.#snapshotsSaved, this.#snapshotsInstalled, peers, voters];
   }
 
   /** Updates the metrics for an event. */

@@ -16,19 +16,22 @@ import { routeOf, withBasePath } from "../../api/base_path.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { PLATFORM_PRNG } from "../../platform/prng.ts";
 import type { Member } from "../../backend/member/member.ts";
-import type { MemberStatus } from "../../backend/status.ts";
+import type { MemberEvent, MemberStatus } from "../../backend/status.ts";
+import { formatId } from "../../base/ids.ts";
 import { PEER_PATH } from "../../net/peer/hello.ts";
 import { MEMBERS_PATH, respondWithoutData } from "../membership/member_list.ts";
 import { isPeerUrl } from "../membership/peer_urls.ts";
 import { LEARNERS_MAX } from "../membership/own_changes.ts";
 import { withoutRepeats } from "../membership/problem_reports.ts";
+import { enableAuthentication } from "../membership/root_password.ts";
+import { openAccessWarning, outsideAddress } from "./open_access.ts";
 import { groupStart } from "./cluster/group_start.ts";
 import type { PeerSettings } from "./cluster/peers.ts";
 import type { StartMode } from "./cluster/start_mode.ts";
 import { StaticStart } from "./legacy/static_start.ts";
 import { refuseChannel, respondWhileWaiting, waitingStatus } from "./waiting.ts";
 import { type OpenedMember, openMember } from "./open_member.ts";
-import { checkOptions, type EmbeddedOptions, peersOf } from "./options.ts";
+import { checkOptions, type EmbeddedOptions, peersOf, pinnedIdOf } from "./options.ts";
 import { credentialOf, PEER_REFUSAL, PeerSecret } from "../membership/peer_secret.ts";
 
 /** The position of a log entry. Two entries at the same position are identical. */
@@ -74,8 +77,9 @@ export class InProcessMember implements AsyncDisposable {
   readonly #ended: Promise<void>;
   /** The Raft member. With the option `peers`, it is null until a cluster is formed or joined. */
   #opened: OpenedMember | null = null;
-  /** Serves clients. With the option `peers`, it is null until the member becomes a voter. */
+  /** Serves clients. It is null while the options `peers` or `rootPassword` make clients wait. */
   #stack: ServingStack<Services> | null = null;
+  #hasWarnedOfAccess = false;
 
   private constructor(
     options: EmbeddedOptions,
@@ -95,7 +99,7 @@ export class InProcessMember implements AsyncDisposable {
     // Lets a server take the method alone, as in `Deno.serve(member.fetch)`.
     this.fetch = this.fetch.bind(this);
     this.#ended = opening.then(
-      (opened) => this.#run(opened),
+      (opened) => this.#run(opened, options.rootPassword),
       (error) => this.#end(error === closing.signal.reason ? undefined : error),
     );
   }
@@ -120,9 +124,13 @@ export class InProcessMember implements AsyncDisposable {
     const settings = settingsOf(options);
     const peers = peersOf(options);
     const closing = new AbortController();
-    const mode = peers === null
-      ? await StaticStart.create(options, settings)
-      : groupStart({ ...settings, peers, peerUrls: options.peerUrls ?? [] }, closing.signal);
+    const mode = peers === null ? await StaticStart.create(options, settings) : groupStart({
+      ...settings,
+      peers,
+      peerUrls: options.peerUrls ?? [],
+      clusterToken: options.clusterToken,
+      clusterId: pinnedIdOf(options),
+    }, closing.signal);
     const opening = openMember(options, settings, mode);
     await Promise.race([opening, mode.waitsForPeers]);
     return new InProcessMember(options, origins, settings, mode, opening, closing);
@@ -135,7 +143,8 @@ export class InProcessMember implements AsyncDisposable {
 
   /**
    * Resolves with true once the member has caught up with a leader and, with `peers`, has become a
-   * voter. Resolves with false if it stops first. It has no timeout.
+   * voter. With `rootPassword`, it also waits until that is applied. Resolves with false if the
+   * member stops first. It has no timeout.
    */
   get ready(): Promise<boolean> {
     return this.#ready.promise;
@@ -178,8 +187,12 @@ export class InProcessMember implements AsyncDisposable {
    * or through `./http-server`, it also accepts clients' WebSockets, and peers' if
    * {@linkcode EmbeddedOptions.peerSecret} is set. It rejects web origins outside
    * {@linkcode EmbeddedOptions.cors}.
+   *
+   * @param info The second argument of a `Deno.serve` handler. Without authentication, the member
+   * warns once if its `remoteAddr` is another machine.
    */
-  fetch(request: Request): Promise<Response> {
+  fetch(request: Request, info?: unknown): Promise<Response> {
+    this.#warnOfOpenAccess(request, info);
     return this.#fetch(request);
   }
 
@@ -250,17 +263,39 @@ export class InProcessMember implements AsyncDisposable {
     await this.#ended;
   }
 
-  async #run(opened: OpenedMember): Promise<void> {
+  async #run(opened: OpenedMember, rootPassword: string | undefined): Promise<void> {
     const { member, peers, mayServe } = this.#opened = opened;
     if (this.#closing.signal.aborted) await member.close();
-    else if (mayServe === null || await mayServe) {
-      this.#stack = this.#servingStack(member);
-      this.#ready.resolve(member.ready);
-    }
+    else if (mayServe === null || await mayServe) this.#serve(member, rootPassword);
     const failure = await member.closed;
     const stopping = peers.stop();
     this.#end(failure);
     await stopping;
+  }
+
+  #serve(member: Member, rootPassword: string | undefined): void {
+    // Safety: with a root password, no client is served while authentication is disabled.
+    if (rootPassword === undefined || member.machine.auth.isEnabled) {
+      this.#stack = this.#servingStack(member);
+    }
+    if (rootPassword === undefined) return this.#ready.resolve(member.ready);
+    const { signal } = this.#closing;
+    enableAuthentication(member, rootPassword, this.#settings.report, signal).then((isEnabled) => {
+      if (!isEnabled || signal.aborted) return;
+      this.#stack ??= this.#servingStack(member);
+      this.#ready.resolve(true);
+    }, (error) => member.fail(error));
+  }
+
+  #warnOfOpenAccess(request: Request, info: unknown): void {
+    const member = this.#opened?.member;
+    if (this.#hasWarnedOfAccess || this.#stack === null) return;
+    // A restarted member knows whether authentication is enabled only once it has caught up.
+    if (!member?.isReady || member.machine.auth.isEnabled) return;
+    const address = outsideAddress(request, info);
+    if (address === null) return;
+    this.#hasWarnedOfAccess = true;
+    this.#onError(new Error(openAccessWarning(address)));
   }
 
   #end(failure: Error | undefined): void {
@@ -335,7 +370,11 @@ function settingsOf(options: EmbeddedOptions): PeerSettings {
     prng,
     secret: peerSecret === undefined ? null : new PeerSecret([peerSecret].flat()),
     report: withoutRepeats(clock, (problem) => onError(new Error(problem))),
-    onEvent: options.onEvent ?? (() => {}),
+    onEvent(event) {
+      // A program that passes `onError` keeps its own log.
+      if (options.onError === undefined) logEvent(event);
+      options.onEvent?.(event);
+    },
   };
 }
 
@@ -345,6 +384,16 @@ function accepted(other: WebSocket | MessagePort): Channel {
 
 function isSecure({ url }: Request): boolean {
   return url.startsWith("https:");
+}
+
+function logEvent(event: MemberEvent): void {
+  if (event.type !== "clusterFormed") return;
+  const id = formatId(event.clusterId);
+  // deno-lint-ignore no-console -- a new cluster in the place of a lost one must be visible
+  console.warn(
+    `kvorum: formed a new, empty cluster with the ID ${id}. In production, set the option ` +
+      `clusterId to "${id}", so that the members never form another`,
+  );
 }
 
 function logError(error: Error): void {

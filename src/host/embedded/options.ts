@@ -1,6 +1,7 @@
 import { checkBasePath } from "../../api/base_path.ts";
 import type { Clock } from "../../base/clock.ts";
-import { LEVEL, LEVEL_FIRST } from "../../base/level.ts";
+import { type ClusterId, formatId } from "../../base/ids.ts";
+import { AUTH_LEVEL, LEVEL, LEVEL_FIRST } from "../../base/level.ts";
 import type { Prng } from "../../base/prng.ts";
 import { atLeast, checkString } from "../../client/calls/arguments.ts";
 import type { Endpoint } from "../../client/transport/endpoints.ts";
@@ -11,6 +12,7 @@ import type { MaintenanceOptions } from "../../backend/member/maintenance/mainte
 import type { LogStore } from "../../storage/log_store.ts";
 import type { OlderLogStore } from "../../storage/legacy.ts";
 import { isPeerUrl } from "../membership/peer_urls.ts";
+import { parseClusterId } from "../membership/peers/ids.ts";
 
 /** An initial member of a cluster. */
 export interface EmbeddedMember {
@@ -87,11 +89,27 @@ export interface EmbeddedOptions {
    */
   readonly members?: readonly EmbeddedMember[];
   /**
-   * Distinguishes clusters whose members have the same names.
+   * Distinguishes clusters whose members have the same names. With `peers`, an empty member forms
+   * or joins a cluster only with peers that have the same token.
    *
    * @default {"kvorum"}
    */
   readonly clusterToken?: string;
+  /**
+   * The only cluster that this member may belong to: `status.clusterId`, or that ID in hexadecimal.
+   * The member then never forms a cluster, so the loss of all disks waits for a restore. Set it
+   * after the cluster's first start. This option requires `peers`.
+   *
+   * @default {none}
+   */
+  readonly clusterId?: ClusterId | string | undefined;
+  /**
+   * Creates the user `root` with this password and enables authentication, before the member serves
+   * any client. A new value replaces the password. Give every member the same one.
+   *
+   * @default {none}
+   */
+  readonly rootPassword?: string | undefined;
   /**
    * A random secret of at least 32 characters that members present to each other, so that peers can
    * share the clients' port. Given several, a member presents the first and accepts all.
@@ -183,6 +201,7 @@ export function checkOptions(options: EmbeddedOptions): void {
       `Invalid option featureLevel: must be an integer from ${LEVEL_FIRST} to ${LEVEL}`,
     );
   }
+  checkRootPassword(options.rootPassword, level);
   for (const member of members) checkString(member.name, "members' name");
   for (const [option, value] of Object.entries(timing ?? {})) atLeast(0, value, option);
   const { quotaBytes = 0, hashCheckIntervalMs = 0, compaction = null } = maintenance ?? {};
@@ -208,8 +227,38 @@ export function peersOf(
   return peers === "sockets" || peers === "ports" ? null : peers ?? null;
 }
 
+/**
+ * The option `clusterId`, or null if it is absent.
+ * @throws {TypeError} if it is invalid
+ */
+export function pinnedIdOf({ clusterId }: EmbeddedOptions): ClusterId | null {
+  if (clusterId === undefined) return null;
+  const text = typeof clusterId === "bigint" ? formatId(clusterId) : clusterId;
+  const id = typeof text === "string" ? parseClusterId(text) : null;
+  if (id !== null) return id;
+  throw new TypeError(
+    "Invalid option clusterId: must be the status.clusterId of a running member, as a bigint or " +
+      "as up to 16 hexadecimal digits",
+  );
+}
+
+function checkRootPassword(password: string | undefined, level: number): void {
+  if (password === undefined) return;
+  if (typeof password !== "string" || password === "") {
+    throw new TypeError("Invalid option rootPassword: must be a non-empty string");
+  }
+  if (level < AUTH_LEVEL) {
+    throw new TypeError(
+      `The option rootPassword requires a featureLevel of at least ${AUTH_LEVEL}`,
+    );
+  }
+}
+
 function checkPeers(options: EmbeddedOptions): void {
   const peers = peersOf(options);
+  if (pinnedIdOf(options) !== null && peers === null) {
+    throw new TypeError("The option clusterId requires the option peers");
+  }
   if (peers === null) return;
   if (typeof peers !== "function") {
     checkPeerUrls(peers, "peers");

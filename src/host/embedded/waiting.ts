@@ -1,4 +1,4 @@
-/** Responds to clients while an embedded member with the option `peers` is not yet a voter. */
+/** Responds to clients while an embedded member waits to vote, or to enable authentication. */
 import { versionResponse } from "../../api/probes.ts";
 import type { MemberStatus } from "../../backend/status.ts";
 import { NO_MEMBER } from "../../base/ids.ts";
@@ -6,7 +6,7 @@ import { configurationOf } from "../../core/raft/configuration.ts";
 import type { Channel } from "../../net/channel/channel.ts";
 import * as ChannelCode from "../../proto/multiplex/channel_code.ts";
 
-const REASON = "the member is not a voter of a cluster yet";
+const REASON = "the member is not a voter of a cluster yet, or is enabling authentication";
 
 /** The status of a member without a cluster. */
 export function waitingStatus(): MemberStatus {

@@ -1,4 +1,4 @@
-import { formatId, type MemberId, NO_MEMBER } from "../../base/ids.ts";
+import { type ClusterId, formatId, type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import type { InitialMember } from "../../backend/member/membership/identity.ts";
 import { memberIdOf } from "../../backend/member/membership/member_id.ts";
 import type { ReadMode } from "../../core/raft/options.ts";
@@ -13,7 +13,12 @@ import {
 } from "./flags.ts";
 import type { FlagNote } from "../../net/tls/settings.ts";
 import { defaultHost, isWildcard, parseListenUrl, parseUrls } from "./listen_url.ts";
-import { parsePeerUrls, PEERS_FLAG } from "./peers_flag.ts";
+import {
+  CLUSTER_ID_FLAG,
+  parseExpectedClusterId,
+  parsePeerUrls,
+  PEERS_FLAG,
+} from "./peers_flag.ts";
 
 /** Ref: etcd embed/config.go. */
 const HEARTBEATS_PER_ELECTION_MIN = 5;
@@ -23,6 +28,7 @@ const READ_MODES = { "read-index": "readIndex", lease: "lease" } as const;
 /** The flags for membership and consensus. */
 export const CLUSTER_FLAGS: readonly FlagSpec[] = [
   PEERS_FLAG,
+  CLUSTER_ID_FLAG,
   textFlag(
     "listen-peer-urls",
     "Comma-separated URLs to listen on for peers.",
@@ -80,6 +86,8 @@ export const CLUSTER_FLAGS: readonly FlagSpec[] = [
 export interface ClusterSettings {
   /** The URLs of `--peers`, or null without it. With it, there are no initial members. */
   readonly peers: readonly string[] | null;
+  /** The only cluster that the member may belong to, or null. */
+  readonly expectedClusterId: ClusterId | null;
   readonly listenPeerUrls: readonly string[];
   readonly advertisePeerUrls: readonly string[];
   readonly initialMembers: readonly InitialMember[];
@@ -114,6 +122,7 @@ export async function parseCluster(
     listenPeerUrls,
     advertisePeerUrls,
     peers,
+    expectedClusterId: parseExpectedClusterId(flags, peers !== null),
     ...peers === null
       ? await parseMembers(flags, name, advertisePeerUrls, clusterToken)
       : { initialMembers: [], memberId: NO_MEMBER },

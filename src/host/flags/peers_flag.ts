@@ -1,5 +1,7 @@
 import { CommandError } from "../../base/command_error.ts";
-import type { TlsSettings } from "../../net/tls/settings.ts";
+import type { ClusterId } from "../../base/ids.ts";
+import type { FlagNote, TlsSettings } from "../../net/tls/settings.ts";
+import { parseClusterId } from "../membership/peers/ids.ts";
 import { type FlagSpec, type FlagValues, partsOf, textFlag } from "./flags.ts";
 import { isHttps } from "./listen_url.ts";
 
@@ -9,6 +11,13 @@ export const PEERS_FLAG: FlagSpec = textFlag(
   "Comma-separated peer URLs of all members; give every member the same list. The " +
     "members then form a cluster automatically, admit new members, and readmit a member " +
     "that has lost its data. Requires a peer secret or peer certificates.",
+);
+
+/** Pins a member to a cluster. Why not `--cluster-id`: scripts already use `ETCD_CLUSTER_ID`. */
+export const CLUSTER_ID_FLAG: FlagSpec = textFlag(
+  "expected-cluster-id",
+  "Hexadecimal ID of the only cluster that this member may belong to, as kvorum status shows " +
+    "it. The member then never forms a cluster. Set it after the first start. Requires --peers.",
 );
 
 /** Flags that conflict with `--peers`, because they form or join a cluster in another way. */
@@ -54,6 +63,30 @@ export function parsePeers(flags: FlagValues): string[] | null {
     throw new CommandError("--peers requires a --name that no other member has");
   }
   return parsePeerUrls("peers", flags.get("peers"));
+}
+
+/**
+ * Reads `--expected-cluster-id`. Returns null if it is absent or empty, as at the first start.
+ *
+ * @throws {CommandError} if it is invalid, or the member does not use `--peers`
+ */
+export function parseExpectedClusterId(flags: FlagValues, hasPeers: boolean): ClusterId | null {
+  const text = flags.get("expected-cluster-id");
+  if (text === "") return null;
+  if (!hasPeers) throw new CommandError("--expected-cluster-id requires --peers");
+  const id = parseClusterId(text);
+  if (id !== null) return id;
+  throw new CommandError(
+    `--expected-cluster-id must be the hexadecimal ID that kvorum status shows: it is "${text}"`,
+  );
+}
+
+/** Warns if `--peers` is repeated. As with every flag, only the last occurrence counts. */
+export function noteRepeatedPeers(flags: FlagValues, args: readonly string[]): FlagNote[] {
+  if (args.filter((arg) => /^--?peers(=|$)/.test(arg)).length < 2) return [];
+  const msg = "--peers is given more than once, and only the last one counts; list all URLs in " +
+    "one flag, separated by commas";
+  return [{ msg, using: flags.get("peers") }];
 }
 
 /**

@@ -40,7 +40,8 @@ import {
 import { isHttps, isWildcard } from "./listen_url.ts";
 import { LOG_FLAGS, type LogLevel, parseLogLevel, parseLogOutputs } from "./log_flags.ts";
 import { ignoresPeers, mayMeanCluster, PEERS_IGNORED } from "./legacy_peers.ts";
-import { parsePeers, requirePeerAuthentication } from "./peers_flag.ts";
+import { noteRepeatedPeers, parsePeers, requirePeerAuthentication } from "./peers_flag.ts";
+import { readRootPassword, ROOT_PASSWORD_FLAG } from "./root_password_flag.ts";
 import { parseSecure, SECURE_FLAGS, secureDefaults, type SecureSettings } from "./secure_flags.ts";
 import {
   parseSharedPort,
@@ -65,7 +66,7 @@ export const SERVE_FLAG_SECTIONS: FlagSections = {
   Cluster: [...CLUSTER_FLAGS, ...PEER_SECRET_FLAGS],
   Serverless: BACKEND_FLAGS,
   Discovery: DISCOVERY_FLAGS,
-  Clients: CLIENT_PORT_FLAGS,
+  Clients: [...CLIENT_PORT_FLAGS, ROOT_PASSWORD_FLAG],
   "Automatic security": SECURE_FLAGS,
   TLS: TLS_FLAGS,
   Browsers: BROWSER_FLAGS,
@@ -80,6 +81,7 @@ const RAFT_FLAGS: readonly string[] = [
   "data-dir",
   "storage",
   "force-new-cluster",
+  ROOT_PASSWORD_FLAG.name,
   ...[...CLUSTER_FLAGS, ...PEER_SECRET_FLAGS, ...SECURE_FLAGS].map(({ name }) => name),
 ];
 
@@ -91,6 +93,8 @@ export interface ServeOptions
   readonly featureLevel: number | undefined;
   /** Null if the operator manages certificates and users. */
   readonly secure: SecureSettings | null;
+  /** The content of `--auth-root-password-file`, or null. */
+  readonly rootPassword: string | null;
   /** The shared database of a serverless instance, or null for a Raft member. */
   readonly backend: BackendSettings | null;
   /**
@@ -163,6 +167,7 @@ export async function parseServeOptions(
     name,
     featureLevel,
     secure,
+    rootPassword: await readRootPassword(flags, featureLevel),
     backend,
     keepsAllHistory: !storage.maintenance.compactsNearQuota &&
       storage.maintenance.compaction === null,
@@ -188,6 +193,7 @@ export async function parseServeOptions(
         : noteConfigFile(file, args, environment),
       ...unsupported,
       ...arePeersIgnored ? [{ msg: PEERS_IGNORED }] : [],
+      ...noteRepeatedPeers(flags, all),
       ...gates.gateNotes,
       ...flags.clamped,
       ...[...clientPort.advertiseUrls, ...cluster.advertisePeerUrls].filter(isWildcard)

@@ -25,44 +25,52 @@ export interface ChangeContext {
  * @param name The name of the member that it changes.
  * @returns Why the change is not confirmed, or null.
  */
-export async function proposeChange(
-  { member, onEvent }: ChangeContext,
+export function proposeChange(
+  context: ChangeContext,
   change: MembershipChange,
   name: string,
 ): Promise<MemberError | null> {
+  return proposeChanges(context, [{ change, name }]);
+}
+
+/** The same for several changes, of which the cluster applies all or none. */
+export async function proposeChanges(
+  { member, onEvent }: ChangeContext,
+  changes: readonly { readonly change: MembershipChange; readonly name: string }[],
+): Promise<MemberError | null> {
   let failure: MemberError | null = null;
   try {
-    await member.changeMembers(change);
+    await member.changeMembers(changes.map(({ change }) => change));
   } catch (error) {
     if (!(error instanceof MemberError)) throw error;
     if (error.reason !== "timed out" && error.reason !== "stopped") return error;
     failure = error;
   }
-  onEvent({
-    type: "membershipChanged",
-    change: change.kind === "addLearner" ? "add" : change.kind,
-    memberId: change.id,
-    name,
-    peerUrls: "peerUrls" in change ? change.peerUrls : [],
-    isConfirmed: failure === null,
-  });
+  for (const { change, name } of changes) {
+    onEvent({
+      type: "membershipChanged",
+      change: change.kind === "addLearner" ? "add" : change.kind,
+      memberId: change.id,
+      name,
+      peerUrls: "peerUrls" in change ? change.peerUrls : [],
+      isConfirmed: failure === null,
+    });
+  }
   return failure;
 }
 
 /**
- * Returns the change that removes these URLs from their previous owner, or null if they have none.
- * The member table allows a URL only once, so two members could not swap addresses without this
- * step.
+ * Returns the changes that remove these URLs from their previous owners. The member table allows a
+ * URL only once, so two members could not swap addresses without this step.
  *
  * @param urls Canonical URLs at which a member other than `others` was reached.
  */
-export function releaseOf(
+export function releasesOf(
   urls: readonly string[],
   others: readonly MemberRecord[],
-): MembershipChange | null {
-  for (const { id, peerUrls } of others) {
+): MembershipChange[] {
+  return others.flatMap(({ id, peerUrls }): MembershipChange[] => {
     const kept = peerUrls.filter((url) => !urls.includes(canonicalUrl(url)));
-    if (kept.length < peerUrls.length) return { kind: "update", id, peerUrls: kept };
-  }
-  return null;
+    return kept.length < peerUrls.length ? [{ kind: "update", id, peerUrls: kept }] : [];
+  });
 }

@@ -3,7 +3,7 @@ import { NO_MEMBER } from "../../base/ids.ts";
 import { pause } from "../../platform/wait.ts";
 import type { MemberRecord } from "../../core/state_machine/member.ts";
 import { acceptsUncheckedUrl } from "./legacy_url_check.ts";
-import { type ChangeContext, proposeChange, releaseOf } from "./own_changes.ts";
+import { type ChangeContext, proposeChange, releasesOf } from "./own_changes.ts";
 import { canonicalUrl, sameUrls } from "./peer_urls.ts";
 
 const RETRY_MS = 1_000;
@@ -38,7 +38,7 @@ async function proposeUrls(context: ChangeContext, peerUrls: readonly string[]):
     if (voters.length === 0 || await isReached(context, voters, url)) reached.push(url);
   }
   if (reached.length === 0 && peerUrls.length > 0) return;
-  const change = releaseOf(reached, others()) ?? { kind: "update", id, peerUrls };
+  const change = releasesOf(reached, others()).at(0) ?? { kind: "update", id, peerUrls };
   const failure = await proposeChange(context, change, members.get(change.id)?.name ?? "");
   // Other failures come from an election or membership change in progress, so a retry fixes them.
   if (failure?.reason === "peer url exists") {

@@ -9,6 +9,8 @@ import type { MaintenanceOptions } from "../../backend/member/maintenance/mainte
 import { Member } from "../../backend/member/member.ts";
 import { VERSION } from "../../version.ts";
 import { MEMBERS_PATH, respondBeforeStart, respondWithoutData } from "../membership/member_list.ts";
+import { type Report, withoutRepeats } from "../membership/problem_reports.ts";
+import { enableAuthentication } from "../membership/root_password.ts";
 import { clientHandlers, withoutCalls } from "./ports/client_handler.ts";
 import { tokenMaker } from "./ports/json_web_tokens.ts";
 import { ClientPorts } from "./ports/client_ports.ts";
@@ -180,6 +182,7 @@ async function run(
   port.onBytes = (...bytes) => metrics.countBytes(...bytes);
   port.onSendFailure = (peer, count) => metrics.countSendFailures(peer, count);
   const group = peerGroupOf(options, logger, (event) => {
+    if (event.type === "clusterFormed") return logMemberEvent(logger, event.memberId, event);
     logMemberEvent(logger, member.memberId, event);
     auditChange(audit, member, event);
   }, signal);
@@ -249,9 +252,16 @@ async function run(
   );
   // With `--peers`, the ports report "starting" until the member is a voter.
   const promoted = group?.start(member, port.mesh) ?? null;
-  if (promoted === null) clients.serve(secure === null ? handlers : withoutCalls(handlers));
+  // Safety: with a root password, no client is served while authentication is disabled.
+  const { rootPassword } = options;
+  if (promoted === null && (rootPassword === null || member.machine.auth.isEnabled)) {
+    clients.serve(secure === null ? handlers : withoutCalls(handlers));
+  }
   const ended = untilShutdown(member, signal);
-  const ready = promoted ?? member.ready;
+  const ready = (promoted ?? member.ready).then((isReady) => {
+    if (!isReady || rootPassword === null) return isReady;
+    return enableAuthentication(member, rootPassword, passwordLog(logger), streams.signal);
+  });
   const opened = openWhenReady(
     clients,
     { ready, machine: member.machine },
@@ -290,6 +300,11 @@ async function run(
   await drained;
   await Promise.all([refresh, opened, promotion, addressUpdate, group?.stop()]);
   return failure === undefined ? 0 : 1;
+}
+
+function passwordLog(logger: Logger): Report {
+  const log = (error: string) => logger.log("warn", "server/auth", "root password", { error });
+  return withoutRepeats(PLATFORM_CLOCK, log);
 }
 
 async function openMember(

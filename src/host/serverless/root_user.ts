@@ -1,9 +1,8 @@
 import { INTERNAL_CONTEXT } from "../../api/call_context.ts";
 import { rpcError } from "../../api/errors.ts";
-import type { CallServices } from "../../api/services/services.ts";
+import type { AuthService } from "../../api/services/auth_service.ts";
 import { ensureTokenSecret } from "../../api/services/token_service.ts";
 import { type Backend, NO_LEASES } from "../../backend/backend.ts";
-import type { StoreEvent } from "../../backend/serverless/events.ts";
 import { RpcError } from "../../base/rpc_error.ts";
 import { ROOT } from "../../core/state_machine/auth/auth_table.ts";
 import type { AuthUserChangePasswordRequest } from "../../proto/auth.ts";
@@ -20,6 +19,12 @@ const NOTICES = {
 } as const;
 
 type Notice = keyof typeof NOTICES;
+type AuthMethods = Pick<
+  AuthService,
+  "authEnable" | "authStatus" | "authenticate" | "userAdd" | "userChangePassword" | "userGrantRole"
+>;
+type AuthServices = { readonly auth: AuthMethods };
+type Warning = { readonly type: "databaseWarning"; readonly error: Error };
 
 /**
  * Applies the `rootPassword` option, if it is given, to a store that has just opened. The latest
@@ -30,9 +35,9 @@ type Notice = keyof typeof NOTICES;
  */
 export async function applyRootPassword(
   backend: Backend,
-  services: CallServices,
+  services: AuthServices,
   password: string | undefined,
-  onEvent: (event: StoreEvent) => void,
+  onEvent: (event: Warning) => void,
 ): Promise<void> {
   if (password === undefined) return;
   const { auth } = backend.machine;
@@ -59,7 +64,7 @@ export async function applyRootPassword(
 /** Hashes and writes only if the option or root's password has changed since the last record. */
 async function reconcile(
   backend: Backend,
-  services: CallServices,
+  services: AuthServices,
   password: string,
 ): Promise<Notice | null> {
   const { auth } = backend.machine;
@@ -95,7 +100,7 @@ async function reconcile(
 
 async function isRootPassword(
   backend: Backend,
-  { auth }: CallServices,
+  { auth }: AuthServices,
   password: string,
 ): Promise<boolean> {
   if (!hasPassword(backend)) return false;
@@ -114,7 +119,7 @@ async function isRootPassword(
  */
 async function enableAuthentication(
   backend: Backend,
-  { auth }: CallServices,
+  { auth }: AuthServices,
   password: string,
 ): Promise<number | null> {
   try {

@@ -153,8 +153,10 @@ async function rejectMissingFile(path: string): Promise<void> {
   if (await sizeOf(path) > 0) return;
   for (const suffix of DATA_SUFFIXES.slice(1)) {
     if (await sizeOf(path + suffix) === 0) continue;
+    const files = DATA_SUFFIXES.map((end) => path + end).join(", ");
     throw corruptionError(
-      `${path}: the file is missing or empty, but ${path}${suffix} shows it held data`,
+      `${path}: the file is missing or empty, but ${path}${suffix} shows it held data. The ` +
+        `member's data consists of ${files}`,
     );
   }
 }

@@ -96,9 +96,9 @@ export function decodeSegment(
 export const CORRUPTED = "Corrupted data in";
 
 const RECOVERY =
-  ". To recover, remove this member from the cluster, move its data away and add it " +
-  "again. If no other member has the data, restore a backup, or keep the files: " +
-  "`kvorum data DIR` shows what can be saved";
+  ". To recover, stop this member and move its data away. With peers, it rejoins at its next " +
+  "start; otherwise remove it from the cluster and add it again. If no other member has the " +
+  "data, restore a backup, or keep the files: `kvorum data DIR` shows what can be saved";
 
 /** The error for corrupted data at `what`, with the recovery steps. */
 export function corruptionError(what: string, cause?: unknown): StorageCorruptedError {

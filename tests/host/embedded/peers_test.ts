@@ -7,40 +7,17 @@ import {
   assertStringIncludes,
 } from "@std/assert";
 import * as kvorum from "../../../src/host/embedded/mod.ts";
-import { membersOf, Programs, secretOf } from "./simulation/programs.ts";
-
-function test(name, scenario) {
-  Deno.test(`peers: ${name}`, () => new Programs().run((all) => scenario(all, ...all.list)));
-}
-
-const urlsOf = (...programs) => programs.map(({ url }) => url);
-const startAll = (programs, options) => Promise.all(programs.map((it) => it.start(options)));
-const clusterIds = (...programs) => programs.map(({ member }) => member.status.clusterId);
-
-function untilReady(all, ...programs) {
-  return all.until("the members to be ready", () => programs.every(({ isReady }) => isReady));
-}
-
-/** Forms a cluster with the key k, and returns its list. */
-async function form(all, programs, options = {}) {
-  const peers = urlsOf(...programs);
-  await startAll(programs, { peers, ...options });
-  await untilReady(all, ...programs);
-  await all.connect(...programs).put("k", "v");
-  await all.sleep(1_000);
-  return peers;
-}
-
-/** The value of k as one member reads it. */
-function read(all, program) {
-  return all.connect(program).get("k").then((kv) => kv?.text() ?? "missing", () => "unavailable");
-}
-
-/** The statuses of /livez, /readyz and /health. */
-function probe({ member, url }) {
-  const statusOf = async (path) => (await member.fetch(new Request(url + path))).status;
-  return Promise.all(["/livez", "/readyz", "/health"].map(statusOf));
-}
+import {
+  clusterIds,
+  form,
+  probe,
+  read,
+  startAll,
+  test,
+  untilReady,
+  urlsOf,
+} from "./peers_scenario.ts";
+import { membersOf, secretOf } from "./simulation/programs.ts";
 
 test("a joined voter that restarts without a quorum runs its checks", async (all, a, b, c, d) => {
   const peers = await form(all, [a, b, c]);
@@ -62,6 +39,7 @@ test("a majority waits for the last entry, and names it", async (all, a, b, c) =
   await all.sleep(300_000);
   assertEquals([clusterIds(a, b), await probe(a)], [[0n, 0n], [200, 503, 503]]);
   assertStringIncludes(a.reports[0], "https://c.test/kvorum/members is unreachable");
+  assert(a.reports[0].startsWith("https://c.test") && !a.reports[0].includes("forceNewCluster"));
   assertEquals(a.reports.length, 5);
   await c.start({ peers: ["wss://c.test/", "https://b.test:443", a.url] });
   await early;
@@ -372,6 +350,12 @@ test("invalid options are rejected", async (_all, a, b) => {
       [{ peerUrls: [] }, "requires peerUrls"],
       [{ name: undefined }, "requires a name"],
       [{ joins: [b] }, "replaces members and join"],
+      ...["", "0", "12345678901234567890", 0n, -1n, 7, null].map((clusterId) => {
+        return [{ clusterId }, "Invalid option clusterId"];
+      }),
+      [{ clusterId: 7n, peers: undefined }, "clusterId requires the option peers"],
+      [{ rootPassword: "" }, "Invalid option rootPassword"],
+      [{ rootPassword: "secret", featureLevel: 2 }, "requires a featureLevel"],
     ]
   ) {
     await a.start({ peers: [a.url], ...options });
@@ -390,4 +374,40 @@ test("a twin does not replace a member that is still starting", async (all, a, b
   await d.reported("a running member has the same name");
   c.kill();
   await untilReady(all, d);
+});
+
+test("a voter with a hung disk is named, and a majority is enough", async (all, a, b, c, d) => {
+  const peers = await form(all, [a, b, c]);
+  const follower = [a, b, c].find(({ member }) => member.status.role !== "leader");
+  follower.disk.hangsUntil = new Promise(() => {});
+  await d.start({ peers });
+  await untilReady(all, d);
+  await d.reported(`Member "${follower.name}" has not applied this member's promotion`);
+});
+
+test("a refused newcomer leaves its URL with the previous owner", async (all, a, b, c, d) => {
+  const peers = await form(all, [a, b, c]);
+  const before = await kvorum.memberList(all.connect(a));
+  c.kill();
+  d.url = c.url;
+  await all.sleep(5_000);
+  await d.start({ peers });
+  await d.reported("Start every member");
+  assertEquals(await kvorum.memberList(all.connect(a)), before);
+});
+
+test("an admitted newcomer takes the URL of an absent member", async (all, a, b, c, d, e) => {
+  const peers = await form(all, [a, b, c, d]);
+  d.kill();
+  e.url = d.url;
+  await e.start({ peers });
+  await untilReady(all, e);
+  const members = await kvorum.memberList(all.connect(a));
+  const urlsFor = (name) => members.find((it) => it.name === name).peerUrls;
+  assertEquals([urlsFor("d"), urlsFor("e")], [[], ["https://d.test:443"]]);
+});
+
+test("a list with spaces is reported", async (_all, a, b) => {
+  await a.start({ peers: [`${a.url}/ ${b.url}/`] });
+  assertStringIncludes(a.reports[0], "contains a space, and counts as one URL");
 });

@@ -12,6 +12,7 @@ import { MEMBER_MUTANTS } from "./member_mutants.ts";
 import { NET_MUTANTS } from "./net_mutants.ts";
 import { ORDERED_APPEND_MUTANTS } from "./ordered_append_mutants.ts";
 import { PEERS_MUTANTS } from "./peers_mutants.ts";
+import { PEERS_SEARCH_MUTANTS } from "./peers_search_mutants.ts";
 import { RAFT_MUTANTS } from "./raft_mutants.ts";
 import { READ_REPLICA_MUTANTS } from "./read_replica_mutants.ts";
 import { SERVERLESS_MUTANTS } from "./serverless_mutants.ts";
@@ -26,6 +27,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...MEMBER_MUTANTS,
   ...EMBEDDED_MUTANTS,
   ...PEERS_MUTANTS,
+  ...PEERS_SEARCH_MUTANTS,
   ...MACHINE_MUTANTS,
   ...ENDURANCE_MUTANTS,
   ...AUTH_MUTANTS,

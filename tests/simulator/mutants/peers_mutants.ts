@@ -2,6 +2,8 @@ import type { Mutant } from "./mutant_source.ts";
 
 const PEERS = "host/embedded/peers_test.ts";
 const STEPS = "host/membership/peers/steps_test.ts";
+const IDENTITY = "host/embedded/cluster_identity_test.ts";
+const PASSWORD = "host/embedded/root_password_test.ts";
 const LIFE = "host/embedded/cluster_life_test.ts";
 const JOIN = "host/server/peers/join_test.ts";
 
@@ -75,7 +77,7 @@ export const PEERS_MUTANTS: readonly Mutant[] = [
     file: "host/membership/peers/contacts.ts",
     search: 'own.state === "member"',
     replace: "true",
-    caughtBy: [PEERS, "an unlisted survivor"],
+    caughtBy: [IDENTITY, "finds its cluster again"],
   },
   {
     name: "membership: a cluster outgrows its list",
@@ -121,8 +123,8 @@ export const PEERS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "membership: a new voter is ready before its peers count it",
-    file: "host/membership/peers/peer_group.ts",
-    search: "![...profiles.values()].some(lags)",
+    file: "host/membership/peers/until_counted.ts",
+    search: "lagging.size === 0",
     replace: "true",
     caughtBy: [PEERS, "until its peers count"],
   },
@@ -170,16 +172,16 @@ export const PEERS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "membership: a restored member serves beside the old cluster",
-    file: "host/membership/peers/entrance.ts",
-    search: "rivals.length === 0 && ",
-    replace: "",
+    file: "host/membership/peers/restore_step.ts",
+    search: "rivals.length > 0",
+    replace: "false",
     caughtBy: [PEERS, "a restored member"],
   },
   {
     name: "membership: a restored member takes silence for emptiness",
-    file: "host/membership/peers/entrance.ts",
-    search: " && failures.length === 0",
-    replace: "",
+    file: "host/membership/peers/restore_step.ts",
+    search: "failures.length > 0",
+    replace: "false",
     caughtBy: [PEERS, "a restored member"],
   },
   {
@@ -255,8 +257,8 @@ export const PEERS_MUTANTS: readonly Mutant[] = [
   {
     name: "membership: emptied members ignore a survivor without a quorum",
     file: "host/membership/peers/entry_step.ts",
-    search: "members.length > 0",
-    replace: "members.some(({ leader }) => leader !== NO_MEMBER)",
+    search: 'state === "member")',
+    replace: 'state === "member").filter(({ leader }) => leader !== NO_MEMBER)',
     caughtBy: [STEPS, "entryStep"],
   },
   {
@@ -300,5 +302,96 @@ export const PEERS_MUTANTS: readonly Mutant[] = [
     search: " && hasLeader",
     replace: "",
     caughtBy: [LIFE, "beside a peer without a leader"],
+  },
+  {
+    name: "membership: a request from a cluster is not remembered",
+    file: "host/membership/peers/peer_group.ts",
+    search: "contacts.learnFrom(own.profile(), profile);",
+    replace: "",
+    caughtBy: [IDENTITY, "a request from a cluster"],
+  },
+  {
+    name: "membership: a response from a cluster is not remembered",
+    file: "host/membership/peers/contacts.ts",
+    search: "this.learnFrom(own, peer);",
+    replace: ";",
+    caughtBy: [IDENTITY, "has seen a cluster"],
+  },
+  {
+    name: "membership: a pinned member opens another cluster's storage",
+    file: "host/membership/peers/peer_group.ts",
+    search: "pinnedId === clusterId",
+    replace: "true",
+    caughtBy: [IDENTITY, "refuses the storage"],
+  },
+  {
+    name: "membership: a peer without a token is foreign",
+    file: "host/membership/peers/cluster_token.ts",
+    search: "peer.token !== null && ",
+    replace: "",
+    caughtBy: [STEPS, "entryStep"],
+  },
+  {
+    name: "membership: members of one cluster compare tokens",
+    file: "host/membership/peers/cluster_token.ts",
+    search: "haveJoined && own",
+    replace: "false && own",
+    caughtBy: [STEPS, "lessonFrom"],
+  },
+  {
+    name: "membership: a voter admits another token",
+    file: "host/membership/peers/admission_step.ts",
+    search: "if (hasOtherToken(own, response))",
+    replace: "if (false)",
+    caughtBy: [STEPS, "challengeStep"],
+  },
+  {
+    name: "membership: a founder ignores another token",
+    file: "host/membership/peers/entry_step.ts",
+    search: "foreign.length > 0",
+    replace: "false",
+    caughtBy: [STEPS, "entryStep"],
+  },
+  {
+    name: "membership: a restored member takes another token for emptiness",
+    file: "host/membership/peers/restore_step.ts",
+    search: "foreign.length > 0",
+    replace: "false",
+    caughtBy: [STEPS, "restoreStep"],
+  },
+  {
+    name: "membership: a process that has seen a cluster helps a rival to start",
+    file: "host/membership/peers/entry_step.ts",
+    search: "if (wouldRival)",
+    replace: "if (false)",
+    caughtBy: [STEPS, "entryStep"],
+  },
+  {
+    name: "membership: a new voter waits for a hung peer",
+    file: "host/membership/peers/until_counted.ts",
+    search: "2 * lagging.size < voters.length",
+    replace: "false",
+    caughtBy: [PEERS, "a hung disk"],
+  },
+  {
+    name: "membership: a refused newcomer erases a URL",
+    file: "host/membership/peers/admit.ts",
+    search: "step.map(",
+    replace: "step.slice(0, 1).map(",
+    caughtBy: [PEERS, "a refused newcomer"],
+  },
+  {
+    name: "membership: a member serves before its root password applies",
+    file: "host/embedded/in_process_member.ts",
+    search: "rootPassword === undefined || member.machine.auth.isEnabled",
+    replace: "true",
+    caughtBy: [PASSWORD, "ends the wait for authentication"],
+  },
+  {
+    name: "membership: a member requests to join another token",
+    file: "host/membership/peers/entry_step.ts",
+    search: "!foreign.includes(peer)",
+    replace: "true",
+    caughtBy: [STEPS, "entryStep"],
   },
 ];

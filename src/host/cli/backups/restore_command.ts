@@ -25,6 +25,7 @@ import {
   generateAuthority,
   SecureFolder,
 } from "../../server/secure/secure_folder.ts";
+import { formatId } from "../../../base/ids.ts";
 import type { Command, Invocation } from "../command.ts";
 import { byteProgress } from "../io/progress.ts";
 
@@ -108,8 +109,10 @@ async function restore(invocation: Invocation): Promise<number> {
   ];
   if (!flags.isGiven("initial-cluster")) {
     lines.push(
-      "This is a cluster of one member. For a larger one, restore on every machine with " +
-        "--initial-cluster or --config-file.",
+      `This is a cluster of one member, with the new ID ${formatId(identity.clusterId)}.`,
+      "With --peers, keep that flag, restore no other member, and start the others on empty data " +
+        "directories. Set --expected-cluster-id, if you use it, to the new ID.",
+      "Without --peers, a larger cluster needs a restore on every machine, with --initial-cluster.",
     );
   }
   if (isBareDatabase) {
@@ -254,7 +257,8 @@ export const RESTORE_COMMAND: Command = {
   name: "snapshot restore",
   usage: "FILE",
   help: "Create the data directory of a new cluster from a snapshot file",
-  description: "Run it once per member, with the same file and the same --initial-cluster. The " +
+  description: "With --peers, run it for one member, and start the others empty. Otherwise run " +
+    "it once per member, with the same file and the same --initial-cluster. The " +
     "data directory must be missing or empty. The new cluster has a new ID, so it rejects members " +
     "of the old one. FILE may also be an etcd snapshot, or member/snap/db of a stopped etcd. " +
     "With --backend, it creates a serverless store instead.",

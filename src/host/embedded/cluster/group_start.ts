@@ -1,5 +1,6 @@
 import { PeerGroup } from "../../membership/peers/peer_group.ts";
 import type { GroupSettings, Wording } from "../../membership/peers/settings.ts";
+import { proxyVariable } from "./http_proxy.ts";
 import type { PeerSettings } from "./peers.ts";
 import type { StartMode } from "./start_mode.ts";
 
@@ -7,6 +8,8 @@ const WORDING: Wording = {
   peers: "the option peers",
   peerUrls: "peerUrls",
   peerSecret: "peerSecret",
+  clusterToken: "clusterToken",
+  clusterId: "the option clusterId",
   force: "call forceNewCluster for the one with the newest readLastEntry",
 };
 
@@ -16,10 +19,10 @@ const WORDING: Wording = {
  * @param closing Aborts when the program closes the member.
  */
 export function groupStart(
-  settings: PeerSettings & Pick<GroupSettings, "peers" | "peerUrls">,
+  settings: PeerSettings & Pick<GroupSettings, "peers" | "peerUrls" | "clusterToken" | "clusterId">,
   closing: AbortSignal,
 ): StartMode {
-  const group = new PeerGroup({ ...settings, wording: WORDING, post }, closing);
+  const group = new PeerGroup({ ...settings, wording: WORDING, post, proxyVariable }, closing);
   const waiting = Promise.withResolvers<void>();
   return {
     hooks: {

@@ -3,9 +3,11 @@ import { assert } from "../../../base/assert.ts";
 import type { MemberId } from "../../../base/ids.ts";
 import type { MemberRecord } from "../../../core/state_machine/member.ts";
 import type { MembershipChange } from "../../../core/state_machine/membership_change.ts";
-import { LEARNERS_MAX, releaseOf } from "../own_changes.ts";
-import { canonicalUrl } from "../peer_urls.ts";
+import { LEARNERS_MAX, releasesOf } from "../own_changes.ts";
+import { canonicalUrl, sameUrls } from "../peer_urls.ts";
+import { hasOtherToken } from "./cluster_token.ts";
 import { memberIdFor } from "./ids.ts";
+import type { Profile } from "./messages.ts";
 
 /** The facts from which a voter decides whether to admit a new member. */
 export interface AdmissionFacts {
@@ -19,8 +21,30 @@ export interface AdmissionFacts {
   readonly listLength: number;
 }
 
-/** A change to propose, or the result of the request. */
-export type AdmissionStep = MembershipChange | "admitted" | "used" | "name taken" | "short list";
+/** Why a voter does not admit a newcomer. */
+export type Refusal = "other token" | "other process" | "not joining" | "name taken" | "short list";
+
+/** The changes to propose as one log entry, or the result of the request. */
+export type AdmissionStep = readonly MembershipChange[] | "admitted" | "used" | Refusal;
+
+/**
+ * Checks the response to a voter's challenge, which must show that the newcomer runs at its URL
+ * now, and wants to join the voter's cluster. Returns null if it does.
+ */
+export function challengeStep(
+  own: Profile,
+  { id, name, peerUrls }: MemberRecord,
+  response: Profile,
+): Refusal | null {
+  const { state, clusterId, self } = response;
+  if (self.id !== id || !sameUrls(self.peerUrls, peerUrls)) {
+    // While a deployment runs two copies of a member, their one URL may lead to either.
+    const isNamesake = self.name === name && !hasOtherToken(own, response);
+    return isNamesake ? "name taken" : "other process";
+  }
+  if (hasOtherToken(own, response)) return "other token";
+  return state === "empty" && clusterId === own.clusterId ? null : "not joining";
+}
 
 /**
  * Decides the next step of an admission. No state is kept outside the member table, so any voter
@@ -42,9 +66,12 @@ export function admissionStep(facts: AdmissionFacts): AdmissionStep {
   // a majority, or the old cluster would keep serving beside it.
   const size = members.length - predecessors.length + 1;
   if (listLength > 0 && size >= 2 * listLength) return "short list";
-  if (predecessors.length > 0) return { kind: "remove", id: predecessors[0].id };
-  return releaseOf(peerUrls, members) ??
-    { kind: "addLearner", id, peerUrls, instanceId, learnersMax: LEARNERS_MAX };
+  if (predecessors.length > 0) return [{ kind: "remove", id: predecessors[0].id }];
+  // The leader may refuse the learner. The previous owner of its URL must then keep that URL.
+  return [
+    ...releasesOf(peerUrls, members),
+    { kind: "addLearner", id, peerUrls, instanceId, learnersMax: LEARNERS_MAX },
+  ];
 }
 
 /** The members that a newcomer replaces: those with its name, or added in advance for its URL. */

@@ -2,16 +2,17 @@
 import { MemberError } from "../../../backend/errors.ts";
 import type { MemberId } from "../../../base/ids.ts";
 import type { MemberRecord } from "../../../core/state_machine/member.ts";
-import { proposeChange } from "../own_changes.ts";
-import { isPeerUrl, sameUrls } from "../peer_urls.ts";
-import { admissionStep, predecessorsOf } from "./admission_step.ts";
+import { proposeChanges } from "../own_changes.ts";
+import { isPeerUrl } from "../peer_urls.ts";
+import { admissionStep, challengeStep, predecessorsOf } from "./admission_step.ts";
+import { explainRefusal } from "./advice.ts";
 import type { RunningContext } from "./context.ts";
 import { memberIdFor } from "./ids.ts";
 import type { Message, Profile } from "./messages.ts";
 
 type Verdict = Pick<Message, "kind" | "text">;
 
-/** Handles a request to join, and makes at most one membership change for its sender. */
+/** Handles a request to join, and proposes at most one log entry for its sender. */
 export async function admit(context: RunningContext, sender: Profile): Promise<Verdict> {
   const { member, contacts, wording } = context;
   const { members, level } = member.machine;
@@ -30,7 +31,7 @@ export async function admit(context: RunningContext, sender: Profile): Promise<V
   // replaced its sender.
   const absentIds = await absentAmong(context, predecessorsOf(newcomer, members.list()));
   const problem = await challenge(context, newcomer);
-  if (problem !== null) return refusal(`${problem}. Correct this member's ${wording.peerUrls}`);
+  if (problem !== null) return refusal(problem);
   const step = admissionStep({
     newcomer,
     wasRemoved: members.wasRemoved(newcomer.id),
@@ -38,18 +39,15 @@ export async function admit(context: RunningContext, sender: Profile): Promise<V
     absentIds,
     listLength: contacts.list.length,
   });
-  switch (step) {
-    case "admitted":
-    case "used":
-      return { kind: step, text: "" };
-    case "name taken":
-      return refusal("a running member has the same name. Stop that one, or rename this one");
-    case "short list":
-      return refusal(`${wording.peers} must list a majority of the members. Extend it on each`);
-  }
-  const failure = await proposeChange(context, step, members.get(step.id)?.name || newcomer.name);
+  if (step === "admitted" || step === "used") return { kind: step, text: "" };
+  if (typeof step === "string") return refusal(explainRefusal(step, wording));
+  const failure = await proposeChanges(
+    context,
+    step.map((change) => ({ change, name: members.get(change.id)?.name || newcomer.name })),
+  );
   if (failure === null) {
-    return { kind: step.kind === "addLearner" ? "admitted" : "progress", text: "" };
+    const isAdded = step.some(({ kind }) => kind === "addLearner");
+    return { kind: isAdded ? "admitted" : "progress", text: "" };
   }
   return refusal(`${failure.message}. Start every member, or remove those that are gone for good`);
 }
@@ -77,19 +75,19 @@ async function absentAmong(
 
 /**
  * Checks that the newcomer runs at its URLs now, has the secret, and wants to join this cluster.
+ * Returns the cause of a refusal, or null.
  */
 async function challenge(
-  { member, exchange, own }: RunningContext,
-  { id, peerUrls }: MemberRecord,
+  { exchange, own, wording }: RunningContext,
+  newcomer: MemberRecord,
 ): Promise<string | null> {
-  for (const url of peerUrls) {
+  for (const url of newcomer.peerUrls) {
     const response = await exchange.request(url, "profile", own.profile());
-    if (response.kind === "failed") return response.text;
-    const { state, clusterId, self } = response.profile;
-    if (self.id !== id || !sameUrls(self.peerUrls, peerUrls)) {
-      return `another process responds at ${url}`;
+    if (response.kind === "failed") {
+      return `${response.text}. Correct this member's ${wording.peerUrls}`;
     }
-    if (state !== "empty" || clusterId !== member.clusterId) return `${url} is no longer joining`;
+    const refused = challengeStep(own.profile(), newcomer, response.profile);
+    if (refused !== null) return explainRefusal(refused, wording, url);
   }
   return null;
 }

@@ -1,7 +1,9 @@
 import { messageOf } from "../../../base/error_message.ts";
+import type { ClusterId } from "../../../base/ids.ts";
 import { pause } from "../../../platform/wait.ts";
 import { canonicalUrl, isPeerUrl } from "../peer_urls.ts";
 import type { Exchange, Failure } from "./exchange.ts";
+import { lessonFrom } from "./lesson.ts";
 import type { Profile } from "./messages.ts";
 import type { GroupSettings } from "./settings.ts";
 
@@ -27,6 +29,7 @@ export class Contacts {
   readonly #exchange: Exchange;
   readonly #stopped: AbortSignal;
   readonly #learned = new Set<string>();
+  #seenId: ClusterId | null = null;
 
   constructor(settings: GroupSettings, exchange: Exchange, stopped: AbortSignal) {
     const { peers } = settings;
@@ -34,6 +37,18 @@ export class Contacts {
     this.#settings = settings;
     this.#exchange = exchange;
     this.#stopped = stopped;
+  }
+
+  /** The last cluster that this process has seen, or null. */
+  get seenId(): ClusterId | null {
+    return this.#seenId;
+  }
+
+  /** Remembers what a peer's request or response shows of a cluster. */
+  learnFrom(own: Profile, peer: Profile): void {
+    const { urls, seenId } = lessonFrom(own, peer);
+    this.learn(urls);
+    this.#seenId = seenId ?? this.#seenId;
   }
 
   /** Includes these URLs in later surveys. */
@@ -46,8 +61,8 @@ export class Contacts {
   /** Requests each known URL's description of itself. */
   async survey(own: Profile): Promise<Survey> {
     const urls = new Set([...await this.#listed(), ...this.#learned]);
-    // Safety: a process with empty storage never forgets a member's URL. An unreachable member then
-    // keeps it from forming a new cluster, even if `peers` omits that member.
+    // A process with empty storage never forgets a member's URL, so it finds the cluster again even
+    // if `peers` omits that member.
     if (own.state === "member") this.#learned.clear();
     const profiles = new Map<string, Profile>();
     const failures: Failure[] = [];
@@ -58,6 +73,9 @@ export class Contacts {
       if (response.kind === "failed") failures.push(response);
       else profiles.set(url, response.profile);
     }));
+    if (own.state === "empty") {
+      for (const peer of profiles.values()) this.learnFrom(own, peer);
+    }
     return { profiles, failures: failures.sort((a, b) => a.text < b.text ? -1 : 1) };
   }
 

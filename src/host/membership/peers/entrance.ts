@@ -1,12 +1,15 @@
 import type { MemberIdentity } from "../../../backend/member/membership/identity.ts";
 import type { Bootstrap, UnusedStorage } from "../../../backend/member/options.ts";
 import { backoffMs } from "../../../base/backoff.ts";
+import { formatId } from "../../../base/ids.ts";
 import { pause } from "../../../platform/wait.ts";
-import { explainObstacle, withFailures } from "./advice.ts";
+import { explainWait, type Wait } from "./advice.ts";
+import type { Survey } from "./contacts.ts";
 import type { GroupContext } from "./context.ts";
-import { entryStep, type Obstacle } from "./entry_step.ts";
+import { entryStep, planOf } from "./entry_step.ts";
 import { memberIdFor } from "./ids.ts";
 import { NO_CLUSTER } from "./messages.ts";
+import { restoreStep } from "./restore_step.ts";
 
 const RETRY = { minMs: 50, maxMs: 1_000 };
 /**
@@ -14,11 +17,18 @@ const RETRY = { minMs: 50, maxMs: 1_000 };
  * each other.
  */
 const REPORT_AFTER_MS = 5_000;
-const MISTAKES: readonly Obstacle[] = ["two clusters", "other list", "same name"];
+const MISTAKES: readonly Wait["obstacle"][] = [
+  "two clusters",
+  "other list",
+  "same name",
+  "other token",
+  "other cluster",
+];
 
 /**
- * Delays a member's first start until its peers allow it. Both public methods throw the signal's
- * reason when it aborts.
+ * Delays a member's first start until its peers allow it. It only carries out the decisions of
+ * `entry_step.ts` and `restore_step.ts`. Both public methods throw the signal's reason when it
+ * aborts.
  */
 export class Entrance {
   readonly #context: GroupContext;
@@ -49,65 +59,63 @@ export class Entrance {
   async #enterAs(
     identity: Pick<MemberIdentity, "memberId" | "storageIdentity">,
   ): Promise<Pick<Bootstrap, "clusterId" | "initialMembers"> | "used"> {
-    const { own, contacts, exchange, signal, wording } = this.#context;
+    const { own, contacts, exchange, onEvent, clusterId: pinnedId } = this.#context;
     own.setWaiting("empty", { ...identity, clusterId: NO_CLUSTER });
     while (true) {
-      const survey = await contacts.survey(own.profile());
-      signal.throwIfAborted();
-      for (const { members } of survey.profiles.values()) {
-        contacts.learn(members.flatMap(({ peerUrls }) => peerUrls));
-      }
-      const step = entryStep(own.profile(), survey);
-      const clusterId = step.kind === "wait" ? NO_CLUSTER : step.clusterId;
+      const survey = await this.#survey();
+      const step = entryStep(own.profile(), survey, { pinnedId, seenId: contacts.seenId });
+      const clusterId = planOf(step);
       if (clusterId !== own.profile().clusterId) this.#retries = 0;
       own.setWaiting("empty", { ...identity, clusterId });
-      if (step.kind === "form") return { clusterId, initialMembers: step.founders };
+      if (step.kind === "form") {
+        const names = step.founders.map(({ name }) => name);
+        onEvent({ type: "clusterFormed", clusterId, memberId: identity.memberId, names });
+        return { clusterId, initialMembers: step.founders };
+      }
       if (step.kind === "join") {
         const { kind, text } = await exchange.request(step.url, "admit", own.profile());
         if (kind === "admitted") return { clusterId, initialMembers: [] };
         if (kind === "used") return kind;
-        if (kind !== "progress") await this.#wait(`${step.url} has not admitted it: ${text}`);
-      } else if (step.kind === "wait") {
-        const { failures } = survey;
+        if (kind === "progress") continue;
         await this.#wait(
-          withFailures(explainObstacle(step.obstacle, step.urls, wording), failures),
-          MISTAKES.includes(step.obstacle) || failures.some(({ isPermanent }) => isPermanent),
+          `The cluster ${formatId(clusterId)} at ${step.url} has not admitted this member: ${text}`,
         );
-      } else {
-        await this.#wait("every peer is empty, but not all have agreed yet. See their reports");
-      }
+      } else if (step.kind === "wait") await this.#waitFor(step, survey);
+      else await this.#wait("Every peer is empty, but not all have agreed yet. See their reports");
     }
   }
 
-  /**
-   * Waits until every other peer has empty storage, before a restored or created one-member cluster
-   * starts.
-   *
-   * Safety: a one-member cluster needs no other vote, so without this wait it could serve beside
-   * the old cluster, or beside a second restore.
-   */
+  /** Waits until a restored or created one-member cluster may start. */
   async confirmAlone(identity: MemberIdentity): Promise<void> {
-    const { own, contacts, signal } = this.#context;
+    const { own } = this.#context;
     own.setWaiting("prepared", identity);
     while (true) {
-      const survey = await contacts.survey(own.profile());
-      signal.throwIfAborted();
-      // A `peers` function may list members that do not exist yet, and may omit others.
-      const failures = contacts.list.length > 0 ? survey.failures : [];
-      const rivals = [...survey.profiles]
-        .filter(([, peer]) => peer.state !== "empty" && peer.clusterId !== identity.clusterId)
-        .map(([url]) => `${url} holds another cluster: delete the storage of one of the two`);
-      if (rivals.length === 0 && failures.length === 0) return;
-      const problem = "its new cluster starts only when every other peer says that it is empty";
-      await this.#wait(withFailures([problem, ...rivals.sort()].join(". "), failures));
+      const survey = await this.#survey();
+      const step = restoreStep(own.profile(), survey);
+      if (step.kind === "start") return;
+      await this.#waitFor(step, survey);
     }
+  }
+
+  async #survey(): Promise<Survey> {
+    const { own, contacts, signal } = this.#context;
+    const survey = await contacts.survey(own.profile());
+    signal.throwIfAborted();
+    return survey;
+  }
+
+  #waitFor(wait: Wait, { failures }: Survey): Promise<void> {
+    return this.#wait(
+      explainWait(wait, failures, this.#context.wording),
+      MISTAKES.includes(wait.obstacle) || failures.some(({ isPermanent }) => isPermanent),
+    );
   }
 
   async #wait(problem: string, isMistake = false): Promise<void> {
     const { clock, signal, report } = this.#context;
     signal.throwIfAborted();
     if (isMistake || clock.nowMs() - this.#startMs >= REPORT_AFTER_MS) {
-      report(`This member serves nothing yet, because ${problem}`);
+      report(`${problem}. This member serves nothing yet`);
     }
     await pause(clock, backoffMs(RETRY, this.#retries++), signal);
   }

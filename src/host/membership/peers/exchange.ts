@@ -54,10 +54,17 @@ export class Exchange {
     kind: keyof typeof TIMEOUTS_MS,
     profile: Profile,
   ): Promise<Message | Failure> {
-    const { clock, prng, secret, post, wording } = this.#settings;
+    const { clock, prng, secret, post, wording, proxyVariable } = this.#settings;
     const url = httpUrl(peerUrl, MEMBERS_PATH);
     const failure = (cause: string, isPermanent = false): Failure => {
       return { kind: "failed", text: `${url} ${cause}`, isPermanent };
+    };
+    const transportFailure = (cause: string): Failure => {
+      const variable = proxyVariable?.(url) ?? null;
+      if (variable === null) return failure(cause);
+      return failure(
+        `${cause}. ${variable} sends this request through a proxy: add the peers' hosts to NO_PROXY`,
+      );
     };
     if (this.#stopped.aborted) return failure("was not dialled, because this member has stopped");
     const body = this.#seal({ kind, text: toHex(randomBytes(prng, CHALLENGE_BYTES)), profile }, "");
@@ -71,11 +78,13 @@ export class Exchange {
       const response = text === PEER_REFUSAL ? "wrong secret" : this.#open(text, body);
       if (typeof response !== "string") return response;
       if (response === "wrong secret") return failure(`has another ${wording.peerSecret}`, true);
-      return failure(`responds with status ${status}, not as a member with ${wording.peers}`);
+      return transportFailure(
+        `responds with status ${status}, not as a member with ${wording.peers}`,
+      );
     } catch (error) {
-      if (signal.aborted) return failure(`did not respond within ${TIMEOUTS_MS[kind]} ms`);
+      if (signal.aborted) return transportFailure(`did not respond within ${TIMEOUTS_MS[kind]} ms`);
       // Node's `fetch` says only "fetch failed", and gives the reason as the cause.
-      return failure(`is unreachable (${messageOf(Object(error).cause ?? error)})`);
+      return transportFailure(`is unreachable (${messageOf(Object(error).cause ?? error)})`);
     } finally {
       timer.stop();
     }

@@ -21,6 +21,12 @@ export function clusterIdFor(founders: readonly InitialMember[]): ClusterId {
   return idOf(["cluster", ...founders.map(({ id, peerUrls }) => [formatId(id), ...peerUrls])]);
 }
 
+/** Reads a cluster ID in the hexadecimal form that logs show. Returns null if it is invalid. */
+export function parseClusterId(text: string): ClusterId | null {
+  const digits = /^(?:0x)?([0-9a-f]{1,16})$/i.exec(text.trim())?.[1];
+  return digits === undefined ? null : BigInt(`0x${digits}`) || null;
+}
+
 function idOf(parts: readonly unknown[]): bigint {
   return BigInt(`0x${toHex(sha256(encodeUtf8(JSON.stringify(parts))).subarray(0, 8))}`) || 1n;
 }

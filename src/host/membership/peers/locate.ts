@@ -1,7 +1,7 @@
 import { backoffMs } from "../../../base/backoff.ts";
 import { NO_MEMBER } from "../../../base/ids.ts";
 import { pause } from "../../../platform/wait.ts";
-import { recoveryAdvice, withFailures } from "./advice.ts";
+import { recoveryAdvice } from "./advice.ts";
 import type { Survey } from "./contacts.ts";
 import type { RunningContext } from "./context.ts";
 
@@ -31,8 +31,10 @@ export async function locateMembers(context: RunningContext): Promise<void> {
     if (!isLeaderless || signal.aborted) continue;
     const emptied = [...profiles].filter(([, { state }]) => state === "empty")
       .map(([url]) => `${url} is empty`).sort();
-    const problem = ["No leader is known", recoveryAdvice(wording), ...emptied].join(". ");
-    report(withFailures(problem, failures));
+    const causes = [...emptied, ...failures.map(({ text }) => text)];
+    // A cluster that has never held an election has no data to recover.
+    const advice = member.status().term > 0 ? recoveryAdvice(wording) : "Start the other members";
+    report([...causes, "No leader is known", advice].join(". "));
   }
 }
 

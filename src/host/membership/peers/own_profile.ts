@@ -7,6 +7,7 @@ import { NO_MEMBER } from "../../../base/ids.ts";
 import { LEVEL } from "../../../base/level.ts";
 import type { Identity } from "../../../net/peer/hello.ts";
 import { canonicalUrl } from "../peer_urls.ts";
+import { canonicalToken } from "./cluster_token.ts";
 import type { Profile } from "./messages.ts";
 import type { GroupSettings } from "./settings.ts";
 
@@ -15,12 +16,14 @@ export class OwnProfile {
   readonly #name: string;
   readonly #peerUrls: readonly string[];
   readonly #list: readonly string[];
+  readonly #token: string;
   #current: (() => Profile) | null = null;
 
-  constructor({ name, peerUrls }: GroupSettings, list: readonly string[]) {
+  constructor({ name, peerUrls, clusterToken }: GroupSettings, list: readonly string[]) {
     this.#name = name;
     this.#peerUrls = peerUrls.map(canonicalUrl).sort();
     this.#list = list;
+    this.#token = canonicalToken(clusterToken);
   }
 
   /** Whether the process has read its storage. */
@@ -73,6 +76,7 @@ export class OwnProfile {
       index: 0,
       members: [],
       founders: [],
+      token: this.#token,
     };
   }
 }

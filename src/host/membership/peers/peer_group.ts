@@ -5,15 +5,18 @@
  *
  * Processes exchange descriptions of themselves (`messages.ts`, `exchange.ts`) at the URLs that
  * they know (`contacts.ts`). A member with empty storage forms or joins a cluster (`entry_step.ts`,
- * `entrance.ts`). A running member admits others (`admission_step.ts`, `admit.ts`), and finds those
- * that have moved (`locate.ts`). Timers only pace retries and reports.
+ * `entrance.ts`), and a restored one waits for its peers (`restore_step.ts`). A running member
+ * admits others (`admission_step.ts`, `admit.ts`), and finds those that have moved (`locate.ts`).
+ * Timers only pace retries and reports.
+ *
+ * The `*_step.ts` files and `lesson.ts` make every decision that safety depends on. They are pure,
+ * so that `tests/simulator/peers_search/` can check them in every order of events.
  */
 import type { Member } from "../../../backend/member/member.ts";
 import type { MemberIdentity } from "../../../backend/member/membership/identity.ts";
 import type { Roster } from "../../../backend/member/membership/roster.ts";
 import type { Bootstrap, UnusedStorage } from "../../../backend/member/options.ts";
 import { assert } from "../../../base/assert.ts";
-import { NO_MEMBER } from "../../../base/ids.ts";
 import { pause } from "../../../platform/wait.ts";
 import type { PeerMesh } from "../../../net/peer/peer_mesh.ts";
 import { StorageError } from "../../../storage/errors.ts";
@@ -21,20 +24,20 @@ import { becomeVoter } from "../promotion.ts";
 import { readdress } from "../readdress.ts";
 import { copiedStorageMessage, startsEmpty, unusedBootstrapMessage } from "../stored_identity.ts";
 import { admit } from "./admit.ts";
+import { otherClusterMessage } from "./advice.ts";
 import { Contacts } from "./contacts.ts";
 import type { GroupContext, RunningContext } from "./context.ts";
 import { Entrance } from "./entrance.ts";
 import { Exchange } from "./exchange.ts";
 import { memberIdFor } from "./ids.ts";
-import { locateMembers, surveyCluster } from "./locate.ts";
-import type { Message, Profile } from "./messages.ts";
+import { locateMembers } from "./locate.ts";
+import type { Message } from "./messages.ts";
 import { OwnProfile } from "./own_profile.ts";
 import type { GroupSettings } from "./settings.ts";
+import { untilCounted } from "./until_counted.ts";
 
 /** How often a member checks that the cluster still has its peer URLs, which a peer may remove. */
 const URL_CHECK_MS = 2_000;
-/** How often a new voter checks whether its peers have applied its promotion. */
-const PROMOTION_CHECK_MS = 100;
 
 /** Runs the `peers` protocol for one member: forms or joins a cluster, and admits other members. */
 export class PeerGroup {
@@ -54,6 +57,13 @@ export class PeerGroup {
     const contacts = new Contacts(settings, exchange, signal);
     const own = new OwnProfile(settings, contacts.list);
     this.#context = { ...settings, signal, exchange, contacts, own };
+    const { peers, report, wording } = settings;
+    if (typeof peers !== "function" && peers.some((url) => /\s\S/.test(url.trim()))) {
+      report(
+        `An entry of ${wording.peers} contains a space, and counts as one URL. List each URL ` +
+          "separately; in a flag or a variable, separate them with commas",
+      );
+    }
   }
 
   /**
@@ -74,6 +84,7 @@ export class PeerGroup {
     if (await startsEmpty(identity)) {
       throw new StorageError(unusedBootstrapMessage(this.#context.wording.peers));
     }
+    this.#checkCluster(identity);
     if (identity.initialMembers.length !== 1) return;
     this.#checkName(identity, identity.initialMembers[0].name);
     onWait?.();
@@ -83,10 +94,11 @@ export class PeerGroup {
   /**
    * Checks that the storage belongs to this member. Call it from `MemberOptions.connect`.
    *
-   * @throws {StorageError} if the storage belongs to a member with another name
+   * @throws {StorageError} if the storage belongs to another member or cluster
    */
   checkStorage(identity: MemberIdentity, roster: Roster): void {
     this.#checkName(identity, roster.get(identity.memberId)?.name ?? "");
+    this.#checkCluster(identity);
     this.#stored = { identity, roster };
   }
 
@@ -130,12 +142,18 @@ export class PeerGroup {
 
   async #respond({ kind, profile }: Message): Promise<Message> {
     const { own, contacts } = this.#context;
-    if (profile.state !== "empty") contacts.learn(profile.self.peerUrls);
+    contacts.learnFrom(own.profile(), profile);
     if (kind !== "admit") return { kind: "profile", text: "", profile: own.profile() };
     if (this.#running === null) {
       return { kind: "refused", text: "it has no cluster", profile: own.profile() };
     }
     return { ...await admit(this.#running, profile), profile: own.profile() };
+  }
+
+  #checkCluster({ clusterId }: MemberIdentity): void {
+    const { clusterId: pinnedId, wording } = this.#context;
+    if (pinnedId === null || pinnedId === clusterId) return;
+    throw new StorageError(otherClusterMessage(clusterId, wording));
   }
 
   /** @param storedName Empty for a learner that has not published its name. */
@@ -144,24 +162,6 @@ export class PeerGroup {
     if (storedName === name) return;
     if (storedName === "" && memberId === memberIdFor(name, storageIdentity.id)) return;
     throw new StorageError(copiedStorageMessage(storedName, name));
-  }
-}
-
-/**
- * Waits until the peers that follow the leader have applied this member's promotion. A rolling
- * deployment may erase the leader next, and a peer that still sees this member as a learner would
- * not request its vote.
- */
-async function untilCounted(context: RunningContext): Promise<void> {
-  const { member, clock, signal } = context;
-  const lags = ({ clusterId, leader, members, self }: Profile): boolean =>
-    clusterId === member.clusterId && leader !== NO_MEMBER && !self.isLearner &&
-    !members.some(({ id, isLearner }) => id === member.memberId && !isLearner);
-  while (!signal.aborted) {
-    const { profiles } = await surveyCluster(context);
-    const isVoter = member.machine.members.get(member.memberId)?.isLearner === false;
-    if (isVoter && ![...profiles.values()].some(lags)) return;
-    await pause(clock, PROMOTION_CHECK_MS, signal);
   }
 }
 

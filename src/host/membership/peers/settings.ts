@@ -1,5 +1,6 @@
 import type { MemberEvent } from "../../../backend/status.ts";
 import type { Clock } from "../../../base/clock.ts";
+import type { ClusterId } from "../../../base/ids.ts";
 import type { Prng } from "../../../base/prng.ts";
 import type { PeerSecret } from "../peer_secret.ts";
 import type { Report } from "../problem_reports.ts";
@@ -11,6 +12,8 @@ export interface Wording {
   readonly peers: string;
   readonly peerUrls: string;
   readonly peerSecret: string;
+  readonly clusterToken: string;
+  readonly clusterId: string;
   /** Tells the operator how to make a survivor the only member of a new cluster. */
   readonly force: string;
 }
@@ -23,11 +26,17 @@ export interface GroupSettings {
   readonly peers: readonly string[] | (() => readonly string[] | Promise<readonly string[]>);
   /** The peers' shared secret. Null only if mutual TLS authenticates them. */
   readonly secret: PeerSecret | null;
+  /** Undefined for the default. */
+  readonly clusterToken: string | undefined;
+  /** The only cluster that the member may belong to, or null. */
+  readonly clusterId: ClusterId | null;
   readonly clock: Clock;
   readonly prng: Prng;
   readonly wording: Wording;
   readonly report: Report;
   readonly onEvent: (event: MemberEvent) => void;
+  /** The environment variable that sends a request for this URL through a proxy, or null. */
+  readonly proxyVariable?: (url: string) => string | null;
   /** Sends an HTTP POST request. */
   readonly post: (
     url: string,

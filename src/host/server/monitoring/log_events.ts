@@ -78,6 +78,15 @@ export function logMemberEvent(logger: Logger, self: MemberId, event: MemberEven
         "peer-urls": event.peerUrls,
         confirmed: event.isConfirmed,
       });
+    case "clusterFormed": {
+      const id = formatId(event.clusterId);
+      return log("warn", "formed a new, empty cluster", {
+        "cluster-id": id,
+        names: event.names,
+        advice:
+          `in production, set --expected-cluster-id ${id}, so that the members never form another`,
+      });
+    }
     case "removed":
       return log("error", REMOVED, {});
     case "failed": {

@@ -105,8 +105,8 @@ export class ServerMetrics {
 
   /** Adds the metrics of an open backend. */
   follow(backend: Backend): void {
-    const { memberId } = backend;
-    this.metrics.add(...memberMetrics(backend), ...this.events.metrics(memberId));
+    const { memberId, machine } = backend;
+    this.metrics.add(...memberMetrics(backend), ...this.events.metrics(memberId, machine.members));
   }
 }
 

@@ -24,6 +24,8 @@ const WORDING: Wording = {
   peers: "--peers",
   peerUrls: "--initial-advertise-peer-urls",
   peerSecret: "peer secret",
+  clusterToken: "--initial-cluster-token",
+  clusterId: "--expected-cluster-id",
   force: "start the one with the newest last entry (kvorum data DIR) once with --force-new-cluster",
 };
 
@@ -53,6 +55,8 @@ export function peerGroupOf(
     peerUrls: options.advertisePeerUrls,
     peers: options.peers,
     secret,
+    clusterToken: options.clusterToken,
+    clusterId: options.expectedClusterId,
     clock: PLATFORM_CLOCK,
     prng: PLATFORM_PRNG,
     wording: WORDING,

@@ -218,7 +218,9 @@ class Life {
     for (const program of lost) program.loseDisk();
     if (isRunning) await this.#start(survivor);
     await Promise.all(lost.map((program) => this.#startWithFaults(program, true)));
-    for (const program of lost) await program.reported("forceNewCluster");
+    for (const program of lost) {
+      await program.reported(isRunning ? "forceNewCluster" : "unreachable");
+    }
     assert(this.#members.every(({ isReady }) => !isReady), "A member serves without a majority");
     survivor.kill();
     await forceNewCluster({ storage: survivor.storage });

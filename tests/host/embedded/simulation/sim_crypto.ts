@@ -10,6 +10,11 @@ export function simulatedCrypto(prng: Prng): object {
     subtle: {
       ...SIM_SIGNING,
       digest: (_algorithm, data) => Promise.resolve(sha256(data).slice().buffer),
+      deriveBits({ salt }, key, bitCount) {
+        const bits = new Uint8Array(bitCount / 8);
+        bits.set(sha256(Uint8Array.of(...salt, ...key)));
+        return Promise.resolve(bits.buffer);
+      },
       exportKey: (_format, key) => Promise.resolve(key),
       generateKey() {
         const key = randomBytes(prng, 32);

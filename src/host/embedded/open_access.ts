@@ -1,0 +1,27 @@
+/** Detects that a member without authentication serves other machines. */
+import { pathOf } from "../../api/request_url.ts";
+import { remoteOf } from "../../base/remote.ts";
+
+/** The paths of monitoring and of peers, below any base path. They need no user. */
+const USERLESS_PATH = /\/((livez|readyz)(\/\w+)?|health|metrics|version|kvorum\/(peer|members))$/;
+const LOOPBACK_ADDRESS = /^((::ffff:)?127\.|::1$)/;
+
+/**
+ * The address of a client on another machine. Null for a local client, a probe, a peer, or a
+ * runtime that gives no address.
+ *
+ * @param info The second argument of a `Deno.serve` handler.
+ */
+export function outsideAddress(request: Request, info: unknown): string | null {
+  const { remoteAddr } = Object(info) as { remoteAddr?: { hostname?: string } };
+  const address = remoteAddr?.hostname ?? remoteOf(request).address;
+  if (address === "" || LOOPBACK_ADDRESS.test(address)) return null;
+  return USERLESS_PATH.test(pathOf(request.url)) ? null : address;
+}
+
+/** The warning for such a client. */
+export function openAccessWarning(address: string): string {
+  return `Authentication is disabled, and this member has served a client at ${address}. Any ` +
+    "client that reaches it can read and change keys, and remove members. Set the option " +
+    "rootPassword";
+}

@@ -1,0 +1,51 @@
+import { readFile } from "node:fs/promises";
+import { CommandError, reasonOf } from "../../base/command_error.ts";
+import { AUTH_LEVEL } from "../../base/level.ts";
+import { type FlagSpec, type FlagValues, textFlag } from "./flags.ts";
+
+/** Why not `--root-password-file`: scripts for etcd already use `ETCD_ROOT_PASSWORD_FILE`. */
+const NAME = "auth-root-password-file";
+
+/** The flag with which a member enables authentication. */
+export const ROOT_PASSWORD_FLAG: FlagSpec = textFlag(
+  NAME,
+  "File that contains the password of the user root. The member creates root and enables " +
+    "authentication before it serves clients. A new value replaces the password.",
+);
+
+/**
+ * Reads the password. Returns null without the flag.
+ *
+ * @param featureLevel The value of `--feature-level`, if it is given.
+ * @throws {CommandError} if the file is unusable, or another flag contradicts this one
+ */
+export async function readRootPassword(
+  flags: FlagValues,
+  featureLevel: number | undefined,
+): Promise<string | null> {
+  // Safety: an empty value, such as an unset shell variable, counts as given and is rejected below.
+  // The member would otherwise serve without authentication.
+  if (!flags.isGiven(NAME)) return null;
+  if (flags.boolean("secure")) {
+    throw new CommandError(`Give either --secure or --${NAME}, not both`);
+  }
+  if ((featureLevel ?? AUTH_LEVEL) < AUTH_LEVEL) {
+    throw new CommandError(`--${NAME} requires a --feature-level of at least ${AUTH_LEVEL}`);
+  }
+  const path = flags.get(NAME);
+  let text: string;
+  try {
+    text = await readFile(path, "utf8");
+  } catch (error) {
+    throw new CommandError(`Cannot read --${NAME} ${path}: ${reasonOf(error)}`);
+  }
+  // Editors add a byte order mark, or line ends.
+  const password = text.replace(/^\uFEFF|[\r\n]+$/g, "");
+  const lengthMin = Math.max(1, flags.number("min-password-length"));
+  if ([...password].length < lengthMin || /[\r\n\0]/.test(password)) {
+    throw new CommandError(
+      `--${NAME} ${path} must hold one line of UTF-8 text, with a length of at least ${lengthMin}`,
+    );
+  }
+  return password;
+}

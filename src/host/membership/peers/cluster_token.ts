@@ -1,0 +1,25 @@
+/**
+ * The cluster token keeps clusters apart that share a secret by accident. It is no defence against
+ * an intruder; the secret is.
+ */
+import type { Profile } from "./messages.ts";
+
+/** The defaults of an embedded member and of a server, which may run in one cluster. */
+const DEFAULT_TOKENS: readonly string[] = ["kvorum", "etcd-cluster"];
+
+/** The form in which a process sends its token. Both defaults become "". */
+export function canonicalToken(token = ""): string {
+  return DEFAULT_TOKENS.includes(token) ? "" : token;
+}
+
+/**
+ * Whether a peer is configured for another cluster.
+ *
+ * Release 0.9.0 ignored the token, and its clusters must keep running. So a peer that sends no
+ * token is accepted, and so is a peer that already belongs to the same cluster.
+ */
+export function hasOtherToken(own: Profile, peer: Profile): boolean {
+  const haveJoined = own.state !== "empty" && peer.state !== "empty";
+  if (haveJoined && own.clusterId === peer.clusterId) return false;
+  return peer.token !== null && peer.token !== own.token;
+}

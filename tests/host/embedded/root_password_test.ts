@@ -1,0 +1,85 @@
+/** The option `rootPassword` of members, and the warning without it, in virtual time. */
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { setRemote } from "../../../src/base/remote.ts";
+import { form, startAll, test, untilReady, urlsOf } from "./peers_scenario.ts";
+
+const requestFor = ({ url }, path, body = { key: "aw==" }) =>
+  new Request(url + path, { method: "POST", body: JSON.stringify(body) });
+
+async function statusOf(program, path, body?) {
+  return (await program.member.fetch(requestFor(program, path, body))).status;
+}
+
+const login = (program, password) =>
+  statusOf(program, "/v3/auth/authenticate", { name: "root", password });
+
+test(
+  "no client is served before authentication, also in a cluster that forms again",
+  async (all, a, b, c) => {
+    const statuses = new Set();
+    for (let i = 0; i < 2; i++) {
+      for (const program of [a, b, c]) program.loseDisk();
+      await startAll([a, b, c], { peers: urlsOf(a, b, c), rootPassword: "first" });
+      const attempts = [];
+      while (![a, b, c].every(({ isReady }) => isReady)) {
+        attempts.push(...[a, b, c].map((it) => statusOf(it, "/v3/kv/range")));
+        await all.sleep(10);
+      }
+      for (const status of await Promise.all(attempts)) statuses.add(status);
+      assertEquals([await statusOf(a, "/v3/kv/range"), await login(b, "first")], [400, 200]);
+      assertEquals([a, b, c].flatMap(({ reports }) => reports), []);
+    }
+    assert(statuses.has(503) && !statuses.has(200), `${[...statuses]}`);
+  },
+);
+
+test("a new root password replaces the old one once", async (all, a, b, c) => {
+  const peers = await form(all, [a, b, c]);
+  for (const [program, rootPassword] of [[a, "first"], [b, "second"], [a, "first"]]) {
+    await program.start({ peers, rootPassword });
+    await untilReady(all, program);
+  }
+  assertEquals([await login(c, "first"), await login(c, "second")], [400, 200]);
+  assertStringIncludes(a.reports[0], "rootPassword is ignored");
+});
+
+test("a single member without peers enables authentication", async (all, a) => {
+  await a.start({ rootPassword: "first" });
+  await a.member.connect({ clock: all.clock }).put("k", "v", { deadlineMs: 60_000 });
+  assertEquals([await statusOf(a, "/v3/kv/range"), await login(a, "first")], [400, 200]);
+});
+
+test("close() ends the wait for authentication", async (all, a, b, c) => {
+  const peers = await form(all, [a, b, c]);
+  for (const program of [b, c]) program.kill();
+  await a.start({ peers, rootPassword: "first" });
+  await all.sleep(1_000);
+  assertEquals(await statusOf(a, "/v3/kv/range", { key: "aw==", serializable: true }), 503);
+  await a.member.close();
+  assertEquals([await a.member.ready, a.clock.timerCount], [false, 0]);
+});
+
+test("a member without authentication warns once of another machine", async (all, a, b, c) => {
+  const peers = await form(all, [a, b, c]);
+  const call = (program, hostname, path = "/v3/kv/range") =>
+    program.member.fetch(requestFor(program, path), { remoteAddr: { hostname } });
+  for (const local of ["127.0.0.1", "::1", "::ffff:127.0.0.1", undefined]) await call(a, local);
+  await call(a, "192.0.2.1", "/readyz");
+  assertEquals(a.reports, []);
+  await call(a, "192.0.2.1");
+  await all.sleep(120_000);
+  await call(a, "192.0.2.2");
+  assertEquals(a.reports.length, 1);
+  assertStringIncludes(a.reports[0], "has served a client at 192.0.2.1");
+
+  // `./http-server` records the address on the request.
+  const request = requestFor(b, "/v3/kv/range");
+  setRemote(request, { address: "192.0.2.3", certificateName: "" });
+  await b.member.fetch(request);
+  assertStringIncludes(b.reports[0], "192.0.2.3");
+
+  await c.start({ peers, rootPassword: "first" });
+  await untilReady(all, c);
+  await call(c, "192.0.2.1");
+  assertEquals(c.reports, []);
+});
