@@ -110,6 +110,16 @@ export interface OnDemandState {
    * revokes them. Returns 0 if the caller need not wait.
    */
   overdueMs(leases: readonly LeaseId[]): number;
+  /** When those of these lock leases that are past their deadline end. Null if none is. */
+  overdueExpiry(leases: readonly LeaseId[]): OverdueExpiry | null;
+}
+
+/** When the last of some overdue leases ends, unless it is renewed. Both are at least 1. */
+export interface OverdueExpiry {
+  /** The time until this instance revokes it. */
+  readonly inMs: number;
+  /** The time until a new instance revokes it at once, because of its date. May be `Infinity`. */
+  readonly byDateInMs: number;
 }
 
 /** A backend that may learn of commits late, unless a request or a watcher waits for them. */

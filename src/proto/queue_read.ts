@@ -1,24 +1,35 @@
 /**
  * Additions to etcd's range messages, with which locks read their queue. Other servers ignore them.
  */
-import { MessageSchema, uint32 } from "./schema.ts";
+import { bool, MessageSchema, uint32 } from "./schema.ts";
 
 /**
  * Restricts a range to the holders and waiters (`base/queue_key.ts`) of the lock at its prefix. A
  * server may still return other keys. Kvorum applies the filter to the Range call, before `limit`,
  * and ignores it in a transaction.
  */
-export type QueueRead = Record<never, never>;
-export const QueueRead: MessageSchema<QueueRead> = new MessageSchema<QueueRead>({});
+export interface QueueRead {
+  /** Whether to leave out the entries of readers too. Servers before 0.10.0 ignore it. */
+  skipsReaders: boolean;
+}
+export const QueueRead: MessageSchema<QueueRead> = new MessageSchema<QueueRead>({
+  skipsReaders: bool(1),
+});
 
 /** What a serverless instance knows about the entries that a {@linkcode QueueRead} returns. */
 export interface QueueState {
   /**
    * If the leases of some entries are past their deadline: the time until the instance revokes
-   * them, unless they are renewed.
+   * them, unless they are renewed. It leaves out the leases that take over a minute.
    */
   overdueMs: number;
+  /** The same for leases of any length, and including the oldest entry of the queue. */
+  expiresInMs: number;
+  /** The time until a new instance would revoke those leases at once, or 0 if none ever would. */
+  expiresByDateInMs: number;
 }
 export const QueueState: MessageSchema<QueueState> = new MessageSchema<QueueState>({
   overdueMs: uint32(1),
+  expiresInMs: uint32(2),
+  expiresByDateInMs: uint32(3),
 });

@@ -643,15 +643,43 @@ Deno.test("leasing() returns bytes that the caller may modify", () =>
     assertEquals((await client.get("k"))?.text(), "hello");
   }));
 
-Deno.test("leasing() drops its whole cache for a write that covers its session's marker", () =>
+Deno.test("leasing() drops its whole cache if an older client revokes its session's marker", () =>
   withFixture(async ({ plain, cached }) => {
-    for (const isOwnWrite of [true, false]) {
-      const owner = cached();
-      await owner.get("k");
-      await (isOwnWrite ? owner : cached()).delete({ from: "x" });
-      assertEquals((await plain.range({ prefix: PREFIX })).kvs, []);
-      await plain.put("k", `${isOwnWrite}`);
-      assertEquals((await owner.get("k"))?.text(), `${isOwnWrite}`);
-      await owner.close();
+    const owner = cached();
+    await owner.get("k");
+    const { kvs: [marker] } = await plain.range({ prefix: `${PREFIX}~session/` });
+    await plain.put(marker.key, "REVOKE", { keepLease: true });
+    while ((await plain.range({ prefix: PREFIX })).count > 0);
+    await plain.put("k", "new");
+    assertEquals((await owner.get("k"))?.text(), "new");
+  }));
+
+Deno.test("leasing() deletes a range beside a crashed client that owned none of it", () =>
+  withFixture(async ({ plain, cached }) => {
+    const { id: lease } = await plain.leases.grant(600);
+    for (const name of ["a", `~session/${lease.toString(16)}`]) {
+      await plain.put(PREFIX + name, "", { lease });
     }
+    const [owner, writer] = [cached(), cached()];
+    for (const key of ["b", "x", "~session/user"]) await plain.put(key, "old");
+    for (const key of ["b", "x", "~session/user"]) await owner.get(key);
+    await writer.delete({ from: "m" });
+    assertEquals([await owner.get("x"), await owner.get("~session/user")], [null, null]);
+    assertEquals((await ownedKeys(plain)).slice(0, 2), ["a", "b"]);
+  }));
+
+Deno.test("leasing() revokes a key that is cached between two attempts of a range's delete", () =>
+  withFixture(async ({ member, plain, cached }) => {
+    const [owner, writer] = [cached(), cached()];
+    await plain.put("x", "old");
+    await owner.get("a");
+    const { propose } = member;
+    member.propose = async (...args) => {
+      member.propose = propose;
+      const result = await propose.apply(member, args);
+      await owner.get("x");
+      return result;
+    };
+    await writer.delete({ from: "m" });
+    assertEquals(await owner.get("x"), null);
   }));

@@ -158,7 +158,7 @@ export class KvService {
     if (typeof result === "string") throw rpcError(result);
     const header = responseHeader(this.#backend, result.revision);
     const response = { header, ...rangeResponse(this.#reads.keep(result)) };
-    return request.queue ? withQueueState(this.#backend, response) : response;
+    return request.queue ? withQueueState(this.#backend, request, response) : response;
   }
 
   /**

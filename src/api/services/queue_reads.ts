@@ -16,9 +16,18 @@ import { type RangeRequest, type RangeResponse, SortOrder, SortTarget } from "..
  */
 const INDEXED_ENTRIES_MAX = 2_048;
 
+/** The longest duration that `QueueState` can carry. */
+const DURATION_MS_MAX = 2 ** 32 - 1;
+
+/** The folders that hold the requested entries. */
+function foldersOf({ key, queue }: RangeRequest): string[] {
+  const prefix = latin1(key);
+  return queueFolders(prefix).filter((it) => !queue?.skipsReaders || it !== `${prefix}read/`);
+}
+
 /** Returns the filter with which a scan keeps only the entries of the requested queue. */
-export function queueFilter({ key }: RangeRequest): RecordFilter {
-  const folders = queueFolders(latin1(key));
+export function queueFilter(request: RangeRequest): RecordFilter {
+  const folders = foldersOf(request);
   return (segment, offset) => {
     const lease = segment.lease(offset);
     if (lease === NO_LEASE) return false;
@@ -43,7 +52,7 @@ export function readIndexedQueue(
     createRevisionOf: (keyText: string) => get(keyText).createRevision,
   };
   const direction = search.prefersNewest ? -1 : 1;
-  const entries = queueFolders(latin1(key)).flatMap((folder) => queues.search(folder, search))
+  const entries = foldersOf(request).flatMap((folder) => queues.search(folder, search))
     .sort((a, b) => direction * (a.createRevision - b.createRevision));
   return {
     revision: store.revision,
@@ -67,7 +76,22 @@ function fitsIndex(request: RangeRequest): boolean {
 }
 
 /** Adds `RangeResponse.queue` if the lease of a lock's holder or waiter is past its deadline. */
-export function withQueueState({ onDemand }: Backend, response: RangeResponse): RangeResponse {
-  const overdueMs = onDemand?.overdueMs(response.kvs.map(({ lease }) => lease)) ?? 0;
-  return overdueMs === 0 ? response : { ...response, queue: { overdueMs } };
+export function withQueueState(
+  { onDemand, machine }: Backend,
+  request: RangeRequest,
+  response: RangeResponse,
+): RangeResponse {
+  if (!onDemand) return response;
+  const returned = response.kvs.map(({ lease }) => lease);
+  // Why: the entries of many killed waiters, which are not overdue yet, may fill the response.
+  const oldest = { ...request, sortOrder: SortOrder.ASCEND, limit: 1 };
+  const front = response.more ? readIndexedQueue(machine, oldest)?.kvs ?? [] : [];
+  const expiry = onDemand.overdueExpiry([...returned, ...front.map(({ lease }) => lease)]);
+  if (expiry === null) return response;
+  const queue = {
+    overdueMs: onDemand.overdueMs(returned),
+    expiresInMs: Math.min(expiry.inMs, DURATION_MS_MAX),
+    expiresByDateInMs: expiry.byDateInMs <= DURATION_MS_MAX ? expiry.byDateInMs : 0,
+  };
+  return { ...response, queue };
 }

@@ -78,6 +78,14 @@ export interface StoreOptions extends StoreLocation {
    */
   readonly clockSkewMs?: number;
   /**
+   * How wrong (ms) a wall clock may be without giving a lock two holders. A new or idle instance
+   * frees a crashed holder's lock at once if its lease ended this long ago. Otherwise the instance
+   * must run for one more TTL. With `Infinity`, no date ends a lock. Set it on every instance.
+   *
+   * @default {300000} or 0 on SQLite and IndexedDB; at least `clockSkewMs`, if that is set
+   */
+  readonly lockClockErrorMs?: number;
+  /**
    * The longest time (ms) between reads while this instance has watchers, in case a change
    * notification is lost. A serializable read lags by at most five times as much.
    *
@@ -127,6 +135,7 @@ export interface SharedLogOptions extends LoadContext, OpenOptions, Retention {
   /** The URLs at which this instance serves clients, for the member list. */
   readonly clientUrls?: readonly string[];
   readonly clockSkewMs?: number;
+  readonly lockClockErrorMs?: number;
   readonly pollIntervalMs: number;
   /** The weight of the log between two snapshots, in bytes. */
   readonly snapshotBytes: number;
@@ -169,6 +178,7 @@ const RULES: Record<keyof StoreOptions, [wanted: string, isValid: (value: unknow
   quotaBytes: integerIn(1, Infinity),
   retainedRevisions: integerIn(0, Infinity),
   clockSkewMs: integerIn(0, 3_600_000),
+  lockClockErrorMs: integerIn(0, Infinity),
   pollIntervalMs: integerIn(1, 3_600_000),
   featureLevel: integerIn(1, LEVEL),
   openTimeoutMs: integerIn(0, Infinity),

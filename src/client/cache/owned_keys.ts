@@ -2,7 +2,7 @@
  * The state behind `leasing`, the linearizable cache. `OwnedKeys` tracks the session and the keys
  * that this client owns, and `OwnedKey` holds one cached value. `leasing.ts` intercepts the calls.
  */
-import { concatBytes, latin1, latin1Bytes } from "../../base/bytes.ts";
+import { concatBytes, equalBytes, latin1, latin1Bytes } from "../../base/bytes.ts";
 import { abortable } from "../../platform/abortable.ts";
 import { warnOnce } from "../../platform/warnings.ts";
 import { waitAtMost } from "../../platform/wait.ts";
@@ -29,7 +29,7 @@ const RETRY_MS = 2_000;
  * Safety: the marker is named like a lock's key, so a serverless store protects its lease from
  * wrong wall clocks, as it does for locks.
  */
-function markerOf({ lease }: Session): string {
+function markerOf({ lease }: Pick<Session, "lease">): string {
   return `~session/${lease.toString(16)}`;
 }
 
@@ -121,14 +121,19 @@ export class OwnedKeys {
     }
   }
 
+  /** Whether a key below the prefix is a session's marker, which stands for no cached key. */
+  isMarker(kv: { readonly key: Uint8Array; readonly lease: bigint }): boolean {
+    return equalBytes(kv.key, this.ownerKeyOf(latin1Bytes(markerOf(kv))));
+  }
+
   /** Drops a key from the cache, then deletes its owner key. */
   release(name: string, since: number = this.#keys.get(name)?.since ?? 0): Promise<void> {
     this.#keys.delete(name);
     const session = this.#session;
     if (session === null || since === 0) return Promise.resolve();
     if (name === markerOf(session)) {
-      // Another client's range write has revoked the session's marker key too. Without the marker,
-      // a wrong wall clock could end the lease early, so the cache is dropped with its session.
+      // A range write of etcd's client or of 0.9.0 has revoked the marker key too. Without it, a
+      // wrong wall clock could end the lease early, so the cache is dropped with its session.
       this.#clear();
       this.#retryAtMs = this.#client.clock.nowMs() + RETRY_MS;
       return this.#run(endSession(session));

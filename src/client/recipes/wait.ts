@@ -54,9 +54,13 @@ export class LockBusyError extends KvorumError {
 class WaitTimeoutError extends KvorumError {}
 
 /** The error of a failed wait behind another holder: a timeout while connected means "busy". */
-export function busyIfTimedOut(client: KvorumClient, error: unknown): unknown {
+export function busyIfTimedOut(
+  client: KvorumClient,
+  error: unknown,
+  cause = "another process holds the lock",
+): unknown {
   if (!(error instanceof WaitTimeoutError) || !isConnected(client)) return error;
-  return new LockBusyError(error.code, `${error.message}: another process holds the lock`);
+  return new LockBusyError(error.code, `${error.message}: ${cause}`);
 }
 
 /** An in-process transport has no status, and is always connected. */

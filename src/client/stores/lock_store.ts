@@ -1,13 +1,13 @@
 import { linkSignals } from "../calls/signals.ts";
 import type { KvorumClient } from "../client.ts";
-import { lock } from "../recipes/locks/lock_call.ts";
-import type { Held, HoldOptions } from "../recipes/sessions/hold.ts";
+import { lock, type LockOptions } from "../recipes/locks/lock_call.ts";
+import type { Held } from "../recipes/sessions/hold.ts";
 import { SessionLostError } from "../recipes/sessions/session.ts";
 import { aborted } from "../recipes/wait.ts";
 import { type LiveStore, settled, TaskStore } from "./live_store.ts";
 
-/** Options of {@linkcode lockStore}: the session's `ttlSeconds`, and `deadlineMs` for the wait. */
-export type LockStoreOptions = Omit<HoldOptions, "signal">;
+/** Options of {@linkcode lockStore}: those of `lock`, except `signal`. */
+export type LockStoreOptions = Omit<LockOptions, "signal">;
 
 /**
  * Returns a store that waits for a lock, and holds it while it has subscribers. Its value has the

@@ -3,24 +3,25 @@
  */
 import { formatId } from "../../base/ids.ts";
 import { toText } from "../../client/data.ts";
-import type { KvorumClient } from "../../client/mod.ts";
-import { isQueueEntry } from "../../client/recipes/locks/queue_reads.ts";
+import { type KvorumClient, type LockMode, queryLock } from "../../client/mod.ts";
 import { type LeaseRow, parseLeaseId, permitted, readLeases, WAIT } from "../leases/leases.ts";
 import type { Span } from "../session/permitted_ranges.ts";
 
 /** Each lock costs a request, so only this many are read. */
 const LOCKS_MAX = 50;
-/** The most keys that are read per lock. */
+/** The most holders and waiters that are read per lock. */
 const LINE_MAX = 20;
-const VALUE_LENGTH_MAX = 80;
+/** An election candidate's value can be much longer than a lock's label. */
+const LABEL_LENGTH_MAX = 256;
 const SHARED_KEY = /^([^]+)\/(?:read|write)\/\d{19,}$/;
 
 /** A session that holds a lock or waits for it. */
 export interface Contender {
   /** In hexadecimal. */
   readonly lease: string;
-  /** The value of the session's key. An election candidate sets it; a lock's is usually empty. */
-  readonly value: string;
+  /** A lock's `label`, an election candidate's value, or "". */
+  readonly label: string;
+  readonly mode: LockMode;
   readonly token: number;
   readonly isHolder: boolean;
 }
@@ -30,8 +31,8 @@ export interface LockLine {
   readonly name: string;
   /** The lock's oldest holders and waiters, in order of arrival. */
   readonly contenders: readonly Contender[];
-  /** How many newer keys under the lock's name were not read. */
-  readonly unreadCount: number;
+  /** Whether newer contenders were not read. */
+  readonly more: boolean;
 }
 
 /**
@@ -59,19 +60,13 @@ function lockNamesOf({ id, keys }: LeaseRow): string[] {
 
 /** Reads one lock. Its oldest contender holds it, as do all readers ahead of the first writer. */
 export async function readLock(client: KvorumClient, name: string): Promise<LockLine> {
-  const prefix = `${name}/`;
-  const { kvs, count } = await client.range({ prefix }, {
-    ...WAIT,
-    sortBy: "create",
-    limit: LINE_MAX,
-  });
-  const entries = kvs.filter((kv) => isQueueEntry(kv, prefix));
-  const firstWriter = entries.findIndex((kv) => !kv.name.startsWith(`${prefix}read/`));
-  const contenders = entries.map((kv, i) => ({
-    lease: formatId(kv.lease),
-    value: kv.text().slice(0, VALUE_LENGTH_MAX),
-    token: kv.createRevision,
-    isHolder: i === 0 || firstWriter === -1 || i < firstWriter,
+  const { holders, waiters, more } = await queryLock(client, name, { ...WAIT, limit: LINE_MAX });
+  const contenders = [...holders, ...waiters].map(({ lease, label, mode, token }, i) => ({
+    lease: formatId(lease),
+    label: label.slice(0, LABEL_LENGTH_MAX),
+    mode,
+    token,
+    isHolder: i < holders.length,
   }));
-  return { name, contenders, unreadCount: count - kvs.length };
+  return { name, contenders, more };
 }

@@ -6,7 +6,6 @@ import { readableRanges } from "../session/permitted_ranges.ts";
 import { usePolledQuery } from "../ui/hooks.ts";
 import { hrefOf } from "../ui/route.ts";
 import { Table } from "../ui/table.tsx";
-import { plural } from "../ui/units.ts";
 import { findLocks, type LockLine, readLock } from "./locks.ts";
 
 /** Each lock with its holder and its line of waiters, as far as the user may read them. */
@@ -50,25 +49,24 @@ function openByName(event: SubmitEvent): void {
   location.hash = hrefOf("locks", { name: name || undefined });
 }
 
-function Line({ name, contenders, unreadCount }: LockLine): VNode {
+function Line({ name, contenders, more }: LockLine): VNode {
   const holderCount = contenders.filter(({ isHolder }) => isHolder).length;
   return (
     <>
       <h3>{name}</h3>
       <Table
         label={name}
-        headings={["Place", "Lease", "Fencing token"]}
-        rows={contenders.map(({ lease, value, token, isHolder }, i) => [
+        headings={["Place", "Label", "Mode", "Lease", "Fencing token"]}
+        rows={contenders.map(({ lease, label, mode, token, isHolder }, i) => [
           isHolder ? <strong key="place">Holder</strong> : `Waiter ${i - holderCount + 1}`,
-          [
-            <a key="lease" href={hrefOf("leases", { lease })}>{lease}</a>,
-            value !== "" && ` (${value})`,
-          ],
+          label,
+          mode,
+          <a key="lease" href={hrefOf("leases", { lease })}>{lease}</a>,
           `${token}`,
         ])}
       />
-      {contenders.length + unreadCount === 0 && <p class="hint">This lock is free.</p>}
-      {unreadCount > 0 && <p class="hint">Not shown: {plural(unreadCount, "newer key")}.</p>}
+      {contenders.length === 0 && <p class="hint">This lock is free.</p>}
+      {more && <p class="hint">Later callers are not shown.</p>}
     </>
   );
 }

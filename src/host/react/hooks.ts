@@ -121,6 +121,8 @@ export function usePresence<T>(
  * `SessionLostError`; to acquire it again, mount the component again.
  *
  * @param name The lock's name, or null to hold none.
+ * @param options Those of `lock`, such as `mode: "shared"`. A change releases the lock, and waits
+ * for it again.
  *
  * @example Let one user edit at a time
  * ```ts
@@ -140,7 +142,7 @@ export function useLock(
 ): LiveState<Held | null> {
   const store = useMemo(
     () => client && name !== null ? lockStore(client, name, options) : null,
-    [client, name, options.ttlSeconds, options.deadlineMs],
+    [client, name, options.ttlSeconds, options.deadlineMs, options.mode, options.label],
   );
   return useStore(store, name === null ? NO_LOCK : NO_VALUE);
 }

@@ -3,7 +3,7 @@
  * own, the database's and those of a bucket's gateways.
  *
  * An instance that starts during a run relies on clocks that are within five minutes. Runs with
- * larger errors therefore start all their instances first.
+ * larger errors therefore start all their instances first, or set `lockClockErrorMs` to `Infinity`.
  */
 import { assertEquals } from "@std/assert";
 import { defragment } from "../../../src/client/admin/maintenance.ts";
@@ -35,18 +35,23 @@ interface Process {
   readonly clock: SimClock;
 }
 
-async function start(it: Deployment, aheadMs: number, delayChance = 0.01): Promise<Process> {
+async function start(
+  it: Deployment,
+  aheadMs: number,
+  delayChance = 0.01,
+  options = {},
+): Promise<Process> {
   const { prng } = it.world;
   if (it instanceof ModelBucket) {
     const opening = it.openInstance({ aheadMs, slotCount: 64 });
     return { clock: it.clocks.at(-1)!, store: await opening };
   }
   const fate = () => prng.chance(delayChance) ? { ...NEAR, requestMs: prng.next() * 3_000 } : NEAR;
-  return await it.open({ aheadMs, fate });
+  return await it.open({ aheadMs, fate, ...options });
 }
 
 /** @param errorMsMax How far each clock may be from the true time. */
-async function contend(it: Deployment, errorMsMax: number): Promise<string[]> {
+async function contend(it: Deployment, errorMsMax: number, options = {}): Promise<string[]> {
   const { prng } = it.world;
   const events: string[] = [];
   const errorMs = () =>
@@ -56,12 +61,12 @@ async function contend(it: Deployment, errorMsMax: number): Promise<string[]> {
     if (it instanceof ModelBucket) it.gatewaysAheadMs = [errorMs(), errorMs()];
   });
   const startStepping = async () => {
-    const process = await start(it, errorMs());
+    const process = await start(it, errorMs(), undefined, options);
     const { clock } = process;
     clock.every(2_300, () => clock.jump(0, it.clock.wallMs() + errorMs() - clock.wallMs()));
     return process;
   };
-  const startsLate = errorMsMax < YEAR_MS;
+  const startsLate = errorMsMax < YEAR_MS || options.lockClockErrorMs === Infinity;
   const spares: Process[] = [];
   while (!startsLate && spares.length < 2 * CONTENDERS) spares.push(await startStepping());
 
@@ -139,6 +144,41 @@ async function visitRarely(it: Deployment, errorMsMax: number): Promise<string[]
   }
 }
 
+/** New instances contend while no date may end a lock. */
+function contendWithoutDates(it: Deployment, errorMsMax: number): Promise<string[]> {
+  return contend(it, errorMsMax, { lockClockErrorMs: Infinity });
+}
+
+/**
+ * A holder crashes. Every later instance is killed before a TTL has passed, as by a function's time
+ * limit, and a new one starts regularly. One of them must get the lock.
+ */
+async function liveBriefly(it: Deployment, errorMsMax: number): Promise<string[]> {
+  const { prng } = it.world;
+  const options = { lockClockErrorMs: 2 * errorMsMax };
+  const intervalMs = [300, 3_000, 15_000][prng.between(0, 3)];
+  const events: string[] = [];
+  const invoke = async (recipe, run) => {
+    const { store, clock } = await start(it, prng.between(-errorMsMax, errorMsMax), 0, options);
+    const call = recipe(store.client, run).catch((error) => {
+      if (!(error instanceof KvorumError)) throw error;
+    });
+    await Promise.race([call, it.sleep(prng.between(1_000, 3_500))]);
+    clock.kill();
+  };
+  await invoke(RECIPES[0], () => new Promise(() => events.push("crashed")));
+  // The callers that arrive before the holder is overdue leave entries, which last as long again.
+  const endMs = it.world.nowMs + 4 * (1_000 * TTL.ttlSeconds + 4 * errorMsMax) + 2 * intervalMs;
+  const invocations = [];
+  while (!events.includes("held") && it.world.nowMs < endMs) {
+    const recipe = RECIPES[prng.between(0, RECIPES.length)];
+    invocations.push(invoke(recipe, async () => void await events.push("held")));
+    await it.sleep(intervalMs);
+  }
+  await Promise.all(invocations);
+  return events.includes("held") ? events : ["stuck"];
+}
+
 function simulatorOf(Kind: typeof Deployment, errorMsMax: number, scenario = contend): Simulator {
   return {
     requiredEvents: ["held", "crashed"],
@@ -160,6 +200,8 @@ export const LOCK_CLOCKS: Record<string, Simulator> = {
   "new instances and a database clock": simulatorOf(OrderedDeployment, 140_000),
   // Until the next response, a step of an instance's clock adds to the error of a gateway's.
   "new instances in a bucket": simulatorOf(ModelBucket, 45_000),
+  "new instances that trust no date": simulatorOf(Deployment, YEAR_MS, contendWithoutDates),
+  "instances that live for seconds": simulatorOf(Deployment, 2_000, liveBriefly),
   "rare requests": simulatorOf(Deployment, 140_000, visitRarely),
   "rare requests and a database clock": simulatorOf(OrderedDeployment, 140_000, visitRarely),
   "rare requests in a bucket": simulatorOf(ModelBucket, 45_000, visitRarely),

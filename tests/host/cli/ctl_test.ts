@@ -164,6 +164,25 @@ Deno.test("kvorum lock holds a lock while a program runs or until interrupted", 
     assertEquals(await cli.succeeds("lock job echo in"), "in\n");
   }));
 
+Deno.test("kvorum lock --show prints the holder and the line, with labels as plain text", () =>
+  withCli(async (cli) => {
+    const terminal = cli.terminal();
+    const code = ctl(["lock", "job", "--label", "Ann\x1b[2J\nholder"], terminal);
+    await terminal.until("job/");
+    const second = cli.begin("lock job --label Bob");
+    while ((await cli.succeeds("get job/ --prefix --count-only")) !== "2\n");
+    assertMatch(
+      await cli.succeeds("lock job --show"),
+      /^PLACE.*LABEL\nholder +exclusive +[0-9a-f]+ +\d+ +Ann \[2J holder\nwaiter 1 .* Bob\n$/,
+    );
+    const { holders, waiters } = JSON.parse(await cli.succeeds("lock job --show --json"));
+    assertEquals([holders[0].key, waiters[0].label], [terminal.text.trim(), "Bob"]);
+    terminal.interrupt();
+    await second.terminal.until("job/");
+    second.terminal.interrupt();
+    assertEquals([await code, await second.code], [0, 0]);
+  }));
+
 Deno.test("kvorum elect campaigns, and shows the leader with -l", () =>
   withCli(async (cli) => {
     const ann = cli.begin("elect boss ann");

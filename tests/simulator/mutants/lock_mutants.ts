@@ -138,8 +138,8 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
   {
     name: "a part of a long line hands a lock over",
     file: "client/recipes/locks/turns.ts",
-    search: "return !more;",
-    replace: "return true;",
+    search: 'isWhole ? "permitted" : "moved"',
+    replace: '"permitted"',
     caughtBy: ["client/recipes/locks/turns_test.ts", "one holder at a time in a long line"],
   },
   {

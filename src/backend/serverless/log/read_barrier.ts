@@ -1,7 +1,12 @@
 import type { LeaseId } from "../../../base/ids.ts";
 import { REQUEST_TIMEOUT_BASE_MS } from "../../../base/limits.ts";
 import type { Footprint } from "../../../core/state_machine/footprint.ts";
-import { type BlockedExpiry, NO_LEASES, type OnDemandState } from "../../backend.ts";
+import {
+  type BlockedExpiry,
+  NO_LEASES,
+  type OnDemandState,
+  type OverdueExpiry,
+} from "../../backend.ts";
 import {
   DatabaseUnavailableError,
   isDatabaseFailure,
@@ -122,6 +127,11 @@ export class ReadBarrier implements OnDemandState {
    */
   overdueMs(ids: readonly LeaseId[]): number {
     return this.#context.leases.locks.overdueMs(ids);
+  }
+
+  /** When these lock leases end, if they are past their deadline. */
+  overdueExpiry(ids: readonly LeaseId[]): OverdueExpiry | null {
+    return this.#context.leases.locks.overdueExpiry(ids);
   }
 
   /** The error of a request during an outage. The request starts a read that may find it over. */

@@ -69,6 +69,11 @@ export class Leadership implements AsyncDisposable {
     return this.#session.lost;
   }
 
+  /** The same as {@linkcode Leadership.lost}. Pass it to whatever you await. */
+  get signal(): AbortSignal {
+    return this.#session.lost;
+  }
+
   /**
    * Changes the leader's value without a new election.
    * @throws {KvorumError} `FAILED_PRECONDITION` if this session is no longer the leader

@@ -9,6 +9,7 @@ import { checkNames, checkString } from "../../calls/arguments.ts";
 import { waitAtMost } from "../../../platform/wait.ts";
 import type { Data } from "../../data.ts";
 import { KvorumError } from "../../errors.ts";
+import type { KeyRange } from "../../kv/key_range.ts";
 import type { PutResult, RangeResult } from "../../kv/results.ts";
 import { compare, op } from "../../kv/txn.ts";
 import { isRejected } from "../../leases/new_lease.ts";
@@ -22,8 +23,9 @@ import {
 } from "../sessions/session.ts";
 import { outlastOverload, type RecipeOptions, uniqueName, withWaitLimits } from "../wait.ts";
 import { beginAcquire, endAcquire, noteFailedPut, noteRelease, usersOf } from "./entry_users.ts";
+import { OverdueLineError, waitOutside } from "./overdue_line.ts";
 import { type QueueRange, queueRange } from "./queue_reads.ts";
-import { type QueueEntry, untilFront, untilNoWriter } from "./turns.ts";
+import { type QueueEntry, untilFront } from "./turns.ts";
 
 /** A queue, as one session sees it. */
 export interface KeyQueue extends QueueRange {
@@ -32,7 +34,7 @@ export interface KeyQueue extends QueueRange {
 }
 
 /** A session, or the lease that it is about to have. */
-type Entrant = Pick<Session, "client" | "lease">;
+export type Entrant = Pick<Session, "client" | "lease" | "readerCount">;
 
 /** A queue with one entry per session, as used by locks and elections. */
 export function singleQueue(session: Entrant, name: string): KeyQueue {
@@ -53,8 +55,21 @@ export function sharedQueue(session: Session, name: string, kind: string, ahead 
 }
 
 /**
+ * The queue of a reader, which waits for every earlier entry except those of other readers.
+ *
+ * Safety: the key is a lease ID of fixed width and a serial number, so no two readers share it.
+ */
+export function readerQueue(entrant: Entrant, name: string): KeyQueue {
+  const range = queueRange(checkString(name));
+  const id = BigInt.asUintN(64, entrant.lease).toString().padStart(20, "0");
+  entrant.readerCount = (entrant.readerCount ?? 0) + 1;
+  return { ...range, key: `${range.root}read/${id}${entrant.readerCount}`, skipsReaders: true };
+}
+
+/**
  * Enters a queue and calls `run`. If `run` fails, is cancelled or returns null, the entry is
- * deleted, unless another call of the session uses it.
+ * deleted, unless another call of the session uses it. After an `OverdueLineError`, this waits
+ * outside the queue and enters again.
  *
  * @param toQueue Called after the session has been validated.
  * @throws {SessionLostError} if the session is lost meanwhile
@@ -70,7 +85,7 @@ export async function inQueue<T>(
   checkSession(session);
   checkNames(options, []);
   const queue = toQueue();
-  return await withWaitLimits(session.client, options, session.lost, async (signal) => {
+  const attempt = async (signal: AbortSignal) => {
     const { key } = queue;
     let refusedToken: number | undefined;
     let heldToken: number | null = null;
@@ -90,6 +105,16 @@ export async function inQueue<T>(
       endAcquire(session, key, heldToken);
       if (heldToken === null) await abandonEntry(session, key, refusedToken);
     }
+  };
+  return await withWaitLimits(session.client, options, session.lost, async (signal) => {
+    for (;;) {
+      try {
+        return await attempt(signal);
+      } catch (error) {
+        if (!(error instanceof OverdueLineError)) throw error;
+        await waitOutside(session.client, error.overdue, signal);
+      }
+    }
   });
 }
 
@@ -101,8 +126,7 @@ export function waitForFront(
   options: RecipeOptions,
 ): Promise<QueueEntry> {
   return inQueue(session, toQueue, value, options, async (entry, signal) => {
-    const isReader = !entry.key.startsWith(entry.prefix);
-    await (isReader ? untilNoWriter : untilFront)(session, entry, signal);
+    await untilFront(session, entry, signal);
     return entry;
   }, putEntryDespiteOverload);
 }
@@ -127,18 +151,27 @@ export async function putEntry(
   signal: AbortSignal,
 ): Promise<QueueEntry> {
   const { client, lease } = entrant;
-  const { key, prefix } = queue;
+  const { key, skipsReaders } = queue;
   // Every member applies this transaction, so it only counts the keys, which needs no scan.
+  const counts = blockingRanges(queue).map((range) => op.range(range, { countOnly: true }));
   const { revision, results } = await client.txn()
-    .do(op.put(key, value, { lease, previous: true }), op.range({ prefix }, { countOnly: true }))
+    .do(op.put(key, value, { lease, previous: true }), ...counts)
     .commit({ signal })
     .catch((error) => {
       if (!isRejected(error)) noteFailedPut(entrant, key);
       throw error;
     });
-  const [{ previous }, { count }] = results as [PutResult, RangeResult];
+  const [{ previous }, ...counted] = results as [PutResult, ...RangeResult[]];
+  const count = counted.reduce((sum, { count }) => sum + count, 0);
   const token = previous?.createRevision ?? revision;
-  return { ...queue, token, otherCount: key.startsWith(prefix) ? count - 1 : count };
+  return { ...queue, token, otherCount: skipsReaders ? count : count - 1 };
+}
+
+/** Ranges that hold every entry that can block one of this queue. */
+function blockingRanges({ prefix, root, skipsReaders }: KeyQueue): KeyRange[] {
+  if (!skipsReaders || prefix !== root) return [{ prefix }];
+  // Entries that are named after their lease begin with a minus sign or a hexadecimal digit.
+  return [{ from: `${root}-`, to: `${root}g` }, { prefix: `${root}write/` }];
 }
 
 /** Whether a key's last segment was made by {@linkcode sharedQueue}, or by etcd's equivalent. */

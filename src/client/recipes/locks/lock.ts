@@ -1,15 +1,22 @@
+import { checkNames } from "../../calls/arguments.ts";
 import {
   inQueue,
   type KeyQueue,
   leaveQueue,
+  readerQueue,
   sharedQueue,
   singleQueue,
   waitForFront,
 } from "./key_queue.ts";
-import { readPastOverdue } from "./queue_reads.ts";
+import { checkLabel, type LabelOptions } from "./labels.ts";
+import { withReaderRights } from "./legacy.ts";
+import { readLine, readPastOverdue } from "./queue_reads.ts";
 import { type QueueEntry, readAhead } from "./turns.ts";
-import type { Session } from "../sessions/session.ts";
-import type { RecipeOptions } from "../wait.ts";
+import { checkSession, type Session } from "../sessions/session.ts";
+import { type RecipeOptions, withWaitLimits } from "../wait.ts";
+
+/** Options of `acquire` and `tryAcquire`. */
+export interface AcquireOptions extends RecipeOptions, LabelOptions {}
 
 /**
  * The base class of {@linkcode Lock}, {@linkcode ReadLock} and {@linkcode WriteLock}.
@@ -20,7 +27,7 @@ import type { RecipeOptions } from "../wait.ts";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * function write(lock: HeldLock): void {
- *   lock.lost.throwIfAborted();
+ *   lock.signal.throwIfAborted();
  *   console.log("writing with fencing token", lock.token);
  * }
  *
@@ -52,7 +59,12 @@ export class HeldLock implements AsyncDisposable {
     this.#entry = entry;
   }
 
-  /** Aborts when the session, and so the lock, is lost. */
+  /** Aborts when the session, and so the lock, is lost. Pass it to whatever you await. */
+  get signal(): AbortSignal {
+    return this.#session.lost;
+  }
+
+  /** The same as {@linkcode HeldLock.signal}. */
   get lost(): AbortSignal {
     return this.#session.lost;
   }
@@ -74,22 +86,50 @@ export class HeldLock implements AsyncDisposable {
   }
 }
 
-/**
- * Enters a queue if no entry is ahead.
- * @returns null otherwise
- */
-function tryQueue(
+/** Enters a queue, and waits until no entry that blocks this one is ahead. */
+function acquireEntry(
   session: Session,
   toQueue: () => KeyQueue,
-  options: RecipeOptions,
+  options: AcquireOptions,
+): Promise<QueueEntry> {
+  const [label, wait] = splitOptions(options);
+  return waitForFront(session, toQueue, label, wait);
+}
+
+/**
+ * Enters a queue if no entry that blocks this one is ahead.
+ * @returns null otherwise
+ */
+async function tryQueue(
+  session: Session,
+  toQueue: () => KeyQueue,
+  options: AcquireOptions,
 ): Promise<QueueEntry | null> {
-  return inQueue(session, toQueue, "", options, async (entry, signal) => {
-    if (entry.otherCount === 0) return entry;
-    const { client } = session;
-    const read = () => readAhead(client, entry, 1, signal);
-    const { entries } = await readPastOverdue(client, { ...options, signal }, read);
-    return entries.length === 0 ? entry : null;
+  checkSession(session);
+  const [label, wait] = splitOptions(options);
+  const { client, lost } = session;
+  return await withWaitLimits(client, wait, lost, async (signal) => {
+    let isOverdue = false;
+    const attempt = () =>
+      inQueue(session, toQueue, label, { signal }, async (entry, signal) => {
+        if (entry.otherCount === 0) return entry;
+        const { entries, overdueMs } = await readAhead(client, entry, 1, signal);
+        isOverdue = overdueMs > 0;
+        return entries.length === 0 ? entry : null;
+      });
+    const entry = await attempt();
+    if (entry !== null || !isOverdue) return entry;
+    // It waits outside the queue, so that it leaves no entry if its process is killed meanwhile.
+    const read = () => readLine(client, toQueue(), { descending: true, limit: 1 }, { signal });
+    const { entries } = await readPastOverdue(client, { ...wait, signal }, read);
+    return entries.length === 0 ? await attempt() : null;
   });
+}
+
+function splitOptions(options: AcquireOptions): [label: string, wait: RecipeOptions] {
+  checkNames(options, ["label"]);
+  const { label, ...wait } = options;
+  return [checkLabel(label), wait];
 }
 
 /**
@@ -119,9 +159,9 @@ export class Lock extends HeldLock {
   static async acquire(
     session: Session,
     name: string,
-    options: RecipeOptions = {},
+    options: AcquireOptions = {},
   ): Promise<Lock> {
-    const entry = await waitForFront(session, () => singleQueue(session, name), "", options);
+    const entry = await acquireEntry(session, () => singleQueue(session, name), options);
     return new Lock(session, entry);
   }
 
@@ -129,16 +169,11 @@ export class Lock extends HeldLock {
   static async tryAcquire(
     session: Session,
     name: string,
-    options: RecipeOptions = {},
+    options: AcquireOptions = {},
   ): Promise<Lock | null> {
     const entry = await tryQueue(session, () => singleQueue(session, name), options);
     return entry === null ? null : new Lock(session, entry);
   }
-}
-
-/** A reader waits for earlier writers, and a writer for all earlier entries. */
-function queueOf(session: Session, name: string, kind: "read" | "write"): KeyQueue {
-  return sharedQueue(session, name, kind, kind === "read" ? "write/" : "");
 }
 
 /**
@@ -161,16 +196,20 @@ function queueOf(session: Session, name: string, kind: "read" | "write"): KeyQue
  */
 export class ReadLock extends HeldLock {
   /**
-   * Waits until no earlier writer holds or awaits the lock.
+   * Waits until no earlier caller holds or awaits the lock exclusively, as `WriteLock`, `Lock` and
+   * `lock` do.
    * @throws {SessionLostError} if the session is lost while waiting
    * @throws {LockBusyError} if `deadlineMs` passes while another session is ahead
    */
   static async acquire(
     session: Session,
     name: string,
-    options: RecipeOptions = {},
+    options: AcquireOptions = {},
   ): Promise<ReadLock> {
-    const entry = await waitForFront(session, () => queueOf(session, name, "read"), "", options);
+    const entry = await withReaderRights(
+      () => readerQueue(session, name),
+      (toQueue) => acquireEntry(session, toQueue, options),
+    );
     return new ReadLock(session, entry);
   }
 
@@ -178,9 +217,12 @@ export class ReadLock extends HeldLock {
   static async tryAcquire(
     session: Session,
     name: string,
-    options: RecipeOptions = {},
+    options: AcquireOptions = {},
   ): Promise<ReadLock | null> {
-    const entry = await tryQueue(session, () => queueOf(session, name, "read"), options);
+    const entry = await withReaderRights(
+      () => readerQueue(session, name),
+      (toQueue) => tryQueue(session, toQueue, options),
+    );
     return entry === null ? null : new ReadLock(session, entry);
   }
 }
@@ -211,9 +253,9 @@ export class WriteLock extends HeldLock {
   static async acquire(
     session: Session,
     name: string,
-    options: RecipeOptions = {},
+    options: AcquireOptions = {},
   ): Promise<WriteLock> {
-    const entry = await waitForFront(session, () => queueOf(session, name, "write"), "", options);
+    const entry = await acquireEntry(session, () => sharedQueue(session, name, "write"), options);
     return new WriteLock(session, entry);
   }
 
@@ -221,9 +263,9 @@ export class WriteLock extends HeldLock {
   static async tryAcquire(
     session: Session,
     name: string,
-    options: RecipeOptions = {},
+    options: AcquireOptions = {},
   ): Promise<WriteLock | null> {
-    const entry = await tryQueue(session, () => queueOf(session, name, "write"), options);
+    const entry = await tryQueue(session, () => sharedQueue(session, name, "write"), options);
     return entry === null ? null : new WriteLock(session, entry);
   }
 }

@@ -4,6 +4,7 @@
  */
 import { isKeyOfQueue } from "../../../base/queue_key.ts";
 import { KV, type RangeResponse } from "../../../proto/kv.ts";
+import type { QueueState } from "../../../proto/queue_read.ts";
 import { pause } from "../../../platform/wait.ts";
 import { withSignals } from "../../calls/signals.ts";
 import type { KvorumClient, WaitOptions } from "../../client.ts";
@@ -14,7 +15,7 @@ import { rangeRequest } from "../../kv/operation.ts";
 import { toRangeResult } from "../../kv/results.ts";
 
 /** How often a caller checks whether a lease past its deadline has been renewed or revoked. */
-const OVERDUE_POLL_MS = 500;
+export const OVERDUE_POLL_MS = 500;
 /**
  * A caller that waits for a lease past its deadline to be revoked reserves this much of its
  * `deadlineMs` for taking the lock afterwards.
@@ -23,10 +24,20 @@ const OVERDUE_SPARE_MS = 1_000;
 
 /** The key range of a lock's holders and waiters. */
 export interface QueueRange {
-  /** The prefix of the entries to read. For a read lock, it covers only the writers. */
+  /** The prefix of the entries to read. */
   readonly prefix: string;
   /** The part of the prefix that is the recipe's name, with its slash. */
   readonly root: string;
+  /** Whether to leave out the entries of readers, which do not block another reader. */
+  readonly skipsReaders?: boolean;
+}
+
+/** When the entries whose leases are past their deadline go, by the client's monotonic clock. */
+export interface Expiry {
+  /** If the server that has responded keeps running. */
+  readonly atMs: number;
+  /** Otherwise. `Infinity` if that is unknown, or never. */
+  readonly byDateAtMs: number;
 }
 
 /** Which entries to read, in order of creation. */
@@ -45,6 +56,8 @@ export interface Line {
   readonly revision: number;
   /** The time until the server revokes the entries whose leases are past their deadline, or 0. */
   readonly overdueMs: number;
+  /** Null unless one of these entries, or the queue's oldest, is past its deadline. */
+  readonly expiry: Expiry | null;
 }
 
 /** The range of all entries of the queue `name`. */
@@ -60,31 +73,33 @@ export function isQueueEntry({ name, lease }: KeyValue, root: string): boolean {
   return isKeyOfQueue(name, lease, root);
 }
 
+/** Whether an entry of the queue at `root` is that of a shared lock. */
+export function isReaderEntry(key: string, root: string): boolean {
+  return key.startsWith(`${root}read/`);
+}
+
 /** Reads entries linearizably. */
 export async function readLine(
   client: KvorumClient,
-  { prefix, root }: QueueRange,
+  { prefix, root, skipsReaders = false }: QueueRange,
   selection: Selection,
   wait: WaitOptions,
 ): Promise<Line> {
-  const isEntry = (kv: KeyValue) => isQueueEntry(kv, root);
+  const isEntry = (kv: KeyValue) =>
+    isQueueEntry(kv, root) && !(skipsReaders && isReaderEntry(kv.name, root));
   const toRequest = () => ({
     ...rangeRequest({ prefix }, { ...selection, sortBy: "create" }),
-    queue: {},
+    queue: { skipsReaders },
   });
   const toResult = (response: RangeResponse) => ({
     ...toRangeResult(response),
     overdueMs: response.queue?.overdueMs ?? 0,
+    expiry: expiryOf(response.queue, client.clock.nowMs()),
   });
   try {
-    const { kvs, more, revision, overdueMs } = await client.call(
-      KV.Range,
-      toRequest,
-      toResult,
-      wait,
-    );
+    const { kvs, ...rest } = await client.call(KV.Range, toRequest, toResult, wait);
     const entries = kvs.filter(isEntry);
-    if (!more || entries.length === selection.limit) return { entries, more, revision, overdueMs };
+    if (!rest.more || entries.length === selection.limit) return { ...rest, entries };
   } catch (error) {
     if (!isTooMuchData(error)) throw error;
   }
@@ -95,7 +110,15 @@ export async function readLine(
   const { kvs, revision } = await wholeRange(client, { prefix }, { ...bounds, ...wait }, isEntry);
   const entries = kvs.toSorted((a, b) => a.createRevision - b.createRevision);
   if (descending) entries.reverse();
-  return { entries: entries.slice(0, limit), more: kvs.length > limit, revision, overdueMs: 0 };
+  const more = kvs.length > limit;
+  return { entries: entries.slice(0, limit), more, revision, overdueMs: 0, expiry: null };
+}
+
+function expiryOf(state: QueueState | undefined, nowMs: number): Expiry | null {
+  if (state === undefined) return null;
+  // A server of 0.9.0 sends only `overdueMs`.
+  const atMs = nowMs + (state.expiresInMs || state.overdueMs);
+  return { atMs, byDateAtMs: nowMs + (state.expiresByDateInMs || Infinity) };
 }
 
 /**

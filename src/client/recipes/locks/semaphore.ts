@@ -2,10 +2,11 @@ import { atLeast, checkNames } from "../../calls/arguments.ts";
 import type { KvorumClient } from "../../client.ts";
 import { type Held, type HoldOptions, runWhileHeld } from "../sessions/hold.ts";
 import { untilAnyLeaves } from "./departures.ts";
+import { checkLabel, type LabelOptions } from "./labels.ts";
 import { untilPermitted } from "./turns.ts";
 
 /** Options of {@linkcode semaphore}. */
-export interface SemaphoreOptions extends HoldOptions {
+export interface SemaphoreOptions extends HoldOptions, LabelOptions {
   /**
    * How many functions may run at a time across the cluster. Required; all callers must pass the
    * same.
@@ -17,7 +18,7 @@ export interface SemaphoreOptions extends HoldOptions {
 
 /**
  * Runs a function while holding one of a fixed number of permits, and returns its result. Permits
- * are granted in arrival order. A crashed process's permit is released within `ttlSeconds`.
+ * are granted in arrival order. A crashed process's permit is released when its lease expires.
  *
  * @throws {SessionLostError} if the permit was lost before the function finished
  * @throws {LockBusyError} if all permits are still taken after `deadlineMs`
@@ -38,8 +39,8 @@ export async function semaphore<T>(
   options: SemaphoreOptions,
   run: (held: Held) => T | Promise<T>,
 ): Promise<T> {
-  checkNames(options, ["permits", "places", "ttlSeconds"]);
-  const { places, permits = places, ...rest } = options;
+  checkNames(options, ["permits", "places", "ttlSeconds", "label"]);
+  const { places, permits = places, label, ...rest } = options;
   if (places !== undefined && !Object.is(places, permits)) {
     throw new TypeError("Cannot use both permits and places: use permits");
   }
@@ -47,6 +48,7 @@ export async function semaphore<T>(
   const admission = { permits: Math.ceil(count), untilAnyLeaves };
   return await runWhileHeld(client, name, rest, {
     waits: true,
+    label: checkLabel(label),
     acquire: (session, entry, signal) => untilPermitted(admission, session, entry, signal),
   }, run);
 }

@@ -18,6 +18,7 @@ import { CompactedError } from "../../errors.ts";
 import { type Session, SessionLostError } from "../sessions/session.ts";
 import { busyIfTimedOut, firstOf, nextChange, outlastOverload } from "../wait.ts";
 import type { untilAnyLeaves } from "./departures.ts";
+import { OverdueLineError } from "./overdue_line.ts";
 import { type Line, type QueueRange, readLine } from "./queue_reads.ts";
 
 /**
@@ -29,6 +30,8 @@ const SHORT_LINE_WAITERS = 8;
  * delay the hand-over of the lock.
  */
 const EARLY_TURNS = 2;
+/** A waiter stops watching the range of a line once it has reported this many other keys. */
+const UNRELATED_EVENTS_MAX = 16;
 
 /** A session's entry in a queue. Only entries below its `prefix` can block it. */
 export interface QueueEntry extends QueueRange {
@@ -36,8 +39,8 @@ export interface QueueEntry extends QueueRange {
   /** The revision that created the key. Entries with a smaller one are ahead. */
   readonly token: number;
   /**
-   * The number of other keys below the prefix when this entry was created, which is an upper bound
-   * on the entries ahead.
+   * An upper bound on the entries that block it: the number of other keys where such entries can
+   * be, when this entry was created.
    */
   readonly otherCount: number;
 }
@@ -53,8 +56,9 @@ interface Admission {
 }
 
 /**
- * Waits until no entry is ahead.
+ * Waits until no entry that blocks this one is ahead.
  * @throws {SessionLostError} if the entry has been deleted
+ * @throws {OverdueLineError} at the start, if the caller should wait outside the queue
  * @throws {LockBusyError} if the caller's deadline passes behind another entry
  */
 export function untilFront(
@@ -62,6 +66,7 @@ export function untilFront(
   entry: QueueEntry,
   signal: AbortSignal,
 ): Promise<void> {
+  if (entry.skipsReaders) return untilNoWriter(session, entry, signal);
   return untilPermitted({ permits: 1 }, session, entry, signal);
 }
 
@@ -77,9 +82,14 @@ export async function untilPermitted(
   const read = () => outlastOverload(client, signal, () => readAhead(client, entry, limit, signal));
   if (entry.otherCount < permits) return;
   let line = await read();
+  leaveIfOverdue(entry, permits, limit, line);
+  // An entry takes a revision to leave, so any further keys that were counted are data.
+  let hasData = !line.more && entry.otherCount - line.entries.length > line.revision - entry.token;
   try {
     while (line.entries.length >= permits) {
-      if (await followLine(client, admission, entry, line, signal)) return;
+      const outcome = await followLine(client, admission, entry, line, hasData, signal);
+      if (outcome === "permitted") return;
+      hasData ||= outcome === "has data";
       line = await read();
     }
   } catch (error) {
@@ -87,12 +97,18 @@ export async function untilPermitted(
   }
 }
 
+/** Ends a wait that is about to begin in a queue with an overdue entry. */
+function leaveIfOverdue(range: QueueRange, permits: number, limit: number, line: Line): void {
+  if (line.expiry === null || line.entries.length < permits) return;
+  throw new OverdueLineError({ range, permits, limit, line });
+}
+
 /**
- * Waits until no writer is ahead of a reader's entry. A range that spans the reader's and the
- * writers' entries may contain keys that the user may not read. The reader therefore watches single
- * keys, and then reads the queue again.
+ * Waits until no exclusive entry is ahead of a reader's. A range that spans these entries may
+ * contain many other readers, and data. The reader therefore watches single keys, and then reads
+ * the queue again.
  */
-export async function untilNoWriter(
+async function untilNoWriter(
   { client }: Session,
   entry: QueueEntry,
   signal: AbortSignal,
@@ -100,6 +116,7 @@ export async function untilNoWriter(
   const read = () => outlastOverload(client, signal, () => readAhead(client, entry, 1, signal));
   if (entry.otherCount === 0) return;
   let line = await read();
+  leaveIfOverdue(entry, 1, 2, line);
   try {
     while (line.entries.length > 0) {
       const options = { without: "puts", startRevision: line.revision + 1 } as const;
@@ -138,12 +155,12 @@ export async function readAhead(
   limit: number,
   signal: AbortSignal,
 ): Promise<Line> {
-  const { key, prefix, token } = entry;
+  const { key, token, skipsReaders } = entry;
   const nearest = { maxCreateRevision: token, descending: true, limit: limit + 1 };
   const line = await readLine(client, entry, nearest, { signal });
-  // A reader's entry is outside the prefix that was read, so it is fetched afterwards. If it still
+  // A reader's entry is not among those that were read, so it is fetched afterwards. If it still
   // exists then, it existed during the read.
-  const own = key.startsWith(prefix) ? line.entries[0] : await client.get(key, { signal });
+  const own = skipsReaders ? await client.get(key, { signal }) : line.entries[0];
   // Safety: this session may have expired along with the sessions ahead, so check that its entry
   // still exists.
   if (own?.createRevision !== token) throw new SessionLostError();
@@ -151,40 +168,46 @@ export async function readAhead(
 }
 
 /**
- * Watches the entries ahead. Returns true once the waiter has a permit, or false if the caller must
- * read the queue again.
+ * Watches the entries ahead. Unless the result is "permitted", the caller reads the queue again.
+ *
+ * @param hasData Whether data may lie between the entries. A watch of their range would report its
+ * deletions, so the waiter then watches only the nearest entries.
  */
 async function followLine(
   client: KvorumClient,
   { permits, untilAnyLeaves }: Admission,
   { key }: QueueEntry,
   { entries, more, revision }: Line,
+  hasData: boolean,
   signal: AbortSignal,
-): Promise<boolean> {
+): Promise<"permitted" | "moved" | "has data"> {
+  const isWhole = !more && !hasData;
+  const skipped = more ? EARLY_TURNS : 0;
   // The waiter cannot get a permit until fewer than `permits` of these entries remain.
-  const awaited = more ? entries.slice(EARLY_TURNS, EARLY_TURNS + permits) : entries;
-  const leaving = more && untilAnyLeaves?.(client, awaited, revision, signal);
-  if (leaving) return await leaving.then(() => false);
+  const awaited = isWhole ? entries : entries.slice(skipped, skipped + permits);
+  const leaving = !isWhole && untilAnyLeaves?.(client, awaited, revision, signal);
+  if (leaving) return await leaving.then(() => "moved");
 
   const own = toBytes(key);
   const keys = awaited.map((kv) => kv.key);
-  if (!more) keys.push(own);
+  if (isWhole) keys.push(own);
   keys.sort(compareBytes);
   const range = { from: keys[0], to: concatBytes([keys.at(-1)!, Uint8Array.of(0)]) };
   const options = { without: "puts", startRevision: revision + 1, signal } as const;
   const remaining = new Set(awaited.map(({ name }) => name));
+  let unrelatedCount = 0;
   try {
     for await (const { events } of client.watch(range, options)) {
       for (const { kv } of events) {
         if (equalBytes(kv.key, own)) throw new SessionLostError();
-        remaining.delete(kv.name);
+        if (!remaining.delete(kv.name)) unrelatedCount++;
       }
-      // Safety: if the read was truncated, unseen entries may still be ahead, so the caller reads
-      // again.
-      if (remaining.size < permits) return !more;
+      // Safety: entries that were not watched may still be ahead, so the caller reads again.
+      if (remaining.size < permits) return isWhole ? "permitted" : "moved";
+      if (isWhole && unrelatedCount > UNRELATED_EVENTS_MAX) return "has data";
     }
   } catch (error) {
     if (!(error instanceof CompactedError)) throw error;
   }
-  return false;
+  return "moved";
 }

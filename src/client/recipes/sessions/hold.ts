@@ -15,6 +15,7 @@ import { behindFence } from "../../calls/fence.ts";
 import { asWholeWrite } from "../../calls/whole_write.ts";
 import { cleanUp } from "./clean_up.ts";
 import { putEntry, singleQueue } from "../locks/key_queue.ts";
+import { OverdueLineError, waitOutside } from "../locks/overdue_line.ts";
 import type { QueueEntry } from "../locks/turns.ts";
 import { endSession, Session, SessionLostError, withSessionLease } from "./session.ts";
 import { aborted, outlastOverload, type RecipeOptions, withWaitLimits } from "../wait.ts";
@@ -61,6 +62,10 @@ export function optionsAndRun<O extends object, F>(given: MaybeOptions<O, F>): [
 interface Acquisition {
   /** Whether the caller waits for other holders. */
   readonly waits: boolean;
+  /** Names the entry. By default, it is an exclusive one. */
+  readonly toQueue?: typeof singleQueue;
+  /** The value of the entry. */
+  readonly label?: string;
   /** Resolves when the function may run. */
   acquire(session: Session, entry: QueueEntry, signal: AbortSignal): Promise<void>;
 }
@@ -74,13 +79,13 @@ async function holdAndRun<T>(
   client: KvorumClient,
   name: string,
   options: HoldOptions,
-  { waits, acquire }: Acquisition,
+  acquisition: Acquisition,
   run: (held: Held) => T | Promise<T>,
 ): Promise<T> {
   checkString(name);
   const [session, { token, key }] = await withWaitLimits(client, options, null, (signal) => {
-    const enter = () => enterAndAcquire(client, name, options, acquire, signal);
-    return waits ? outlastOverload(client, signal, enter) : enter();
+    const enter = () => enterAndAcquire(client, name, options, acquisition, signal);
+    return acquisition.waits ? outlastOverload(client, signal, enter) : enter();
   });
   const held = linkSignals(session.retain(), options.signal);
   let result: T;
@@ -102,7 +107,7 @@ async function enterAndAcquire(
   client: KvorumClient,
   name: string,
   { ttlSeconds: givenSeconds, ...options }: HoldOptions,
-  acquire: Acquisition["acquire"],
+  { toQueue = singleQueue, label = "", acquire }: Acquisition,
   signal: AbortSignal,
 ): Promise<readonly [Session, QueueEntry]> {
   const ttlSeconds = givenSeconds ?? TTL_SECONDS;
@@ -115,7 +120,7 @@ async function enterAndAcquire(
       [proposed],
       opening.then(({ lease }) => [lease]),
       ([lease]) =>
-        putEntry({ client, lease }, singleQueue({ client, lease }, name), "", interrupted.signal),
+        putEntry({ client, lease }, toQueue({ client, lease }, name), label, interrupted.signal),
     )).finally(interrupted.release);
     // deno-lint-ignore kvorum/no-silent-catch -- handled below, or it follows from the failed grant
     entering.catch(() => {});
@@ -141,6 +146,10 @@ async function enterAndAcquire(
       return [session, entry] as const;
     } catch (error) {
       await waitAtMost(client.clock, CLEANUP_MS, endSession(session));
+      if (error instanceof OverdueLineError) {
+        await waitOutside(client, error.overdue, signal);
+        continue;
+      }
       // A session lost during an outage has only cost the position in the queue: enter it again.
       if (!(error instanceof SessionLostError) || isClosing(client)) throw error;
     }

@@ -99,6 +99,8 @@ export class Session implements AsyncDisposable {
   readonly lease: bigint;
   /** @internal Whether closing the session found that its lease had already ended. */
   hadEnded = false;
+  /** @internal How many entries of shared locks the session has named. */
+  readerCount?: number;
   readonly #lost = new AbortController();
   readonly #closed: LinkedSignal;
   /** Set by {@linkcode Session.retain}. */

@@ -67,6 +67,11 @@ export function styled(text: string, style: Style, hasColour: boolean): string {
     : text;
 }
 
+/** Removes the control characters that a terminal would act on. */
+export function printable(text: string): string {
+  return text.replace(/\p{Cc}/gu, " ");
+}
+
 /** A cell of a table. */
 export type Cell = string | { readonly text: string; readonly style: Style };
 

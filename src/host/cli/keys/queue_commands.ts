@@ -19,7 +19,7 @@ import {
 } from "../../flags/flags.ts";
 import type { Command, Invocation } from "../command.ts";
 import { suggestJobsLevel } from "../cluster/doctor_command.ts";
-import { bytesToJson, type Json } from "../io/output.ts";
+import { bytesToJson, type Json, printable } from "../io/output.ts";
 import { withClient } from "../connection/store_client.ts";
 
 const STATES: readonly JobState[] = ["waiting", "delayed", "active", "dead"];
@@ -155,11 +155,6 @@ async function purge(invocation: Invocation, queue: Queue): Promise<number> {
     state: state === "all" ? undefined : state,
   });
   return invocation.done(`${purged} purged`, { purged });
-}
-
-/** Removes the control characters that a terminal would act on. */
-function printable(text: string): string {
-  return text.replace(/\p{Cc}/gu, " ");
 }
 
 /** Shortens stored text for a table. */

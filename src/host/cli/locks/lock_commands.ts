@@ -6,14 +6,18 @@ import {
   leaderOf,
   Leadership,
   Lock,
+  type LockEntry,
   observeLeader,
+  queryLock,
   Session,
 } from "../../../client/mod.ts";
 import { CommandError } from "../../../base/command_error.ts";
+import { formatId } from "../../../base/ids.ts";
+import { checkLabel } from "../../../client/recipes/locks/labels.ts";
 import { STORE_FLAGS } from "../../flags/backend_flags.ts";
-import { booleanFlag, numberFlag } from "../../flags/flags.ts";
+import { booleanFlag, numberFlag, textFlag } from "../../flags/flags.ts";
 import type { Command, Invocation } from "../command.ts";
-import { explain, keyLines, keyValueToJson } from "../io/output.ts";
+import { explain, keyLines, keyValueToJson, printable } from "../io/output.ts";
 import { runProgram } from "../programs/program.ts";
 import { withClientOfAnyStore } from "../connection/store_client.ts";
 import { LeaseCountdown } from "./lease_countdown.ts";
@@ -28,14 +32,44 @@ function hasProgram({ args, rest }: Pick<Invocation, "args" | "rest">): boolean 
   return args.length + rest.length > 1;
 }
 
+/** Prints the holders and the waiters of a lock. */
+async function showLock(invocation: Invocation, client: KvorumClient): Promise<number> {
+  if (hasProgram(invocation)) throw new CommandError("Give either a PROGRAM to run or --show");
+  const { args: [name], wait } = invocation;
+  const { holders, waiters } = await queryLock(client, name, { ...wait, limit: Infinity });
+  if (invocation.isJson) {
+    const toJson = (entry: LockEntry) => ({ ...entry, lease: formatId(entry.lease) });
+    invocation.printJson({ holders: holders.map(toJson), waiters: waiters.map(toJson) });
+    return 0;
+  }
+  const rows = [...holders, ...waiters].map(({ lease, mode, token, label }, i) => [
+    i < holders.length ? "holder" : `waiter ${i - holders.length + 1}`,
+    mode,
+    formatId(lease),
+    `${token}`,
+    printable(label),
+  ]);
+  invocation.printTable(["PLACE", "MODE", "LEASE", "TOKEN", "LABEL"], rows);
+  return 0;
+}
+
+function labelOf({ flags }: Invocation): string {
+  try {
+    return checkLabel(flags.get("label"));
+  } catch (error) {
+    throw error instanceof RangeError ? new CommandError(error.message) : error;
+  }
+}
+
 async function lock(invocation: Invocation, client: KvorumClient): Promise<number> {
   const { args: [name, ...words], flags, terminal, rest } = invocation;
   const { signal } = terminal;
   const program = rest.length > 0 ? rest : words;
+  const label = labelOf(invocation);
   const session = await Session.open(client, { ttlSeconds: flags.number("ttl") });
   try {
     invocation.progress(`Waiting for ${name} …`);
-    const held = await Lock.acquire(session, name, { signal });
+    const held = await Lock.acquire(session, name, { signal, label });
     const loss = `The lock ${name} was lost: its lease was revoked or could not be renewed`;
     if (program.length > 0) {
       const env = { ETCD_LOCK_KEY: held.key, ETCD_LOCK_REV: String(held.token) };
@@ -135,14 +169,20 @@ export const LOCK_COMMANDS: readonly Command[] = [
     ], [
       "Lock without a server, in a bucket",
       "kvorum lock --backend s3://ci/locks deploy -- ./deploy.sh",
-    ]],
-    flags: [TTL_FLAG, ...STORE_FLAGS],
+    ], ["See who holds a lock, and who waits", "kvorum lock migration --show"]],
+    flags: [
+      TTL_FLAG,
+      textFlag("label", "Text that --show and the dashboard report for this caller."),
+      booleanFlag("show", "Print the holders and waiters instead of acquiring the lock."),
+      ...STORE_FLAGS,
+    ],
     args: [1, Infinity],
     takesProgram: true,
     readsInput: hasProgram,
     run(invocation) {
       invocation.terminal.diesByInterrupt = hasProgram(invocation);
-      return withClientOfAnyStore(invocation, (client) => lock(invocation, client));
+      const run = invocation.flags.boolean("show") ? showLock : lock;
+      return withClientOfAnyStore(invocation, (client) => run(invocation, client));
     },
   },
   {

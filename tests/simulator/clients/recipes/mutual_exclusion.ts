@@ -1,6 +1,6 @@
 import { leaderOf } from "../../../../src/client/recipes/locks/election.ts";
 import { lead } from "../../../../src/client/recipes/locks/lead.ts";
-import { ReadLock, WriteLock } from "../../../../src/client/recipes/locks/lock.ts";
+import { Lock, ReadLock, WriteLock } from "../../../../src/client/recipes/locks/lock.ts";
 import { lock } from "../../../../src/client/recipes/locks/lock_call.ts";
 import { endSession, Session } from "../../../../src/client/recipes/sessions/session.ts";
 import type { CheckedCluster } from "../../cluster/checked_cluster.ts";
@@ -61,11 +61,11 @@ export class MutualExclusionScenario implements Scenario {
     });
   }
 
-  /** Readers may overlap each other, but not a writer. */
-  async #ledger({ client, prng, wait }: ScenarioContext): Promise<void> {
+  /** Readers may overlap each other, but not a writer, which uses either kind of lock. */
+  async #ledger({ client, number, prng, wait }: ScenarioContext): Promise<void> {
     const session = await Session.open(client, { ttlSeconds: TTL_SECONDS, ...WAIT });
     const isWriter = prng.chance(0.5);
-    const kind = isWriter ? WriteLock : ReadLock;
+    const kind = isWriter ? [WriteLock, Lock][number % 2] : ReadLock;
     try {
       const held = prng.chance(0.3)
         ? await kind.tryAcquire(session, "ledger", WAIT)

@@ -1,0 +1,68 @@
+/**
+ * Waits outside a lock's queue while the lease of one of its entries is past its deadline.
+ *
+ * Why: a serverless instance keeps such an entry for one more TTL. A caller whose platform ends it
+ * sooner would leave an entry of its own behind each time, and the lock would never be free.
+ */
+import { pause } from "../../../platform/wait.ts";
+import { withSignals } from "../../calls/signals.ts";
+import type { KvorumClient } from "../../client.ts";
+import { busyIfTimedOut, outlastOverload } from "../wait.ts";
+import {
+  type Expiry,
+  type Line,
+  OVERDUE_POLL_MS,
+  type QueueRange,
+  readLine,
+} from "./queue_reads.ts";
+
+/** A queue that a caller has found overdue. */
+interface OverdueLine {
+  readonly range: QueueRange;
+  readonly permits: number;
+  /** How many of the newest entries the caller reads. */
+  readonly limit: number;
+  readonly line: Line;
+}
+
+/** Tells the code that created an entry to delete it, and to call {@linkcode waitOutside}. */
+export class OverdueLineError extends Error {
+  readonly overdue: OverdueLine;
+
+  constructor(overdue: OverdueLine) {
+    super("an entry of the lock is past its deadline");
+    this.overdue = overdue;
+  }
+}
+
+/**
+ * Waits until the overdue entries are renewed or revoked, or a permit is free.
+ * @throws {LockBusyError} if the caller's deadline passes first
+ */
+export async function waitOutside(
+  client: KvorumClient,
+  { range, permits, limit, line }: OverdueLine,
+  signal: AbortSignal,
+): Promise<void> {
+  const { clock, status } = client;
+  const read = () => readLine(client, range, { descending: true, limit }, { signal });
+  while (line.expiry !== null && line.entries.length >= permits) {
+    const { expiry } = line;
+    try {
+      const pauseMs = Math.min(OVERDUE_POLL_MS, expiry.atMs - clock.nowMs());
+      await withSignals([signal, status.ended], (ended) => pause(clock, pauseMs, ended));
+      signal.throwIfAborted();
+      line = await outlastOverload(client, signal, read);
+    } catch (error) {
+      throw busyIfTimedOut(client, error, describe(expiry, clock.nowMs()));
+    }
+  }
+}
+
+function describe({ atMs, byDateAtMs }: Expiry, nowMs: number): string {
+  const inSeconds = (endMs: number) => `in ${Math.max(1, Math.ceil((endMs - nowMs) / 1_000))} s`;
+  const otherwise = byDateAtMs < Infinity ? `, and otherwise ${inSeconds(byDateAtMs)}` : "";
+  return "the lock's holder or a waiter seems dead, since its lease was not renewed. It is " +
+    `removed ${inSeconds(atMs)} if this store instance keeps running${otherwise}; ` +
+    "see the store's option lockClockErrorMs";
+}

@@ -1,0 +1,127 @@
+/** Instances that are killed while they wait for the lock of a crashed holder. */
+import { assert, assertEquals, assertLess, assertMatch, assertRejects } from "@std/assert";
+import { lead, Lock, lock, LockBusyError, semaphore, Session } from "../../../src/client/mod.ts";
+import { aborted } from "../../../src/client/recipes/wait.ts";
+import { Deployment } from "./deployment.ts";
+
+const LIFE_MS = 4_000;
+
+function test(name: string, scenario: (it: Deployment) => Promise<void>) {
+  Deno.test(name, () => new Deployment().run(scenario));
+}
+
+async function crashHolder(it: Deployment, ttlSeconds = 10): Promise<void> {
+  const { store, clock } = await it.open();
+  await Lock.acquire(await Session.open(store.client, { ttlSeconds }), "name");
+  clock.kill();
+}
+
+/** Starts an instance, and kills it after `LIFE_MS`. Returns whether it has held the lock. */
+async function invoke(it: Deployment, call, options = {}): Promise<boolean> {
+  const { store, clock } = await it.open(options);
+  let hasHeld = false;
+  await Promise.race([call(store.client, () => void (hasHeld = true)), it.sleep(LIFE_MS)]);
+  clock.kill();
+  return hasHeld;
+}
+
+const withSession = (acquire) => async (client, run) => {
+  await using held = await acquire(await Session.open(client, { ttlSeconds: 10 }), "name");
+  if (held !== null) run();
+};
+const CALLS = {
+  lock: (client, run) => lock(client, "name", run),
+  "a shared lock": (client, run) => lock(client, "name", { mode: "shared" }, run),
+  semaphore: (client, run) => semaphore(client, "name", { permits: 1 }, run),
+  lead: (client, run) => lead(client, "name", ({ signal }) => (run(), aborted(signal))),
+  acquire: withSession(Lock.acquire),
+  tryAcquire: withSession(Lock.tryAcquire),
+};
+
+for (const [name, call] of Object.entries(CALLS)) {
+  test(`killed callers of ${name} leave no entry behind an overdue one`, async (it) => {
+    await crashHolder(it);
+    const results = [];
+    for (let minute = 1; minute <= 5; minute++) {
+      await it.sleep(60_000);
+      results.push(await invoke(it, call));
+      if (minute < 5) assertEquals(await countEntries(it), 1);
+    }
+    assertEquals(results, [false, false, false, false, true]);
+  });
+}
+
+async function countEntries(it: Deployment): Promise<number> {
+  const { store, clock } = await it.open();
+  const { count } = await store.client.range({ prefix: "name/" });
+  clock.kill();
+  return count;
+}
+
+test("killed callers leave no entry behind an overdue one with a long TTL", async (it) => {
+  await crashHolder(it, 600);
+  await it.sleep(610_000);
+  assert(!await invoke(it, CALLS.lock));
+  assertEquals(await countEntries(it), 1);
+});
+
+test("a caller sees the overdue holder behind many fresh entries", async (it) => {
+  await crashHolder(it);
+  const { store, clock } = await it.open();
+  for (let i = 0; i < 12; i++) {
+    const { id: lease } = await store.client.leases.grant(600);
+    await store.client.put(`name/${lease.toString(16)}`, "", { lease });
+  }
+  clock.kill();
+  await it.sleep(60_000);
+  assert(!await invoke(it, CALLS.lock));
+  assertEquals(await countEntries(it), 13);
+});
+
+test("a caller outside the line gets the lock after one TTL, or a permit that is freed", async (it) => {
+  await crashHolder(it);
+  await it.sleep(60_000);
+  const { store: { client } } = await it.open();
+  const durationOf = async (permits) => {
+    const startMs = it.world.nowMs;
+    return await semaphore(client, "name", { permits }, () => it.world.nowMs - startMs);
+  };
+  const other = semaphore(client, "name", { permits: 2 }, () => it.sleep(1_000));
+  await it.sleep(100);
+  assertLess(await durationOf(2), 2_000);
+  await other;
+  assertLess(await durationOf(1), 10_000);
+});
+
+test("the error says that the holder seems dead, and when the lock is free", async (it) => {
+  await crashHolder(it);
+  await it.sleep(60_500);
+  const messageOf = async (options) => {
+    const { store, clock } = await it.open(options);
+    const call = () => lock(store.client, "name", { deadlineMs: 2_000 }, () => {});
+    const { message } = await assertRejects(call, LockBusyError, "seems dead");
+    clock.kill();
+    return message;
+  };
+  assertMatch(await messageOf({}), /in [89] s if this store .* running, and otherwise in 248 s;/);
+  assertMatch(
+    await messageOf({ lockClockErrorMs: Infinity }),
+    /in [89] s if this store .* running;/,
+  );
+});
+
+test("lockClockErrorMs sets when a new instance ends a lock by its date", async (it) => {
+  for (const lockClockErrorMs of [0, 20_000]) {
+    await crashHolder(it);
+    await it.sleep(lockClockErrorMs + 5_000);
+    assert(!await invoke(it, CALLS.tryAcquire, { lockClockErrorMs }));
+    await it.sleep(5_100);
+    assert(await invoke(it, CALLS.lock, { lockClockErrorMs }));
+  }
+  await crashHolder(it);
+  await it.sleep(3_600_000);
+  assert(!await invoke(it, CALLS.lock, { lockClockErrorMs: Infinity }));
+  const { store } = await it.open({ lockClockErrorMs: Infinity });
+  await lock(store.client, "name", () => {});
+  await assertRejects(() => it.open({ lockClockErrorMs: -1 }), TypeError, "lockClockErrorMs");
+});
