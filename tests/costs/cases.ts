@@ -1,6 +1,7 @@
 /** The rows of the table of costs. */
 import { SeededPrng } from "../../src/base/prng.ts";
 import * as kvorum from "../../src/client/mod.ts";
+import { listStore } from "../../src/client/stores/mod.ts";
 import { type Case, type Rig, times, VALUE } from "./rig.ts";
 
 const { Leadership, Lock, op, Queue, ReadLock, Session, WriteLock } = kvorum;
@@ -16,6 +17,16 @@ function forCalls(count: number, start) {
 
 async function firstOf(values) {
   for await (const value of values) return value;
+}
+
+const BYTES = { decode: (bytes) => bytes };
+
+/** Subscribes to a list, and waits until it has `count` entries or more. */
+function loadedList(client, count = 1) {
+  const { subscribe, getSnapshot } = listStore(client, BELOW, BYTES);
+  return new Promise((resolve) =>
+    subscribe(() => getSnapshot().value.length >= count && resolve())
+  );
 }
 
 const inSession = (acquire) => async (client, run) => {
@@ -62,6 +73,8 @@ const READS = {
   compact: (client) => client.compact(2),
   watchState: (client) => firstOf(kvorum.watchState(client, BELOW)),
   "Live.follow": (client) => kvorum.Live.follow(client, BELOW, (keys) => keys.size),
+  liveList: (client) => kvorum.liveList(client, BELOW, BYTES),
+  listStore: (client) => loadedList(client),
   liveConfiguration: (client) => kvorum.liveConfiguration(client, "name/", {}),
   leaderOf: (client) => kvorum.leaderOf(client, "name"),
   observeLeader: (client) => firstOf(kvorum.observeLeader(client, "name")),
@@ -136,6 +149,16 @@ export const CASES: Case[] = [
     await clientOf().put(KEY, VALUE);
     await Promise.all(watches.map(firstOf));
   }),
+  ["listStore, 20 new keys", "components", 3, async (rig, size) => {
+    const loading = times(size, () => loadedList(rig.client, 20));
+    await rig.sleep(1_000);
+    await times(20, (i) => rig.client.put(`name/${i}`, VALUE));
+    await loading;
+  }],
+  ["listStore.put", "values of one key", 10, async (rig, size) => {
+    const list = listStore(rig.client, BELOW);
+    await times(size, (i) => list.put(KEY, i));
+  }],
   ...withAndWithoutWrappers(
     "work, 10 jobs",
     "workers",

@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, prefixEnd } from "../../base/bytes.ts";
+import { compareBytes, EMPTY_BYTES, equalBytes, prefixEnd } from "../../base/bytes.ts";
 import { invalidArgument } from "../calls/arguments.ts";
 import { type Data, toBytes } from "../data.ts";
 import { isBytes } from "../realms.ts";
@@ -63,6 +63,13 @@ export function toInterval(range: KeyRange): Interval {
     throw invalidArgument("range", range, "a key, { prefix }, { from } or { all: true }");
   }
   return { key: NO_END, rangeEnd: NO_END };
+}
+
+/** Whether an interval contains a key. */
+export function contains({ key: start, rangeEnd }: Interval, key: Uint8Array): boolean {
+  if (rangeEnd.length === 0) return equalBytes(key, start);
+  const isBeforeEnd = equalBytes(rangeEnd, NO_END) || compareBytes(key, rangeEnd) < 0;
+  return isBeforeEnd && compareBytes(key, start) >= 0;
 }
 
 /** Replaces an empty start, which etcd rejects, with the first possible key. */

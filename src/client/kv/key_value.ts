@@ -101,7 +101,7 @@ export function optionalKeyValue(kv: WireKeyValue | undefined): KeyValue | null 
  * A name that no other key has. It is `kv.name` if the key is valid UTF-8. Otherwise each byte from
  * 0x80 becomes the lone surrogate U+DC00 + byte, which no decoded text contains. Ref: PEP 383.
  */
-export function distinctName({ key, name }: KeyValue): string {
+export function distinctName({ key, name }: Pick<KeyValue, "key" | "name">): string {
   if (!name.includes("\uFFFD") || equalBytes(encodeUtf8(name), key)) return name;
   return Array.from(key, (byte) => String.fromCharCode(byte < 0x80 ? byte : 0xdc00 + byte)).join(
     "",

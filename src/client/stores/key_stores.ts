@@ -1,12 +1,73 @@
 import { equalBytes } from "../../base/bytes.ts";
+import { invalidArgument } from "../calls/arguments.ts";
 import type { KvorumClient } from "../client.ts";
 import { type Data, toBytes } from "../data.ts";
-import type { KeyRange } from "../kv/key_range.ts";
-import type { Codec } from "../wrappers/typed.ts";
+import { contains, type KeyRange, toInterval } from "../kv/key_range.ts";
+import { type Codec, encoderOf, jsonCodec } from "../wrappers/typed.ts";
 import type { TypedKeyValue } from "../wrappers/typed_entry.ts";
 import { decoderOf, TypedList, type ValueType } from "../wrappers/typed_list.ts";
-import { isSameState, type LiveState, type LiveStore } from "./live_store.ts";
-import { type RangeKeys, sharedRange } from "./shared_range.ts";
+import type { LiveState, LiveStore } from "./live_store.ts";
+import { PendingWrites, type StoreWriteOptions } from "./pending_writes.ts";
+import { NOT_LOADED, type RangeKeys } from "./range_view.ts";
+import { sharedRange } from "./shared_range.ts";
+
+/** The state of one key. */
+export interface KeyState<T> extends LiveState<T | null> {
+  /** Whether `value` comes from a write of this client that the watch has not reported yet. */
+  readonly isPending: boolean;
+}
+
+/** The state of a range. */
+export interface ListState<T> extends LiveState<readonly TypedKeyValue<T>[]> {
+  /**
+   * The names of the keys with a put or delete of this client that the watch has not reported yet.
+   * The revisions and the version of a pending entry are 0.
+   */
+  readonly pending: ReadonlySet<string>;
+}
+
+/**
+ * The optimistic writes of one key. Each shows its result at once, in all stores of the client. It
+ * resolves with true once it, or a later write that replaces it, is stored. If it fails, it
+ * resolves with false, the stored value returns, and `error` is set until the next write.
+ */
+export interface KeyWrites<T> {
+  /**
+   * Replaces the value.
+   * @throws {TypeError} if the codec has no `encode`
+   */
+  readonly set: (value: T, options?: StoreWriteOptions) => Promise<boolean>;
+  /** Deletes the key. */
+  readonly remove: (options?: StoreWriteOptions) => Promise<boolean>;
+}
+
+/** The optimistic writes of a range. They behave like {@linkcode KeyWrites}. */
+export interface ListWrites<T> {
+  /**
+   * Adds or replaces an entry.
+   * @param key The whole key, with the range's prefix.
+   * @throws {RangeError} if the key is outside the range
+   * @throws {TypeError} if the codec has no `encode`
+   */
+  readonly put: (key: Data, value: T, options?: StoreWriteOptions) => Promise<boolean>;
+  /**
+   * Deletes an entry.
+   * @throws {RangeError} if the key is outside the range
+   */
+  readonly remove: (key: Data, options?: StoreWriteOptions) => Promise<boolean>;
+}
+
+/** A store that shows and writes one key. */
+export interface KeyStore<T> extends LiveStore<T | null>, KeyWrites<T> {
+  /** Returns the state, which is the same object until it changes. It sends no request. */
+  readonly getSnapshot: () => KeyState<T>;
+}
+
+/** A store that shows and writes the keys of a range. */
+export interface ListStore<T> extends LiveStore<readonly TypedKeyValue<T>[]>, ListWrites<T> {
+  /** Returns the state, which is the same object until it changes. It sends no request. */
+  readonly getSnapshot: () => ListState<T>;
+}
 
 /**
  * Returns a store of a range's entries, in key order. Stores with the same client and range share a
@@ -23,7 +84,7 @@ import { type RangeKeys, sharedRange } from "./shared_range.ts";
  * await using cluster = await TestCluster.start({ members: 1 });
  * const cards = listStore<{ title: string }>(cluster.client, { prefix: "cards/" });
  * const unsubscribe = cards.subscribe(() => console.log(cards.getSnapshot().value.length));
- * await cluster.client.put("cards/1", JSON.stringify({ title: "Plan" }));
+ * await cards.put("cards/1", { title: "Plan" });
  * unsubscribe();
  * ```
  */
@@ -31,8 +92,19 @@ export function listStore<T = unknown>(
   client: KvorumClient,
   range: KeyRange,
   type?: ValueType<T>,
-): LiveStore<readonly TypedKeyValue<T>[]> {
-  return decodedStore(sharedRange(client, range), type, (entries) => entries);
+): ListStore<T> {
+  const interval = toInterval(range);
+  function checked(key: Data): Uint8Array {
+    const bytes = toBytes(key);
+    if (contains(interval, bytes)) return bytes;
+    throw new RangeError("Cannot write a key outside the list's range: pass it with its prefix");
+  }
+  const writes = PendingWrites.of(client);
+  return {
+    ...decodedStore(sharedRange(client, range), type, (value, pending) => ({ value, pending })),
+    put: (key, value, options) => writes.write(checked(key), encoding(value, type), options),
+    remove: (key, options) => writes.write(checked(key), null, options),
+  };
 }
 
 /**
@@ -49,7 +121,7 @@ export function listStore<T = unknown>(
  * await using cluster = await TestCluster.start({ members: 1 });
  * const limit = keyStore<number>(cluster.client, "settings/limit");
  * const unsubscribe = limit.subscribe(() => console.log(limit.getSnapshot().value));
- * await cluster.client.put("settings/limit", "8");
+ * await limit.set(8);
  * unsubscribe();
  * ```
  */
@@ -57,9 +129,27 @@ export function keyStore<T = unknown>(
   client: KvorumClient,
   key: Data,
   type?: ValueType<T>,
-): LiveStore<T | null> {
-  const source = sharedRange(client, toBytes(key));
-  return decodedStore(source, rememberingLast(decoderOf(type)), ([entry]) => entry?.value ?? null);
+): KeyStore<T> {
+  const bytes = toBytes(key);
+  const writes = PendingWrites.of(client);
+  return {
+    ...decodedStore(
+      sharedRange(client, bytes),
+      rememberingLast(decoderOf(type)),
+      ([entry], pending) => ({ value: entry?.value ?? null, isPending: pending.size > 0 }),
+    ),
+    set: (value, options) => writes.write(bytes, encoding(value, type), options),
+    remove: (options) => writes.write(bytes, null, options),
+  };
+}
+
+/**
+ * Returns a function that encodes a value, and throws if the type rejects it.
+ * @throws {TypeError} if the type can only decode
+ */
+function encoding<T>(value: T, type: ValueType<T> = jsonCodec<T>()): () => Data {
+  if ("~standard" in type || "encode" in type) return () => encoderOf(type as Codec<T>)(value);
+  throw invalidArgument("type", type, "a schema, or a codec with encode, in order to write");
 }
 
 /** Decodes equal bytes to the same object, so that writing a value again causes no render. */
@@ -75,21 +165,34 @@ function rememberingLast<T>(decoder: Pick<Codec<T>, "decode">): Pick<Codec<T>, "
   };
 }
 
-function decodedStore<T, V>(
+/** @param select Returns the fields of the state besides `isLoading` and `error`. */
+function decodedStore<T, S extends object>(
   source: LiveStore<RangeKeys>,
   type: ValueType<T> | undefined,
-  select: (entries: readonly TypedKeyValue<T>[]) => V,
-): LiveStore<V> {
+  select: (entries: readonly TypedKeyValue<T>[], pending: ReadonlySet<string>) => S,
+): Pick<LiveStore<unknown>, "subscribe"> & { getSnapshot(): S & Omit<LiveState<T>, "value"> } {
   const list = new TypedList(type);
-  let decodedFrom: LiveState<RangeKeys> | null = null;
-  let state: LiveState<V> | null = null;
-  const getSnapshot = (): LiveState<V> => {
+  let decodedFrom = NOT_LOADED;
+  let state = {
+    ...select([], NOT_LOADED.value.pending),
+    isLoading: true,
+    error: null as Error | null,
+  };
+  const getSnapshot = () => {
     const raw = source.getSnapshot();
-    if (state !== null && raw === decodedFrom) return state;
+    if (raw === decodedFrom) return state;
+    const { keys, version, changed, pending } = raw.value;
+    // A store without subscribers misses versions, and must then compare all keys.
+    const isNext = keys === decodedFrom.value.keys && version === decodedFrom.value.version + 1;
     decodedFrom = raw;
-    const { entries, error } = list.update(raw.value.keys);
-    const next = { value: select(entries), isLoading: raw.isLoading, error: raw.error ?? error };
-    if (state === null || !isSameState(state, next)) state = next;
+    const { entries, error } = list.update(keys, isNext ? changed : null);
+    const next = {
+      ...select(entries, pending),
+      isLoading: raw.isLoading,
+      error: raw.error ?? error,
+    };
+    const names = Object.keys(next) as (keyof typeof next)[];
+    if (names.some((name) => next[name] !== state[name])) state = next;
     return state;
   };
   return {

@@ -38,7 +38,7 @@ export function settled<T>(value: T, error: Error | null = null): LiveState<T> {
 }
 
 /** Whether replacing one state with the other would change nothing. */
-export function isSameState<T>(a: LiveState<T>, b: LiveState<T>): boolean {
+function isSameState<T>(a: LiveState<T>, b: LiveState<T>): boolean {
   return a.value === b.value && a.isLoading === b.isLoading && a.error === b.error;
 }
 

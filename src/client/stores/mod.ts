@@ -9,7 +9,17 @@ import "../../base/dispose.ts";
 
 export type { ValueType } from "../wrappers/typed_list.ts";
 export { connectionStore } from "./connection_store.ts";
-export { keyStore, listStore } from "./key_stores.ts";
+export {
+  type KeyState,
+  type KeyStore,
+  keyStore,
+  type KeyWrites,
+  type ListState,
+  type ListStore,
+  listStore,
+  type ListWrites,
+} from "./key_stores.ts";
 export type { LiveState, LiveStore } from "./live_store.ts";
 export { lockStore, type LockStoreOptions } from "./lock_store.ts";
+export type { StoreWriteOptions } from "./pending_writes.ts";
 export { type PresenceStore, presenceStore } from "./presence_store.ts";

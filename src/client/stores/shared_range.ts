@@ -1,16 +1,9 @@
 /** One watch for all stores that have the same client and range. */
 import type { KvorumClient } from "../client.ts";
 import { type KeyRange, toInterval } from "../kv/key_range.ts";
-import { type KeysByName, Live } from "../recipes/live/live.ts";
-import { followView } from "./follow_view.ts";
-import { type LiveStore, loading, TaskStore } from "./live_store.ts";
+import type { LiveStore } from "./live_store.ts";
+import { NOT_LOADED, type RangeKeys, RangeView } from "./range_view.ts";
 
-/** A view mutates its map. A new wrapper per change signals the change without copying the map. */
-export interface RangeKeys {
-  readonly keys: KeysByName;
-}
-
-const NOT_LOADED = /* @__PURE__ */ loading<RangeKeys>({ keys: new Map() });
 /** The ranges that have subscribers, by {@linkcode rangeId}. */
 const followed = /* @__PURE__ */ new WeakMap<KvorumClient, Map<string, LiveStore<RangeKeys>>>();
 
@@ -38,11 +31,7 @@ export function sharedRange(client: KvorumClient, range: KeyRange): LiveStore<Ra
 
 function follow(client: KvorumClient, range: KeyRange, id: string): LiveStore<RangeKeys> {
   const ranges = followed.get(client) ?? new Map<string, LiveStore<RangeKeys>>();
-  const empty = NOT_LOADED.value;
-  const store = new TaskStore(client.clock, empty, (set, signal) => {
-    const open = () => Live.follow(client, range, (keys) => ({ keys }), { signal });
-    return followView(client, { empty, open, set }, signal);
-  }, () => {
+  const { store }: RangeView = new RangeView(client, range, () => {
     if (ranges.get(id) === store) ranges.delete(id);
   });
   followed.set(client, ranges.set(id, store));

@@ -3,6 +3,11 @@ import { baseUrl } from "../../platform/base_url.ts";
 /** Starts with `/`, `./` or `../`. Other text without a scheme names a host. */
 const PATH = /^\.{0,2}\//;
 
+/** Whether an endpoint is a path, and there is no page against which to resolve it. */
+export function lacksPage(endpoint: string | URL): boolean {
+  return PATH.test(absoluteEndpoint(endpoint));
+}
+
 /**
  * Returns an endpoint as text. In a page or its worker, a path such as `/kv` becomes a full URL.
  */

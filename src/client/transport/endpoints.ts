@@ -1,9 +1,10 @@
 import { backoffMs } from "../../base/backoff.ts";
 import type { Prng } from "../../base/prng.ts";
-import type { Channel } from "../../net/channel/channel.ts";
+import { type Channel, channelPair } from "../../net/channel/channel.ts";
+import * as ChannelCode from "../../proto/multiplex/channel_code.ts";
 import { WebSocketChannel, webSocketUrl } from "../../net/channel/web_socket_channel.ts";
 import { MULTIPLEX_PATH } from "../../proto/multiplex/numbers.ts";
-import { absoluteEndpoint } from "./absolute_endpoint.ts";
+import { absoluteEndpoint, lacksPage } from "./absolute_endpoint.ts";
 import { type ConnectionStatus, describeFailure } from "./connection_status.ts";
 import { keepsAbandonedHandshakes, probedDial } from "./probed_dial.ts";
 import { FAILOVER_INTERVAL_MS, REDIAL } from "../limits.ts";
@@ -64,6 +65,8 @@ export class Endpoints {
     this.#servers = endpoints.map((endpoint, i) =>
       typeof endpoint === "function"
         ? { address: `endpoint ${i + 1}`, dial: endpoint }
+        : lacksPage(endpoint)
+        ? { address: `endpoint ${i + 1}`, dial: refusePath }
         : serverAt(endpointUrl(endpoint), status, webSocket)
     );
     this.#configuredCount = endpoints.length;
@@ -156,6 +159,16 @@ export class Endpoints {
     this.status.disconnected(rounds > 0);
     return rounds === 0 ? 0 : backoffMs(REDIAL, rounds, this.#prng);
   }
+}
+
+/**
+ * Server-side rendering runs a page's `connect("/kv")` too, and makes no call. So the calls fail,
+ * and `connect` does not.
+ */
+function refusePath(): Channel {
+  const [channel, other] = channelPair();
+  other.close(ChannelCode.Forbidden, "a path works only in a page; pass a full URL");
+  return channel;
 }
 
 function serverAt(

@@ -1,8 +1,17 @@
-import { assertEquals, assertInstanceOf, assertStrictEquals } from "@std/assert";
+// deno-lint-ignore-file no-console -- a test captures warnings
+import { assertEquals, assertInstanceOf, assertRejects, assertStrictEquals } from "@std/assert";
 import { getEventListeners } from "node:events";
 import { z } from "zod";
 import { MemberError } from "../../../src/backend/errors.ts";
-import { authEnable, KvorumError, SessionLostError, Users } from "../../../src/client/mod.ts";
+import {
+  authEnable,
+  connect,
+  KvorumError,
+  Live,
+  liveList,
+  SessionLostError,
+  Users,
+} from "../../../src/client/mod.ts";
 import { USER_LEAVING_EVENT } from "../../../src/client/recipes/live/live.ts";
 import {
   connectionStore,
@@ -13,18 +22,11 @@ import {
 } from "../../../src/client/stores/mod.ts";
 import { setUpstream } from "../../../src/client/stores/upstream.ts";
 import { TestCluster } from "../../../src/testing/mod.ts";
-import { countBelow, turn, until, withClient } from "../recipes/fixture.ts";
+import { SeededPrng } from "../../../src/base/prng.ts";
+import { countBelow, turn, until, withClient as withManualClock } from "../recipes/fixture.ts";
 import { countStreams } from "./count_streams.ts";
+import { mount, valuesOf, withClient } from "./fixture.ts";
 import { cheapHashes } from "../../support/cheap_hashes.ts";
-
-/** Subscribes as a component does, which sees a state only when it is notified. */
-function mount(store) {
-  const shown = { ...store.getSnapshot(), renders: 0 };
-  const unmount = store.subscribe(() => Object.assign(shown, store.getSnapshot()).renders++);
-  return Object.assign(shown, { unmount, [Symbol.dispose]: unmount });
-}
-
-const valuesOf = (list) => list.value.map(({ value }) => value);
 
 Deno.test("listStore() shares a watch, which ends with its last subscriber", () =>
   withClient(async ({ client }) => {
@@ -44,6 +46,71 @@ Deno.test("listStore() shares a watch, which ends with its last subscriber", () 
     assertEquals(listStore(client, { prefix: "n/" }).getSnapshot().isLoading, true);
   }));
 
+Deno.test("listStore() applies a burst of revisions with one notification", () =>
+  withManualClock(async ({ client, pass }) => {
+    let decodedCount = 0;
+    const decode = (bytes) => (decodedCount++, bytes.length);
+    using list = mount(listStore(client, { prefix: "n/" }, { decode }));
+    await until(() => !list.isLoading);
+    await using view = await Live.follow(client, { prefix: "n/" }, (keys) => keys.size);
+    for (let i = 0; i < 200; i++) await client.put(`n/${i}`, "");
+    await view.until((size) => size === 200);
+    await pass(100);
+    assertEquals([list.value.length, list.renders, decodedCount], [200, 2, 200]);
+  }));
+
+Deno.test("listStore() and liveList() equal the range after any changes", () =>
+  withClient(async ({ client }) => {
+    const prng = new SeededPrng(1);
+    const range = { prefix: "n/" };
+    using list = mount(listStore(client, range));
+    // This store has no subscriber, so it misses versions of the shared view.
+    const unmounted = listStore(client, range);
+    await using live = await liveList(client, range, undefined, { onInvalid() {} });
+    for (let round = 0; round < 60; round++) {
+      await Promise.all(Array.from({ length: prng.between(1, 20) }, () => {
+        const [key, kind] = [`n/${prng.between(0, 30)}`, prng.between(0, 4)];
+        return kind === 0 ? client.delete(key) : client.put(key, kind === 1 ? "{" : `${round}`);
+      }));
+      await client.put("n/last", `${round}`);
+      await until(() =>
+        [list, live].every(({ value }) =>
+          value.at(-1)?.value === round && value.at(-1).name === "n/last"
+        )
+      );
+      const { kvs } = await client.range(range);
+      const valid = kvs.filter((kv) => kv.text() !== "{").map((kv) => [kv.name, kv.json()]);
+      const lists = [list.value, live.value, ...round % 3 ? [] : [unmounted.getSnapshot().value]];
+      for (const it of lists) assertEquals(it.map(({ name, value }) => [name, value]), valid);
+      assertEquals(list.error !== null, valid.length < kvs.length);
+    }
+  }));
+
+Deno.test("a view warns of an option that would narrow it", () =>
+  withClient(async ({ client }) => {
+    const [warnings, { warn }] = [[], console];
+    console.warn = (_format, text) => warnings.push(text);
+    try {
+      using list = mount(listStore(client, { prefix: "n/", limit: 20 }));
+      await until(() => !list.isLoading);
+      await using _live = await liveList(client, "a", undefined, { reverse: true });
+    } finally {
+      console.warn = warn;
+    }
+    assertEquals(warnings.map((text) => /ignores (\w+)/.exec(text)[1]), ["limit", "reverse"]);
+  }));
+
+Deno.test("presenceStore() has entries that JSON.stringify accepts", () =>
+  withClient(async ({ client }) => {
+    using room = mount(presenceStore(client, "room", "Ann"));
+    await until(() => !room.isLoading);
+    const [entry] = room.value;
+    assertEquals(JSON.parse(JSON.stringify(room.value)), [{
+      ...entry,
+      lease: entry.lease.toString(16),
+    }]);
+  }));
+
 Deno.test("listStore() reports an invalid value until it is deleted", () =>
   withClient(async ({ client }) => {
     using list = mount(listStore(client, { all: true }, z.number()));
@@ -52,6 +119,7 @@ Deno.test("listStore() reports an invalid value until it is deleted", () =>
     await until(() => list.value.length === 1);
     const { value, error } = list;
     assertEquals(error.message, "Cannot decode the value written at revision 2");
+    assertEquals(error.key, "a");
     await client.delete("a");
     await until(() => list.error === null);
     assertStrictEquals(list.value, value);
@@ -125,11 +193,14 @@ Deno.test("listStore() removes its sign-out listeners with its last subscriber",
   }));
 
 Deno.test("keyStore() does not notify when the same value is written again", () =>
-  withClient(async ({ client }) => {
+  withClient(async ({ client, pass }) => {
     using key = mount(keyStore(client, "a"));
     await until(() => !key.isLoading);
     assertEquals(key.value, null);
-    for (const json of ["[1]", "[1]", "[1]", "false"]) await client.put("a", json);
+    for (const json of ["[1]", "[1]", "[1]", "false"]) {
+      await client.put("a", json);
+      await pass(100);
+    }
     await until(() => key.value === false);
     assertEquals(key.renders, 3);
   }));
@@ -241,3 +312,10 @@ Deno.test("stores report that the cluster refuses a replica's new user", () =>
       return key.value === 1 && key.error === null;
     });
   }));
+
+Deno.test("outside a page, a client of a path connects to no host, and says why", async () => {
+  const urls = [];
+  await using client = connect("/kv", { webSocket: (url) => void urls.push(url) });
+  await assertRejects(() => client.get("a"), KvorumError, "a path works only in a page");
+  assertEquals(urls, []);
+});

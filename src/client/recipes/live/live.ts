@@ -6,7 +6,12 @@ import { pause } from "../../../platform/wait.ts";
 import type { KeyRange } from "../../kv/key_range.ts";
 import type { KeyValue } from "../../kv/key_value.ts";
 import { type LinkedSignal, linkSignals } from "../../calls/signals.ts";
-import { applyUpdate, watchState } from "../../watch/state_watch.ts";
+import {
+  applyUpdate,
+  type StateChange,
+  type StateSnapshot,
+  watchState,
+} from "../../watch/state_watch.ts";
 import { isTransient } from "../sessions/hold.ts";
 import { type RecipeOptions, withWaitLimits } from "../wait.ts";
 import { RETRY } from "../../limits.ts";
@@ -17,6 +22,26 @@ import { KvorumError } from "../../errors.ts";
  * 0x80 is the character U+DC00 + byte, so distinct keys have distinct names.
  */
 export type KeysByName = ReadonlyMap<string, KeyValue>;
+
+/**
+ * Computes a view's value.
+ * @param update What has just been applied to `keys`. Null if the view has dropped its keys.
+ */
+type Compute<T> = (keys: KeysByName, update: StateSnapshot | StateChange | null) => T;
+
+/** The options of other calls and libraries that would narrow or order a result. */
+const QUERY_OPTIONS = [
+  "limit",
+  "offset",
+  "sort",
+  "order",
+  "orderBy",
+  "reverse",
+  "where",
+  "filter",
+  "keysOnly",
+  "countOnly",
+];
 
 /**
  * The event that a client's status dispatches when a sign-out starts. Views then drop their keys. A
@@ -65,7 +90,7 @@ export class Live<T> extends EventTarget implements AsyncDisposable {
   readonly #closing = new AbortController();
   readonly #ended = new AbortController();
   readonly #done: Promise<void>;
-  readonly #toValue: (keys: KeysByName) => T;
+  readonly #toValue: Compute<T>;
   readonly #status: EventTarget;
   /** Aborts the current watch, which is then reopened. */
   #watching: LinkedSignal | null = null;
@@ -83,7 +108,7 @@ export class Live<T> extends EventTarget implements AsyncDisposable {
   constructor(
     client: KvorumClient,
     range: KeyRange,
-    toValue: (keys: KeysByName) => T,
+    toValue: Compute<T>,
     backgroundTask: (signal: AbortSignal) => Promise<void> = () => Promise.resolve(),
   ) {
     super();
@@ -110,12 +135,28 @@ export class Live<T> extends EventTarget implements AsyncDisposable {
    * warning. `liveList` skips an invalid value instead.
    * @throws {KvorumError} if the keys cannot be read
    */
-  static async follow<T>(
+  static follow<T>(
     client: KvorumClient,
     range: KeyRange,
     toValue: (keys: KeysByName) => T,
     options: LiveOptions = {},
   ): Promise<Live<T>> {
+    // The function gets one argument, because it may be one such as `Array.from`.
+    return Live.followChanges(client, range, (keys) => toValue(keys), options);
+  }
+
+  /**
+   * Like `follow`, for a value that is updated from each change instead of from all keys.
+   * @internal
+   */
+  static async followChanges<T>(
+    client: KvorumClient,
+    range: KeyRange,
+    toValue: Compute<T>,
+    options: LiveOptions,
+  ): Promise<Live<T>> {
+    warnOfQuery(range);
+    warnOfQuery(options);
     warnOfNames(options, []);
     checkWait(options);
     options.signal?.throwIfAborted();
@@ -214,7 +255,7 @@ export class Live<T> extends EventTarget implements AsyncDisposable {
         for await (const update of watchState(client, range, { signal })) {
           if (signal.aborted) break;
           applyUpdate(keys, update);
-          const value = this.#compute(keys);
+          const value = this.#compute(keys, update);
           this.#revision = update.revision;
           // Subscribers compare values by identity, and `keys` is changed in place.
           this.#value = value === keys ? new Map(keys) as T : value;
@@ -234,9 +275,9 @@ export class Live<T> extends EventTarget implements AsyncDisposable {
     }
   }
 
-  #compute(keys: KeysByName): T {
+  #compute(keys: KeysByName, update: StateSnapshot | StateChange | null): T {
     try {
-      return this.#toValue(keys);
+      return this.#toValue(keys, update);
     } catch (error) {
       // Subscribers get no error, so without a warning the view would appear to be current. The
       // warning omits the error's text, which may quote a stored value.
@@ -273,11 +314,18 @@ export class Live<T> extends EventTarget implements AsyncDisposable {
     this.#hasValue = false;
     this.#value = undefined;
     try {
-      this.#value = this.#toValue(new Map());
+      this.#value = this.#toValue(new Map(), null);
     } catch (error) {
       this.#closing.abort(error);
     }
     this.#owesChange = true;
+  }
+}
+
+function warnOfQuery(given: KeyRange | LiveOptions): void {
+  for (const name of QUERY_OPTIONS) {
+    if (!Object.hasOwn(Object(given), name)) continue;
+    warnOnce(`A live view ignores ${name}, and loads all keys of its range; use a narrower range`);
   }
 }
 

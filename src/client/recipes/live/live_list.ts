@@ -1,7 +1,7 @@
 import { warnOnce } from "../../../platform/warnings.ts";
 import type { KvorumClient } from "../../client.ts";
 import type { KeyRange } from "../../kv/key_range.ts";
-import type { KeyValue } from "../../kv/key_value.ts";
+import { distinctName, type KeyValue } from "../../kv/key_value.ts";
 import type { TypedKeyValue } from "../../wrappers/typed_entry.ts";
 import { TypedList, type ValueType } from "../../wrappers/typed_list.ts";
 import { Live, type LiveOptions } from "./live.ts";
@@ -42,7 +42,12 @@ export async function liveList<T = unknown>(
 ): Promise<Live<readonly TypedKeyValue<T>[]>> {
   const { onInvalid = warnOfInvalid, ...limits } = options;
   const list = new TypedList(type, onInvalid);
-  return await Live.follow(client, range, (keys) => list.update(keys).entries, limits);
+  return await Live.followChanges(client, range, (keys, update) => {
+    const changed = update?.type === "change"
+      ? update.events.map(({ kv }) => distinctName(kv))
+      : null;
+    return list.update(keys, changed).entries;
+  }, limits);
 }
 
 /** The decoder's error may quote the value, so it is not logged. */

@@ -216,9 +216,16 @@ function toEndpoint(kv: KeyValue, prefix: string): ServiceEndpoint | null {
     // A deeper key belongs to a service with a longer name, unless the slash is the address's own.
     const id = kv.name.slice(prefix.length);
     if (id.includes("/") && id !== address) return null;
-    return { key: kv.name, address, metadata, lease: kv.lease };
+    const endpoint = { key: kv.name, address, metadata, lease: kv.lease };
+    // The method is not enumerable, so that the endpoint still equals a plain object.
+    return Object.defineProperty(endpoint, "toJSON", { value: endpointToJson });
   } catch (error) {
     if (error instanceof SyntaxError) return null;
     throw error;
   }
+}
+
+/** `JSON.stringify` throws on a bigint, so the lease becomes hexadecimal, as in a `KeyValue`. */
+function endpointToJson(this: ServiceEndpoint): Record<string, unknown> {
+  return { ...this, lease: this.lease.toString(16) };
 }

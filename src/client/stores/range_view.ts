@@ -1,0 +1,183 @@
+/** What the stores of one range show: the stored keys, overlaid with the client's own writes. */
+import type { Stoppable } from "../../base/clock.ts";
+import type { KvorumClient } from "../client.ts";
+import { contains, type Interval, type KeyRange, toInterval } from "../kv/key_range.ts";
+import { distinctName, type KeyValue } from "../kv/key_value.ts";
+import { type KeysByName, Live } from "../recipes/live/live.ts";
+import type { StateChange, StateSnapshot } from "../watch/state_watch.ts";
+import { followView } from "./follow_view.ts";
+import { type LiveState, loading, type SetState, TaskStore } from "./live_store.ts";
+import { PendingWrites, type Receipt, type WriteObserver } from "./pending_writes.ts";
+
+/** The keys that a range shows. */
+export interface RangeKeys {
+  /** The view mutates this map. A new `RangeKeys` signals a change without copying the map. */
+  readonly keys: KeysByName;
+  /** The names of the keys that show a write which the watch has not reported yet. */
+  readonly pending: ReadonlySet<string>;
+  /** One more than in the previous `RangeKeys` of the same map. */
+  readonly version: number;
+  /** The names that may differ from the previous version, or null if any may. */
+  readonly changed: readonly string[] | null;
+}
+
+/** The keys as the watch has reported them. */
+interface StoredKeys {
+  readonly keys: KeysByName;
+  readonly revision: number;
+}
+
+/** The state of a range that has no view yet. */
+export const NOT_LOADED: LiveState<RangeKeys> = /* @__PURE__ */ loading({
+  keys: new Map(),
+  pending: new Set<string>(),
+  version: 0,
+  changed: null,
+});
+
+/**
+ * Follows a range while it has subscribers. A key shows the first of these that exists:
+ *
+ * 1. The client's latest write, until it has a response.
+ * 2. Its last acknowledged write, until the watch has reached that write's revision.
+ * 3. The stored value.
+ *
+ * Subscribers learn of the client's writes at once. They learn of the watch's changes in the next
+ * task, so that a burst of revisions costs one render.
+ */
+export class RangeView implements WriteObserver {
+  readonly store: TaskStore<RangeKeys>;
+  readonly #client: KvorumClient;
+  readonly #interval: Interval;
+  readonly #writes: PendingWrites;
+  /** The acknowledged writes that the watch has not reached. */
+  readonly #receipts = new Map<string, Receipt>();
+  #writeError: Error | null = null;
+  /** Its value is null while the watch is loading or has failed. */
+  #stored: LiveState<StoredKeys | null> = loading(null);
+  readonly #shown = new Map<string, KeyValue>();
+  #published = NOT_LOADED.value;
+  /** The names to resolve again before the next notification. */
+  readonly #changed = new Set<string>();
+  /** Whether all stored keys may have changed. */
+  #isReloaded = true;
+  #timer: Stoppable | null = null;
+  /** Null until the store has started. */
+  #set: SetState<RangeKeys> | null = null;
+
+  /** @param onIdle Called when the last subscriber has left. The view is not used again. */
+  constructor(client: KvorumClient, range: KeyRange, onIdle: () => void) {
+    this.#client = client;
+    this.#interval = toInterval(range);
+    this.#writes = PendingWrites.of(client);
+    // Safety: this precedes the watch, so a user's writes are gone before the view reports that the
+    // user has changed.
+    const stopObserving = this.#writes.observe(this);
+    this.store = new TaskStore(client.clock, NOT_LOADED.value, (set, signal) => {
+      this.#set = set;
+      client.status.addEventListener("replaced", () => this.#onReplaced(), { signal });
+      if (this.#changed.size > 0) this.#publish();
+      const open = () => Live.followChanges(client, range, this.#onUpdate, { signal });
+      return followView(client, { empty: null, open, set: this.#onStored }, signal);
+    }, () => {
+      stopObserving();
+      this.#timer?.stop();
+      this.#set = null;
+      onIdle();
+    });
+  }
+
+  onWrite(name: string, key: Uint8Array, error: Error | null): void {
+    if (!contains(this.#interval, key)) return;
+    this.#writeError = error;
+    this.#changed.add(name);
+    this.#publish();
+  }
+
+  onReceipt(name: string, receipt: Receipt): void {
+    if (!contains(this.#interval, receipt.write.kv.key)) return;
+    this.#receipts.set(name, receipt);
+    this.#publishSoon();
+  }
+
+  onDiscard(): void {
+    this.#writeError = null;
+    this.#dropReceipts();
+    this.#publish({ isSilent: true });
+  }
+
+  /** A restored cluster may never reach the revisions of earlier writes. */
+  #onReplaced(): void {
+    this.#dropReceipts();
+    this.#publishSoon();
+  }
+
+  #dropReceipts(): void {
+    this.#receipts.clear();
+    for (const name of this.#published.pending) this.#changed.add(name);
+  }
+
+  readonly #onUpdate = (keys: KeysByName, update: StateSnapshot | StateChange | null) => {
+    if (update?.type !== "change") this.#isReloaded = true;
+    else for (const { kv } of update.events) this.#changed.add(distinctName(kv));
+    return update && { keys, revision: update.revision };
+  };
+
+  readonly #onStored: SetState<StoredKeys | null> = (state, options) => {
+    this.#isReloaded ||= state.value === null || this.#stored.value === null;
+    this.#stored = state;
+    if (this.#isReloaded) this.#publish(options);
+    else this.#publishSoon();
+  };
+
+  #publishSoon(): void {
+    if (this.#set !== null) this.#timer ??= this.#client.clock.after(0, () => this.#publish());
+  }
+
+  #publish(options?: { readonly isSilent: boolean }): void {
+    if (this.#set === null) return;
+    this.#timer?.stop();
+    this.#timer = null;
+    for (const [name, receipt] of this.#receipts) {
+      if (this.#awaitsWatch(name, receipt)) continue;
+      this.#receipts.delete(name);
+      this.#changed.add(name);
+    }
+    if (this.#isReloaded) {
+      this.#shown.clear();
+      for (const [name, kv] of this.#stored.value?.keys ?? []) this.#shown.set(name, kv);
+      for (const name of this.#published.pending) this.#changed.add(name);
+    }
+    const pending = this.#resolveChanged();
+    const changed = this.#isReloaded ? null : [...this.#changed];
+    this.#published = { keys: this.#shown, pending, version: this.#published.version + 1, changed };
+    this.#changed.clear();
+    this.#isReloaded = false;
+    const { isLoading, error } = this.#stored;
+    this.#set({ value: this.#published, isLoading, error: error ?? this.#writeError }, options);
+  }
+
+  #awaitsWatch(name: string, { revision, hasEvent }: Receipt): boolean {
+    const { value: stored, error } = this.#stored;
+    if (stored === null) return error === null;
+    // If a delete found no key, only the event of an earlier delete may still be on its way.
+    return stored.revision < revision && (hasEvent || stored.keys.has(name));
+  }
+
+  /** Updates `#shown`. Returns the pending names, as the same set unless they have changed. */
+  #resolveChanged(): ReadonlySet<string> {
+    const before = this.#published.pending;
+    let after: Set<string> | null = null;
+    for (const name of this.#changed) {
+      const write = this.#writes.latest(name) ?? this.#receipts.get(name)?.write;
+      const kv = write ? write.kv : this.#stored.value?.keys.get(name);
+      if (kv === undefined || write?.isDelete) this.#shown.delete(name);
+      else this.#shown.set(name, kv);
+      if (before.has(name) === (write !== undefined)) continue;
+      after ??= new Set(before);
+      if (write) after.add(name);
+      else after.delete(name);
+    }
+    return after ?? before;
+  }
+}

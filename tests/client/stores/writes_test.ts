@@ -1,0 +1,226 @@
+/** The optimistic writes of the key and list stores. */
+import { assertEquals, assertInstanceOf, assertThrows } from "@std/assert";
+import { getEventListeners } from "node:events";
+import { z } from "zod";
+import { SeededPrng } from "../../../src/base/prng.ts";
+import { KvorumError, SessionLostError } from "../../../src/client/mod.ts";
+import { USER_LEAVING_EVENT } from "../../../src/client/recipes/live/live.ts";
+import { keyStore, listStore, lockStore } from "../../../src/client/stores/mod.ts";
+import { KV } from "../../../src/proto/kv.ts";
+import { turn, until } from "../recipes/fixture.ts";
+import { intercept } from "../recipes/intercept.ts";
+import { mount, valuesOf, withClient } from "./fixture.ts";
+
+const REJECTED = new KvorumError("RESOURCE_EXHAUSTED", "rejected");
+
+/** Holds back each write of a client until the test calls its `send` or `reject`. */
+function holdWrites(client) {
+  const held = [];
+  intercept(client, async (method, _request, send) => {
+    if (method !== KV.Txn) return await send();
+    await new Promise((send, reject) => held.push({ send, reject: () => reject(REJECTED) }));
+    return await send();
+  });
+  const next = async () => (await until(() => held.length > 0), held.shift());
+  return Object.assign(held, { next });
+}
+
+/** Lets a test delay the responses of a client's watches. */
+function gateWatches({ transport }) {
+  const open = transport.open.bind(transport);
+  let gate = null;
+  transport.open = (...args) => {
+    const stream = open(...args);
+    const next = () => stream.next().then(async (message) => (await gate?.promise, message));
+    return { next, send: (it) => stream.send(it), cancel: () => stream.cancel() };
+  };
+  return {
+    close: () => gate ??= Promise.withResolvers(),
+    open: () => void (gate?.resolve(), gate = null),
+  };
+}
+
+async function loaded(store) {
+  const shown = mount(store);
+  await until(() => !shown.isLoading);
+  return shown;
+}
+
+Deno.test("a write shows at once in every store, and stays until each watch has reported it", () =>
+  withClient(async ({ client, pass }) => {
+    const watches = gateWatches(client);
+    await client.put("n/a", "1");
+    const [key, list] = [keyStore(client, "n/a"), listStore(client, { prefix: "n/" })];
+    using one = await loaded(key);
+    using all = await loaded(list);
+    using other = await loaded(keyStore(client, "n/"));
+    watches.close();
+    const writes = [key.set(2), list.put("n/0", 0)];
+    assertEquals([one.value, one.isPending, valuesOf(all)], [2, true, [0, 2]]);
+    assertEquals(await Promise.all(writes), [true, true]);
+    await pass(100);
+    assertEquals([one.isPending, all.pending], [true, new Set(["n/a", "n/0"])]);
+    watches.open();
+    await until(() => !one.isPending && all.pending.size === 0);
+    assertEquals([one.history, valuesOf(all), other.renders], [[1, 2], [0, 2], 1]);
+    assertEquals(all.value.map(({ version }) => version), [1, 2]);
+  }));
+
+Deno.test("a store that mounts during a write shows it, also while it loads", () =>
+  withClient(async ({ client }) => {
+    const held = holdWrites(client);
+    const writing = keyStore(client, "a").set(1);
+    using key = mount(keyStore(client, "a"));
+    await (await held.next()).send();
+    assertEquals([key.value, key.isPending], [1, true]);
+    await writing;
+    await until(() => !key.isPending);
+    assertEquals(key.history, [1]);
+  }));
+
+Deno.test("a delete stays shown until the watch has reported it, or another client's", () =>
+  withClient(async ({ client, connect, pass }) => {
+    const watches = gateWatches(client);
+    for (const name of ["a", "b"]) await client.put(name, "1");
+    const store = listStore(client, { all: true });
+    using list = await loaded(store);
+    watches.close();
+    await connect().delete("b");
+    await Promise.all(["a", "b"].map((name) => store.remove(name)));
+    await pass(100);
+    assertEquals([list.value, list.pending.size], [[], 2]);
+    watches.open();
+    await until(() => list.pending.size === 0);
+    assertEquals(list.history.map(({ length }) => length), [2, 1, 0]);
+  }));
+
+Deno.test("the delete of a missing key does not stay pending", () =>
+  withClient(async ({ client }) => {
+    const store = keyStore(client, "a");
+    using key = await loaded(store);
+    await client.put("outside", "");
+    assertEquals(await store.remove(), true);
+    await until(() => !key.isPending);
+  }));
+
+Deno.test("a failed write restores the last stored value, and sets error until the next", () =>
+  withClient(async ({ client }) => {
+    const [watches, held, store] = [gateWatches(client), holdWrites(client), keyStore(client, "a")];
+    using key = await loaded(store);
+    watches.close();
+    const first = store.set("a");
+    const sending = await held.next();
+    const second = store.set("ab");
+    sending.send();
+    (await held.next()).reject();
+    assertEquals([await first, await second, key.value, key.error], [true, false, "a", REJECTED]);
+    watches.open();
+    await until(() => !key.isPending);
+    assertEquals(key.error, REJECTED);
+    const third = store.set("ac");
+    assertEquals([key.error, key.history], [null, [null, "a", "ab", "a", "ac"]]);
+    (await held.next()).send();
+    await third;
+  }));
+
+Deno.test("typed values show in order, whatever is delayed or rejected meanwhile", () =>
+  withClient(async ({ client }) => {
+    const [watches, held, store] = [gateWatches(client), holdWrites(client), keyStore(client, "a")];
+    const prng = new SeededPrng(1);
+    using key = await loaded(store);
+    const typed = [null];
+    let last;
+    for (let count = 1; count <= 200; count++) {
+      typed.push(count);
+      last = store.set(count);
+      await turn();
+      // The write in flight has a successor from here on, unless it is the one just made.
+      const [oldest] = held;
+      if (oldest?.hasSuccessor && prng.between(0, 2) === 0) {
+        held.shift()[prng.between(0, 3) === 0 ? "reject" : "send"]();
+      } else if (oldest) oldest.hasSuccessor = true;
+      watches[prng.between(0, 2) === 0 ? "open" : "close"]();
+      await turn();
+    }
+    watches.open();
+    let isStored = false;
+    last.then((result) => isStored = result);
+    await until(() => (held.shift()?.send(), isStored && !key.isPending));
+    assertEquals([key.history, key.error, (await client.get("a")).json()], [typed, null, 200]);
+  }));
+
+Deno.test("a write under a lock fails once the lock is lost", () =>
+  withClient(async ({ client }) => {
+    const store = keyStore(client, "a");
+    using key = await loaded(store);
+    using editing = await loaded(lockStore(client, "lock"));
+    const lock = editing.value;
+    assertEquals(await store.set(1, { lock }), true);
+    await client.delete(lock.key);
+    for (const lost of [lock, null, undefined]) {
+      for (
+        const write of [() => store.set(2, { lock: lost }), () => store.remove({ lock: lost })]
+      ) {
+        assertEquals([await write(), key.value], [false, 1]);
+        assertInstanceOf(key.error, SessionLostError);
+      }
+    }
+    assertEquals((await client.get("a")).json(), 1);
+  }));
+
+Deno.test("a sign-out discards pending values, and those that wait are never sent", () =>
+  withClient(async ({ client, pass }) => {
+    const [watches, store] = [gateWatches(client), listStore(client, { all: true })];
+    using list = await loaded(store);
+    watches.close();
+    await store.put("acknowledged", 1);
+    const writing = store.put("waiting", 1);
+    const { renders } = list;
+    client.status.dispatchEvent(new Event(USER_LEAVING_EVENT));
+    assertEquals([store.getSnapshot().value, store.getSnapshot().pending.size], [[], 0]);
+    assertEquals(list.renders, renders);
+    client.status.userChanged();
+    assertEquals([list.value, await writing], [[], false]);
+    watches.open();
+    await pass(1_000);
+    assertEquals([list.error, await client.get("waiting")], [null, null]);
+  }));
+
+Deno.test("a change of user shows no subscriber the last user's pending value", () =>
+  withClient(async ({ client }) => {
+    const store = keyStore(client, "a");
+    using key = await loaded(store);
+    const writing = store.set("secret");
+    client.status.userChanged();
+    assertEquals([key.history, await writing], [[null, "secret", null], false]);
+  }));
+
+Deno.test("a restore of the cluster drops an acknowledged value", () =>
+  withClient(async ({ client }) => {
+    const [watches, store] = [gateWatches(client), keyStore(client, "a")];
+    using key = await loaded(store);
+    watches.close();
+    await store.set(1);
+    client.status.dispatchEvent(new Event("replaced"));
+    await until(() => !key.isPending);
+    assertEquals(key.value, null);
+    watches.open();
+  }));
+
+Deno.test("a store refuses an invalid write, and sends nothing", () =>
+  withClient(async ({ client }) => {
+    const store = listStore(client, { prefix: "n/" }, z.number());
+    using list = await loaded(store);
+    assertEquals([await store.put("n/a", "text"), list.value], [false, []]);
+    assertInstanceOf(list.error, Error);
+    for (const key of ["a", "n0"]) assertThrows(() => store.remove(key), RangeError, "prefix");
+    assertThrows(() => store.put("n/a", 1, { lok: null }), TypeError, "Unknown option lok");
+    assertThrows(() => keyStore(client, "a", { decode: String }).set(""), TypeError, "encode");
+    assertEquals((await client.range({ all: true })).count, 0);
+  }));
+
+Deno.test("a write leaves no listener on its client", () =>
+  withClient(async ({ client }) => {
+    await keyStore(client, "a").set(1);
+    assertEquals(getEventListeners(client.status, USER_LEAVING_EVENT), []);
+  }));
