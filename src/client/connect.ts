@@ -1,4 +1,5 @@
 import { KvorumClient } from "./client.ts";
+import { leaveLeasesAtUnload, revokeLeftLeases } from "./left_leases.ts";
 import type { Endpoint } from "./transport/endpoints.ts";
 import { LeaderSearch } from "./transport/leader_search.ts";
 import { type ConnectOptions, openTransport } from "./transport/open_transport.ts";
@@ -25,5 +26,11 @@ export function connect(
   options: ConnectOptions = {},
 ): KvorumClient {
   const { transport, ...settings } = openTransport(endpoints, options, LeaderSearch);
-  return new KvorumClient(transport, settings);
+  const client = new KvorumClient(transport, settings);
+  const urls = [endpoints].flat().filter((endpoint) => typeof endpoint !== "function").join();
+  if (urls !== "") {
+    leaveLeasesAtUnload(client, urls);
+    revokeLeftLeases(client, urls);
+  }
+  return client;
 }

@@ -10,6 +10,11 @@ interface PageGlobals {
   };
 }
 
+/** Whether this code runs in a page, and not in a worker or on a server. */
+export function isPage(): boolean {
+  return (globalThis as PageGlobals).document !== undefined;
+}
+
 /** Whether this is a page in a hidden tab. */
 export function isHidden(): boolean {
   return (globalThis as PageGlobals).document?.visibilityState === "hidden";
@@ -32,6 +37,18 @@ export function onResume(listener: () => void): Stoppable {
   const thawing = listen("resume", () => listener());
   const activating = listen("prerenderingchange", () => listener());
   return { stop: () => [showing, thawing, activating].forEach((it) => it.stop()) };
+}
+
+/**
+ * Calls `listener` when this page unloads for good, after the page's own `pagehide` listeners. No
+ * later task runs, but microtasks do. Outside a page it does nothing.
+ */
+export function onUnload(listener: () => void): Stoppable {
+  // An `unload` listener that is added earlier would keep the page out of the back/forward cache.
+  const listeners = [listen("pagehide", (event) => {
+    if (!isCached(event)) listeners.push(listen("unload", () => listener()));
+  })];
+  return { stop: () => listeners.forEach((it) => it.stop()) };
 }
 
 /** Whether a `pagehide` or `pageshow` event concerns the back/forward cache. */

@@ -4,6 +4,7 @@ import type { Channel } from "../../net/channel/channel.ts";
 import { PortChannel } from "../../net/channel/port_channel.ts";
 import { KvorumClient } from "../../client/client.ts";
 import { KvorumError } from "../../client/errors.ts";
+import { leaveLeasesAtUnload, revokeLeftLeases } from "../../client/left_leases.ts";
 import { pause } from "../../platform/wait.ts";
 import { USER_LEAVING_EVENT } from "../../client/recipes/live/live.ts";
 import { setUpstream } from "../../client/stores/upstream.ts";
@@ -105,6 +106,7 @@ export class BrowserReplica implements AsyncDisposable {
     const context = { upstreamProblem: () => this.#upstreamProblem };
     const { transport, ...settings } = openTransport(() => this.#dial(), {}, null, context);
     this.client = new KvorumClient(transport, settings);
+    leaveLeasesAtUnload(this.client, options.name);
     this.#closed = this.#run();
   }
 
@@ -118,7 +120,9 @@ export class BrowserReplica implements AsyncDisposable {
       await replica.close();
       throw error instanceof KvorumError ? toJoinError(error) : error;
     }
-    forgetLearners(replica.#options.name).catch(replica.#options.onError);
+    const { name, onError } = replica.#options;
+    forgetLearners(name).catch(onError);
+    revokeLeftLeases(replica.client, name).catch(onError);
     return replica;
   }
 

@@ -8,13 +8,16 @@ import type {
   KvorumClient,
   PresenceOptions,
   ServiceEndpoint,
-  TypedKeyValue,
 } from "../../client/mod.ts";
 import { type LiveState, loading, settled } from "../../client/stores/live_store.ts";
 import {
   connectionStore,
+  type KeyState,
   keyStore,
+  type KeyWrites,
+  type ListState,
   listStore,
+  type ListWrites,
   lockStore,
   type LockStoreOptions,
   presenceStore,
@@ -32,35 +35,55 @@ export type OptionalClient = KvorumClient | null | undefined;
 const NO_VALUE = /* @__PURE__ */ loading(null);
 const NO_ENTRIES = /* @__PURE__ */ loading([]);
 const NO_LOCK = /* @__PURE__ */ settled(null);
+const KEY_LOADING = { value: null, isLoading: true, error: null, isPending: false };
+const NO_KEY = { value: null, isLoading: false, error: null, isPending: false };
+const LIST_LOADING = {
+  value: [],
+  isLoading: true,
+  error: null,
+  pending: /* @__PURE__ */ new Set<string>(),
+};
 const CONNECTING = /* @__PURE__ */ loading<ConnectionState>("connecting");
 
+/** The write of a hook that has no client or no key. */
+const writeNothing = () => Promise.resolve(false);
+
 /**
- * Returns the decoded value of one key, which is null if the key is missing or invalid.
+ * Returns the decoded value of one key, which is null if the key is missing or invalid. `set` and
+ * `remove` change it at once in every component, and then on the server.
  *
+ * @param key The key, or null to follow none.
  * @param type A codec or schema. Defaults to JSON without validation.
  *
- * @example Show a setting
+ * @example Show and change a setting
  * ```ts
  * import type { KvorumClient } from "@kvorum/kvorum";
  * import { useKey } from "@kvorum/kvorum/react";
  *
- * export function Title({ client }: { client: KvorumClient }) {
- *   return useKey<string>(client, "board/title").value ?? "Untitled";
+ * export function useTitle(client: KvorumClient) {
+ *   const { value, set } = useKey<string>(client, "board/title");
+ *   return { title: value ?? "Untitled", rename: set };
  * }
  * ```
  */
 export function useKey<T = unknown>(
   client: OptionalClient,
-  key: Data,
+  key: Data | null,
   type?: ValueType<T>,
-): LiveState<T | null> {
-  const store = useMemo(() => client && keyStore(client, key, type), [client, rangeId(key), type]);
-  return useStore(store, NO_VALUE);
+): KeyState<T> & KeyWrites<T> {
+  const store = useMemo(
+    () => client && key !== null ? keyStore(client, key, type) : null,
+    [client, key === null ? null : rangeId(key), type],
+  );
+  const state = useStore<KeyState<T>>(store, key === null ? NO_KEY : KEY_LOADING);
+  const { set = writeNothing, remove = writeNothing } = store ?? {};
+  return useMemo(() => ({ ...state, set, remove }), [state, store]);
 }
 
 /**
  * Returns the entries of a range, in key order. Components with the same client and range share a
  * watch. A key that cannot be decoded is left out and sets `error`, and the others stay current.
+ * `put` and `remove` change an entry at once in every component, and then on the server.
  *
  * @param type A codec or schema. Define it outside the component, or each render decodes every key.
  * Defaults to JSON without validation.
@@ -80,10 +103,12 @@ export function useList<T = unknown>(
   client: OptionalClient,
   range: KeyRange,
   type?: ValueType<T>,
-): LiveState<readonly TypedKeyValue<T>[]> {
+): ListState<T> & ListWrites<T> {
   const id = rangeId(range);
   const store = useMemo(() => client && listStore(client, range, type), [client, id, type]);
-  return useStore(store, NO_ENTRIES);
+  const state = useStore<ListState<T>>(store, LIST_LOADING);
+  const { put = writeNothing, remove = writeNothing } = store ?? {};
+  return useMemo(() => ({ ...state, put, remove }), [state, store]);
 }
 
 /**

@@ -7,7 +7,16 @@
  *
  * @module
  */
-export type { LiveState, LockStoreOptions, ValueType } from "../../client/stores/mod.ts";
+export type {
+  KeyState,
+  KeyWrites,
+  ListState,
+  ListWrites,
+  LiveState,
+  LockStoreOptions,
+  StoreWriteOptions,
+  ValueType,
+} from "../../client/stores/mod.ts";
 export {
   type OptionalClient,
   useConnection,
@@ -17,3 +26,4 @@ export {
   usePresence,
 } from "./hooks.ts";
 export { useBrowserReplica } from "./use_browser_replica.ts";
+export { useClient, type UseClientOptions } from "./use_client.ts";

@@ -1,5 +1,7 @@
 // @ts-types="@types/react"
-import { useEffect, useMemo } from "react";
+import { useMemo } from "react";
+import { backoffMs } from "../../base/backoff.ts";
+import { isOutage } from "../../client/errors.ts";
 import { aborted } from "../../client/recipes/wait.ts";
 import {
   type LiveState,
@@ -9,17 +11,23 @@ import {
   TaskStore,
 } from "../../client/stores/live_store.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
+import { PLATFORM_PRNG } from "../../platform/prng.ts";
+import { pause } from "../../platform/wait.ts";
 import { type BrowserReplica, openBrowserReplica } from "../browser/browser_replica.ts";
 import type { BrowserReplicaOptions } from "../browser/options.ts";
+import { useLatest } from "./use_latest.ts";
 import { useStore } from "./use_store.ts";
 
 const OPENING = /* @__PURE__ */ loading(null);
+/** Each attempt starts a worker, so they are rarer than a client's attempts to connect. */
+const REOPEN = { minMs: 1_000, maxMs: 10_000 };
 
 /**
  * Opens a browser replica, and closes it when the component unmounts. Call it once, near the root.
  *
  * The replica reopens when an option changes. Function options such as `token` are exempt: the
- * replica calls their latest version. To retry after an error, or to open it after a sign-out,
+ * replica calls their latest version. If the cluster is unreachable and the user has no stored
+ * copy, the hook sets `error` and retries. To open the replica after another error or a sign-out,
  * mount the component again.
  *
  * @example Count cards, also offline
@@ -35,12 +43,8 @@ const OPENING = /* @__PURE__ */ loading(null);
 export function useBrowserReplica(
   options: BrowserReplicaOptions,
 ): LiveState<BrowserReplica | null> {
-  const id = JSON.stringify(options, (_, value) => typeof value === "function" ? true : value);
-  const latest = useMemo(() => ({ options }), [id]);
-  useEffect(() => {
-    latest.options = options;
-  });
-  return useStore(useMemo(() => replicaStore(() => latest.options), [latest]), OPENING);
+  const latest = useLatest(options);
+  return useStore(useMemo(() => replicaStore(latest), [latest]), OPENING);
 }
 
 /**
@@ -48,15 +52,29 @@ export function useBrowserReplica(
  */
 function replicaStore(latest: () => BrowserReplicaOptions): LiveStore<BrowserReplica | null> {
   return new TaskStore<BrowserReplica | null>(PLATFORM_CLOCK, null, async (set, signal) => {
-    const { token, onError } = latest();
-    const replica = await openBrowserReplica({
-      ...latest(),
-      ...typeof token === "function" && { token: () => (latest().token as typeof token)() },
-      ...onError && { onError: (error) => latest().onError?.(error) },
-      onStatus: (status) => latest().onStatus?.(status),
-    });
-    set(settled(replica));
-    await aborted(signal);
-    await replica.close();
+    for (let failures = 0; !signal.aborted; failures++) {
+      let replica: BrowserReplica;
+      try {
+        replica = await openLatest(latest);
+      } catch (error) {
+        if (!isOutage(error)) throw error;
+        set(settled(null, error as Error));
+        await pause(PLATFORM_CLOCK, backoffMs(REOPEN, failures, PLATFORM_PRNG), signal);
+        continue;
+      }
+      set(settled(replica));
+      await aborted(signal);
+      await replica.close();
+    }
+  });
+}
+
+function openLatest(latest: () => BrowserReplicaOptions): Promise<BrowserReplica> {
+  const { token, onError } = latest();
+  return openBrowserReplica({
+    ...latest(),
+    ...typeof token === "function" && { token: () => (latest().token as typeof token)() },
+    ...onError && { onError: (error) => latest().onError?.(error) },
+    onStatus: (status) => latest().onStatus?.(status),
   });
 }

@@ -1,6 +1,6 @@
 // @ts-types="@types/react"
 import { useSyncExternalStore } from "react";
-import type { LiveState, LiveStore } from "../../client/stores/live_store.ts";
+import type { LiveStore } from "../../client/stores/live_store.ts";
 
 const subscribeToNothing = () => () => {};
 
@@ -8,10 +8,10 @@ const subscribeToNothing = () => () => {};
  * Subscribes a component to a store.
  * @param fallback A constant state to return without a store, on the server and during hydration.
  */
-export function useStore<T>(
-  store: LiveStore<T> | null | undefined,
-  fallback: LiveState<T>,
-): LiveState<T> {
+export function useStore<S>(
+  store: Pick<LiveStore<unknown>, "subscribe"> & { getSnapshot(): S } | null | undefined,
+  fallback: NoInfer<S>,
+): S {
   const getFallback = () => fallback;
   return useSyncExternalStore(
     store?.subscribe ?? subscribeToNothing,

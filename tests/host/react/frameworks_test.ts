@@ -20,12 +20,13 @@ const FILES = {
   "count_streams.ts": read("../../client/stores/count_streams.ts"),
   "compile.js": `import { compile } from "svelte/compiler";
     console.log(compile(${JSON.stringify(block("svelte"))}, {}).js.code);`,
-  "server.jsx": `import { useBrowserReplica } from "@kvorum/kvorum/react";
+  "server.jsx": `import { useBrowserReplica, useClient } from "@kvorum/kvorum/react";
     import { renderToString } from "react-dom/server";
     import { Cards } from "./cards.jsx";
     function App() {
       const client = useBrowserReplica({ worker: "/worker.js", endpoints: ["/kv"] }).value?.client;
-      return <><Cards client={client} /><Cards client={client} /></>;
+      // A client that connected here would keep the process from exiting.
+      return <><Cards client={client} /><Cards client={useClient("127.0.0.1:1").value} /></>;
     }
     process.stdout.write(renderToString(<App />));`,
 };
@@ -46,6 +47,17 @@ async function checkList(page, name: string, copies: number): Promise<void> {
   await page.evaluate(`client.put("cards/1", '{ "title": "A" }')`);
   await shows(page, "main", "AB".repeat(copies));
   assertEquals(await page.evaluate("unmount(), streams.opened"), 1);
+  await untilEquals(page, "streams.open.size", 0);
+}
+
+async function checkPrefixChange(page, name: string): Promise<void> {
+  await page.evaluate(`client.put("others/1", '{ "title": "C" }')`);
+  await page.evaluate(`void (globalThis.unmount = lists.${name}())`);
+  await shows(page, "main", "AB");
+  await page.evaluate('setPrefix("others/")');
+  await shows(page, "main", "C");
+  await untilEquals(page, "streams.open.size", 1);
+  await page.evaluate("unmount()");
   await untilEquals(page, "streams.open.size", 0);
 }
 
@@ -101,5 +113,7 @@ Deno.test("Hooks and stores work in their frameworks", {
   }
   await t.step("Vue follows a list", () => checkList(page, "vue", 1));
   await t.step("Svelte follows a list", () => checkList(page, "svelte", 1));
+  await t.step("Vue follows a new prefix", () => checkPrefixChange(page, "vue"));
+  await t.step("Svelte follows a new prefix", () => checkPrefixChange(page, "svelte"));
   assertEquals(errors, []);
 });

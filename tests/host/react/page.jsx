@@ -5,7 +5,8 @@ import { TestCluster } from "@kvorum/kvorum/testing";
 import { StrictMode } from "react";
 import { createRoot, hydrateRoot } from "react-dom/client";
 import { mount, unmount } from "svelte";
-import { createApp, h } from "vue";
+import { fromStore, writable } from "svelte/store";
+import { computed, createApp, h, ref } from "vue";
 import { Cards } from "./cards.jsx";
 import SvelteCards from "./cards.svelte.js";
 import { countStreams } from "./count_streams.ts";
@@ -38,9 +39,11 @@ const lists = {
     return () => root.unmount();
   },
   vue() {
+    const prefix = ref("cards/");
+    globalThis.setPrefix = (next) => prefix.value = next;
     const app = createApp({
       setup() {
-        const cards = useStore(listStore(client, { prefix: "cards/" }));
+        const cards = useStore(computed(() => listStore(client, { prefix: prefix.value })));
         return () => cards.value.value.map(({ value }) => h("p", value.title));
       },
     });
@@ -48,7 +51,15 @@ const lists = {
     return () => app.unmount();
   },
   svelte() {
-    const component = mount(SvelteCards, { target, props: { client } });
+    const prefix = fromStore(writable("cards/"));
+    globalThis.setPrefix = (next) => prefix.current = next;
+    const props = {
+      client,
+      get prefix() {
+        return prefix.current;
+      },
+    };
+    const component = mount(SvelteCards, { target, props });
     return () => unmount(component);
   },
 };

@@ -1,10 +1,10 @@
 import type { Stoppable } from "../../../base/clock.ts";
 import { type ClockReading, msSince, readClocks } from "../../../base/clock_reading.ts";
-import { onResume } from "../../../platform/page_events.ts";
+import { onResume, onUnload } from "../../../platform/page_events.ts";
 import { LEASE } from "../../../proto/lease.ts";
 import { checkNames } from "../../calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../../client.ts";
-import { KvorumError } from "../../errors.ts";
+import { closedError, KvorumError } from "../../errors.ts";
 import { pause } from "../../../platform/wait.ts";
 import { RENEWAL_INTERVAL_MAX_MS, RENEWALS_PER_TTL } from "../../limits.ts";
 import { type LinkedSignal, linkSignals } from "../../calls/signals.ts";
@@ -114,6 +114,11 @@ export class Session implements AsyncDisposable {
   readonly #resumptions = onResume(() => {
     if (this.isLive) this.#renewed(this.#ttlMs / 1_000, this.#requestedAt);
     else this.#end("its lease expired while the page was suspended");
+  });
+  /** Closing the client, unlike revoking this lease, also keeps a waiter from entering again. */
+  readonly #unloading = onUnload(() => {
+    const { shutdown, clock } = this.client;
+    if (!shutdown.signal.aborted) shutdown.begin(clock, closedError());
   });
 
   private constructor(
@@ -260,6 +265,7 @@ export class Session implements AsyncDisposable {
     this.client.shutdown.releases.delete(this.#release);
     this.#expiry?.stop();
     this.#resumptions.stop();
+    this.#unloading.stop();
     this.#tie?.stop();
     this.#lost.abort(new SessionLostError(reason, options));
     this.#interrupted?.abort(this.lost.reason);
