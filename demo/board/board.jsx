@@ -1,10 +1,11 @@
-import { compare, op } from "@kvorum/kvorum";
-import { useConnection, useList, useLock, usePresence } from "@kvorum/kvorum/react";
+import { useConnection, useList, usePresence } from "@kvorum/kvorum/react";
 import { useState } from "react";
 import { z } from "zod";
+import { Editor } from "./editor.jsx";
 import { Form } from "./form.jsx";
 
 const Card = z.object({ title: z.string() });
+const Person = z.object({ user: z.string(), locked: z.string().nullable() });
 const STATES = {
   connecting: "Connecting",
   connected: "Live",
@@ -13,31 +14,39 @@ const STATES = {
 };
 
 export function Board({ client, user }) {
+  const [open, setOpen] = useState(null);
+  const [locked, setLocked] = useState(null);
   const cards = useList(client, { prefix: "board/cards/" }, Card);
-  const people = usePresence(client, "board/people", user);
+  const presence = usePresence(client, "board/people", { user, locked });
   const { value: state } = useConnection(client);
-  const [editing, setEditing] = useState(null);
-  const names = people.value.map(({ metadata }) => metadata).filter((it) => typeof it === "string");
-  const add = (title) => client.put(`board/cards/${Date.now()}-${user}`, JSON.stringify({ title }));
+  const people = presence.value.flatMap(({ metadata }) => Person.safeParse(metadata).data ?? []);
+  const editorOf = (name) => state === "connected" && people.find((it) => it.locked === name);
+  const add = (title) => cards.put(`board/cards/${Date.now()}-${user}`, { title });
   return (
     <>
-      <p role="status">{STATES[state]}{state === "connected" && `: ${names.join(", ")}`}</p>
-      {cards.error && <p role="alert">Some cards are not shown: {cards.error.message}</p>}
+      <p role="status">
+        {STATES[state]}
+        {state === "connected" && `: ${people.map((it) => it.user).join(", ")}`}
+      </p>
+      {cards.error && <p role="alert">A card could not be read or saved: {cards.error.message}</p>}
       <ul>
-        {cards.value.map((card) => (
-          <li key={card.name}>
-            <span>{card.value.title}</span>
-            <button
-              type="button"
-              onClick={() => setEditing(editing === card.name ? null : card.name)}
-            >
-              {editing === card.name ? "Cancel" : "Edit"}
+        {cards.value.map(({ name, value }) => (
+          <li key={name} aria-busy={cards.pending.has(name)}>
+            <span>{value.title}</span>
+            {editorOf(name) && <small>{editorOf(name).user} is editing</small>}
+            <button type="button" onClick={() => setOpen(open === name ? null : name)}>
+              {open === name ? "Cancel" : "Edit"}
             </button>
-            {editing === card.name && (
+            {open === name && (
               <Editor
                 client={client}
-                name={card.name}
-                onSaved={() => setEditing(null)}
+                name={name}
+                title={value.title}
+                onLock={setLocked}
+                onSave={async (title, lock) => {
+                  const isSaved = await cards.put(name, { title }, { lock });
+                  if (isSaved) setOpen((current) => current === name ? null : current);
+                }}
               />
             )}
           </li>
@@ -46,21 +55,4 @@ export function Board({ client, user }) {
       <Form label="New card" button="Add" onSubmit={add} />
     </>
   );
-}
-
-function Editor({ client, name, onSaved }) {
-  const { value: held, error } = useLock(client, name.replace("/cards/", "/locks/"));
-  if (error) {
-    return <p role="alert">You do not hold this card's lock. Cancel, and edit it again.</p>;
-  }
-  if (held === null) return <p>Waiting for this card's lock…</p>;
-  const save = async (title) => {
-    const { succeeded } = await client.txn()
-      .when(compare.createRevision(held.key, "==", held.token))
-      .do(op.put(name, JSON.stringify({ title })))
-      .commit();
-    if (!succeeded) throw new Error("The card was not saved, because its lock is lost");
-    onSaved();
-  };
-  return <Form label="New title" button="Save" onSubmit={save} />;
 }

@@ -1,20 +1,24 @@
-import { useActionState } from "react";
+import { useState } from "react";
 
 export function Form({ label, button, onSubmit }) {
-  const [failure, submit, isPending] = useActionState((_, fields) => {
-    const text = fields.get("text");
-    return onSubmit(text).then(() => null, ({ message }) => ({ message, text }));
-  }, null);
+  const [failure, setFailure] = useState(null);
+  async function submit(event) {
+    event.preventDefault();
+    const input = event.target.text;
+    const text = input.value;
+    input.value = "";
+    setFailure(null);
+    try {
+      if (await onSubmit(text) === false) input.value ||= text;
+    } catch (error) {
+      input.value ||= text;
+      setFailure(error);
+    }
+  }
   return (
-    <form action={submit}>
-      <input
-        name="text"
-        aria-label={label}
-        placeholder={label}
-        defaultValue={failure?.text}
-        required
-      />
-      <button type="submit" disabled={isPending}>{button}</button>
+    <form onSubmit={submit}>
+      <input name="text" aria-label={label} placeholder={label} required />
+      <button type="submit">{button}</button>
       {failure && <p role="alert">{failure.message}</p>}
     </form>
   );

@@ -1,6 +1,7 @@
 /** The guide's board, built by Vite from the packed package, in each engine. */
 import { assert, assertEquals } from "@std/assert";
 import { cpSync } from "node:fs";
+import { fetchWhenReady } from "../../tools/release/fetch_when_ready.ts";
 import { run } from "../../tools/release/npm_package.ts";
 import { axeViolations, isTooWide, PHONE, picture } from "../dashboard/page_checks.ts";
 import type { Tab } from "../host/browser/driven_page.ts";
@@ -18,6 +19,7 @@ import { WebKit } from "../support/webkit.ts";
 import { webProject } from "./web_project.ts";
 
 const DEMO = `${ROOT}/demo/board`;
+const TITLE = 'document.querySelector("li input").value';
 
 Deno.test("board.md shows the demo's files", () => {
   const shown = ["js", "jsx", "html"].flatMap((language) => blocksOf("build/board.md", language));
@@ -108,6 +110,8 @@ async function checkBoard(
 
   await ann.press("Edit");
   await ann.sees(/Save/);
+  await ann.tab.evaluate(`${TITLE} = "Plan the party"`);
+  await bob.sees(/Plan the launch\s+Ann is editing/);
   await bob.press("Edit");
   await inspect?.(ann.tab);
   await ann.waitFor(isStored("Write the guide"));
@@ -116,6 +120,7 @@ async function checkBoard(
 
   await first.disposeAsync();
   await ann.sees(/Offline.*You do not hold this card's lock/s);
+  assertEquals(await ann.tab.evaluate(TITLE), "Plan the party");
   await bob.press("Save", "Launch");
   await bob.sees(/Live: Bob\s+Launch/);
 
@@ -133,6 +138,37 @@ async function checkBoard(
   );
 }
 
+async function checkHotReload(project: string, open: (url: string) => Promise<Tab>): Promise<void> {
+  const [port, vitePort] = freePorts(2);
+  const cwd = tempDirectory();
+  cpSync(`${project}/dist`, `${cwd}/dist`, { recursive: true });
+  await using resources = await startInstance(project, cwd, port);
+  const vite = new Deno.Command(await node(), {
+    args: ["node_modules/vite/bin/vite.js", "--host=127.0.0.1", `--port=${vitePort}`],
+    env: { PORT: `${port}` },
+    cwd: project,
+    stdin: "piped",
+    stdout: "null",
+  }).spawn();
+  resources.defer(async () => {
+    vite.kill("SIGKILL");
+    await Promise.all([vite.status, vite.stdin.close()]);
+  });
+  const url = `http://127.0.0.1:${vitePort}/`;
+  await fetchWhenReady(url);
+  const ann = userOf(await open(url));
+  await ann.press("Sign in", "Ann");
+  await ann.sees(/Live: Ann/);
+  await ann.press("Add", "Plan");
+  await ann.press("Edit");
+  await ann.sees(/Save/);
+  const path = `${project}/editor.jsx`;
+  Deno.writeTextFileSync(path, Deno.readTextFileSync(path).replace(">Save<", ">Keep<"));
+  // A reload would close the editor.
+  await ann.press("Keep", "Launch");
+  await ann.sees(/Launch\s+Edit/);
+}
+
 async function checkLayout(page): Promise<void> {
   assertEquals(await axeViolations(page), []);
   await page.setViewportSize({ width: 900, height: 480 });
@@ -145,7 +181,13 @@ async function checkLayout(page): Promise<void> {
 Deno.test("The board: two users, a killed instance, a lost lock and an offline reload", {
   ignore: runtimesIgnored || lacks("chromium", "firefox", "webkit", "xvfb"),
 }, async (t) => {
-  const project = await webProject("hono", "react-dom", "vite-plugin-pwa", "zod");
+  const project = await webProject(
+    "@vitejs/plugin-react",
+    "hono",
+    "react-dom",
+    "vite-plugin-pwa",
+    "zod",
+  );
   cpSync(DEMO, project, { recursive: true });
   await run(await node(), ["node_modules/vite/bin/vite.js", "build"], { cwd: project });
 
@@ -157,6 +199,7 @@ Deno.test("The board: two users, a killed instance, a lost lock and an offline r
       return page;
     };
     await checkBoard(project, open, checkLayout);
+    await checkHotReload(project, open);
   });
 
   await t.step("in Firefox", async () => {

@@ -7,6 +7,7 @@ import { tempDirectory } from "../support/temp_directory.ts";
 
 /** Each package with its version, and the peers that must be installed beside it. */
 const PACKAGES = {
+  "@vitejs/plugin-react": ["6.4.0"],
   "hono": ["4.13.28"],
   "preact": ["11.3.0"],
   "react-dom": ["19.3.1", "react@19.3.1"],
@@ -25,9 +26,10 @@ export async function webProject(...names: (keyof typeof PACKAGES)[]): Promise<s
   const dependencies = { "@kvorum/kvorum": "*" };
   for (const name of names) {
     const [version, ...peers] = PACKAGES[name];
-    const cached = dirname(await npmPackage(name, version, peers));
+    const cached = (await npmPackage(name, version, peers)).slice(0, -name.length);
     for (const each of [name, ...peers.map((peer) => peer.split("@")[0])]) {
-      await Deno.symlink(`${cached}/${each}`, `${modules}/${each}`);
+      await Deno.mkdir(dirname(`${modules}/${each}`), { recursive: true });
+      await Deno.symlink(`${cached}${each}`, `${modules}/${each}`);
       dependencies[each] = "*";
     }
   }
