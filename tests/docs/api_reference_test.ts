@@ -1,8 +1,8 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { fileURLToPath } from "node:url";
-import { inIndexOrder, withPageLinks } from "../../tools/docs/api_index.ts";
+import { inIndexOrder, listedPages, withPageLinks } from "../../tools/docs/api_index.ts";
 import { apiPages } from "../../tools/docs/api_reference.ts";
-import { readEntryPoints } from "../../tools/docs/exports.ts";
+import { exportList, readEntryPoints } from "../../tools/docs/exports.ts";
 import { oneLine, signatureAt } from "../../tools/docs/signature.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url)).slice(0, -1);
@@ -27,9 +27,32 @@ Deno.test("signatureAt() ends before a body or a value, and not inside a type", 
 Deno.test("the API reference has a section for every export", () => {
   const names = new Set(ENTRY_POINTS.flatMap(({ exports }) => exports.map(({ name }) => name)));
   assertEquals(["connect", "openStore", "KvorumObject"].filter((name) => !names.has(name)), []);
-  assertEquals([...names].filter((name) => !ALL.includes(`\n## ${name} {#${name}}\n`)), []);
+  assertEquals([...names].filter((name) => !ALL.includes(`## ${name} {#${name}}\n`)), []);
   assertStringIncludes(ALL, "function rateLimit(");
   assertStringIncludes(ALL, "### KvorumClient.put ");
+});
+
+Deno.test("the API reference lists each function once, and no type or deprecated name", () => {
+  const listedOn = (name: string) =>
+    PAGES.filter(({ markdown }) => markdown.includes(`\n## ${name} {`)).map(({ path }) => path);
+  const names = ["lock", "Users", "work", "schedule", "rateLimit", "WatchOptions"];
+  assertEquals(names.map(listedOn), [["."], ["./admin"], ["./jobs"], ["./schedules"], [
+    "./rate-limits",
+  ], []]);
+  assertEquals([listedOn("InProcessMember"), listedOn("EmbeddedReplica")], [["./embedded"], []]);
+  const index = Deno.readTextFileSync(`${ROOT}/docs/reference/api.md`);
+  const paths = listedPages(index, PAGES).map(({ path }) => path);
+  assertEquals(["./jobs", "./client", "./replica"].filter((it) => paths.includes(it)), ["./jobs"]);
+});
+
+Deno.test("the committed list of exports is current", () => {
+  const path = `${ROOT}/tests/docs/exports.txt`;
+  if (Deno.env.has("KVORUM_REWRITE_DOCS")) Deno.writeTextFileSync(path, exportList(ENTRY_POINTS));
+  assertEquals(
+    Deno.readTextFileSync(path).replaceAll("\r\n", "\n"),
+    exportList(ENTRY_POINTS),
+    "An export stays for good. If you mean it, run: deno task docs:rewrite",
+  );
 });
 
 Deno.test("no doc comment of an export shows a raw tag", () => {

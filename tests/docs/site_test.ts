@@ -82,7 +82,7 @@ Deno.test("the manual's site", { ignore: lacks("chromium") }, async (t) => {
     for (
       const [query, target] of [
         ["linearizable", "start/concepts.html#consistency"],
-        ["rateLimit", "reference/api/recipes.html#rateLimit"],
+        ["rateLimit", "reference/api/rate_limits.html#rateLimit"],
         ["KvorumClient.watch", "reference/api/#KvorumClient-watch"],
         ["peer-secret-file", "reference/flags.html#"],
       ]

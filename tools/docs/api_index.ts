@@ -15,6 +15,13 @@ export function inIndexOrder(index: string, pages: readonly ApiPage[]): ApiPage[
   return pages.toSorted((a, b) => paths.indexOf(a.path) - paths.indexOf(b.path));
 }
 
+/** The pages for the site's navigation: all but those of aliases and deprecated entry points. */
+export function listedPages(index: string, pages: readonly ApiPage[]): ApiPage[] {
+  const [current] = index.split(/^## Aliases/m);
+  const paths = Array.from(current.matchAll(ROW_START), ([, path]) => path);
+  return pages.filter(({ path }) => paths.includes(path));
+}
+
 /**
  * Links each entry point of the index to its page.
  * @throws {Error} if one has no page.

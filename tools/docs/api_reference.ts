@@ -31,13 +31,22 @@ interface Draft {
 const PACKAGE = "@kvorum/kvorum";
 /** The main entry point is too large for one page. The first match of an export's path decides. */
 const CLIENT_PAGES = [
-  { file: "jobs.md", title: "Job queues", path: "/client/recipes/jobs/" },
   { file: "recipes.md", title: "Recipes", path: "/client/recipes/" },
-  { file: "admin.md", title: "Administration", path: "/client/admin/" },
   { file: "index.md", title: "Client", path: "" },
 ];
 /** These entry points describe the exports that others repeat. */
-const FIRST = [PACKAGE, `${PACKAGE}/storage`, `${PACKAGE}/serverless`, `${PACKAGE}/read-replica`];
+const FIRST = [
+  "/admin",
+  "/jobs",
+  "/rate-limits",
+  "/schedules",
+  "",
+  "/storage",
+  "/serverless",
+  "/read-replica",
+].map((path) => PACKAGE + path);
+/** The heading of helper types and deprecated names. The outline of a page ends above its level. */
+const UNLISTED = "####";
 const TAG_LABELS: Readonly<Record<string, string>> = {
   deprecated: "Deprecated.",
   default: "Default:",
@@ -100,23 +109,30 @@ class PageWriter {
   write(): string {
     const { file, title, entryPoint: { specifier, jsDoc }, own } = this.#draft;
     const isClientPart = specifier === PACKAGE && file !== "index.md";
-    const isValue = ({ declarations }: Export) =>
-      declarations.some(({ kind }) => kind !== "interface" && kind !== "typeAlias");
-    const sorted = own.toSorted((a, b) =>
-      +isValue(b) - +isValue(a) || a.name.localeCompare(b.name)
-    );
+    const sorted = own.toSorted((a, b) => a.name.localeCompare(b.name));
+    const current = sorted.filter((each) => !isDeprecated(each));
     return paragraphs([
       `# API: ${title}`,
       `Import from \`${specifier}\`.`,
       isClientPart ? "" : this.#comment(jsDoc),
       specifier === PACKAGE ? "" : this.#reexports(),
-      ...sorted.map((each) => this.#export(each)),
+      ...current.filter(isValue).map((each) => this.#export(each, "##")),
+      this.#unlisted("Types", current.filter((each) => !isValue(each))),
+      this.#unlisted("Deprecated", sorted.filter(isDeprecated)),
     ]);
+  }
+
+  /** A section whose exports have anchors, but stay out of the page's outline. */
+  #unlisted(title: string, exports: readonly Export[]): string {
+    if (exports.length === 0) return "";
+    return paragraphs([`## ${title}`, ...exports.map((each) => this.#export(each, UNLISTED))]);
   }
 
   #reexports(): string {
     const { entryPoint, own } = this.#draft;
-    const names = entryPoint.exports.filter((each) => !own.includes(each)).map(({ name }) => name);
+    const names = entryPoint.exports
+      .filter((each) => !own.includes(each) && isValue(each) && !isDeprecated(each))
+      .map(({ name }) => name);
     if (names.length === 0) return "";
     const list = names.sort((a, b) => a.localeCompare(b)).map((name) => this.#link(name));
     return `::: details ${names.length} exports shared with other entry points\n${
@@ -124,20 +140,20 @@ class PageWriter {
     }\n:::`;
   }
 
-  #export({ name, declarations }: Export): string {
+  #export({ name, declarations }: Export, heading: string): string {
     const parts = withoutImplementation(declarations, "function").map((declaration) => {
       const signature = exportSignatureOf(declaration);
       return paragraphs([
         `\`\`\`ts\n${signature}\n\`\`\``,
         this.#comment(declaration.jsDoc),
         this.#typesIn(signature, name),
-        this.#members(name, declaration),
+        this.#members(name, declaration, `${heading}#`),
       ]);
     });
-    return paragraphs([`## ${name} {#${name}}`, ...parts]);
+    return paragraphs([`${heading} ${name} {#${name}}`, ...parts]);
   }
 
-  #members(owner: string, { kind, def }: Declaration): string {
+  #members(owner: string, { kind, def }: Declaration, heading: string): string {
     const isShown = (member: Member) =>
       member.accessibility !== "private" &&
       !hasTag(member, "internal");
@@ -149,7 +165,7 @@ class PageWriter {
       const shown = kind === "class" ? withoutImplementation(members, "method") : members;
       // A method of a class gets a heading, so that the search finds it.
       const isSection = kind === "class" && members[0].kind === "method" && /^\w+$/.test(name);
-      if (isSection) sections.push(`### ${owner}.${name} {#${owner}-${name}}`);
+      if (isSection) sections.push(`${heading} ${owner}.${name} {#${owner}-${name}}`);
       for (const member of shown) {
         const signature = oneLine(signatureOf(member));
         const text = paragraphs([
@@ -187,6 +203,14 @@ class PageWriter {
     const target = this.#links.get(name.split(".")[0]);
     return target === undefined ? `\`${name}\`` : `[\`${name}\`](${target})`;
   }
+}
+
+function isValue({ declarations }: Export): boolean {
+  return declarations.some(({ kind }) => kind !== "interface" && kind !== "typeAlias");
+}
+
+function isDeprecated({ declarations }: Export): boolean {
+  return withoutImplementation(declarations, "function").every((it) => hasTag(it, "deprecated"));
 }
 
 /** Of several overloads, the last is the implementation, which callers cannot see. */

@@ -4,7 +4,7 @@
  */
 import { posix } from "node:path";
 import { sourceFiles } from "../source_files.ts";
-import { clientParts, inIndexOrder, withPageLinks } from "./api_index.ts";
+import { clientParts, inIndexOrder, listedPages, withPageLinks } from "./api_index.ts";
 import { type ApiPage, apiPages } from "./api_reference.ts";
 import { readEntryPoints } from "./exports.ts";
 import { MOVED_PAGES } from "./moved_pages.ts";
@@ -71,7 +71,8 @@ export async function readSiteSource(root: string): Promise<SiteSource> {
     pages.set(sitePathOf(file), (file === "CHANGELOG.md" ? UNSEARCHED : "") + filled);
   }
   pages.set(API_INDEX, withPageLinks(pages.get(API_INDEX)!, api));
-  return { pages, sidebar: sidebarOf(await Deno.readTextFile(`${root}/${INDEX}`), api) };
+  const index = await Deno.readTextFile(`${root}/${INDEX}`);
+  return { pages, sidebar: sidebarOf(index, listedPages(apiIndex, api)) };
 }
 
 /** The path in the site of a file of the repository. */

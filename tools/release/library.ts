@@ -33,7 +33,7 @@ const MEMBER_COMMENT = /^ +\/\*\*(?:[^*]|\*(?!\/))*\*\/\n/gm;
 /**
  * The client checks for WebSocket itself, and pages should not pay for {@linkcode RUNTIME_CHECK}.
  */
-const CLIENT = [".", "./client"];
+const CLIENT = [".", "./client", "./admin", "./jobs", "./rate-limits", "./schedules"];
 /** Names the minimum version on import, instead of failing later on a missing function. */
 const RUNTIME_CHECK = `if (!Promise.withResolvers) {
   throw new Error("Kvorum requires Node.js 22.12 or later, Deno, Bun or a current browser");
