@@ -1,3 +1,4 @@
+import { assert } from "../../base/assert.ts";
 import { type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import { votersOf } from "./configuration.ts";
 import type { VoteMessage, VoteResponse } from "./message.ts";
@@ -114,6 +115,10 @@ export function onVote(state: RaftState, message: VoteMessage): void {
     state.messages.push(response);
     return;
   }
+  assert(
+    message.term === state.term && (state.vote === NO_MEMBER || state.vote === from),
+    `A member must vote for only one candidate in term ${state.term}`,
+  );
   state.vote = from;
   resetElectionTimer(state);
   state.messagesAfterAppend.push(response);

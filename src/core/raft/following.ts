@@ -94,6 +94,7 @@ export function onSnapshot(state: RaftState, message: SnapshotMessage): void {
  * durable.
  */
 function acknowledge(state: RaftState, message: Envelope, index: number): void {
+  assert(index <= state.log.lastIndex, `A follower cannot acknowledge the missing entry ${index}`);
   state.acknowledged = index;
   state.messagesAfterAppend.push({
     type: "appendResponse",

@@ -278,6 +278,7 @@ export class RaftLog {
    */
   confirmWritten(snapshot: SnapshotMeta | null, commit = 0): void {
     this.#durableCommit = Math.max(this.#durableCommit, commit, snapshot?.index ?? 0);
+    assert(this.#submitted <= this.lastIndex, "Replaced entries must not count as durable");
     this.#stable = this.#submitted;
     if (snapshot !== null && snapshot === this.#pendingSnapshot) this.#pendingSnapshot = null;
   }

@@ -1,3 +1,4 @@
+import { assert } from "../../base/assert.ts";
 import { NO_MEMBER } from "../../base/ids.ts";
 import { isReconfiguring } from "./membership.ts";
 import type { ReadIndexMessage, ReadIndexResponse } from "./message.ts";
@@ -108,6 +109,11 @@ export function releaseConfirmedReads(state: RaftState): void {
 }
 
 function releaseRead(state: RaftState, { from, context }: PendingRead, index: number): void {
+  assert(
+    state.role === "leader" && state.hasCommittedInTerm,
+    "Only a leader that has committed an entry of its term can release a read",
+  );
+  assert(index <= state.log.commit, `A read must not wait for the uncommitted entry ${index}`);
   if (from === state.id) state.readStates.push({ context, index });
   else {
     flushCommitNotices(state);

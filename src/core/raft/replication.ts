@@ -86,13 +86,15 @@ function sendSnapshot(state: RaftState, to: MemberId, progress: Progress): void 
   // An inactive member would not fetch it.
   if (!isActive(state, to)) return;
   const index = log.applied;
+  const term = log.termAt(index);
+  assert(term !== undefined, `The log must not be compacted beyond the applied entry ${index}`);
   progress.becomeSnapshot(index);
   state.messages.push({
     type: "snapshot",
     from: state.id,
     to,
     term: state.term,
-    snapshot: { index, term: log.termAt(index)!, configuration: state.configuration },
+    snapshot: { index, term, configuration: state.configuration },
   });
 }
 

@@ -28,6 +28,10 @@ export function becomePreCandidate(state: RaftState): void {
 /** Starts a new term and votes for this member. */
 export function becomeCandidate(state: RaftState): void {
   assert(state.role !== "leader", "A leader cannot become a candidate");
+  assert(
+    !state.log.hasUnappliedConfiguration(),
+    "A candidate must have applied every committed configuration",
+  );
   reset(state, state.term + 1);
   state.vote = state.id;
   state.role = "candidate";

@@ -1,4 +1,5 @@
 import { assert } from "../../base/assert.ts";
+import { NO_MEMBER } from "../../base/ids.ts";
 import { countOwnVote } from "./election.ts";
 import { EntryKind } from "./entry.ts";
 import type { HardState } from "./hard_state.ts";
@@ -19,6 +20,10 @@ export function writeDue(state: RaftState): boolean {
 export function takeWrite(state: RaftState): Write | null {
   if (state.writing !== null) return null;
   if (!writeDue(state)) {
+    assert(
+      state.log.stable === state.log.lastIndex,
+      "Votes and acknowledgements must wait until the whole log is durable",
+    );
     for (const message of state.messagesAfterAppend) state.messages.push(message);
     state.messagesAfterAppend = [];
     return null;
@@ -31,6 +36,11 @@ export function takeWrite(state: RaftState): Write | null {
   // campaign two configurations behind, where a majority need not overlap a current one.
   const changes = entries.some((entry) => entry.kind === EntryKind.Configuration);
   if (changes || snapshot !== null || hardStateChanged(state)) {
+    const { term, vote } = state.submittedHardState;
+    assert(
+      state.term > term || state.term === term && (vote === NO_MEMBER || vote === state.vote),
+      `A write must not lower the stored term ${term}, or change its vote`,
+    );
     hardState = { term: state.term, vote: state.vote, commit: state.log.commit };
     state.submittedHardState = hardState;
   }

@@ -1,3 +1,4 @@
+import { assert } from "../../../base/assert.ts";
 import { compareBytes, EMPTY_BYTES } from "../../../base/bytes.ts";
 import {
   WATCH_QUEUE_BYTES_MAX,
@@ -411,6 +412,10 @@ export class WatchStream implements WatcherOwner, WaitingStream {
   }
 
   #send(watcher: Watcher, revision: number, events: readonly Event[]): WatchResponse {
+    assert(
+      events[0].kv.modRevision > watcher.reportedRevision,
+      "A watcher must not receive an event at or before a revision that it was told of",
+    );
     watcher.quiet = false;
     watcher.reportedRevision = events[events.length - 1].kv.modRevision;
     const sent = response(watcher.id, revision, events);
