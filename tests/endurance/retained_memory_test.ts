@@ -78,6 +78,18 @@ async function watchEverywhere(host: Host, key: string): Promise<Watcher[]> {
   return opened.filter((watcher) => watcher !== undefined);
 }
 
+/** Observes an election over JSON. The server keeps the first response while it waits. */
+async function observeElection({ fetch }: Host, client: KvorumClient): Promise<AsyncDisposable> {
+  const { id } = await client.leases.grant(600);
+  await client.put(`primary/${id.toString(16)}`, "a", { lease: id });
+  const body = JSON.stringify({ name: btoa("primary") });
+  const url = "http://127.0.0.1/v3/election/observe";
+  const reader = (await fetch(new Request(url, { method: "POST", body }))).body!.getReader();
+  await reader.read();
+  reader.read();
+  return { [Symbol.asyncDispose]: () => reader.cancel() };
+}
+
 /** A client that takes a lock, is present and watches, and then leaves. */
 async function visit(host: Host, writer: KvorumClient): Promise<void> {
   await using client = host.connect();
@@ -96,6 +108,7 @@ for (const [name, open] of Object.entries(HOSTS)) {
     const host = await open(stack);
     const writer = stack.use(host.connect());
     stack.use(await Presence.join(writer, "room", "always", { ttlSeconds: 600 }));
+    stack.use(await observeElection(host, writer));
 
     // These watchers never read. Once their buffers are full, each round queues a small event.
     for (const watcher of await watchEverywhere(host, "unread")) stack.use(watcher);
