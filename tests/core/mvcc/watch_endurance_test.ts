@@ -87,7 +87,11 @@ Deno.test("WatchStream misses nothing that lies behind a scan when it joins", ()
 
 Deno.test("WatchStream cancels a watch if a compaction overtakes its scan", () => {
   const { h, hub, stream, drain } = setUp();
-  for (let i = 0; i < 3_000; i++) h.put(i === 2_000 || i === 2_001 ? "a/1" : "other");
+  for (let i = 0; i < 2_000; i++) h.put("other");
+  // The compaction leaves no trace of this key.
+  h.put("a/1");
+  h.delete("a/1");
+  for (let i = 0; i < 1_000; i++) h.put("other");
   stream.create(prefix("a", { startRevision: 1 }));
   stream.take();
   hub.backlog.step({ units: 100 });
