@@ -7,6 +7,7 @@
  */
 import { checkNames, checkString } from "../../calls/arguments.ts";
 import { waitAtMost } from "../../../platform/wait.ts";
+import type { WaitOptions } from "../../client.ts";
 import type { Data } from "../../data.ts";
 import { KvorumError } from "../../errors.ts";
 import type { KeyRange } from "../../kv/key_range.ts";
@@ -94,7 +95,8 @@ export async function inQueue<T>(
     beginAcquire(session, key);
     try {
       await afterDeletes(session, key, signal);
-      const entry = await withSessionLease(enter(session, queue, value, signal));
+      const wait = entryLimits(session, options, signal);
+      const entry = await withSessionLease(enter(session, queue, value, wait));
       const result = await run(entry, signal);
       // Safety: the process may have been suspended while the response was on its way.
       if (!session.isLive) throw new SessionLostError();
@@ -131,13 +133,27 @@ export function waitForFront(
   }, putEntryDespiteOverload);
 }
 
+/** The limits of an entry's put. */
+interface EntryLimits extends WaitOptions {
+  readonly signal: AbortSignal;
+}
+
+/** A caller's longer deadline replaces the client's, so that the put outlasts a longer outage. */
+export function entryLimits(
+  { client }: Pick<Entrant, "client">,
+  { deadlineMs = 0 }: RecipeOptions,
+  signal: AbortSignal,
+): EntryLimits {
+  return { signal, deadlineMs: Math.max(client.deadlineMs, deadlineMs) };
+}
+
 function putEntryDespiteOverload(
   entrant: Entrant,
   queue: KeyQueue,
   value: Data,
-  signal: AbortSignal,
+  wait: EntryLimits,
 ): Promise<QueueEntry> {
-  return outlastOverload(entrant.client, signal, () => putEntry(entrant, queue, value, signal));
+  return outlastOverload(entrant.client, wait.signal, () => putEntry(entrant, queue, value, wait));
 }
 
 /**
@@ -148,7 +164,7 @@ export async function putEntry(
   entrant: Entrant,
   queue: KeyQueue,
   value: Data,
-  signal: AbortSignal,
+  wait: EntryLimits,
 ): Promise<QueueEntry> {
   const { client, lease } = entrant;
   const { key, skipsReaders } = queue;
@@ -156,7 +172,7 @@ export async function putEntry(
   const counts = blockingRanges(queue).map((range) => op.range(range, { countOnly: true }));
   const { revision, results } = await client.txn()
     .do(op.put(key, value, { lease, previous: true }), ...counts)
-    .commit({ signal })
+    .commit(wait)
     .catch((error) => {
       if (!isRejected(error)) noteFailedPut(entrant, key);
       throw error;

@@ -14,7 +14,7 @@ import { writeBehindGrants } from "../../leases/new_lease.ts";
 import { behindFence } from "../../calls/fence.ts";
 import { asWholeWrite } from "../../calls/whole_write.ts";
 import { cleanUp } from "./clean_up.ts";
-import { putEntry, singleQueue } from "../locks/key_queue.ts";
+import { entryLimits, putEntry, singleQueue } from "../locks/key_queue.ts";
 import { OverdueLineError, waitOutside } from "../locks/overdue_line.ts";
 import type { QueueEntry } from "../locks/turns.ts";
 import { endSession, Session, SessionLostError, withSessionLease } from "./session.ts";
@@ -115,12 +115,12 @@ async function enterAndAcquire(
     const proposed = client.prng.id(63);
     const opening = Session.openAs(client, proposed, ttlSeconds, { ...options, signal });
     const interrupted = linkSignals(signal);
+    const wait = entryLimits({ client }, options, interrupted.signal);
     const entering = withSessionLease(writeBehindGrants(
       client,
       [proposed],
       opening.then(({ lease }) => [lease]),
-      ([lease]) =>
-        putEntry({ client, lease }, toQueue({ client, lease }, name), label, interrupted.signal),
+      ([lease]) => putEntry({ client, lease }, toQueue({ client, lease }, name), label, wait),
     )).finally(interrupted.release);
     // deno-lint-ignore kvorum/no-silent-catch -- handled below, or it follows from the failed grant
     entering.catch(() => {});

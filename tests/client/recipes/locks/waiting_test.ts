@@ -1,5 +1,6 @@
 /** Callers that wait in a long line, on an overloaded server, or beside a schedule. */
 import { assertEquals, assertRejects } from "@std/assert";
+import { MemberError } from "../../../../src/backend/errors.ts";
 import {
   KvorumError,
   Lock,
@@ -7,6 +8,7 @@ import {
   LockBusyError,
   schedule,
   semaphore,
+  Session,
 } from "../../../../src/client/mod.ts";
 import { KV } from "../../../../src/proto/kv.ts";
 import { countBelow, until, withClient } from "../fixture.ts";
@@ -66,4 +68,19 @@ Deno.test("lock() gets its turn between the runs of a frequent schedule with its
     stop.abort();
     await Promise.all([running, locking]);
     assertEquals([events.slice(0, 4).includes("lock"), events.at(-1)], [true, "run"]);
+  }));
+
+Deno.test("a lock's deadline outlasts an outage that is longer than the client's deadline", () =>
+  withClient(async ({ client, member, pass }) => {
+    const session = await Session.open(client, { ttlSeconds: 600 });
+    const options = { deadlineMs: 30_000 };
+    member.state.refusal = new MemberError("no leader", "");
+    const calls = Promise.allSettled([
+      lock(client, "a", { ...options, ttlSeconds: 600 }, () => {}),
+      Lock.acquire(session, "b", options),
+    ]);
+    await pass(12_000);
+    member.state.refusal = null;
+    await pass(2_000);
+    assertEquals((await calls).map(({ reason }) => reason), [undefined, undefined]);
   }));
