@@ -88,6 +88,6 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
       ...machines("dec", { ...RUNNING, ...PINNED, deployment: "staging" }, "*"),
     ],
     small: { lostDisks: 1, joins: 1 },
-    large: { lostDisks: 2, joins: 2 },
+    large: { lostDisks: 1, crashes: 1, joins: 2 },
   },
 };
