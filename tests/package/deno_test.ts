@@ -72,6 +72,18 @@ Deno.test("Deno installs the command from a clone, and links the library to it",
   });
 });
 
+Deno.test("every entry point passes deno check in a project that the install guide sets up", async () => {
+  const guide = Deno.readTextFileSync(`${ROOT}/docs/start/install.md`);
+  const config = JSON.parse(/```json\n(.*?)```/s.exec(guide)![1]);
+  const project = new Project(tempDirectory());
+  await project.write("deno.json", JSON.stringify({ ...config, links: [ROOT] }));
+  const imports = Object.keys(denoJson.exports)
+    .map((path) => `import "@kvorum/kvorum${path.slice(1)}";`);
+  await project.write("main.ts", imports.join("\n"));
+  // The project has Deno's default compiler options, which differ from the checkout's.
+  assertEquals(await project.run(DENO, "check", "--quiet", "main.ts"), "");
+});
+
 Deno.test("deno task start has the permissions to build the dashboard", async () => {
   const clone = `${tempDirectory()}/clone`;
   await cloneCheckout(clone);

@@ -1,3 +1,5 @@
+/** @jsxRuntime automatic */
+/** @jsxImportSource preact */
 import { Logs } from "./logs.tsx";
 import { NotesPanel } from "./notes_panel.tsx";
 import { useShown } from "./scene.ts";

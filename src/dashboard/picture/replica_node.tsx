@@ -1,3 +1,5 @@
+/** @jsxRuntime automatic */
+/** @jsxImportSource preact */
 import type { VNode } from "preact";
 import type { ReplicaView } from "./moment.ts";
 import type { Point } from "./ring.ts";

@@ -1,3 +1,5 @@
+/** @jsxRuntime automatic */
+/** @jsxImportSource preact */
 import type { VNode } from "preact";
 import type { Era } from "./era.ts";
 import { termColor } from "./palette.ts";

@@ -79,7 +79,9 @@ function interval(key: string, rangeEnd: Uint8Array): string {
 
 function permissionToJson({ access, range }: Permission): Json {
   const { key, rangeEnd } = toInterval(range);
-  const end = rangeEnd.length === 0 ? {} : { rangeEnd: bytesToJson(rangeEnd) };
+  const end: Record<string, Json> = rangeEnd.length === 0
+    ? {}
+    : { rangeEnd: bytesToJson(rangeEnd) };
   return { access, key: bytesToJson(key), ...end };
 }
 

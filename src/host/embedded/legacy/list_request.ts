@@ -25,7 +25,9 @@ export async function requestList(
   clock: Clock,
   stopped: AbortSignal,
 ): Promise<ListResponse> {
-  const headers = secret === null ? {} : { authorization: `Bearer ${secret.credential}` };
+  const headers: Record<string, string> = secret === null
+    ? {}
+    : { authorization: `Bearer ${secret.credential}` };
   for (const url of peerUrls) {
     const timeout = new AbortController();
     const timer = clock.after(LIST_TIMEOUT_MS, () => timeout.abort());

@@ -141,7 +141,9 @@ class Registry {
     const url = new URL(path, endpoints[this.#failures % endpoints.length]);
     const signal = AbortSignal.any([this.#signal, AbortSignal.timeout(requestTimeoutMs)]);
     const body = JSON.stringify(request);
-    const headers = this.#token === "" ? {} : { authorization: this.#token };
+    const headers: Record<string, string> = this.#token === ""
+      ? {}
+      : { authorization: this.#token };
     const { status, text } = url.protocol === "https:"
       ? await httpsRequest(url, this.#tls, signal, body, headers)
       : await readResponse(

@@ -341,7 +341,9 @@ function wrongSecret(url: string): string {
 }
 
 async function getText(url: string, tls: TlsFiles | null, credential: string): Promise<string> {
-  const headers = credential === "" ? {} : { authorization: `Bearer ${credential}` };
+  const headers: Record<string, string> = credential === ""
+    ? {}
+    : { authorization: `Bearer ${credential}` };
   const signal = AbortSignal.timeout(LIST_TIMEOUT_MS);
   const path = unixPath(url);
   const address = new URL(MEMBERS_PATH, path === null ? url : "http://localhost");

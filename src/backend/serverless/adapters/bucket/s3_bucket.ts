@@ -51,7 +51,9 @@ export class S3Bucket implements Bucket {
   }
 
   async get(key: string, known?: BucketObject): Promise<BucketObject | null> {
-    const headers = known === undefined ? {} : { "if-none-match": known.etag };
+    const headers: Record<string, string> = known === undefined
+      ? {}
+      : { "if-none-match": known.etag };
     const response = await this.#send({ method: "GET", path: this.#prefix + key, headers });
     const { status, code, isSuccess, bytes, etag } = response;
     if (code === "NoSuchKey") return null;
