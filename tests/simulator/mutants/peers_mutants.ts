@@ -102,7 +102,7 @@ export const PEERS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "membership: an old disk image starts as a founder again",
-    file: "host/membership/peers/entry_step.ts",
+    file: "host/membership/peers/founders.ts",
     search: "founder?.instanceId.length === 0",
     replace: "founder !== undefined",
     caughtBy: [PEERS, "a disk image"],

@@ -62,7 +62,7 @@ export const PEERS_SEARCH_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "peers search: a founder that has voted starts again",
-    file: "host/membership/peers/entry_step.ts",
+    file: "host/membership/peers/founders.ts",
     search: "founder?.instanceId.length === 0",
     replace: "founder !== undefined",
     caughtBy: [SEARCH, "old disk images"],

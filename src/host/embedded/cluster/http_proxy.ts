@@ -11,12 +11,13 @@ interface Runtime {
 
 /** The environment variable that sends a request for `url` through a proxy, or null. */
 export function proxyVariable(url: string, runtime = globalThis as Runtime): string | null {
+  const { Deno: deno, Bun: bun, process } = runtime;
   const read = (variable: string): string => {
-    const state = runtime.Deno?.permissions.querySync({ name: "env", variable }).state ?? "granted";
-    return state === "granted" ? runtime.process?.env[variable] ?? "" : "";
+    const state = deno?.permissions.querySync({ name: "env", variable }).state ?? "granted";
+    return state === "granted" ? process?.env[variable] ?? "" : "";
   };
   // Node.js ignores the variables unless it is told to use them.
-  if (!runtime.Deno && !runtime.Bun && read("NODE_USE_ENV_PROXY") !== "1") return null;
+  if (!deno && !bun && read("NODE_USE_ENV_PROXY") !== "1") return null;
   const { protocol, hostname } = new URL(url);
   const isExempt = (read("NO_PROXY") || read("no_proxy")).split(",").some((entry) => {
     const domain = entry.trim().toLowerCase().replace(/^\*?\./, "");

@@ -20,6 +20,7 @@ import { assert } from "../../../base/assert.ts";
 import { type ClusterId, NO_MEMBER } from "../../../base/ids.ts";
 import { hasOtherToken } from "./cluster_token.ts";
 import type { Survey } from "./contacts.ts";
+import { awaitsFounder } from "./founders.ts";
 import { clusterIdFor } from "./ids.ts";
 import { NO_CLUSTER, type Profile } from "./messages.ts";
 
@@ -148,12 +149,6 @@ function joinStep(own: Profile, members: readonly Peer[], seenId: ClusterId | nu
     led.find(({ self }) => !self.isLearner);
   if (admitter === undefined) return wait("no leader", members, clusterId);
   return { kind: "join", clusterId, url: admitter.url };
-}
-
-/** Whether a peer's cluster lists this process as an initial member that has not started yet. */
-export function awaitsFounder({ founders, members }: Profile, { self }: Profile): boolean {
-  const founder = founders.find(({ id }) => id === self.id);
-  return founder?.instanceId.length === 0 && members.some(({ id }) => id === self.id);
 }
 
 function wait(obstacle: Obstacle, peers: readonly Peer[], clusterId = NO_CLUSTER): EntryStep {

@@ -1,7 +1,7 @@
 /** Decides what a process remembers from a peer's request or response. */
 import { type ClusterId, NO_MEMBER } from "../../../base/ids.ts";
 import { hasOtherToken } from "./cluster_token.ts";
-import { awaitsFounder } from "./entry_step.ts";
+import { awaitsFounder } from "./founders.ts";
 import type { Profile } from "./messages.ts";
 
 /** What a process remembers until it stops. */
