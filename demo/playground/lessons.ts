@@ -27,7 +27,7 @@ interface Lesson {
 /** What an application gets, and then how Raft provides it. Ref: Ongaro's thesis, chapter 3. */
 export const LESSONS: readonly Lesson[] = [
   {
-    title: "A lock and a job survive a crash",
+    title: "A lock survives a crash",
     task:
       "Five real members run in this page. Once the job runs, kill the leader, the filled circle.",
     why: "The leader died, and the application only waited. It kept its lock and lost no job.",

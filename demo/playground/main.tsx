@@ -50,7 +50,7 @@ function PlaygroundPage(): VNode {
         onCut={(links) => links.forEach(([a, b]) => playground.cut(a, b))}
       />
       <div class="side clients">
-        <LessonCard playground={playground} moment={latest} onWrite={writeAt} />
+        <LessonCard playground={playground} moment={latest} onWrite={writeAt} onCode={setCode} />
         <WritePanel
           playground={playground}
           progress={progress}

@@ -19,6 +19,12 @@ console.log("fencing token", lock.token);
 await lock.release();
 await session.close();`;
 
+/** Opens a read replica, and reads from its copy. */
+export const replicating = `const copy = await ReadReplica.open(
+  { endpoints, select: "visits" });
+const kv = await copy.client.get(
+  "visits", { serializable: true });`;
+
 /** Writes a key, or deletes it if `value` is empty. */
 export function putting(key: string, value: string): string {
   const name = JSON.stringify(key);

@@ -58,12 +58,14 @@ Deno.test("The playground page teaches Raft and is accessible", { ignore }, asyn
   });
 
   const readOffline = async () => {
+    await page.locator(".code-panel").getByText("ReadReplica.open").waitFor();
     await press("Cut it off");
+    await page.getByRole("img", { name: "The replica is cut off from the cluster" }).waitFor();
     await press("Change the key");
     await page.getByText("Cluster visits = 1").waitFor();
     await page.getByText("Replica visits = 0, read offline").waitFor();
-    assertEquals(await cutOff(), []);
     await picture(page, "playground_replica", true);
+    assertEquals(await cutOff(), []);
     await press("Reconnect");
     await page.getByText("Replica visits = 1, live").waitFor();
   };

@@ -2,7 +2,10 @@ import { assertEquals } from "@std/assert";
 import { pathToFileURL } from "node:url";
 import * as snippets from "../../demo/playground/snippets.ts";
 import * as kvorum from "../../mod.ts";
+import { MultiplexServer } from "../../src/api/websocket/multiplex_server.ts";
+import { ReadReplica } from "../../src/host/read_replica/mod.ts";
 import { TestCluster } from "../../src/testing/mod.ts";
+import { LocalMember } from "../support/local_member.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { until } from "../support/until.ts";
 
@@ -12,10 +15,11 @@ Deno.test("The playground's client code runs against a cluster", async () => {
   await clients[0].put("ready", "");
   const statuses = await Promise.all(clients.map((client) => kvorum.status(client)));
   const client = clients[statuses.findIndex(({ isLeader }) => isLeader)];
+  using server = new MultiplexServer({ backend: new LocalMember() });
   const printed: unknown[][] = [];
   const console = { log: (...values: unknown[]) => printed.push(values), error: reportError };
   const run = (code: string) => {
-    const scope = { ...kvorum, client, console };
+    const scope = { ...kvorum, ReadReplica, client, console, endpoints: () => server.connect() };
     return new Function(...Object.keys(scope), `return (async () => {${code}})()`)(
       ...Object.values(scope),
     );
@@ -32,6 +36,10 @@ Deno.test("The playground's client code runs against a cluster", async () => {
 
   await run(`const send = ({ item }) => console.log(item.text()); ${snippets.billing}`);
   assertEquals(printed.splice(0), [["ann"]]);
+
+  await using writer = kvorum.connect(() => server.connect());
+  await writer.put("visits", "1");
+  assertEquals(await run(`${snippets.replicating} await copy.close(); return kv.text();`), "1");
 
   const watched = Promise.allSettled([run(snippets.watching)]);
   const load = await run(`${snippets.loading(50)} return load;`);

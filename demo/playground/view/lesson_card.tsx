@@ -3,6 +3,7 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { LESSONS } from "../lessons.ts";
 import type { Playground } from "../playground.ts";
+import { replicating } from "../snippets.ts";
 import type { OnWrite } from "../writes.ts";
 import { ApplicationState } from "./application_state.tsx";
 import { ReplicaLesson } from "./replica_lesson.tsx";
@@ -11,10 +12,12 @@ export interface LessonCardProps {
   readonly playground: Playground;
   readonly moment: Moment;
   readonly onWrite: OnWrite;
+  /** Shows the client code of a lesson. */
+  readonly onCode: (code: string) => void;
 }
 
 /** The guided tour: shows a task, detects its result, then explains it. */
-export function LessonCard({ playground, moment, onWrite }: LessonCardProps): VNode {
+export function LessonCard({ playground, moment, onWrite, onCode }: LessonCardProps): VNode {
   const [step, setStep] = useState(0);
   const [began, setBegan] = useState(moment);
   const [isDone, setDone] = useState(false);
@@ -27,6 +30,7 @@ export function LessonCard({ playground, moment, onWrite }: LessonCardProps): VN
     setBegan(moment);
     setDone(false);
     setApplicationRunning(false);
+    if (LESSONS[to]?.showsReplica) onCode(replicating);
   }
 
   if (!isDone && lesson.isDone?.(began, moment)) setDone(true);

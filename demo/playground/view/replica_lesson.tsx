@@ -3,6 +3,7 @@ import type { VNode } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import type { Playground } from "../playground.ts";
 import { ReplicaLink } from "../replica_link.ts";
+import { type Reading, ReplicaPicture } from "./replica_picture.tsx";
 
 const KEY = "visits";
 const READ_INTERVAL_MS = 250;
@@ -11,12 +12,6 @@ export interface ReplicaLessonProps {
   readonly playground: Playground;
   /** Called when the replica has caught up with a change that it missed. */
   readonly onDone: () => void;
-}
-
-/** The result of a local read. */
-interface Reading {
-  readonly count: number;
-  readonly isLive: boolean;
 }
 
 /**
@@ -52,15 +47,12 @@ export function ReplicaLesson({ playground, onDone }: ReplicaLessonProps): VNode
   };
   return (
     <>
-      <ul class="application" aria-live="polite">
-        <li>
-          <strong>Cluster</strong> {KEY} = {written ?? reading?.count ?? "…"}
-        </li>
-        <li>
-          <strong>Replica</strong> {KEY} ={" "}
-          {reading === null ? "…" : `${reading.count}, ${reading.isLive ? "live" : "read offline"}`}
-        </li>
-      </ul>
+      <ReplicaPicture
+        name={KEY}
+        clusterCount={written ?? reading?.count ?? null}
+        reading={reading}
+        isCut={isCut}
+      />
       {problem !== "" && <p class="news failed">{problem}</p>}
       {!hasCaughtUp && (
         <div class="actions">
