@@ -1,4 +1,4 @@
-import { useConnection, useList, usePresence } from "@kvorum/kvorum/react";
+import { useConnection, usePresence, useWritableList } from "@kvorum/kvorum/react";
 import { useState } from "react";
 import { z } from "zod";
 import { Editor } from "./editor.jsx";
@@ -16,7 +16,7 @@ const STATES = {
 export function Board({ client, user }) {
   const [open, setOpen] = useState(null);
   const [locked, setLocked] = useState(null);
-  const cards = useList(client, { prefix: "board/cards/" }, Card);
+  const cards = useWritableList(client, { prefix: "board/cards/" }, Card);
   const presence = usePresence(client, "board/people", { user, locked });
   const { value: state } = useConnection(client);
   const people = presence.value.flatMap(({ metadata }) => Person.safeParse(metadata).data ?? []);

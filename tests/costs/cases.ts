@@ -1,7 +1,7 @@
 /** The rows of the table of costs. */
 import { SeededPrng } from "../../src/base/prng.ts";
 import * as kvorum from "../../src/client/mod.ts";
-import { listStore } from "../../src/client/stores/mod.ts";
+import { listStore, writableListStore } from "../../src/client/stores/mod.ts";
 import { type Case, type Rig, times, VALUE } from "./rig.ts";
 
 const { Leadership, Lock, op, Queue, ReadLock, Session, WriteLock } = kvorum;
@@ -155,8 +155,8 @@ export const CASES: Case[] = [
     await times(20, (i) => rig.client.put(`name/${i}`, VALUE));
     await loading;
   }],
-  ["listStore.put", "values of one key", 10, async (rig, size) => {
-    const list = listStore(rig.client, BELOW);
+  ["writableListStore.put", "values of one key", 10, async (rig, size) => {
+    const list = writableListStore(rig.client, BELOW);
     await times(size, (i) => list.put(KEY, i));
   }],
   ...withAndWithoutWrappers(

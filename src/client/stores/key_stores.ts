@@ -84,11 +84,68 @@ export interface ListStore<T> extends LiveStore<readonly TypedKeyValue<T>[]>, Li
  * await using cluster = await TestCluster.start({ members: 1 });
  * const cards = listStore<{ title: string }>(cluster.client, { prefix: "cards/" });
  * const unsubscribe = cards.subscribe(() => console.log(cards.getSnapshot().value.length));
- * await cards.put("cards/1", { title: "Plan" });
+ * await cluster.client.put("cards/1", JSON.stringify({ title: "Plan" }));
  * unsubscribe();
  * ```
  */
 export function listStore<T = unknown>(
+  client: KvorumClient,
+  range: KeyRange,
+  type?: ValueType<T>,
+): LiveStore<readonly TypedKeyValue<T>[]> {
+  return decodedStore(sharedRange(client, range), type, (value) => ({ value }));
+}
+
+/**
+ * Returns a store of one key's decoded value, which is null if the key is missing or invalid.
+ *
+ * @param type Defaults to JSON without validation.
+ * @throws {TypeError} if the key or the type is invalid
+ *
+ * @example Follow a setting
+ * ```ts
+ * import { keyStore } from "@kvorum/kvorum/stores";
+ * import { TestCluster } from "@kvorum/kvorum/testing";
+ *
+ * await using cluster = await TestCluster.start({ members: 1 });
+ * const limit = keyStore<number>(cluster.client, "settings/limit");
+ * const unsubscribe = limit.subscribe(() => console.log(limit.getSnapshot().value));
+ * await cluster.client.put("settings/limit", "8");
+ * unsubscribe();
+ * ```
+ */
+export function keyStore<T = unknown>(
+  client: KvorumClient,
+  key: Data,
+  type?: ValueType<T>,
+): LiveStore<T | null> {
+  const source = sharedRange(client, toBytes(key));
+  return decodedStore(
+    source,
+    rememberingLast(decoderOf(type)),
+    ([entry]) => ({ value: entry?.value ?? null }),
+  );
+}
+
+/**
+ * Like {@linkcode listStore}, with the optimistic writes `put` and `remove`.
+ *
+ * @param type Defaults to JSON without validation.
+ * @throws {TypeError} if the range or the type is invalid
+ *
+ * @example Add to a list
+ * ```ts
+ * import { writableListStore } from "@kvorum/kvorum/stores";
+ * import { TestCluster } from "@kvorum/kvorum/testing";
+ *
+ * await using cluster = await TestCluster.start({ members: 1 });
+ * const cards = writableListStore<{ title: string }>(cluster.client, { prefix: "cards/" });
+ * const unsubscribe = cards.subscribe(() => console.log(cards.getSnapshot().value.length));
+ * await cards.put("cards/1", { title: "Plan" });
+ * unsubscribe();
+ * ```
+ */
+export function writableListStore<T = unknown>(
   client: KvorumClient,
   range: KeyRange,
   type?: ValueType<T>,
@@ -108,24 +165,24 @@ export function listStore<T = unknown>(
 }
 
 /**
- * Returns a store of one key's decoded value, which is null if the key is missing or invalid.
+ * Like {@linkcode keyStore}, with the optimistic writes `set` and `remove`.
  *
  * @param type Defaults to JSON without validation.
  * @throws {TypeError} if the key or the type is invalid
  *
- * @example Follow a setting
+ * @example Change a setting
  * ```ts
- * import { keyStore } from "@kvorum/kvorum/stores";
+ * import { writableKeyStore } from "@kvorum/kvorum/stores";
  * import { TestCluster } from "@kvorum/kvorum/testing";
  *
  * await using cluster = await TestCluster.start({ members: 1 });
- * const limit = keyStore<number>(cluster.client, "settings/limit");
+ * const limit = writableKeyStore<number>(cluster.client, "settings/limit");
  * const unsubscribe = limit.subscribe(() => console.log(limit.getSnapshot().value));
  * await limit.set(8);
  * unsubscribe();
  * ```
  */
-export function keyStore<T = unknown>(
+export function writableKeyStore<T = unknown>(
   client: KvorumClient,
   key: Data,
   type?: ValueType<T>,

@@ -18,6 +18,8 @@ export {
   type ListStore,
   listStore,
   type ListWrites,
+  writableKeyStore,
+  writableListStore,
 } from "./key_stores.ts";
 export type { LiveState, LiveStore } from "./live_store.ts";
 export { lockStore, type LockStoreOptions } from "./lock_store.ts";

@@ -8,6 +8,7 @@ import type {
   KvorumClient,
   PresenceOptions,
   ServiceEndpoint,
+  TypedKeyValue,
 } from "../../client/mod.ts";
 import { type LiveState, loading, settled } from "../../client/stores/live_store.ts";
 import {
@@ -22,6 +23,8 @@ import {
   type LockStoreOptions,
   presenceStore,
   type ValueType,
+  writableKeyStore,
+  writableListStore,
 } from "../../client/stores/mod.ts";
 import { rangeId } from "../../client/stores/shared_range.ts";
 import { useStore } from "./use_store.ts";
@@ -34,7 +37,7 @@ export type OptionalClient = KvorumClient | null | undefined;
 
 const NO_VALUE = /* @__PURE__ */ loading(null);
 const NO_ENTRIES = /* @__PURE__ */ loading([]);
-const NO_LOCK = /* @__PURE__ */ settled(null);
+const NOT_REQUESTED = /* @__PURE__ */ settled(null);
 const KEY_LOADING = { value: null, isLoading: true, error: null, isPending: false };
 const NO_KEY = { value: null, isLoading: false, error: null, isPending: false };
 const LIST_LOADING = {
@@ -49,20 +52,18 @@ const CONNECTING = /* @__PURE__ */ loading<ConnectionState>("connecting");
 const writeNothing = () => Promise.resolve(false);
 
 /**
- * Returns the decoded value of one key, which is null if the key is missing or invalid. `set` and
- * `remove` change it at once in every component, and then on the server.
+ * Returns the decoded value of one key, which is null if the key is missing or invalid.
  *
  * @param key The key, or null to follow none.
  * @param type A codec or schema. Defaults to JSON without validation.
  *
- * @example Show and change a setting
+ * @example Show a setting
  * ```ts
  * import type { KvorumClient } from "@kvorum/kvorum";
  * import { useKey } from "@kvorum/kvorum/react";
  *
- * export function useTitle(client: KvorumClient) {
- *   const { value, set } = useKey<string>(client, "board/title");
- *   return { title: value ?? "Untitled", rename: set };
+ * export function Title({ client }: { client: KvorumClient }) {
+ *   return useKey<string>(client, "board/title").value ?? "Untitled";
  * }
  * ```
  */
@@ -70,20 +71,17 @@ export function useKey<T = unknown>(
   client: OptionalClient,
   key: Data | null,
   type?: ValueType<T>,
-): KeyState<T> & KeyWrites<T> {
+): LiveState<T | null> {
   const store = useMemo(
     () => client && key !== null ? keyStore(client, key, type) : null,
     [client, key === null ? null : rangeId(key), type],
   );
-  const state = useStore<KeyState<T>>(store, key === null ? NO_KEY : KEY_LOADING);
-  const { set = writeNothing, remove = writeNothing } = store ?? {};
-  return useMemo(() => ({ ...state, set, remove }), [state, store]);
+  return useStore(store, key === null ? NOT_REQUESTED : NO_VALUE);
 }
 
 /**
  * Returns the entries of a range, in key order. Components with the same client and range share a
  * watch. A key that cannot be decoded is left out and sets `error`, and the others stay current.
- * `put` and `remove` change an entry at once in every component, and then on the server.
  *
  * @param type A codec or schema. Define it outside the component, or each render decodes every key.
  * Defaults to JSON without validation.
@@ -103,9 +101,69 @@ export function useList<T = unknown>(
   client: OptionalClient,
   range: KeyRange,
   type?: ValueType<T>,
-): ListState<T> & ListWrites<T> {
+): LiveState<readonly TypedKeyValue<T>[]> {
   const id = rangeId(range);
   const store = useMemo(() => client && listStore(client, range, type), [client, id, type]);
+  return useStore(store, NO_ENTRIES);
+}
+
+/**
+ * Like {@linkcode useKey}, with `set` and `remove`. They change the value at once in every
+ * component, and then on the server.
+ *
+ * @param key The key, or null to follow none.
+ * @param type A codec or schema. Defaults to JSON without validation.
+ *
+ * @example Show and change a setting
+ * ```ts
+ * import type { KvorumClient } from "@kvorum/kvorum";
+ * import { useWritableKey } from "@kvorum/kvorum/react";
+ *
+ * export function useTitle(client: KvorumClient) {
+ *   const { value, set } = useWritableKey<string>(client, "board/title");
+ *   return { title: value ?? "Untitled", rename: set };
+ * }
+ * ```
+ */
+export function useWritableKey<T = unknown>(
+  client: OptionalClient,
+  key: Data | null,
+  type?: ValueType<T>,
+): KeyState<T> & KeyWrites<T> {
+  const store = useMemo(
+    () => client && key !== null ? writableKeyStore(client, key, type) : null,
+    [client, key === null ? null : rangeId(key), type],
+  );
+  const state = useStore<KeyState<T>>(store, key === null ? NO_KEY : KEY_LOADING);
+  const { set = writeNothing, remove = writeNothing } = store ?? {};
+  return useMemo(() => ({ ...state, set, remove }), [state, store]);
+}
+
+/**
+ * Like {@linkcode useList}, with `put` and `remove`. They change an entry at once in every
+ * component, and then on the server.
+ *
+ * @param type A codec or schema. Define it outside the component, or each render decodes every key.
+ * Defaults to JSON without validation.
+ *
+ * @example Add a card
+ * ```ts
+ * import type { KvorumClient } from "@kvorum/kvorum";
+ * import { useWritableList } from "@kvorum/kvorum/react";
+ *
+ * export function useAddCard(client: KvorumClient) {
+ *   const cards = useWritableList<{ title: string }>(client, { prefix: "cards/" });
+ *   return (title: string) => cards.put(`cards/${crypto.randomUUID()}`, { title });
+ * }
+ * ```
+ */
+export function useWritableList<T = unknown>(
+  client: OptionalClient,
+  range: KeyRange,
+  type?: ValueType<T>,
+): ListState<T> & ListWrites<T> {
+  const id = rangeId(range);
+  const store = useMemo(() => client && writableListStore(client, range, type), [client, id, type]);
   const state = useStore<ListState<T>>(store, LIST_LOADING);
   const { put = writeNothing, remove = writeNothing } = store ?? {};
   return useMemo(() => ({ ...state, put, remove }), [state, store]);
@@ -169,7 +227,7 @@ export function useLock(
     () => client && name !== null ? lockStore(client, name, options) : null,
     [client, name, options.ttlSeconds, options.deadlineMs, options.mode, options.label],
   );
-  return useStore(store, name === null ? NO_LOCK : NO_VALUE);
+  return useStore(store, name === null ? NOT_REQUESTED : NO_VALUE);
 }
 
 /**

@@ -24,6 +24,8 @@ export {
   useList,
   useLock,
   usePresence,
+  useWritableKey,
+  useWritableList,
 } from "./hooks.ts";
 export { useBrowserReplica } from "./use_browser_replica.ts";
 export { useClient, type UseClientOptions } from "./use_client.ts";

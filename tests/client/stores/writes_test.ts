@@ -5,7 +5,12 @@ import { z } from "zod";
 import { SeededPrng } from "../../../src/base/prng.ts";
 import { KvorumError, SessionLostError } from "../../../src/client/mod.ts";
 import { USER_LEAVING_EVENT } from "../../../src/client/recipes/live/live.ts";
-import { keyStore, listStore, lockStore } from "../../../src/client/stores/mod.ts";
+import {
+  keyStore,
+  lockStore,
+  writableKeyStore,
+  writableListStore,
+} from "../../../src/client/stores/mod.ts";
 import { KV } from "../../../src/proto/kv.ts";
 import { turn, until } from "../recipes/fixture.ts";
 import { intercept } from "../recipes/intercept.ts";
@@ -50,13 +55,18 @@ Deno.test("a write shows at once in every store, and stays until each watch has 
   withClient(async ({ client, pass }) => {
     const watches = gateWatches(client);
     await client.put("n/a", "1");
-    const [key, list] = [keyStore(client, "n/a"), listStore(client, { prefix: "n/" })];
+    const [key, list] = [
+      writableKeyStore(client, "n/a"),
+      writableListStore(client, { prefix: "n/" }),
+    ];
     using one = await loaded(key);
     using all = await loaded(list);
-    using other = await loaded(keyStore(client, "n/"));
+    using readOnly = await loaded(keyStore(client, "n/a"));
+    using other = await loaded(writableKeyStore(client, "n/"));
     watches.close();
     const writes = [key.set(2), list.put("n/0", 0)];
     assertEquals([one.value, one.isPending, valuesOf(all)], [2, true, [0, 2]]);
+    assertEquals(readOnly.value, 2);
     assertEquals(await Promise.all(writes), [true, true]);
     await pass(100);
     assertEquals([one.isPending, all.pending], [true, new Set(["n/a", "n/0"])]);
@@ -69,8 +79,8 @@ Deno.test("a write shows at once in every store, and stays until each watch has 
 Deno.test("a store that mounts during a write shows it, also while it loads", () =>
   withClient(async ({ client }) => {
     const held = holdWrites(client);
-    const writing = keyStore(client, "a").set(1);
-    using key = mount(keyStore(client, "a"));
+    const writing = writableKeyStore(client, "a").set(1);
+    using key = mount(writableKeyStore(client, "a"));
     await (await held.next()).send();
     assertEquals([key.value, key.isPending], [1, true]);
     await writing;
@@ -82,7 +92,7 @@ Deno.test("a delete stays shown until the watch has reported it, or another clie
   withClient(async ({ client, connect, pass }) => {
     const watches = gateWatches(client);
     for (const name of ["a", "b"]) await client.put(name, "1");
-    const store = listStore(client, { all: true });
+    const store = writableListStore(client, { all: true });
     using list = await loaded(store);
     watches.close();
     await connect().delete("b");
@@ -96,7 +106,7 @@ Deno.test("a delete stays shown until the watch has reported it, or another clie
 
 Deno.test("the delete of a missing key does not stay pending", () =>
   withClient(async ({ client }) => {
-    const store = keyStore(client, "a");
+    const store = writableKeyStore(client, "a");
     using key = await loaded(store);
     await client.put("outside", "");
     assertEquals(await store.remove(), true);
@@ -105,7 +115,11 @@ Deno.test("the delete of a missing key does not stay pending", () =>
 
 Deno.test("a failed write restores the last stored value, and sets error until the next", () =>
   withClient(async ({ client }) => {
-    const [watches, held, store] = [gateWatches(client), holdWrites(client), keyStore(client, "a")];
+    const [watches, held, store] = [
+      gateWatches(client),
+      holdWrites(client),
+      writableKeyStore(client, "a"),
+    ];
     using key = await loaded(store);
     watches.close();
     const first = store.set("a");
@@ -125,7 +139,11 @@ Deno.test("a failed write restores the last stored value, and sets error until t
 
 Deno.test("typed values show in order, whatever is delayed or rejected meanwhile", () =>
   withClient(async ({ client }) => {
-    const [watches, held, store] = [gateWatches(client), holdWrites(client), keyStore(client, "a")];
+    const [watches, held, store] = [
+      gateWatches(client),
+      holdWrites(client),
+      writableKeyStore(client, "a"),
+    ];
     const prng = new SeededPrng(1);
     using key = await loaded(store);
     const typed = [null];
@@ -151,7 +169,7 @@ Deno.test("typed values show in order, whatever is delayed or rejected meanwhile
 
 Deno.test("a write under a lock fails once the lock is lost", () =>
   withClient(async ({ client }) => {
-    const store = keyStore(client, "a");
+    const store = writableKeyStore(client, "a");
     using key = await loaded(store);
     using editing = await loaded(lockStore(client, "lock"));
     const lock = editing.value;
@@ -170,7 +188,7 @@ Deno.test("a write under a lock fails once the lock is lost", () =>
 
 Deno.test("a sign-out discards pending values, and those that wait are never sent", () =>
   withClient(async ({ client, pass }) => {
-    const [watches, store] = [gateWatches(client), listStore(client, { all: true })];
+    const [watches, store] = [gateWatches(client), writableListStore(client, { all: true })];
     using list = await loaded(store);
     watches.close();
     await store.put("acknowledged", 1);
@@ -188,7 +206,7 @@ Deno.test("a sign-out discards pending values, and those that wait are never sen
 
 Deno.test("a change of user shows no subscriber the last user's pending value", () =>
   withClient(async ({ client }) => {
-    const store = keyStore(client, "a");
+    const store = writableKeyStore(client, "a");
     using key = await loaded(store);
     const writing = store.set("secret");
     client.status.userChanged();
@@ -197,7 +215,7 @@ Deno.test("a change of user shows no subscriber the last user's pending value", 
 
 Deno.test("a restore of the cluster drops an acknowledged value", () =>
   withClient(async ({ client }) => {
-    const [watches, store] = [gateWatches(client), keyStore(client, "a")];
+    const [watches, store] = [gateWatches(client), writableKeyStore(client, "a")];
     using key = await loaded(store);
     watches.close();
     await store.set(1);
@@ -209,18 +227,22 @@ Deno.test("a restore of the cluster drops an acknowledged value", () =>
 
 Deno.test("a store refuses an invalid write, and sends nothing", () =>
   withClient(async ({ client }) => {
-    const store = listStore(client, { prefix: "n/" }, z.number());
+    const store = writableListStore(client, { prefix: "n/" }, z.number());
     using list = await loaded(store);
     assertEquals([await store.put("n/a", "text"), list.value], [false, []]);
     assertInstanceOf(list.error, Error);
     for (const key of ["a", "n0"]) assertThrows(() => store.remove(key), RangeError, "prefix");
     assertThrows(() => store.put("n/a", 1, { lok: null }), TypeError, "Unknown option lok");
-    assertThrows(() => keyStore(client, "a", { decode: String }).set(""), TypeError, "encode");
+    assertThrows(
+      () => writableKeyStore(client, "a", { decode: String }).set(""),
+      TypeError,
+      "encode",
+    );
     assertEquals((await client.range({ all: true })).count, 0);
   }));
 
 Deno.test("a write leaves no listener on its client", () =>
   withClient(async ({ client }) => {
-    await keyStore(client, "a").set(1);
+    await writableKeyStore(client, "a").set(1);
     assertEquals(getEventListeners(client.status, USER_LEAVING_EVENT), []);
   }));

@@ -3,9 +3,9 @@ import {
   useBrowserReplica,
   useClient,
   useKey,
-  useList,
   useLock,
   usePresence,
+  useWritableList,
 } from "@kvorum/kvorum/react";
 import { StrictMode, useLayoutEffect } from "react";
 import { createRoot } from "react-dom/client";
@@ -18,7 +18,7 @@ const root = createRoot(document.querySelector("main"));
 const listed = [];
 
 function Listed({ client }) {
-  const list = globalThis.list = useList(client, { all: true });
+  const list = globalThis.list = useWritableList(client, { all: true });
   const title = list.value.find(({ name }) => name === "title")?.value;
   useLayoutEffect(() => {
     if (title !== undefined && title !== listed.at(-1)) listed.push(title);
