@@ -385,7 +385,7 @@ export const PEERS_MUTANTS: readonly Mutant[] = [
     file: "host/embedded/in_process_member.ts",
     search: "rootPassword === undefined || member.machine.auth.isEnabled",
     replace: "true",
-    caughtBy: [PASSWORD, "ends the wait for authentication"],
+    caughtBy: [PASSWORD, "no client is served"],
   },
   {
     name: "membership: a member requests to join another token",
