@@ -30,9 +30,7 @@ export function setUpstream(
   states.set(status, state);
   // Each retry fails with a new error object, which would make components render again.
   if (status.refusal?.message !== refusal?.message) {
-    status.refusal = refusal;
-    // Calls wait after a rejected token, because the next token is usually valid.
-    status.denial = refusal?.code === "PERMISSION_DENIED" ? refusal : undefined;
+    status.setRefusal(refusal);
     status.dispatchEvent(new Event(REFUSAL_EVENT));
   }
   if (hasStateChanged) status.dispatchEvent(new Event(UPSTREAM_EVENT));

@@ -59,15 +59,34 @@ export class ConnectionStatus extends EventTarget {
   connectionCount = 0;
   /** @internal Keeps the client and its host alive until a multi-step write has finished. */
   declare readonly keepAlive: (<T>(operation: Promise<T>) => Promise<T>) | undefined;
+  #refusal: KvorumError | undefined;
+  readonly #keysFallback: KeysFallback = { untilMs: -Infinity };
+  #failure: KvorumError | null = null;
+
   /**
    * Set while a browser replica has no worker because the cluster rejects its user.
    * @internal
    */
-  declare refusal: KvorumError | undefined;
-  /** @internal The `refusal`, if it makes all calls and streams fail at once. */
-  declare denial: KvorumError | undefined;
-  readonly #keysFallback: KeysFallback = { untilMs: -Infinity };
-  #failure: KvorumError | null = null;
+  get refusal(): KvorumError | undefined {
+    return this.#refusal;
+  }
+
+  /**
+   * The `refusal`, if it makes all calls and streams fail at once. Calls wait after a rejected
+   * token, because the next token is usually valid.
+   * @internal
+   */
+  get denial(): KvorumError | undefined {
+    return this.#refusal?.code === "PERMISSION_DENIED" ? this.#refusal : undefined;
+  }
+
+  /**
+   * Sets or clears the `refusal`. The caller decides whether to dispatch `REFUSAL_EVENT`.
+   * @internal
+   */
+  setRefusal(refusal: KvorumError | undefined): void {
+    this.#refusal = refusal;
+  }
 
   /** @internal */
   constructor(clock: Clock, context: ClientContext = {}) {

@@ -10,7 +10,7 @@ import type { Span } from "../session/permitted_ranges.ts";
 /** Each lock costs a request, so only this many are read. */
 const LOCKS_MAX = 50;
 /** The most holders and waiters that are read per lock. */
-const LINE_MAX = 20;
+const QUEUE_MAX = 20;
 /** An election candidate's value can be much longer than a lock's label. */
 const LABEL_LENGTH_MAX = 256;
 const SHARED_KEY = /^([^]+)\/(?:read|write)\/\d{19,}$/;
@@ -27,7 +27,7 @@ export interface Contender {
 }
 
 /** A lock or an election. */
-export interface LockLine {
+export interface LockQueue {
   readonly name: string;
   /** The lock's oldest holders and waiters, in order of arrival. */
   readonly contenders: readonly Contender[];
@@ -42,7 +42,7 @@ export interface LockLine {
 export async function findLocks(
   client: KvorumClient,
   readable: readonly Span[],
-): Promise<{ locks: LockLine[]; isPartial: boolean }> {
+): Promise<{ locks: LockQueue[]; isPartial: boolean }> {
   const { leases, leaseCount, isPartial } = await readLeases(client, readable);
   const names = [...new Set(leases.flatMap(lockNamesOf))].sort();
   const locks = await permitted(names.slice(0, LOCKS_MAX).map((name) => readLock(client, name)));
@@ -59,8 +59,8 @@ function lockNamesOf({ id, keys }: LeaseRow): string[] {
 }
 
 /** Reads one lock. Its oldest contender holds it, as do all readers ahead of the first writer. */
-export async function readLock(client: KvorumClient, name: string): Promise<LockLine> {
-  const { holders, waiters, more } = await queryLock(client, name, { ...WAIT, limit: LINE_MAX });
+export async function readLock(client: KvorumClient, name: string): Promise<LockQueue> {
+  const { holders, waiters, more } = await queryLock(client, name, { ...WAIT, limit: QUEUE_MAX });
   const contenders = [...holders, ...waiters].map(({ lease, label, mode, token }, i) => ({
     lease: formatId(lease),
     label: label.slice(0, LABEL_LENGTH_MAX),

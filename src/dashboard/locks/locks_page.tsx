@@ -6,9 +6,9 @@ import { readableRanges } from "../session/permitted_ranges.ts";
 import { usePolledQuery } from "../ui/hooks.ts";
 import { hrefOf } from "../ui/route.ts";
 import { Table } from "../ui/table.tsx";
-import { findLocks, type LockLine, readLock } from "./locks.ts";
+import { findLocks, type LockQueue, readLock } from "./locks.ts";
 
-/** Each lock with its holder and its line of waiters, as far as the user may read them. */
+/** Each lock with its holder and its queue of waiters, as far as the user may read them. */
 export function LocksPage({ client, principal, params: { name } }: PageProps): VNode {
   const read = async () =>
     name === undefined
@@ -30,7 +30,7 @@ export function LocksPage({ client, principal, params: { name } }: PageProps): V
           <button type="submit">Show</button>
         </form>
         {problem !== "" && <p class="news failed">Cannot refresh: {problem}</p>}
-        {data?.locks.map((lock) => <Line key={lock.name} {...lock} />)}
+        {data?.locks.map((lock) => <Queue key={lock.name} {...lock} />)}
         {data?.locks.length === 0 && <p class="hint">No held locks were found.</p>}
         {!!data?.locks.length && (
           <p class="hint">To release a lock, select its holder's lease and revoke it.</p>
@@ -49,7 +49,7 @@ function openByName(event: SubmitEvent): void {
   location.hash = hrefOf("locks", { name: name || undefined });
 }
 
-function Line({ name, contenders, more }: LockLine): VNode {
+function Queue({ name, contenders, more }: LockQueue): VNode {
   const holderCount = contenders.filter(({ isHolder }) => isHolder).length;
   return (
     <>

@@ -281,8 +281,7 @@ export class BrowserReplica implements AsyncDisposable {
     this.#election = null;
     this.#link?.close(ChannelCode.Unavailable, SIGNED_OUT);
     // A caller might leave the page at a rejection, so calls wait until the sign-out is durable.
-    this.client.status.denial = undefined;
-    this.client.status.refusal = undefined;
+    this.client.status.setRefusal(undefined);
     this.client.status.dispatchEvent(new Event(USER_LEAVING_EVENT));
     this.#signOutReported = this.#reportSignOut(wasClosing);
   }

@@ -33,9 +33,9 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "a semaphore admits one holder too many",
-    file: "client/recipes/locks/turns.ts",
-    search: "line.entries.length >= permits",
-    replace: "line.entries.length > permits",
+    file: "client/recipes/locks/queue_wait.ts",
+    search: "queue.entries.length >= permits",
+    replace: "queue.entries.length > permits",
     caughtBy: [
       "client/recipes/locks/lock_call_test.ts",
       "semaphore() grants its permits in arrival order",

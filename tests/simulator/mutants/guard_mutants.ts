@@ -94,7 +94,7 @@ export const GUARD_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "a lock is granted after its entry has expired during a long read",
-    file: "client/recipes/locks/turns.ts",
+    file: "client/recipes/locks/queue_wait.ts",
     search: "own?.createRevision !== token",
     replace: "false",
     caughtBy: [

@@ -5,7 +5,7 @@ import { EMBEDDED_MUTANTS } from "./embedded_mutants.ts";
 import { ENDURANCE_MUTANTS } from "./endurance_mutants.ts";
 import { GUARD_MUTANTS } from "./guard_mutants.ts";
 import { JOB_MUTANTS } from "./job_mutants.ts";
-import { LOCK_LINE_MUTANTS } from "./lock_line_mutants.ts";
+import { LOCK_QUEUE_MUTANTS } from "./lock_queue_mutants.ts";
 import { LOCK_MUTANTS } from "./lock_mutants.ts";
 import { LOG_HISTORY_MUTANTS } from "./log_history_mutants.ts";
 import { MACHINE_MUTANTS } from "./machine_mutants.ts";
@@ -42,7 +42,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...SERVERLESS_MUTANTS,
   ...ORDERED_APPEND_MUTANTS,
   ...LOCK_MUTANTS,
-  ...LOCK_LINE_MUTANTS,
+  ...LOCK_QUEUE_MUTANTS,
   ...LOG_HISTORY_MUTANTS,
   ...CLOUDFLARE_MUTANTS,
   ...GUARD_MUTANTS,

@@ -5,7 +5,7 @@ import type { KeyValue } from "../../kv/key_value.ts";
 import { compare, op } from "../../kv/txn.ts";
 import { noteRelease } from "../locks/entry_users.ts";
 import { abandonEntry, inQueue, isSharedId, sharedQueue } from "../locks/key_queue.ts";
-import type { QueueEntry } from "../locks/turns.ts";
+import type { QueueEntry } from "../locks/queue_wait.ts";
 import { type Session, SessionLostError } from "../sessions/session.ts";
 import { firstOf, nextChange, type RecipeOptions, withWaitLimits } from "../wait.ts";
 

@@ -6,8 +6,8 @@ import type { KeyValue } from "../../kv/key_value.ts";
 import { compare, op } from "../../kv/txn.ts";
 import { abortOnReturn } from "../../watch/abort_on_return.ts";
 import { leaveQueue, singleQueue, waitForFront } from "./key_queue.ts";
-import { queueRange, readLine } from "./queue_reads.ts";
-import type { QueueEntry } from "./turns.ts";
+import { queueRange, readQueue } from "./queue_reads.ts";
+import type { QueueEntry } from "./queue_wait.ts";
 import type { Session } from "../sessions/session.ts";
 import { nextChange, type RecipeOptions } from "../wait.ts";
 
@@ -171,6 +171,6 @@ async function leaderNow(
   options: WaitOptions,
 ): Promise<{ leader: KeyValue | null; revision: number }> {
   const range = queueRange(checkString(name));
-  const { entries, revision } = await readLine(client, range, { limit: 1 }, options);
+  const { entries, revision } = await readQueue(client, range, { limit: 1 }, options);
   return { leader: entries[0] ?? null, revision };
 }

@@ -1,7 +1,8 @@
 /**
  * The waiting queue behind locks, semaphores and elections. Each waiter has a key on its session's
  * lease, and creation revisions give the order. The layout is etcd's, so its clients share the
- * queue. This module creates and deletes entries, and `turns.ts` waits for an entry's turn.
+ * queue. This module creates and deletes entries, and `queue_wait.ts` waits until an entry is at
+ * the front.
  *
  * Ref: etcd client/v3/concurrency, client/v3/experimental/recipes/rwmutex.go.
  */
@@ -24,9 +25,9 @@ import {
 } from "../sessions/session.ts";
 import { outlastOverload, type RecipeOptions, uniqueName, withWaitLimits } from "../wait.ts";
 import { beginAcquire, endAcquire, noteFailedPut, noteRelease, usersOf } from "./entry_users.ts";
-import { OverdueLineError, waitOutside } from "./overdue_line.ts";
+import { OverdueQueueError, waitOutside } from "./overdue_queue.ts";
 import { type QueueRange, queueRange } from "./queue_reads.ts";
-import { type QueueEntry, untilFront } from "./turns.ts";
+import { type QueueEntry, untilFront } from "./queue_wait.ts";
 
 /** A queue, as one session sees it. */
 export interface KeyQueue extends QueueRange {
@@ -69,7 +70,7 @@ export function readerQueue(entrant: Entrant, name: string): KeyQueue {
 
 /**
  * Enters a queue and calls `run`. If `run` fails, is cancelled or returns null, the entry is
- * deleted, unless another call of the session uses it. After an `OverdueLineError`, this waits
+ * deleted, unless another call of the session uses it. After an `OverdueQueueError`, this waits
  * outside the queue and enters again.
  *
  * @param toQueue Called after the session has been validated.
@@ -113,7 +114,7 @@ export async function inQueue<T>(
       try {
         return await attempt(signal);
       } catch (error) {
-        if (!(error instanceof OverdueLineError)) throw error;
+        if (!(error instanceof OverdueQueueError)) throw error;
         await waitOutside(session.client, error.overdue, signal);
       }
     }

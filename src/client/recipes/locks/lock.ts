@@ -10,8 +10,8 @@ import {
 } from "./key_queue.ts";
 import { checkLabel, type LabelOptions } from "./labels.ts";
 import { withReaderRights } from "./legacy.ts";
-import { readLine, readPastOverdue } from "./queue_reads.ts";
-import { type QueueEntry, readAhead } from "./turns.ts";
+import { readPastOverdue, readQueue } from "./queue_reads.ts";
+import { type QueueEntry, readAhead } from "./queue_wait.ts";
 import { checkSession, type Session } from "../sessions/session.ts";
 import { type RecipeOptions, withWaitLimits } from "../wait.ts";
 
@@ -120,7 +120,7 @@ async function tryQueue(
     const entry = await attempt();
     if (entry !== null || !isOverdue) return entry;
     // It waits outside the queue, so that it leaves no entry if its process is killed meanwhile.
-    const read = () => readLine(client, toQueue(), { descending: true, limit: 1 }, { signal });
+    const read = () => readQueue(client, toQueue(), { descending: true, limit: 1 }, { signal });
     const { entries } = await readPastOverdue(client, { ...wait, signal }, read);
     return entries.length === 0 ? await attempt() : null;
   });

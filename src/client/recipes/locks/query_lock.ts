@@ -1,7 +1,7 @@
 import { atLeast, checkNames, checkString } from "../../calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../../client.ts";
 import type { LockMode } from "./lock_call.ts";
-import { isReaderEntry, queueRange, readLine } from "./queue_reads.ts";
+import { isReaderEntry, queueRange, readQueue } from "./queue_reads.ts";
 
 const LIMIT_DEFAULT = 100;
 
@@ -73,7 +73,7 @@ export async function queryLock(
   atLeast(1, limit, "limit");
   const range = queueRange(checkString(name));
   const selection = { limit: Math.min(Math.ceil(limit), Number.MAX_SAFE_INTEGER) };
-  const { entries, more } = await readLine(client, range, selection, wait);
+  const { entries, more } = await readQueue(client, range, selection, wait);
   const holders: LockEntry[] = [];
   const waiters: LockEntry[] = [];
   let isBehindExclusive = false;

@@ -49,7 +49,7 @@ interface Selection {
 }
 
 /** Consecutive entries of a queue at one revision. */
-export interface Line {
+export interface QueueRead {
   readonly entries: readonly KeyValue[];
   /** Whether the limit left entries out. */
   readonly more: boolean;
@@ -79,12 +79,12 @@ export function isReaderEntry(key: string, root: string): boolean {
 }
 
 /** Reads entries linearizably. */
-export async function readLine(
+export async function readQueue(
   client: KvorumClient,
   { prefix, root, skipsReaders = false }: QueueRange,
   selection: Selection,
   wait: WaitOptions,
-): Promise<Line> {
+): Promise<QueueRead> {
   const isEntry = (kv: KeyValue) =>
     isQueueEntry(kv, root) && !(skipsReaders && isReaderEntry(kv.name, root));
   const toRequest = () => ({
@@ -131,16 +131,16 @@ function expiryOf(state: QueueState | undefined, nowMs: number): Expiry | null {
 export async function readPastOverdue(
   { clock, status }: KvorumClient,
   { signal, deadlineMs = Infinity }: WaitOptions,
-  read: () => Promise<Line>,
-): Promise<Line> {
+  read: () => Promise<QueueRead>,
+): Promise<QueueRead> {
   const deadlineAtMs = clock.nowMs() + deadlineMs;
-  let line = await read();
-  const endMs = clock.nowMs() + line.overdueMs + OVERDUE_SPARE_MS;
-  if (endMs > deadlineAtMs) return line;
-  while (line.overdueMs > 0 && clock.nowMs() + line.overdueMs < endMs) {
-    const pauseMs = Math.min(OVERDUE_POLL_MS, line.overdueMs);
+  let queue = await read();
+  const endMs = clock.nowMs() + queue.overdueMs + OVERDUE_SPARE_MS;
+  if (endMs > deadlineAtMs) return queue;
+  while (queue.overdueMs > 0 && clock.nowMs() + queue.overdueMs < endMs) {
+    const pauseMs = Math.min(OVERDUE_POLL_MS, queue.overdueMs);
     await withSignals([signal, status.ended], (ended) => pause(clock, pauseMs, ended));
-    line = await read();
+    queue = await read();
   }
-  return line;
+  return queue;
 }

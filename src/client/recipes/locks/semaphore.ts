@@ -3,7 +3,7 @@ import type { KvorumClient } from "../../client.ts";
 import { type Held, type HoldOptions, runWhileHeld } from "../sessions/hold.ts";
 import { untilAnyLeaves } from "./departures.ts";
 import { checkLabel, type LabelOptions } from "./labels.ts";
-import { untilPermitted } from "./turns.ts";
+import { untilPermitted } from "./queue_wait.ts";
 
 /** Options of {@linkcode semaphore}. */
 export interface SemaphoreOptions extends HoldOptions, LabelOptions {

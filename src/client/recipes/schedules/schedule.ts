@@ -14,8 +14,9 @@ import {
   untilEnded,
 } from "../sessions/hold.ts";
 import { Lock } from "../locks/lock.ts";
-import { queueRange, readLine } from "../locks/queue_reads.ts";
-import { runScheduledJob } from "./running_schedules.ts";
+import { queueRange, readQueue } from "../locks/queue_reads.ts";
+import { runAsHolder } from "../locks/running_holders.ts";
+import { warnOnce } from "../../../platform/warnings.ts";
 import { type MissedRuns, Timetable } from "./timetable.ts";
 
 /**
@@ -114,7 +115,11 @@ export async function schedule(
       await runInSessions(client, { ...options, signal: round.signal }, async (session, signal) => {
         const { key, token } = await Lock.acquire(session, name, { signal });
         const handle = (due: Run) =>
-          callHandler(session, signal, () => runScheduledJob(client, name, () => run(due)));
+          callHandler(
+            session,
+            signal,
+            () => runAsHolder(client, name, warnOfOwnLock, () => run(due)),
+          );
         for (;;) {
           const waitMs = await timetable.runNext(session, { signal, key, token }, handle);
           if (waitMs > keepMs) return round.abort();
@@ -136,7 +141,7 @@ async function isAwaited(
   signal: AbortSignal,
 ): Promise<boolean> {
   const behind = { minCreateRevision: token + 1, limit: 1 };
-  return (await readLine(client, queueRange(name), behind, { signal })).entries.length > 0;
+  return (await readQueue(client, queueRange(name), behind, { signal })).entries.length > 0;
 }
 
 /** Like `pause`, but also counts the time for which the host is suspended. */
@@ -150,4 +155,11 @@ async function sleepThroughSuspension(
     await pause(clock, Math.min(CLOCK_CHECK_MS, Math.ceil(leftMs)), signal);
     leftMs = durationMs - msSince(start, clock);
   }
+}
+
+function warnOfOwnLock(): void {
+  warnOnce(
+    "lock() is waiting for a scheduled job of the same name. If that job called it, " +
+      "it waits for ever: give the lock another name",
+  );
 }

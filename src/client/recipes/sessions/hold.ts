@@ -15,8 +15,8 @@ import { behindFence } from "../../calls/fence.ts";
 import { asWholeWrite } from "../../calls/whole_write.ts";
 import { cleanUp } from "./clean_up.ts";
 import { entryLimits, putEntry, singleQueue } from "../locks/key_queue.ts";
-import { OverdueLineError, waitOutside } from "../locks/overdue_line.ts";
-import type { QueueEntry } from "../locks/turns.ts";
+import { OverdueQueueError, waitOutside } from "../locks/overdue_queue.ts";
+import type { QueueEntry } from "../locks/queue_wait.ts";
 import { endSession, Session, SessionLostError, withSessionLease } from "./session.ts";
 import { aborted, outlastOverload, type RecipeOptions, withWaitLimits } from "../wait.ts";
 import { CLEANUP_MS, SESSION_RETRY_MS, TTL_SECONDS } from "../../limits.ts";
@@ -146,7 +146,7 @@ async function enterAndAcquire(
       return [session, entry] as const;
     } catch (error) {
       await waitAtMost(client.clock, CLEANUP_MS, endSession(session));
-      if (error instanceof OverdueLineError) {
+      if (error instanceof OverdueQueueError) {
         await waitOutside(client, error.overdue, signal);
         continue;
       }

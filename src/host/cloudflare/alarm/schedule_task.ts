@@ -1,6 +1,6 @@
 import type { KvorumClient } from "../../../client/client.ts";
 import { runWhileHeld } from "../../../client/recipes/sessions/hold.ts";
-import { isAtFront, type QueueEntry } from "../../../client/recipes/locks/turns.ts";
+import { isAtFront, type QueueEntry } from "../../../client/recipes/locks/queue_wait.ts";
 import type { Run, ScheduleOptions } from "../../../client/recipes/schedules/schedule.ts";
 import type { Session } from "../../../client/recipes/sessions/session.ts";
 import { checkScheduleOptions, Timetable } from "../../../client/recipes/schedules/timetable.ts";

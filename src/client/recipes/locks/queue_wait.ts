@@ -1,5 +1,5 @@
 /**
- * Waits for a turn in a lock's queue, in which each holder and waiter has a key: its _entry_. A
+ * Waits for the front of a lock's queue, in which each holder and waiter has a key: its _entry_. A
  * lock is a semaphore with one permit.
  *
  * A waiter reads a limited number of the entries just ahead of its own. If the read covers every
@@ -11,6 +11,7 @@
  * their deletions and that of the waiter's own entry, in order and by whole revisions. The waiter
  * thus knows the queue at each revision, as a read at that revision would show it.
  */
+import { assert } from "../../../base/assert.ts";
 import { compareBytes, concatBytes, equalBytes } from "../../../base/bytes.ts";
 import type { KvorumClient } from "../../client.ts";
 import { toBytes } from "../../data.ts";
@@ -18,19 +19,19 @@ import { CompactedError } from "../../errors.ts";
 import { type Session, SessionLostError } from "../sessions/session.ts";
 import { busyIfTimedOut, firstOf, nextChange, outlastOverload } from "../wait.ts";
 import type { untilAnyLeaves } from "./departures.ts";
-import { OverdueLineError } from "./overdue_line.ts";
-import { type Line, type QueueRange, readLine } from "./queue_reads.ts";
+import { OverdueQueueError } from "./overdue_queue.ts";
+import { type QueueRange, type QueueRead, readQueue } from "./queue_reads.ts";
 
 /**
  * With up to this many waiters ahead, watching them all is cheaper than a second read and watch.
  */
-const SHORT_LINE_WAITERS = 8;
+const SHORT_QUEUE_WAITERS = 8;
 /**
- * In a long queue, a waiter reads again this many turns before its own, so that the read does not
+ * In a long queue, a waiter reads again this many places before its own, so that the read does not
  * delay the hand-over of the lock.
  */
-const EARLY_TURNS = 2;
-/** A waiter stops watching the range of a line once it has reported this many other keys. */
+const EARLY_PLACES = 2;
+/** A waiter stops watching the range of a queue once it has reported this many other keys. */
 const UNRELATED_EVENTS_MAX = 16;
 
 /** A session's entry in a queue. Only entries below its `prefix` can block it. */
@@ -58,7 +59,7 @@ interface Admission {
 /**
  * Waits until no entry that blocks this one is ahead.
  * @throws {SessionLostError} if the entry has been deleted
- * @throws {OverdueLineError} at the start, if the caller should wait outside the queue
+ * @throws {OverdueQueueError} at the start, if the caller should wait outside the queue
  * @throws {LockBusyError} if the caller's deadline passes behind another entry
  */
 export function untilFront(
@@ -78,19 +79,20 @@ export async function untilPermitted(
   signal: AbortSignal,
 ): Promise<void> {
   const { permits } = admission;
-  const limit = permits + SHORT_LINE_WAITERS;
+  const limit = permits + SHORT_QUEUE_WAITERS;
   const read = () => outlastOverload(client, signal, () => readAhead(client, entry, limit, signal));
   if (entry.otherCount < permits) return;
-  let line = await read();
-  leaveIfOverdue(entry, permits, limit, line);
+  let queue = await read();
+  leaveIfOverdue(entry, permits, limit, queue);
   // An entry takes a revision to leave, so any further keys that were counted are data.
-  let hasData = !line.more && entry.otherCount - line.entries.length > line.revision - entry.token;
+  let hasData = !queue.more &&
+    entry.otherCount - queue.entries.length > queue.revision - entry.token;
   try {
-    while (line.entries.length >= permits) {
-      const outcome = await followLine(client, admission, entry, line, hasData, signal);
+    while (queue.entries.length >= permits) {
+      const outcome = await followQueue(client, admission, entry, queue, hasData, signal);
       if (outcome === "permitted") return;
       hasData ||= outcome === "has data";
-      line = await read();
+      queue = await read();
     }
   } catch (error) {
     throw busyIfTimedOut(client, error);
@@ -98,9 +100,9 @@ export async function untilPermitted(
 }
 
 /** Ends a wait that is about to begin in a queue with an overdue entry. */
-function leaveIfOverdue(range: QueueRange, permits: number, limit: number, line: Line): void {
-  if (line.expiry === null || line.entries.length < permits) return;
-  throw new OverdueLineError({ range, permits, limit, line });
+function leaveIfOverdue(range: QueueRange, permits: number, limit: number, queue: QueueRead): void {
+  if (queue.expiry === null || queue.entries.length < permits) return;
+  throw new OverdueQueueError({ range, permits, limit, queue });
 }
 
 /**
@@ -115,17 +117,17 @@ async function untilNoWriter(
 ): Promise<void> {
   const read = () => outlastOverload(client, signal, () => readAhead(client, entry, 1, signal));
   if (entry.otherCount === 0) return;
-  let line = await read();
-  leaveIfOverdue(entry, 1, 2, line);
+  let queue = await read();
+  leaveIfOverdue(entry, 1, 2, queue);
   try {
-    while (line.entries.length > 0) {
-      const options = { without: "puts", startRevision: line.revision + 1 } as const;
-      const keys = [line.entries[0].key, entry.key];
+    while (queue.entries.length > 0) {
+      const options = { without: "puts", startRevision: queue.revision + 1 } as const;
+      const keys = [queue.entries[0].key, entry.key];
       await firstOf(
         signal,
         keys.map((key) => (signal) => nextChange(client, key, { ...options, signal })),
       );
-      line = await read();
+      queue = await read();
     }
   } catch (error) {
     throw busyIfTimedOut(client, error);
@@ -154,17 +156,22 @@ export async function readAhead(
   entry: QueueEntry,
   limit: number,
   signal: AbortSignal,
-): Promise<Line> {
+): Promise<QueueRead> {
   const { key, token, skipsReaders } = entry;
   const nearest = { maxCreateRevision: token, descending: true, limit: limit + 1 };
-  const line = await readLine(client, entry, nearest, { signal });
+  const queue = await readQueue(client, entry, nearest, { signal });
   // A reader's entry is not among those that were read, so it is fetched afterwards. If it still
   // exists then, it existed during the read.
-  const own = skipsReaders ? await client.get(key, { signal }) : line.entries[0];
+  const own = skipsReaders ? await client.get(key, { signal }) : queue.entries[0];
   // Safety: this session may have expired along with the sessions ahead, so check that its entry
   // still exists.
   if (own?.createRevision !== token) throw new SessionLostError();
-  return { ...line, entries: line.entries.filter((kv) => kv !== own) };
+  const entries = queue.entries.filter((kv) => kv !== own);
+  assert(
+    entries.every(({ createRevision }) => createRevision < token),
+    "Every entry ahead must be older than the waiter's",
+  );
+  return { ...queue, entries };
 }
 
 /**
@@ -173,16 +180,16 @@ export async function readAhead(
  * @param hasData Whether data may lie between the entries. A watch of their range would report its
  * deletions, so the waiter then watches only the nearest entries.
  */
-async function followLine(
+async function followQueue(
   client: KvorumClient,
   { permits, untilAnyLeaves }: Admission,
   { key }: QueueEntry,
-  { entries, more, revision }: Line,
+  { entries, more, revision }: QueueRead,
   hasData: boolean,
   signal: AbortSignal,
 ): Promise<"permitted" | "moved" | "has data"> {
   const isWhole = !more && !hasData;
-  const skipped = more ? EARLY_TURNS : 0;
+  const skipped = more ? EARLY_PLACES : 0;
   // The waiter cannot get a permit until fewer than `permits` of these entries remain.
   const awaited = isWhole ? entries : entries.slice(skipped, skipped + permits);
   const leaving = !isWhole && untilAnyLeaves?.(client, awaited, revision, signal);

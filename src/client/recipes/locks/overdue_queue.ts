@@ -10,26 +10,26 @@ import type { KvorumClient } from "../../client.ts";
 import { busyIfTimedOut, outlastOverload } from "../wait.ts";
 import {
   type Expiry,
-  type Line,
   OVERDUE_POLL_MS,
   type QueueRange,
-  readLine,
+  type QueueRead,
+  readQueue,
 } from "./queue_reads.ts";
 
 /** A queue that a caller has found overdue. */
-interface OverdueLine {
+interface OverdueQueue {
   readonly range: QueueRange;
   readonly permits: number;
   /** How many of the newest entries the caller reads. */
   readonly limit: number;
-  readonly line: Line;
+  readonly queue: QueueRead;
 }
 
 /** Tells the code that created an entry to delete it, and to call {@linkcode waitOutside}. */
-export class OverdueLineError extends Error {
-  readonly overdue: OverdueLine;
+export class OverdueQueueError extends Error {
+  readonly overdue: OverdueQueue;
 
-  constructor(overdue: OverdueLine) {
+  constructor(overdue: OverdueQueue) {
     super("an entry of the lock is past its deadline");
     this.overdue = overdue;
   }
@@ -41,18 +41,18 @@ export class OverdueLineError extends Error {
  */
 export async function waitOutside(
   client: KvorumClient,
-  { range, permits, limit, line }: OverdueLine,
+  { range, permits, limit, queue }: OverdueQueue,
   signal: AbortSignal,
 ): Promise<void> {
   const { clock, status } = client;
-  const read = () => readLine(client, range, { descending: true, limit }, { signal });
-  while (line.expiry !== null && line.entries.length >= permits) {
-    const { expiry } = line;
+  const read = () => readQueue(client, range, { descending: true, limit }, { signal });
+  while (queue.expiry !== null && queue.entries.length >= permits) {
+    const { expiry } = queue;
     try {
       const pauseMs = Math.min(OVERDUE_POLL_MS, expiry.atMs - clock.nowMs());
       await withSignals([signal, status.ended], (ended) => pause(clock, pauseMs, ended));
       signal.throwIfAborted();
-      line = await outlastOverload(client, signal, read);
+      queue = await outlastOverload(client, signal, read);
     } catch (error) {
       throw busyIfTimedOut(client, error, describe(expiry, clock.nowMs()));
     }
