@@ -80,7 +80,7 @@ Deno.test("A cluster reports its health problems", { ignore: lacks("chromium") }
     const id = session.lease.toString(16);
     await page.getByRole("link", { name: "Locks" }).click();
     await page.getByRole("table", { name: "jobs/<b>" })
-      .getByRole("row", { name: `Holder ${id} ${lock.token}` }).waitFor();
+      .getByRole("row", { name: `Holder exclusive ${id} ${lock.token}` }).waitFor();
     await page.getByLabel("Lock name").fill("other");
     await page.keyboard.press("Enter");
     await page.getByText("This lock is free.").waitFor();
