@@ -26,6 +26,7 @@ import {
 import { FrameAssembler, isPong } from "../../proto/multiplex/parts.ts";
 import type { AuthenticateRequest, AuthenticateResponse } from "../../proto/auth.ts";
 import { Login } from "../../proto/login.ts";
+import { WATCH } from "../../proto/watch.ts";
 import type { CallContext } from "../call_context.ts";
 import type { CallerResolver } from "../served_api.ts";
 import { reported, rpcError } from "../errors.ts";
@@ -441,12 +442,14 @@ export class Connection {
       return this.#refuse(id, thrown, rpc.name);
     }
     this.#streams.set(id, stream);
+    // A read replica's feed and its first copy must not wait behind the watches that it forwards.
+    const pace = rpc.number === WATCH.Watch.number ? "in turn" : "urgent";
     // Not awaited: it never rejects, and ends with the connection at the latest.
     stream.run({
       // A snapshot fills the link on purpose. The window would cost it a round trip per message.
       message: rpc.number === SNAPSHOT
         ? (response) => this.#output.send(id, writeMessageHead, rpc.response, response)
-        : (response) => this.#output.sendPaced(id, rpc.response, response),
+        : (response) => this.#output.sendPaced(id, rpc.response, response, pace),
       ended: (failure) => {
         if (!this.#streams.delete(id)) return;
         if (failure === null) this.#output.write((writer) => writeEnd(id, writer));

@@ -38,6 +38,9 @@ const PACED_WHOLE_BYTES_MAX = WINDOW_BYTES / 2;
 /** The polling interval under backpressure, because channels have no drain event. */
 const BUFFER_CHECK_MS = 5;
 
+/** How a message treats the connection's window: it ignores it, goes first, or takes its turn. */
+type Pace = "unpaced" | "urgent" | "in turn";
+
 /** Writes the item header that precedes a message. */
 type WriteHead = (id: number, writer: ByteWriter) => void;
 
@@ -53,8 +56,8 @@ export class FrameOutput {
   #isClosed = false;
   /** The IDs of the calls and streams that are sending a large message. */
   readonly #large = new Set<number>();
-  /** Resolves when the most recently queued part is written. */
-  #lastPart: Promise<void> = Promise.resolve();
+  /** For each pace, resolves when the most recently queued piece is written. */
+  readonly #lastPieces: Partial<Record<Pace, Promise<void>>> = {};
   /** Null unless the client echoes exactly, which those before 0.10.0 do not promise. */
   #window: StreamWindow | null = null;
 
@@ -111,19 +114,24 @@ export class FrameOutput {
     message: object,
   ): number | Promise<number> {
     return this.#sendAtOnce(id, writeHead, schema, message, WHOLE_MESSAGE_BYTES_MAX) ??
-      this.#sendLarge(id, writeHead, schema, message, null);
+      this.#sendLarge(id, writeHead, schema, message, "unpaced");
   }
 
   /** Like `send`, for a stream's message, which waits for the connection's window. */
-  sendPaced(id: number, schema: MessageSchema<object>, message: object): number | Promise<number> {
+  sendPaced(
+    id: number,
+    schema: MessageSchema<object>,
+    message: object,
+    pace: Exclude<Pace, "unpaced">,
+  ): number | Promise<number> {
     const window = this.#window;
     if (window === null) return this.send(id, writeMessageHead, schema, message);
     if (!window.isOpen && !this.#isClosed) {
-      const isTiny = isWithin(TINY_BYTES_MAX, schema, message);
-      return whenOpen(window, id, isTiny, () => this.sendPaced(id, schema, message));
+      const isUrgent = pace === "urgent" || isWithin(TINY_BYTES_MAX, schema, message);
+      return whenOpen(window, id, isUrgent, () => this.sendPaced(id, schema, message, pace));
     }
     const sent = this.#sendAtOnce(id, writeMessageHead, schema, message, PACED_WHOLE_BYTES_MAX);
-    if (sent === null) return this.#sendLarge(id, writeMessageHead, schema, message, window);
+    if (sent === null) return this.#sendLarge(id, writeMessageHead, schema, message, pace);
     this.#count(window, sent);
     return sent;
   }
@@ -191,8 +199,9 @@ export class FrameOutput {
     writeHead: WriteHead,
     schema: MessageSchema<object>,
     message: object,
-    window: StreamWindow | null,
+    pace: Pace,
   ): Promise<number> {
+    const window = pace === "unpaced" ? null : this.#window;
     const pieces = new MessagePieces(schema, message);
     const signal = {
       throwIfAborted: () => {
@@ -228,12 +237,15 @@ export class FrameOutput {
           const isLast = pieces.isOver && start >= piece.length;
           signal.throwIfAborted();
           if (window.isOpen) writePart(part, isLast);
-          else await whenOpen(window, id, false, () => writePart(part, isLast));
+          else await whenOpen(window, id, pace === "urgent", () => writePart(part, isLast));
         } while (start < piece.length);
       };
-      // One piece at a time per connection: otherwise all waiting messages would refill the buffer
+      // One piece at a time for each pace: otherwise all waiting messages would refill the buffer
       // at once.
-      while (!pieces.isOver) await (this.#lastPart = this.#lastPart.then(writePiece, writePiece));
+      const last = this.#lastPieces;
+      while (!pieces.isOver) {
+        await (last[pace] = (last[pace] ?? Promise.resolve()).then(writePiece, writePiece));
+      }
       return byteLength;
     } finally {
       this.#large.delete(id);
@@ -305,11 +317,11 @@ export class FrameOutput {
 function whenOpen<T>(
   window: StreamWindow,
   id: number,
-  isTiny: boolean,
+  isUrgent: boolean,
   send: () => T | Promise<T>,
 ): Promise<T> {
   return new Promise((resolve, reject) => {
-    window.hold(id, isTiny, {
+    window.hold(id, isUrgent, {
       send() {
         try {
           resolve(send());

@@ -29,8 +29,8 @@ export class StreamWindow {
   #receivedBytes = 0;
   /** For each echo that is on its way, the bytes that it confirms. */
   readonly #echoes: number[] = [];
-  /** The waiting messages by stream ID, oldest first. Tiny ones, such as progress, go first. */
-  readonly #tiny = new Map<number, WaitingMessage>();
+  /** The waiting messages by stream ID, oldest first. Urgent ones, such as progress, go first. */
+  readonly #urgent = new Map<number, WaitingMessage>();
   readonly #others = new Map<number, WaitingMessage>();
 
   /** Whether a message may be sent now. If so, none is waiting. */
@@ -57,7 +57,7 @@ export class StreamWindow {
   /** Handles an echo, and sends the messages that then fit. */
   noteEcho(): void {
     this.#receivedBytes = Math.max(this.#receivedBytes, this.#echoes.shift() ?? 0);
-    for (const line of [this.#tiny, this.#others]) {
+    for (const line of [this.#urgent, this.#others]) {
       for (const [id, message] of line) {
         if (!this.isOpen) return;
         line.delete(id);
@@ -67,13 +67,13 @@ export class StreamWindow {
   }
 
   /** Holds a stream's next message until the window opens. */
-  hold(id: number, isTiny: boolean, message: WaitingMessage): void {
-    (isTiny ? this.#tiny : this.#others).set(id, message);
+  hold(id: number, isUrgent: boolean, message: WaitingMessage): void {
+    (isUrgent ? this.#urgent : this.#others).set(id, message);
   }
 
   /** Drops a stream's waiting message, if it has one. */
   cancel(id: number): void {
-    for (const line of [this.#tiny, this.#others]) {
+    for (const line of [this.#urgent, this.#others]) {
       line.get(id)?.drop();
       line.delete(id);
     }
@@ -81,6 +81,6 @@ export class StreamWindow {
 
   /** Drops all waiting messages. */
   close(): void {
-    for (const id of [...this.#tiny.keys(), ...this.#others.keys()]) this.cancel(id);
+    for (const id of [...this.#urgent.keys(), ...this.#others.keys()]) this.cancel(id);
   }
 }

@@ -30,6 +30,10 @@ export class SplitWatch extends BaseStream implements Watches {
 
   /** The watches that the client knows to be running, by ID. A side without any reports nothing. */
   readonly #running = new Map<Watches, Set<number>>();
+  /** The number of each side's create requests that have no response yet. */
+  readonly #creating = new Map<Watches, number>();
+  /** The highest revision in the header of any response so far. */
+  #newestRevision = 0;
   /** The side whose last response was a fragment with more to follow. */
   #fragmented: Watches | null = null;
   /** The side that sent the last response. The other goes first, so that neither is starved. */
@@ -63,13 +67,18 @@ export class SplitWatch extends BaseStream implements Watches {
       if (request.progressRequest !== undefined) this.#progress = null;
       for (const side of this.#open) side.send(request);
     } else if (this.#sides.isLocal(createRequest)) {
-      (this.#local ??= this.#sides.openLocal()).send(request);
+      this.#create(this.#local ??= this.#sides.openLocal(), request);
     } else {
       const watchId = createRequest.watchId || this.#nextRemoteId++;
       this.#remote ??= this.#sides.openRemote();
-      this.#remote.send({ createRequest: { ...createRequest, watchId } });
+      this.#create(this.#remote, { createRequest: { ...createRequest, watchId } });
     }
     this.wakeUp();
+  }
+
+  #create(side: Watches, request: WatchRequest): void {
+    this.#creating.set(side, (this.#creating.get(side) ?? 0) + 1);
+    side.send(request);
   }
 
   /**
@@ -82,6 +91,18 @@ export class SplitWatch extends BaseStream implements Watches {
   }
 
   take(): WatchResponse | null {
+    for (let response; (response = this.#takeAny()) !== null;) {
+      const revision = revisionOf(response);
+      // Safety: etcd's Go client resumes after a reported revision, so one that lies behind the
+      // other side's events would repeat them. The client must then request progress again.
+      if (isReport(response) && revision < this.#newestRevision) continue;
+      this.#newestRevision = Math.max(this.#newestRevision, revision);
+      return response;
+    }
+    return null;
+  }
+
+  #takeAny(): WatchResponse | null {
     const progress = this.#progress;
     if (progress !== null && this.#fragmented === null && !this.#hasOtherWatches(progress.side)) {
       this.#progress = null;
@@ -89,8 +110,9 @@ export class SplitWatch extends BaseStream implements Watches {
     }
     for (const side of this.#next) {
       for (let response; (response = side.take()) !== null;) {
-        const isReport = response.watchId === -1 && !response.created && !response.canceled;
-        const whole = isReport ? this.#mergeProgress(side, response) : this.#note(side, response);
+        const whole = isReport(response)
+          ? this.#mergeProgress(side, response)
+          : this.#note(side, response);
         if (whole !== null) return whole;
       }
     }
@@ -102,6 +124,7 @@ export class SplitWatch extends BaseStream implements Watches {
     const { watchId, created, canceled, fragment } = response;
     this.#last = side;
     this.#fragmented = fragment ? side : null;
+    if (created) this.#creating.set(side, this.#creating.get(side)! - 1);
     if (canceled) this.#running.get(side)?.delete(watchId);
     else if (created) {
       this.#running.set(side, (this.#running.get(side) ?? new Set()).add(watchId));
@@ -112,7 +135,9 @@ export class SplitWatch extends BaseStream implements Watches {
   }
 
   #hasOtherWatches(side: Watches): boolean {
-    return [...this.#running].some(([other, ids]) => other !== side && ids.size > 0);
+    const countOf = (other: Watches) =>
+      this.#creating.get(other)! + (this.#running.get(other)?.size ?? 0);
+    return this.#open.some((other) => other !== side && countOf(other) > 0);
   }
 
   /** Merges progress responses: the stream's progress is the lower revision of the two sides. */
@@ -140,6 +165,11 @@ export class SplitWatch extends BaseStream implements Watches {
   release(failure: RpcError | null): void {
     for (const side of this.#open) side.end(failure);
   }
+}
+
+/** Whether it is the response to a progress request. */
+function isReport({ watchId, created, canceled }: WatchResponse): boolean {
+  return watchId === -1 && !created && !canceled;
 }
 
 function revisionOf({ header }: WatchResponse): number {

@@ -1,13 +1,15 @@
 import { assert, assertEquals } from "@std/assert";
 import { MultiplexServer } from "../../../src/api/websocket/multiplex_server.ts";
 import { WINDOW_BYTES } from "../../../src/api/websocket/stream_window.ts";
+import { encodeUtf8 } from "../../../src/base/utf8.ts";
 import { connect } from "../../../src/client/mod.ts";
 import type { Channel } from "../../../src/net/channel/channel.ts";
 import { create } from "../../../src/proto/codec.ts";
+import { FEED, FeedOpenRequest, FeedRequest } from "../../../src/proto/feed.ts";
 import { WATCH, WatchCreateRequest } from "../../../src/proto/watch.ts";
 import { take } from "../../client/transport_suite.ts";
 import { LocalMember } from "../../support/local_member.ts";
-import { until } from "../../support/until.ts";
+import { turn, until } from "../../support/until.ts";
 
 /** A link that can hold the server's messages, and deliver them one at a time. */
 class HeldLink {
@@ -44,13 +46,14 @@ class HeldLink {
 
 function setUp() {
   const stack = new AsyncDisposableStack();
-  const server = stack.use(new MultiplexServer({ backend: stack.use(new LocalMember()) }));
+  const member = stack.use(new LocalMember());
+  const server = stack.use(new MultiplexServer({ backend: member }));
   const link = new HeldLink();
   const writer = stack.use(connect(() => server.connect()));
   const reader = stack.use(
     connect(() => link.wrap(server.connect()), { silenceTimeoutMs: 600_000 }),
   );
-  return { link, writer, reader, [Symbol.asyncDispose]: () => stack.disposeAsync() };
+  return { member, link, writer, reader, [Symbol.asyncDispose]: () => stack.disposeAsync() };
 }
 
 for (const [valueBytes, putCount] of [[30_000, 5], [1_000_000, 1]]) {
@@ -93,16 +96,45 @@ Deno.test("A new watch's response passes the events that wait for the window", a
   link.isHeld = true;
   await writer.put("k", new Uint8Array(30_000));
   const createRequest = create(WatchCreateRequest, { key: Uint8Array.of(1) });
-  let isCreated = false;
-  reader.transport.open(WATCH.Watch, { createRequest }).next().then(() => isCreated = true);
+  const created = reader.transport.open(WATCH.Watch, { createRequest }).next();
+  const deliveredBytes = await bytesUntil(created, fixture);
+  assert(deliveredBytes < 2 * WINDOW_BYTES, `${deliveredBytes} bytes came first`);
+});
+
+Deno.test("A feed passes the events that wait for the window", async () => {
+  await using fixture = setUp();
+  const { link, writer, reader } = fixture;
+  const openRequest = create(FeedOpenRequest, {
+    spans: [{ key: encodeUtf8("fed"), rangeEnd: new Uint8Array() }],
+  });
+  const feed = reader.transport.open(FEED.Follow, create(FeedRequest, { openRequest }));
+  await feed.next();
+  const busy = Array.from({ length: 60 }, () => reader.watch("k"));
+  for (const watch of busy) await watch.opened();
+  link.isHeld = true;
+  await writer.put("k", new Uint8Array(30_000));
+  await writer.put("fed", new Uint8Array(300_000));
+  const fed = (async () => {
+    while ((await feed.next()).events.length === 0);
+  })();
+  const deliveredBytes = await bytesUntil(fed, fixture);
+  assert(deliveredBytes < 300_000 + 3 * WINDOW_BYTES, `${deliveredBytes} bytes came first`);
+});
+
+/** Delivers the held messages one at a time until a response arrives, and counts their bytes. */
+async function bytesUntil(response: Promise<unknown>, { link, member }): Promise<number> {
+  let hasArrived = false;
+  response.then(() => hasArrived = true);
   let deliveredBytes = 0;
-  while (!isCreated) {
-    await until(() => isCreated || link.held.length > 0);
+  while (!hasArrived) {
+    await until(() => hasArrived || link.held.length > 0);
     const message = link.held.shift() ?? new Uint8Array(1);
     deliveredBytes += message.length;
     link.deliver(message);
-    await writer.get("other");
+    // The server encodes a large message in time slices, which a fast link would outrun.
+    await turn();
+    await until(() => member.slices.workCount === 0);
   }
-  assert(deliveredBytes < 2 * WINDOW_BYTES, `${deliveredBytes} bytes came first`);
   link.release();
-});
+  return deliveredBytes;
+}

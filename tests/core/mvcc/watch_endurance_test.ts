@@ -221,3 +221,29 @@ Deno.test("WatchStream follows a fragment with its watch's cancellation, before 
     [1, false],
   ]);
 });
+
+Deno.test("WatchStream does not reread the gap between sparse watchers in each pass", () => {
+  const { h, hub, stream, commit } = setUp();
+  const others = Array.from({ length: 79 }, () => ["other", ""]);
+  for (let i = 0; i < 3_000; i++) commit([["a/1", ""], ...others]);
+  stream.create(prefix("a", { startRevision: 2 }));
+  stream.create(prefix("a", { startRevision: 1_400 }));
+  let [eventCount, sliceCount] = [0, 0];
+  for (; stream.ready; sliceCount++) {
+    for (let taken; (taken = stream.take()) !== null;) eventCount += taken.events.length;
+    hub.backlog.step({ units: 1_000 });
+  }
+  assertEquals(eventCount, 3_000 + h.store.revision - 1_399);
+  const ownSlices = 80 * eventCount / 1_000;
+  assert(sliceCount < 1.1 * ownSlices, `${sliceCount} slices, where two scans take ${ownSlices}`);
+});
+
+Deno.test("WatchStream wakes its consumer when it catches up without an event", () => {
+  const { h, hub } = setUp();
+  let wakeCount = 0;
+  const stream = hub.openStream(() => wakeCount++);
+  stream.create(prefix("a", { startRevision: h.put("other") }));
+  while (stream.take(undefined, { units: 0 }) !== null);
+  hub.backlog.step({ units: 4_096 });
+  assertEquals([wakeCount, stream.ready], [2, false]);
+});

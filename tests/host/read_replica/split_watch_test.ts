@@ -77,3 +77,36 @@ Deno.test("SplitWatch sends no other watch's response between two fragments", as
     [LOCAL, false],
   ]);
 });
+
+Deno.test("SplitWatch reports no progress behind an event that it has sent", async () => {
+  await using fixture = await begin();
+  const { client, stream } = fixture;
+  // A watch of a future revision keeps the cluster from responding.
+  stream.send(creation(3, "far", { startRevision: 1_000 }));
+  await stream.next();
+  stream.send({ progressRequest: {} });
+  await client.put("local/1", "");
+  await stream.next();
+  for (const watchId of [FORWARDED, 3]) stream.send({ cancelRequest: { watchId } });
+  const responses = [await stream.next(), await stream.next()];
+  await client.put("local/2", "");
+  responses.push(await stream.next());
+  assertEquals(responses.map(({ watchId }) => watchId), [FORWARDED, 3, LOCAL]);
+});
+
+Deno.test("SplitWatch reports progress after the history of a watch that was just requested", async () => {
+  await using fixture = await begin();
+  const { client, stream } = fixture;
+  stream.send({ cancelRequest: { watchId: FORWARDED } });
+  await stream.next();
+  await client.put("far/1", "");
+  await client.put("local/1", "");
+  await stream.next();
+  stream.send(creation(3, "far", { startRevision: 2 }));
+  stream.send({ progressRequest: {} });
+  const responses = [await stream.next(), await stream.next(), await stream.next()];
+  assertEquals(responses.map(({ watchId, events }) => [watchId, events.length]), [[3, 0], [3, 1], [
+    -1,
+    0,
+  ]]);
+});

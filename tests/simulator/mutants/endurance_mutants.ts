@@ -136,7 +136,7 @@ export const ENDURANCE_MUTANTS: readonly Mutant[] = [
   {
     name: "tiny messages wait behind all events",
     file: "api/websocket/stream_window.ts",
-    search: "(isTiny ? this.#tiny : this.#others).set",
+    search: "(isUrgent ? this.#urgent : this.#others).set",
     replace: "this.#others.set",
     caughtBy: ["api/websocket/stream_window_test.ts", "A new watch's response passes the events"],
   },
@@ -160,8 +160,8 @@ export const ENDURANCE_MUTANTS: readonly Mutant[] = [
   {
     name: "a read replica awaits the progress of a side without watches",
     file: "host/read_replica/split_watch.ts",
-    search: "other !== side && ids.size > 0",
-    replace: "other !== side && ids.size >= 0",
+    search: "other !== side && countOf(other) > 0",
+    replace: "other !== side && countOf(other) >= 0",
     caughtBy: [
       "host/read_replica/split_watch_test.ts",
       "reports progress after the last watch of one side is cancelled",
@@ -176,5 +176,40 @@ export const ENDURANCE_MUTANTS: readonly Mutant[] = [
       "host/read_replica/split_watch_test.ts",
       "sends no other watch's response between two fragments",
     ],
+  },
+  {
+    name: "a read replica reports progress behind its events",
+    file: "host/read_replica/split_watch.ts",
+    search: "if (isReport(response) && revision < this.#newestRevision) continue;",
+    replace: "",
+    caughtBy: ["host/read_replica/split_watch_test.ts", "reports no progress behind an event"],
+  },
+  {
+    name: "a read replica's progress overtakes a new watch",
+    file: "host/read_replica/split_watch.ts",
+    search: "this.#creating.get(other)! + ",
+    replace: "",
+    caughtBy: ["host/read_replica/split_watch_test.ts", "after the history of a watch"],
+  },
+  {
+    name: "a scan rereads the gap between its watchers",
+    file: "core/mvcc/watch/history_scan.ts",
+    search: "    this.#skipToOldest();\n",
+    replace: "",
+    caughtBy: ["core/mvcc/watch_endurance_test.ts", "does not reread the gap"],
+  },
+  {
+    name: "a stream that catches up in a slice wakes no consumer",
+    file: "core/mvcc/watch/watch_stream.ts",
+    search: "if (wasBehind && this.#unsynced.size === 0) this.#wake();",
+    replace: "",
+    caughtBy: ["core/mvcc/watch_endurance_test.ts", "wakes its consumer when it catches up"],
+  },
+  {
+    name: "a feed waits behind forwarded watches",
+    file: "api/websocket/connection.ts",
+    search: '? "in turn" : "urgent"',
+    replace: '? "in turn" : "in turn"',
+    caughtBy: ["api/websocket/stream_window_test.ts", "A feed passes the events"],
   },
 ];

@@ -66,6 +66,7 @@ export class HistoryScan {
       budget.units -= WATCHER_UNITS;
       this.#admit(watcher);
     }
+    this.#skipToOldest();
     const canRead = !this.#hasFailed && this.#main >= this.#store.compactRevision;
     if (canRead && !this.#tryToRead(budget)) return;
     for (const watcher of this.#found.keys()) {
@@ -90,6 +91,18 @@ export class HistoryScan {
     if (watcher.nextRevision < firstWhole) return void this.#nextPass.add(watcher);
     this.#found.set(watcher, []);
     this.#index.add(watcher);
+  }
+
+  /** Skips the revisions that concern only watchers that have left the pass. */
+  #skipToOldest(): void {
+    let oldest = Infinity;
+    for (const { nextRevision } of this.#found.keys()) {
+      if (nextRevision <= this.#main) return;
+      oldest = Math.min(oldest, nextRevision);
+    }
+    if (oldest === Infinity) return;
+    this.#main = oldest;
+    this.#sub = 0;
   }
 
   /** Returns whether the pass is over. */

@@ -322,6 +322,7 @@ export class WatchStream implements WatcherOwner, WaitingStream {
   /** Does the work for which the stream has waited in the hub's backlog. */
   step(budget: StepBudget): void {
     const queuedBefore = this.#queue.length;
+    const wasBehind = this.#unsynced.size > 0;
     if (this.#holdsCompacted) budget.units -= DETACH_UNITS * this.#queue.detachEvents();
     this.#holdsCompacted = false;
     try {
@@ -332,6 +333,8 @@ export class WatchStream implements WatcherOwner, WaitingStream {
       this.#wake();
     }
     this.reportProgress();
+    // The consumer may be waiting for the stream to catch up, even without a response.
+    if (wasBehind && this.#unsynced.size === 0) this.#wake();
     budget.units -= RESPONSE_UNITS * (1 + this.#queue.length - queuedBefore);
   }
 
