@@ -1,9 +1,9 @@
 /** Normalizes observations so that equal behavior gives equal text on either server. */
 import { SENTINEL_KEY } from "./keys.ts";
 import { NO_RESPONSE } from "./pipelined_connection.ts";
-import type { CallResponse, Sequence, Step } from "./sequence.ts";
+import type { CallResponse, Sequence, Step, Watch } from "./sequence.ts";
 import type { Observation, ObservedStream } from "./subject.ts";
-import type { WatchEvent } from "./watch_session.ts";
+import type { WatchEvent, WatchLine } from "./watch_session.ts";
 
 /** Fields that identify the server. */
 const IDENTITY = new Set(["cluster_id", "member_id", "raft_term"]);
@@ -31,7 +31,7 @@ export function transcript(sequence: Sequence, observation: Observation): Transc
   for (const [i, step] of sequence.entries()) {
     const texts = step.kind === "call"
       ? [responseText(observation.responses[responseCount++], observation.base)]
-      : streamTexts(observation.streams[streamCount++], observation);
+      : streamTexts(step, observation.streams[streamCount++], observation);
     for (const text of texts) entries.push({ about: `line ${i + 1}`, step, text });
   }
   return entries;
@@ -72,18 +72,23 @@ function isFresh(remainingSeconds: number, grantedSeconds: number): boolean {
 }
 
 /** A stream's control messages, compaction notices and events, up to the end of the sequence. */
-function streamTexts({ lines, isLate }: ObservedStream, { base, end }: Observation): string[] {
+function streamTexts(
+  step: Watch,
+  { lines, isLate }: ObservedStream,
+  { base, end }: Observation,
+): string[] {
+  const asksForProgress = JSON.stringify(step.messages).includes('"progress_notify":true');
   const control: string[] = isLate ? ["a stream that does not deliver in time"] : [];
   const compacted: string[] = [];
   const watchers = new Map<number, Watcher>();
   let opened = 0;
   for (const line of lines) {
     const { result } = line;
-    if (result?.events !== undefined) {
-      const id = Number(result.watch_id ?? 0);
+    if (result?.events !== undefined || asksForProgress && isNotification(line)) {
+      const id = Number(result!.watch_id ?? 0);
       const watcher = watchers.get(id) ?? new Watcher({ base, opened, end });
       watchers.set(id, watcher);
-      watcher.take(Number(result.header?.revision), result.events);
+      watcher.take(Number(result!.header?.revision), result!.events ?? []);
     } else if (result?.compact_revision !== undefined && result.created !== true) {
       compacted.push(textOf(line, base));
     } else {
@@ -95,6 +100,12 @@ function streamTexts({ lines, isLate }: ObservedStream, { base, end }: Observati
     .sort(([a], [b]) => a - b)
     .map(([id, { texts }]) => `watcher ${id}: ${texts.join(" ")}`);
   return [control, compacted.sort(), events].map((texts) => texts.join("\n"));
+}
+
+/** Whether a line reports one watcher's progress. A server chooses when it sends those. */
+function isNotification({ result }: WatchLine): boolean {
+  return result !== undefined && result.watch_id !== "-1" &&
+    Object.keys(result).every((name) => name === "header" || name === "watch_id");
 }
 
 /** The sequence's base revision, and the revisions at which a stream opened and ended. */
@@ -120,6 +131,8 @@ class Watcher {
 
   take(header: number, events: readonly WatchEvent[]): void {
     const { base, opened, end } = this.#revisions;
+    // No event may follow a notification that covers it.
+    if (events.length === 0) this.#lastRevision = Math.max(this.#lastRevision, header);
     for (const [i, event] of events.entries()) {
       const revision = Number(event.kv.mod_revision);
       if (revision > end || event.kv.key === SENTINEL_KEY) continue;
