@@ -77,7 +77,7 @@ function streamTexts(
   { lines, isLate }: ObservedStream,
   { base, end }: Observation,
 ): string[] {
-  const asksForProgress = JSON.stringify(step.messages).includes('"progress_notify":true');
+  const asksForProgress = step.messages.some((text) => text.includes('"progress_notify":true'));
   const control: string[] = isLate ? ["a stream that does not deliver in time"] : [];
   const compacted: string[] = [];
   const watchers = new Map<number, Watcher>();
