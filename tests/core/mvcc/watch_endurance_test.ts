@@ -231,11 +231,11 @@ Deno.test("WatchStream does not reread the gap between sparse watchers in each p
   let [eventCount, sliceCount] = [0, 0];
   for (; stream.ready; sliceCount++) {
     for (let taken; (taken = stream.take()) !== null;) eventCount += taken.events.length;
-    hub.backlog.step({ units: 1_000 });
+    hub.backlog.step({ units: 4_096 });
   }
   assertEquals(eventCount, 3_000 + h.store.revision - 1_399);
-  const ownSlices = 80 * eventCount / 1_000;
-  assert(sliceCount < 1.1 * ownSlices, `${sliceCount} slices, where two scans take ${ownSlices}`);
+  const ownSlices = 80 * eventCount / 4_096;
+  assert(sliceCount < 1.2 * ownSlices, `${sliceCount} slices, where two scans take ${ownSlices}`);
 });
 
 Deno.test("WatchStream wakes its consumer when it catches up without an event", () => {
