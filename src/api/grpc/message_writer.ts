@@ -1,12 +1,12 @@
-import { ByteWriter, FullWriterError } from "../../base/byte_writer.ts";
+import { ByteWriter } from "../../base/byte_writer.ts";
 import { SMALL_RESPONSE_BYTES_MAX, WHOLE_MESSAGE_BYTES_MAX } from "../../base/limits.ts";
 import type { SliceScheduler } from "../../base/slice_scheduler.ts";
 import type { GrpcCall, GrpcStreamCall, LargeMessage } from "../../net/http2/grpc/handler.ts";
-import { encode } from "../../proto/codec.ts";
 import { MessagePieces } from "../../proto/message_pieces.ts";
 import type { MessageSchema } from "../../proto/schema.ts";
 import { rpcError } from "../errors.ts";
 import type { MethodMeter } from "../metrics/grpc_metrics.ts";
+import { tryEncode } from "../try_encode.ts";
 
 /** The largest length that every gRPC implementation can read. */
 const GRPC_MESSAGE_BYTES_MAX = 2 ** 31 - 1;
@@ -85,16 +85,5 @@ export class MessageWriter {
       byteLength,
       next: async () => pieces.isOver ? null : await slices.run(() => pieces.next(), signal),
     };
-  }
-}
-
-/** Encodes a message, or returns false if it exceeds the writer's limit. */
-function tryEncode(schema: MessageSchema<object>, message: object, writer: ByteWriter): boolean {
-  try {
-    encode(schema, message, writer);
-    return true;
-  } catch (error) {
-    if (error instanceof FullWriterError) return false;
-    throw error;
   }
 }

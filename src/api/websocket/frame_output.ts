@@ -20,6 +20,7 @@ import {
 import { MORE } from "../../proto/multiplex/numbers.ts";
 import type { MessageSchema } from "../../proto/schema.ts";
 import { rpcError } from "../errors.ts";
+import { tryEncode } from "../try_encode.ts";
 import { ECHO_BYTES, StreamWindow, WINDOW_BYTES } from "./stream_window.ts";
 
 /**
@@ -338,11 +339,5 @@ function whenOpen<T>(
 function isWithin(bytesMax: number, schema: MessageSchema<object>, message: object): boolean {
   const writer = new ByteWriter(bytesMax);
   writer.bytesMax = bytesMax;
-  try {
-    encode(schema, message, writer);
-    return true;
-  } catch (error) {
-    if (error instanceof FullWriterError) return false;
-    throw error;
-  }
+  return tryEncode(schema, message, writer);
 }
