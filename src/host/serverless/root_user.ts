@@ -1,4 +1,4 @@
-import { INTERNAL_CONTEXT } from "../../api/call_context.ts";
+import { ANONYMOUS_CONTEXT, INTERNAL_CONTEXT } from "../../api/call_context.ts";
 import { rpcError } from "../../api/errors.ts";
 import type { AuthService } from "../../api/services/auth_service.ts";
 import { ensureTokenSecret } from "../../api/services/token_service.ts";
@@ -21,7 +21,7 @@ const NOTICES = {
 type Notice = keyof typeof NOTICES;
 type AuthMethods = Pick<
   AuthService,
-  "authEnable" | "authStatus" | "authenticate" | "userAdd" | "userChangePassword" | "userGrantRole"
+  "authEnable" | "authenticate" | "userAdd" | "userChangePassword" | "userGrantRole"
 >;
 type AuthServices = { readonly auth: AuthMethods };
 type Warning = { readonly type: "databaseWarning"; readonly error: Error };
@@ -126,14 +126,31 @@ async function enableAuthentication(
     await auth.userAdd(rootWith(password), INTERNAL_CONTEXT);
   } catch (error) {
     if (!hasReason(error, "user exists")) throw error;
-    // A new password hash would invalidate root's tokens.
-    if ((await auth.authStatus({}, INTERNAL_CONTEXT)).enabled) return null;
-    await auth.userChangePassword(rootWith(password), INTERNAL_CONTEXT);
+    if (!await setPasswordUnlessEnabled({ auth }, password)) return null;
   }
   const rootLogin = rootLoginOf(backend);
   await auth.userGrantRole({ user: ROOT, role: ROOT }, INTERNAL_CONTEXT);
   await auth.authEnable({}, INTERNAL_CONTEXT);
   return rootLogin;
+}
+
+/**
+ * Sets root's password. Returns false, and changes nothing, if authentication is enabled.
+ *
+ * Why anonymous: a new hash invalidates root's tokens, and another instance may enable
+ * authentication while this one hashes. The state machine then rejects an anonymous change.
+ */
+async function setPasswordUnlessEnabled(
+  { auth }: AuthServices,
+  password: string,
+): Promise<boolean> {
+  try {
+    await auth.userChangePassword(rootWith(password), ANONYMOUS_CONTEXT);
+    return true;
+  } catch (error) {
+    if (hasReason(error, "user name empty")) return false;
+    throw error;
+  }
 }
 
 function rootWith(password: string): AuthUserChangePasswordRequest {

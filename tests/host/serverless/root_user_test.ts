@@ -1,4 +1,5 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { INTERNAL_CONTEXT } from "../../../src/api/call_context.ts";
 import { createServices } from "../../../src/api/services/services.ts";
 import { authEnable, snapshot, Users } from "../../../src/client/mod.ts";
 import { openStore, restoreStore } from "../../../src/host/serverless/mod.ts";
@@ -144,4 +145,27 @@ Deno.test("a store that has had no rootPassword keeps its password until the opt
   assertEquals(await accepted(database, "by hand", "first"), ["by hand"]);
   await deploy(database, "second");
   assertEquals(await accepted(database, "by hand", "second"), ["second"]);
+});
+
+Deno.test("an instance that loses the race to enable authentication ends no session", async () => {
+  using _hashes = cheapHashes();
+  using member = new LocalMember();
+  const services = createServices(member);
+  await services.auth.userAdd({ name: "root", password: "first" }, INTERNAL_CONTEXT);
+  const warnings: string[] = [];
+  const apply = () =>
+    applyRootPassword(member, services, "first", ({ error }) => warnings.push(error.message));
+
+  // The winner finishes, and serves a login, while the loser's change is on its way to the log.
+  const propose = member.propose;
+  let login;
+  member.propose = async (...args) => {
+    member.propose = propose;
+    await apply();
+    login = member.machine.auth.loginOf("root", true);
+    return await member.propose(...args);
+  };
+  await apply();
+  assertEquals(member.machine.auth.loginOf("root", true), login);
+  assertEquals(warnings, []);
 });
