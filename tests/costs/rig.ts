@@ -1,4 +1,3 @@
-import { nextTick } from "node:process";
 import { type KvorumClient, namespaced, op } from "../../src/client/mod.ts";
 import { Deployment, NEAR } from "../backend/serverless/deployment.ts";
 import { Meter } from "./meter.ts";
@@ -25,9 +24,6 @@ export class Rig {
   /** Runs a case, and returns its costs since `start`. */
   static async measure(run: Run, size: number): Promise<Record<string, number>> {
     const rig = new Rig();
-    // The counts must not depend on the length of a chain of promises.
-    rig.deployment.world.drainMicrotasks = () => new Promise((resolve) => nextTick(resolve));
-    rig.deployment.world.eventRounds = 2;
     // As PostgreSQL and buckets do, which therefore keep a longer log.
     rig.deployment.database.keepsReplacedSnapshots = true;
     using meter = rig.meter;

@@ -10,6 +10,7 @@ import { DEFAULT_SETTINGS } from "../../../src/backend/serverless/options.ts";
 import { SharedLog, type SharedLogOptions } from "../../../src/backend/serverless/shared_log.ts";
 import { SimClock } from "../../../src/testing/simulator/sim_clock.ts";
 import { World } from "../../../src/testing/simulator/world.ts";
+import { settle } from "../../support/virtual_time.ts";
 import { MemoryDatabase } from "./memory_database.ts";
 import { behind, type Fate, type Network } from "./network.ts";
 import { OrderingDatabase } from "./ordering_database.ts";
@@ -69,7 +70,8 @@ export class Deployment {
 
   constructor(seed = 1, hasClock = false) {
     this.world = new World(seed);
-    this.world.eventRounds = 100;
+    this.world.drainMicrotasks = settle;
+    this.world.eventRounds = 2;
     this.clock = new SimClock(this.world, 1);
     this.clock.release();
     this.database = new MemoryDatabase(hasClock ? () => this.clock.wallMs() : undefined);

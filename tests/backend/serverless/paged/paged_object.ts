@@ -56,7 +56,6 @@ export class PagedObject {
 export function testObject(name: string, scenario: (object: PagedObject) => Promise<void>): void {
   Deno.test(name, () =>
     new Deployment().run(async (deployment) => {
-      deployment.world.eventRounds = 500;
       const object = new PagedObject(deployment);
       using _storage = object.storage;
       await scenario(object);

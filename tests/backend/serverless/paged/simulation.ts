@@ -53,8 +53,6 @@ function addScenario(
     using restore = new DisposableStack();
     restore.adopt(PLATFORM_CLOCK.nowMs, (nowMs) => PLATFORM_CLOCK.nowMs = nowMs);
     await new Deployment(seed).run(async (deployment) => {
-      // A large response takes a long chain of promises.
-      deployment.world.eventRounds = 500;
       // The adapter retries its reserve by the real clock, which would make a seed unrepeatable.
       PLATFORM_CLOCK.nowMs = () => deployment.world.nowMs;
       const prng = deployment.world.prng.fork("paged");
