@@ -5,7 +5,11 @@ import type { RuntimeName } from "../../src/host/runtime/runtime.ts";
 import { run } from "../../tools/release/npm_package.ts";
 import { bun, node, runtimesIgnored } from "../runtimes/runtimes.ts";
 import { builtOnce } from "../support/built_once.ts";
+import { SITE_INPUTS } from "../support/built_site.ts";
 import { cloneCheckout } from "./project.ts";
+
+/** The folders that the package is built from, besides the product. */
+const INPUTS = [...SITE_INPUTS, "docs", "std"];
 
 /** An installation that all test files share. Do not write to it. */
 export interface InstalledTarball {
@@ -29,7 +33,7 @@ export async function installedTarball(): Promise<InstalledTarball> {
     await run("npm", ["install", "--no-audit", "--no-fund", "--omit=optional", `./${name}`], {
       cwd,
     });
-  });
+  }, INPUTS);
   return { tarball: `${project}/${name}`, project, kvorum: `${project}/node_modules/.bin/kvorum` };
 }
 

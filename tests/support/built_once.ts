@@ -10,15 +10,20 @@ export const ROOT: string = fileURLToPath(new URL("../..", import.meta.url)).sli
 
 const BUILDS = `${CACHE}/builds`;
 
+const ROOT_FILES = ["deno.json", "deno.lock", "package.json", "mod.ts", "README.md"];
+
 /** A build that no process has requested for this long is deleted. No test file runs as long. */
 const UNUSED_MS_MAX = 2 * 3_600_000;
 
+/** The hash of each build's sources, by its name. */
+const hashes = new Map<string, string>();
+
 function hashSources(inputs: readonly string[]): string {
-  const hash = createHash("sha256").update(ROOT);
+  const hash = createHash("sha256");
   const paths = ["src", "tools/release", ...inputs].flatMap((folder) =>
     sourceFiles(ROOT, folder, /./)
   );
-  for (const path of ["deno.json", "deno.lock", "package.json", "mod.ts", ...paths]) {
+  for (const path of [...ROOT_FILES, ...paths]) {
     hash.update(path).update(Deno.readFileSync(`${ROOT}/${path}`));
   }
   return hash.digest("hex").slice(0, 16);
@@ -26,6 +31,7 @@ function hashSources(inputs: readonly string[]): string {
 
 /**
  * Returns a directory that `build` has filled from the current sources. Do not write to it.
+ * Checkouts with the same sources share it.
  *
  * @param inputs Further folders that the build reads.
  */
@@ -34,7 +40,8 @@ export async function builtOnce(
   build: (directory: string) => Promise<void>,
   inputs: readonly string[] = [],
 ): Promise<string> {
-  const directory = `${BUILDS}/${name}-${hashSources(inputs)}`;
+  if (!hashes.has(name)) hashes.set(name, hashSources(inputs));
+  const directory = `${BUILDS}/${name}-${hashes.get(name)}`;
   await Deno.mkdir(directory, { recursive: true });
   await Deno.utime(directory, new Date(), new Date());
   const output = `${directory}/output`;

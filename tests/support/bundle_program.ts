@@ -4,10 +4,10 @@
  */
 import { assertMatch } from "@std/assert";
 import { cpSync } from "node:fs";
-import { buildLibrary } from "../../tools/release/library.ts";
 import { run } from "../../tools/release/npm_package.ts";
+import { installedTarball } from "../package/installed.ts";
 import { npmProgram } from "../runtimes/npm_program.ts";
-import { builtOnce, ROOT } from "./built_once.ts";
+import { ROOT } from "./built_once.ts";
 import { scaled } from "./soak.ts";
 import { tempDirectory } from "./temp_directory.ts";
 
@@ -21,12 +21,9 @@ export function bundleProgram(entry: URL): Promise<string> {
   return bundle;
 }
 
-/**
- * A new project directory in which the packed package is installed, deleted when the test ends.
- * The package is packed and installed once per state of the sources.
- */
+/** A new project directory in which the packed package is installed, deleted when the test ends. */
 export async function installedPackage(): Promise<string> {
-  const installed = await builtOnce("project", packAndInstall);
+  const { project: installed } = await installedTarball();
   const project = tempDirectory();
   cpSync(installed, project, { recursive: true, verbatimSymlinks: true });
   return project;
@@ -52,20 +49,12 @@ async function fromPackage(entry: URL): Promise<string> {
   const program = (await fromSource(entry, [...EXTERNAL, ...packaged]))
     .replaceAll(/from "[^"]*\/client\/mod\.ts"/g, 'from "@kvorum/kvorum"');
   assertMatch(program, /from "@kvorum\/kvorum/, `${entry} must import the package by name`);
-  const project = await installedPackage();
-  const path = await Deno.makeTempFile({ dir: project, suffix: ".js" });
+  const path = `${tempDirectory()}/program.js`;
   await Deno.writeTextFile(path, program);
   const esbuild = await npmProgram("@esbuild/linux-x64", "0.25.5", "bin/esbuild");
   const flags = ["--bundle", "--format=esm", "--target=es2024", "--log-level=error"];
   const external = EXTERNAL.map((name) => `--external:${name}`);
-  return await run(esbuild, [...flags, ...external, path], { cwd: project });
-}
-
-async function packAndInstall(project: string): Promise<void> {
-  const library = `${project}/library`;
-  await buildLibrary(ROOT, library);
-  const tarball = (await run("npm", ["pack", "--silent", library], { cwd: project })).trim();
-  await Deno.remove(library, { recursive: true });
-  await Deno.writeTextFile(`${project}/package.json`, '{ "type": "module" }');
-  await run("npm", ["install", "--no-audit", "--no-fund", `./${tarball}`], { cwd: project });
+  const { project } = await installedTarball();
+  const env = { NODE_PATH: `${project}/node_modules` };
+  return await run(esbuild, [...flags, ...external, path], { cwd: project, env });
 }

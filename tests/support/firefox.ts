@@ -3,6 +3,29 @@ import { programPath } from "./programs.ts";
 
 const COMMAND_TIMEOUT_MS = 60_000;
 
+/** Turns off services and animations that no test needs. They take 30% of the CPU time. */
+const QUIET_START = {
+  "app.normandy.enabled": false,
+  "browser.aboutwelcome.enabled": false,
+  "browser.ml.enable": false,
+  "browser.newtab.preload": false,
+  "browser.newtabpage.enabled": false,
+  "browser.region.network.url": "",
+  "browser.startup.homepage_override.mstone": "ignore",
+  "browser.startup.page": 0,
+  "browser.translations.enable": false,
+  "browser.urlbar.quicksuggest.enabled": false,
+  "dom.ipc.processPrelaunch.enabled": false,
+  "extensions.formautofill.addresses.supported": "off",
+  "extensions.formautofill.creditCards.supported": "off",
+  "extensions.pictureinpicture.enable_picture_in_picture_overrides": false,
+  "extensions.webcompat.enable_interventions": false,
+  "extensions.webcompat.enable_shims": false,
+  "messaging-system.rsexperimentloader.enabled": false,
+  "toolkit.telemetry.enabled": false,
+  "ui.prefersReducedMotion": 1,
+};
+
 type Settle = (response: { readonly result?: unknown; readonly message?: string }) => void;
 
 /** A headless Firefox with a fresh profile, driven over its built-in WebDriver BiDi server. */
@@ -27,7 +50,7 @@ export class Firefox implements AsyncDisposable {
   /** Starts the installed Firefox with the given `about:config` preferences. */
   static async start(preferences: Record<string, string | number> = {}): Promise<Firefox> {
     const profile = await Deno.makeTempDir();
-    const lines = Object.entries(preferences).map((pair) => {
+    const lines = Object.entries({ ...QUIET_START, ...preferences }).map((pair) => {
       return `user_pref(${pair.map((text) => JSON.stringify(text)).join()});`;
     });
     await Deno.writeTextFile(`${profile}/user.js`, lines.join("\n"));

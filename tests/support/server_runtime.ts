@@ -33,7 +33,8 @@ export async function kvorumCommand(runtime: RuntimeName): Promise<[string, ...s
 }
 
 async function bundledCommand(): Promise<string> {
-  const directory = await builtOnce("command", async (directory) => {
+  // The build links to this checkout's pages, so another checkout cannot use it.
+  const directory = await builtOnce(`command${ROOT.replaceAll(/\W/g, "_")}`, async (directory) => {
     const { bundleCommand } = await import("../../tools/release/command.ts");
     await bundleCommand(ROOT, directory);
     await Deno.writeTextFile(`${directory}/package.json`, '{ "type": "module" }');

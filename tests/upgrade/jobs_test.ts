@@ -4,7 +4,7 @@ import { pathToFileURL } from "node:url";
 import * as current from "../../src/client/mod.ts";
 import { LocalCluster } from "../support/local_cluster.ts";
 import { until } from "../support/until.ts";
-import { checkOut, hasHistory, PREVIOUS, RELEASES } from "./releases.ts";
+import { cachedRelease, hasHistory, PREVIOUS, RELEASES } from "./releases.ts";
 
 const JOB_COUNT = 600;
 
@@ -12,7 +12,7 @@ for (const server of ["current", PREVIOUS]) {
   Deno.test(`clients of ${PREVIOUS} share queues and schedules on a ${server} server`, {
     ignore: !hasHistory,
   }, async (t) => {
-    const release = await checkOut(RELEASES[PREVIOUS]);
+    const release = await cachedRelease(RELEASES[PREVIOUS]);
     const previous = await import(pathToFileURL(`${release.root}/src/client/mod.ts`).href);
     const program = server === PREVIOUS ? release.program : undefined;
     await using cluster = new LocalCluster(1, ["--storage", "memory"], program);

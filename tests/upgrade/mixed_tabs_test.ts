@@ -1,6 +1,5 @@
 /** Tabs of earlier releases and of this checkout on one IndexedDB store, and on one replica. */
 import { assertEquals } from "@std/assert";
-import { deno } from "../../tools/release/npm_package.ts";
 import {
   inPage,
   raceToCreate,
@@ -16,19 +15,23 @@ import { lacks } from "../support/programs.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { until } from "../support/until.ts";
 import { WebKit } from "../support/webkit.ts";
-import { checkOut, hasHistory, RELEASES, ROOT } from "./releases.ts";
+import { bundleWith, cachedRelease, hasHistory, RELEASES, ROOT } from "./releases.ts";
 
 const ROUNDS = 10;
 
-async function pageScriptOf(version: string): Promise<string> {
-  const { root } = await checkOut(RELEASES[version]);
-  return await bundleIn(root, "tests/backend/serverless/indexeddb/page.ts");
+const bundles = new Map<string, Promise<string>>();
+
+/** Bundles a program of this checkout with a release, once. */
+function bundleIn(version: string, path: string): Promise<string> {
+  const key = `${version} ${path}`;
+  const bundle = bundles.get(key) ??
+    cachedRelease(RELEASES[version]).then(({ root }) => bundleWith(root, `${ROOT}/${path}`));
+  bundles.set(key, bundle);
+  return bundle;
 }
 
-/** Bundles a program of this checkout with the release at `root`. */
-async function bundleIn(root: string, path: string): Promise<string> {
-  await Deno.copyFile(`${ROOT}/${path}`, `${root}/page.ts`);
-  return await deno(root, "bundle", "-q", "--config=deno.json", "--platform=browser", "page.ts");
+function pageScriptOf(version: string): Promise<string> {
+  return bundleIn(version, "tests/backend/serverless/indexeddb/page.ts");
 }
 
 /** A script that sets the globals `current` and `old` to the two versions of the package. */
@@ -164,14 +167,13 @@ const ENGINES = {
  * `/current/`.
  */
 async function serveBothReleases(version: string): Promise<Deno.HttpServer<Deno.NetAddr>> {
-  const { root } = await checkOut(RELEASES[version]);
   const programs = {
     "page.js": "tests/host/browser/life_page.ts",
     "worker.js": "tests/chaos/hosts/replica_worker.ts",
   };
   const scripts = new Map<string, string>();
   for (const [name, path] of Object.entries(programs)) {
-    scripts.set(`/old/${name}`, await bundleIn(root, path));
+    scripts.set(`/old/${name}`, await bundleIn(version, path));
     scripts.set(`/current/${name}`, await bundleProgram(new URL(`../../${path}`, import.meta.url)));
   }
   return Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, ({ url }) => {

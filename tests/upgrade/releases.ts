@@ -65,6 +65,12 @@ export async function cachedRelease(commit: string): Promise<Release> {
   return releaseAt(root);
 }
 
+/** Bundles a program that imports the package by name with the tree at `root`. */
+export function bundleWith(root: string, program: string): Promise<string> {
+  const flags = ["-q", "--config=deno.json", "--platform=browser", "--external=cloudflare:workers"];
+  return deno(root, "bundle", ...flags, program);
+}
+
 async function extract(commit: string, root: string): Promise<void> {
   const paths = "mod.ts src std deno.json deno.lock README.md docs demo";
   const script = `git -C "$0" archive "$1" ${paths} | tar -x -C "$2"`;

@@ -1,6 +1,5 @@
 /** The data that each release wrote on each serverless host. */
 import { assert, assertEquals } from "@std/assert";
-import { cpSync } from "node:fs";
 import { deno } from "../../tools/release/npm_package.ts";
 import { postgresIgnored, PostgresServer } from "../backend/serverless/postgres_server.ts";
 import { Workerd } from "../host/cloudflare/workerd.ts";
@@ -8,9 +7,9 @@ import { runtimesIgnored } from "../runtimes/runtimes.ts";
 import { ChromiumPage } from "../support/chromium.ts";
 import { lacks } from "../support/programs.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
-import { checkOut, hasHistory, PREVIOUS, RELEASES, ROOT } from "./releases.ts";
+import { bundleWith, cachedRelease, hasHistory, PREVIOUS, RELEASES, ROOT } from "./releases.ts";
 
-const PROGRAMS = "tests/upgrade/programs";
+const PROGRAMS = `${ROOT}/tests/upgrade/programs`;
 
 /** A place for one store. */
 interface Host extends AsyncDisposable {
@@ -35,22 +34,9 @@ const bundles = new Map<string, string>();
 
 /** Bundles a program with the code at `root`, once. */
 async function bundle(root: string, program: string): Promise<string> {
-  const flags = ["-q", "--config=deno.json", "--platform=browser", "--external=cloudflare:workers"];
-  const path = `${root}/${PROGRAMS}/${program}`;
-  if (!bundles.has(path)) bundles.set(path, await deno(root, "bundle", ...flags, path));
-  return bundles.get(path)!;
-}
-
-const roots = new Map<string, string>();
-
-/** The source of a release with the programs added. All hosts use the same copy. */
-async function rootOf(version: string): Promise<string> {
-  if (!roots.has(version)) {
-    const { root } = await checkOut(RELEASES[version]);
-    cpSync(`${ROOT}/${PROGRAMS}`, `${root}/${PROGRAMS}`, { recursive: true });
-    roots.set(version, root);
-  }
-  return roots.get(version)!;
+  const key = `${root} ${program}`;
+  if (!bundles.has(key)) bundles.set(key, await bundleWith(root, `${PROGRAMS}/${program}`));
+  return bundles.get(key)!;
 }
 
 async function inDurableObject(): Promise<Host> {
@@ -113,7 +99,7 @@ for (const { name, since, open, ignore = false } of HOSTS) {
     Deno.test(`a store of ${version} in ${name} opens whole`, {
       ignore: ignore || !hasHistory,
     }, async (t) => {
-      const old = await rootOf(version);
+      const { root: old } = await cachedRelease(RELEASES[version]);
       await using host = await open();
       const run = async (root: string, step: string, rootPassword: string) => {
         const { result, logins } = JSON.parse(await host.run(root, step, rootPassword));

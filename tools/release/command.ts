@@ -1,6 +1,7 @@
+import { cpSync } from "node:fs";
 import { relative, sep } from "node:path";
 import packageJson from "../../package.json" with { type: "json" };
-import { buildSite, SCRIPTS } from "../build_site.ts";
+import { SCRIPTS } from "../build_site.ts";
 import { type InnerPackage, packagesIn, writeLicenses } from "./inner_packages.ts";
 import { deno, esbuild, type Identity, writeJson } from "./npm_package.ts";
 
@@ -16,13 +17,18 @@ const AWS_PROFILE = "src/host/server/data/aws_profile.ts";
  * Builds the npm package `kvorum` in `directory`: the bundled command and the site. The layout
  * matches a checkout, because the program locates its files by relative path.
  *
+ * @param site The folder with the built pages.
  * @returns The bundled third-party packages.
  */
-export async function buildCommand(root: string, directory: string): Promise<InnerPackage[]> {
+export async function buildCommand(
+  root: string,
+  site: string,
+  directory: string,
+): Promise<InnerPackage[]> {
   const config = JSON.parse(await Deno.readTextFile(`${root}/deno.json`));
   const { version, license }: Identity = config;
   await bundleCommand(root, directory);
-  await buildSite(root, `${directory}/dist/site`);
+  cpSync(site, `${directory}/dist/site`, { recursive: true });
   // The server decompresses a file for the rare client that does not accept gzip.
   for (const { name } of [...Deno.readDirSync(`${directory}/dist/site`)]) {
     if (name.endsWith(".gz")) await Deno.remove(`${directory}/dist/site/${name.slice(0, -3)}`);

@@ -68,9 +68,14 @@ const MESSAGE_PORT =
  * Builds the npm package `@kvorum/kvorum` in `directory`: a script per entry point, shared chunks
  * and types. `deno pack` emits JavaScript and declarations, which are then bundled and pruned.
  *
+ * @param site The folder with the built pages.
  * @returns The packages that it depends on or contains.
  */
-export async function buildLibrary(root: string, directory: string): Promise<InnerPackage[]> {
+export async function buildLibrary(
+  root: string,
+  site: string,
+  directory: string,
+): Promise<InnerPackage[]> {
   const config = JSON.parse(await Deno.readTextFile(`${root}/deno.json`));
   const { version, license }: Identity = config;
   const modules = `${directory}/.modules`;
@@ -86,7 +91,7 @@ export async function buildLibrary(root: string, directory: string): Promise<Inn
   await run("tar", ["xzf", "modules.tgz", "--strip-components=1"], { cwd: modules });
   await Deno.copyFile(`${modules}/${SITE_MODULE}.js`, `${modules}/no_site.js`);
   await Deno.writeTextFile(`${modules}/${AWS_PROFILE_MODULE}.js`, NO_AWS_PROFILE);
-  await embedSite(root, `${modules}/${SITE_MODULE}.js`);
+  await embedSite(site, `${modules}/${SITE_MODULE}.js`);
   await importSiteByCondition(`${modules}/src/api/site/bundled_files.js`);
 
   const names = Object.keys(config.exports).filter((name) => !(name in NOT_ON_NPM));

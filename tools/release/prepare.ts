@@ -2,12 +2,12 @@
  * Builds dist/package, the contents of the package that package.json describes. npm runs this for
  * `npm pack` and for an install from git.
  */
-import { cpSync, readdirSync, rmSync, statSync } from "node:fs";
+import { cpSync, existsSync, readdirSync, rmSync, statSync } from "node:fs";
 import { posix, sep } from "node:path";
 import { assert } from "../../src/base/assert.ts";
-import { installBundler } from "../bundler.ts";
 import { checkArguments } from "../program.ts";
 import { buildCommand } from "./command.ts";
+import { withSite } from "./embed_site.ts";
 import type { InnerPackage } from "./inner_packages.ts";
 import { buildLibrary } from "./library.ts";
 import { emptyDirectory } from "./npm_package.ts";
@@ -44,8 +44,10 @@ checkArguments(import.meta.url);
 const root = Deno.cwd();
 const [library, command] = ["library", "command"].map((name) => `${root}/dist/package/${name}`);
 await emptyDirectory(`${root}/dist/package`);
-await installBundler();
-const [used] = await Promise.all([buildLibrary(root, library), buildCommand(root, command)]);
+const [used] = await withSite(
+  root,
+  (site) => Promise.all([buildLibrary(root, site, library), buildCommand(root, site, command)]),
+);
 await sharePages();
 await bundleDependencies(used);
 await dropInnerManifest();
@@ -101,6 +103,14 @@ async function dropInnerManifest(): Promise<void> {
   const text = await Deno.readTextFile(path);
   const inner = JSON.parse(text.replaceAll('"./', '"./dist/package/library/'));
   const outer = JSON.parse(await Deno.readTextFile(`${root}/package.json`));
+  const targets = Object.values<string | object>(inner.exports)
+    .flatMap((target) => typeof target === "string" ? [target] : Object.values(target));
+  for (const target of [inner.main, inner.types, ...targets]) {
+    assert(
+      existsSync(`${root}/${target}`),
+      `The library's manifest names ${target}, which is missing`,
+    );
+  }
   inner.sideEffects.unshift(...SOURCES);
   inner.bundleDependencies = Object.keys(inner.dependencies);
   for (const name of inner.bundleDependencies) {

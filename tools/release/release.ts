@@ -8,7 +8,6 @@
  */
 import { basename } from "node:path";
 import { npmPackage } from "../../tests/runtimes/npm_program.ts";
-import { installBundler } from "../bundler.ts";
 import { runSteps } from "../ok.ts";
 import { checkArguments } from "../program.ts";
 import { say } from "../say.ts";
@@ -16,6 +15,7 @@ import { sourceFiles } from "../source_files.ts";
 import { billOfMaterials } from "./bill_of_materials.ts";
 import { RELEASE_CHECKS } from "./checks.ts";
 import { buildCommand } from "./command.ts";
+import { withSite } from "./embed_site.ts";
 import { installedPackage } from "./inner_packages.ts";
 import { buildLibrary } from "./library.ts";
 import { emptyDirectory, type Identity, packInto, run, writeJson } from "./npm_package.ts";
@@ -30,18 +30,19 @@ async function makeRelease(root: string, source: string, into: string): Promise<
   const changes = changesOf(identity.version, await Deno.readTextFile(`${root}/CHANGELOG.md`));
   await Deno.writeTextFile(`${into}/CHANGES.md`, changes);
   const lock = JSON.parse(await Deno.readTextFile(`${root}/deno.lock`));
-  await installBundler();
-  for (const [name, build] of Object.entries(PACKAGES)) {
-    const directory = await Deno.makeTempDir({ prefix: "kvorum-release-" });
-    const parts = await build(source, directory);
-    if (name === "kvorum") {
-      parts.push(installedPackage(await npmPackage("deno", Deno.version.deno)));
+  await withSite(source, async (site) => {
+    for (const [name, build] of Object.entries(PACKAGES)) {
+      const directory = await Deno.makeTempDir({ prefix: "kvorum-release-" });
+      const parts = await build(source, site, directory);
+      if (name === "kvorum") {
+        parts.push(installedPackage(await npmPackage("deno", Deno.version.deno)));
+      }
+      const tarball = await packInto(directory, into);
+      const bill = billOfMaterials(name, identity, parts, lock);
+      await writeJson(tarball.replace(/\.tgz$/, ".cdx.json"), bill);
+      await Deno.remove(directory, { recursive: true });
     }
-    const tarball = await packInto(directory, into);
-    const bill = billOfMaterials(name, identity, parts, lock);
-    await writeJson(tarball.replace(/\.tgz$/, ".cdx.json"), bill);
-    await Deno.remove(directory, { recursive: true });
-  }
+  });
   for (const path of sourceFiles(root, "deploy", /./)) {
     await Deno.copyFile(`${root}/${path}`, `${into}/${basename(path)}`);
   }
