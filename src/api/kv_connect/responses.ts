@@ -6,7 +6,7 @@ export const NOT_POST = "KV Connect requires the POST method";
 
 /** The error for a write that may or may not have been applied. */
 export const OUTCOME_UNKNOWN =
-  "The outcome of the write is unknown: read before you write again. " +
+  "The outcome of the write is unknown, and it may still take effect after a read. " +
   "Writes with checks are safe to retry.";
 
 /** An error response. Deno shows its text to the program's author. */
