@@ -352,6 +352,12 @@ export class Loop {
     for (const { id, index } of ready.lostEntries) {
       this.#onEvent({ type: "entriesLost", peer: id, index });
     }
+    assert(
+      ready.messages.every((it) =>
+        it.type !== "snapshot" || it.snapshot.index === this.appliedIndex
+      ),
+      "An offered snapshot must have the index of the state machine",
+    );
     this.#outbox.send(ready.messages);
     // Flush first, so that peers write and apply in parallel with this member. Ref: Raft thesis
     // §10.2.1.
@@ -435,6 +441,7 @@ export class Loop {
     const { storage, options, proposals, machine } = this.#parts;
     await storage.saveSnapshot(manifest, inSteps(segments, options.clock));
     if (this.#stopped) return;
+    assert(manifest.index > this.#applied.index, "A snapshot must not undo applied entries");
     adopt();
     this.#applied = manifest;
     proposals.settleFromSnapshot(machine);
@@ -447,6 +454,7 @@ export class Loop {
 
   #apply(entry: Entry): void {
     const { machine, proposals, raft } = this.#parts;
+    assert(entry.index === this.#applied.index + 1, "Each entry must be applied once, in order");
     this.#keeper.onApplied(entry);
     if (entry.kind === EntryKind.Command) {
       const { clock } = this.#parts.options;

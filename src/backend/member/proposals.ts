@@ -1,3 +1,4 @@
+import { assert } from "../../base/assert.ts";
 import { ByteWriter } from "../../base/byte_writer.ts";
 import type { MemberId } from "../../base/ids.ts";
 import { ENTRY_BYTES_MAX, UNCOMMITTED_BYTES_MAX } from "../../base/limits.ts";
@@ -260,8 +261,9 @@ export class Proposals {
   }
 
   #forget(batch: Inflight): void {
-    this.#inflight.delete(batch.number);
+    assert(this.#inflight.delete(batch.number), "A batch must be settled only once");
     for (const { body } of batch.commands) this.#byteLength -= body.length + COMMAND_OVERHEAD_BYTES;
+    assert(this.#byteLength >= 0, "The pending bytes must count each command once");
   }
 }
 
@@ -282,7 +284,7 @@ function deadlineAfter(nowMs: number, commands: readonly PendingCommand[]): numb
 function timedOut(): MemberError {
   return new MemberError(
     "timed out",
-    "The write timed out and may or may not take effect; read before retrying",
+    "The write timed out, and may have taken effect or may still do so",
   );
 }
 
