@@ -124,3 +124,13 @@ function writeEvent(event: Event, writer: ByteWriter): void {
   writeKeyValue(0x12, event.kv, writer);
   writeKeyValue(0x1a, event.prevKv, writer);
 }
+
+/** Appends a field with the given one-byte tag that holds an event. */
+export function writeEventField(tag: number, event: Event, writer: ByteWriter): void {
+  writer.byte(tag);
+  // With a close estimate of the length, the writer need not move the event to insert that.
+  const bytesMin = event.kv !== undefined && isStored(event.kv) ? event.kv.fieldsBytes : 0;
+  const start = writer.beginPart(bytesMin);
+  writeEvent(event, writer);
+  writer.endPart(start, bytesMin);
+}

@@ -1,10 +1,10 @@
 import type { ByteWriter } from "../base/byte_writer.ts";
 import { encodeUtf8 } from "../base/utf8.ts";
 import { mergeField, readMessage, writeFields } from "./codec.ts";
-import { writeMessage, writeNumber } from "./fast_codecs.ts";
+import { writeNumber } from "./fast_codecs.ts";
 import { HEADER, ResponseHeader, writeHeader } from "./header.ts";
 import { History } from "./history.ts";
-import { Event } from "./kv.ts";
+import { Event, writeEventField } from "./key_value.ts";
 import { bidiStream, Empty, service } from "./rpc.ts";
 import {
   bool,
@@ -138,7 +138,7 @@ function writeWatchResponse(response: WatchResponse, writer: ByteWriter): void {
     writer.bytes(encodeUtf8(response.cancelReason));
   }
   writeNumber(0x38, response.fragment ? 1 : 0, writer);
-  for (const event of response.events) writeMessage(0x5a, Event, event, writer);
+  for (const event of response.events) writeEventField(0x5a, event, writer);
 }
 
 /**
