@@ -1,9 +1,4 @@
-import {
-  type Browser,
-  type CDPSession,
-  chromium as playwright,
-  type Page,
-} from "npm:playwright-core@1.65.1";
+import type { Browser, CDPSession, Page } from "npm:playwright-core@1.65.1";
 import { programPath } from "./programs.ts";
 
 const ARGUMENTS = [
@@ -154,6 +149,8 @@ async function startBrowser(
   flags: readonly string[],
   noDefaults: boolean,
 ): Promise<Started> {
+  // Loading it takes over a second, and many processes import this file without starting a browser.
+  const { chromium: playwright } = await import("npm:playwright-core@1.65.1");
   for (let start = 1;; start++) {
     const process = new Deno.Command(programPath("chromium"), {
       args: [...ARGUMENTS, ...flags, `--user-data-dir=${profile}`, "about:blank"],
