@@ -7,7 +7,7 @@ export function turn(): Promise<void> {
 }
 
 /**
- * Polls until `condition` holds, at intervals that grow to 20 ms. Throws after a minute.
+ * Polls until `condition` holds, at intervals that grow to 100 ms. Throws after a minute.
  *
  * @param intervalMs A fixed interval instead, for a condition that is costly to evaluate.
  */
@@ -16,7 +16,7 @@ export async function until(
   intervalMs?: number,
 ): Promise<void> {
   const endMs = performance.now() + TIMEOUT_MS;
-  for (let pauseMs = 0; !await condition(); pauseMs = Math.min(pauseMs + 1, 20)) {
+  for (let pauseMs = 0; !await condition(); pauseMs = Math.min(pauseMs + 1, 100)) {
     if (performance.now() > endMs) throw new Error(`Timed out waiting for ${condition}`);
     await new Promise((resolve) => setTimeout(resolve, intervalMs ?? pauseMs));
   }
