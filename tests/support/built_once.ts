@@ -15,7 +15,7 @@ const ROOT_FILES = ["deno.json", "deno.lock", "package.json", "mod.ts", "README.
 /** A build that no process has requested for this long is deleted. No test file runs as long. */
 const UNUSED_MS_MAX = 2 * 3_600_000;
 
-/** The hash of each build's sources, by its name. */
+/** The hash of the sources, for each list of further folders. */
 const hashes = new Map<string, string>();
 
 function hashSources(inputs: readonly string[]): string {
@@ -40,8 +40,9 @@ export async function builtOnce(
   build: (directory: string) => Promise<void>,
   inputs: readonly string[] = [],
 ): Promise<string> {
-  if (!hashes.has(name)) hashes.set(name, hashSources(inputs));
-  const directory = `${BUILDS}/${name}-${hashes.get(name)}`;
+  const key = inputs.join();
+  if (!hashes.has(key)) hashes.set(key, hashSources(inputs));
+  const directory = `${BUILDS}/${name}-${hashes.get(key)}`;
   await Deno.mkdir(directory, { recursive: true });
   await Deno.utime(directory, new Date(), new Date());
   const output = `${directory}/output`;
@@ -54,6 +55,14 @@ export async function builtOnce(
     await Deno.writeTextFile(`${directory}/complete`, "");
   });
   return output;
+}
+
+/** Returns a script that `bundle` has made from the current sources and test programs. */
+export async function bundledOnce(name: string, bundle: () => Promise<string>): Promise<string> {
+  const write = async (output) => await Deno.writeTextFile(`${output}/script`, await bundle());
+  const portable = name.replaceAll(ROOT, "").replaceAll(/\W+/g, "_");
+  const directory = await builtOnce(`bundle_${portable}`, write, ["tests", "demo"]);
+  return await Deno.readTextFile(`${directory}/script`);
 }
 
 async function deleteUnused(): Promise<void> {

@@ -19,15 +19,9 @@ import { bundleWith, cachedRelease, hasHistory, RELEASES, ROOT } from "./release
 
 const ROUNDS = 10;
 
-const bundles = new Map<string, Promise<string>>();
-
-/** Bundles a program of this checkout with a release, once. */
-function bundleIn(version: string, path: string): Promise<string> {
-  const key = `${version} ${path}`;
-  const bundle = bundles.get(key) ??
-    cachedRelease(RELEASES[version]).then(({ root }) => bundleWith(root, `${ROOT}/${path}`));
-  bundles.set(key, bundle);
-  return bundle;
+/** Bundles a program of this checkout with a release. */
+async function bundleIn(version: string, path: string): Promise<string> {
+  return await bundleWith((await cachedRelease(RELEASES[version])).root, `${ROOT}/${path}`);
 }
 
 function pageScriptOf(version: string): Promise<string> {

@@ -1,7 +1,9 @@
 import { existsSync } from "node:fs";
+import { basename } from "node:path";
 import { fileURLToPath } from "node:url";
 import { deno, run } from "../../tools/release/npm_package.ts";
 import { CACHE, exclusively } from "../runtimes/npm_program.ts";
+import { bundledOnce } from "../support/built_once.ts";
 import type { Program } from "../support/local_cluster.ts";
 
 /** The checkout. */
@@ -65,10 +67,14 @@ export async function cachedRelease(commit: string): Promise<Release> {
   return releaseAt(root);
 }
 
-/** Bundles a program that imports the package by name with the tree at `root`. */
+/**
+ * Bundles a program of this checkout that imports the package by name.
+ * @param root The tree that provides the package: the checkout, or a `cachedRelease`.
+ */
 export function bundleWith(root: string, program: string): Promise<string> {
   const flags = ["-q", "--config=deno.json", "--platform=browser", "--external=cloudflare:workers"];
-  return deno(root, "bundle", ...flags, program);
+  const name = `${root === ROOT ? "current" : basename(root)} ${program}`;
+  return bundledOnce(name, () => deno(root, "bundle", ...flags, program));
 }
 
 async function extract(commit: string, root: string): Promise<void> {

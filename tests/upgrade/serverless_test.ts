@@ -30,17 +30,8 @@ async function inPostgres(): Promise<Host> {
   return inDeno("postgres", server.url, server);
 }
 
-const bundles = new Map<string, string>();
-
-/** Bundles a program with the code at `root`, once. */
-async function bundle(root: string, program: string): Promise<string> {
-  const key = `${root} ${program}`;
-  if (!bundles.has(key)) bundles.set(key, await bundleWith(root, `${PROGRAMS}/${program}`));
-  return bundles.get(key)!;
-}
-
 async function inDurableObject(): Promise<Host> {
-  const workerAt = (root: string) => bundle(root, "worker_store.ts");
+  const workerAt = (root: string) => bundleWith(root, `${PROGRAMS}/worker_store.ts`);
   const variables = { KVORUM_ROOT_PASSWORD: "PASSWORD" };
   const workerd = await Workerd.start(await workerAt(ROOT), { Store: "Store" }, variables);
   const path = `${workerd.directory}/config.capnp`;
@@ -71,7 +62,7 @@ async function inIndexedDb(): Promise<Host> {
   );
   return {
     async run(root, ...args) {
-      script = await bundle(root, "browser_store.ts");
+      script = await bundleWith(root, `${PROGRAMS}/browser_store.ts`);
       await chromium.page.reload();
       const call = `import("/page.js").then(() => runStep(...${JSON.stringify(args)}))`;
       return await chromium.page.evaluate(call);

@@ -1,4 +1,6 @@
+import { fileURLToPath } from "node:url";
 import { run } from "../../../tools/release/npm_package.ts";
+import { bundledOnce } from "../../support/built_once.ts";
 import type { Program } from "../../support/local_cluster.ts";
 import { cachedRelease, checkOut, PREVIOUS, RELEASES } from "../../upgrade/releases.ts";
 
@@ -8,7 +10,11 @@ export async function previousCommand(): Promise<Program> {
 }
 
 /** Bundles a program in this folder with the previous release. It may import only from `src/`. */
-export async function bundleWithPrevious(entry: URL): Promise<string> {
+export function bundleWithPrevious(entry: URL): Promise<string> {
+  return bundledOnce(`${PREVIOUS} ${fileURLToPath(entry)}`, () => bundleInCopy(entry));
+}
+
+async function bundleInCopy(entry: URL): Promise<string> {
   const { root } = await checkOut(RELEASES[PREVIOUS]);
   const folder = `${root}/tests/chaos/hosts`;
   await Deno.mkdir(folder, { recursive: true });

@@ -1,29 +1,17 @@
 import { assert } from "@std/assert";
 import { sep } from "node:path";
 import { fileURLToPath } from "node:url";
-import { builtOnce, ROOT } from "../../support/built_once.ts";
+import { bundledOnce, ROOT } from "../../support/built_once.ts";
 
 /** The entry point of the replica's worker. */
 export const WORKER: URL = new URL("../../../src/host/browser/worker.ts", import.meta.url);
 /** The default page, which only loads its script. */
 const PAGE = `<!doctype html><script type="module" src="/page.js"></script>`;
 
-const bundles = new Map<string, Promise<string>>();
-
-/** Bundles a module and its imports for a browser, once per process. */
+/** Bundles a module and its imports for a browser. All processes share those of the checkout. */
 export function bundle(url: URL): Promise<string> {
-  if (!bundles.has(url.href)) bundles.set(url.href, sharedBundle(url));
-  return bundles.get(url.href)!;
-}
-
-/** Many test files use the same few modules, so all processes share their bundles. */
-async function sharedBundle(url: URL): Promise<string> {
   const path = fileURLToPath(url);
-  if (!path.startsWith(ROOT + sep)) return await runBundler(url);
-  const name = `bundle${path.slice(ROOT.length).replaceAll(/\W/g, "_")}`;
-  const write = async (output) =>
-    await Deno.writeTextFile(`${output}/script`, await runBundler(url));
-  return await Deno.readTextFile(`${await builtOnce(name, write, ["tests", "demo"])}/script`);
+  return path.startsWith(ROOT + sep) ? bundledOnce(path, () => runBundler(url)) : runBundler(url);
 }
 
 async function runBundler(url: URL): Promise<string> {
