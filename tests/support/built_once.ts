@@ -59,7 +59,8 @@ export async function builtOnce(
 
 /** Returns a script that `bundle` has made from the current sources and test programs. */
 export async function bundledOnce(name: string, bundle: () => Promise<string>): Promise<string> {
-  const write = async (output) => await Deno.writeTextFile(`${output}/script`, await bundle());
+  const write = async (output: string) =>
+    await Deno.writeTextFile(`${output}/script`, await bundle());
   const portable = name.replaceAll(ROOT, "").replaceAll(/\W+/g, "_");
   const directory = await builtOnce(`bundle_${portable}`, write, ["tests", "demo"]);
   return await Deno.readTextFile(`${directory}/script`);

@@ -1,4 +1,5 @@
 import { nextTick } from "node:process";
+import type { Stoppable } from "../../src/base/clock.ts";
 import { ManualClock } from "./manual_clock.ts";
 
 /** Waits until no microtask is left, however long the chains of promises are. No timer fires. */
@@ -33,7 +34,8 @@ export function replaceTimers(): VirtualTime & Disposable {
   const { now } = Date;
   Object.assign(globalThis, {
     setTimeout: (fn: () => void, ms: number) => clock.after(ms, fn),
-    clearTimeout: (timer) => timer?.stop ? timer.stop() : real.clearTimeout(timer),
+    clearTimeout: (timer?: Stoppable | number) =>
+      typeof timer === "object" && timer?.stop ? timer.stop() : real.clearTimeout(timer as number),
   });
   Date.now = () => clock.wallMs();
   performance.now = () => clock.nowMs();
