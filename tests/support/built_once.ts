@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { sourceFiles } from "../../tools/source_files.ts";
+import { isFile, sourceFiles } from "../../tools/source_files.ts";
 import { CACHE, exclusively } from "../runtimes/npm_program.ts";
 
 /** The checkout. */
@@ -23,7 +23,9 @@ function hashSources(inputs: readonly string[]): string {
   const paths = ["src", "tools/release", ...inputs].flatMap((folder) =>
     sourceFiles(ROOT, folder, /./)
   );
-  for (const path of [...ROOT_FILES, ...paths]) {
+  // The copy in which a mutant runs has no README.
+  const rootFiles = ROOT_FILES.filter((path) => isFile(ROOT, path));
+  for (const path of [...rootFiles, ...paths]) {
     hash.update(path).update(Deno.readFileSync(`${ROOT}/${path}`));
   }
   return hash.digest("hex").slice(0, 16);
