@@ -19,6 +19,7 @@ export async function embedSite(site: string, path: string): Promise<void> {
   const files = [...Deno.readDirSync(site)].map(({ name }) => name).sort()
     .filter((name) => name.endsWith(".gz"))
     .map((name) => [name.slice(0, -".gz".length), Deno.readFileSync(`${site}/${name}`).toBase64()]);
+  if (files.length === 0) throw new Error(`Cannot embed the pages: ${site} has none`);
   const source = await Deno.readTextFile(path);
   if (!source.includes("new Map()")) {
     throw new Error(`Cannot embed the pages: ${path} has no empty map`);

@@ -5,12 +5,12 @@
  *     deno task publish:jsr [--dry-run] [--token TOKEN]
  */
 import { checkArguments, isHelp } from "../program.ts";
-import { embedSite, SITE_MODULE } from "./embed_site.ts";
+import { embedSite, SITE_MODULE, withSite } from "./embed_site.ts";
 import { SourceTree } from "./source_tree.ts";
 
 checkArguments(import.meta.url, Deno.args.filter(isHelp));
 await using tree = await SourceTree.copyOf(Deno.cwd());
-await embedSite(tree.root, `${tree.root}/${SITE_MODULE}.ts`);
+await withSite(tree.root, (site) => embedSite(site, `${tree.root}/${SITE_MODULE}.ts`));
 const command = new Deno.Command(Deno.execPath(), {
   args: ["publish", ...Deno.args],
   cwd: tree.root,
