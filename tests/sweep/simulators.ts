@@ -16,6 +16,7 @@ export const SIMULATORS: Readonly<Record<string, () => Promise<Simulator>>> = {
   "peers": async () => (await import("../host/embedded/simulation/peers_simulation.ts")).PEERS,
   "clients": async () => (await import("../chaos/simulated_environment.ts")).CLIENTS,
   "late-requests": async () => (await import("../chaos/simulated_environment.ts")).LATE_REQUESTS,
+  "tabs": async () => (await import("../host/browser/simulation/simulation.ts")).TABS,
   "jobs": async () => {
     const jobs = await import("../client/recipes/jobs/simulation/simulate.ts");
     return { run: jobs.simulateJobs, requiredEvents: jobs.REQUIRED_EVENTS };

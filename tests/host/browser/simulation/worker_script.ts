@@ -1,0 +1,1 @@
+import "@kvorum/kvorum/browser/worker";
