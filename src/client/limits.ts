@@ -32,6 +32,12 @@ export const DIAGNOSIS_INTERVAL_MS = 5_000;
 
 /** The timeout of a login. Password checks queue up when many clients log in. */
 export const LOGIN_TIMEOUT_MS = 10_000;
+
+/**
+ * When a login calls its token function a second time, and takes whichever result comes first. A
+ * lock with the default TTL has over 6 s left when its connection breaks.
+ */
+export const TOKEN_RETRY_MS = 3_000;
 /** The pause after a rejected login, doubled each time. */
 export const LOGIN_RETRY = { minMs: 1_000, maxMs: 60_000 };
 

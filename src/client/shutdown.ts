@@ -13,7 +13,7 @@ export class Shutdown {
    * Each ends one session, after its running function if it has one. None rejects for a failed
    * request.
    */
-  readonly releases: Set<() => Promise<void>> = new Set();
+  readonly releases: Set<(reason?: string) => Promise<void>> = new Set();
   /**
    * Set by a host that can end a session's lease when the process is gone, until `stop` is called.
    * It calls `onLost` if that may happen although the process runs again.
@@ -26,9 +26,14 @@ export class Shutdown {
     return this.#closing.signal;
   }
 
+  /** Ends the client's current sessions. The default reason is that the client is closed. */
+  releaseAll(reason?: string): Promise<void>[] {
+    return [...this.releases].map((release) => release(reason));
+  }
+
   /** Begins every release. Returns null if there is nothing to wait for. */
   begin(clock: Clock, reason: unknown): Promise<unknown> | null {
-    const releases = [...this.releases].map((release) => release());
+    const releases = this.releaseAll();
     this.#closing.abort(reason);
     if (releases.length === 0) return null;
     return waitAtMost(clock, RELEASE_MS_MAX, Promise.all(releases));

@@ -1,5 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { KvorumError } from "../../src/client/errors.ts";
+import { loginOf } from "../../src/client/transport/login.ts";
 import { RetryPolicy } from "../../src/client/transport/retry_policy.ts";
 import { SharedToken } from "../../src/client/transport/shared_token.ts";
 import { ManualClock } from "../support/manual_clock.ts";
@@ -50,4 +51,14 @@ Deno.test("SharedToken replaces a dropped token once, and needs none while authe
   assertEquals(await next(), "none");
   clock.advance(60_000);
   assertEquals(await next(), "none");
+});
+
+Deno.test("SharedToken calls a hung token function again after 3 s", async () => {
+  const clock = new ManualClock();
+  const tokens = [new Promise(() => {}), "second"];
+  const login = loginOf({ token: () => tokens.shift() });
+  const shared = new SharedToken(clock, new RetryPolicy(clock, 1), login, ({ token }) => token);
+  const first = shared.get();
+  clock.advance(3_000);
+  assertEquals(await Promise.all([first, shared.get()]), ["second", "second"]);
 });

@@ -1,7 +1,7 @@
 import type { KvorumClient } from "../client.ts";
 import { KvorumError } from "../errors.ts";
 import { aborted } from "../recipes/wait.ts";
-import { type ConnectionState, REFUSAL_EVENT } from "../transport/connection_status.ts";
+import { type ConnectionState, LOGIN_EVENT } from "../transport/connection_status.ts";
 import { type LiveStore, TaskStore } from "./live_store.ts";
 import { UPSTREAM_EVENT, upstreamStateOf } from "./upstream.ts";
 
@@ -26,18 +26,18 @@ export function connectionStore(client: KvorumClient): LiveStore<ConnectionState
   const { clock, status } = client;
   return new TaskStore<ConnectionState>(clock, "connecting", (set, signal) => {
     let reported: ConnectionState = "connecting";
-    let reportedRefusal: Error | undefined;
+    let reportedRejection: Error | undefined;
     const report = () => {
       const value = stateOf(client);
-      const { refusal } = status;
-      if (value === reported && refusal === reportedRefusal) return;
-      [reported, reportedRefusal] = [value, refusal];
+      const { rejection } = status;
+      if (value === reported && rejection === reportedRejection) return;
+      [reported, reportedRejection] = [value, rejection];
       const error = value === "lost"
-        ? refusal ?? new KvorumError("UNAVAILABLE", status.reason)
+        ? rejection ?? new KvorumError("UNAVAILABLE", status.reason)
         : status.failure;
       set({ value, isLoading: value === "connecting", error });
     };
-    for (const type of ["connected", "lost", "closed", UPSTREAM_EVENT, REFUSAL_EVENT]) {
+    for (const type of ["connected", "lost", "closed", UPSTREAM_EVENT, LOGIN_EVENT]) {
       status.addEventListener(type, report, { signal });
     }
     report();

@@ -5,7 +5,7 @@ import { type Live, USER_LEAVING_EVENT } from "../recipes/live/live.ts";
 import { isTransient } from "../recipes/sessions/hold.ts";
 import { aborted } from "../recipes/wait.ts";
 import { withSignals } from "../calls/signals.ts";
-import { REFUSAL_EVENT } from "../transport/connection_status.ts";
+import { LOGIN_EVENT, REFUSAL_EVENT } from "../transport/connection_status.ts";
 import { type LiveState, loading, type SetState, settled } from "./live_store.ts";
 
 /** The events after which a store's error may no longer apply. */
@@ -85,7 +85,7 @@ async function reportValues<T>(
 /** Resolves at a reconnection, at a change of the user or refusal, or when the signal aborts. */
 async function nextLogin(status: EventTarget, signal: AbortSignal): Promise<void> {
   const happened = new AbortController();
-  for (const type of ["connected", ...USER_EVENTS]) {
+  for (const type of ["connected", LOGIN_EVENT, ...USER_EVENTS]) {
     status.addEventListener(type, () => happened.abort(), { signal: happened.signal });
   }
   await withSignals([signal, happened.signal], aborted);

@@ -13,6 +13,9 @@ const CLUSTER_ADVICE = "check that a majority of members is running and connecte
 /** The event that a status dispatches when its `refusal` changes. */
 export const REFUSAL_EVENT = "refusal";
 
+/** The event that a status dispatches at each new connection, and when `rejection` changes. */
+export const LOGIN_EVENT = "login";
+
 /** The state of a client's connection to its cluster. */
 export type ConnectionState = "connecting" | "connected" | "lost" | "closed";
 
@@ -60,6 +63,7 @@ export class ConnectionStatus extends EventTarget {
   /** @internal Keeps the client and its host alive until a multi-step write has finished. */
   declare readonly keepAlive: (<T>(operation: Promise<T>) => Promise<T>) | undefined;
   #refusal: KvorumError | undefined;
+  #rejection: KvorumError | undefined;
   readonly #keysFallback: KeysFallback = { untilMs: -Infinity };
   #failure: KvorumError | null = null;
 
@@ -86,6 +90,22 @@ export class ConnectionStatus extends EventTarget {
    */
   setRefusal(refusal: KvorumError | undefined): void {
     this.#refusal = refusal;
+  }
+
+  /**
+   * While the connection is lost, the error with which the cluster rejected the last login.
+   * @internal
+   */
+  get rejection(): KvorumError | undefined {
+    return this.#rejection;
+  }
+
+  /** @internal */
+  setRejection(rejection: KvorumError | undefined): void {
+    // Each retry fails with a new error object, which would make components render again.
+    if (rejection?.message === this.#rejection?.message) return;
+    this.#rejection = rejection;
+    this.dispatchEvent(new Event(LOGIN_EVENT));
   }
 
   /** @internal */
@@ -199,6 +219,7 @@ export class ConnectionStatus extends EventTarget {
     const before = this.#state === "lost" ? "" : this.#address;
     this.#address = address;
     this.#setState("connected", before === "" ? "connected" : before === address ? "" : "moved");
+    this.dispatchEvent(new Event(LOGIN_EVENT));
   }
 
   /**

@@ -146,6 +146,19 @@ export class Endpoints {
   }
 
   /**
+   * Records that the client has closed a connection to log in again, which is no fault of the
+   * server.
+   * @returns the delay before the next dial
+   */
+  expired(reason: string): number {
+    // Tokens that expire at once must not cause a loop without a backoff.
+    if (this.status.connectedMs < FAILOVER_INTERVAL_MS) return this.failed(reason);
+    this.#failures = this.#misses = 0;
+    this.status.disconnected(false);
+    return 0;
+  }
+
+  /**
    * Records a failed or lost connection, and moves to the next endpoint.
    * @returns the delay before dialling it, which is zero until all have been tried
    */

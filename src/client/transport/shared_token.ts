@@ -2,7 +2,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { AuthenticateRequest } from "../../proto/auth.ts";
 import { isAuthDisabled } from "../errors.ts";
 import type { Login } from "./login.ts";
-import { LOGIN_TIMEOUT_MS } from "../limits.ts";
+import { LOGIN_TIMEOUT_MS, TOKEN_RETRY_MS } from "../limits.ts";
 import { isDenial, type RetryPolicy } from "./retry_policy.ts";
 
 /**
@@ -49,9 +49,11 @@ export class SharedToken {
   }
 
   async #logIn(): Promise<string> {
-    this.#endsMs = this.#clock.nowMs() + LOGIN_TIMEOUT_MS;
+    this.#endsMs = this.#clock.nowMs() + TOKEN_RETRY_MS;
     try {
-      const token = await this.#authenticate(await this.#login());
+      const request = await this.#login();
+      this.#endsMs = this.#clock.nowMs() + LOGIN_TIMEOUT_MS;
+      const token = await this.#authenticate(request);
       this.#endsMs = Infinity;
       this.#policy.admitted();
       return token;

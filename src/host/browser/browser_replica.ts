@@ -1,18 +1,16 @@
 import { backoffMs } from "../../base/backoff.ts";
 import { openTransport } from "../../client/transport/open_transport.ts";
-import type { Channel } from "../../net/channel/channel.ts";
-import { PortChannel } from "../../net/channel/port_channel.ts";
 import { KvorumClient } from "../../client/client.ts";
 import { KvorumError } from "../../client/errors.ts";
 import { leaveLeasesAtUnload, revokeLeftLeases } from "../../client/left_leases.ts";
 import { pause } from "../../platform/wait.ts";
 import { USER_LEAVING_EVENT } from "../../client/recipes/live/live.ts";
 import { setUpstream } from "../../client/stores/upstream.ts";
-import type { ConnectionState } from "../../client/transport/connection_status.ts";
 import { TokenRejectedError } from "../../client/transport/login.ts";
 import { abortable } from "../../platform/abortable.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
-import * as ChannelCode from "../../proto/multiplex/channel_code.ts";
+import { scopeOf, subjectOf } from "../read_replica/copy_owner.ts";
+import { identityOf } from "./identity.ts";
 import { forgetLearners } from "./legacy/learners.ts";
 import { toJoinError } from "./legacy/join_error.ts";
 import { databaseOf } from "./names.ts";
@@ -35,20 +33,26 @@ import {
 } from "./sign_out.ts";
 import {
   type BrowserReplicaStatus,
+  connectionStateOf,
   emptyStatus,
   laterStatus,
+  type ReceivedStatus,
   type WorkerStatus,
 } from "./status.ts";
-import { identify, type OwnerChange, tryStorage } from "./tab_user.ts";
+import {
+  isOpen,
+  NEW_TAB,
+  OPENING,
+  type Tab,
+  type TabEvent,
+  tabStep,
+  workerUserOf,
+} from "./tab_state.ts";
+import { identify, type TabUser, tryStorage } from "./tab_user.ts";
+import { UserScope } from "./user_scope.ts";
 import { WorkerScript } from "./worker_script.ts";
 
-const OPENING = "the replica is opening";
 const SIGNED_OUT = "the user has signed out";
-/**
- * A worker reports `catching up` both while it connects and while it is offline. After this long in
- * that state, it counts as offline.
- */
-const CONNECTING_MS_MAX = 1_000;
 
 /**
  * A tab's handle on a read replica that runs in a worker of this tab or of another one. Created by
@@ -74,37 +78,30 @@ export class BrowserReplica implements AsyncDisposable {
   readonly #opened = Promise.withResolvers<void>();
   readonly #closing = new AbortController();
   readonly #closed: Promise<void>;
-  #isOpen = false;
-  #isSignedOut = false;
-  /** Whether a sign-out and a new sign-in both happened while the page was not running. */
-  #isSuperseded = false;
-  /** Resolves when the listeners have been told of the sign-out. */
-  #signOutReported: Promise<void> | null = null;
+  #tab: Tab = NEW_TAB;
+  #scope = new UserScope();
+  /** The last reported status. Null until the replica has opened. */
+  #received: ReceivedStatus | null = null;
+  /** Resolves when the listeners have been told of a sign-out, with whether the copy must go. */
+  #signOutReported: Promise<boolean> | null = null;
   /** The record that lets the replica resume after a suspension. */
   #signIn: string | null = null;
-  #election: TabElection | null = null;
   /** The database of the last election's user. */
   #database: string | null = null;
-  /** Whether the page was suspended since that election. */
-  #wasSuspended = false;
   /** Whether the site's data was cleared, and this page's Web Locks exclude no newer page. */
   #hasOutdatedLocks = false;
-  /** The client's current connection, and the worker at its other end. */
-  #link: Channel | null = null;
-  #holder = "";
-  /** The user whom the client's views and writes belong to. Null after a reported change. */
-  #userName: string | null = null;
-  #upstreamProblem = "";
-  #status: WorkerStatus = emptyStatus("catching up", OPENING);
-  #statusAtMs = 0;
-  /** When the worker's status stopped being `live`. */
-  #notLiveSinceMs: number | null = null;
+  /** Token requests are numbered, and the result of one before `current` is outdated. */
+  readonly #tokenRequests = { next: 0, current: 0 };
 
   private constructor(options: TabOptions) {
     this.#options = options;
     this.#script = new WorkerScript(options.worker, this.#closing.signal);
-    const context = { upstreamProblem: () => this.#upstreamProblem };
-    const { transport, ...settings } = openTransport(() => this.#dial(), {}, null, context);
+    const upstreamProblem = () => {
+      const reason = this.#received?.status.reason;
+      return reason ? `the replica is offline: ${reason}` : "";
+    };
+    const dial = () => this.#scope.dial();
+    const { transport, ...settings } = openTransport(dial, {}, null, { upstreamProblem });
     this.client = new KvorumClient(transport, settings);
     leaveLeasesAtUnload(this.client, options.name);
     this.#closed = this.#run();
@@ -128,12 +125,35 @@ export class BrowserReplica implements AsyncDisposable {
 
   /** The latest status. */
   get status(): BrowserReplicaStatus {
-    return laterStatus(this.#status, PLATFORM_CLOCK.nowMs() - this.#statusAtMs);
+    if (!isOpen(this.#tab)) {
+      const reason = this.#tab.kind === "signed out" ? SIGNED_OUT : "the replica is closed";
+      return laterStatus(emptyStatus("closed", reason), 0);
+    }
+    const { status = OPENING, atMs = 0 } = this.#received ?? {};
+    return laterStatus(status, PLATFORM_CLOCK.nowMs() - atMs);
   }
 
   /** Whether this tab runs the worker. */
   get isHolder(): boolean {
-    return this.#election?.isHolder ?? false;
+    return this.#scope.isHolder;
+  }
+
+  /**
+   * Calls the `token` function now. When this resolves, the tab's next calls have the new token's
+   * user and permissions. Other tabs follow at their own next token.
+   *
+   * @throws {TypeError} if `token` is not a function
+   * @throws {KvorumError} if the replica is closed, or the function returns text that is no token
+   * @throws the error of the function
+   */
+  async renewToken(): Promise<void> {
+    if (typeof this.#options.token !== "function") {
+      throw new TypeError("Cannot renew the token: the option token is not a function");
+    }
+    this.client.status.ended.throwIfAborted();
+    const token = await abortable(this.#requestToken(), this.client.status.ended);
+    if (subjectOf(token) !== null) return;
+    throw new KvorumError("UNAUTHENTICATED", "the token function did not return a token");
   }
 
   /**
@@ -141,7 +161,7 @@ export class BrowserReplica implements AsyncDisposable {
    */
   async close(): Promise<void> {
     await this.client.close();
-    this.#closing.abort();
+    this.#dispatch({ type: "closed" });
     await this.#closed;
   }
 
@@ -160,6 +180,35 @@ export class BrowserReplica implements AsyncDisposable {
     return this.close();
   }
 
+  /** Moves to the next state, and performs its effects. No other method replaces the scope. */
+  #dispatch(event: TabEvent): void {
+    const { tab, endsScope, status } = tabStep(this.#tab, event);
+    const scope = this.#scope;
+    this.#tab = tab;
+    if (workerUserOf(tab) === null) scope.leave(status?.reason ?? `the tab is ${tab.kind}`);
+    if (!isOpen(tab)) this.#closing.abort();
+    if (endsScope) {
+      this.#scope = new UserScope();
+      scope.end(this.client).catch(this.#options.onError);
+    }
+    const hasOpened = this.#received !== null || event.type === "worker reported";
+    // A listener may have signed out when the scope ended.
+    if (status && hasOpened && this.#tab === tab) this.#report(status);
+  }
+
+  /** Calls the application's token function. Safety: nothing else does, so no user is missed. */
+  async #requestToken(): Promise<string> {
+    const { token: source } = this.#options;
+    const requests = this.#tokenRequests;
+    const number = requests.next++;
+    const token = String(typeof source === "function" ? await source() : source);
+    if (number >= requests.current) {
+      requests.current = number;
+      this.#dispatch({ type: "token", token, user: identityOf(scopeOf(this.#options), token) });
+    }
+    return token;
+  }
+
   async #run(): Promise<void> {
     const { name, onError } = this.#options;
     await joinSession(name, {
@@ -167,129 +216,104 @@ export class BrowserReplica implements AsyncDisposable {
       onSignOut: () => this.#onSignOut(),
       work: (signal, hasLocks) => this.#runElections(signal, hasLocks),
     }).catch(this.#opened.reject);
-    this.#status = emptyStatus("closed", this.#isSignedOut ? SIGNED_OUT : "the replica is closed");
-    await this.#signOutReported;
-    if (this.#isSignedOut && !this.#isSuperseded) {
-      await eraseAfterSignOut(name, this.#database).catch(onError);
-    }
+    this.#dispatch({ type: "closed" });
+    if (await this.#signOutReported) await eraseAfterSignOut(name, this.#database).catch(onError);
   }
 
   /** Joins the tab election of each user that the credentials stand for, one after the other. */
   async #runElections(signal: AbortSignal, hasLocks: boolean): Promise<void> {
+    // The signal also aborts after a close or a sign-out, whose states ignore this event.
+    const onSuspended = () => {
+      this.#tokenRequests.current = this.#tokenRequests.next;
+      this.#dispatch({ type: "suspended" });
+    };
+    if (signal.aborted) onSuspended();
+    signal.addEventListener("abort", onSuspended);
     for (let attempt = 0; !signal.aborted; attempt++) {
       const startMs = PLATFORM_CLOCK.nowMs();
       try {
-        await this.#runElection(signal, hasLocks && !this.#hasOutdatedLocks);
+        await this.#identify(signal);
+        const user = workerUserOf(this.#tab);
+        if (user !== null) await this.#runElection(user, hasLocks && !this.#hasOutdatedLocks);
       } catch (error) {
+        this.#dispatch({ type: "election ended" });
         if (!signal.aborted) this.#onFailure(error as Error);
       }
       if (PLATFORM_CLOCK.nowMs() - startMs > RESTART.maxMs) attempt = 0;
       if (attempt > 0) await pause(PLATFORM_CLOCK, backoffMs(RESTART, attempt - 1), signal);
     }
-    if (this.#closing.signal.aborted) return;
-    this.#wasSuspended = true;
-    this.#setStatus(emptyStatus("catching up", "the page was suspended"), "");
   }
 
-  /** Uses one user's worker until the user changes or the signal aborts. */
-  async #runElection(signal: AbortSignal, hasLocks: boolean): Promise<void> {
+  async #identify(signal: AbortSignal): Promise<void> {
     const { name } = this.#options;
-    const isResuming = this.#wasSuspended && this.#isOpen;
+    const isResuming = this.#tab.kind === "suspended" && this.#received !== null;
     if (isResuming && !await abortable(isStillSignedIn(name, this.#signIn), signal)) {
       return this.#onSignOut();
     }
-    const user = await identify(this.#options, signal);
+    const user = await identify(this.#options, {
+      request: () => this.#requestToken(),
+      evidence: () => isOpen(this.#tab) ? this.#tab : { user: null, token: null },
+    }, signal);
     await tryStorage(this.#options, signal, async () => {
       this.#signIn ??= await recordSignIn(name);
     });
-    if (signal.aborted) return;
-    const database = databaseOf(name, user.owner);
-    // Safety: another user may have signed in meanwhile.
-    const isSameName = user.name !== "" && user.name === this.#userName;
-    const mayBeOther = this.#wasSuspended || this.#userName !== null && !isSameName;
-    if (mayBeOther && database !== this.#database) this.client.status.userChanged();
-    this.#userName = user.name;
-    this.#wasSuspended = false;
-    this.#database = database;
-    // The refusal concerned earlier credentials, so calls wait for the worker again.
-    if (this.client.status.refusal) this.#setStatus(emptyStatus("catching up", OPENING), "");
-    // A listener may have signed out.
-    if (signal.aborted) return;
-    const over = Promise.withResolvers<void>();
-    const onAbort = () => over.resolve();
-    signal.addEventListener("abort", onAbort);
+    if (!signal.aborted) this.#dispatch({ type: "identified", user });
+  }
+
+  /** Uses one user's worker, until the tab's state no longer names that user. */
+  async #runElection(user: TabUser, hasLocks: boolean): Promise<void> {
+    const scope = this.#scope;
+    this.#database = databaseOf(this.#options.name, user.owner);
     let { afterOpen } = user;
-    let isOver = false;
-    const onOwnerChange = ({ isSameUser }: OwnerChange) => {
-      if (isOver || signal.aborted) return;
-      isOver = true;
-      if (!isSameUser) {
-        this.#userName = null;
-        this.client.status.userChanged();
-      }
-      const reason = isSameUser ? "the user's permissions have changed" : "the user has changed";
-      this.#setStatus(emptyStatus("catching up", reason), "");
-      over.resolve();
-    };
-    user.lateChange?.then(onOwnerChange);
-    const election = this.#election = new TabElection(this.#options, this.#script, user, hasLocks, {
+    const election: TabElection = new TabElection(this.#options, this.#script, user, hasLocks, {
       onStatus: (status, holder) => {
-        if (isOver || signal.aborted) return;
+        if (!scope.isIn(election)) return;
         afterOpen?.(true);
         afterOpen = undefined;
-        this.#isOpen = true;
         this.#opened.resolve();
-        this.#setStatus(status, holder);
+        scope.follow(holder, status.reason);
+        this.#dispatch({ type: "worker reported", status });
       },
       onFailure: (error) => {
+        if (!scope.isIn(election)) return;
         afterOpen?.(false);
+        scope.follow("", error.message);
         this.#onFailure(error);
       },
-      onOwnerChange,
       onLocksOutdated: () => {
         this.#hasOutdatedLocks = true;
-        over.resolve();
+        if (scope.isIn(election)) this.#dispatch({ type: "election ended" });
       },
     });
-    await over.promise;
-    signal.removeEventListener("abort", onAbort);
-    this.#election = null;
-    const isSuspended = signal.aborted && !this.#closing.signal.aborted;
-    if (this.#isSignedOut) await election.close("sign-out");
-    else await election.close(isSuspended ? "suspension" : "close");
+    await scope.join(election);
+    const { kind } = this.#tab;
+    if (kind === "signed out") await election.close("sign-out");
+    else await election.close(kind === "suspended" ? "suspension" : "close");
   }
 
   #onFailure(error: Error): void {
-    if (!this.#isOpen) return this.#opened.reject(error);
+    if (this.#received === null) return this.#opened.reject(error);
     const isRefusal = error instanceof KvorumError && toJoinError(error).reason === "refused";
-    // Safety: the user's session may have ended while the page was suspended.
-    if (isRefusal && this.#wasSuspended) this.client.status.userChanged();
-    if (isRefusal) this.#setStatus(emptyStatus("refused", error.message), "", toRefusal(error));
-    else this.#setStatus(emptyStatus("catching up", error.message), "");
+    if (isRefusal) this.#dispatch({ type: "refused", error: toRefusal(error) });
+    else this.#dispatch({ type: "failed", reason: error.message });
     if (!(error instanceof KvorumError)) this.#options.onError(error);
   }
 
   #onSignOut(): void {
-    if (this.#isSignedOut) return;
-    // Safety: a tab that is already closing may store its copy after the sign-out has erased it.
-    this.#isSignedOut = true;
-    const wasClosing = this.#closing.signal.aborted;
-    this.#closing.abort();
-    this.#status = emptyStatus("closed", SIGNED_OUT);
+    const before = this.#tab;
+    if (before.kind === "signed out") return;
     // Safety: the listeners are notified later, but access to the user's data must end now.
-    // Clearing `#election` keeps later calls from reaching a worker.
-    this.#election = null;
-    this.#link?.close(ChannelCode.Unavailable, SIGNED_OUT);
+    this.#dispatch({ type: "signed out" });
     // A caller might leave the page at a rejection, so calls wait until the sign-out is durable.
     this.client.status.setRefusal(undefined);
     this.client.status.dispatchEvent(new Event(USER_LEAVING_EVENT));
-    this.#signOutReported = this.#reportSignOut(wasClosing);
+    this.#signOutReported = this.#reportSignOut(before);
   }
 
   /** Whether a user has signed in since the sign-out. This tab must not erase that user's copy. */
-  async #hasLaterSignIn(): Promise<boolean> {
+  async #hasLaterSignIn(before: Tab): Promise<boolean> {
     const { name } = this.#options;
-    if (this.#wasSuspended) return await hasLaterSignIn(name, this.#signIn);
+    if (before.kind === "suspended") return await hasLaterSignIn(name, this.#signIn);
     // Safety: if storage fails or is blocked, the result is false, so the copy is erased.
     const check = () => isCopyOfLaterSignIn(name, this.#signIn, this.#database);
     return await tryStorage(this.#options, new AbortController().signal, check) ?? false;
@@ -297,58 +321,43 @@ export class BrowserReplica implements AsyncDisposable {
 
   /**
    * Ends the client's calls and views and calls `onStatus`, all of which run the application's
-   * code.
+   * code. Returns whether this tab must erase its copy.
    */
-  async #reportSignOut(wasClosing: boolean): Promise<void> {
-    const { name } = this.#options;
+  async #reportSignOut(before: Tab): Promise<boolean> {
+    let mustErase = true;
     try {
-      this.#isSuperseded = await this.#hasLaterSignIn();
-      if (!this.#isSuperseded) await untilSignOutIsDurable(name, this.#database);
+      mustErase = !await this.#hasLaterSignIn(before);
+      if (mustErase) await untilSignOutIsDurable(this.#options.name, this.#database);
     } catch (error) {
       this.#options.onError(error as Error);
     }
     this.client.status.userChanged();
-    if (wasClosing) return;
+    if (before.kind === "closed") return mustErase;
     this.#opened.reject(new KvorumError("CANCELLED", SIGNED_OUT));
     // Unlike `client.close()`, this does not wait to revoke leases. They expire by their TTL.
     this.client.transport.close();
-    this.#setStatus(emptyStatus("closed", SIGNED_OUT), "");
+    if (this.#received !== null) this.#report(emptyStatus("closed", SIGNED_OUT));
+    return mustErase;
   }
 
-  #setStatus(status: WorkerStatus, holder: string, refusal?: KvorumError): void {
-    this.#status = status;
-    this.#statusAtMs = PLATFORM_CLOCK.nowMs();
-    if (holder !== this.#holder) {
-      this.#holder = holder;
-      // A terminated worker cannot close its connections.
-      this.#link?.close(
-        ChannelCode.Unavailable,
-        status.reason || "the worker has moved to another tab",
-      );
-    }
-    this.#upstreamProblem = status.reason && `the replica is offline: ${status.reason}`;
-    this.client.status.servedBy(status.clusterId);
-    if (status.state === "live") this.#notLiveSinceMs = null;
-    else this.#notLiveSinceMs ??= this.#statusAtMs;
-    setUpstream(this.client.status, this.#upstreamState(), refusal);
+  /** Passes a status to the client's stores and to the application. */
+  #report(status: WorkerStatus): void {
+    const { state, code = "UNAUTHENTICATED", reason, clusterId } = status;
+    const atMs = PLATFORM_CLOCK.nowMs();
+    const notLiveSinceMs = state === "live" ? null : this.#received?.notLiveSinceMs ?? atMs;
+    const received = this.#received = { status, atMs, notLiveSinceMs };
+    this.client.status.servedBy(clusterId);
+    const refusal = this.#tab.kind === "refused" ? this.#tab.error : undefined;
+    const rejection = state === "refused" ? refusal ?? new KvorumError(code, reason) : undefined;
+    const connection = isOpen(this.#tab) ? connectionStateOf(received) : "closed";
+    // The next attempt to open does not yet disprove a rejection.
+    if (state !== "live" && status !== OPENING) this.client.status.setRejection(rejection);
+    setUpstream(this.client.status, connection, refusal);
     try {
-      if (this.#isOpen) this.#options.onStatus?.(this.status);
+      this.#options.onStatus?.(this.status);
     } catch (error) {
       this.#options.onError(error as Error);
     }
-  }
-
-  #upstreamState(): ConnectionState {
-    if (this.#isSignedOut) return "closed";
-    if (this.#notLiveSinceMs === null) return "connected";
-    const isBrief = this.#statusAtMs - this.#notLiveSinceMs < CONNECTING_MS_MAX;
-    return isBrief && this.#status.state !== "refused" ? "connecting" : "lost";
-  }
-
-  #dial(): Channel {
-    // Without an election the port has no peer. The first status from a worker closes it.
-    const port = this.#election?.connect() ?? new MessageChannel().port1;
-    return this.#link = new PortChannel(port, false);
   }
 }
 

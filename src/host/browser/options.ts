@@ -26,6 +26,13 @@ export interface BrowserReplicaOptions extends Credentials {
    */
   readonly name?: string;
   /**
+   * The user whom the application has signed in: the `subject` of the scoped tokens that `token`
+   * returns. The replica then refuses any other user's token, and opens only this user's stored
+   * copy when it gets no token.
+   * @default {the user of each token}
+   */
+  readonly userId?: string | undefined;
+  /**
    * The maximum time (ms) since the cluster last confirmed the copy. Past it, local reads need the
    * cluster. An idle cluster confirms every 5,000 ms, so use at least 15,000.
    * @default {Infinity}
@@ -50,10 +57,13 @@ export type TabOptions =
  * Fills in the defaults, and copies the options that are sent to each worker. The caller may change
  * its objects before a worker starts, and `postMessage` rejects the proxies of reactive frameworks.
  *
- * @throws {TypeError} for an invalid `maxAgeMs`
+ * @throws {TypeError} for an invalid `maxAgeMs` or `userId`
  */
 export function withDefaults(options: BrowserReplicaOptions): TabOptions {
-  const { endpoints, select = [] } = options;
+  const { endpoints, select = [], userId } = options;
+  if (userId !== undefined && (typeof userId !== "string" || userId === "" || !options.token)) {
+    throw new TypeError("Invalid userId: expected a non-empty string, beside the option token");
+  }
   return {
     ...options,
     endpoints: [endpoints].flat().map(absoluteEndpoint),

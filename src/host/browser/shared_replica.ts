@@ -1,6 +1,7 @@
 import type { Served } from "../../api/contract.ts";
 import type { ServiceSet } from "../../api/served_api.ts";
 import { ServingStack } from "../../api/serving_stack.ts";
+import { KvorumError } from "../../client/errors.ts";
 import type { Channel } from "../../net/channel/channel.ts";
 import { ReadReplicaApi } from "../read_replica/read_replica_api.ts";
 import { hostOf } from "../read_replica/host.ts";
@@ -68,9 +69,11 @@ export class SharedReplica {
   }
 
   get status(): WorkerStatus {
+    const { copy, state, failure } = this.#cached.replicator;
     return {
       ...this.#cached.status,
-      clusterId: this.#cached.replicator.copy?.header.clusterId ?? 0n,
+      clusterId: copy?.header.clusterId ?? 0n,
+      ...state === "refused" && failure instanceof KvorumError && { code: failure.code },
     };
   }
 

@@ -11,7 +11,7 @@ import type { TabOptions } from "./options.ts";
 import type { ReplicaWorker } from "./replica_worker.ts";
 import { WorkerWatchdog } from "./worker_watchdog.ts";
 import type { WorkerStatus } from "./status.ts";
-import type { OwnerChange, TabUser } from "./tab_user.ts";
+import type { TabUser } from "./tab_user.ts";
 import { outdatedWorkerError } from "./legacy/detection.ts";
 import { handshake, WorkerStartError, WorkerTimeoutError } from "./worker_handshake.ts";
 import type { WorkerScript } from "./worker_script.ts";
@@ -48,8 +48,6 @@ export interface TabElectionListener {
   onStatus(status: WorkerStatus, holder: string): void;
   /** This tab's worker has failed or could not open. The election retries until it is closed. */
   onFailure(error: Error): void;
-  /** The token function has returned a token with another owner. */
-  onOwnerChange(change: OwnerChange): void;
   /** This tab's Web Locks do not exclude newer tabs, so the election has two winners. */
   onLocksOutdated(): void;
 }
@@ -71,7 +69,6 @@ export class TabElection {
   readonly #closed: Promise<void>;
   /** Aborts this tab's hold on the lock, or its wait for it. */
   #turn = new AbortController();
-  #isClosing = false;
   #leaving: Leaving | null = null;
   #takesOver = false;
   #isHolder = false;
@@ -141,7 +138,6 @@ export class TabElection {
 
   /** Leaves the election, and ends the worker if this tab runs it. */
   async close(leaving: Leaving): Promise<void> {
-    this.#isClosing = true;
     this.#leaving = leaving;
     this.#turn.abort();
     this.#watchdog.stop();
@@ -154,7 +150,7 @@ export class TabElection {
   }
 
   #onNotice(notice: Notice): void {
-    if (this.#isClosing) return;
+    if (this.#leaving !== null) return;
     if (notice.type === "ask" && this.#remote !== null && !this.#isHolder) {
       this.#post({ type: "opening" });
     }
@@ -189,7 +185,6 @@ export class TabElection {
     const wasLive = this.#isLive;
     // The error can be ignored, because the worker's status already reports the missing token.
     const token = await this.#user.nextToken?.().catch(() => null);
-    if (token && typeof token !== "string") return this.#listener.onOwnerChange(token);
     const hasRecovered = this.#isLive && !wasLive;
     if (typeof token !== "string" || this.#remote !== null || hasRecovered) return;
     this.#takeoverToken = token;
@@ -216,7 +211,7 @@ export class TabElection {
 
   /** Waits for the lock and runs the worker, repeatedly, until the election is closed. */
   async #hold(): Promise<void> {
-    while (!this.#isClosing) {
+    while (this.#leaving === null) {
       const turn = this.#turn = new AbortController();
       const { signal } = turn;
       const options = { signal, steal: this.#takesOver };
@@ -250,7 +245,7 @@ export class TabElection {
   }
 
   /** Returns a token for this tab's worker. If there is none, it tells the other tabs. */
-  async #token(signal: AbortSignal): Promise<string> {
+  async #token(nextToken: () => Promise<string>, signal: AbortSignal): Promise<string> {
     const ready = this.#takeoverToken;
     this.#takeoverToken = null;
     if (ready !== null) return ready;
@@ -260,13 +255,10 @@ export class TabElection {
     const timer = PLATFORM_CLOCK.after(TOKEN_WAIT_MS, () => {
       if (!this.#isLive) postNoToken();
     });
-    const token = await this.#user.nextToken?.().catch((error) => {
+    return await nextToken().catch((error) => {
       postNoToken();
       throw error;
     }).finally(() => timer.stop());
-    if (typeof token === "string") return token;
-    if (token !== undefined) this.#listener.onOwnerChange(token);
-    throw new Error("the token has another user or other permissions");
   }
 
   /** Runs the worker until the signal aborts. */
@@ -321,7 +313,7 @@ export class TabElection {
       const holder = this.#ownHolder = crypto.randomUUID();
       const opening = remote.open(
         { name, channel: this.#name, holder, owner, endpoints, select, maxAgeMs, user, password },
-        nextToken === undefined ? null : proxy(() => this.#token(signal)),
+        nextToken === undefined ? null : proxy(() => this.#token(nextToken, signal)),
         proxy((error: Error) => onError(error)),
         predecessor,
         this.#hasLocks ? null : proxy((notice: Notice) => this.#onNotice(notice)),

@@ -8,6 +8,7 @@ import { isStorageBlocked } from "../../platform/page.ts";
 import { FEED } from "../../proto/feed.ts";
 import { passwordOwner, scopeOf, subjectOf, tokenOwner } from "../read_replica/copy_owner.ts";
 import { StorageError } from "../../storage/errors.ts";
+import { bearerName, type Evidence, type Identity, isSameUser } from "./identity.ts";
 import type { TabOptions } from "./options.ts";
 import { type RecentOwner, recentOwners, rememberOwner } from "./recent_owners.ts";
 import { awaitsErasure, resumeErasure } from "./erasure.ts";
@@ -27,18 +28,24 @@ const STORAGE_WAIT_MS = 2_000;
 const TOKEN_REUSE_MS = 10_000;
 /** How long a token request may be pending before the network is probed. */
 const PROBE_DELAY_MS = 1_000;
+/** Captures the subject in the name of a scoped token's bearer. */
+const SUBJECT = /\/(.*)/s;
 
-/** How the owner of a later token differs: another user, or the same one with other permissions. */
-export interface OwnerChange {
-  readonly isSameUser: boolean;
+/** A tab's access to its token function. */
+export interface TabTokens {
+  /** Calls the function. The result is part of the evidence by the time that it is returned. */
+  request(): Promise<string>;
+  /** What the tab knows now. */
+  evidence(): Evidence;
 }
 
-/** The user of one tab. */
-export interface TabUser {
-  /** Names the stored copy: see `read_replica/copy_owner.ts`. */
-  readonly owner: string;
-  /** The name under which the cluster knows the user, or "" if that is unknown. */
-  readonly name: string;
+/** The user for whom a tab runs or shares a worker. */
+export interface TabUser extends Identity {
+  /**
+   * What names the user: a `token`; a `secret`, which is a password or text that only the cluster
+   * can read; or the `guess` that the last user is still there. With `none`, no copy opens.
+   */
+  readonly basis: "token" | "secret" | "guess" | "none";
   /**
    * The owner of this user's last copy under other permissions, if there is one. The worker takes
    * from it the keys that the cluster still lets the user read.
@@ -50,10 +57,10 @@ export interface TabUser {
    * accepted.
    */
   readonly mayShare: boolean;
-  /** Returns a token for a login, or the change if the token has another owner. */
-  readonly nextToken?: () => Promise<string | OwnerChange>;
-  /** Resolves if the token request that timed out at the start returns a token of another owner. */
-  readonly lateChange?: Promise<OwnerChange>;
+  /** Whether this user's worker may log in with a token. */
+  readonly accepts: (token: string) => boolean;
+  /** Returns a token for a login. Throws if the token has another owner. */
+  readonly nextToken?: () => Promise<string>;
   /** Called after the first attempt to open the replica. Erases the user's outdated copies. */
   readonly afterOpen?: (isOpen: boolean) => void;
 }
@@ -62,13 +69,37 @@ export interface TabUser {
  * Identifies a tab's user.
  * @throws {KvorumError} if the cluster rejects the token
  */
-export async function identify(options: TabOptions, signal: AbortSignal): Promise<TabUser> {
-  const { token, endpoints } = options;
+export async function identify(
+  options: TabOptions,
+  tokens: TabTokens,
+  signal: AbortSignal,
+): Promise<TabUser> {
   await tryStorage(options, signal, () => resumeErasure(options.name));
-  if (!token) return await passwordUser(options, signal);
-  const request = async () => String(typeof token === "string" ? token : await token());
+  if (!options.token) return await passwordUser(options, signal);
+  const isOffline = await awaitToken(options, tokens, signal);
+  // If the request has failed or is slow, an earlier token stands in.
+  const { token, user } = tokens.evidence();
+  if (token !== null) return await tokenUser(options, signal, token, tokens);
+  const scope = scopeOf(options);
+  const last = isOffline ? await tryStorage(options, signal, () => lastUser(options, user)) : null;
+  const identity = last ?? { owner: tokenOwner(scope, crypto.randomUUID()), name: "" };
+  return {
+    ...identity,
+    ...loginsOf(scope, identity.owner, !!last, tokens.request),
+    basis: last ? "guess" : "none",
+    mayShare: false,
+  };
+}
+
+/** Requests a token and waits briefly for it. Returns whether the page appears to be offline. */
+async function awaitToken(
+  { endpoints }: TabOptions,
+  tokens: TabTokens,
+  signal: AbortSignal,
+): Promise<boolean> {
+  signal.throwIfAborted();
   // deno-lint-ignore kvorum/no-silent-catch -- the worker's login calls the function again, and reports it
-  const first = request().catch(() => null);
+  const first = tokens.request().catch(() => null);
   const probing = new AbortController();
   const isSilent = pause(PLATFORM_CLOCK, PROBE_DELAY_MS, probing.signal).then(() =>
     isNetworkSilent(endpoints, RESPONSE_WAIT_MS - PROBE_DELAY_MS, probing.signal)
@@ -80,37 +111,24 @@ export async function identify(options: TabOptions, signal: AbortSignal): Promis
   if (result !== undefined || signal.aborted) probing.abort();
   // deno-lint-ignore kvorum/no-silent-catch -- the worker reports an endpoint that cannot be dialled
   const isClusterSilent = await isSilent.catch(() => false);
-  if (typeof result === "string") return await tokenUser(options, signal, result, request);
   // Safety: a slow function may yet name another user, so the last user's copy opens only if the
   // function has failed, or hangs on a network on which the cluster is silent too.
-  const isOffline = result === null || isClusterSilent;
-  const scope = scopeOf(options);
-  const last = isOffline
-    ? await tryStorage(options, signal, () => lastOwner(options.name, scope))
-    : undefined;
-  const entry = last ?? { owner: tokenOwner(scope, crypto.randomUUID()), user: "" };
-  const check = ownerCheck(scope, entry, last !== undefined);
-  const lateChange = new Promise<OwnerChange>((resolve) => {
-    first.then((late) => {
-      if (late === null || last === undefined) return;
-      // Empty text means that the user is signed out, which would have opened no copy.
-      const checked = late === "" ? { isSameUser: false } : check(late);
-      if (typeof checked !== "string") resolve(checked);
-    });
-  });
-  return {
-    owner: entry.owner,
-    name: entry.user,
-    mayShare: false,
-    nextToken: () => request().then(check),
-    lateChange,
-  };
+  return result === null || isClusterSilent;
 }
 
-/** The most recent owner within a scope, unless that user has signed out. */
-async function lastOwner(name: string, scope: string): Promise<RecentOwner | undefined> {
-  const last = (await recentOwners(name)).find(({ owner }) => owner.startsWith(`${scope}.`));
-  return last && !await awaitsErasure(name, databaseOf(name, last.owner)) ? last : undefined;
+/**
+ * The most recent user with these options, unless that user has signed out.
+ * @param known The tab's user so far. Safety: a guess never replaces a user.
+ */
+async function lastUser(options: TabOptions, known: Identity | null): Promise<Identity | null> {
+  const { name, userId } = options;
+  const scope = scopeOf(options);
+  const last = (await recentOwners(name)).find(({ owner, user }) =>
+    owner.startsWith(`${scope}.`) && (userId === undefined || SUBJECT.exec(user)?.[1] === userId)
+  );
+  if (!last || await awaitsErasure(name, databaseOf(name, last.owner))) return null;
+  const identity = { owner: last.owner, name: last.user };
+  return known === null || isSameUser(known, identity) ? identity : null;
 }
 
 async function passwordUser(options: TabOptions, signal: AbortSignal): Promise<TabUser> {
@@ -122,19 +140,22 @@ async function passwordUser(options: TabOptions, signal: AbortSignal): Promise<T
   const afterOpen = (isOpen: boolean) =>
     isOpen &&
     tryStorage(options, signal, () => rememberOwner(name, { owner, user }, hasEarlierPassword));
-  return { owner, name: user, mayShare: true, afterOpen };
+  return { owner, name: user, basis: "secret", mayShare: true, accepts: () => false, afterOpen };
 }
 
 async function tokenUser(
   options: TabOptions,
   signal: AbortSignal,
   first: string,
-  request: () => Promise<string>,
+  tokens: TabTokens,
 ): Promise<TabUser> {
-  const { name } = options;
+  const { name, userId } = options;
   const scope = scopeOf(options);
   const owner = tokenOwner(scope, first);
   const isReadable = subjectOf(first) !== null;
+  if (userId !== undefined && isReadable && bearerOf(first)?.subject !== userId) {
+    throw new KvorumError("PERMISSION_DENIED", "the token's subject is not the replica's userId");
+  }
   const verified = await verify(options, first, signal);
   const entry = { owner, user: verified || bearerName(first) };
   const remember = (outdated: (old: RecentOwner) => boolean) =>
@@ -148,27 +169,22 @@ async function tokenUser(
   const isSuperseded = supersededBy(first, scope);
   const recent = await tryStorage(options, signal, () => recentOwners(name));
   const superseded = recent?.filter(isSuperseded) ?? [];
-  const check = ownerCheck(scope, entry, isReadable);
   let reuseUntilMs = PLATFORM_CLOCK.nowMs() + TOKEN_REUSE_MS;
+  const request = () => {
+    const isFresh = PLATFORM_CLOCK.nowMs() < reuseUntilMs;
+    reuseUntilMs = -Infinity;
+    return isFresh ? Promise.resolve(first) : tokens.request();
+  };
   return {
+    ...loginsOf(scope, owner, isReadable, request),
+    basis: isReadable ? "token" : verified === null ? "none" : "secret",
     owner,
     // Scoped tokens without a subject all have their issuer's name, whoever holds them.
     name: bearerOf(first)?.subject === "" ? "" : entry.user,
     predecessor: superseded.find((old) => old.owner.startsWith(`${scope}.`))?.owner,
     mayShare: verified !== null,
-    async nextToken() {
-      const isFresh = PLATFORM_CLOCK.nowMs() < reuseUntilMs;
-      reuseUntilMs = -Infinity;
-      return check(isFresh ? first : await request());
-    },
     afterOpen: () => superseded.length > 0 && remember(isSuperseded),
   };
-}
-
-/** The name under which the cluster knows the bearer of a scoped token, or "" for other tokens. */
-function bearerName(token: string): string {
-  const { user = "", subject = "" } = bearerOf(token) ?? {};
-  return subject === "" ? user : `${user}/${subject}`;
 }
 
 /**
@@ -186,20 +202,24 @@ function supersededBy(token: string, scope: string): (old: RecentOwner) => boole
 }
 
 /**
- * Returns a function that passes on tokens of `current` and reports any other owner.
- * @param isKnown Whether `current` stands for a user. Text that is no token, such as an error page,
+ * Returns the functions that keep the tokens of any other owner from a worker.
+ * @param isKnown Whether `owner` stands for a user. Text that is no token, such as an error page,
  * then goes to the cluster, which rejects it.
  */
-function ownerCheck(
+function loginsOf(
   scope: string,
-  current: RecentOwner,
+  owner: string,
   isKnown: boolean,
-): (token: string) => string | OwnerChange {
-  return (token) => {
-    if (tokenOwner(scope, token) === current.owner) return token;
-    if (isKnown && subjectOf(token) === null) return token;
-    return { isSameUser: !!bearerOf(token)?.subject && bearerName(token) === current.user };
+  request: () => Promise<string>,
+): Pick<TabUser, "accepts" | "nextToken"> {
+  const accepts = (token: string) =>
+    tokenOwner(scope, token) === owner || isKnown && subjectOf(token) === null;
+  const nextToken = async () => {
+    const token = await request();
+    if (!accepts(token)) throw new Error("the token has another user or other permissions");
+    return token;
   };
+  return { accepts, nextToken };
 }
 
 /** A tab opens even if storage fails or hangs. The worker reports failing storage in its status. */

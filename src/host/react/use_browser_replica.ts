@@ -27,8 +27,8 @@ const REOPEN = { minMs: 1_000, maxMs: 10_000 };
  *
  * The replica reopens when an option changes. Function options such as `token` are exempt: the
  * replica calls their latest version. If the cluster is unreachable and the user has no stored
- * copy, the hook sets `error` and retries. To open the replica after another error or a sign-out,
- * mount the component again.
+ * copy, the hook sets `error` and retries. After another error or a sign-out, it stays closed until
+ * an option changes. So pass `userId`, with null while no user is signed in: that opens nothing.
  *
  * @example Count cards, also offline
  * ```ts
@@ -41,9 +41,9 @@ const REOPEN = { minMs: 1_000, maxMs: 10_000 };
  * ```
  */
 export function useBrowserReplica(
-  options: BrowserReplicaOptions,
+  options: Omit<BrowserReplicaOptions, "userId"> & { readonly userId?: string | null | undefined },
 ): LiveState<BrowserReplica | null> {
-  const latest = useLatest(options);
+  const latest = useLatest(options as BrowserReplicaOptions);
   return useStore(useMemo(() => replicaStore(latest), [latest]), OPENING);
 }
 
@@ -52,6 +52,7 @@ export function useBrowserReplica(
  */
 function replicaStore(latest: () => BrowserReplicaOptions): LiveStore<BrowserReplica | null> {
   return new TaskStore<BrowserReplica | null>(PLATFORM_CLOCK, null, async (set, signal) => {
+    if (latest().userId === null) return set(settled(null));
     for (let failures = 0; !signal.aborted; failures++) {
       let replica: BrowserReplica;
       try {

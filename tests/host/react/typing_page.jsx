@@ -45,6 +45,15 @@ function Replicated({ endpoints, name }) {
   return error?.code ?? <Holder client={value?.client} name={name} />;
 }
 
+/** The cluster has no authentication, so any text serves as a token. */
+function SignedIn({ endpoints, userId }) {
+  const options = { worker: "/worker.js", endpoints, name: "users", token: () => "text", userId };
+  const { value, isLoading } = useBrowserReplica(options);
+  globalThis.replica = value;
+  const title = useKey(value?.client, "title");
+  return value === null && !isLoading ? "no user" : title.value ?? (title.error && "closed");
+}
+
 /** Types as a user does: at the caret, with an `input` event. */
 async function type(text) {
   for (const character of text) {
@@ -54,7 +63,7 @@ async function type(text) {
 }
 
 function show(name, props) {
-  const Component = { Typing, Direct, Replicated }[name];
+  const Component = { Typing, Direct, Replicated, SignedIn }[name];
   root.render(<StrictMode>{Component && <Component {...props} />}</StrictMode>);
 }
 

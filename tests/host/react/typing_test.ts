@@ -144,5 +144,15 @@ Deno.test("A page that writes through hooks", {
       }
       await checkReload(tab, site, "Replicated", props);
     });
+    await t.step(`${name} opens the next user's replica after a sign-out`, async () => {
+      await show(tab, "SignedIn", { endpoints, userId: "ann" });
+      await shows(tab, `[${TEXT}]`);
+      await inPage(tab, "await replica.signOut();");
+      await shows(tab, "closed");
+      await show(tab, "SignedIn", { endpoints, userId: null });
+      await shows(tab, "no user");
+      await show(tab, "SignedIn", { endpoints, userId: "bob" });
+      await shows(tab, `[${TEXT}]`);
+    });
   }
 });

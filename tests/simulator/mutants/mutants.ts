@@ -19,6 +19,7 @@ import { READ_REPLICA_MUTANTS } from "./read_replica_mutants.ts";
 import { SERVERLESS_MUTANTS } from "./serverless_mutants.ts";
 import { STORAGE_MUTANTS } from "./storage_mutants.ts";
 import { STORE_MUTANTS } from "./store_mutants.ts";
+import { TAB_MUTANTS } from "./tab_mutants.ts";
 import { WRITE_ORDER_MUTANTS } from "./write_order_mutants.ts";
 import type { Mutant } from "./mutant_source.ts";
 
@@ -35,6 +36,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...AUTH_MUTANTS,
   ...READ_REPLICA_MUTANTS,
   ...CLIENT_MUTANTS,
+  ...TAB_MUTANTS,
   ...WRITE_ORDER_MUTANTS,
   ...STORE_MUTANTS,
   ...JOB_MUTANTS,

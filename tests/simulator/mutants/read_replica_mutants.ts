@@ -128,32 +128,11 @@ export const READ_REPLICA_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
-    name: "a sign-out calls its listeners before it is durable",
-    file: "host/browser/browser_replica.ts",
-    search: "await untilSignOutIsDurable(name, this.#database);",
-    replace: "await null;",
-    caughtBy: ["host/browser/leaving_test.ts", "pages that leave in Chromium"],
-  },
-  {
-    name: "a client stays connected during a sign-out",
-    file: "host/browser/browser_replica.ts",
-    search: "this.#link?.close(ChannelCode.Unavailable, SIGNED_OUT);",
-    replace: "",
-    caughtBy: ["host/browser/leaving_test.ts", "pages that leave in Chromium"],
-  },
-  {
     name: "a store reports a lost lock only after its clean-up",
     file: "client/stores/lock_store.ts",
     search: "() => set(settled(null, held.signal.reason))",
     replace: "() => {}",
     caughtBy: ["client/stores/stores_test.ts", "reports a lost lock at once"],
-  },
-  {
-    name: "a missing sign-in record counts as signed in",
-    file: "host/browser/sign_out.ts",
-    search: "return (await signInRecords(name)).includes(record);",
-    replace: "return true;",
-    caughtBy: ["host/browser/page_life_test.ts", "a page's life in WebKit"],
   },
   {
     name: "clearing localStorage cancels a sign-out",

@@ -245,11 +245,11 @@ export class Session implements AsyncDisposable {
     }
   }
 
-  readonly #release = async (): Promise<void> => {
+  readonly #release = async (reason: string = CLIENT_CLOSED): Promise<void> => {
     try {
-      if (this.#interrupted === null) this.#revocation ??= this.#revoke(CLIENT_CLOSED);
+      if (this.#interrupted === null) this.#revocation ??= this.#revoke(reason);
       else {
-        this.#interrupted.abort(new SessionLostError(CLIENT_CLOSED));
+        this.#interrupted.abort(new SessionLostError(reason));
         await aborted(this.lost);
       }
       await this.#revocation;

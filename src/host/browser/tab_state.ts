@@ -1,0 +1,145 @@
+/**
+ * Decides what a tab's replica does next. `docs/internals/browsers.md` has the states in a table.
+ *
+ * Invariant: a scope belongs to one user for life. Every token and every identification passes
+ * through `enter`, which ends the scope unless the user is provably the same.
+ */
+import { assert } from "../../base/assert.ts";
+import type { KvorumError } from "../../client/errors.ts";
+import { type Evidence, type Identity, isSameUser } from "./identity.ts";
+import { emptyStatus, type WorkerStatus } from "./status.ts";
+import type { TabUser } from "./tab_user.ts";
+
+/** The state of an open replica. `workerUser` is set while the tab takes part in an election. */
+type OpenTab =
+  & Evidence
+  & (
+    | { readonly kind: "identifying" | "suspended"; readonly workerUser: null }
+    | { readonly kind: "serving"; readonly workerUser: TabUser }
+    | { readonly kind: "refused"; readonly workerUser: TabUser | null; readonly error: KvorumError }
+  );
+
+/** The state of a tab's replica. */
+export type Tab = OpenTab | { readonly kind: "signed out" } | { readonly kind: "closed" };
+
+/** What can happen to a tab. */
+export type TabEvent =
+  /** The token function has returned. `user` is null for text that is not a token. */
+  | { readonly type: "token"; readonly token: string; readonly user: Identity | null }
+  | { readonly type: "identified"; readonly user: TabUser }
+  | { readonly type: "worker reported"; readonly status: WorkerStatus }
+  | { readonly type: "refused"; readonly error: KvorumError }
+  | { readonly type: "failed"; readonly reason: string }
+  | { readonly type: "election ended" | "suspended" | "signed out" | "closed" };
+
+/** A tab's next state, and its effects in their order. */
+export interface TabStep {
+  readonly tab: Tab;
+  /** Whether the user's views, locks and unfinished writes end. */
+  readonly endsScope?: boolean;
+  /** The status to report. */
+  readonly status?: WorkerStatus;
+}
+
+/** The state of a new replica. */
+export const NEW_TAB: Tab = { kind: "identifying", user: null, token: null, workerUser: null };
+
+/** The status of a tab that has not yet heard from a worker. */
+export const OPENING = /* @__PURE__ */ emptyStatus("catching up", "the replica is opening");
+
+/** Whether a replica has neither closed nor signed out. */
+export function isOpen(tab: Tab): tab is OpenTab {
+  return tab.kind !== "signed out" && tab.kind !== "closed";
+}
+
+/** Returns the user whose worker a tab may use, or null. */
+export function workerUserOf(tab: Tab): TabUser | null {
+  if (!isOpen(tab) || tab.workerUser === null) return null;
+  const { user, workerUser } = tab;
+  assert(
+    workerUser.basis === "none" || user !== null && isSameUser(user, workerUser),
+    "A tab's worker must belong to the user of its scope",
+  );
+  return workerUser;
+}
+
+/** Returns the step that follows an event. */
+export function tabStep(tab: Tab, event: TabEvent): TabStep {
+  // Safety: this also applies to a closing tab, which may store its copy after the erasure.
+  if (event.type === "signed out") return { tab: { kind: "signed out" } };
+  if (!isOpen(tab)) return { tab };
+  switch (event.type) {
+    case "token":
+      return onToken(tab, event.token, event.user);
+    case "identified":
+      return onIdentified(tab, event.user);
+    case "worker reported":
+      assert(
+        tab.workerUser !== null,
+        "A tab must ignore the worker of an election that it has left",
+      );
+      return { tab: withWorkerUser(tab, tab.workerUser), status: event.status };
+    case "refused":
+      return {
+        tab: { ...tab, kind: "refused", error: event.error, token: null },
+        // Safety: the user's session may have ended while the page was suspended.
+        endsScope: tab.kind === "suspended",
+        status: emptyStatus("refused", event.error.message),
+      };
+    case "failed":
+      return {
+        tab: tab.kind === "refused" ? withWorkerUser(tab, tab.workerUser) : tab,
+        status: emptyStatus("catching up", event.reason),
+      };
+    case "election ended":
+      return { tab: tab.workerUser === null ? tab : withWorkerUser(tab, null) };
+    case "suspended":
+      return {
+        tab: { kind: "suspended", user: tab.user, token: null, workerUser: null },
+        status: emptyStatus("catching up", "the page was suspended"),
+      };
+    case "closed":
+      return { tab: { kind: "closed" } };
+  }
+}
+
+function onToken(before: OpenTab, token: string, user: Identity | null): TabStep {
+  const { tab, endsScope: isOtherUser } = enter({ ...before, token }, user);
+  // Empty text means that the user is signed out, which would have opened no copy.
+  const isWrongGuess = token === "" && before.token === null && tab.workerUser?.basis === "guess";
+  const endsScope = isOtherUser || isWrongGuess;
+  if (tab.workerUser === null || !endsScope && tab.workerUser.accepts(token)) {
+    return { tab, endsScope };
+  }
+  const reason = endsScope ? "the user has changed" : "the user's permissions have changed";
+  const status = tab.workerUser.basis === "none" ? OPENING : emptyStatus("catching up", reason);
+  return { tab: withWorkerUser(tab, null), endsScope, status };
+}
+
+function onIdentified(before: OpenTab, user: TabUser): TabStep {
+  assert(before.workerUser === null, "A tab must leave one election before it joins the next");
+  const { tab, endsScope: isOtherUser } = enter(before, user.basis === "none" ? null : user);
+  // A newer token has arrived during the identification, which must therefore be repeated.
+  const isOutdated = isOtherUser && user.basis !== "secret" ||
+    before.token !== null && !user.accepts(before.token);
+  if (isOutdated) return { tab: before };
+  return {
+    tab: withWorkerUser(tab, user),
+    // Safety: another user may have signed in while the page was suspended.
+    endsScope: isOtherUser || before.kind === "suspended" && user.basis === "none",
+    // The refusal concerned earlier credentials, so calls wait for the worker again.
+    ...before.kind === "refused" && { status: OPENING },
+  };
+}
+
+/** Makes `user` the user of the tab's scope. Null leaves the scope as it is. */
+function enter(tab: OpenTab, user: Identity | null): { tab: OpenTab; endsScope: boolean } {
+  if (user === null) return { tab, endsScope: false };
+  return { tab: { ...tab, user }, endsScope: tab.user !== null && !isSameUser(tab.user, user) };
+}
+
+function withWorkerUser({ user, token }: Evidence, workerUser: TabUser | null): OpenTab {
+  return workerUser === null
+    ? { kind: "identifying", user, token, workerUser }
+    : { kind: "serving", user, token, workerUser };
+}

@@ -1,0 +1,199 @@
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { track } from "../../../support/virtual_time.ts";
+import { failing, hanging, scripted } from "./scripted_tab.ts";
+
+const codeOf = (call) => call.then(() => "OK", ({ code }) => code);
+
+Deno.test(
+  "two users' tabs share no worker",
+  scripted(async ({ as, open }) => {
+    const tabs = [await open(as("ann")), await open(as("bob"))];
+    assertEquals(tabs.map((tab) => tab.shown()), ["ann", "bob"]);
+  }),
+);
+
+Deno.test(
+  "a failed request after another user's token opens no earlier copy",
+  scripted(async ({ as, open, network, sleep }) => {
+    const tab = await open(as("ann"));
+    const tokens = [as("bob")];
+    tab.token = () => (tokens.pop() ?? failing)();
+    network.cut();
+    await sleep(5_000);
+    assertEquals([tab.shown(), tab.userChanges], ["bob", 1]);
+  }),
+);
+
+Deno.test(
+  "a tab without a token does not take the user of another tab",
+  scripted(async ({ as, open, sleep }) => {
+    const tab = await open(as("ann"));
+    tab.hide();
+    await open(as("bob"));
+    tab.token = failing;
+    tab.show();
+    await sleep(5_000);
+    assertEquals(tab.shown(), "");
+  }),
+);
+
+Deno.test(
+  "a late token does not bring back the previous user",
+  scripted(async ({ as, open, sleep }) => {
+    const tab = await open(as("ann"));
+    tab.token = () => sleep(3_000).then(as("ann"));
+    const late = tab.replica.renewToken();
+    tab.token = as("bob");
+    await tab.replica.renewToken();
+    tab.token = failing;
+    await late;
+    await sleep(3_000);
+    assertEquals([tab.shown(), tab.userChanges], ["bob", 1]);
+  }),
+);
+
+Deno.test(
+  "a slow token after cleared site data is no change of user",
+  scripted(async ({ as, open, browser, sleep }) => {
+    const tab = await open(as("ann"));
+    tab.token = () => sleep(6_000).then(as("ann"));
+    browser.clearSiteData(true);
+    await open(as("ann"));
+    await sleep(10_000);
+    assertEquals([tab.shown(), tab.userChanges, tab.replica.status.state], ["ann", 0, "live"]);
+  }),
+);
+
+Deno.test(
+  "a replica opens although every token takes 6 s",
+  scripted(async ({ as, open, sleep }) => {
+    const opening = track(open(() => sleep(6_000).then(as("ann"))));
+    await sleep(20_000);
+    assertEquals(opening.value?.shown(), "ann");
+  }),
+);
+
+Deno.test(
+  "a write is not resent as the next user",
+  scripted(async ({ as, open, network, root, sleep }) => {
+    const tab = await open(as("ann"));
+    network.set("dropping responses");
+    const write = track(tab.client.put("team/once", ""));
+    await sleep(500);
+    tab.token = as("bob");
+    network.set("up");
+    await sleep(5_000);
+    assertEquals([(await root.get("team/once")).version, write.value.name], [
+      1,
+      "OutcomeUnknownError",
+    ]);
+  }),
+);
+
+Deno.test(
+  "a lock outlasts a hung token and new permissions, but not its user",
+  scripted(async ({ as, open, network, sleep }) => {
+    const tab = await open(as("ann"));
+    const holding = track(
+      tab.kvorum.lock(
+        tab.client,
+        "team/lock",
+        ({ signal }) =>
+          new Promise((_, reject) => signal.addEventListener("abort", () => reject(signal.reason))),
+      ),
+    );
+    await sleep(1_000);
+    const tokens = [hanging];
+    tab.token = () => (tokens.pop() ?? as("ann"))();
+    network.cut();
+    await sleep(15_000);
+    assertEquals(holding.state, "pending");
+    tab.token = as("ann", { hasExtra: true });
+    await tab.replica.renewToken();
+    await sleep(15_000);
+    assertEquals(holding.state, "pending");
+    tab.token = as("bob");
+    await tab.replica.renewToken();
+    await sleep(3_000);
+    assertMatch(`${holding.value}`, /^SessionLostError: .*the user has changed/);
+  }),
+);
+
+Deno.test(
+  "renewToken() grants a permission, and erases a revoked one's values",
+  scripted(async ({ as, open, browser, sleep }) => {
+    const tab = await open(as("ann"));
+    for (const hasExtra of [true, false]) {
+      tab.token = as("ann", { hasExtra });
+      await tab.replica.renewToken();
+      assertEquals(
+        await codeOf(tab.client.get("extra/ann")),
+        hasExtra ? "OK" : "PERMISSION_DENIED",
+      );
+      await sleep(3_000);
+      assertEquals(browser.indexedDb.contains("extra of ann"), hasExtra);
+    }
+    assertEquals([tab.shown(), tab.userChanges], ["ann", 0]);
+  }),
+);
+
+Deno.test(
+  "renewToken() reports a failure, and keeps the login",
+  scripted(async ({ as, open }) => {
+    const tab = await open(as("ann"));
+    tab.token = failing;
+    await assertRejects(() => tab.replica.renewToken(), Error, "No token");
+    tab.token = () => Promise.resolve("Bad Gateway");
+    assertEquals(await codeOf(tab.replica.renewToken()), "UNAUTHENTICATED");
+    assertEquals(await codeOf(tab.client.put("team/1", "")), "OK");
+    await tab.replica.close();
+    assertEquals(await codeOf(tab.replica.renewToken()), "CANCELLED");
+  }),
+);
+
+Deno.test(
+  "userId chooses the copy that opens offline",
+  scripted(async ({ as, open, network }) => {
+    for (const user of ["ann", "bob"]) await (await open(as(user))).replica.close();
+    network.set("offline");
+    assertEquals((await open(failing, { userId: "ann" })).shown(), "ann");
+    assertEquals((await open(failing)).shown(), "bob");
+    await assertRejects(() => open(failing, { userId: "eve" }));
+    await assertRejects(() => open(failing, { userId: "" }), TypeError, "Invalid userId");
+  }),
+);
+
+Deno.test(
+  "userId refuses another user's token",
+  scripted(async ({ as, open, sleep }) => {
+    assertEquals(await codeOf(open(as("bob"), { userId: "ann" })), "PERMISSION_DENIED");
+    const tab = await open(as("ann"), { userId: "ann" });
+    tab.token = as("bob");
+    await sleep(30_000);
+    assertEquals([tab.shown(), await codeOf(tab.client.put("team/1", ""))], [
+      "",
+      "PERMISSION_DENIED",
+    ]);
+    tab.token = as("ann");
+    await sleep(15_000);
+    assertEquals(tab.shown(), "ann");
+  }),
+);
+
+Deno.test(
+  "connectionStore() reports a replica's refusal with its own code",
+  scripted(async ({ as, open, network, sleep }) => {
+    const errorPage = () => Promise.resolve("Bad Gateway");
+    for (
+      const [token, code] of [[as("eve"), "PERMISSION_DENIED"], [errorPage, "UNAUTHENTICATED"]]
+    ) {
+      const tab = await open(as("ann"));
+      tab.token = token;
+      network.cut();
+      await sleep(30_000);
+      assert(tab.connection.includes(code), `${tab.connection}`);
+      assertEquals(tab.connection.slice(tab.connection.indexOf(code)), [code]);
+      await tab.replica.close();
+    }
+  }),
+);
