@@ -7,7 +7,6 @@ export const MOVED_PAGES: readonly string[] = [
   "docs/backup.md",
   "docs/deployment.md",
   "docs/troubleshooting.md",
-  "docs/internals/browsers.md",
   "docs/internals/client.md",
   "docs/internals/cloudflare.md",
   "docs/internals/hosts.md",
