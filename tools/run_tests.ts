@@ -18,7 +18,15 @@ import { checkArguments, isHelp } from "./program.ts";
 import { replayCommands } from "./replay_commands.ts";
 import { say } from "./say.ts";
 import { isFile } from "./source_files.ts";
-import { failedIn, failuresIn, skippedIn, type Tally, tallyLine, tallyOf } from "./tally.ts";
+import {
+  failedIn,
+  failuresIn,
+  skippedIn,
+  type Tally,
+  tallyLine,
+  tallyOf,
+  withoutSlowNotices,
+} from "./tally.ts";
 import {
   asQuick,
   byFolder,
@@ -120,7 +128,7 @@ function print(text: string): void {
 function failureReporter(job: string): (text: string) => void {
   let rest = "";
   return (text) => {
-    rest += text;
+    rest = withoutSlowNotices(rest + text);
     const end = rest.lastIndexOf("\n") + 1;
     for (const test of failedIn(rest.slice(0, end))) say(`FAILED in ${job}: ${test}`);
     rest = rest.slice(end);
@@ -152,6 +160,8 @@ async function runAll(jobs: readonly Job[], entries: string, isVerbose: boolean)
       const finished = await run({ ...job, files }, failureReporter(job.name), isBackground);
       runs.push({ ...finished, job });
       if (isVerbose) say(finished.output);
+      // CI may end a run before its summary.
+      else if (finished.failed > 0 && Deno.env.has("CI")) say(failuresIn(finished.output));
       say(timeLine(finished));
     }
   };

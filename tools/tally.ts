@@ -26,6 +26,11 @@ export function skippedIn(output: string): string[] {
   return [...output.matchAll(/^ *(.*) \.\.\. ignored \(.*\)$/gm)].map(([, name]) => name);
 }
 
+/** Removes the notices of slow tests, which Deno prints between a test's name and its result. */
+export function withoutSlowNotices(output: string): string {
+  return output.replace(/(?<= \.\.\.)(?:'.*' has been running for over \(.*\)\n)+/g, "");
+}
+
 /** The names of the failed tests and steps in `output`. */
 export function failedIn(output: string): string[] {
   return [...output.matchAll(/^ *(.*) \.\.\. FAILED\b.*$/gm)].map(([, name]) => name);

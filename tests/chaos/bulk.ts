@@ -31,7 +31,7 @@ export class Bulk {
         findings.count("bulk rounds");
       } catch (error) {
         if (!(error instanceof KvorumError)) throw error;
-        findings.count("calls that failed");
+        findings.countFailure(error);
       }
       await sleep(env, PAUSE_MS);
     }

@@ -62,7 +62,7 @@ export class Callers {
           if (signal.aborted) return;
           // Lost locks and timeouts are expected.
           if (!(error instanceof KvorumError)) throw error;
-          findings.count("calls that failed");
+          findings.countFailure(error);
         }
         await sleep(env, prng.next() * 2_000);
       }

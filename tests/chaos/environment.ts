@@ -33,6 +33,8 @@ export class Findings {
   /** Empty if every guarantee held. */
   readonly violations: string[] = [];
   readonly counts: Map<string, number> = new Map();
+  /** The errors of the calls that failed, which a fault may excuse. */
+  readonly failures: Set<string> = new Set();
   /** The checker has recorded the history through this revision, so a scenario may compact it. */
   recordedRevision = (): number => 0;
 
@@ -44,6 +46,12 @@ export class Findings {
   /** Counts an event. */
   count(what: string): void {
     this.counts.set(what, (this.counts.get(what) ?? 0) + 1);
+  }
+
+  /** Counts a call that failed. */
+  countFailure(error: unknown): void {
+    this.count("calls that failed");
+    this.failures.add(String(error));
   }
 
   /** A one-line summary. */

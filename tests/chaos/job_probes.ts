@@ -55,7 +55,7 @@ export async function probeJobs(env, truth, findings) {
     for (let round = 0; !end.signal.aborted; round++) {
       await probe(context, `probes/${probe.name}/${round}`).catch((error) => {
         if (!(error instanceof KvorumError)) throw error;
-        findings.count("calls that failed");
+        findings.countFailure(error);
       });
       await sleep(env, 300);
     }

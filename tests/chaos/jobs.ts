@@ -50,7 +50,7 @@ export class Jobs {
       while (!signal.aborted) {
         await call().catch((error) => {
           if (!(error instanceof KvorumError)) throw error;
-          findings.count("calls that failed");
+          findings.countFailure(error);
         });
         await sleep(env, prng.next() * pauseMs);
       }

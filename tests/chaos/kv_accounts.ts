@@ -20,7 +20,7 @@ export class KvAccounts {
       await this.#transfer(kv, findings).catch((error) => {
         if (!(error instanceof KvorumError)) throw error;
         if (error instanceof OutcomeUnknownError) this.#unknown++;
-        findings.count("calls that failed");
+        findings.countFailure(error);
       });
       await sleep(env, prng.next() * 300);
     }

@@ -45,7 +45,7 @@ export class Reminders {
         await this.#change(new Queue(client, QUEUE, jsonCodec()), env, findings, prng).catch(
           (error) => {
             if (!(error instanceof KvorumError)) throw error;
-            findings.count("calls that failed");
+            findings.countFailure(error);
           },
         );
         await sleep(env, prng.next() * RACE_MS);
@@ -56,7 +56,7 @@ export class Reminders {
         await this.#work(worker, env, findings, signal).catch(async (error) => {
           // A database that is full, or read-only during a switchover, ends the worker.
           if (!(error instanceof KvorumError) || !REFUSAL.test(error.message)) throw error;
-          findings.count("calls that failed");
+          findings.countFailure(error);
           await sleep(env, RACE_MS);
         });
       }

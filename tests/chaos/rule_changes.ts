@@ -17,7 +17,7 @@ export class RuleChanges {
     for (let round = 0; !signal.aborted; round++) {
       await change(client, `rules/${name}/${round}`, env, findings, signal).catch(async (error) => {
         if (!(error instanceof KvorumError)) throw error;
-        findings.count("calls that failed");
+        findings.countFailure(error);
         await sleep(env, RARE_MS);
       });
     }

@@ -147,7 +147,7 @@ async function prepareVerification({ env, truth, findings }: Setting): Promise<W
     requestsPerSecond: 100,
     prng: env.prng.fork("verification"),
     onProgress: (what) => findings.count(what),
-    onFailure: () => findings.count("calls that failed"),
+    onFailure: (error) => findings.countFailure(error),
   });
   await verification.prepare();
   findings.recordedRevision = () => verification.modelRevision;

@@ -53,7 +53,7 @@ export class Workloads {
           await call();
         } catch (error) {
           if (!(error instanceof KvorumError)) throw error;
-          findings.count("calls that failed");
+          findings.countFailure(error);
         }
         await sleep(env, prng.next() * pauseMs);
       }

@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { fileURLToPath } from "node:url";
-import { tallyLine, tallyOf } from "../../tools/tally.ts";
+import { failedIn, tallyLine, tallyOf, withoutSlowNotices } from "../../tools/tally.ts";
 import { SMOKE_TESTS } from "../../tools/test_plan.ts";
 import { FixtureTree } from "./fixture_tree.ts";
 
@@ -153,4 +153,10 @@ Deno.test("each smoke test exists", () => {
   for (const [file, name] of Object.entries(SMOKE_TESTS)) {
     assertStringIncludes(Deno.readTextFileSync(new URL(`../../${file}`, import.meta.url)), name);
   }
+});
+
+Deno.test("failedIn() names a test that Deno has reported as slow", () => {
+  const notice = (time: string) => `'a slow test' has been running for over (${time})\n`;
+  const output = `a slow test ...${notice("1m0s")}${notice("2m0s")} FAILED (2m5s)\n`;
+  assertEquals(failedIn(withoutSlowNotices(output)), ["a slow test"]);
 });

@@ -173,8 +173,9 @@ Deno.test({
         for (const member of members) await replace(member, program);
       }
     };
-    const { violations, counts } = await chaos(ground, { scenario, truth });
+    const { violations, failures, counts } = await chaos(ground, { scenario, truth });
     assertEquals(violations, []);
+    assertEquals([...failures], []);
     for (const what of ["locks held", "watched revisions", "writes"]) {
       assert(counts.has(what), `${[...counts]}`);
     }
