@@ -130,10 +130,12 @@ export function byFolder(files: readonly string[]): Map<string, string[]> {
 
 /**
  * Whether a job runs after all others. The contract suite starts several hosts, which fill the
- * machine.
+ * machine. The rolling upgrade allows no failed call, although its leases last only 2 s.
  */
 export function runsAlone({ files }: Job): boolean {
-  return files.includes("tests/chaos/contract_test.ts");
+  return ["chaos/contract", "upgrade/upgrade"].some((name) =>
+    files.includes(`tests/${name}_test.ts`)
+  );
 }
 
 /**
