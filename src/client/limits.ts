@@ -34,8 +34,8 @@ export const DIAGNOSIS_INTERVAL_MS = 5_000;
 export const LOGIN_TIMEOUT_MS = 10_000;
 
 /**
- * When a login calls its token function a second time, and takes whichever result comes first. A
- * lock with the default TTL has over 6 s left when its connection breaks.
+ * How often a login that waits for its token checks whether a lease's renewal waits too. A lock
+ * with the default TTL has over 6 s left when its renewal begins.
  */
 export const TOKEN_RETRY_MS = 3_000;
 /** The pause after a rejected login, doubled each time. */

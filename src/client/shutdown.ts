@@ -19,6 +19,8 @@ export class Shutdown {
    * It calls `onLost` if that may happen although the process runs again.
    */
   tieLease?: (lease: bigint, ttlMs: number, onLost: (reason: string) => void) => Stoppable;
+  /** How often all sessions were ended, at a close or at a change of user. */
+  releaseCount = 0;
   readonly #closing = new AbortController();
 
   /** Aborts when the client begins to close. */
@@ -28,6 +30,7 @@ export class Shutdown {
 
   /** Ends the client's current sessions. The default reason is that the client is closed. */
   releaseAll(reason?: string): Promise<void>[] {
+    this.releaseCount++;
     return [...this.releases].map((release) => release(reason));
   }
 

@@ -1,6 +1,5 @@
 import { assertEquals } from "@std/assert";
 import { KvorumError } from "../../src/client/errors.ts";
-import { loginOf } from "../../src/client/transport/login.ts";
 import { RetryPolicy } from "../../src/client/transport/retry_policy.ts";
 import { SharedToken } from "../../src/client/transport/shared_token.ts";
 import { ManualClock } from "../support/manual_clock.ts";
@@ -53,12 +52,15 @@ Deno.test("SharedToken replaces a dropped token once, and needs none while authe
   assertEquals(await next(), "none");
 });
 
-Deno.test("SharedToken calls a hung token function again after 3 s", async () => {
+Deno.test("SharedToken does not keep a failed login because an earlier one succeeded", async () => {
   const clock = new ManualClock();
-  const tokens = [new Promise(() => {}), "second"];
-  const login = loginOf({ token: () => tokens.shift() });
-  const shared = new SharedToken(clock, new RetryPolicy(clock, 1), login, ({ token }) => token);
-  const first = shared.get();
-  clock.advance(3_000);
-  assertEquals(await Promise.all([first, shared.get()]), ["second", "second"]);
+  const slow = Promise.withResolvers<string>();
+  const results = [() => slow.promise, () => Promise.reject(new Error("offline")), () => "third"];
+  const login = () => Promise.resolve({ name: "ann", password: "", token: "" });
+  const token = new SharedToken(clock, new RetryPolicy(clock, 1), login, () => results.shift()());
+  const first = token.get();
+  clock.advance(10_000);
+  assertEquals(await token.get().catch(({ message }) => message), "offline");
+  slow.resolve("first");
+  assertEquals([await first, await token.get()], ["first", "third"]);
 });

@@ -44,3 +44,18 @@ Deno.test("a session outlasts one hung token request at each login", () =>
     await deployment.sleep(60_000);
     assertEquals([session.isLive, requests], [true, 5]);
   }));
+
+Deno.test("a session outlasts a slow token function that refuses overlapping calls", () =>
+  withSite(1, async ({ connectWith, tokenOf, deployment }) => {
+    let isRunning = false;
+    const client = connectWith(async () => {
+      if (isRunning) throw new Error("A refresh is in progress");
+      isRunning = true;
+      await deployment.sleep(4_000);
+      isRunning = false;
+      return await tokenOf("ann");
+    });
+    const session = await Session.open(client, { ttlSeconds: 10 });
+    await deployment.sleep(60_000);
+    assertEquals(session.isLive, true);
+  }));

@@ -7,6 +7,7 @@ import { aborted } from "../recipes/wait.ts";
 import { withSignals } from "../calls/signals.ts";
 import { LOGIN_EVENT, REFUSAL_EVENT } from "../transport/connection_status.ts";
 import { type LiveState, loading, type SetState, settled } from "./live_store.ts";
+import { UPSTREAM_EVENT } from "./upstream.ts";
 
 /** The events after which a store's error may no longer apply. */
 const USER_EVENTS = ["userchange", REFUSAL_EVENT];
@@ -85,7 +86,7 @@ async function reportValues<T>(
 /** Resolves at a reconnection, at a change of the user or refusal, or when the signal aborts. */
 async function nextLogin(status: EventTarget, signal: AbortSignal): Promise<void> {
   const happened = new AbortController();
-  for (const type of ["connected", LOGIN_EVENT, ...USER_EVENTS]) {
+  for (const type of ["connected", LOGIN_EVENT, UPSTREAM_EVENT, ...USER_EVENTS]) {
     status.addEventListener(type, () => happened.abort(), { signal: happened.signal });
   }
   await withSignals([signal, happened.signal], aborted);

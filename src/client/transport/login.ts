@@ -52,20 +52,27 @@ export class LoginRenewedError extends KvorumError {
 }
 
 /**
- * Wraps a token function so that overlapping calls share the first result. Why: behind one hung
+ * Wraps a token function so that overlapping calls share the first token. Why: behind one hung
  * `fetch`, a browser delays each later request to that URL for longer than a login waits.
+ *
+ * A call that fails rejects only its own caller, because a function may refuse overlapping calls.
  */
 export function sharingFirstToken(token: () => string | Promise<string>): () => Promise<string> {
-  let pending: PromiseWithResolvers<string> | null = null;
-  return () => {
-    const shared = pending ??= Promise.withResolvers();
-    new Promise<string>((resolve) => resolve(token()))
-      .finally(() => {
-        if (pending === shared) pending = null;
-      })
-      .then(shared.resolve, shared.reject);
-    return shared.promise;
-  };
+  const waiting = new Set<(token: string) => void>();
+  return () =>
+    new Promise((resolve, reject) => {
+      const share = (result: string) => {
+        // Another call has already served this one, so its result is outdated.
+        if (!waiting.has(resolve)) return;
+        for (const serve of waiting) serve(result);
+        waiting.clear();
+      };
+      waiting.add(resolve);
+      new Promise<string>((settle) => settle(token())).then(share, (error) => {
+        waiting.delete(resolve);
+        reject(error);
+      });
+    });
 }
 
 /** Creates the login for credentials, or returns null if they are empty. */

@@ -2,7 +2,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { AuthenticateRequest } from "../../proto/auth.ts";
 import { isAuthDisabled } from "../errors.ts";
 import type { Login } from "./login.ts";
-import { LOGIN_TIMEOUT_MS, TOKEN_RETRY_MS } from "../limits.ts";
+import { LOGIN_TIMEOUT_MS } from "../limits.ts";
 import { isDenial, type RetryPolicy } from "./retry_policy.ts";
 
 /**
@@ -22,7 +22,7 @@ export class SharedToken {
    * When the next request starts a new login, because this one has timed out or its backoff has
    * passed.
    */
-  #endsMs = 0;
+  #expiry = { atMs: 0 };
 
   /** @param authenticate Exchanges the credentials for a token. */
   constructor(
@@ -39,7 +39,9 @@ export class SharedToken {
 
   /** Returns the token, logging in if necessary. */
   get(): Promise<string> {
-    if (this.#token === null || this.#clock.nowMs() >= this.#endsMs) this.#token = this.#logIn();
+    if (this.#token === null || this.#clock.nowMs() >= this.#expiry.atMs) {
+      this.#token = this.#logIn();
+    }
     return this.#token;
   }
 
@@ -49,20 +51,19 @@ export class SharedToken {
   }
 
   async #logIn(): Promise<string> {
-    this.#endsMs = this.#clock.nowMs() + TOKEN_RETRY_MS;
+    // Each login has its own, because one that has timed out may still finish after the next.
+    const expiry = this.#expiry = { atMs: this.#clock.nowMs() + LOGIN_TIMEOUT_MS };
     try {
-      const request = await this.#login();
-      this.#endsMs = this.#clock.nowMs() + LOGIN_TIMEOUT_MS;
-      const token = await this.#authenticate(request);
-      this.#endsMs = Infinity;
+      const token = await this.#authenticate(await this.#login());
+      expiry.atMs = Infinity;
       this.#policy.admitted();
       return token;
     } catch (error) {
       if (isAuthDisabled(error)) {
-        this.#endsMs = Infinity;
+        expiry.atMs = Infinity;
         return NO_TOKEN;
       }
-      this.#endsMs = isDenial(error) ? this.#clock.nowMs() + this.#policy.denied() : 0;
+      expiry.atMs = isDenial(error) ? this.#clock.nowMs() + this.#policy.denied() : 0;
       throw isDenial(error) ? this.#login.denialOf?.(error) ?? error : error;
     }
   }

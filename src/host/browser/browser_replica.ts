@@ -1,4 +1,5 @@
 import { backoffMs } from "../../base/backoff.ts";
+import { withSignals } from "../../client/calls/signals.ts";
 import { openTransport } from "../../client/transport/open_transport.ts";
 import { KvorumClient } from "../../client/client.ts";
 import { KvorumError } from "../../client/errors.ts";
@@ -10,7 +11,7 @@ import { TokenRejectedError } from "../../client/transport/login.ts";
 import { abortable } from "../../platform/abortable.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { scopeOf, subjectOf } from "../read_replica/copy_owner.ts";
-import { identityOf } from "./identity.ts";
+import { checkUserId, identityOf, NO_EVIDENCE } from "./identity.ts";
 import { forgetLearners } from "./legacy/learners.ts";
 import { toJoinError } from "./legacy/join_error.ts";
 import { databaseOf } from "./names.ts";
@@ -90,6 +91,8 @@ export class BrowserReplica implements AsyncDisposable {
   #database: string | null = null;
   /** Whether the site's data was cleared, and this page's Web Locks exclude no newer page. */
   #hasOutdatedLocks = false;
+  /** Aborts when the application renews the token, which resets the backoff between elections. */
+  #renewed = new AbortController();
   /** Token requests are numbered, and the result of one before `current` is outdated. */
   readonly #tokenRequests = { next: 0, current: 0 };
 
@@ -143,7 +146,8 @@ export class BrowserReplica implements AsyncDisposable {
    * user and permissions. Other tabs follow at their own next token.
    *
    * @throws {TypeError} if `token` is not a function
-   * @throws {KvorumError} if the replica is closed, or the function returns text that is no token
+   * @throws {KvorumError} if the replica is closed, or the function returns no token for its
+   * `userId`
    * @throws the error of the function
    */
   async renewToken(): Promise<void> {
@@ -152,8 +156,12 @@ export class BrowserReplica implements AsyncDisposable {
     }
     this.client.status.ended.throwIfAborted();
     const token = await abortable(this.#requestToken(), this.client.status.ended);
-    if (subjectOf(token) !== null) return;
-    throw new KvorumError("UNAUTHENTICATED", "the token function did not return a token");
+    if (subjectOf(token) === null) {
+      throw new KvorumError("UNAUTHENTICATED", "the token function did not return a token");
+    }
+    checkUserId(this.#options.userId, token);
+    if (this.status.state === "refused") this.#dispatch({ type: "retry" });
+    this.#renewed.abort();
   }
 
   /**
@@ -182,7 +190,7 @@ export class BrowserReplica implements AsyncDisposable {
 
   /** Moves to the next state, and performs its effects. No other method replaces the scope. */
   #dispatch(event: TabEvent): void {
-    const { tab, endsScope, status } = tabStep(this.#tab, event);
+    const { tab, endsScope, hidesKeys, status } = tabStep(this.#tab, event);
     const scope = this.#scope;
     this.#tab = tab;
     if (workerUserOf(tab) === null) scope.leave(status?.reason ?? `the tab is ${tab.kind}`);
@@ -190,7 +198,7 @@ export class BrowserReplica implements AsyncDisposable {
     if (endsScope) {
       this.#scope = new UserScope();
       scope.end(this.client).catch(this.#options.onError);
-    }
+    } else if (hidesKeys) this.client.status.userChanged();
     const hasOpened = this.#received !== null || event.type === "worker reported";
     // A listener may have signed out when the scope ended.
     if (status && hasOpened && this.#tab === tab) this.#report(status);
@@ -231,6 +239,7 @@ export class BrowserReplica implements AsyncDisposable {
     signal.addEventListener("abort", onSuspended);
     for (let attempt = 0; !signal.aborted; attempt++) {
       const startMs = PLATFORM_CLOCK.nowMs();
+      const { signal: renewed } = this.#renewed = new AbortController();
       try {
         await this.#identify(signal);
         const user = workerUserOf(this.#tab);
@@ -240,7 +249,9 @@ export class BrowserReplica implements AsyncDisposable {
         if (!signal.aborted) this.#onFailure(error as Error);
       }
       if (PLATFORM_CLOCK.nowMs() - startMs > RESTART.maxMs) attempt = 0;
-      if (attempt > 0) await pause(PLATFORM_CLOCK, backoffMs(RESTART, attempt - 1), signal);
+      const delayMs = attempt === 0 ? 0 : backoffMs(RESTART, attempt - 1);
+      await withSignals([signal, renewed], (ended) => pause(PLATFORM_CLOCK, delayMs, ended));
+      if (renewed.aborted) attempt = 0;
     }
   }
 
@@ -252,7 +263,7 @@ export class BrowserReplica implements AsyncDisposable {
     }
     const user = await identify(this.#options, {
       request: () => this.#requestToken(),
-      evidence: () => isOpen(this.#tab) ? this.#tab : { user: null, token: null },
+      evidence: () => isOpen(this.#tab) ? this.#tab : NO_EVIDENCE,
     }, signal);
     await tryStorage(this.#options, signal, async () => {
       this.#signIn ??= await recordSignIn(name);

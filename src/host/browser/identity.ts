@@ -1,4 +1,5 @@
 /** Tells users apart without a request to the cluster. */
+import { KvorumError } from "../../client/errors.ts";
 import { bearerOf } from "../../client/transport/token_bearer.ts";
 import { subjectOf, tokenOwner } from "../read_replica/copy_owner.ts";
 
@@ -16,7 +17,14 @@ export interface Evidence {
   readonly user: Identity | null;
   /** The token function's newest result. Null after a refusal or a suspension. */
   readonly token: string | null;
+  /** Whether that result still awaits its identification, which then needs no further request. */
+  readonly isUnused: boolean;
+  /** False once the function has reported that no user is signed in, until its next token. */
+  readonly mayGuess: boolean;
 }
+
+/** What a new tab knows. */
+export const NO_EVIDENCE: Evidence = { user: null, token: null, isUnused: false, mayGuess: true };
 
 /** Whether two identities provably have one user. */
 export function isSameUser(a: Identity, b: Identity): boolean {
@@ -35,4 +43,14 @@ export function identityOf(scope: string, token: string): Identity | null {
 export function bearerName(token: string): string {
   const { user = "", subject = "" } = bearerOf(token) ?? {};
   return subject === "" ? user : `${user}/${subject}`;
+}
+
+/**
+ * Checks a token against the option `userId`. The cluster rejects text that is no token.
+ * @throws {KvorumError} if the token has another subject, or none
+ */
+export function checkUserId(userId: string | undefined, token: string): void {
+  if (userId !== undefined && subjectOf(token) !== null && bearerOf(token)?.subject !== userId) {
+    throw new KvorumError("PERMISSION_DENIED", "the token's subject is not the replica's userId");
+  }
 }

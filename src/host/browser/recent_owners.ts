@@ -2,7 +2,7 @@
  * The database that every sign-out deletes. It holds the list of owners whose copies this browser
  * stores, the most recent first, and the sign-in records.
  */
-import { get, keys, set } from "idb-keyval";
+import { get, keys, set, type UseStore } from "idb-keyval";
 import { databaseNames, deleteDatabase, eraseDatabase, openDatabase } from "./databases.ts";
 import { databaseOf, ownersDatabaseOf } from "./names.ts";
 
@@ -23,10 +23,18 @@ export interface RecentOwner {
 
 /** Returns the list. */
 export async function recentOwners(name: string): Promise<readonly RecentOwner[]> {
+  return await read(name, (store) => get<RecentOwner[]>(KEY, store)) ?? [];
+}
+
+/** Returns undefined if the database does not exist, or another tab deletes it while it opens. */
+async function read<T>(
+  name: string,
+  query: (store: UseStore) => Promise<T>,
+): Promise<T | undefined> {
   const database = ownersDatabaseOf(name);
-  if (!(await databaseNames()).includes(database)) return [];
+  if (!(await databaseNames()).includes(database)) return undefined;
   const store = await openDatabase(database);
-  return await get<RecentOwner[]>(KEY, store.use).finally(() => store.close()) ?? [];
+  return store.isGone ? undefined : await query(store.use).finally(() => store.close());
 }
 
 /** Puts an owner first, and deletes the copies that are `outdated` or exceed the limit. */
@@ -45,10 +53,7 @@ export function recordSignIn(name: string): Promise<string> {
 
 /** Returns the sign-in records. Tabs that open at the same time may each have added one. */
 export async function signInRecords(name: string): Promise<string[]> {
-  const database = ownersDatabaseOf(name);
-  if (!(await databaseNames()).includes(database)) return [];
-  const store = await openDatabase(database);
-  const all = await keys<string>(store.use).finally(() => store.close());
+  const all = await read(name, keys<string>) ?? [];
   return all.filter((key) => key.startsWith(SIGN_IN_PREFIX));
 }
 

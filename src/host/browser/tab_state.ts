@@ -6,7 +6,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import type { KvorumError } from "../../client/errors.ts";
-import { type Evidence, type Identity, isSameUser } from "./identity.ts";
+import { type Evidence, type Identity, isSameUser, NO_EVIDENCE } from "./identity.ts";
 import { emptyStatus, type WorkerStatus } from "./status.ts";
 import type { TabUser } from "./tab_user.ts";
 
@@ -30,19 +30,21 @@ export type TabEvent =
   | { readonly type: "worker reported"; readonly status: WorkerStatus }
   | { readonly type: "refused"; readonly error: KvorumError }
   | { readonly type: "failed"; readonly reason: string }
-  | { readonly type: "election ended" | "suspended" | "signed out" | "closed" };
+  | { readonly type: "retry" | "election ended" | "suspended" | "signed out" | "closed" };
 
 /** A tab's next state, and its effects in their order. */
 export interface TabStep {
   readonly tab: Tab;
   /** Whether the user's views, locks and unfinished writes end. */
   readonly endsScope?: boolean;
+  /** Whether only the views and writes end, because the user may still prove to be the same. */
+  readonly hidesKeys?: boolean;
   /** The status to report. */
   readonly status?: WorkerStatus;
 }
 
 /** The state of a new replica. */
-export const NEW_TAB: Tab = { kind: "identifying", user: null, token: null, workerUser: null };
+export const NEW_TAB: Tab = /* @__PURE__ */ withWorkerUser(NO_EVIDENCE, null);
 
 /** The status of a tab that has not yet heard from a worker. */
 export const OPENING = /* @__PURE__ */ emptyStatus("catching up", "the replica is opening");
@@ -81,9 +83,9 @@ export function tabStep(tab: Tab, event: TabEvent): TabStep {
       return { tab: withWorkerUser(tab, tab.workerUser), status: event.status };
     case "refused":
       return {
-        tab: { ...tab, kind: "refused", error: event.error, token: null },
+        tab: { ...tab, kind: "refused", error: event.error, token: null, isUnused: false },
         // Safety: the user's session may have ended while the page was suspended.
-        endsScope: tab.kind === "suspended",
+        hidesKeys: tab.kind === "suspended",
         status: emptyStatus("refused", event.error.message),
       };
     case "failed":
@@ -91,11 +93,13 @@ export function tabStep(tab: Tab, event: TabEvent): TabStep {
         tab: tab.kind === "refused" ? withWorkerUser(tab, tab.workerUser) : tab,
         status: emptyStatus("catching up", event.reason),
       };
+    case "retry":
+      return { tab: withWorkerUser({ ...tab, isUnused: true }, null), status: OPENING };
     case "election ended":
       return { tab: tab.workerUser === null ? tab : withWorkerUser(tab, null) };
     case "suspended":
       return {
-        tab: { kind: "suspended", user: tab.user, token: null, workerUser: null },
+        tab: { ...tab, kind: "suspended", token: null, isUnused: false, workerUser: null },
         status: emptyStatus("catching up", "the page was suspended"),
       };
     case "closed":
@@ -104,13 +108,15 @@ export function tabStep(tab: Tab, event: TabEvent): TabStep {
 }
 
 function onToken(before: OpenTab, token: string, user: Identity | null): TabStep {
-  const { tab, endsScope: isOtherUser } = enter({ ...before, token }, user);
   // Empty text means that the user is signed out, which would have opened no copy.
-  const isWrongGuess = token === "" && before.token === null && tab.workerUser?.basis === "guess";
-  const endsScope = isOtherUser || isWrongGuess;
-  if (tab.workerUser === null || !endsScope && tab.workerUser.accepts(token)) {
-    return { tab, endsScope };
-  }
+  const mayGuess = user !== null || before.mayGuess && token !== "";
+  const { tab, endsScope: isOtherUser } = enter(
+    { ...before, token, isUnused: true, mayGuess },
+    user,
+  );
+  const endsScope = isOtherUser || !mayGuess && tab.workerUser?.basis === "guess";
+  if (tab.workerUser === null) return { tab, endsScope };
+  if (!endsScope && tab.workerUser.accepts(token)) return { tab: { ...tab, isUnused: false } };
   const reason = endsScope ? "the user has changed" : "the user's permissions have changed";
   const status = tab.workerUser.basis === "none" ? OPENING : emptyStatus("catching up", reason);
   return { tab: withWorkerUser(tab, null), endsScope, status };
@@ -121,12 +127,14 @@ function onIdentified(before: OpenTab, user: TabUser): TabStep {
   const { tab, endsScope: isOtherUser } = enter(before, user.basis === "none" ? null : user);
   // A newer token has arrived during the identification, which must therefore be repeated.
   const isOutdated = isOtherUser && user.basis !== "secret" ||
+    user.basis === "guess" && !before.mayGuess ||
     before.token !== null && !user.accepts(before.token);
   if (isOutdated) return { tab: before };
   return {
-    tab: withWorkerUser(tab, user),
+    tab: withWorkerUser({ ...tab, isUnused: false }, user),
+    endsScope: isOtherUser,
     // Safety: another user may have signed in while the page was suspended.
-    endsScope: isOtherUser || before.kind === "suspended" && user.basis === "none",
+    hidesKeys: before.kind === "suspended" && user.basis === "none",
     // The refusal concerned earlier credentials, so calls wait for the worker again.
     ...before.kind === "refused" && { status: OPENING },
   };
@@ -138,8 +146,8 @@ function enter(tab: OpenTab, user: Identity | null): { tab: OpenTab; endsScope: 
   return { tab: { ...tab, user }, endsScope: tab.user !== null && !isSameUser(tab.user, user) };
 }
 
-function withWorkerUser({ user, token }: Evidence, workerUser: TabUser | null): OpenTab {
+function withWorkerUser(evidence: Evidence, workerUser: TabUser | null): OpenTab {
   return workerUser === null
-    ? { kind: "identifying", user, token, workerUser }
-    : { kind: "serving", user, token, workerUser };
+    ? { ...evidence, kind: "identifying", workerUser }
+    : { ...evidence, kind: "serving", workerUser };
 }

@@ -8,7 +8,7 @@ import { isStorageBlocked } from "../../platform/page.ts";
 import { FEED } from "../../proto/feed.ts";
 import { passwordOwner, scopeOf, subjectOf, tokenOwner } from "../read_replica/copy_owner.ts";
 import { StorageError } from "../../storage/errors.ts";
-import { bearerName, type Evidence, type Identity, isSameUser } from "./identity.ts";
+import { bearerName, checkUserId, type Evidence, type Identity, isSameUser } from "./identity.ts";
 import type { TabOptions } from "./options.ts";
 import { type RecentOwner, recentOwners, rememberOwner } from "./recent_owners.ts";
 import { awaitsErasure, resumeErasure } from "./erasure.ts";
@@ -76,12 +76,14 @@ export async function identify(
 ): Promise<TabUser> {
   await tryStorage(options, signal, () => resumeErasure(options.name));
   if (!options.token) return await passwordUser(options, signal);
-  const isOffline = await awaitToken(options, tokens, signal);
+  const isOffline = !tokens.evidence().isUnused && await awaitToken(options, tokens, signal);
   // If the request has failed or is slow, an earlier token stands in.
-  const { token, user } = tokens.evidence();
+  const { token, user, mayGuess } = tokens.evidence();
   if (token !== null) return await tokenUser(options, signal, token, tokens);
   const scope = scopeOf(options);
-  const last = isOffline ? await tryStorage(options, signal, () => lastUser(options, user)) : null;
+  const last = isOffline && mayGuess
+    ? await tryStorage(options, signal, () => lastUser(options, user))
+    : null;
   const identity = last ?? { owner: tokenOwner(scope, crypto.randomUUID()), name: "" };
   return {
     ...identity,
@@ -153,9 +155,7 @@ async function tokenUser(
   const scope = scopeOf(options);
   const owner = tokenOwner(scope, first);
   const isReadable = subjectOf(first) !== null;
-  if (userId !== undefined && isReadable && bearerOf(first)?.subject !== userId) {
-    throw new KvorumError("PERMISSION_DENIED", "the token's subject is not the replica's userId");
-  }
+  checkUserId(userId, first);
   const verified = await verify(options, first, signal);
   const entry = { owner, user: verified || bearerName(first) };
   const remember = (outdated: (old: RecentOwner) => boolean) =>

@@ -1,7 +1,7 @@
 // @ts-types="@types/react"
 import { useMemo } from "react";
 import { backoffMs } from "../../base/backoff.ts";
-import { isOutage } from "../../client/errors.ts";
+import { isOutage, KvorumError } from "../../client/errors.ts";
 import { aborted } from "../../client/recipes/wait.ts";
 import {
   type LiveState,
@@ -29,6 +29,7 @@ const REOPEN = { minMs: 1_000, maxMs: 10_000 };
  * replica calls their latest version. If the cluster is unreachable and the user has no stored
  * copy, the hook sets `error` and retries. After another error or a sign-out, it stays closed until
  * an option changes. So pass `userId`, with null while no user is signed in: that opens nothing.
+ * With a `userId`, the hook also retries after `PERMISSION_DENIED`.
  *
  * @example Count cards, also offline
  * ```ts
@@ -58,7 +59,10 @@ function replicaStore(latest: () => BrowserReplicaOptions): LiveStore<BrowserRep
       try {
         replica = await openLatest(latest);
       } catch (error) {
-        if (!isOutage(error)) throw error;
+        // Just after a sign-in, the token function may still return the previous user's token.
+        const mayBeEarly = latest().userId !== undefined && error instanceof KvorumError &&
+          error.code === "PERMISSION_DENIED";
+        if (!isOutage(error) && !mayBeEarly) throw error;
         set(settled(null, error as Error));
         await pause(PLATFORM_CLOCK, backoffMs(REOPEN, failures, PLATFORM_PRNG), signal);
         continue;

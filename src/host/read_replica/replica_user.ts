@@ -30,14 +30,18 @@ export class ReplicaUser {
     this.token = token;
     if (owner !== undefined) this.#owner = owner;
     else if (typeof token === "function") {
-      const request = async () => {
-        const text = await token();
-        this.useToken(String(text));
-        return text;
+      const settled = Promise.withResolvers<unknown>();
+      const request = () => {
+        const result = new Promise<string>((resolve) => resolve(token())).then((text) => {
+          this.useToken(String(text));
+          return text;
+        });
+        // The login reports a failure.
+        result.then(settled.resolve, settled.resolve);
+        return result;
       };
       this.#firstToken = request();
-      // deno-lint-ignore kvorum/no-silent-catch -- the first login reports a failure
-      this.#isKnown = this.#firstToken.catch(() => {});
+      this.#isKnown = settled.promise;
       this.token = () => {
         const first = this.#firstToken;
         this.#firstToken = null;

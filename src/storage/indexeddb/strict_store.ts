@@ -64,6 +64,11 @@ export class StrictStore {
   readonly use: UseStore = (mode, callback) =>
     this.#queue.run(() => this.#transact(mode, callback));
 
+  /** Whether the database has been deleted or upgraded since it was opened. */
+  get isGone(): boolean {
+    return this.#isGone;
+  }
+
   /** Closes the database. */
   close(): void {
     this.#queue.close(this.#database);

@@ -74,6 +74,9 @@ Deno.test(
 
     await step("views empty if another user follows a change of permissions", async () => {
       await signIn("bob", "other/", await tokenOf("ann", "t"));
+      // The replica logs in with the first token, and requests the next one when it reconnects.
+      await untilEquals(page, "first.length + replica.status.state", "0live");
+      wire.cut();
       await untilEquals(page, "replica.status.state", "refused");
       assertEquals(await valueOf("`${view.value}${shown.at(-1)}`"), "PERMISSION_DENIED");
     });

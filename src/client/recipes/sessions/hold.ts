@@ -111,6 +111,7 @@ async function enterAndAcquire(
   signal: AbortSignal,
 ): Promise<readonly [Session, QueueEntry]> {
   const ttlSeconds = givenSeconds ?? TTL_SECONDS;
+  const { releaseCount } = client.shutdown;
   for (;;) {
     const proposed = client.prng.id(63);
     const opening = Session.openAs(client, proposed, ttlSeconds, { ...options, signal });
@@ -152,6 +153,8 @@ async function enterAndAcquire(
       }
       // A session lost during an outage has only cost the position in the queue: enter it again.
       if (!(error instanceof SessionLostError) || isClosing(client)) throw error;
+      // Safety: one user's function must not run as the next user.
+      if (client.shutdown.releaseCount !== releaseCount) throw error;
     }
   }
 }

@@ -39,6 +39,8 @@ export class AppTab {
   mustClose = false;
   /** Whether the replica may have lost its sign-in record, and so may close after Back. */
   mayClose = false;
+  /** Whether the site's data was cleared since this tab loaded, and its sign-in record with it. */
+  wasCleared = false;
   /** Called when the replica reports `closed`. */
   onClosed = (): void => {};
   readonly #visit: Visit;

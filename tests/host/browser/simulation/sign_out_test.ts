@@ -99,3 +99,21 @@ Deno.test(
     assert(browser.indexedDb.contains("secret of ann"));
   }),
 );
+
+Deno.test(
+  "a page reports no error if its data is cleared while it resumes",
+  scripted(async ({ as, open, browser, sleep }) => {
+    const errors = [];
+    for (let delayMs = 6; delayMs < 20; delayMs += 2) {
+      const tab = await open(as("ann"), { onError: (error) => errors.push(error.message) });
+      tab.hide();
+      await sleep(100);
+      tab.show();
+      await sleep(delayMs);
+      browser.clearSiteData(false);
+      await sleep(1_000);
+      tab.realm.end();
+    }
+    assertEquals(errors, []);
+  }),
+);

@@ -46,7 +46,9 @@ class TabsRun {
     site.browser.indexedDb.onErase = (name, ...pages) => {
       const [eraser, writer] = pages.map((it) => this.#tabs.find(({ page }) => page.realm === it)!);
       this.#visit.log(`${eraser.name} erases ${name}, which ${writer.name} stored`);
-      const isLater = writer.signOutCount === this.#visit.signOutCount;
+      // Only its sign-in record shows that a copy is later. Without one, erasing it is the safe
+      // choice.
+      const isLater = writer.signOutCount === this.#visit.signOutCount && !writer.wasCleared;
       if (name.includes("-copy-") && eraser.mustClose && isLater) {
         eraser.report("erased the copy of a later sign-in");
       }
@@ -109,7 +111,7 @@ class TabsRun {
       "cut connections": () => network.cut(),
       "clear site data": (_, pick) => {
         browser.clearSiteData(pick([true, true, false]));
-        for (const tab of this.#tabs) tab.mayClose = true;
+        for (const tab of this.#tabs) tab.mayClose = tab.wasCleared = true;
       },
       "clear caches": () => browser.caches.clear(),
       "sign out": (tab, pick) => this.#signOut(tab, pick([true, false])),

@@ -3,6 +3,10 @@ import { track } from "../../../support/virtual_time.ts";
 import { failing, hanging, scripted } from "./scripted_tab.ts";
 
 const codeOf = (call) => call.then(() => "OK", ({ code }) => code);
+const returning = (text: string) => () => Promise.resolve(text);
+const untilLost = ({ signal }) =>
+  new Promise((_, reject) => signal.addEventListener("abort", () => reject(signal.reason)));
+const holdLock = (tab) => track(tab.kvorum.lock(tab.client, "team/lock", untilLost));
 
 Deno.test(
   "two users' tabs share no worker",
@@ -94,14 +98,7 @@ Deno.test(
   "a lock outlasts a hung token and new permissions, but not its user",
   scripted(async ({ as, open, network, sleep }) => {
     const tab = await open(as("ann"));
-    const holding = track(
-      tab.kvorum.lock(
-        tab.client,
-        "team/lock",
-        ({ signal }) =>
-          new Promise((_, reject) => signal.addEventListener("abort", () => reject(signal.reason))),
-      ),
-    );
+    const holding = holdLock(tab);
     await sleep(1_000);
     const tokens = [hanging];
     tab.token = () => (tokens.pop() ?? as("ann"))();
@@ -143,7 +140,7 @@ Deno.test(
     const tab = await open(as("ann"));
     tab.token = failing;
     await assertRejects(() => tab.replica.renewToken(), Error, "No token");
-    tab.token = () => Promise.resolve("Bad Gateway");
+    tab.token = returning("Bad Gateway");
     assertEquals(await codeOf(tab.replica.renewToken()), "UNAUTHENTICATED");
     assertEquals(await codeOf(tab.client.put("team/1", "")), "OK");
     await tab.replica.close();
@@ -183,7 +180,7 @@ Deno.test(
 Deno.test(
   "connectionStore() reports a replica's refusal with its own code",
   scripted(async ({ as, open, network, sleep }) => {
-    const errorPage = () => Promise.resolve("Bad Gateway");
+    const errorPage = returning("Bad Gateway");
     for (
       const [token, code] of [[as("eve"), "PERMISSION_DENIED"], [errorPage, "UNAUTHENTICATED"]]
     ) {
@@ -195,5 +192,108 @@ Deno.test(
       assertEquals(tab.connection.slice(tab.connection.indexOf(code)), [code]);
       await tab.replica.close();
     }
+  }),
+);
+
+Deno.test(
+  "an empty token ends a guess for good",
+  scripted(async ({ as, open, sleep }) => {
+    await (await open(as("ann"))).replica.close();
+    const tab = await open(failing);
+    const shown = [];
+    for (const token of [returning("Bad Gateway"), returning(""), failing, as("ann")]) {
+      tab.token = token;
+      await sleep(30_000);
+      shown.push(tab.shown());
+    }
+    assertEquals(shown, ["ann", "", "", "ann"]);
+  }),
+);
+
+Deno.test(
+  "a token that was requested before Back proves no user, but locks stay",
+  scripted(async ({ as, open, sleep }) => {
+    const tab = await open(as("ann"));
+    const holding = holdLock(tab);
+    await sleep(500);
+    tab.token = () => sleep(1_000).then(as("ann"));
+    tab.replica.renewToken();
+    tab.hide();
+    await sleep(100);
+    tab.token = () => sleep(7_000).then(as("ann"));
+    tab.show();
+    await sleep(6_000);
+    assertEquals(tab.shown(), "");
+    await sleep(8_000);
+    assertEquals([tab.shown(), holding.state], ["ann", "pending"]);
+  }),
+);
+
+Deno.test(
+  "a token that arrives during an identification wins",
+  scripted(async ({ as, open, network, sleep }) => {
+    const tab = await open(as("ann"));
+    network.set("silent");
+    for (const token of [as("ann", { hasExtra: true }), as("bob")]) {
+      tab.token = token;
+      await tab.replica.renewToken();
+      await sleep(1_000);
+    }
+    tab.token = failing;
+    network.set("up");
+    await sleep(5_000);
+    assertEquals([tab.shown(), tab.userChanges], ["bob", 1]);
+  }),
+);
+
+Deno.test(
+  "a wait for a lock ends with its user",
+  scripted(async ({ as, open, sleep }) => {
+    holdLock(await open(as("bob")));
+    const tab = await open(as("ann"));
+    const waiting = holdLock(tab);
+    await sleep(1_000);
+    tab.token = as("bob");
+    await tab.replica.renewToken();
+    await sleep(3_000);
+    assertMatch(`${waiting.value}`, /^SessionLostError: .*the user has changed/);
+  }),
+);
+
+Deno.test(
+  "renewToken() waits for no backoff",
+  scripted(async ({ as, open, sleep }) => {
+    const tab = await open(as("ann"), { userId: "ann" });
+    const renewAndPut = async (token) => {
+      tab.token = token;
+      await tab.replica.renewToken();
+      await tab.client.put("team/1", "", { deadlineMs: 3_000 });
+    };
+    for (const refused of [returning(""), as("bob")]) {
+      tab.token = refused;
+      await sleep(60_000);
+      await assertRejects(() => tab.replica.renewToken());
+      await renewAndPut(as("ann"));
+    }
+    for (let i = 0; i < 6; i++) await renewAndPut(as("ann", { hasExtra: i % 2 === 0 }));
+  }),
+);
+
+Deno.test(
+  "a store recovers from the error of a refused worker",
+  scripted(async ({ as, open, network, root, sleep }) => {
+    await root.put("team/1", "1");
+    const tab = await open(as("ann"), { select: [{ prefix: "ann/" }] });
+    tab.token = returning("");
+    network.cut();
+    await sleep(500);
+    // The key is not selected, so its calls need the cluster.
+    const store = tab.kvorum.keyStore(tab.client, "team/1");
+    store.subscribe(() => {});
+    await sleep(3_000);
+    assert(store.getSnapshot().error !== null);
+    tab.token = as("ann");
+    await sleep(10_000);
+    assertEquals(store.getSnapshot().value, 1);
   }),
 );
