@@ -73,6 +73,18 @@ Deno.test("overlapping calls of a token function share the first result, and lat
   assertEquals(await later, "fresh");
 });
 
+Deno.test("a failed call of a token function fails no other, and ends the sharing", async () => {
+  const calls = [];
+  const next = sharingFirstToken(() => (calls.push(Promise.withResolvers()), calls.at(-1).promise));
+  const [slow, failing] = [next(), next()];
+  calls[1].reject(new Error("A refresh is in progress"));
+  await assertRejects(() => failing);
+  const later = next();
+  calls[0].resolve("outdated");
+  calls[2].resolve("fresh");
+  assertEquals(await Promise.all([slow, later]), ["outdated", "fresh"]);
+});
+
 Deno.test("ConnectionStatus emits replaced only between two known clusters", () => {
   const status = new ConnectionStatus(new ManualClock());
   let events = 0;

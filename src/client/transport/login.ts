@@ -62,14 +62,15 @@ export function sharingFirstToken(token: () => string | Promise<string>): () => 
   return () =>
     new Promise((resolve, reject) => {
       const share = (result: string) => {
-        // Another call has already served this one, so its result is outdated.
+        resolve(result);
+        // Another call has ended since this one began, so later ones must not get its result.
         if (!waiting.has(resolve)) return;
         for (const serve of waiting) serve(result);
         waiting.clear();
       };
       waiting.add(resolve);
       new Promise<string>((settle) => settle(token())).then(share, (error) => {
-        waiting.delete(resolve);
+        waiting.clear();
         reject(error);
       });
     });

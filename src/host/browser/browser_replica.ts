@@ -93,6 +93,7 @@ export class BrowserReplica implements AsyncDisposable {
   #hasOutdatedLocks = false;
   /** Aborts when the application renews the token, which resets the backoff between elections. */
   #renewed = new AbortController();
+  #renewedToken = "";
   /** Token requests are numbered, and the result of one before `current` is outdated. */
   readonly #tokenRequests = { next: 0, current: 0 };
 
@@ -160,6 +161,9 @@ export class BrowserReplica implements AsyncDisposable {
       throw new KvorumError("UNAUTHENTICATED", "the token function did not return a token");
     }
     checkUserId(this.#options.userId, token);
+    // An application may renew at each refusal, and a cached token must not cause a busy loop then.
+    if (token === this.#renewedToken) return;
+    this.#renewedToken = token;
     if (this.status.state === "refused") this.#dispatch({ type: "retry" });
     this.#renewed.abort();
   }
@@ -235,7 +239,8 @@ export class BrowserReplica implements AsyncDisposable {
       this.#tokenRequests.current = this.#tokenRequests.next;
       this.#dispatch({ type: "suspended" });
     };
-    if (signal.aborted) onSuspended();
+    // Safety: a page that resumes also forgets the tokens that it requested while it was leaving.
+    if (signal.aborted || this.#tab.kind === "suspended") onSuspended();
     signal.addEventListener("abort", onSuspended);
     for (let attempt = 0; !signal.aborted; attempt++) {
       const startMs = PLATFORM_CLOCK.nowMs();

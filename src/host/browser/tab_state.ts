@@ -116,7 +116,11 @@ function onToken(before: OpenTab, token: string, user: Identity | null): TabStep
   );
   const endsScope = isOtherUser || !mayGuess && tab.workerUser?.basis === "guess";
   if (tab.workerUser === null) return { tab, endsScope };
-  if (!endsScope && tab.workerUser.accepts(token)) return { tab: { ...tab, isUnused: false } };
+  if (!endsScope && tab.workerUser.accepts(token)) {
+    // A token confirms a guess.
+    const basis = user === null ? tab.workerUser.basis : "token";
+    return { tab: { ...tab, isUnused: false, workerUser: { ...tab.workerUser, basis } } };
+  }
   const reason = endsScope ? "the user has changed" : "the user's permissions have changed";
   const status = tab.workerUser.basis === "none" ? OPENING : emptyStatus("catching up", reason);
   return { tab: withWorkerUser(tab, null), endsScope, status };

@@ -111,7 +111,10 @@ async function enterAndAcquire(
   signal: AbortSignal,
 ): Promise<readonly [Session, QueueEntry]> {
   const ttlSeconds = givenSeconds ?? TTL_SECONDS;
+  // Safety: one user's function must not run as the next user, in a session that replaces a lost
+  // one.
   const { releaseCount } = client.shutdown;
+  const isReleased = () => client.shutdown.releaseCount !== releaseCount;
   for (;;) {
     const proposed = client.prng.id(63);
     const opening = Session.openAs(client, proposed, ttlSeconds, { ...options, signal });
@@ -143,7 +146,7 @@ async function enterAndAcquire(
       });
       session.retain().throwIfAborted();
       // Safety: the process may have been suspended while the response was on its way.
-      if (!session.isLive) throw new SessionLostError();
+      if (!session.isLive || isReleased()) throw new SessionLostError();
       return [session, entry] as const;
     } catch (error) {
       await waitAtMost(client.clock, CLEANUP_MS, endSession(session));
@@ -152,9 +155,7 @@ async function enterAndAcquire(
         continue;
       }
       // A session lost during an outage has only cost the position in the queue: enter it again.
-      if (!(error instanceof SessionLostError) || isClosing(client)) throw error;
-      // Safety: one user's function must not run as the next user.
-      if (client.shutdown.releaseCount !== releaseCount) throw error;
+      if (!(error instanceof SessionLostError) || isClosing(client) || isReleased()) throw error;
     }
   }
 }

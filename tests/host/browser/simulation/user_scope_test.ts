@@ -297,3 +297,48 @@ Deno.test(
     assertEquals(store.getSnapshot().value, 1);
   }),
 );
+
+Deno.test(
+  "after Back, neither a token nor a waiter of the previous user counts",
+  scripted(async ({ as, open, sleep }) => {
+    const holder = await open(as("bob"));
+    holdLock(holder);
+    const tab = await open(returning(await as("ann", { ttlSeconds: 300 })()));
+    const waiting = holdLock(tab);
+    await sleep(1_000);
+    tab.hide();
+    await tab.replica.renewToken();
+    await holder.replica.close();
+    await sleep(30_000);
+    tab.token = () => sleep(2_000).then(as("bob"));
+    tab.show();
+    await sleep(8_000);
+    assertEquals([tab.shown(), waiting.value?.name], ["bob", "SessionLostError"]);
+  }),
+);
+
+Deno.test(
+  "one empty token does not end a guess that a token has confirmed",
+  scripted(async ({ as, open, network, sleep }) => {
+    await (await open(as("ann"))).replica.close();
+    const tab = await open(failing);
+    for (const token of [as("ann"), returning("")]) {
+      tab.token = token;
+      network.cut();
+      await sleep(5_000);
+    }
+    assertEquals(tab.userChanges, 0);
+  }),
+);
+
+Deno.test(
+  "renewToken() with a token that was refused keeps the backoff",
+  scripted(async ({ as, open, sleep }) => {
+    const tab = await open(returning(await as("ann")()));
+    await sleep(25_000);
+    await tab.replica.renewToken();
+    await sleep(5_000);
+    await tab.replica.renewToken();
+    assertEquals(tab.replica.status.state, "refused");
+  }),
+);
