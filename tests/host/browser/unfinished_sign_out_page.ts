@@ -1,6 +1,7 @@
 /** Stops a sign-out between two of its steps, and reports what the next page finds. */
 import { databaseNames, openDatabase } from "../../../src/host/browser/databases.ts";
 import { eraseCopies, markCopies, resumeErasure } from "../../../src/host/browser/erasure.ts";
+import { NO_EVIDENCE } from "../../../src/host/browser/identity.ts";
 import { databaseOf } from "../../../src/host/browser/names.ts";
 import { recordSignIn, rememberOwner } from "../../../src/host/browser/recent_owners.ts";
 import { isStillSignedIn, untilSignOutIsDurable } from "../../../src/host/browser/sign_out.ts";
@@ -57,8 +58,9 @@ globalThis.run = {
   },
 
   async opensLastCopy(name: string, trace: "note" | "marker") {
+    const tokens = { request: OFFLINE.token, evidence: () => NO_EVIDENCE };
     const opens = async () =>
-      (await identify({ ...OFFLINE, name }, new AbortController().signal)).owner === OWNER;
+      (await identify({ ...OFFLINE, name }, tokens, new AbortController().signal)).owner === OWNER;
     await signIn(name);
     const before = await opens();
     writeSignOutNote(name);
