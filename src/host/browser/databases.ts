@@ -42,7 +42,7 @@ export async function eraseDatabase(name: string): Promise<Erasure> {
     if (!signal.aborted) throw error;
     // A deletion would wait for a frozen tab, and so would every later attempt to open the
     // database.
-    if (await completesSoon(clearDatabase(name))) return "emptied";
+    if (await emptyDatabase(name)) return "emptied";
     // The tab froze inside a transaction, so later attempts wait in any case.
     return await deleteDatabase(name) ? "deleted" : "blocked";
   }
@@ -57,7 +57,7 @@ export async function eraseDatabase(name: string): Promise<Erasure> {
 async function emptyAndDelete(name: string): Promise<Erasure> {
   let isEmptied: boolean;
   try {
-    isEmptied = await completesSoon(clearDatabase(name));
+    isEmptied = await emptyDatabase(name);
   } catch (error) {
     // A full disk or a corrupt database fails only this step, and the deletion may still succeed.
     if (await deleteDatabase(name)) return "deleted";
@@ -67,9 +67,17 @@ async function emptyAndDelete(name: string): Promise<Erasure> {
   return isEmptied ? "emptied" : "blocked";
 }
 
-async function clearDatabase(name: string): Promise<void> {
-  const store = await openDatabase(name);
-  await clear(store.use).finally(() => store.close());
+/** Returns false if the database is blocked, or another tab has begun to delete it. */
+async function emptyDatabase(name: string): Promise<boolean> {
+  let isEmptied = false;
+  await completesSoon(
+    openDatabase(name).then(async (store) => {
+      if (store.isGone) return;
+      await clear(store.use).finally(() => store.close());
+      isEmptied = true;
+    }),
+  );
+  return isEmptied;
 }
 
 /**

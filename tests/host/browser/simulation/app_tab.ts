@@ -41,6 +41,12 @@ export class AppTab {
   mayClose = false;
   /** Whether the site's data was cleared since this tab loaded, and its sign-in record with it. */
   wasCleared = false;
+  /**
+   * Whether the page stopped running after it had begun to sign out. It continues when it resumes.
+   */
+  wasStoppedInSignOut = false;
+  /** The number of this page's sign-outs that have not finished. */
+  runningSignOuts = 0;
   /** Called when the replica reports `closed`. */
   onClosed = (): void => {};
   readonly #visit: Visit;
@@ -77,6 +83,12 @@ export class AppTab {
     this.#newestRequest = ++this.#requestCount;
     this.page.window.emit("pagehide", { persisted: true });
     this.page.realm.isCached = true;
+    this.freeze();
+  }
+
+  freeze(): void {
+    this.wasStoppedInSignOut ||= this.runningSignOuts > 0 ||
+      this.replica?.status.state === "closed";
     this.page.realm.freeze();
   }
 
@@ -92,7 +104,9 @@ export class AppTab {
 
   signOut(): void {
     const signingOut = this.replica?.signOut() ?? this.page.kvorum.signOutBrowserReplica();
-    signingOut.catch((error) => error.name === "StorageLockedError" || this.report(error.stack));
+    this.runningSignOuts++;
+    signingOut.catch((error) => error.name === "StorageLockedError" || this.report(error.stack))
+      .then(() => this.runningSignOuts--);
     this.#hasSignedOut = this.replica !== null;
     this.#checkViews();
     if (this.replica !== null) USERS.forEach((user) => this.#read(user));

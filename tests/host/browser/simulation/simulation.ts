@@ -49,7 +49,7 @@ class TabsRun {
       // Only its sign-in record shows that a copy is later. Without one, erasing it is the safe
       // choice.
       const isLater = writer.signOutCount === this.#visit.signOutCount && !writer.wasCleared;
-      if (name.includes("-copy-") && eraser.mustClose && isLater) {
+      if (name.includes("-copy-") && eraser.mustClose && !eraser.wasStoppedInSignOut && isLater) {
         eraser.report("erased the copy of a later sign-in");
       }
     };
@@ -99,7 +99,7 @@ class TabsRun {
       },
       "close a tab": (tab) => tab.page.realm.end(),
       "close a replica": (tab) => tab.replica?.close().then(() => tab.page.realm.end()),
-      "freeze": (tab) => tab.page.realm.freeze(),
+      "freeze": (tab) => tab.freeze(),
       "leave for the cache": (tab) => tab.hide(),
       "change the user": (_, pick) => visit.user = pick([...USERS, ...USERS, "eve"]),
       "change permissions": () => this.#setExtra(!visit.hasExtra),
@@ -129,6 +129,8 @@ class TabsRun {
     const tab = new AppTab(`tab${this.#tabs.length + 1}`, page, this.#visit, userId);
     // A sign-out that a frozen tab delays may still delete this tab's sign-in record.
     tab.mayClose = this.#visit.signOutCount > 0;
+    // A sign-out that has not finished also applies to a tab that loads meanwhile.
+    tab.mayChangeUser = loaded.some(({ runningSignOuts }) => runningSignOuts > 0);
     this.#visit.log(`${tab.name} loads`);
     this.#tabs.push(tab);
     return tab;
