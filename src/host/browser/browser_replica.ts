@@ -94,8 +94,10 @@ export class BrowserReplica implements AsyncDisposable {
   /** Aborts when the application renews the token, which resets the backoff between elections. */
   #renewed = new AbortController();
   #renewedToken = "";
-  /** Token requests are numbered, and the result of one before `current` is outdated. */
-  readonly #tokenRequests = { next: 0, current: 0 };
+  /**
+   * The numbers of the next token request, the newest that has returned, and the first since Back.
+   */
+  readonly #tokenRequests = { next: 0, current: 0, resumed: 0 };
 
   private constructor(options: TabOptions) {
     this.#options = options;
@@ -216,7 +218,9 @@ export class BrowserReplica implements AsyncDisposable {
     const token = String(typeof source === "function" ? await source() : source);
     if (number >= requests.current) {
       requests.current = number;
-      this.#dispatch({ type: "token", token, user: identityOf(scopeOf(this.#options), token) });
+      const user = identityOf(scopeOf(this.#options), token);
+      const isOld = number < requests.resumed;
+      this.#dispatch(isOld ? { type: "old token", user } : { type: "token", token, user });
     }
     return token;
   }
@@ -236,7 +240,7 @@ export class BrowserReplica implements AsyncDisposable {
   async #runElections(signal: AbortSignal, hasLocks: boolean): Promise<void> {
     // The signal also aborts after a close or a sign-out, whose states ignore this event.
     const onSuspended = () => {
-      this.#tokenRequests.current = this.#tokenRequests.next;
+      this.#tokenRequests.resumed = this.#tokenRequests.next;
       this.#dispatch({ type: "suspended" });
     };
     // Safety: a page that resumes also forgets the tokens that it requested while it was leaving.

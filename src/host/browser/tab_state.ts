@@ -26,6 +26,8 @@ export type Tab = OpenTab | { readonly kind: "signed out" } | { readonly kind: "
 export type TabEvent =
   /** The token function has returned. `user` is null for text that is not a token. */
   | { readonly type: "token"; readonly token: string; readonly user: Identity | null }
+  /** A token that was requested before the page resumed. It can disprove a user, but prove none. */
+  | { readonly type: "old token"; readonly user: Identity | null }
   | { readonly type: "identified"; readonly user: TabUser }
   | { readonly type: "worker reported"; readonly status: WorkerStatus }
   | { readonly type: "refused"; readonly error: KvorumError }
@@ -73,6 +75,8 @@ export function tabStep(tab: Tab, event: TabEvent): TabStep {
   switch (event.type) {
     case "token":
       return onToken(tab, event.token, event.user);
+    case "old token":
+      return onOldToken(tab, event.user);
     case "identified":
       return onIdentified(tab, event.user);
     case "worker reported":
@@ -124,6 +128,12 @@ function onToken(before: OpenTab, token: string, user: Identity | null): TabStep
   const reason = endsScope ? "the user has changed" : "the user's permissions have changed";
   const status = tab.workerUser.basis === "none" ? OPENING : emptyStatus("catching up", reason);
   return { tab: withWorkerUser(tab, null), endsScope, status };
+}
+
+function onOldToken(before: OpenTab, user: Identity | null): TabStep {
+  const { tab, endsScope } = enter(before, user);
+  if (!endsScope || tab.workerUser === null) return { tab, endsScope };
+  return { tab: withWorkerUser(tab, null), endsScope, status: OPENING };
 }
 
 function onIdentified(before: OpenTab, user: TabUser): TabStep {

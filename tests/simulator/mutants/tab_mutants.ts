@@ -128,7 +128,7 @@ export const TAB_MUTANTS: readonly Mutant[] = [
   {
     name: "tabs: a token from before a suspension proves the user",
     file: "host/browser/browser_replica.ts",
-    search: "this.#tokenRequests.current = this.#tokenRequests.next;",
+    search: "this.#tokenRequests.resumed = this.#tokenRequests.next;",
     replace: "",
     caughtBy: [SCOPE, "requested before Back"],
   },

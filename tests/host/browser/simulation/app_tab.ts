@@ -45,6 +45,8 @@ export class AppTab {
    * Whether the page stopped running after it had begun to sign out. It continues when it resumes.
    */
   wasStoppedInSignOut = false;
+  /** Whether the page loaded during an unfinished sign-out, which then applies to it too. */
+  overlapsSignOut = false;
   /** The number of this page's sign-outs that have not finished. */
   runningSignOuts = 0;
   /** Called when the replica reports `closed`. */
@@ -77,10 +79,9 @@ export class AppTab {
     this.#visit.findings.report(`${this.name} ${violation}`);
   }
 
-  /** Enters the back/forward cache. A token that is on its way proves nothing afterwards. */
+  /** Enters the back/forward cache. */
   hide(): void {
     this.mayChangeUser = true;
-    this.#newestRequest = ++this.#requestCount;
     this.page.window.emit("pagehide", { persisted: true });
     this.page.realm.isCached = true;
     this.freeze();

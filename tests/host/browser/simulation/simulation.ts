@@ -48,7 +48,8 @@ class TabsRun {
       this.#visit.log(`${eraser.name} erases ${name}, which ${writer.name} stored`);
       // Only its sign-in record shows that a copy is later. Without one, erasing it is the safe
       // choice.
-      const isLater = writer.signOutCount === this.#visit.signOutCount && !writer.wasCleared;
+      const isLater = writer.signOutCount === this.#visit.signOutCount && !writer.wasCleared &&
+        !writer.overlapsSignOut;
       if (name.includes("-copy-") && eraser.mustClose && !eraser.wasStoppedInSignOut && isLater) {
         eraser.report("erased the copy of a later sign-in");
       }
@@ -129,8 +130,9 @@ class TabsRun {
     const tab = new AppTab(`tab${this.#tabs.length + 1}`, page, this.#visit, userId);
     // A sign-out that a frozen tab delays may still delete this tab's sign-in record.
     tab.mayClose = this.#visit.signOutCount > 0;
-    // A sign-out that has not finished also applies to a tab that loads meanwhile.
-    tab.mayChangeUser = loaded.some(({ runningSignOuts }) => runningSignOuts > 0);
+    tab.mayChangeUser = tab.overlapsSignOut = loaded.some(({ runningSignOuts }) =>
+      runningSignOuts > 0
+    );
     this.#visit.log(`${tab.name} loads`);
     this.#tabs.push(tab);
     return tab;

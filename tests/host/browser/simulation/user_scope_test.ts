@@ -342,3 +342,20 @@ Deno.test(
     assertEquals(tab.replica.status.state, "refused");
   }),
 );
+
+Deno.test(
+  "another user's token at pageshow empties the views",
+  scripted(async ({ as, open, sleep }) => {
+    const tab = await open(as("ann"));
+    tab.hide();
+    await sleep(100);
+    tab.token = () => sleep(500).then(as("bob"));
+    tab.show();
+    const renewing = tab.replica.renewToken();
+    tab.token = failing;
+    await renewing;
+    assertEquals(tab.shown(), "");
+    await sleep(5_000);
+    assertEquals(tab.shown(), "");
+  }),
+);
