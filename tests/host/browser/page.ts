@@ -84,6 +84,7 @@ Object.assign(globalThis, {
     },
     status: () => ({ ...replica.status }),
     isHolder: () => replica.isHolder,
+    renewToken: () => replica.renewToken(),
     /** The names of the keys in the copy, and the copy's revision. */
     async local(prefix: string): Promise<{ names: string[]; revision: number }> {
       const options = { serializable: true };

@@ -137,6 +137,14 @@ Deno.test("openBrowserReplica() with scoped tokens", { ignore: lacks("chromium")
     assertEquals(await run(page, "view"), "ann's");
   });
 
+  await step("applies a new permission at renewToken()", async (page) => {
+    await open(page);
+    assertEquals(await run(page, "read", "team/plan"), "PERMISSION_DENIED");
+    grant.prefixes = ["ann/", "team/"];
+    await run(page, "renewToken");
+    assertEquals(await run(page, "read", "team/plan"), "team secret");
+  });
+
   await step("erases a prefix that was revoked while the page was closed", async (page) => {
     grant.prefixes = ["ann/", "team/"];
     await open(page);

@@ -2,6 +2,7 @@ import type { Mutant } from "./mutant_source.ts";
 
 const RANDOM = ["host/browser/simulation/simulation_test.ts", "keep their users apart"] as const;
 const SCOPE = "host/browser/simulation/user_scope_test.ts";
+const TOKENS = "client/token_function_test.ts";
 const SIGN_OUT = "host/browser/simulation/sign_out_test.ts";
 
 /** Bugs in a browser replica's change of user and sign-out. */
@@ -44,9 +45,30 @@ export const TAB_MUTANTS: readonly Mutant[] = [
   {
     name: "tabs: a login waits for one hung token request",
     file: "client/transport/multiplex_transport.ts",
-    search: "every(TOKEN_RETRY_MS,",
+    search: "every(periodMs,",
     replace: "every(LOGIN_TIMEOUT_MS,",
     caughtBy: [SCOPE, "outlasts a hung token"],
+  },
+  {
+    name: "tabs: a login calls a slow token function twice",
+    file: "client/transport/multiplex_transport.ts",
+    search: "every(periodMs,",
+    replace: "every(TOKEN_RETRY_MS,",
+    caughtBy: [TOKENS, "aborts its previous call"],
+  },
+  {
+    name: "tabs: a login that has timed out names the bearer",
+    file: "client/transport/multiplex_transport.ts",
+    search: "if (this.#connection !== connection) return;\n      const bearer",
+    replace: "const bearer",
+    caughtBy: [TOKENS, "has timed out"],
+  },
+  {
+    name: "tabs: a login that expires at once is repeated without a backoff",
+    file: "client/transport/endpoints.ts",
+    search: "this.status.connectedMs < FAILOVER_INTERVAL_MS",
+    replace: "false",
+    caughtBy: [TOKENS, "expire at once"],
   },
   {
     name: "tabs: a late token replaces a newer one",

@@ -2,6 +2,7 @@
 import { createHash } from "node:crypto";
 import { fileURLToPath } from "node:url";
 import { authEnable, connect, issueToken, type KvorumClient, Users } from "../../../../mod.ts";
+import type { Channel } from "../../../../src/net/channel/channel.ts";
 import { Deployment } from "../../../backend/serverless/deployment.ts";
 import { bundleWith, cachedRelease, RELEASES, ROOT } from "../../../upgrade/releases.ts";
 import { Browser, type Scripts } from "./browser.ts";
@@ -23,8 +24,11 @@ export interface Site {
   readonly browser: Browser;
   /** A client with all rights, which no fault affects. */
   readonly root: KvorumClient;
-  /** Connects a client directly, without a replica. */
-  connectWith(token: () => string | Promise<string>): KvorumClient;
+  /** Connects a client directly, without a replica. `onDial` receives each of its channels. */
+  connectWith(
+    token: () => string | Promise<string>,
+    onDial?: (channel: Channel) => void,
+  ): KvorumClient;
   /** With `hasExtra`, the user may also read `extra/NAME`. */
   tokenOf(
     user: string,
@@ -63,7 +67,12 @@ async function startSite(deployment: Deployment): Promise<Site> {
     network,
     browser: new Browser(world, clock, network),
     root,
-    connectWith: (token) => connect(dial, { token, clock, prng: world.prng }),
+    connectWith: (token, onDial) =>
+      connect(() => {
+        const channel = dial();
+        onDial?.(channel);
+        return channel;
+      }, { token, clock, prng: world.prng }),
     async tokenOf(user, { hasExtra = false, hasSubject = true, ttlSeconds = 20 } = {}) {
       const prefixes = [`${user}/`];
       if (USERS.includes(user)) prefixes.push("team/", ...hasExtra ? [`extra/${user}`] : []);
