@@ -1,24 +1,23 @@
 /**
- * Watches and locks on three members, beside three of etcd with its Go client. Kvorum is driven by
- * that client over gRPC, and by its own over WebSockets. The npm package etcd3 drives etcd too.
+ * Watches, locks and concurrent puts on three members, beside three of etcd with its Go client.
+ * Kvorum is driven by that client over gRPC, and by its own over WebSockets. The npm package etcd3
+ * drives etcd too.
  *
  * deno task bench coordination [--etcd PATH] [--rounds N] [--rows NAME,…] [--clients NAME,…]
  *     [--against CHECKOUT]
  *
  * `--against` adds the client `other`: the server and the client of another checkout.
  */
-import { spawn } from "node:child_process";
-import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { npmPackage } from "../tests/runtimes/npm_program.ts";
 import { node } from "../tests/runtimes/runtimes.ts";
 import { ETCD, KVORUM, LocalCluster, type Program } from "../tests/support/local_cluster.ts";
-import { SOURCE_COMMAND } from "../tests/support/server_runtime.ts";
 import { sleep } from "../tests/support/sleep.ts";
 import { flag } from "../tools/program.ts";
 import { say } from "../tools/say.ts";
 import type { Load } from "./support/coordination_load.ts";
 import { buildGenerator } from "./support/go_load.ts";
+import { clientOf, LOAD_SCRIPT, serverOf, spawnLoad } from "./support/load_process.ts";
 import { median } from "./support/median.ts";
 import { cpuMicros } from "./support/process_usage.ts";
 import { compared } from "./support/ratios.ts";
@@ -35,9 +34,9 @@ const ROWS: Readonly<Record<string, Row>> = {
   "lock-1": { kind: "locks", count: 400 },
   "lock-10": { kind: "locks", connections: 9, callers: 10, count: 300 },
   "lock-1000": { kind: "locks", connections: 9, callers: 1_000, count: 200 },
+  puts: { kind: "puts", connections: 3, callers: 1_000, count: 30_000 },
 };
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
-const LOAD = `${ROOT}bench/support/coordination_load.ts`;
 
 /** A running cluster. */
 interface Servers {
@@ -48,7 +47,7 @@ interface Servers {
   readonly history: () => Promise<number>;
 }
 
-/** The figures of one run. CPU time is per event or acquisition. */
+/** The figures of one run. CPU time is per event, acquisition or put. */
 type Result = Record<"rate" | "serverMicros" | "clientMicros", number>;
 
 await using stack = new AsyncDisposableStack();
@@ -89,27 +88,19 @@ async function untilIdle(servers: Servers): Promise<void> {
 }
 
 /** Starts a load's process, and returns the function that runs a row on it. */
-function startLoad(servers: Servers, [file, ...args]: Program): (row: Row) => Promise<Result> {
-  const child = spawn(file, [...args, ...servers.urls], { stdio: ["pipe", "pipe", "inherit"] });
-  stack.defer(() => void child.stdin.end());
-  const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
-  const exchange = async (line = "") => {
-    child.stdin.write(`${line}\n`);
-    const { value, done } = await lines.next();
-    if (done) throw new Error(`${file} failed; see its output above`);
-    return value;
-  };
+function startLoad(servers: Servers, program: Program): (row: Row) => Promise<Result> {
+  const { pid, exchange } = stack.use(spawnLoad(program, servers.urls));
   return async (row) => {
     const revision = row.kind === "catch-up" ? await servers.history() : 0;
     const key = crypto.randomUUID().slice(0, 8);
     const load: Load = { key, connections: 1, callers: 1, writers: 1, revision, ...row };
     await exchange(JSON.stringify(load));
     await untilIdle(servers);
-    const before = [servers.cpuMicros(), cpuMicros(child.pid!)];
+    const before = [servers.cpuMicros(), cpuMicros(pid)];
     const rate = Number(await exchange());
     const units = load.count * (load.kind === "fan-out" ? load.callers : 1);
     const serverMicros = (servers.cpuMicros() - before[0]) / units;
-    const clientMicros = (cpuMicros(child.pid!) - before[1]) / units;
+    const clientMicros = (cpuMicros(pid) - before[1]) / units;
     await exchange();
     await untilIdle(servers);
     return { rate, serverMicros, clientMicros };
@@ -125,28 +116,13 @@ await buildGenerator(generator, "./coordination");
 const etcd = await startServers([flag("etcd", "etcd"), ...ETCD.slice(1)]);
 const kvorum = await startServers(KVORUM);
 const other = flag("against", "");
-const ownClient = (
-  root: string,
-): Program => [
-  Deno.execPath(),
-  "run",
-  "--quiet",
-  "-A",
-  LOAD,
-  "kvorum",
-  `${root}/src/client/mod.ts`,
-];
 const STARTERS = {
   etcd: () => startLoad(etcd, [generator]),
   grpc: () => startLoad(kvorum, [generator]),
-  websocket: () => startLoad(kvorum, ownClient(ROOT)),
+  websocket: () => startLoad(kvorum, clientOf(ROOT)),
   etcd3: async () =>
-    startLoad(etcd, [await node(), LOAD, "etcd3", await npmPackage("etcd3", "1.1.2")]),
-  async other() {
-    const [deno, ...flags] = SOURCE_COMMAND.slice(0, -1);
-    const servers = await startServers([deno, ...flags, `${other}/src/server/main.ts`, "serve"]);
-    return startLoad(servers, ownClient(other));
-  },
+    startLoad(etcd, [await node(), LOAD_SCRIPT, "etcd3", await npmPackage("etcd3", "1.1.2")]),
+  other: async () => startLoad(await startServers(serverOf(other)), clientOf(other)),
 };
 const clients = ["etcd", ...flag("clients", "grpc,websocket,etcd3").split(",")];
 if (other !== "") clients.push("other");
@@ -167,8 +143,10 @@ for (const title of flag("rows", Object.keys(ROWS).join()).split(",")) {
   say(title);
   for (const name of names) {
     const rates = compared(series(name, "rate"), series("etcd", "rate"));
-    const micros = (figure: keyof Result) => median(series(name, figure)).toFixed(1);
-    const costs = `servers ${micros("serverMicros")} µs, client ${micros("clientMicros")} µs`;
+    const servers = compared(series(name, "serverMicros"), series("etcd", "serverMicros"), 1);
+    const costs = `µs of servers ${servers}, of client ${
+      median(series(name, "clientMicros")).toFixed(1)
+    }`;
     say(`  ${name.padEnd(10)} ${rates.padEnd(42)} ${costs}`);
   }
 }

@@ -12,13 +12,17 @@ export interface Client {
   /** Watches a key or, from a revision above 0, a prefix. Resolves when the watch exists. */
   watch(key: string, revision: number, onEvents: (count: number) => void): Promise<void>;
   contender(name: string): Promise<Acquire>;
+  /** Closes the socket, so that the client must reconnect. */
+  drop?(): void;
   close(): unknown;
 }
 
 /** Kvorum's client, from the module at `source`. */
 export async function kvorumClient(source: string, url: string): Promise<Client> {
   const { connect, Lock, Session }: typeof Kvorum = await import(source);
-  const client = connect(url, { deadlineMs: 60_000 });
+  let socket: WebSocket;
+  const webSocket = (address: string) => socket = new WebSocket(address);
+  const client = connect(url, { deadlineMs: 60_000, webSocket });
   const watches: Kvorum.Watch[] = [];
   return {
     put: (key, value) => client.put(key, value),
@@ -38,6 +42,7 @@ export async function kvorumClient(source: string, url: string): Promise<Client>
         return () => held.release();
       };
     },
+    drop: () => socket.close(),
     close: () => Promise.all(watches.map((watch) => watch.close())).then(() => client.close()),
   };
 }

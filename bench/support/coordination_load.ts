@@ -2,7 +2,8 @@
  * Loads of watches and locks on a JavaScript client. One process serves all rounds, so it is warm.
  *
  * It reads a `Load` as a line of JSON, and prints three lines: "ready" after the set-up, the rate
- * per second, and "closed". After each of the first two it waits for a line of input.
+ * per second, and "closed". After each of the first two it waits for a line of input. The load
+ * `tabs` has further steps.
  *
  * coordination_load.ts kvorum|etcd3 SOURCE LEADER_URL FOLLOWER_URL…
  */
@@ -30,10 +31,20 @@ export interface Load {
 const VALUE = "v".repeat(256);
 const [library, source, ...urls] = process.argv.slice(2);
 const input = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
-const LOADS = { "fan-out": fanOut, "catch-up": catchUp, delay, locks };
+const LOADS = { "fan-out": fanOut, "catch-up": catchUp, delay, locks, puts, tabs };
+/** The connections or watches that a set-up opens together. */
+const BATCH_SIZE = 50;
 
 function times<T>(count: number, run: (i: number) => Promise<T>): Promise<T[]> {
   return Promise.all(Array.from({ length: count }, (_, i) => run(i)));
+}
+
+async function inBatches<T>(count: number, run: (i: number) => Promise<T>): Promise<T[]> {
+  const results: T[] = [];
+  for (let from = 0; from < count; from += BATCH_SIZE) {
+    results.push(...await times(Math.min(BATCH_SIZE, count - from), (i) => run(from + i)));
+  }
+  return results;
 }
 
 async function connect(url: string): Promise<Client> {
@@ -115,11 +126,44 @@ async function locks(pool: Client[], { key, callers, count }: Load): Promise<num
   return await perSecond(count, () => openGate().then(() => done.promise));
 }
 
+/** Each caller puts a new key as soon as its last put is acknowledged. */
+function puts(pool: Client[], { key, callers, count }: Load): Promise<number> {
+  let sent = 0;
+  return perSecond(count, () =>
+    times(callers, async (i) => {
+      while (sent < count) await pool[i % pool.length].put(`${key}${sent++}`, VALUE);
+    }));
+}
+
+/**
+ * Gives each connection one watch, and prints "connected". It then reports the rate of puts that
+ * each wait until all watchers have the event. Last, it drops all connections, and returns the time
+ * (ms) until all watchers have the next event.
+ */
+async function tabs(pool: Client[], { key, count }: Load): Promise<number> {
+  let onEvents = (_count: number) => {};
+  await inBatches(pool.length, (i) => pool[i].watch(key, 0, (count) => onEvents(count)));
+  const broadcast = async (putCount: number) => {
+    for (let i = 0; i < putCount; i++) {
+      const [add, received] = countdown(pool.length);
+      onEvents = add;
+      await Promise.all([writer.put(key, VALUE), received]);
+    }
+  };
+  await report("connected");
+  await broadcast(Math.floor(count / 2));
+  await report(await perSecond(count, () => broadcast(count)));
+  const startMs = performance.now();
+  for (const client of pool) client.drop!();
+  await broadcast(1);
+  return performance.now() - startMs;
+}
+
 const writer = await connect(urls[0]);
 for await (const line of input) {
   const load: Load = JSON.parse(line);
   const urlOf = (i: number) => urls[load.kind === "delay" ? 1 : i % urls.length];
-  const pool = await times(load.connections, (i) => connect(urlOf(i)));
+  const pool = await inBatches(load.connections, (i) => connect(urlOf(i)));
   await report(await LOADS[load.kind](pool, load));
   await Promise.all(pool.map((client) => client.close()));
   process.stdout.write("closed\n");

@@ -1,4 +1,5 @@
-// Loads of watches and locks on etcd's Go client, run by ../../coordination.ts.
+// Loads of watches and locks on etcd's Go client, run by ../../coordination.ts and
+// ../../connections.ts.
 //
 // It mirrors ../../support/coordination_load.ts, which describes the loads and the protocol.
 package main
@@ -9,6 +10,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log"
+	"net"
 	"os"
 	"slices"
 	"strings"
@@ -19,6 +21,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 	"go.uber.org/zap"
+	"google.golang.org/grpc"
 )
 
 type load struct {
@@ -31,6 +34,8 @@ var (
 	urls  = os.Args[1:]
 	input = bufio.NewScanner(os.Stdin)
 	value = strings.Repeat("v", 256)
+	// The sockets of the load "tabs", which it closes to make their clients reconnect.
+	sockets sync.Map
 )
 
 func check(err error) {
@@ -52,8 +57,24 @@ func times(count int, run func(int)) {
 	group.Wait()
 }
 
-func connect(url string) *clientv3.Client {
-	client := must(clientv3.New(clientv3.Config{Endpoints: []string{url}, Logger: zap.NewNop()}))
+func inBatches(count int, run func(int)) {
+	const size = 50
+	for from := 0; from < count; from += size {
+		times(min(size, count-from), func(i int) { run(from + i) })
+	}
+}
+
+func dialAndRecord(ctx context.Context, address string) (net.Conn, error) {
+	socket, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if err == nil {
+		sockets.Store(socket, true)
+	}
+	return socket, err
+}
+
+func connect(url string, options ...grpc.DialOption) *clientv3.Client {
+	config := clientv3.Config{Endpoints: []string{url}, Logger: zap.NewNop(), DialOptions: options}
+	client := must(clientv3.New(config))
 	must(client.Get(context.Background(), "connected"))
 	return client
 }
@@ -150,17 +171,58 @@ func locks(ctx context.Context, writer *clientv3.Client, pool []*clientv3.Client
 	})
 }
 
+func puts(ctx context.Context, pool []*clientv3.Client, it load) float64 {
+	var sent atomic.Int64
+	return perSecond(it.Count, func() {
+		times(it.Callers, func(i int) {
+			for n := sent.Add(1); n <= int64(it.Count); n = sent.Add(1) {
+				must(pool[i%len(pool)].Put(ctx, fmt.Sprint(it.Key, n), value))
+			}
+		})
+	})
+}
+
+func tabs(ctx context.Context, writer *clientv3.Client, pool []*clientv3.Client, it load) int64 {
+	watches := make([]clientv3.WatchChan, len(pool))
+	inBatches(len(pool), func(i int) { watches[i] = watch(ctx, pool[i], it) })
+	broadcast := func(putCount int) {
+		for range putCount {
+			must(writer.Put(ctx, it.Key, value))
+			for _, responses := range watches {
+				receive(responses, 1)
+			}
+		}
+	}
+	report("connected")
+	broadcast(it.Count / 2)
+	report(perSecond(it.Count, func() { broadcast(it.Count) }))
+	// Listed first, because a client that reconnects adds its new socket.
+	var open []net.Conn
+	for socket := range sockets.Range {
+		open = append(open, socket.(net.Conn))
+	}
+	start := time.Now()
+	times(len(open), func(i int) { check(open[i].Close()) })
+	broadcast(1)
+	return time.Since(start).Milliseconds()
+}
+
 func run(writer *clientv3.Client, it load) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	pool := make([]*clientv3.Client, it.Connections)
-	for i := range pool {
-		url := urls[i%len(urls)]
-		if it.Kind == "delay" {
-			url = urls[1]
+	inBatches(len(pool), func(i int) {
+		switch url := urls[i%len(urls)]; it.Kind {
+		case "delay":
+			pool[i] = connect(urls[1])
+		case "tabs":
+			pool[i] = connect(url, grpc.WithContextDialer(dialAndRecord))
+		default:
+			pool[i] = connect(url)
 		}
-		pool[i] = connect(url)
-		defer pool[i].Close()
+	})
+	for _, client := range pool {
+		defer client.Close()
 	}
 	switch it.Kind {
 	case "fan-out":
@@ -169,6 +231,10 @@ func run(writer *clientv3.Client, it load) {
 		report(perSecond(it.Count, func() { receive(watch(ctx, pool[0], it), it.Count) }))
 	case "delay":
 		report(delay(ctx, writer, pool[0], it))
+	case "puts":
+		report(puts(ctx, pool, it))
+	case "tabs":
+		report(tabs(ctx, writer, pool, it))
 	case "locks":
 		report(locks(ctx, writer, pool, it))
 	}

@@ -1,0 +1,120 @@
+/**
+ * Thousands of connections with one watch each, on three members beside three of etcd. Kvorum is
+ * driven by its own client over WebSockets, and etcd by its Go client. It needs a limit of open
+ * files above the number of connections.
+ *
+ * deno task bench connections [--etcd PATH] [--rounds N] [--connections N,…] [--against CHECKOUT]
+ *
+ * `--against` adds the server and the client of another checkout.
+ */
+import { ROOT } from "../tests/support/built_once.ts";
+import {
+  ETCD,
+  KVORUM,
+  LocalCluster,
+  type Program,
+  type ServerProcess,
+} from "../tests/support/local_cluster.ts";
+import { sleep } from "../tests/support/sleep.ts";
+import { flag } from "../tools/program.ts";
+import { say } from "../tools/say.ts";
+import type { Load } from "./support/coordination_load.ts";
+import { buildGenerator } from "./support/go_load.ts";
+import { clientOf, serverOf, spawnLoad } from "./support/load_process.ts";
+import { cpuMicros, residentBytes } from "./support/process_usage.ts";
+import { compared } from "./support/ratios.ts";
+
+/** The events that are measured in a round. Half as many come first, as a warm-up. */
+const EVENT_COUNT = 80_000;
+const IDLE_MS = 2_500;
+const GET_PAUSE_MS = 20;
+
+const FIGURES = {
+  deliveryMs: "Time until all have an event (ms)",
+  serverMicros: "Servers' CPU per event (µs)",
+  clientMicros: "Client's CPU per event (µs)",
+  memoryKb: "Servers' memory per connection (kB)",
+  idlePercent: "Servers' CPU while idle (% of a core)",
+  reconnectMs: "Time until all have reconnected (ms)",
+  slowestGetMs: "Slowest get meanwhile (ms)",
+};
+type Figure = keyof typeof FIGURES;
+type Result = Record<Figure, number>;
+
+/** Sends linearizable gets on one connection until `work` ends, and returns the longest time. */
+async function slowestGetMs(member: ServerProcess, work: () => Promise<unknown>): Promise<number> {
+  const get = async () => {
+    const startMs = performance.now();
+    const body = JSON.stringify({ key: btoa("unrelated") });
+    const response = await fetch(`${member.clientUrl}/v3/kv/range`, { method: "POST", body });
+    const text = await response.text();
+    if (!response.ok) throw new Error(`A get failed: ${text}`);
+    return performance.now() - startMs;
+  };
+  await get();
+  const done = work().then(() => true);
+  const timesMs = [await get()];
+  while (!await Promise.race([done, sleep(GET_PAUSE_MS)])) timesMs.push(await get());
+  return Math.max(...timesMs);
+}
+
+/** Runs one round on new processes, because resident memory does not shrink between rounds. */
+async function measure(server: Program, client: Program, connections: number): Promise<Result> {
+  await using cluster = new LocalCluster(3, [], server);
+  await cluster.start();
+  const leader = await cluster.leader();
+  const members = [...new Set([leader, ...cluster.members])];
+  const total = (usage: (pid: number) => number) =>
+    members.reduce((sum, { pid }) => sum + usage(pid), 0);
+  await using child = spawnLoad(client, members.map(({ clientUrl }) => clientUrl));
+  const count = Math.ceil(EVENT_COUNT / connections);
+  const load: Partial<Load> = { kind: "tabs", key: "news", connections, count };
+
+  const bytesBefore = total(residentBytes);
+  await child.exchange(JSON.stringify(load));
+  const memoryKb = (total(residentBytes) - bytesBefore) / connections / 1_000;
+
+  await child.exchange();
+  const [serverBefore, clientBefore] = [total(cpuMicros), cpuMicros(child.pid)];
+  const deliveryMs = 1_000 / Number(await child.exchange());
+  const serverMicros = (total(cpuMicros) - serverBefore) / count / connections;
+  const clientMicros = (cpuMicros(child.pid) - clientBefore) / count / connections;
+
+  // Kvorum's client starts to ping after a second of silence.
+  await sleep(1_000);
+  const idleBefore = total(cpuMicros);
+  await sleep(IDLE_MS);
+  const idlePercent = 100 * (total(cpuMicros) - idleBefore) / (1_000 * IDLE_MS);
+
+  const result = { deliveryMs, serverMicros, clientMicros, memoryKb, idlePercent, reconnectMs: 0 };
+  const getMs = await slowestGetMs(leader, async () => {
+    result.reconnectMs = Number(await child.exchange());
+  });
+  return { ...result, slowestGetMs: getMs };
+}
+
+await using stack = new AsyncDisposableStack();
+const generator = stack.adopt(await Deno.makeTempFile(), Deno.remove);
+await buildGenerator(generator, "./coordination");
+const subjects = new Map<string, [server: Program, client: Program]>([
+  ["etcd", [[flag("etcd", "etcd"), ...ETCD.slice(1)], [generator]]],
+  ["Kvorum", [KVORUM, clientOf(ROOT)]],
+]);
+const other = flag("against", "");
+if (other !== "") subjects.set("other", [serverOf(other), clientOf(other)]);
+
+for (const connections of flag("connections", "2000,10000").split(",").map(Number)) {
+  const results = new Map<string, Result[]>([...subjects.keys()].map((name) => [name, []]));
+  for (let round = 0; round < Number(flag("rounds", "5")); round++) {
+    for (const [name, programs] of subjects) {
+      results.get(name)!.push(await measure(...programs, connections));
+    }
+  }
+  for (const name of [...subjects.keys()].slice(1)) {
+    say(`${connections} connections, ${name} / etcd; lower is better`);
+    for (const [figure, title] of Object.entries(FIGURES)) {
+      const series = (subject: string) => results.get(subject)!.map((it) => it[figure as Figure]);
+      say(`  ${title.padEnd(40)} ${compared(series(name), series("etcd"), 1)}`);
+    }
+  }
+}
