@@ -1,7 +1,7 @@
 /**
  * Building blocks of the specialized codecs. The most frequent messages pass such a codec to their
- * schema, and define it in the same file. It must produce the same bytes and values as the generic
- * code in `codec.ts`; `tests/proto/` compares the two, and `bench/proto_bench.ts` times them.
+ * schema. It must produce the same bytes and values as the generic code in `codec.ts`;
+ * `tests/proto/` compares the two, and `bench/proto_bench.ts` times them.
  */
 import type { ByteWriter } from "../base/byte_writer.ts";
 import { writeInner, writeInt64 } from "./codec.ts";

@@ -46,7 +46,7 @@ export const Event: MessageSchema<Event> = new MessageSchema<Event>({
   type: enumeration(1, EventType),
   kv: message(2, () => KeyValue),
   prevKv: message(3, () => KeyValue),
-}, { zero: zeroEvent, merge: mergeEvent, write: writeEvent });
+}, { zero: zeroEvent, merge: mergeEvent });
 
 // Specialized codecs: see `fast_codecs.ts`.
 
@@ -117,20 +117,4 @@ function mergeEvent(event: Event, reader: WireReader): void {
     else if (tag === 0x1a && event.prevKv === undefined) event.prevKv = readKeyValue(reader);
     else mergeField(Event, event, tag, reader);
   }
-}
-
-function writeEvent(event: Event, writer: ByteWriter): void {
-  writeNumber(0x08, event.type, writer);
-  writeKeyValue(0x12, event.kv, writer);
-  writeKeyValue(0x1a, event.prevKv, writer);
-}
-
-/** Appends a field with the given one-byte tag that holds an event. */
-export function writeEventField(tag: number, event: Event, writer: ByteWriter): void {
-  writer.byte(tag);
-  // With a close estimate of the length, the writer need not move the event to insert that.
-  const bytesMin = event.kv !== undefined && isStored(event.kv) ? event.kv.fieldsBytes : 0;
-  const start = writer.beginPart(bytesMin);
-  writeEvent(event, writer);
-  writer.endPart(start, bytesMin);
 }

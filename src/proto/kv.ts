@@ -3,9 +3,9 @@ import type { ByteWriter } from "../base/byte_writer.ts";
 import { EMPTY_BYTES } from "../base/bytes.ts";
 import type { LeaseId } from "../base/ids.ts";
 import { mergeField, readMessage, writeField } from "./codec.ts";
-import { writeBytes, writeId, writeMessage, writeNumber } from "./fast_codecs.ts";
-import { HEADER, type ResponseHeader, writeHeader } from "./header.ts";
-import { KeyValue, readKeyValue, writeKeyValue } from "./key_value.ts";
+import { writeBytes, writeId, writeNumber } from "./fast_codecs.ts";
+import { HEADER, type ResponseHeader } from "./header.ts";
+import { KeyValue, readKeyValue } from "./key_value.ts";
 import { QueueRead, QueueState } from "./queue_read.ts";
 import { RangeSample } from "./range_sample.ts";
 import { Done, serverStream, service, unary } from "./rpc.ts";
@@ -133,7 +133,7 @@ export const RangeResponse: MessageSchema<RangeResponse> = new MessageSchema<Ran
   more: bool(3),
   count: int64(4),
   queue: message(100, () => QueueState),
-}, { zero: zeroRangeResponse, merge: mergeRangeResponse, write: writeRangeResponse });
+}, { zero: zeroRangeResponse, merge: mergeRangeResponse });
 
 /** One part of a streamed range response. */
 export interface RangeStreamResponse {
@@ -173,7 +173,7 @@ export interface PutResponse {
 export const PutResponse: MessageSchema<PutResponse> = new MessageSchema<PutResponse>({
   header: HEADER,
   prevKv: message(2, () => KeyValue),
-}, { write: writePutResponse });
+});
 
 /** Deletes one key or the keys in `[key, rangeEnd)`. */
 export interface DeleteRangeRequest {
@@ -230,7 +230,7 @@ export const ResponseOp: MessageSchema<ResponseOp> = new MessageSchema<ResponseO
   responsePut: oneof(RESPONSE, message(2, () => PutResponse)),
   responseDeleteRange: oneof(RESPONSE, message(3, () => DeleteRangeResponse)),
   responseTxn: oneof(RESPONSE, message(4, () => TxnResponse)),
-}, { write: writeResponseOp });
+});
 
 /** Runs `success` atomically if all of `compare` hold, and `failure` otherwise. */
 export interface TxnRequest {
@@ -256,7 +256,7 @@ export const TxnResponse: MessageSchema<TxnResponse> = new MessageSchema<TxnResp
   header: HEADER,
   succeeded: bool(2),
   responses: repeated(message(3, () => ResponseOp)),
-}, { zero: zeroTxnResponse, merge: mergeTxnResponse, write: writeTxnResponse });
+}, { zero: zeroTxnResponse, merge: mergeTxnResponse });
 
 /** Discards the history before a revision. */
 export interface CompactionRequest {
@@ -359,16 +359,6 @@ function mergeRangeResponse(response: RangeResponse, reader: WireReader): void {
   }
 }
 
-function writeRangeResponse(response: RangeResponse, writer: ByteWriter): void {
-  writeHeader(response.header, writer);
-  for (const kv of response.kvs) writeKeyValue(0x12, kv, writer);
-  writeNumber(0x18, response.more ? 1 : 0, writer);
-  writeNumber(0x20, response.count, writer);
-  if (response.queue !== undefined) {
-    writeField(RangeResponse.fields.at(-1)!, response.queue, writer);
-  }
-}
-
 function zeroPut(): PutRequest {
   return {
     key: EMPTY_BYTES,
@@ -399,11 +389,6 @@ function writePut(put: PutRequest, writer: ByteWriter): void {
   writeNumber(0x30, put.ignoreLease ? 1 : 0, writer);
 }
 
-function writePutResponse(response: PutResponse, writer: ByteWriter): void {
-  writeHeader(response.header, writer);
-  writeKeyValue(0x12, response.prevKv, writer);
-}
-
 function mergeRequestOp(op: RequestOp, reader: WireReader): void {
   // The fast path handles the single operation of a normal message. A second one replaces or
   // extends the first, which the generic code implements.
@@ -416,13 +401,6 @@ function mergeRequestOp(op: RequestOp, reader: WireReader): void {
     else mergeField(RequestOp, op, tag, reader);
     isFirst = false;
   }
-}
-
-function writeResponseOp(op: ResponseOp, writer: ByteWriter): void {
-  writeMessage(0x0a, RangeResponse, op.responseRange, writer);
-  writeMessage(0x12, PutResponse, op.responsePut, writer);
-  writeMessage(0x1a, DeleteRangeResponse, op.responseDeleteRange, writer);
-  writeMessage(0x22, TxnResponse, op.responseTxn, writer);
 }
 
 function zeroTxn(): TxnRequest {
@@ -449,13 +427,4 @@ function mergeTxnResponse(response: TxnResponse, reader: WireReader): void {
     if (tag === 0x1a) response.responses.push(readMessage(ResponseOp, reader));
     else mergeField(TxnResponse, response, tag, reader);
   }
-}
-
-function writeTxnResponse(response: TxnResponse, writer: ByteWriter): void {
-  writeHeader(response.header, writer);
-  if (response.succeeded) {
-    writer.byte(0x10);
-    writer.byte(1);
-  }
-  for (const op of response.responses) writeMessage(0x1a, ResponseOp, op, writer);
 }

@@ -86,7 +86,7 @@ export class MessageSchema<T extends object> {
   /** The default values of the fields that have one. */
   readonly empty: Readonly<Record<string, unknown>>;
   /** The specialized codec. Where one of its functions is undefined, the generic code runs. */
-  readonly codec: { readonly [K in keyof Codec<T>]: Codec<T>[K] | undefined };
+  readonly codec: { [K in keyof Codec<T>]: Codec<T>[K] | undefined };
 
   /**
    * @param specs The fields, or a function that returns them, which lets bundlers drop an unused

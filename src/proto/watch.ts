@@ -1,10 +1,7 @@
-import type { ByteWriter } from "../base/byte_writer.ts";
-import { encodeUtf8 } from "../base/utf8.ts";
-import { mergeField, readMessage, writeFields } from "./codec.ts";
-import { writeNumber } from "./fast_codecs.ts";
-import { HEADER, ResponseHeader, writeHeader } from "./header.ts";
+import { mergeField, readMessage } from "./codec.ts";
+import { HEADER, ResponseHeader } from "./header.ts";
 import { History } from "./history.ts";
-import { Event, writeEventField } from "./key_value.ts";
+import { Event } from "./key_value.ts";
 import { bidiStream, Empty, service } from "./rpc.ts";
 import {
   bool,
@@ -93,14 +90,14 @@ export const WatchResponse: MessageSchema<WatchResponse> = new MessageSchema<Wat
   fragment: bool(7),
   events: repeated(message(11, () => Event)),
   history: message(100, () => History),
-}, { zero: zeroWatchResponse, merge: mergeWatchResponse, write: writeWatchResponse });
+}, { zero: zeroWatchResponse, merge: mergeWatchResponse });
 
 /** etcd's Watch service. */
 export const WATCH = /* @__PURE__ */ service("etcdserverpb.Watch", "/v3", () => ({
   Watch: bidiStream(10, "watch", "always", WatchRequest, WatchResponse),
 }));
 
-// Specialized codecs: see `fast_codecs.ts`.
+// Specialized codecs: see `fast_codecs.ts`. The encoder is in `response_encoders.ts`.
 
 function zeroWatchResponse(): WatchResponse {
   return {
@@ -124,21 +121,6 @@ function mergeWatchResponse(response: WatchResponse, reader: WireReader): void {
     else if (response.events.length === 0) response.events = [readMessage(Event, reader)];
     else response.events.push(readMessage(Event, reader));
   }
-}
-
-function writeWatchResponse(response: WatchResponse, writer: ByteWriter): void {
-  if (response.history !== undefined) return writeFields(WatchResponse, response, writer);
-  writeHeader(response.header, writer);
-  writeNumber(0x10, response.watchId, writer);
-  writeNumber(0x18, response.created ? 1 : 0, writer);
-  writeNumber(0x20, response.canceled ? 1 : 0, writer);
-  writeNumber(0x28, response.compactRevision, writer);
-  if (response.cancelReason !== "") {
-    writer.byte(0x32);
-    writer.bytes(encodeUtf8(response.cancelReason));
-  }
-  writeNumber(0x38, response.fragment ? 1 : 0, writer);
-  for (const event of response.events) writeEventField(0x5a, event, writer);
 }
 
 /**

@@ -13,6 +13,9 @@ import { fullNameOf } from "../../src/proto/names.ts";
 import * as rpc from "../../src/proto/rpc.ts";
 import { type FieldSpec, type FieldSpecs, MessageSchema } from "../../src/proto/schema.ts";
 import * as watch from "../../src/proto/watch.ts";
+import { useResponseEncoders } from "../../src/proto/response_encoders.ts";
+
+useResponseEncoders();
 
 const MODULES: readonly Record<string, unknown>[] = [
   auth,

@@ -15,11 +15,14 @@ import {
 } from "../../src/proto/kv.ts";
 import { fullNameOf } from "../../src/proto/names.ts";
 import { WatchResponse } from "../../src/proto/watch.ts";
+import { LocalMember } from "../support/local_member.ts";
 
 Deno.test("MessageSchema of a frequent message has a specialized codec", () => {
   for (const schema of [PutRequest, RangeRequest, Compare, RequestOp, TxnRequest]) {
     assert(schema.codec.merge !== undefined, fullNameOf(schema));
   }
+  // Only a server has the encoders of responses.
+  new LocalMember();
   const responses = [ResponseHeader, KeyValue, Event, PutResponse, RangeResponse, ResponseOp];
   for (const schema of [...responses, TxnResponse, WatchResponse]) {
     assert(schema.codec.write !== undefined, fullNameOf(schema));

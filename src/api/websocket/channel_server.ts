@@ -10,6 +10,7 @@ import { Login } from "../../proto/login.ts";
 import * as ChannelCode from "../../proto/multiplex/channel_code.ts";
 import type { ServerHello } from "../../proto/multiplex/hello.ts";
 import { PROTOCOL_VERSION } from "../../proto/multiplex/numbers.ts";
+import { useResponseEncoders } from "../../proto/response_encoders.ts";
 import type { Host } from "../../backend/backend.ts";
 import type { ServiceSet } from "../served_api.ts";
 import { Connection, type ConnectionHost } from "./connection.ts";
@@ -32,6 +33,7 @@ export class ChannelServer implements Disposable {
   #isClosed = false;
 
   constructor(services: Omit<ServiceSet, "close">, overrides: Partial<MultiplexLimits> = {}) {
+    useResponseEncoders();
     const { host, served, logins, onInternalError } = services;
     const limits = { ...MULTIPLEX_LIMITS, ...overrides };
     this.#clock = host.clock;

@@ -12,6 +12,7 @@ import {
 } from "../../proto/command.ts";
 import { Login } from "../../proto/login.ts";
 import { isLeaseOfKey } from "../lease/key_leases.ts";
+import { useResponseEncoders } from "../../proto/response_encoders.ts";
 import { applyCommand, decodeResponse, encodeResponse } from "./apply_command.ts";
 import type { UserRights } from "./auth/user_rights.ts";
 import { IDENTITY_RESPONSE_BYTES_MAX, type IdentityTable } from "./identity_table.ts";
@@ -31,6 +32,7 @@ export class CommandRunner {
   readonly #leftLeases: LeaseId[] = [];
 
   constructor(state: MachineState, identities: IdentityTable) {
+    useResponseEncoders();
     this.#state = state;
     this.#identities = identities;
     const { store, leases } = state;
