@@ -5,6 +5,7 @@ import {
   WATCHES_PER_STREAM_MAX,
 } from "../../base/limits.ts";
 import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
+import type { StepBudget } from "../../base/step_budget.ts";
 import type { UserRights } from "../../core/state_machine/auth/user_rights.ts";
 import type { ResponseSizes } from "../../core/mvcc/watch/response_queue.ts";
 import { RESPONSE_BYTES } from "../../core/mvcc/watch/watch_history.ts";
@@ -108,6 +109,8 @@ export class WatchService {
 const FRAGMENT_BYTES = REQUEST_BYTES_MAX + REQUEST_OVERHEAD_BYTES;
 const RESIZED: ResponseSizes = { targetBytes: RESPONSE_BYTES, fragmentBytes: FRAGMENT_BYTES };
 const NOT_RESIZED: ResponseSizes = { targetBytes: null, fragmentBytes: FRAGMENT_BYTES };
+
+const NO_BUDGET: StepBudget = { units: 0 };
 
 /** etcd's texts for the hub's cancel reasons. Any other reason is passed through. */
 const CANCEL_TEXTS: ReadonlyMap<string, string> = new Map([
@@ -266,7 +269,9 @@ export class WatchCall extends BaseStream implements BidiStream<WatchRequest, Wa
     // Safety: every response is authorized by the current rights.
     if (this.#checkedVersion !== this.#backend.machine.auth.version) this.#recheckRights();
     if (this.ended) return null;
-    const taken = this.#stream.take(this.#sizes, this.#backend.slices.spare);
+    // Only a watcher that reads history needs the budget, whose refill reads the clock.
+    const budget = this.#stream.unsyncedCount > 0 ? this.#backend.slices.spare : NO_BUDGET;
+    const taken = this.#stream.take(this.#sizes, budget);
     if (!this.#stream.full) this.#noteDrained();
     if (taken === null) {
       if (this.#isLeaving && !this.#stream.ready) this.end(rpcError("stopped"));

@@ -164,8 +164,9 @@ export class Connection {
     for (const id of streamIds) this.#refuse(id, rpcError("stopped"), "");
   }
 
-  /** Closes the connection if the client has been idle for too long. */
+  /** Frees unused memory, and closes the connection if the client has been idle for too long. */
   checkIdle(nowMs: number): void {
+    this.#output.shrink();
     const { helloMs, idleMs } = this.#host.limits;
     const timeoutMs = this.#client === null ? helloMs : idleMs;
     if (nowMs - this.#lastReceivedMs > timeoutMs) {

@@ -28,7 +28,9 @@ import { ECHO_BYTES, StreamWindow, WINDOW_BYTES } from "./stream_window.ts";
  * client can then read them while the rest are encoded, and the buffer stays small enough to reuse.
  */
 const FRAME_BYTES = 49_152;
-/** A buffer that has grown past this is released: thousands of idle connections must stay cheap. */
+/** The buffer of an idle connection: thousands of them must stay cheap. */
+const IDLE_BYTES = 1_024;
+/** A buffer that has grown past this is released after its frame. */
 const KEPT_BYTES = 65_536;
 /** Backpressure: above this many unsent bytes, all but tiny messages wait and are sent in parts. */
 const BUFFERED_BYTES_MAX = 1_048_576;
@@ -51,7 +53,7 @@ export class FrameOutput {
   readonly #slices: SliceScheduler;
   readonly #unsentBytesMax: number;
   readonly #onStuck: () => void;
-  #writer = new ByteWriter(1_024);
+  #writer = new ByteWriter(IDLE_BYTES);
   #isFlushing = false;
   #owesEcho = false;
   #isClosed = false;
@@ -302,7 +304,14 @@ export class FrameOutput {
       if (FrameAssembler.requestsEcho(message)) this.#window?.noteEchoRequest(false);
       this.#channel.send(message);
     });
-    if (this.#writer.length > KEPT_BYTES) this.#writer = new ByteWriter(1_024);
+    if (this.#writer.length > KEPT_BYTES) this.#writer = new ByteWriter(IDLE_BYTES);
+    beginFrame(this.#writer);
+  }
+
+  /** Releases a buffer that earlier frames have grown. Called periodically. */
+  shrink(): void {
+    if (hasItems(this.#writer) || this.#writer.target.byteLength === IDLE_BYTES) return;
+    this.#writer = new ByteWriter(IDLE_BYTES);
     beginFrame(this.#writer);
   }
 

@@ -10,6 +10,7 @@ import { Input } from "./input.ts";
 import { Output } from "./output.ts";
 import { disconnected } from "./request_body.ts";
 import { BadRequestError, parseRequestHead, type RequestHead } from "./request_head.ts";
+import type { UpgradedSocket } from "./upgraded_socket.ts";
 
 /** The time from a request head's first byte to its last. */
 export const HEAD_TIMEOUT_MS = 30_000;
@@ -43,7 +44,7 @@ export class Http1Connection {
   #isClosed = false;
   /** Whether the connection has become a WebSocket, which has its own timeouts. */
   #isUpgraded = false;
-  readonly #closed = Promise.withResolvers<void>();
+  readonly #closed = Promise.withResolvers<UpgradedSocket | null>();
   /** The result of `#currentWait` at the last check, and when it last changed. */
   #waitState = "";
   #waitStateSinceMs = 0;
@@ -62,8 +63,11 @@ export class Http1Connection {
     this.#output = new Output(socket, () => this.close());
   }
 
-  /** Resolves when the connection is closed, even if its last handler is still running. */
-  get closed(): Promise<void> {
+  /**
+   * Resolves with null when the connection is closed, even if its last handler is still running, or
+   * with the socket that it has handed to a WebSocket.
+   */
+  get closed(): Promise<UpgradedSocket | null> {
     return this.#closed.promise;
   }
 
@@ -77,7 +81,7 @@ export class Http1Connection {
         const head = parseRequestHead(text);
         if (!await this.#serveRequest(head)) break;
       }
-      if (this.#isUpgraded) return this.close();
+      if (this.#isUpgraded) return;
       await this.#lingerAndClose();
     } catch (error) {
       if (error instanceof BadRequestError && this.#exchange === null) await this.#refuse(error);
@@ -104,12 +108,14 @@ export class Http1Connection {
     return isReusable;
   }
 
-  /** Hands the connection to a WebSocket, and waits until that closes. */
+  /** Hands the connection to a WebSocket. */
   async #upgrade(offer: UpgradeOffer, head: RequestHead): Promise<void> {
     this.#isUpgraded = true;
     this.#output.text(upgradeResponse(head, offer.protocol ?? ""));
     await this.#output.drained();
-    await new Promise<void>((resolve) => offer.give(this.#input.handOver(resolve)));
+    const socket = this.#input.handOver();
+    offer.give(socket);
+    this.#closed.resolve(socket);
   }
 
   /** Keeps reading during a request, to detect a client that disconnects. */
@@ -202,7 +208,7 @@ export class Http1Connection {
     if (this.#isClosed) return;
     this.#isClosed = true;
     closeQuietly(this.#socket);
-    this.#closed.resolve();
+    this.#closed.resolve(null);
     this.#exchange?.cancel(disconnected()).catch((error) => this.#report(error));
   }
 

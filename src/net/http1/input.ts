@@ -1,6 +1,7 @@
 import { Buffer } from "node:buffer";
-import { closeQuietly, readSome, type Socket } from "../sockets/socket.ts";
+import { readSome, type Socket } from "../sockets/socket.ts";
 import { BadRequestError } from "./request_head.ts";
+import { type ReadAhead, UpgradedSocket } from "./upgraded_socket.ts";
 
 /** The initial buffer size; idle connections must stay cheap. */
 const CAPACITY_BYTES = 4_096;
@@ -15,7 +16,7 @@ const LF = 10;
 const HANDSHAKE_RECORD = 22;
 
 /** The buffered input of a connection. */
-export class Input {
+export class Input implements ReadAhead {
   readonly #socket: Socket;
   #buffer: Buffer = Buffer.alloc(CAPACITY_BYTES);
   /** The start of the unconsumed bytes. */
@@ -132,30 +133,16 @@ export class Input {
     }
   }
 
-  /**
-   * Returns a socket for another protocol, which first replays the buffered bytes.
-   * @param onClose Called when that socket is closed.
-   */
-  handOver(onClose: () => void): Socket {
-    const socket = this.#socket;
-    let hasRest = true;
-    const readRest = async (buffer: Uint8Array) => {
-      if (this.available === 0 && this.#reading !== null && !await this.#reading) return null;
-      hasRest = this.available > buffer.length;
-      if (this.available === 0) return await socket.read(buffer);
-      const part = this.take(buffer.length);
-      buffer.set(part);
-      return part.length;
-    };
-    return {
-      read: (buffer) => hasRest ? readRest(buffer) : socket.read(buffer),
-      write: (bytes) => socket.write(bytes),
-      closeWrite: () => socket.closeWrite(),
-      close: () => {
-        closeQuietly(socket);
-        onClose();
-      },
-    };
+  /** Returns a socket for another protocol, which first replays the buffered bytes. */
+  handOver(): UpgradedSocket {
+    return new UpgradedSocket(this.#socket, this);
+  }
+
+  async readAhead(buffer: Uint8Array): Promise<number | null> {
+    if (this.available === 0 && this.#reading !== null && !await this.#reading) return null;
+    const part = this.take(buffer.length);
+    buffer.set(part);
+    return part.length;
   }
 
   /** Consumes up to `byteCount` buffered bytes, and returns a copy. */

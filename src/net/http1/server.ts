@@ -7,6 +7,7 @@ import type { PortHandler } from "./port_handler.ts";
 import type { Clock, Stoppable } from "../../base/clock.ts";
 import type { Socket } from "../sockets/socket.ts";
 import { Http1Connection, type Http1Options } from "./connection.ts";
+import type { UpgradedSocket } from "./upgraded_socket.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { waitAtMost } from "../../platform/wait.ts";
 
@@ -29,6 +30,8 @@ const DRAIN_NOTICE_MS = 100;
 export class Http1Server {
   readonly #options: Http1Options;
   readonly #connections = new Set<Http1Connection>();
+  /** The connections that have become WebSockets. */
+  readonly #upgraded = new Set<UpgradedSocket>();
   #check: Stoppable | null = null;
 
   /** @param onError By default the console, which a server redirects to its log. */
@@ -50,11 +53,20 @@ export class Http1Server {
       for (const each of this.#connections) each.check(clock.nowMs());
     });
     connection.serve();
-    await connection.closed;
+    const upgraded = await connection.closed;
     this.#connections.delete(connection);
-    if (this.#connections.size > 0) return;
-    this.#check?.stop();
-    this.#check = null;
+    if (this.#connections.size === 0) {
+      this.#check?.stop();
+      this.#check = null;
+    }
+    // Not awaited, because this function's variables would then stay in memory.
+    if (upgraded !== null) return this.#track(upgraded);
+  }
+
+  async #track(socket: UpgradedSocket): Promise<void> {
+    this.#upgraded.add(socket);
+    await socket.closed;
+    this.#upgraded.delete(socket);
   }
 
   /** Closes the connections that have been idle longest, and returns whether there were any. */
@@ -76,8 +88,11 @@ export class Http1Server {
       await sleep(DRAIN_NOTICE_MS);
     }
     for (const connection of connections) if (connection.isIdle) connection.close();
-    const closed = connections.map((connection) => connection.closed);
+    const closed = [...connections, ...this.#upgraded].map(async ({ closed }) => {
+      const upgraded = await closed;
+      if (upgraded) await upgraded.closed;
+    });
     await waitAtMost(PLATFORM_CLOCK, graceMs, Promise.all(closed));
-    for (const connection of connections) connection.close();
+    for (const connection of [...connections, ...this.#upgraded]) connection.close();
   }
 }

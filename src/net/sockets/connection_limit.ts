@@ -3,8 +3,10 @@ import { NETWORK } from "./network.ts";
 
 /** Descriptors that are kept free for peers, storage and the log. */
 const SPARE_DESCRIPTORS = 160;
-/** One probe reserves capacity for this many connections. */
-const STEP_CONNECTIONS = 16;
+/** One probe reserves capacity for at least this many connections. */
+const STEP_CONNECTIONS_MIN = 16;
+/** Each probe also opens the spare descriptors, so its step grows to this share of the count. */
+const STEP_SHARE = 1 / 16;
 /** The minimum interval between probes after one has failed. */
 const RETRY_MS = 1_000;
 
@@ -73,8 +75,10 @@ export class ConnectionLimit {
   #probe(): boolean {
     const nowMs = this.#options.clock.nowMs();
     if (nowMs < this.#retryAtMs) return false;
-    const hasCapacity = canOpen(SPARE_DESCRIPTORS + STEP_CONNECTIONS);
-    if (hasCapacity) this.#capacity = this.#count + STEP_CONNECTIONS;
+    const wanted = Math.max(Math.floor(STEP_SHARE * this.#count), STEP_CONNECTIONS_MIN);
+    const step = freeDescriptors(SPARE_DESCRIPTORS + wanted) - SPARE_DESCRIPTORS;
+    const hasCapacity = step >= STEP_CONNECTIONS_MIN;
+    if (hasCapacity) this.#capacity = this.#count + step;
     else this.#retryAtMs = nowMs + RETRY_MS;
     if (hasCapacity === this.#isFull) this.#options.onFull(!hasCapacity, this.#count);
     this.#isFull = !hasCapacity;
@@ -82,15 +86,14 @@ export class ConnectionLimit {
   }
 }
 
-/** Whether `count` descriptors are free. */
-function canOpen(count: number): boolean {
+/** Counts the free descriptors, up to `countMax`. */
+function freeDescriptors(countMax: number): number {
   const opened: Disposable[] = [];
   try {
-    while (opened.length < count) opened.push(NETWORK.reserveDescriptor());
-    return true;
+    while (opened.length < countMax) opened.push(NETWORK.reserveDescriptor());
   } catch {
-    return false;
-  } finally {
-    for (const each of opened) each[Symbol.dispose]();
+    // No descriptor is left.
   }
+  for (const each of opened) each[Symbol.dispose]();
+  return opened.length;
 }

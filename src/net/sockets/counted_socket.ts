@@ -1,3 +1,4 @@
+import type { Remote } from "../../base/remote.ts";
 import { remoteOfSocket, type Socket } from "./socket.ts";
 
 /** Running totals of bytes. */
@@ -6,22 +7,39 @@ export interface Traffic {
   sent: number;
 }
 
-/** The same socket, adding what it reads and writes to `traffic`. */
-export function countedSocket(socket: Socket, traffic: Traffic): Socket {
-  return {
-    isSecure: socket.isSecure === true,
-    remote: remoteOfSocket(socket),
-    read: (buffer) =>
-      socket.read(buffer).then((length) => {
-        traffic.received += length ?? 0;
-        return length;
-      }),
-    write: (bytes) =>
-      socket.write(bytes).then((length) => {
-        traffic.sent += length;
-        return length;
-      }),
-    closeWrite: () => socket.closeWrite(),
-    close: () => socket.close(),
-  };
+/** A socket that adds what it reads and writes to the totals. */
+export class CountedSocket implements Socket {
+  readonly isSecure: boolean;
+  readonly remote: Remote;
+  readonly #socket: Socket;
+  readonly #traffic: Traffic;
+
+  constructor(socket: Socket, traffic: Traffic) {
+    this.isSecure = socket.isSecure === true;
+    this.remote = remoteOfSocket(socket);
+    this.#socket = socket;
+    this.#traffic = traffic;
+  }
+
+  read(buffer: Uint8Array): Promise<number | null> {
+    return this.#socket.read(buffer).then((length) => {
+      this.#traffic.received += length ?? 0;
+      return length;
+    });
+  }
+
+  write(bytes: Uint8Array): Promise<number> {
+    return this.#socket.write(bytes).then((length) => {
+      this.#traffic.sent += length;
+      return length;
+    });
+  }
+
+  closeWrite(): Promise<void> {
+    return this.#socket.closeWrite();
+  }
+
+  close(): void {
+    this.#socket.close();
+  }
 }

@@ -1,7 +1,7 @@
 import { sleep } from "../../base/sleep.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { dialAddresses } from "./dial_addresses.ts";
-import type { Listener, ListenerHandlers, Network } from "./socket.ts";
+import { BACKLOG, type Listener, type ListenerHandlers, type Network } from "./socket.ts";
 import { LOOKUPS, usesLookups } from "./system_lookups.ts";
 
 /** The pause after a failed accept, as when no file descriptor is free. */
@@ -13,7 +13,7 @@ export const DENO_NETWORK: Network = {
   async listen(address, handlers) {
     const listener = "path" in address
       ? Deno.listen({ transport: "unix", path: address.path })
-      : Deno.listen({ hostname: address.hostname, port: address.port });
+      : Deno.listen({ hostname: address.hostname, port: address.port, tcpBacklog: BACKLOG });
     return new AcceptLoop(listener, handlers);
   },
 

@@ -4,15 +4,13 @@ import { connect, createServer, type Server } from "node:net";
 import { devNull } from "node:os";
 import { dialError } from "./dial_addresses.ts";
 import { NodeSocket } from "./node_socket.ts";
-import type { Network, SocketAddress } from "./socket.ts";
+import { BACKLOG, type Network, type SocketAddress } from "./socket.ts";
 import { lookupOption } from "./system_lookups.ts";
 
 /**
  * A client may close its side and still wait for the response, so the owner of a socket closes it.
  */
 export const SOCKET_OPTIONS = { allowHalfOpen: true, noDelay: true } as const;
-/** Pending connections. The kernel caps it at `somaxconn`; the default of 511 drops bursts. */
-const BACKLOG = 65_535;
 
 /** The sockets of Node.js and Bun. */
 export const NODE_NETWORK: Network = {

@@ -6,6 +6,9 @@ import type { Remote } from "../../base/remote.ts";
 import { canonicalAddress } from "../x509/ip_address.ts";
 import { countTransfer } from "./fair_share.ts";
 
+/** Pending connections. The kernel caps it at `somaxconn`; the default of 511 drops bursts. */
+export const BACKLOG = 65_535;
+
 /** A connection, with or without TLS. */
 export interface Socket {
   /**

@@ -1,7 +1,7 @@
 import { readSome, type Socket } from "./socket.ts";
 
 /** The buffer size of an idle connection, and the maximum for a busy one. */
-const BUFFER_BYTES_MIN = 4_096;
+const BUFFER_BYTES_MIN = 1_024;
 const BUFFER_BYTES_MAX = 65_536;
 /**
  * The buffer shrinks after this many small reads in a row: a busy peer alternates small and large.

@@ -9,10 +9,10 @@
 const SIZE_BITS_MIN = 8;
 /** Larger buffers are not reused: a peer's frames rarely exceed 1 MiB by much. */
 const BUFFER_BYTES_MAX = 2 * 1_048_576;
-/**
- * Unused buffers kept of each size: one per follower in a cluster of five. At most 16 MiB in all.
- */
+/** Unused buffers kept of each size: one per follower in a cluster of five. */
 const SPARES_MAX = 4;
+/** Small ones are kept up to this total per size, because an event goes to many clients at once. */
+const SMALL_SPARES_BYTES_MAX = 524_288;
 
 /** Unused buffers by the binary logarithm of their size. */
 const spares: ArrayBuffer[][] = Array.from({ length: Math.log2(BUFFER_BYTES_MAX) + 1 }, () => []);
@@ -34,5 +34,6 @@ export function takeBuffer(byteLength: number): ArrayBuffer {
 export function recycleBuffer(buffer: ArrayBuffer): void {
   if (buffer.byteLength > BUFFER_BYTES_MAX) return;
   const sameSize = spares[sizeBits(buffer.byteLength)];
-  if (sameSize.length < SPARES_MAX) sameSize.push(buffer);
+  const countMax = Math.max(SPARES_MAX, SMALL_SPARES_BYTES_MAX / buffer.byteLength);
+  if (sameSize.length < countMax) sameSize.push(buffer);
 }

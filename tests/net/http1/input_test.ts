@@ -26,7 +26,7 @@ Deno.test("Input.handOver() replays its bytes and a pending read once, at any bu
     for (const first of ["", "abc"]) {
       const input = inputOf(first, "def");
       const filling = input.fill();
-      const socket = input.handOver(() => {});
+      const socket = input.handOver();
       if (first !== "") await filling;
       const buffer = new Uint8Array(size);
       let text = "";

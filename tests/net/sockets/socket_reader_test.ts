@@ -14,10 +14,10 @@ Deno.test("SocketReader keeps a grown buffer across a few small reads, but not a
     }
     return offered;
   };
-  assertEquals(await receive(Infinity, 6), 65_536);
+  assertEquals(await receive(Infinity, 8), 65_536);
   for (let i = 0; i < 5; i++) {
     assertEquals(await receive(10, 10), 65_536);
     await receive(30_000, 1);
   }
-  assertEquals(await receive(10, 30), 4_096);
+  assertEquals(await receive(10, 30), 1_024);
 });

@@ -47,7 +47,7 @@ export const ENDURANCE_MUTANTS: readonly Mutant[] = [
   {
     name: "watchers read history outside the budget",
     file: "api/services/watch_service.ts",
-    search: "this.#sizes, this.#backend.slices.spare",
+    search: "this.#sizes, budget",
     replace: "this.#sizes",
     caughtBy: SIMULATOR,
   },

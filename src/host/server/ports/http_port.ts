@@ -30,7 +30,7 @@ import {
   remoteOfSocket,
   type Socket,
 } from "../../../net/sockets/socket.ts";
-import { countedSocket, type Traffic } from "../../../net/sockets/counted_socket.ts";
+import { CountedSocket, type Traffic } from "../../../net/sockets/counted_socket.ts";
 import { SocketPipe } from "../../../net/sockets/socket_pipe.ts";
 import type { TlsFiles } from "../../../net/tls/settings.ts";
 import { type TlsHandlers, TlsListener } from "../../../net/tls/tls_listener.ts";
@@ -230,7 +230,7 @@ export class HttpPort implements AsyncDisposable {
   async #serveConnection(accepted: Socket): Promise<void> {
     if (this.#isClosing) return closeQuietly(accepted);
     this.#noteAccept(null);
-    const socket = this.traffic === null ? accepted : countedSocket(accepted, this.traffic);
+    const socket = this.traffic === null ? accepted : new CountedSocket(accepted, this.traffic);
     this.#silent.set(socket, socket);
     const timer = this.#options.clock.after(FIRST_BYTES_TIMEOUT_MS, () => closeQuietly(socket));
     const first = await firstBytes(socket);
@@ -241,7 +241,8 @@ export class HttpPort implements AsyncDisposable {
     if (first === null || this.#isClosing) closeQuietly(socket);
     else if (speaksHttp2) await this.#serveHttp2(socket, first);
     else if (this.#http1 === null) closeQuietly(socket);
-    else await this.#http1.take(socket, first);
+    // Not awaited, because the first bytes would then stay in memory.
+    else return this.#http1.take(socket, first);
   }
 
   /** Frees descriptors by closing unused connections. Returns whether it closed any. */

@@ -1,0 +1,46 @@
+/** What an idle WebSocket keeps in a server's memory. */
+import { assertEquals, assertLess } from "@std/assert";
+import { MultiplexServer } from "../../../src/api/websocket/multiplex_server.ts";
+import { connect } from "../../../src/client/mod.ts";
+import { acceptWebSocket } from "../../../src/net/websocket/upgrade.ts";
+import { MemoryClient } from "../../net/http1/memory_client.ts";
+import { collectGarbage, retainedBytes } from "../../support/heap.ts";
+import { LocalMember } from "../../support/local_member.ts";
+import { ManualClock } from "../../support/manual_clock.ts";
+
+const UPGRADE = [
+  "GET / HTTP/1.1",
+  "host: a",
+  "connection: upgrade",
+  "upgrade: websocket",
+  "sec-websocket-version: 13",
+  `sec-websocket-key: ${btoa("sixteen letters!")}`,
+  "\r\n",
+].join("\r\n");
+
+Deno.test("a WebSocket does not keep its HTTP request in memory", async () => {
+  let headers;
+  const client = new MemoryClient((request) => {
+    headers = new WeakRef(request.headers);
+    const { channel, response } = acceptWebSocket(request);
+    channel.start({ onOpen() {}, onMessage() {}, onClose() {} });
+    return response;
+  }, UPGRADE);
+  await client.received();
+  client.send("\x82\x80\0\0\0\0");
+  await collectGarbage();
+  assertEquals([headers.deref(), client.socket.isClosed], [undefined, false]);
+  await client.end();
+});
+
+Deno.test("an idle connection does not keep the buffer of a large response", async () => {
+  const backend = Object.assign(new LocalMember(), { clock: new ManualClock() });
+  using server = new MultiplexServer({ backend });
+  const clients = Array.from({ length: 200 }, () => connect(() => server.connect()));
+  await clients[0].put("large", "x".repeat(40_000));
+  const before = await retainedBytes();
+  for (const client of clients) await client.get("large");
+  backend.clock.advance(5_000);
+  assertLess((await retainedBytes() - before) / clients.length, 20_000);
+  await Promise.all(clients.map((client) => client.close()));
+});
