@@ -303,3 +303,15 @@ Deno.test("a release waits for no other write, even after a failed one", async (
   assertEquals(await countBelow(rig.client, "l/"), 0);
   await finish();
 });
+
+Deno.test("a refused acquisition waits for no other write", async () => {
+  await using rig = onMember();
+  await using holder = await Session.open(rig.client);
+  await using session = await Session.open(rig.client);
+  await Lock.acquire(holder, "l");
+  const finish = await stuckWrite(rig);
+  await giveUp(rig, btoa("old"), () => rig.client.put("k", "old"));
+  assertEquals(await Lock.tryAcquire(session, "l"), null);
+  assertEquals(await countBelow(rig.client, "l/"), 1);
+  await finish();
+});

@@ -1,7 +1,16 @@
 /** Instances that are killed while they wait for the lock of a crashed holder. */
 import { assert, assertEquals, assertLess, assertMatch, assertRejects } from "@std/assert";
-import { lead, Lock, lock, LockBusyError, semaphore, Session } from "../../../src/client/mod.ts";
+import {
+  connect,
+  lead,
+  Lock,
+  lock,
+  LockBusyError,
+  semaphore,
+  Session,
+} from "../../../src/client/mod.ts";
 import { aborted } from "../../../src/client/recipes/wait.ts";
+import { channelPair } from "../../../src/net/channel/channel.ts";
 import { Deployment } from "./deployment.ts";
 
 const LIFE_MS = 4_000;
@@ -124,4 +133,40 @@ test("lockClockErrorMs sets when a new instance ends a lock by its date", async 
   const { store } = await it.open({ lockClockErrorMs: Infinity });
   await lock(store.client, "name", () => {});
   await assertRejects(() => it.open({ lockClockErrorMs: -1 }), TypeError, "lockClockErrorMs");
+});
+
+test("one crashed holder does not slow down the other permits of a semaphore", async (it) => {
+  await crashHolder(it);
+  await it.sleep(60_000);
+  const { store: { client } } = await it.open();
+  const startMs = it.world.nowMs;
+  const run = () => semaphore(client, "name", { permits: 4 }, () => it.sleep(10));
+  await Promise.all(Array.from({ length: 30 }, run));
+  assertLess(it.world.nowMs - startMs, 2_000);
+});
+
+test("a caller outside the queue outlasts an outage that is shorter than its deadline", async (it) => {
+  await crashHolder(it);
+  await it.sleep(60_000);
+  const { stack } = await it.start();
+  let isDown = false;
+  const dial = () => isDown ? channelPair()[0] : stack.sockets.connect();
+  const client = connect(dial, { clock: it.clock, prng: it.world.prng });
+  const locking = lock(client, "name", { deadlineMs: 60_000 }, () => "held").catch(String);
+  await it.sleep(1_000);
+  isDown = true;
+  stack.sockets.disconnect();
+  await it.sleep(16_000);
+  isDown = false;
+  assertEquals(await locking, "held");
+});
+
+test("locks honour a deadline that their options inherit", async (it) => {
+  const { store: { client } } = await it.open();
+  await Lock.acquire(await Session.open(client), "name");
+  const options = Object.create({ deadlineMs: 300 });
+  const outcomeOf = (call) => Promise.race([call.catch(({ name }) => name), it.sleep(5_000)]);
+  assertEquals(await outcomeOf(lock(client, "name", options, () => {})), "LockBusyError");
+  const session = await Session.open(client);
+  assertEquals(await outcomeOf(Lock.acquire(session, "name", options)), "LockBusyError");
 });

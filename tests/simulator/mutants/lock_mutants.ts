@@ -152,8 +152,8 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
   {
     name: "a failed call releases its session's lock",
     file: "client/recipes/locks/key_queue.ts",
-    search: "deleteOwnKey(session, key, isUnused)",
-    replace: "deleteOwnKey(session, key, isOwn)",
+    search: "deleteOwnKey(session, key, isUnused,",
+    replace: "deleteOwnKey(session, key, isOwn,",
     caughtBy: ["client/recipes/locks/queue_wait_test.ts", "keeps the lock that its session holds"],
   },
   {

@@ -8,7 +8,7 @@ const KILLED = "backend/serverless/killed_waiters_test.ts";
 export const LOCK_QUEUE_MUTANTS: readonly Mutant[] = [
   {
     name: "lock queue: a reader does not count plain locks",
-    file: "client/recipes/locks/key_queue.ts",
+    file: "client/recipes/locks/queue_reads.ts",
     search: "{ from: `${root}-`, to: `${root}g` }, ",
     replace: "",
     caughtBy: [SHARED, "a reader waits for the keys of etcd's clients"],

@@ -12,6 +12,8 @@ interface Users {
   heldToken: number | null;
   /** Whether a put of the key has failed, and may still arrive. */
   hasFailedPut: boolean;
+  /** Whether several calls have used the key at once. */
+  wasShared?: boolean;
 }
 
 /** The calls that use each lock key, by session and then by key. */
@@ -19,7 +21,10 @@ const sessions = /* @__PURE__ */ new WeakMap<object, Map<string, Users>>();
 
 /** Records that a call begins to acquire a lock. */
 export function beginAcquire(session: object, key: string): void {
-  update(session, key, (users) => users.pendingCount++);
+  update(session, key, (users) => {
+    users.wasShared ||= users.pendingCount > 0 || users.heldToken !== null;
+    users.pendingCount++;
+  });
 }
 
 /**

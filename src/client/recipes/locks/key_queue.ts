@@ -11,7 +11,6 @@ import { waitAtMost } from "../../../platform/wait.ts";
 import type { WaitOptions } from "../../client.ts";
 import type { Data } from "../../data.ts";
 import { KvorumError } from "../../errors.ts";
-import type { KeyRange } from "../../kv/key_range.ts";
 import type { PutResult, RangeResult } from "../../kv/results.ts";
 import { compare, op } from "../../kv/txn.ts";
 import { isRejected } from "../../leases/new_lease.ts";
@@ -26,7 +25,7 @@ import {
 import { outlastOverload, type RecipeOptions, uniqueName, withWaitLimits } from "../wait.ts";
 import { beginAcquire, endAcquire, noteFailedPut, noteRelease, usersOf } from "./entry_users.ts";
 import { OverdueQueueError, waitOutside } from "./overdue_queue.ts";
-import { type QueueRange, queueRange } from "./queue_reads.ts";
+import { blockingRanges, type QueueRange, queueRange } from "./queue_reads.ts";
 import { type QueueEntry, untilFront } from "./queue_wait.ts";
 
 /** A queue, as one session sees it. */
@@ -89,7 +88,7 @@ export async function inQueue<T>(
   const queue = toQueue();
   const attempt = async (signal: AbortSignal) => {
     const { key } = queue;
-    let refusedToken: number | undefined;
+    let token: number | undefined;
     let heldToken: number | null = null;
     // Safety: the call registers before `afterDeletes` waits. Otherwise another call could fail in
     // between, and delete the key that both share.
@@ -98,15 +97,17 @@ export async function inQueue<T>(
       await afterDeletes(session, key, signal);
       const wait = entryLimits(session, options, signal);
       const entry = await withSessionLease(enter(session, queue, value, wait));
+      token = entry.token;
       const result = await run(entry, signal);
       // Safety: the process may have been suspended while the response was on its way.
       if (!session.isLive) throw new SessionLostError();
-      if (result === null) refusedToken = entry.token;
-      else heldToken = entry.token;
+      if (result !== null) heldToken = entry.token;
       return result;
     } finally {
+      const { hasFailedPut, wasShared } = usersOf(session, key);
+      if (hasFailedPut || wasShared) token = undefined;
       endAcquire(session, key, heldToken);
-      if (heldToken === null) await abandonEntry(session, key, refusedToken);
+      if (heldToken === null) await abandonEntry(session, key, token);
     }
   };
   return await withWaitLimits(session.client, options, session.lost, async (signal) => {
@@ -184,13 +185,6 @@ export async function putEntry(
   return { ...queue, token, otherCount: skipsReaders ? count : count - 1 };
 }
 
-/** Ranges that hold every entry that can block one of this queue. */
-function blockingRanges({ prefix, root, skipsReaders }: KeyQueue): KeyRange[] {
-  if (!skipsReaders || prefix !== root) return [{ prefix }];
-  // Entries that are named after their lease begin with a minus sign or a hexadecimal digit.
-  return [{ from: `${root}-`, to: `${root}g` }, { prefix: `${root}write/` }];
-}
-
 /** Whether a key's last segment was made by {@linkcode sharedQueue}, or by etcd's equivalent. */
 export function isSharedId(id: string): boolean {
   return /^\d{19,}$/.test(id);
@@ -208,7 +202,8 @@ export function leaveQueue(session: Session, { key, token }: QueueEntry): Promis
  * Deletes the entry after a failure, unless another call uses it. The caller's deadline may have
  * passed, so this waits only briefly for the deletion.
  *
- * @param token Leave it out after an error, since the key's creation revision may then be unknown.
+ * @param token The key's creation revision, if no other put can have recreated the key or still do
+ * so. The delete then does not wait for the client's other writes.
  */
 export async function abandonEntry(session: Session, key: string, token?: number): Promise<void> {
   const { pendingCount, heldToken } = usersOf(session, key);
@@ -219,7 +214,7 @@ export async function abandonEntry(session: Session, key: string, token?: number
   // If another call of this session holds the lock, its key must stay. But if that key was deleted,
   // the failed call has recreated it at a later revision, and the new key must be deleted.
   const isUnused = heldToken === null ? isOwn : compare.createRevision(key, ">", heldToken);
-  const deleting = deleteOwnKey(session, key, isUnused).catch((error) => {
+  const deleting = deleteOwnKey(session, key, isUnused, token === undefined).catch((error) => {
     // The delete continues in the background.
     if (!(error instanceof KvorumError)) throw error;
   });

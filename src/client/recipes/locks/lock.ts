@@ -1,4 +1,4 @@
-import { checkNames } from "../../calls/arguments.ts";
+import { checkNames, waitOf } from "../../calls/arguments.ts";
 import {
   inQueue,
   type KeyQueue,
@@ -128,8 +128,7 @@ async function tryQueue(
 
 function splitOptions(options: AcquireOptions): [label: string, wait: RecipeOptions] {
   checkNames(options, ["label"]);
-  const { label, ...wait } = options;
-  return [checkLabel(label), wait];
+  return [checkLabel(options.label), waitOf(options) as RecipeOptions];
 }
 
 /**

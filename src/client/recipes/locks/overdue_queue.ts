@@ -45,7 +45,9 @@ export async function waitOutside(
   signal: AbortSignal,
 ): Promise<void> {
   const { clock, status } = client;
-  const read = () => readQueue(client, range, { descending: true, limit }, { signal });
+  // Like a watch in the queue, a read outlasts an outage. The signal has the caller's deadline.
+  const wait = { signal, deadlineMs: Infinity };
+  const read = () => readQueue(client, range, { descending: true, limit }, wait);
   while (queue.expiry !== null && queue.entries.length >= permits) {
     const { expiry } = queue;
     try {

@@ -9,6 +9,7 @@ import { pause } from "../../../platform/wait.ts";
 import { withSignals } from "../../calls/signals.ts";
 import type { KvorumClient, WaitOptions } from "../../client.ts";
 import { isTooMuchData } from "../../errors.ts";
+import type { KeyRange } from "../../kv/key_range.ts";
 import type { KeyValue } from "../../kv/key_value.ts";
 import { wholeRange } from "../../kv/large_ranges.ts";
 import { rangeRequest } from "../../kv/operation.ts";
@@ -78,6 +79,13 @@ export function isReaderEntry(key: string, root: string): boolean {
   return key.startsWith(`${root}read/`);
 }
 
+/** Ranges that hold every entry that can block one of this queue. */
+export function blockingRanges({ prefix, root, skipsReaders }: QueueRange): KeyRange[] {
+  if (!skipsReaders || prefix !== root) return [{ prefix }];
+  // Entries that are named after their lease begin with a minus sign or a hexadecimal digit.
+  return [{ from: `${root}-`, to: `${root}g` }, { prefix: `${root}write/` }];
+}
+
 /** Reads entries linearizably. */
 export async function readQueue(
   client: KvorumClient,
@@ -105,9 +113,15 @@ export async function readQueue(
   }
 
   // A server that ignores `queue`, such as etcd, has filled the response with other keys. So the
-  // client reads the whole prefix, and filters it here.
+  // client reads whole ranges, and filters them here.
   const { limit, descending, ...bounds } = selection;
-  const { kvs, revision } = await wholeRange(client, { prefix }, { ...bounds, ...wait }, isEntry);
+  const results = await Promise.all(
+    blockingRanges({ prefix, root, skipsReaders })
+      .map((range) => wholeRange(client, range, { ...bounds, ...wait }, isEntry)),
+  );
+  const kvs = results.flatMap(({ kvs }) => kvs);
+  // Safety: a watch from the older revision misses no deletion in either range.
+  const revision = Math.min(...results.map(({ revision }) => revision));
   const entries = kvs.toSorted((a, b) => a.createRevision - b.createRevision);
   if (descending) entries.reverse();
   const more = kvs.length > limit;

@@ -44,6 +44,8 @@ export interface QueueEntry extends QueueRange {
    * be, when this entry was created.
    */
   readonly otherCount: number;
+  /** Whether the caller has already waited outside the queue, and so stays in it now. */
+  readonly hasWaitedOutside?: boolean;
 }
 
 /** How many holders a queue admits, and how its waiters watch the entries ahead. */
@@ -99,9 +101,12 @@ export async function untilPermitted(
   }
 }
 
-/** Ends a wait that is about to begin in a queue with an overdue entry. */
-function leaveIfOverdue(range: QueueRange, permits: number, limit: number, queue: QueueRead): void {
-  if (queue.expiry === null || queue.entries.length < permits) return;
+/**
+ * Ends a wait that is about to begin in a queue with an overdue entry. A caller leaves only once,
+ * because a semaphore's other permits keep its queue moving.
+ */
+function leaveIfOverdue(range: QueueEntry, permits: number, limit: number, queue: QueueRead): void {
+  if (range.hasWaitedOutside || queue.expiry === null || queue.entries.length < permits) return;
   throw new OverdueQueueError({ range, permits, limit, queue });
 }
 

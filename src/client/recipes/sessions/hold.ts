@@ -115,6 +115,7 @@ async function enterAndAcquire(
   // one.
   const { releaseCount } = client.shutdown;
   const isReleased = () => client.shutdown.releaseCount !== releaseCount;
+  let hasWaitedOutside = false;
   for (;;) {
     const proposed = client.prng.id(63);
     const opening = Session.openAs(client, proposed, ttlSeconds, { ...options, signal });
@@ -141,7 +142,7 @@ async function enterAndAcquire(
         linked.addEventListener("abort", () => interrupted.abort(linked.reason));
         linked.throwIfAborted();
         const entry = await entering;
-        await acquire(session, entry, linked);
+        await acquire(session, { ...entry, hasWaitedOutside }, linked);
         return entry;
       });
       session.retain().throwIfAborted();
@@ -152,6 +153,7 @@ async function enterAndAcquire(
       await waitAtMost(client.clock, CLEANUP_MS, endSession(session));
       if (error instanceof OverdueQueueError) {
         await waitOutside(client, error.overdue, signal);
+        hasWaitedOutside = true;
         continue;
       }
       // A session lost during an outage has only cost the position in the queue: enter it again.

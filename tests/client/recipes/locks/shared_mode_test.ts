@@ -124,7 +124,7 @@ for (const isOlderServer of [false, true]) {
         return response;
       });
       assertEquals(await ReadLock.tryAcquire(two, "l"), null);
-      assertEquals(keyCount > 2, isOlderServer);
+      assertEquals(keyCount, isOlderServer ? 3 : 1);
     }));
 }
 
