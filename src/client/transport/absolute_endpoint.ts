@@ -5,7 +5,8 @@ const PATH = /^\.{0,2}\//;
 
 /** Whether an endpoint is a path, and there is no page against which to resolve it. */
 export function lacksPage(endpoint: string | URL): boolean {
-  return PATH.test(absoluteEndpoint(endpoint));
+  const text = absoluteEndpoint(endpoint);
+  return PATH.test(text) && !text.startsWith("//");
 }
 
 /**

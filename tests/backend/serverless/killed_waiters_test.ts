@@ -170,3 +170,11 @@ test("locks honour a deadline that their options inherit", async (it) => {
   const session = await Session.open(client);
   assertEquals(await outcomeOf(Lock.acquire(session, "name", options)), "LockBusyError");
 });
+
+test("locks honour the signal of a Request that is passed as their options", async (it) => {
+  const { store: { client } } = await it.open();
+  const request = new Request("http://site.invalid", { signal: AbortSignal.abort("gone") });
+  assertEquals(await lock(client, "name", request, () => "ran").catch(String), "gone");
+  const options = Object.create({ signal: request.signal, permits: 2 });
+  assertEquals(await semaphore(client, "name", options, () => "ran").catch(String), "gone");
+});

@@ -1,5 +1,11 @@
 // deno-lint-ignore-file no-console -- a test captures warnings
-import { assertEquals, assertInstanceOf, assertRejects, assertStrictEquals } from "@std/assert";
+import {
+  assertEquals,
+  assertInstanceOf,
+  assertRejects,
+  assertStrictEquals,
+  assertThrows,
+} from "@std/assert";
 import { getEventListeners } from "node:events";
 import { z } from "zod";
 import { MemberError } from "../../../src/backend/errors.ts";
@@ -318,4 +324,11 @@ Deno.test("outside a page, a client of a path connects to no host, and says why"
   await using client = connect("/kv", { webSocket: (url) => void urls.push(url) });
   await assertRejects(() => client.get("a"), KvorumError, "a path works only in a page");
   assertEquals(urls, []);
+});
+
+Deno.test("outside a page, an endpoint that starts with // names a host", () => {
+  const webSocket = (url) => {
+    throw new Error(url);
+  };
+  assertThrows(() => connect("//host.invalid:1", { webSocket }), Error, "ws://host.invalid:1/");
 });

@@ -1,4 +1,4 @@
-import { atLeast, checkNames, checkString } from "../../calls/arguments.ts";
+import { atLeast, checkNames, checkString, waitOf } from "../../calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../../client.ts";
 import type { LockMode } from "./lock_call.ts";
 import { isReaderEntry, queueRange, readQueue } from "./queue_reads.ts";
@@ -68,12 +68,12 @@ export async function queryLock(
   options: QueryLockOptions = {},
 ): Promise<LockState> {
   checkNames(options, ["permits", "limit"]);
-  const { permits = 1, limit = LIMIT_DEFAULT, ...wait } = options;
+  const { permits = 1, limit = LIMIT_DEFAULT } = options;
   atLeast(1, permits, "permits");
   atLeast(1, limit, "limit");
   const range = queueRange(checkString(name));
   const selection = { limit: Math.min(Math.ceil(limit), Number.MAX_SAFE_INTEGER) };
-  const { entries, more } = await readQueue(client, range, selection, wait);
+  const { entries, more } = await readQueue(client, range, selection, waitOf(options));
   const holders: LockEntry[] = [];
   const waiters: LockEntry[] = [];
   let isBehindExclusive = false;

@@ -1,4 +1,4 @@
-import { atLeast, checkNames } from "../../calls/arguments.ts";
+import { atLeast, checkNames, waitOf } from "../../calls/arguments.ts";
 import type { KvorumClient } from "../../client.ts";
 import { type Held, type HoldOptions, runWhileHeld } from "../sessions/hold.ts";
 import { untilAnyLeaves } from "./departures.ts";
@@ -40,13 +40,13 @@ export async function semaphore<T>(
   run: (held: Held) => T | Promise<T>,
 ): Promise<T> {
   checkNames(options, ["permits", "places", "ttlSeconds", "label"]);
-  const { places, permits = places, label, ...rest } = options;
+  const { places, permits = places, label, ttlSeconds } = options;
   if (places !== undefined && !Object.is(places, permits)) {
     throw new TypeError("Cannot use both permits and places: use permits");
   }
   const count = atLeast(1, permits as number, places === undefined ? "permits" : "places");
   const admission = { permits: Math.ceil(count), untilAnyLeaves };
-  return await runWhileHeld(client, name, rest, {
+  return await runWhileHeld(client, name, { ...waitOf(options), ttlSeconds } as HoldOptions, {
     waits: true,
     label: checkLabel(label),
     acquire: (session, entry, signal) => untilPermitted(admission, session, entry, signal),

@@ -177,6 +177,34 @@ Deno.test("returned jobs are due within 500 ms, however many a worker has return
     assert(Math.max(...delays) <= 501, `${delays}`);
   }));
 
+Deno.test("returned jobs do not keep a worker on a slow link from other jobs", () =>
+  withNext(async ({ client, connect, pass }) => {
+    const [queue, dying, slow, interrupted] = [new Queue(client, "q"), connect(), connect(), []];
+    await times(10, () => queue.enqueue("short"));
+    const hang = (job) => new Promise(() => interrupted.push(job));
+    work(dying, "q", { ...QUIET, concurrency: 10 }, hang);
+    await until(() => interrupted.length === 10);
+    await queue.enqueue("long");
+    await using worker = startWorker(slow, PAIRS);
+    await until(() => worker.started.length === 1);
+    await client.put("__q/.drain", "");
+    const restore = intercept(slow, async (_method, _request, send) => {
+      await new Promise((resolve) => slow.clock.after(100, resolve));
+      return await send();
+    });
+    const { lease } = await client.get(interrupted[0].key);
+    await dying.transport.close();
+    await client.leases.revoke(lease);
+    for (let step = 0; step < 200; step++) {
+      if (step === 100) await queue.enqueue("other");
+      await pass(100);
+    }
+    const started = [...worker.started];
+    restore();
+    await pass(100);
+    assertEquals(started, ["long 1", "other 1"]);
+  }));
+
 Deno.test("a job that waits to run alone does not start after its cancellation", () =>
   withEachClaimer(async (fixture) => {
     const { client, pass } = fixture;

@@ -51,6 +51,11 @@ const LOST_CLAIMS_INTERVAL_MS = 10_000;
  */
 const RETURN_DELAY_MS = 500;
 /**
+ * Returned jobs are due this many round trips apart. They are claimed before other jobs, so a
+ * worker would otherwise spend all its time on returning them again.
+ */
+const RETURN_SPACING_ROUNDS = 4;
+/**
  * How long a busy worker leaves jobs to others after it has returned one. This exceeds `HOLD_OFF`,
  * so an idle worker claims the returned job first.
  */
@@ -231,8 +236,10 @@ export class JobWorker {
       // A worker that is making room for a job claims no others, so it only sends outcomes.
       const isNeeded = this.#drain === null || this.#outcomes.length > 0;
       if (!isNeeded) claimer.reset();
+      const { clock } = this.#session.client;
+      const startMs = clock.nowMs();
       const claims = isNeeded ? await asOperation("claim jobs", () => claimer.send(round)) : [];
-      this.#accept(claims);
+      this.#accept(claims, clock.nowMs() - startMs);
       if (!isEnding) {
         await asOperation("promote jobs", () => claimer.promote());
         if (this.#needsRecovery()) await asOperation("recover jobs", () => this.#recover());
@@ -291,13 +298,15 @@ export class JobWorker {
     return [...this.#predecessors, ...named.map(({ claim }) => claim.id)];
   }
 
-  #accept(claims: readonly Claim[]): void {
+  #accept(claims: readonly Claim[], roundMs = 0): void {
     if (claims.length === 0) return;
     this.#hasClaimed = true;
     this.#state = "busy";
     this.#lostRaces = this.#holdOffMs = 0;
     const { clock } = this.#session.client;
-    const dueMs = Math.ceil(clock.wallMs() + RETURN_DELAY_MS);
+    const spacedMs = this.#delayedUntilMs +
+      Math.min(RETURN_SPACING_ROUNDS * roundMs, RETURN_DELAY_MS);
+    const dueMs = Math.ceil(Math.max(clock.wallMs() + RETURN_DELAY_MS, spacedMs));
     // Invariant: each claimed job now starts or goes back to the queue, so that no job waits here
     // while another worker is idle.
     for (const claim of claims) {
