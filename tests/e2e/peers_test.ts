@@ -193,6 +193,7 @@ Deno.test("--peers is rejected without a name or authentication, or beside its r
       [[...valid, "--initial-cluster-state=existing"], "remove --initial-cluster-state"],
       [[...valid, "--secure"], "not both"],
       [[...valid, "--expected-cluster-id=12345678901234567890"], "must be the hexadecimal ID"],
+      [[...valid, "--expected-cluster-id=abc", "--force-new-cluster"], "a new ID"],
       [["--expected-cluster-id=abc"], "requires --peers"],
     ]
   ) await assertRejects(() => parseServeOptions(args, () => undefined), Error, message);
@@ -218,7 +219,7 @@ Deno.test("--auth-root-password-file reads one line, and rejects an unusable fil
   await assertRejects(() => parse("--min-password-length=10"), Error, "at least 10");
   await assertRejects(() => parse("--backend=sqlite:store.db"), Error, "applies to a Raft member");
   await assertRejects(() => parse("--auth-root-password-file="), Error, "Cannot read");
-  for (const text of ["", "\n", "two\nlines"]) {
+  for (const text of ["", "\n", "two\nlines", Uint8Array.of(0xef, 0xe0, 0xf0)]) {
     fs.writeFileSync(path, text);
     await assertRejects(parse, Error, "must hold one line");
   }

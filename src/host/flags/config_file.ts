@@ -202,7 +202,10 @@ function textOf(key: string, kind: FlagSpec["kind"], value: unknown): string {
   if (isMapping(value)) {
     throw new CommandError(`"${key}" in --config-file must be a value or a list, not a mapping`);
   }
-  if (kind === "string") return String(value instanceof Numeral ? value.value : value);
+  // A hexadecimal ID can look like a number, whose value would have other digits.
+  if (kind === "string" && key.toLowerCase() !== "expected-cluster-id") {
+    return String(value instanceof Numeral ? value.value : value);
+  }
   const text = String(value instanceof Numeral ? value.source : value);
   // Go writes durations as nanoseconds.
   const nanoseconds = kind === "duration" ? parseInteger(text) : null;

@@ -68,12 +68,17 @@ export function parsePeers(flags: FlagValues): string[] | null {
 /**
  * Reads `--expected-cluster-id`. Returns null if it is absent or empty, as at the first start.
  *
- * @throws {CommandError} if it is invalid, or the member does not use `--peers`
+ * @throws {CommandError} if it is invalid, or another flag contradicts it
  */
 export function parseExpectedClusterId(flags: FlagValues, hasPeers: boolean): ClusterId | null {
   const text = flags.get("expected-cluster-id");
   if (text === "") return null;
   if (!hasPeers) throw new CommandError("--expected-cluster-id requires --peers");
+  if (flags.boolean("force-new-cluster")) {
+    throw new CommandError(
+      "--force-new-cluster gives the cluster a new ID: remove --expected-cluster-id first",
+    );
+  }
   const id = parseClusterId(text);
   if (id !== null) return id;
   throw new CommandError(

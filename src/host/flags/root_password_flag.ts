@@ -42,7 +42,7 @@ export async function readRootPassword(
   // Editors add a byte order mark, or line ends.
   const password = text.replace(/^\uFEFF|[\r\n]+$/g, "");
   const lengthMin = Math.max(1, flags.number("min-password-length"));
-  if ([...password].length < lengthMin || /[\r\n\0]/.test(password)) {
+  if ([...password].length < lengthMin || /[\r\n\0\uFFFD]/.test(password)) {
     throw new CommandError(
       `--${NAME} ${path} must hold one line of UTF-8 text, with a length of at least ${lengthMin}`,
     );

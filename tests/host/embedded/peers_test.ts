@@ -411,3 +411,12 @@ test("a list with spaces is reported", async (_all, a, b) => {
   await a.start({ peers: [`${a.url}/ ${b.url}/`] });
   assertStringIncludes(a.reports[0], "contains a space, and counts as one URL");
 });
+
+test("a token may be a number, or end with a carriage return", async (all, a, b, c) => {
+  const peers = [a.url, b.url, c.url];
+  for (const [machine, clusterToken] of [[a, 7], [b, "7"], [c, "7\r"]]) {
+    await machine.start({ peers, clusterToken });
+  }
+  for (const machine of [a, b, c]) await untilReady(all, machine);
+  assertEquals((await kvorum.memberList(all.connect(a))).length, 3);
+});

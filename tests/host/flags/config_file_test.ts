@@ -159,3 +159,11 @@ Deno.test("configVariables() passes a large descriptor in variables that Linux a
   assert(Object.entries(variables).every((entry) => entry.join("=").length < 131_072));
   assertEquals((await readConfigFile(args, (name) => variables[name]))?.args, ["--name=last"]);
 });
+
+Deno.test("readConfigFile() keeps the digits of a cluster ID that looks like a number", async () => {
+  const peers = `name: a\npeers: http://a:2380\npeer-secret: ${"s".repeat(32)}`;
+  for (const id of ["9234567890123457", "12345e7890123456"]) {
+    const { expectedClusterId } = await optionsOf(`${peers}\nexpected-cluster-id: ${id}`);
+    assertEquals(expectedClusterId, BigInt(`0x${id}`));
+  }
+});

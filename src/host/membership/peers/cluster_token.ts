@@ -9,7 +9,9 @@ const DEFAULT_TOKENS: readonly string[] = ["kvorum", "etcd-cluster"];
 
 /** The form in which a process sends its token. Both defaults become "". */
 export function canonicalToken(token = ""): string {
-  return DEFAULT_TOKENS.includes(token) ? "" : token;
+  // A JSON file may give a number, and an environment file with CRLF adds a carriage return.
+  const text = String(token ?? "").trim();
+  return DEFAULT_TOKENS.includes(text) ? "" : text;
 }
 
 /**
