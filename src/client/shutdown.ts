@@ -10,8 +10,8 @@ const RELEASE_MS_MAX = 1_000;
 /** Lets a client give up its locks and leaderships before its connection closes. */
 export class Shutdown {
   /**
-   * Each ends one session, after its running function if it has one. None rejects for a failed
-   * request.
+   * Each ends one session, after its running function if it has one, or awaits one last write. None
+   * rejects for a failed request.
    */
   readonly releases: Set<(reason?: string) => Promise<void>> = new Set();
   /**

@@ -129,6 +129,10 @@ export class PendingWrites {
     this.#updateListeners();
     // A subscriber may write again, so this write must be in line before it is reported.
     const saving = line.save(write);
+    // A client that closes, as when its component unmounts, waits briefly for the last value.
+    // deno-lint-ignore kvorum/no-silent-catch -- the views get the failure below
+    const untilSaved = async () => void await Promise.allSettled([saving]);
+    client.shutdown.releases.add(untilSaved);
     this.#report(name, write.kv.key, null);
     try {
       const receipt = await saving;
@@ -143,6 +147,7 @@ export class PendingWrites {
       this.#report(name, write.kv.key, error as Error);
       return false;
     } finally {
+      client.shutdown.releases.delete(untilSaved);
       this.#callCount--;
       this.#updateListeners();
     }

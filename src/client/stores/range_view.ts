@@ -7,6 +7,7 @@ import { type KeysByName, Live } from "../recipes/live/live.ts";
 import type { StateChange, StateSnapshot } from "../watch/state_watch.ts";
 import { followView } from "./follow_view.ts";
 import { type LiveState, loading, type SetState, TaskStore } from "./live_store.ts";
+import { inNextTask } from "./next_task.ts";
 import { PendingWrites, type Receipt, type WriteObserver } from "./pending_writes.ts";
 
 /** The keys that a range shows. */
@@ -131,7 +132,7 @@ export class RangeView implements WriteObserver {
   };
 
   #publishSoon(): void {
-    if (this.#set !== null) this.#timer ??= this.#client.clock.after(0, () => this.#publish());
+    if (this.#set !== null) this.#timer ??= inNextTask(this.#client, () => this.#publish());
   }
 
   #publish(options?: { readonly isSilent: boolean }): void {

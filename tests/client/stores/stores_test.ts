@@ -8,6 +8,7 @@ import {
 } from "@std/assert";
 import { getEventListeners } from "node:events";
 import { z } from "zod";
+import { MultiplexServer } from "../../../src/api/websocket/multiplex_server.ts";
 import { MemberError } from "../../../src/backend/errors.ts";
 import {
   authEnable,
@@ -15,6 +16,7 @@ import {
   KvorumError,
   Live,
   liveList,
+  op,
   SessionLostError,
   Users,
 } from "../../../src/client/mod.ts";
@@ -29,6 +31,7 @@ import {
 import { setUpstream } from "../../../src/client/stores/upstream.ts";
 import { TestCluster } from "../../../src/testing/mod.ts";
 import { SeededPrng } from "../../../src/base/prng.ts";
+import { LocalMember } from "../../support/local_member.ts";
 import { countBelow, turn, until, withClient as withManualClock } from "../recipes/fixture.ts";
 import { countStreams } from "./count_streams.ts";
 import { mount, valuesOf, withClient } from "./fixture.ts";
@@ -331,4 +334,21 @@ Deno.test("outside a page, an endpoint that starts with // names a host", () => 
     throw new Error(url);
   };
   assertThrows(() => connect("//host.invalid:1", { webSocket }), Error, "ws://host.invalid:1/");
+});
+
+Deno.test("two stores show the changes of one transaction in the same task", async () => {
+  using server = new MultiplexServer({ backend: new LocalMember() });
+  await using client = connect(() => server.connect());
+  const stores = ["a", "b"].map((key) => keyStore(client, key));
+  const shown = new Set();
+  const render = () => shown.add(stores.map((it) => it.getSnapshot().value).join());
+  using subscriptions = new DisposableStack();
+  for (const store of stores) subscriptions.defer(store.subscribe(() => queueMicrotask(render)));
+  for (const value of ["1", "2", "3"]) {
+    // In the first rounds, the watches are still opening.
+    shown.clear();
+    await client.txn().do(op.put("a", value), op.put("b", value)).commit();
+    await until(() => shown.has(`${value},${value}`));
+  }
+  assertEquals([...shown], ["3,3"]);
 });

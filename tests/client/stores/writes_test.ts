@@ -12,7 +12,7 @@ import {
   writableListStore,
 } from "../../../src/client/stores/mod.ts";
 import { KV } from "../../../src/proto/kv.ts";
-import { turn, until } from "../recipes/fixture.ts";
+import { turn, until, withClient as withManualClock } from "../recipes/fixture.ts";
 import { intercept } from "../recipes/intercept.ts";
 import { mount, valuesOf, withClient } from "./fixture.ts";
 
@@ -245,4 +245,15 @@ Deno.test("a write leaves no listener on its client", () =>
   withClient(async ({ client }) => {
     await writableKeyStore(client, "a").set(1);
     assertEquals(getEventListeners(client.status, USER_LEAVING_EVENT), []);
+  }));
+
+Deno.test("a client that closes first sends the latest value of a store", () =>
+  withManualClock(async ({ client, connect }) => {
+    const closing = connect();
+    const text = writableKeyStore(closing, "text");
+    text.set("fo");
+    await null;
+    text.set("fox");
+    await closing.close();
+    assertEquals((await client.get("text"))?.text(), '"fox"');
   }));
