@@ -130,8 +130,11 @@ export class FrameOutput {
     const window = this.#window;
     if (window === null) return this.send(id, writeMessageHead, schema, message);
     if (!window.isOpen && !this.#isClosed) {
-      const isUrgent = pace === "urgent" || isWithin(TINY_BYTES_MAX, schema, message);
-      return whenOpen(window, id, isUrgent, () => this.sendPaced(id, schema, message, pace));
+      const isTiny = isWithin(TINY_BYTES_MAX, schema, message);
+      if (!isTiny || !window.hasReserve) {
+        const isUrgent = pace === "urgent" || isTiny;
+        return whenOpen(window, id, isUrgent, () => this.sendPaced(id, schema, message, pace));
+      }
     }
     const sent = this.#sendAtOnce(id, writeMessageHead, schema, message, PACED_WHOLE_BYTES_MAX);
     if (sent === null) return this.#sendLarge(id, writeMessageHead, schema, message, pace);

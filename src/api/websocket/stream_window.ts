@@ -5,6 +5,11 @@
 export const WINDOW_BYTES = 262_144;
 /** The server requests an echo after this many bytes of stream messages. */
 export const ECHO_BYTES: number = WINDOW_BYTES / 4;
+/**
+ * The bytes of tiny messages that may pass a full window. An echo can wait long behind the client's
+ * own upload, which must not stop its quiet watches.
+ */
+const RESERVE_BYTES = 16_384;
 
 /** A message that waits for the window. */
 export interface WaitingMessage {
@@ -27,6 +32,8 @@ export class StreamWindow {
   /** The value of `#sentBytes` at the last echo request for the window. */
   #markedBytes = 0;
   #receivedBytes = 0;
+  /** The bytes that were sent since the window became full. */
+  #passedBytes = 0;
   /** For each echo that is on its way, the bytes that it confirms. */
   readonly #echoes: number[] = [];
   /** The waiting messages by stream ID, oldest first. Urgent ones, such as progress, go first. */
@@ -38,8 +45,14 @@ export class StreamWindow {
     return this.#sentBytes - this.#receivedBytes < WINDOW_BYTES;
   }
 
+  /** Whether a tiny message may be sent although the window is full. */
+  get hasReserve(): boolean {
+    return this.#passedBytes < RESERVE_BYTES;
+  }
+
   /** Counts a sent message. Returns whether the caller must now request an echo. */
   noteSent(byteLength: number): boolean {
+    this.#passedBytes = this.isOpen ? 0 : this.#passedBytes + byteLength;
     this.#sentBytes += byteLength;
     if (this.#sentBytes - this.#markedBytes < ECHO_BYTES) return false;
     this.#markedBytes = this.#sentBytes;

@@ -6,6 +6,8 @@ import { LOOKUPS, usesLookups } from "./system_lookups.ts";
 
 /** The pause after a failed accept, as when no file descriptor is free. */
 const ACCEPT_PAUSE_MS = 100;
+/** The errors of a connection that its client has reset before the accept. */
+const RESET_ERRORS: readonly string[] = ["NotConnected", "ConnectionReset", "ConnectionAborted"];
 
 /** Deno's sockets. A `Deno.Conn` is a `Socket` as it is. */
 export const DENO_NETWORK: Network = {
@@ -47,6 +49,7 @@ class AcceptLoop implements Listener {
         onConnection(configured(await this.#listener.accept()));
       } catch (error) {
         if (this.#isClosed) return;
+        if (RESET_ERRORS.includes((error as Error).name)) continue;
         onFailure(error as Error);
         await sleep(PLATFORM_CLOCK, ACCEPT_PAUSE_MS);
       }

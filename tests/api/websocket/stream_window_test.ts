@@ -95,10 +95,29 @@ Deno.test("A new watch's response passes the events that wait for the window", a
   for (const watch of busy) await watch.opened();
   link.isHeld = true;
   await writer.put("k", new Uint8Array(30_000));
+  // Their responses use up the reserve for small messages.
+  for (let i = 0; i < 1_000; i++) reader.watch("other");
   const createRequest = create(WatchCreateRequest, { key: Uint8Array.of(1) });
   const created = reader.transport.open(WATCH.Watch, { createRequest }).next();
   const deliveredBytes = await bytesUntil(created, fixture);
   assert(deliveredBytes < 2 * WINDOW_BYTES, `${deliveredBytes} bytes came first`);
+});
+
+Deno.test("Small events pass a full window without an echo, up to a limit", async () => {
+  await using fixture = setUp();
+  const { link, writer, reader } = fixture;
+  const busy = Array.from({ length: 20 }, () => reader.watch("k"));
+  const quiet = reader.watch("quiet");
+  for (const watch of [...busy, quiet]) await watch.opened();
+  link.isHeld = true;
+  await writer.put("k", new Uint8Array(30_000));
+  await until(() => link.heldBytes >= WINDOW_BYTES);
+  const before = link.heldBytes;
+  for (let i = 0; i < 100; i++) await writer.put("quiet", new Uint8Array(500));
+  const passedBytes = link.heldBytes - before;
+  link.release();
+  assert(passedBytes > 16_000 && passedBytes < 18_000, `${passedBytes} bytes have passed`);
+  assertEquals((await take(quiet, 100)).at(-1).revision, 102);
 });
 
 Deno.test("A feed passes the events that wait for the window", async () => {

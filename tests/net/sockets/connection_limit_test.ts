@@ -44,3 +44,16 @@ Deno.test("ConnectionLimit probes again after a second, and reports each change 
   assertEquals([enterAfter(999), enterAfter(1), enterAfter(0)], [false, true, true]);
   assertEquals(host.reports, [[true, 0], [false, 0]]);
 });
+
+Deno.test("ConnectionLimit leaves the spare descriptors free beside thousands of connections", () => {
+  using host = exhausted();
+  let reserved = 0;
+  NETWORK.reserveDescriptor = () => {
+    if (host.limit.count + reserved >= 4_096) throw new Error("Too many open files");
+    reserved++;
+    return { [Symbol.dispose]: () => reserved-- };
+  };
+  const port = host.limit.port(0, () => false);
+  while (port.enter());
+  assertEquals(4_096 - host.limit.count, 160);
+});

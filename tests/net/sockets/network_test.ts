@@ -2,7 +2,8 @@
  * Both implementations on Deno. `tests/runtimes/network_test.ts` runs the suite on other runtimes.
  */
 import { assertEquals, assertRejects } from "@std/assert";
-import { Socket } from "node:net";
+import { once } from "node:events";
+import { connect, Socket } from "node:net";
 import { DENO_NETWORK } from "../../../src/net/sockets/deno_network.ts";
 import { NODE_NETWORK } from "../../../src/net/sockets/node_network.ts";
 import { NodeSocket } from "../../../src/net/sockets/node_socket.ts";
@@ -39,4 +40,23 @@ Deno.test("NodeSocket starts TCP keep-alive after 30 s", () => {
   new NodeSocket(inner);
   inner.destroy();
   assertEquals(settings, [[true, 30_000]]);
+});
+
+Deno.test("DENO_NETWORK reports no failure for a client that resets before it is accepted", async () => {
+  const address = { hostname: "127.0.0.1", port: freePorts(1)[0] };
+  // The reset must come first, so the network takes over a listener that is already bound.
+  const bound = Deno.listen(address);
+  const client = connect(address.port, address.hostname);
+  await once(client, "connect");
+  await once(client.resetAndDestroy(), "close");
+  using _next = await Deno.connect(address);
+  const [failures, accepted, { listen }] = [[], Promise.withResolvers(), Deno];
+  Deno.listen = () => bound;
+  const listener = await DENO_NETWORK.listen(address, {
+    onConnection: (socket) => accepted.resolve(socket.close()),
+    onFailure: ({ name }) => failures.push(name),
+  }).finally(() => Deno.listen = listen);
+  await accepted.promise;
+  await listener.close();
+  assertEquals(failures, []);
 });
