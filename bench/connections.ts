@@ -41,6 +41,13 @@ const FIGURES = {
 type Figure = keyof typeof FIGURES;
 type Result = Record<Figure, number>;
 
+/** A store and its client. */
+interface Subject {
+  readonly server: Program;
+  readonly client: Program;
+  readonly omitsPings?: boolean;
+}
+
 /** Sends linearizable gets on one connection until `work` ends, and returns the longest time. */
 async function slowestGetMs(member: ServerProcess, work: () => Promise<unknown>): Promise<number> {
   const get = async () => {
@@ -59,7 +66,10 @@ async function slowestGetMs(member: ServerProcess, work: () => Promise<unknown>)
 }
 
 /** Runs one round on new processes, because resident memory does not shrink between rounds. */
-async function measure(server: Program, client: Program, connections: number): Promise<Result> {
+async function measure(
+  { server, client, omitsPings = false }: Subject,
+  connections: number,
+): Promise<Result> {
   await using cluster = new LocalCluster(3, [], server);
   await cluster.start();
   const leader = await cluster.leader();
@@ -68,7 +78,7 @@ async function measure(server: Program, client: Program, connections: number): P
     members.reduce((sum, { pid }) => sum + usage(pid), 0);
   await using child = spawnLoad(client, members.map(({ clientUrl }) => clientUrl));
   const count = Math.ceil(EVENT_COUNT / connections);
-  const load: Partial<Load> = { kind: "tabs", key: "news", connections, count };
+  const load: Partial<Load> = { kind: "tabs", key: "news", connections, count, omitsPings };
 
   const bytesBefore = total(residentBytes);
   await child.exchange(JSON.stringify(load));
@@ -96,24 +106,25 @@ async function measure(server: Program, client: Program, connections: number): P
 await using stack = new AsyncDisposableStack();
 const generator = stack.adopt(await Deno.makeTempFile(), Deno.remove);
 await buildGenerator(generator, "./coordination");
-const subjects = new Map<string, [server: Program, client: Program]>([
-  ["etcd", [[flag("etcd", "etcd"), ...ETCD.slice(1)], [generator]]],
-  ["Kvorum", [KVORUM, clientOf(ROOT)]],
+const subjects = new Map<string, Subject>([
+  ["etcd", { server: [flag("etcd", "etcd"), ...ETCD.slice(1)], client: [generator] }],
+  ["Kvorum", { server: KVORUM, client: clientOf(ROOT) }],
+  ["Kvorum without pings", { server: KVORUM, client: clientOf(ROOT), omitsPings: true }],
 ]);
 const other = flag("against", "");
-if (other !== "") subjects.set("other", [serverOf(other), clientOf(other)]);
+if (other !== "") subjects.set("other", { server: serverOf(other), client: clientOf(other) });
 
 for (const connections of flag("connections", "2000,10000").split(",").map(Number)) {
   const results = new Map<string, Result[]>([...subjects.keys()].map((name) => [name, []]));
-  for (let round = 0; round < Number(flag("rounds", "5")); round++) {
-    for (const [name, programs] of subjects) {
-      results.get(name)!.push(await measure(...programs, connections));
+  for (let round = 0; round < Number(flag("rounds", "3")); round++) {
+    for (const [name, subject] of subjects) {
+      results.get(name)!.push(await measure(subject, connections));
     }
   }
   for (const name of [...subjects.keys()].slice(1)) {
     say(`${connections} connections, ${name} / etcd; lower is better`);
     for (const [figure, title] of Object.entries(FIGURES)) {
-      const series = (subject: string) => results.get(subject)!.map((it) => it[figure as Figure]);
+      const series = (of: string) => results.get(of)!.map((it) => it[figure as Figure]);
       say(`  ${title.padEnd(40)} ${compared(series(name), series("etcd"), 1)}`);
     }
   }

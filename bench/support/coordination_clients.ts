@@ -18,11 +18,15 @@ export interface Client {
 }
 
 /** Kvorum's client, from the module at `source`. */
-export async function kvorumClient(source: string, url: string): Promise<Client> {
+export async function kvorumClient(
+  source: string,
+  url: string,
+  options: Kvorum.ConnectOptions,
+): Promise<Client> {
   const { connect, Lock, Session }: typeof Kvorum = await import(source);
   let socket: WebSocket;
   const webSocket = (address: string) => socket = new WebSocket(address);
-  const client = connect(url, { deadlineMs: 60_000, webSocket });
+  const client = connect(url, { deadlineMs: 60_000, webSocket, ...options });
   const watches: Kvorum.Watch[] = [];
   return {
     put: (key, value) => client.put(key, value),

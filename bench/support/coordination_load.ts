@@ -10,8 +10,10 @@
 import process from "node:process";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { ConnectOptions } from "../../src/client/mod.ts";
 import { type Client, etcd3Client, kvorumClient } from "./coordination_clients.ts";
 import { median } from "./median.ts";
+import { SHARED_TIMERS } from "./shared_timers.ts";
 
 /** One measurement. */
 export interface Load {
@@ -26,6 +28,8 @@ export interface Load {
   /** The puts, past events or acquisitions. */
   readonly count: number;
   readonly revision: number;
+  /** Whether the clients of `tabs` send no pings, like etcd's Go client. */
+  readonly omitsPings?: boolean;
 }
 
 const VALUE = "v".repeat(256);
@@ -47,8 +51,15 @@ async function inBatches<T>(count: number, run: (i: number) => Promise<T>): Prom
   return results;
 }
 
-async function connect(url: string): Promise<Client> {
-  const client = await (library === "kvorum" ? kvorumClient : etcd3Client)(source, url);
+/** Thousands of clients share this event loop, and would take its delays for a dead server. */
+function optionsOf({ kind, omitsPings }: Load): ConnectOptions {
+  if (kind !== "tabs") return {};
+  const silenceTimeoutMs = omitsPings ? Infinity : 60_000;
+  return { clock: SHARED_TIMERS, connectTimeoutMs: 60_000, silenceTimeoutMs };
+}
+
+async function connect(url: string, options: ConnectOptions = {}): Promise<Client> {
+  const client = await (library === "kvorum" ? kvorumClient : etcd3Client)(source, url, options);
   await client.count("connected");
   return client;
 }
@@ -163,7 +174,7 @@ const writer = await connect(urls[0]);
 for await (const line of input) {
   const load: Load = JSON.parse(line);
   const urlOf = (i: number) => urls[load.kind === "delay" ? 1 : i % urls.length];
-  const pool = await inBatches(load.connections, (i) => connect(urlOf(i)));
+  const pool = await inBatches(load.connections, (i) => connect(urlOf(i), optionsOf(load)));
   await report(await LOADS[load.kind](pool, load));
   await Promise.all(pool.map((client) => client.close()));
   process.stdout.write("closed\n");
