@@ -90,7 +90,11 @@ export class FrameOutput {
 
   /** Handles the client's response to an echo request. */
   onEcho(): void {
-    this.#window?.noteEcho();
+    if (this.#window === null) return;
+    this.#window.noteEcho();
+    // Why: with Nagle's algorithm, as on Deno, the client's next echo or credit waits for the TCP
+    // acknowledgement of this one. Without a frame to carry that, it comes after 40 ms.
+    this.echo();
   }
 
   /** Appends to the current frame. */
@@ -130,7 +134,7 @@ export class FrameOutput {
     const window = this.#window;
     if (window === null) return this.send(id, writeMessageHead, schema, message);
     if (!window.isOpen && !this.#isClosed) {
-      const isTiny = isWithin(TINY_BYTES_MAX, schema, message);
+      const isTiny = hasTinyEncoding(schema, message);
       if (!isTiny || !window.hasReserve) {
         const isUrgent = pace === "urgent" || isTiny;
         return whenOpen(window, id, isUrgent, () => this.sendPaced(id, schema, message, pace));
@@ -347,9 +351,11 @@ function whenOpen<T>(
   });
 }
 
-/** Whether a message's encoding has at most `bytesMax` bytes. It encodes no more than that. */
-function isWithin(bytesMax: number, schema: MessageSchema<object>, message: object): boolean {
-  const writer = new ByteWriter(bytesMax);
-  writer.bytesMax = bytesMax;
-  return tryEncode(schema, message, writer);
+/** Reused, because a new buffer costs more than the encoding. Its bytes are never sent. */
+const TINY_WRITER = /* @__PURE__ */ new ByteWriter(TINY_BYTES_MAX, TINY_BYTES_MAX);
+
+/** Whether a message's encoding has at most `TINY_BYTES_MAX` bytes. It encodes no more. */
+function hasTinyEncoding(schema: MessageSchema<object>, message: object): boolean {
+  TINY_WRITER.reset();
+  return tryEncode(schema, message, TINY_WRITER);
 }

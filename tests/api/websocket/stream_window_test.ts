@@ -120,6 +120,18 @@ Deno.test("Small events pass a full window without an echo, up to a limit", asyn
   assertEquals((await take(quiet, 100)).at(-1).revision, 102);
 });
 
+Deno.test("The server responds to an echo, so that Nagle's algorithm releases the next", async () => {
+  await using fixture = setUp();
+  const { link, writer, reader } = fixture;
+  await reader.watch("k").opened();
+  link.isHeld = true;
+  await writer.put("k", new Uint8Array(70_000));
+  await until(() => link.heldBytes > 70_000);
+  for (const message of link.held.splice(0)) link.deliver(message);
+  await turn();
+  assertEquals(link.held, [Uint8Array.of(0)]);
+});
+
 Deno.test("A feed passes the events that wait for the window", async () => {
   await using fixture = setUp();
   const { link, writer, reader } = fixture;
