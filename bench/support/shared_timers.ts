@@ -13,7 +13,7 @@ function dueAt(tick: number): Set<() => void> {
   setTimeout(() => {
     dueByTick.delete(tick);
     for (const run of due) run();
-  }, tick * TICK_MS - performance.now());
+  }, Math.max(0, tick * TICK_MS - performance.now()));
   return due;
 }
 

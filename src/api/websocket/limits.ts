@@ -24,7 +24,7 @@ export function frameBytesMaxFor(requestBytesMax: number): number {
 
 /** The default limits. */
 export const MULTIPLEX_LIMITS: MultiplexLimits = {
-  // Idle connections are cheap: this many take about 100 MB.
+  // With one watch each, this many take about 400 MB.
   connectionsMax: 10_000,
   helloMs: 10_000,
   silenceCheckMs: 5_000,
