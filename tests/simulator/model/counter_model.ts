@@ -84,8 +84,9 @@ export class CounterModel implements ModelExtension {
    */
   dropLeftLeases(revision = this.#model.revision): void {
     const model = this.#model;
-    const left = model.changesAt(revision)
-      .flatMap(({ prevKv }) => prevKv && this.#hasOwnLease(prevKv) ? [prevKv.lease] : []);
+    // A transaction can also put a key back on its own lease, and then delete it.
+    const left = model.changesAt(revision).flatMap(({ prevKv, kv }) => [prevKv, kv])
+      .flatMap((kv) => kv && this.#hasOwnLease(kv) ? [kv.lease] : []);
     for (const id of [...left, ...this.#granted.splice(0)]) {
       const isUsed = [...model.stateAt(model.revision).values()].some(({ lease }) => lease === id);
       if (!isUsed && model.leases.has(id)) this.#book.end(id);
