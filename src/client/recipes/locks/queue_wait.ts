@@ -102,8 +102,8 @@ export async function untilPermitted(
 }
 
 /**
- * Ends a wait that is about to begin in a queue with an overdue entry. A caller leaves only once,
- * because a semaphore's other permits keep its queue moving.
+ * Ends a wait that is about to begin in a queue with an overdue entry. A caller with
+ * `hasWaitedOutside` stays, because a semaphore's other permits keep its queue moving.
  */
 function leaveIfOverdue(range: QueueEntry, permits: number, limit: number, queue: QueueRead): void {
   if (range.hasWaitedOutside || queue.expiry === null || queue.entries.length < permits) return;
