@@ -14,6 +14,7 @@ import { useResponseEncoders } from "../../proto/response_encoders.ts";
 import type { Host } from "../../backend/backend.ts";
 import type { ServiceSet } from "../served_api.ts";
 import { Connection, type ConnectionHost } from "./connection.ts";
+import { createEncoders } from "./frame_output.ts";
 import { MULTIPLEX_LIMITS, type MultiplexLimits } from "./limits.ts";
 import { multiplexMethods } from "./served_methods.ts";
 
@@ -41,6 +42,7 @@ export class ChannelServer implements Disposable {
       methods: multiplexMethods(served),
       limits,
       slices: host.slices,
+      encoders: createEncoders(host.clock),
       clock: host.clock,
       logins,
       unread: new ByteBudget(limits.unreadBytesMax),

@@ -30,7 +30,7 @@ import { WATCH } from "../../proto/watch.ts";
 import type { CallContext } from "../call_context.ts";
 import type { CallerResolver } from "../served_api.ts";
 import { reported, rpcError } from "../errors.ts";
-import { FrameOutput } from "./frame_output.ts";
+import { type Encoders, FrameOutput } from "./frame_output.ts";
 import type { MultiplexLimits } from "./limits.ts";
 import type { Reading } from "../../proto/codec.ts";
 import { decodeRequest, type HeldRequests, type MultiplexMethods } from "./served_methods.ts";
@@ -44,6 +44,7 @@ export interface ConnectionHost {
   readonly methods: MultiplexMethods;
   readonly limits: MultiplexLimits;
   readonly slices: SliceScheduler;
+  readonly encoders: Encoders;
   readonly clock: Clock;
   /** A promise that resolves when the server is ready, or null if it already is. */
   untilReady(): Promise<unknown> | null;
@@ -119,6 +120,7 @@ export class Connection {
     this.#output = new FrameOutput(
       channel,
       host.slices,
+      host.encoders,
       host.limits.unsentBytesMax,
       () => this.close(ChannelCode.TooSlow, "the client is not reading responses"),
     );

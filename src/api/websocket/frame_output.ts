@@ -1,4 +1,5 @@
 import { ByteWriter, FullWriterError } from "../../base/byte_writer.ts";
+import type { Clock } from "../../base/clock.ts";
 import {
   RESPONSE_STALL_MS,
   SMALL_RESPONSE_BYTES_MAX,
@@ -10,17 +11,11 @@ import { encode } from "../../proto/codec.ts";
 import { MessagePieces } from "../../proto/message_pieces.ts";
 import type { Channel } from "../../net/channel/channel.ts";
 import { writeEnd, writeMessageHead, writePartHead } from "../../proto/multiplex/frame.ts";
-import {
-  beginFrame,
-  FrameAssembler,
-  hasItems,
-  PING,
-  sendFrame,
-} from "../../proto/multiplex/parts.ts";
-import { MORE } from "../../proto/multiplex/numbers.ts";
+import { beginFrame, FrameAssembler, hasItems, sendFrame } from "../../proto/multiplex/parts.ts";
+import { ECHO, MORE } from "../../proto/multiplex/numbers.ts";
 import type { MessageSchema } from "../../proto/schema.ts";
 import { rpcError } from "../errors.ts";
-import { tryEncode } from "../try_encode.ts";
+import { SmallEncoder } from "./small_encoder.ts";
 import { ECHO_BYTES, StreamWindow, WINDOW_BYTES } from "./stream_window.ts";
 
 /**
@@ -47,10 +42,22 @@ type Pace = "unpaced" | "urgent" | "in turn";
 /** Writes the item header that precedes a message. */
 type WriteHead = (id: number, writer: ByteWriter) => void;
 
+/** The encoders that the connections of a server share, one for each limit on a message's size. */
+export type Encoders = Readonly<Record<"tiny" | "small", SmallEncoder>>;
+
+/** Creates the encoders of a server. */
+export function createEncoders(clock: Clock): Encoders {
+  return {
+    tiny: new SmallEncoder(clock, TINY_BYTES_MAX),
+    small: new SmallEncoder(clock, SMALL_RESPONSE_BYTES_MAX),
+  };
+}
+
 /** The output of one connection. The responses of one turn are sent in one frame. */
 export class FrameOutput {
   readonly #channel: Channel;
   readonly #slices: SliceScheduler;
+  readonly #encoders: Encoders;
   readonly #unsentBytesMax: number;
   readonly #onStuck: () => void;
   #writer = new ByteWriter(IDLE_BYTES);
@@ -68,11 +75,13 @@ export class FrameOutput {
   constructor(
     channel: Channel,
     slices: SliceScheduler,
+    encoders: Encoders,
     unsentBytesMax: number,
     onStuck: () => void,
   ) {
     this.#channel = channel;
     this.#slices = slices;
+    this.#encoders = encoders;
     this.#unsentBytesMax = unsentBytesMax;
     this.#onStuck = onStuck;
     beginFrame(this.#writer);
@@ -120,8 +129,10 @@ export class FrameOutput {
     schema: MessageSchema<object>,
     message: object,
   ): number | Promise<number> {
-    return this.#sendAtOnce(id, writeHead, schema, message, WHOLE_MESSAGE_BYTES_MAX) ??
-      this.#sendLarge(id, writeHead, schema, message, "unpaced");
+    const sent = this.#writeAtOnce(id, writeHead, schema, message, WHOLE_MESSAGE_BYTES_MAX);
+    if (sent === null) return this.#sendLarge(id, writeHead, schema, message, "unpaced");
+    this.#wrote();
+    return sent;
   }
 
   /** Like `send`, for a stream's message, which waits for the connection's window. */
@@ -134,28 +145,21 @@ export class FrameOutput {
     const window = this.#window;
     if (window === null) return this.send(id, writeMessageHead, schema, message);
     if (!window.isOpen && !this.#isClosed) {
-      const isTiny = hasTinyEncoding(schema, message);
+      const isTiny = this.#encoders.tiny.encode(schema, message) !== null;
       if (!isTiny || !window.hasReserve) {
         const isUrgent = pace === "urgent" || isTiny;
         return whenOpen(window, id, isUrgent, () => this.sendPaced(id, schema, message, pace));
       }
     }
-    const sent = this.#sendAtOnce(id, writeMessageHead, schema, message, PACED_WHOLE_BYTES_MAX);
+    const sent = this.#writeAtOnce(id, writeMessageHead, schema, message, PACED_WHOLE_BYTES_MAX);
     if (sent === null) return this.#sendLarge(id, writeMessageHead, schema, message, pace);
-    this.#count(window, sent);
+    window.noteSent(sent);
+    this.#wrote();
     return sent;
   }
 
-  #count(window: StreamWindow, byteLength: number): void {
-    if (!window.noteSent(byteLength)) return;
-    this.flush();
-    if (this.#isClosed) return;
-    window.noteEchoRequest(true);
-    this.#channel.send(PING);
-  }
-
-  /** Sends a message whole and returns its length, or returns null if it must go in parts. */
-  #sendAtOnce(
+  /** Writes a message whole and returns its length, or returns null if it must go in parts. */
+  #writeAtOnce(
     id: number,
     writeHead: WriteHead,
     schema: MessageSchema<object>,
@@ -164,17 +168,21 @@ export class FrameOutput {
   ): number | null {
     if (this.#isClosed) return 0;
     const isBehind = this.#channel.bufferedBytes > BUFFERED_BYTES_MAX;
-    const smallBytesMax = isBehind ? TINY_BYTES_MAX : SMALL_RESPONSE_BYTES_MAX;
-    const small = this.#sendWhole(id, writeHead, schema, message, smallBytesMax);
-    if (small !== null) return small;
+    const encoder = isBehind ? this.#encoders.tiny : this.#encoders.small;
+    const small = encoder.encode(schema, message);
+    if (small !== null) {
+      writeHead(id, this.#writer);
+      this.#writer.bytes(small);
+      return small.length;
+    }
     if (isBehind || !this.#slices.mayWrite) return null;
-    const whole = this.#sendWhole(id, writeHead, schema, message, wholeBytesMax);
+    const whole = this.#writeWhole(id, writeHead, schema, message, wholeBytesMax);
     this.#slices.noteWritten(whole ?? wholeBytesMax);
     return whole;
   }
 
-  /** Sends a message at once and returns its length, or returns null if it exceeds `bytesMax`. */
-  #sendWhole(
+  /** Writes a message at once and returns its length, or returns null if it exceeds `bytesMax`. */
+  #writeWhole(
     id: number,
     writeHead: WriteHead,
     schema: MessageSchema<object>,
@@ -193,7 +201,6 @@ export class FrameOutput {
       if (writer.length > writer.bytesMax) throw new FullWriterError();
       const byteLength = writer.length - start;
       writer.endPart(start);
-      this.#wrote();
       return byteLength;
     } catch (error) {
       writer.length = before;
@@ -223,6 +230,7 @@ export class FrameOutput {
       const byteLength = await this.#slices.run(() => pieces.measure(), signal);
       let isFirst = true;
       const writePart = (part: Uint8Array, isLast: boolean) => {
+        window?.noteSent(part.length);
         this.write((writer) => {
           writePartHead(id, writer);
           const start = writer.beginPart(part.length);
@@ -235,7 +243,6 @@ export class FrameOutput {
           writer.endPart(start, part.length);
         });
         isFirst = false;
-        if (window !== null) this.#count(window, part.length);
       };
       const writePiece = async () => {
         await this.#waitForDrain();
@@ -308,7 +315,9 @@ export class FrameOutput {
       return this.#onStuck();
     }
     sendFrame(this.#writer, false, (message) => {
-      if (FrameAssembler.requestsEcho(message)) this.#window?.noteEchoRequest(false);
+      // Each part requests an echo, except the last. That one carries the window's request.
+      if (FrameAssembler.requestsEcho(message)) this.#window?.noteOtherEcho();
+      else if (this.#window?.mark()) message[0] = ECHO;
       this.#channel.send(message);
     });
     if (this.#writer.length > KEPT_BYTES) this.#writer = new ByteWriter(IDLE_BYTES);
@@ -349,13 +358,4 @@ function whenOpen<T>(
       drop: () => reject(rpcError("canceled")),
     });
   });
-}
-
-/** Reused, because a new buffer costs more than the encoding. Its bytes are never sent. */
-const TINY_WRITER = /* @__PURE__ */ new ByteWriter(TINY_BYTES_MAX, TINY_BYTES_MAX);
-
-/** Whether a message's encoding has at most `TINY_BYTES_MAX` bytes. It encodes no more. */
-function hasTinyEncoding(schema: MessageSchema<object>, message: object): boolean {
-  TINY_WRITER.reset();
-  return tryEncode(schema, message, TINY_WRITER);
 }

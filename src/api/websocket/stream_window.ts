@@ -3,7 +3,7 @@
  * which a lease's renewal can afford to wait.
  */
 export const WINDOW_BYTES = 262_144;
-/** The server requests an echo after this many bytes of stream messages. */
+/** A frame requests an echo if this many bytes of stream messages have had no such request. */
 export const ECHO_BYTES: number = WINDOW_BYTES / 4;
 /**
  * The bytes of tiny messages that may pass a full window. An echo can wait long behind the client's
@@ -50,21 +50,23 @@ export class StreamWindow {
     return this.#passedBytes < RESERVE_BYTES;
   }
 
-  /** Counts a sent message. Returns whether the caller must now request an echo. */
-  noteSent(byteLength: number): boolean {
+  /** Counts a message of the current frame. */
+  noteSent(byteLength: number): void {
     this.#passedBytes = this.isOpen ? 0 : this.#passedBytes + byteLength;
     this.#sentBytes += byteLength;
+  }
+
+  /** Returns whether the end of the current frame must request an echo, and counts that request. */
+  mark(): boolean {
     if (this.#sentBytes - this.#markedBytes < ECHO_BYTES) return false;
     this.#markedBytes = this.#sentBytes;
+    this.#echoes.push(this.#sentBytes);
     return true;
   }
 
-  /**
-   * Counts an echo request of any purpose, because the client responds to all in order.
-   * @param isMark Whether it follows all bytes that were passed to `noteSent`.
-   */
-  noteEchoRequest(isMark: boolean): void {
-    this.#echoes.push(isMark ? this.#sentBytes : 0);
+  /** Counts an echo request that confirms nothing, because the client responds to all in order. */
+  noteOtherEcho(): void {
+    this.#echoes.push(0);
   }
 
   /** Handles an echo, and sends the messages that then fit. */

@@ -1,6 +1,6 @@
 /** What an idle WebSocket keeps in a server's memory. */
 import { assertEquals, assertLess } from "@std/assert";
-import { FrameOutput } from "../../../src/api/websocket/frame_output.ts";
+import { createEncoders, FrameOutput } from "../../../src/api/websocket/frame_output.ts";
 import { MultiplexServer } from "../../../src/api/websocket/multiplex_server.ts";
 import { SliceScheduler } from "../../../src/base/slice_scheduler.ts";
 import { connect } from "../../../src/client/mod.ts";
@@ -57,6 +57,7 @@ Deno.test("FrameOutput.shrink() keeps a frame that is not sent yet", () => {
   const output = new FrameOutput(
     channel,
     new SliceScheduler(new ManualClock()),
+    createEncoders(new ManualClock()),
     Infinity,
     () => {},
   );
