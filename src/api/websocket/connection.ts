@@ -227,13 +227,14 @@ export class Connection {
 
   #onClientHello(frame: Uint8Array): void {
     if (frame.length === 0) return;
-    const { version, client, echoesExactly } = decodeClientHello(frame);
+    const { version, client, echoesExactly, readsRepeats } = decodeClientHello(frame);
     if (version !== PROTOCOL_VERSION) {
       const reason = `protocol version ${version} is unsupported; use ${PROTOCOL_VERSION}`;
       return this.close(ChannelCode.WrongVersion, reason);
     }
     this.#client = client;
     if (echoesExactly === true) this.#output.useWindow();
+    this.#output.mayRepeat = readsRepeats === true;
     const ready = this.#host.untilReady();
     if (ready === null) return this.#sendHello();
     // A client with other endpoints times out and tries the next.

@@ -10,7 +10,12 @@ import type { SliceScheduler } from "../../base/slice_scheduler.ts";
 import { encode } from "../../proto/codec.ts";
 import { MessagePieces } from "../../proto/message_pieces.ts";
 import type { Channel } from "../../net/channel/channel.ts";
-import { writeEnd, writeMessageHead, writePartHead } from "../../proto/multiplex/frame.ts";
+import {
+  writeEnd,
+  writeMessageHead,
+  writePartHead,
+  writeRepeat,
+} from "../../proto/multiplex/frame.ts";
 import { beginFrame, FrameAssembler, hasItems, sendFrame } from "../../proto/multiplex/parts.ts";
 import { ECHO, MORE } from "../../proto/multiplex/numbers.ts";
 import type { MessageSchema } from "../../proto/schema.ts";
@@ -55,12 +60,19 @@ export function createEncoders(clock: Clock): Encoders {
 
 /** The output of one connection. The responses of one turn are sent in one frame. */
 export class FrameOutput {
+  /** Whether the client accepts repeats, which those before 0.10.0 do not. */
+  mayRepeat = false;
   readonly #channel: Channel;
   readonly #slices: SliceScheduler;
   readonly #encoders: Encoders;
   readonly #unsentBytesMax: number;
   readonly #onStuck: () => void;
   #writer = new ByteWriter(IDLE_BYTES);
+  /** The frame's last small message, as its encoder returned it, and the end of its item. */
+  #lastBody: Uint8Array | null = null;
+  #lastEnd = 0;
+  /** The bytes that the frame's repeats stand for. The client decodes them too. */
+  #repeatedBytes = 0;
   #isFlushing = false;
   #owesEcho = false;
   #isClosed = false;
@@ -114,7 +126,7 @@ export class FrameOutput {
   }
 
   #wrote(): void {
-    if (this.#writer.length > FRAME_BYTES) this.flush();
+    if (this.#writer.length + this.#repeatedBytes > FRAME_BYTES) this.flush();
     else this.#schedule();
   }
 
@@ -151,9 +163,10 @@ export class FrameOutput {
         return whenOpen(window, id, isUrgent, () => this.sendPaced(id, schema, message, pace));
       }
     }
+    const before = this.#writer.length;
     const sent = this.#writeAtOnce(id, writeMessageHead, schema, message, PACED_WHOLE_BYTES_MAX);
     if (sent === null) return this.#sendLarge(id, writeMessageHead, schema, message, pace);
-    window.noteSent(sent);
+    window.noteSent(this.#writer.length - before);
     this.#wrote();
     return sent;
   }
@@ -171,14 +184,27 @@ export class FrameOutput {
     const encoder = isBehind ? this.#encoders.tiny : this.#encoders.small;
     const small = encoder.encode(schema, message);
     if (small !== null) {
-      writeHead(id, this.#writer);
-      this.#writer.bytes(small);
+      this.#writeSmall(id, writeHead, small);
       return small.length;
     }
     if (isBehind || !this.#slices.mayWrite) return null;
     const whole = this.#writeWhole(id, writeHead, schema, message, wholeBytesMax);
     this.#slices.noteWritten(whole ?? wholeBytesMax);
     return whole;
+  }
+
+  /** An encoder returns the same array only for equal responses of watches. */
+  #writeSmall(id: number, writeHead: WriteHead, body: Uint8Array): void {
+    const writer = this.#writer;
+    if (this.mayRepeat && body === this.#lastBody && writer.length === this.#lastEnd) {
+      writeRepeat(id, writer);
+      this.#repeatedBytes += body.length;
+    } else {
+      writeHead(id, writer);
+      writer.bytes(body);
+    }
+    this.#lastBody = body;
+    this.#lastEnd = writer.length;
   }
 
   /** Writes a message at once and returns its length, or returns null if it exceeds `bytesMax`. */
@@ -309,6 +335,8 @@ export class FrameOutput {
   flush(): void {
     if (this.#isClosed || !hasItems(this.#writer) && !this.#owesEcho) return;
     this.#owesEcho = false;
+    this.#lastBody = null;
+    this.#repeatedBytes = 0;
     if (this.#channel.bufferedBytes > this.#unsentBytesMax) {
       // The client is not reading, so drop the frame instead of buffering more.
       beginFrame(this.#writer);

@@ -82,7 +82,12 @@ export class Connection {
     beginFrame(this.writer);
     channel.start({
       onOpen: () => {
-        writeClientHello({ version: PROTOCOL_VERSION, client, echoesExactly: true }, this.writer);
+        writeClientHello({
+          version: PROTOCOL_VERSION,
+          client,
+          echoesExactly: true,
+          readsRepeats: true,
+        }, this.writer);
         this.#flush();
       },
       onMessage: (bytes) => this.#receive(bytes),

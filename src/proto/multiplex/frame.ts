@@ -4,6 +4,7 @@
  * docs/internals/websocket_protocol.md.
  */
 import type { ByteWriter } from "../../base/byte_writer.ts";
+import { concatBytes } from "../../base/bytes.ts";
 import { encodeUtf8 } from "../../base/utf8.ts";
 import { WireReader } from "../wire_reader.ts";
 import {
@@ -21,6 +22,7 @@ import {
   MESSAGE,
   OPEN,
   PART,
+  REPEAT,
   REQUIRES_LEADER,
   RESPONSE,
 } from "./numbers.ts";
@@ -78,6 +80,11 @@ export interface MessageItem {
   readonly type: "message";
   readonly id: number;
   readonly body: Uint8Array;
+}
+
+/** A message whose body is still that of the previous item. */
+interface Repeat extends MessageItem {
+  body: Uint8Array;
 }
 
 /** Allows the server to send `bytes` more on a stream. */
@@ -182,6 +189,11 @@ export function writeMessageHead(id: number, writer: ByteWriter): void {
   begin(MESSAGE, id, writer);
 }
 
+/** Sends the previous item of the frame, which must be a message, on another stream too. */
+export function writeRepeat(id: number, writer: ByteWriter): void {
+  begin(REPEAT, id, writer);
+}
+
 /** Appends a credit item. */
 export function writeCredit(id: number, bytes: number, writer: ByteWriter): void {
   begin(CREDIT, id, writer);
@@ -224,21 +236,32 @@ export function decodeRequests(frame: Uint8Array): RequestItem[] {
 }
 
 /**
- * The items of a server's frame. Bodies are views into `frame`.
+ * The items of a server's frame. Bodies are views into `frame`, except those of repeats.
  * @throws {MalformedBytesError} if it is not such a frame
  */
 export function decodeResponses(frame: Uint8Array): ServerItem[] {
-  return decodeItems(frame, readResponse);
+  const repeats: Repeat[] = [];
+  const items = decodeItems<ServerItem>(
+    frame,
+    (reader, last) => readResponse(reader, last, repeats),
+  );
+  if (repeats.length === 0) return items;
+  // Each watcher may change the bytes that it receives, so each gets a copy. They share one buffer,
+  // because a new buffer costs as much as decoding a message.
+  const copies = concatBytes(repeats.map(({ body }) => body));
+  let end = 0;
+  for (const repeat of repeats) repeat.body = copies.subarray(end, end += repeat.body.length);
+  return items;
 }
 
-function decodeItems<T>(frame: Uint8Array, read: (reader: WireReader) => T): T[] {
+function decodeItems<T>(frame: Uint8Array, read: (reader: WireReader, last?: T) => T): T[] {
   const reader = new WireReader(frame);
   const items: T[] = [];
   while (reader.hasMore) {
     if (items.length === FRAME_ITEMS_MAX) {
       throw reader.malformed(`the frame has too many items; the limit is ${FRAME_ITEMS_MAX}`);
     }
-    items.push(read(reader));
+    items.push(read(reader, items.at(-1)));
   }
   return items;
 }
@@ -300,13 +323,22 @@ function readFlags(known: number, reader: WireReader): number {
   return flags;
 }
 
-function readResponse(reader: WireReader): ServerItem {
+function readResponse(
+  reader: WireReader,
+  last: ServerItem | undefined,
+  repeats: Repeat[],
+): ServerItem {
   const type = reader.byte();
   const id = readId(reader);
   if (type === ERROR) {
     return { type: "error", id, code: reader.byte(), message: reader.string() };
   }
   if (type === END) return { type: "end", id };
+  if (type === REPEAT && last?.type === "message") {
+    const repeat: Repeat = { type: "message", id, body: last.body };
+    repeats.push(repeat);
+    return repeat;
+  }
   const name = BODIES[type];
   if (name === undefined) throw reader.malformed(`a response of unknown type ${type}`);
   return { type: name, id, body: reader.bytes() };

@@ -2,7 +2,7 @@
 import type { ByteWriter } from "../../base/byte_writer.ts";
 import type { ClusterId, MemberId } from "../../base/ids.ts";
 import { WireReader } from "../wire_reader.ts";
-import { ECHOES_EXACTLY, HAS_TEXT_PING, MAGIC, READS_AGE } from "./numbers.ts";
+import { ECHOES_EXACTLY, HAS_TEXT_PING, MAGIC, READS_AGE, READS_REPEATS } from "./numbers.ts";
 
 /** The client's first frame. */
 export interface ClientHello {
@@ -11,6 +11,8 @@ export interface ClientHello {
   readonly client: bigint;
   /** Whether its empty frames tell the server how much it has received. */
   readonly echoesExactly?: boolean;
+  /** Whether it accepts an item that repeats the previous message. Needs `echoesExactly`. */
+  readonly readsRepeats?: boolean;
 }
 
 /** The limits that a client must observe. */
@@ -46,6 +48,7 @@ export function writeClientHello(hello: ClientHello, writer: ByteWriter): void {
   writer.byte(hello.version);
   writer.uint64(hello.client);
   if (hello.echoesExactly) writer.byte(ECHOES_EXACTLY);
+  if (hello.readsRepeats) writer.byte(READS_REPEATS);
 }
 
 /**
@@ -57,8 +60,12 @@ export function decodeClientHello(frame: Uint8Array): ClientHello {
   const head = readHead(reader, 13);
   const client = head.getBigUint64(5, true);
   if (client === 0n) throw reader.malformed("the hello has client ID 0");
-  const echoesExactly = reader.hasMore && reader.byte() === ECHOES_EXACTLY;
-  return { version: head.getUint8(4), client, ...(echoesExactly && { echoesExactly }) };
+  return {
+    version: head.getUint8(4),
+    client,
+    ...(reader.hasMore && reader.byte() === ECHOES_EXACTLY && { echoesExactly: true }),
+    ...(reader.hasMore && reader.byte() === READS_REPEATS && { readsRepeats: true }),
+  };
 }
 
 /** Appends a server's hello. */

@@ -14,6 +14,8 @@ export const HAS_TEXT_PING = 1;
 export const READS_AGE = 1;
 /** The optional byte after a client's ID: it responds to each echo request with one empty frame. */
 export const ECHOES_EXACTLY = 1;
+/** The optional byte after that one: the client accepts `REPEAT`. */
+export const READS_REPEATS = 1;
 
 /** The method number of Authenticate, which sets a connection's login. */
 export const AUTHENTICATE = 73;
@@ -36,6 +38,7 @@ export const RESPONSE = 6;
 export const ERROR = 7;
 export const END = 8;
 export const PART = 9;
+export const REPEAT = 10;
 
 // The flags of a call or stream.
 export const HAS_SEQUENCE = 1;

@@ -1,60 +1,12 @@
 import { assert, assertEquals } from "@std/assert";
-import { MultiplexServer } from "../../../src/api/websocket/multiplex_server.ts";
 import { WINDOW_BYTES } from "../../../src/api/websocket/stream_window.ts";
 import { encodeUtf8 } from "../../../src/base/utf8.ts";
-import { connect } from "../../../src/client/mod.ts";
-import type { Channel } from "../../../src/net/channel/channel.ts";
 import { create } from "../../../src/proto/codec.ts";
 import { FEED, FeedOpenRequest, FeedRequest } from "../../../src/proto/feed.ts";
 import { WATCH, WatchCreateRequest } from "../../../src/proto/watch.ts";
 import { take } from "../../client/transport_suite.ts";
-import { LocalMember } from "../../support/local_member.ts";
 import { turn, until } from "../../support/until.ts";
-
-/** A link that can hold the server's messages, and deliver them one at a time. */
-class HeldLink {
-  isHeld = false;
-  readonly held: Uint8Array[] = [];
-  deliver: (message: Uint8Array) => void = () => {};
-
-  wrap(channel: Channel): Channel {
-    return {
-      bufferedBytes: 0,
-      start: (handler) => {
-        this.deliver = (message) => handler.onMessage(message);
-        channel.start({
-          onOpen: () => handler.onOpen(),
-          onMessage: (message) =>
-            this.isHeld ? this.held.push(message.slice()) : this.deliver(message),
-          onClose: (code, reason) => handler.onClose(code, reason),
-        });
-      },
-      send: (message) => channel.send(message),
-      close: (code, reason) => channel.close(code, reason),
-    };
-  }
-
-  get heldBytes(): number {
-    return this.held.reduce((sum, { length }) => sum + length, 0);
-  }
-
-  release(): void {
-    this.isHeld = false;
-    for (const message of this.held.splice(0)) this.deliver(message);
-  }
-}
-
-function setUp() {
-  const stack = new AsyncDisposableStack();
-  const member = stack.use(new LocalMember());
-  const server = stack.use(new MultiplexServer({ backend: member }));
-  const link = new HeldLink();
-  const writer = stack.use(connect(() => server.connect()));
-  const reader = stack.use(
-    connect(() => link.wrap(server.connect()), { silenceTimeoutMs: 600_000 }),
-  );
-  return { member, link, writer, reader, [Symbol.asyncDispose]: () => stack.disposeAsync() };
-}
+import { setUp } from "./held_link.ts";
 
 for (const [valueBytes, putCount] of [[30_000, 5], [1_000_000, 1]]) {
   Deno.test(`Twenty watches of ${valueBytes} bytes share one window, and lose nothing`, async () => {
@@ -91,7 +43,7 @@ Deno.test("Unread watches take nothing from the window of the others", async () 
 Deno.test("A new watch's response passes the events that wait for the window", async () => {
   await using fixture = setUp();
   const { link, writer, reader } = fixture;
-  const busy = Array.from({ length: 40 }, () => reader.watch("k"));
+  const busy = Array.from({ length: 80 }, () => reader.watch("k"));
   for (const watch of busy) await watch.opened();
   link.isHeld = true;
   await writer.put("k", new Uint8Array(30_000));
@@ -132,6 +84,25 @@ Deno.test("The server responds to an echo, so that Nagle's algorithm releases th
   assertEquals(link.held, [Uint8Array.of(0)]);
 });
 
+Deno.test("The echoes of a large response's parts do not open the window", async () => {
+  await using fixture = setUp();
+  const { link, writer, reader } = fixture;
+  await writer.put("large", new Uint8Array(1_000_000));
+  const busy = Array.from({ length: 20 }, () => reader.watch("k"));
+  for (const watch of busy) await watch.opened();
+  link.isHeld = true;
+  const reading = reader.get("large");
+  await until(() => link.heldBytes > 1_000_000);
+  const parts = link.held.splice(0);
+  await writer.put("k", new Uint8Array(60_000));
+  for (const part of parts) link.deliver(part);
+  await reading;
+  await turn();
+  const { heldBytes } = link;
+  link.release();
+  assert(heldBytes < 1.5 * WINDOW_BYTES, `${heldBytes} bytes are in flight`);
+});
+
 Deno.test("A feed passes the events that wait for the window", async () => {
   await using fixture = setUp();
   const { link, writer, reader } = fixture;
@@ -140,7 +111,7 @@ Deno.test("A feed passes the events that wait for the window", async () => {
   });
   const feed = reader.transport.open(FEED.Follow, create(FeedRequest, { openRequest }));
   await feed.next();
-  const busy = Array.from({ length: 60 }, () => reader.watch("k"));
+  const busy = Array.from({ length: 120 }, () => reader.watch("k"));
   for (const watch of busy) await watch.opened();
   link.isHeld = true;
   await writer.put("k", new Uint8Array(30_000));
