@@ -3,6 +3,7 @@
  * stores, the most recent first, and the sign-in records.
  */
 import { get, keys, set, type UseStore } from "idb-keyval";
+import { UnconfirmedError } from "../../storage/web/early_commit.ts";
 import { databaseNames, deleteDatabase, eraseDatabase, openDatabase } from "./databases.ts";
 import { databaseOf, ownersDatabaseOf } from "./names.ts";
 
@@ -34,7 +35,14 @@ async function read<T>(
   const database = ownersDatabaseOf(name);
   if (!(await databaseNames()).includes(database)) return undefined;
   const store = await openDatabase(database);
-  return store.isGone ? undefined : await query(store.use).finally(() => store.close());
+  try {
+    return store.isGone ? undefined : await query(store.use).finally(() => store.close());
+  } catch (error) {
+    // Without a failed request, the page was in the back/forward cache during the read.
+    const { cause } = error as Error;
+    if (!(cause instanceof UnconfirmedError) || cause.cause !== null) throw error;
+    return await read(name, query);
+  }
 }
 
 /** Puts an owner first, and deletes the copies that are `outdated` or exceed the limit. */

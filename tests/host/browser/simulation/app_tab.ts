@@ -22,6 +22,8 @@ export interface Visit {
   /** The users for whom any tab has received a token since the last sign-out. */
   readonly signedIn: Set<string>;
   readonly acknowledged: string[];
+  /** Whether a tab is frozen or cached, and so may block a database. */
+  hasStoppedTab(): boolean;
   log(line: string): void;
 }
 
@@ -137,7 +139,7 @@ export class AppTab {
         findings.count(state);
         if (state === "closed") this.onClosed();
       },
-      onError: (error) => this.report(`got ${error.stack}`),
+      onError: (error) => this.#isBlockedErasure(error) || this.report(`got ${error.stack}`),
     }));
     this.hasFailed = replica === null;
     if (replica === null) return log(`${this.name} did not open`);
@@ -165,6 +167,12 @@ export class AppTab {
   async #read(user: string): Promise<void> {
     const reading = this.replica!.client.get(`${user}/secret`, { serializable: true });
     if (await this.#attempt(reading)) this.#checkAccess(user, "a call");
+  }
+
+  /** A tab that is signed out helps with the erasure, and reports if a frozen tab blocks it. */
+  #isBlockedErasure({ name, stack }: Error): boolean {
+    return name === "StorageLockedError" && stack!.includes("eraseAfterSignOut") &&
+      this.#visit.hasStoppedTab();
   }
 
   /** Returns null for a `KvorumError`, whose class belongs to the page. */

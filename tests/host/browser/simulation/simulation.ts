@@ -41,6 +41,7 @@ class TabsRun {
       signOutCount: 0,
       signedIn: new Set(),
       acknowledged: [],
+      hasStoppedTab: () => this.#loaded.some(({ page }) => !page.realm.isRunning),
       log: (line) => IS_TRACED && say(`${world.nowMs.toFixed(0)} ${line}`),
     };
     site.browser.indexedDb.onErase = (name, ...pages) => {
