@@ -152,7 +152,8 @@ export class Session implements AsyncDisposable {
   /** Opens a session. Rejects with a `KvorumError` if the lease cannot be granted. */
   static async open(client: KvorumClient, options: SessionOptions = {}): Promise<Session> {
     checkNames(options, ["ttlSeconds"]);
-    const { ttlSeconds: requestedSeconds, ...wait } = options;
+    const { ttlSeconds: requestedSeconds, signal, deadlineMs } = options;
+    const wait = { signal, deadlineMs };
     const requestedAt = readClocks(client.clock);
     // A session renews its lease, so it works with any TTL that converts to a number.
     const { id, ttlSeconds } = await client.leases.grant(Math.ceil(requestedSeconds ?? 60), wait);
