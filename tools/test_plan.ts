@@ -148,17 +148,20 @@ export function runsInBackground({ files, env }: Job): boolean {
   return "KVORUM_SOAK" in env && !files.some(startsProgram);
 }
 
-/**
- * A job at the smaller sizes of `tests/support/size.ts`. The cores are all busy, so it also
- * collects garbage less often, and on one thread.
- */
+/** A job that collects garbage less often, and on one thread, because all cores are busy. */
+function withLargeHeap(job: Job, semiSpaceMib: number): Job {
+  const heap = [
+    "--single-threaded-gc",
+    `--min-semi-space-size=${semiSpaceMib}`,
+    `--max-semi-space-size=${semiSpaceMib}`,
+    "--initial-old-space-size=256",
+  ];
+  return { ...job, flags: [...job.flags, `--v8-flags=${heap.join()}`] };
+}
+
+/** A job at the smaller sizes of `tests/support/size.ts`. */
 export function asQuick(job: Job): Job {
-  const heap = "--single-threaded-gc,--min-semi-space-size=16,--initial-old-space-size=256";
-  return {
-    ...job,
-    flags: [...job.flags, `--v8-flags=${heap}`],
-    env: { ...job.env, KVORUM_QUICK: "1" },
-  };
+  return withLargeHeap({ ...job, env: { ...job.env, KVORUM_QUICK: "1" } }, 16);
 }
 
 /** The jobs of a tier, in starting order. */
@@ -192,7 +195,8 @@ function unorderedJobsOf(tier: Tier): Job[] {
       return files.filter((file) => !isUnitTest(file) && !hasLongForm(file))
         .map((file) => job(file));
     case "soak":
-      return files.filter(hasLongForm).map((file) => job(file, { KVORUM_SOAK: "1" }));
+      return files.filter(hasLongForm).map((file) => job(file, { KVORUM_SOAK: "1" }))
+        .map((it) => runsInBackground(it) ? withLargeHeap(it, 64) : it);
     case "node":
     case "bun":
       return textOf(`tests/runtimes/on_${tier}.txt`).split("\n").filter((line) => line !== "")
