@@ -1,7 +1,7 @@
 /** The rows of the table of costs. */
 import { SeededPrng } from "../../src/base/prng.ts";
 import * as kvorum from "../../src/client/mod.ts";
-import { listStore, lockStore, writableListStore } from "../../src/client/stores/mod.ts";
+import { listStore, writableListStore } from "../../src/client/stores/mod.ts";
 import { type Case, type Rig, times, VALUE } from "./rig.ts";
 
 const { Leadership, Lock, op, Queue, ReadLock, Session, WriteLock } = kvorum;
@@ -154,12 +154,6 @@ export const CASES: Case[] = [
     await rig.sleep(1_000);
     await times(20, (i) => rig.client.put(`name/${i}`, VALUE));
     await loading;
-  }],
-  ["lockStore beside a listStore", "listed keys", 20, async (rig, size) => {
-    await times(size, (i) => rig.other.put(`name/${i}`, VALUE));
-    await loadedList(rig.client, size);
-    await rig.start();
-    await new Promise((resolve) => lockStore(rig.client, "lock").subscribe(resolve));
   }],
   ["writableListStore.put", "values of one key", 10, async (rig, size) => {
     const list = writableListStore(rig.client, BELOW);

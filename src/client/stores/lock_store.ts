@@ -4,7 +4,6 @@ import { lock, type LockOptions } from "../recipes/locks/lock_call.ts";
 import type { Held } from "../recipes/sessions/hold.ts";
 import { SessionLostError } from "../recipes/sessions/session.ts";
 import { aborted } from "../recipes/wait.ts";
-import { untilViewsAreCurrent } from "./current_views.ts";
 import { type LiveStore, settled, TaskStore } from "./live_store.ts";
 
 /** Options of {@linkcode lockStore}: those of `lock`, except `signal`. */
@@ -12,8 +11,7 @@ export type LockStoreOptions = Omit<LockOptions, "signal">;
 
 /**
  * Returns a store that waits for a lock, and holds it while it has subscribers. Its value has the
- * fencing token, and is null unless the lock is held. It reports the lock once the client's key and
- * list stores show the previous holder's writes.
+ * fencing token, and is null unless the lock is held.
  *
  * A lost lock sets `error` to a `SessionLostError`. The store does not reacquire the lock, because
  * another holder may have changed the data that the user is editing.
@@ -43,7 +41,6 @@ export function lockStore(
     client.status.addEventListener("userchange", onUserChange);
     try {
       await lock(client, name, { ...options, signal }, async (held) => {
-        await untilViewsAreCurrent(client, held.signal);
         held.signal.throwIfAborted();
         // Safety: `lock` rejects only after its clean-up, when another client may hold the lock
         // already. So the loss is reported as soon as the signal aborts.

@@ -5,7 +5,6 @@ import { contains, type Interval, type KeyRange, toInterval } from "../kv/key_ra
 import { distinctName, type KeyValue } from "../kv/key_value.ts";
 import { type KeysByName, Live } from "../recipes/live/live.ts";
 import type { StateChange, StateSnapshot } from "../watch/state_watch.ts";
-import { ViewProgress } from "./current_views.ts";
 import { followView } from "./follow_view.ts";
 import { type LiveState, loading, type SetState, TaskStore } from "./live_store.ts";
 import { inNextTask } from "./next_task.ts";
@@ -66,7 +65,6 @@ export class RangeView implements WriteObserver {
   #timer: Stoppable | null = null;
   /** Null until the store has started. */
   #set: SetState<RangeKeys> | null = null;
-  #progress: ViewProgress | null = null;
 
   /** @param onIdle Called when the last subscriber has left. The view is not used again. */
   constructor(client: KvorumClient, range: KeyRange, onIdle: () => void) {
@@ -78,7 +76,6 @@ export class RangeView implements WriteObserver {
     const stopObserving = this.#writes.observe(this);
     this.store = new TaskStore(client.clock, NOT_LOADED.value, (set, signal) => {
       this.#set = set;
-      this.#progress = new ViewProgress(client, range, signal);
       client.status.addEventListener("replaced", () => this.#onReplaced(), { signal });
       if (this.#changed.size > 0) this.#publish();
       const open = () => Live.followChanges(client, range, this.#onUpdate, { signal });
@@ -157,9 +154,7 @@ export class RangeView implements WriteObserver {
     this.#published = { keys: this.#shown, pending, version: this.#published.version + 1, changed };
     this.#changed.clear();
     this.#isReloaded = false;
-    const { value: stored, isLoading, error } = this.#stored;
-    const position = stored && { revision: stored.revision, keyCount: stored.keys.size };
-    this.#progress?.report(position ?? (isLoading ? "loading" : "failed"));
+    const { isLoading, error } = this.#stored;
     this.#set({ value: this.#published, isLoading, error: error ?? this.#writeError }, options);
   }
 

@@ -254,18 +254,4 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     replace: "true ?",
     caughtBy: ["backend/serverless/lock_leases_test.ts", "days behind"],
   },
-  {
-    name: "a page learns of its lock before the last holder's write",
-    file: "client/stores/lock_store.ts",
-    search: "await untilViewsAreCurrent(client, held.signal);",
-    replace: "",
-    caughtBy: ["client/stores/lock_and_views_test.ts", "the last holder's put"],
-  },
-  {
-    name: "a page learns of its lock before the last holder's delete",
-    file: "client/stores/current_views.ts",
-    search: " && count === since.keyCount",
-    replace: "",
-    caughtBy: ["client/stores/lock_and_views_test.ts", "the last holder's delete"],
-  },
 ];
