@@ -180,10 +180,10 @@ Deno.test("returned jobs are due within 500 ms, however many a worker has return
 Deno.test("returned jobs do not keep a worker on a slow link from other jobs", () =>
   withNext(async ({ client, connect, pass }) => {
     const [queue, dying, slow, interrupted] = [new Queue(client, "q"), connect(), connect(), []];
-    await times(10, () => queue.enqueue("short"));
+    await times(20, () => queue.enqueue("short"));
     const hang = (job) => new Promise(() => interrupted.push(job));
-    work(dying, "q", { ...QUIET, concurrency: 10 }, hang);
-    await until(() => interrupted.length === 10);
+    work(dying, "q", { ...QUIET, concurrency: 20 }, hang);
+    await until(() => interrupted.length === 20);
     await queue.enqueue("long");
     await using worker = startWorker(slow, PAIRS);
     await until(() => worker.started.length === 1);

@@ -52,9 +52,9 @@ const LOST_CLAIMS_INTERVAL_MS = 10_000;
 const RETURN_DELAY_MS = 500;
 /**
  * Returned jobs are due this many round trips apart. They are claimed before other jobs, so a
- * worker would otherwise spend all its time on returning them again.
+ * worker would otherwise spend all its time on returning them again. A return takes up to four.
  */
-const RETURN_SPACING_ROUNDS = 4;
+const RETURN_SPACING_ROUNDS = 8;
 /**
  * How long a busy worker leaves jobs to others after it has returned one. This exceeds `HOLD_OFF`,
  * so an idle worker claims the returned job first.
