@@ -30,14 +30,14 @@ type Settle = (response: { readonly result?: unknown; readonly message?: string 
 
 /** A headless Firefox with a fresh profile, driven over its built-in WebDriver BiDi server. */
 export class Firefox implements AsyncDisposable {
-  readonly #process: Deno.ChildProcess;
+  readonly #allExited: Promise<unknown>;
   readonly #profile: string;
   readonly #socket: WebSocket;
   readonly #waiting = new Map<number, Settle>();
   #id = 0;
 
-  private constructor(process: Deno.ChildProcess, profile: string, socket: WebSocket) {
-    this.#process = process;
+  private constructor(allExited: Promise<unknown>, profile: string, socket: WebSocket) {
+    this.#allExited = allExited;
     this.#profile = profile;
     this.#socket = socket;
     socket.onmessage = ({ data }) => {
@@ -60,12 +60,15 @@ export class Firefox implements AsyncDisposable {
       stdout: "null",
       stderr: "piped",
     }).spawn();
-    const socket = new WebSocket(`${await bidiUrl(process.stderr)}/session`);
+    const [head, rest] = process.stderr.tee();
+    // Keep draining the pipe, or Firefox blocks on it. It closes when the last helper has exited.
+    const allExited = Promise.all([process.status, rest.pipeTo(new WritableStream())]);
+    const socket = new WebSocket(`${await bidiUrl(head)}/session`);
     await new Promise((resolve, reject) => {
       socket.onopen = resolve;
       socket.onerror = reject;
     });
-    const firefox = new Firefox(process, profile, socket);
+    const firefox = new Firefox(allExited, profile, socket);
     await firefox.#command("session.new", { capabilities: {} });
     return firefox;
   }
@@ -82,7 +85,7 @@ export class Firefox implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     const closed = new Promise((resolve) => this.#socket.onclose = resolve);
     await this.#command("browser.close", {});
-    await Promise.all([closed, this.#process.status]);
+    await Promise.all([closed, this.#allExited]);
     await Deno.remove(this.#profile, { recursive: true });
   }
 
@@ -137,11 +140,8 @@ interface Evaluated {
 
 /** Reads the WebDriver BiDi URL that Firefox prints on stderr. */
 async function bidiUrl(stderr: ReadableStream<Uint8Array<ArrayBuffer>>): Promise<string> {
-  const [head, rest] = stderr.tee();
-  // Keep draining the pipe, or Firefox blocks on it.
-  rest.pipeTo(new WritableStream()).catch((error) => reportError(error));
   let text = "";
-  for await (const piece of head.pipeThrough(new TextDecoderStream())) {
+  for await (const piece of stderr.pipeThrough(new TextDecoderStream())) {
     text += piece;
     const found = /WebDriver BiDi listening on (ws:\S+)/.exec(text);
     if (found !== null) return found[1];
