@@ -338,7 +338,9 @@ Object.assign(globalThis, {
     },
     vacate: () => vacate(),
     async hasKey(name: string, key: string): Promise<boolean> {
-      const database = await openDatabase(name);
+      let database = await openDatabase(name);
+      // A pending erasure may delete the database while it opens.
+      while (database.isGone) database = await openDatabase(name);
       return await get(key, database.use).finally(() => database.close()) !== undefined;
     },
     /** Keeps the result of the next worker's `open` from the page, which still gets its status. */
