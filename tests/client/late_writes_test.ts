@@ -17,6 +17,7 @@ import {
   Registration,
   Session,
 } from "../../src/client/mod.ts";
+import { afterDeletes } from "../../src/client/recipes/sessions/clean_up.ts";
 import { ReadReplica } from "../../src/host/read_replica/mod.ts";
 import { openStore } from "../../src/host/serverless/mod.ts";
 import { LocalMember } from "../support/local_member.ts";
@@ -291,6 +292,44 @@ Deno.test("a late clean-up does not delete the key that the session puts next", 
   await Registration.register(session, "web", "a");
   await deliver();
   assertEquals(await countBelow(rig.client, "web/"), 1);
+});
+
+Deno.test("a late registration leaves no key after a withdrawal", async () => {
+  await using rig = onMember();
+  await using session = await Session.open(rig.client);
+  const register = () => Registration.register(session, "web", "a");
+  const registration = await register();
+  const finish = await stuckWrite(rig);
+  const deliver = await giveUp(rig, btoa("web"), register);
+  const withdrawing = registration.withdraw();
+  await rig.client.get("a round trip");
+  await finish();
+  await withdrawing;
+  await deliver();
+  assertEquals(await countBelow(rig.client, "web/"), 0);
+});
+
+Deno.test("two aborted waiters of a session leave no entry, after one has recreated it", async () => {
+  await using rig = onMember();
+  await using holder = await Session.open(rig.client);
+  await using session = await Session.open(rig.client);
+  await Lock.acquire(holder, "l");
+  const wait = async () => {
+    const [watching, controller] = [rig.hold("/watch"), new AbortController()];
+    const failing = assertRejects(() => Lock.acquire(session, "l", { signal: controller.signal }));
+    await watching;
+    return () => {
+      controller.abort();
+      return failing;
+    };
+  };
+  const abortFirst = await wait();
+  await rig.client.delete(`l/${session.lease.toString(16)}`);
+  const abortSecond = await wait();
+  await abortSecond();
+  await abortFirst();
+  await afterDeletes(session, `l/${session.lease.toString(16)}`, session.lost);
+  assertEquals(await countBelow(rig.client, "l/"), 1);
 });
 
 Deno.test("a release waits for no other write, even after a failed one", async () => {

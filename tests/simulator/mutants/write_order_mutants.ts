@@ -50,8 +50,8 @@ export const WRITE_ORDER_MUTANTS: readonly Mutant[] = [
   {
     name: "write order: a clean-up does not wait for the fence",
     file: "client/recipes/sessions/clean_up.ts",
-    search: "isFenced = true",
-    replace: "isFenced = false",
+    search: "isFenced ? ",
+    replace: "false ? ",
     caughtBy: [LATE, "a late acquisition leaves no entry, even beside another write"],
   },
   {
@@ -74,5 +74,19 @@ export const WRITE_ORDER_MUTANTS: readonly Mutant[] = [
     search: "      if (!hasRoom()) return;",
     replace: "      if (!hasRoom() || this.#unnumbered.size > 0) return;",
     caughtBy: [WINDOW, "finishes more writes than its window holds"],
+  },
+  {
+    name: "write order: a clean-up of a registration has no fence",
+    file: "client/recipes/sessions/clean_up.ts",
+    search: "isFenced = true",
+    replace: "isFenced = false",
+    caughtBy: [LATE, "a late registration leaves no key"],
+  },
+  {
+    name: "write order: a clean-up misses the entry that another call recreated",
+    file: "client/recipes/locks/key_queue.ts",
+    search: "hasFailedPut || wasShared",
+    replace: "hasFailedPut",
+    caughtBy: [LATE, "after one has recreated it"],
   },
 ];
