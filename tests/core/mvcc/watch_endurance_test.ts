@@ -165,6 +165,31 @@ Deno.test("WatchStream tells quiet watchers the revision when a compaction nears
   assertEquals(drain(), []);
 });
 
+Deno.test("A quiet watch resumes if it misses a compaction that keeps one period", () => {
+  const { h, hub, stream, drain } = setUp();
+  stream.create(prefix("quiet", { progressNotify: true }));
+  const heard = drain();
+  const write = (count) => {
+    for (let i = 0; i < count; i++) {
+      heard.push(...drain());
+      h.put("other");
+    }
+    return h.store.revision;
+  };
+  const first = write(2);
+  write(100);
+  h.compact(first);
+  const second = write(2);
+  write(100);
+  stream.close();
+  h.compact(second);
+  const resumed = hub.openStream(() => {});
+  resumed.create(prefix("quiet", { startRevision: heard.at(-1).revision + 1 }));
+  h.put("quiet/1");
+  assertEquals(keysOf(drain(resumed)), ["quiet/1"]);
+  assertEquals(heard.length, 3);
+});
+
 Deno.test("WatchStream reports the revision after a long replay without events", () => {
   const { h, stream, drain } = setUp();
   for (let i = 0; i < 999; i++) h.put("other");

@@ -289,4 +289,11 @@ export const ENDURANCE_MUTANTS: readonly Mutant[] = [
     replace: "",
     caughtBy: ["api/websocket/repeats_test.ts", "its own copy"],
   },
+  {
+    name: "a quiet watch hears nothing between two compactions",
+    file: "core/mvcc/watch/watch_hub.ts",
+    search: "revision >= this.#reminderRevision",
+    replace: "false",
+    caughtBy: ["core/mvcc/watch_endurance_test.ts", "keeps one period"],
+  },
 ];

@@ -68,6 +68,8 @@ export class WatchHub implements StoreListener, StreamHub {
   #gatheredCount = 0;
   /** The size of their keys and values. */
   #gatheredBytes = 0;
+  /** The revision at which quiet watchers are next told the revision, between two compactions. */
+  #reminderRevision = Infinity;
   /**
    * Called when the hub becomes late. The owner must then call {@linkcode WatchHub.deliver} until
    * it returns true.
@@ -153,6 +155,10 @@ export class WatchHub implements StoreListener, StreamHub {
    * response.
    */
   onCommit(revision: number, changes: number): void {
+    if (revision >= this.#reminderRevision) {
+      this.#reminderRevision = Infinity;
+      this.#prepareForCompaction(revision);
+    }
     if (this.synced.size === 0 || this.isLate) return;
     this.#gatheredCount = 0;
     if (changes === 1) {
@@ -265,12 +271,20 @@ export class WatchHub implements StoreListener, StreamHub {
    * canceled.
    */
   onCompact(revision: number): void {
-    for (const stream of this.#streams) {
-      if (stream.noteCompaction(revision)) this.backlog.schedule(stream);
-    }
+    this.#prepareForCompaction(revision);
+    // Why: a periodic compactor may next compact to just after the current revision. A watcher that
+    // has heard of no later one could not resume if it reconnected at that moment.
+    const quarter = Math.floor((this.store.revision - revision) / 4);
+    this.#reminderRevision = quarter > 0 ? this.store.revision + quarter : Infinity;
     if (!this.isLate || this.#lateRevision > revision) return;
     this.deliver({ units: COMPACTION_UNITS });
     if (this.isLate && this.#lateRevision <= revision) this.#readHistoryAfter(revision);
+  }
+
+  #prepareForCompaction(revision: number): void {
+    for (const stream of this.#streams) {
+      if (stream.noteCompaction(revision)) this.backlog.schedule(stream);
+    }
   }
 
   #match(segment: Segment, offset: number): void {
