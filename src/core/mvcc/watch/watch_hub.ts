@@ -68,7 +68,7 @@ export class WatchHub implements StoreListener, StreamHub {
   #gatheredCount = 0;
   /** The size of their keys and values. */
   #gatheredBytes = 0;
-  /** The revision at which quiet watchers are next told the revision, between two compactions. */
+  /** The revision at which watchers get a progress notification between two compactions. */
   #reminderRevision = Infinity;
   /**
    * Called when the hub becomes late. The owner must then call {@linkcode WatchHub.deliver} until
