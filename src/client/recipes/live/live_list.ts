@@ -40,7 +40,9 @@ export async function liveList<T = unknown>(
   type?: ValueType<T>,
   options: LiveListOptions = {},
 ): Promise<Live<readonly TypedKeyValue<T>[]>> {
-  const { onInvalid = warnOfInvalid, ...limits } = options;
+  const { onInvalid = warnOfInvalid, signal, deadlineMs, ...others } = options;
+  // A rest pattern omits the options that are inherited.
+  const limits = { ...others, signal, deadlineMs } as LiveOptions;
   const list = new TypedList(type, onInvalid);
   return await Live.followChanges(client, range, (keys, update) => {
     const changed = update?.type === "change"

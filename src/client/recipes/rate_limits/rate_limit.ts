@@ -113,7 +113,8 @@ export async function rateLimit(
   options: RateOptions,
 ): Promise<TimedPermit> {
   checkNames(options, ["count", "perSeconds", "cost", "peek"]);
-  const { count: givenCount, perSeconds, cost = 1, peek = false, ...wait } = options;
+  const { count: givenCount, perSeconds, cost = 1, peek = false, signal, deadlineMs } = options;
+  const wait = { signal, deadlineMs };
   const count = Math.floor(atLeast(0, givenCount, "count"));
   atLeast(1, perSeconds, "perSeconds");
   if (!Number.isSafeInteger(cost) || cost < 1) {
