@@ -74,7 +74,7 @@ export class KvModel {
   writeUnitsMax = Infinity;
   extension: ModelExtension | null = null;
   /** The state after each revision; during a command the newest one is the state so far. */
-  readonly #states: Map<number, State> = new Map([[1, new Map()]]);
+  readonly #states: Map<number, Map<string, KeyValue>> = new Map([[1, new Map()]]);
   /** The changes of each revision in their order. */
   readonly #changes: Map<number, ModelEvent[]> = new Map();
   #current: Map<string, KeyValue> = new Map();
@@ -112,7 +112,7 @@ export class KvModel {
 
   #command<T>(reason: MvccReason | null, run: () => T): T | MvccReason {
     if (reason !== null) return reason;
-    this.#current = new Map(this.#states.get(this.revision));
+    this.#current = this.#states.get(this.revision) ?? new Map();
     this.#changed = [];
     const operationsBefore = this.#operationCount;
     const result = run();
@@ -124,6 +124,12 @@ export class KvModel {
     }
     this.#changed = [];
     return result;
+  }
+
+  /** The state that a command may change. Its first change copies the last revision's. */
+  #draft(): Map<string, KeyValue> {
+    if (this.#changed.length === 0) this.#current = new Map(this.#current);
+    return this.#current;
   }
 
   get #operationCount(): number {
@@ -170,7 +176,7 @@ export class KvModel {
       value: request.ignoreValue ? old!.value : request.value,
       lease: request.ignoreLease ? old!.lease : request.lease,
     };
-    this.#current.set(name, kv);
+    this.#draft().set(name, kv);
     this.#change(0, kv);
     this.counts.puts++;
     this.counts.putBytes += kv.key.length + kv.value.length;
@@ -181,7 +187,7 @@ export class KvModel {
   #delete(request: DeleteRangeRequest): etcd.DeleteRangeResult {
     const deletedKeys = this.#select(this.#newest, request);
     for (const { key } of deletedKeys) {
-      this.#current.delete(text(key));
+      this.#draft().delete(text(key));
       const nothing = { createRevision: 0, version: 0, value: NO_BYTES, lease: 0n };
       this.#change(1, { key, modRevision: this.revision + 1, ...nothing });
     }
@@ -200,6 +206,7 @@ export class KvModel {
   }
 
   #select(state: State, { key, rangeEnd }: { key: Uint8Array; rangeEnd: Uint8Array }): KeyValue[] {
+    if (rangeEnd.length === 0) return [state.get(text(key))].filter((kv) => kv !== undefined);
     const names = [...state.keys()].filter(within(key, rangeEnd)).sort();
     return names.map((name) => state.get(name)!);
   }
