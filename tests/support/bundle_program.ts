@@ -4,10 +4,12 @@
  */
 import { assertMatch } from "@std/assert";
 import { cpSync } from "node:fs";
+import { basename, dirname, sep } from "node:path";
+import { fileURLToPath } from "node:url";
 import { run } from "../../tools/release/npm_package.ts";
 import { installedTarball } from "../package/installed.ts";
 import { npmProgram } from "../runtimes/npm_program.ts";
-import { ROOT } from "./built_once.ts";
+import { bundledOnce, ROOT } from "./built_once.ts";
 import { scaled } from "./soak.ts";
 import { tempDirectory } from "./temp_directory.ts";
 
@@ -16,7 +18,7 @@ const bundles = new Map<string, Promise<string>>();
 
 /** Returns the text of one ES module for browsers and workerd. Each entry is bundled once. */
 export function bundleProgram(entry: URL): Promise<string> {
-  const bundle = bundles.get(entry.href) ?? scaled(fromSource, fromPackage)(entry);
+  const bundle = bundles.get(entry.href) ?? scaled(fromSource, sharedFromPackage)(entry);
   bundles.set(entry.href, bundle);
   return bundle;
 }
@@ -40,6 +42,14 @@ function fromSource(entry: URL, external = EXTERNAL): Promise<string> {
     entry.href,
   ];
   return run(Deno.execPath(), args, { cwd: ROOT });
+}
+
+/** All processes share the bundles of the checkout's programs, for each build of the package. */
+async function sharedFromPackage(entry: URL): Promise<string> {
+  const path = fileURLToPath(entry);
+  if (!path.startsWith(ROOT + sep)) return await fromPackage(entry);
+  const build = basename(dirname((await installedTarball()).project));
+  return await bundledOnce(`${build} ${path}`, () => fromPackage(entry));
 }
 
 /** Bundles the program's own files in the checkout, and then the package in the project. */
