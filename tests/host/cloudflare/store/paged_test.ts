@@ -27,6 +27,8 @@ import { KEEPS_CONNECTION, Workerd } from "../workerd.ts";
 
 const WORKER = new URL("./paged_worker.ts", import.meta.url);
 const MIB = 1_048_576;
+/** An object hashes 1 GB in thousands of slices, and on a busy machine each waits for a core. */
+const LARGE_HASH = { deadlineMs: 900_000 };
 
 const keyOf = (i: number) => `key/${`${i}`.padStart(7, "0")}`;
 const withOptions = (script: string, options: object) =>
@@ -220,6 +222,7 @@ Deno.test("an object that is killed during a restore has no store", { ignore }, 
 
 Deno.test("a large object survives a kill, and its backup restores into a cluster", {
   ignore,
+  timeout: 40 * 60_000,
 }, async () => {
   const count = scaled(10_000, 250_000);
   await using workerd = await start(await bundleProgram(WORKER));
@@ -236,7 +239,7 @@ Deno.test("a large object survives a kill, and its backup restores into a cluste
   const file = `${directory}/backup.snapshot`;
   await Deno.writeFile(file, snapshot(client));
   assert(Deno.statSync(file).size > count * 4_000);
-  const { hash } = await hashKv(client);
+  const { hash } = await hashKv(client, 0, LARGE_HASH);
   assertEquals(workerd.log.match(/kvorum: .*|Uncaught.*/g), null);
 
   await using cluster = new LocalCluster(1);
