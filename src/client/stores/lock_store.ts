@@ -1,3 +1,4 @@
+import { onUnload } from "../../platform/page_events.ts";
 import { linkSignals } from "../calls/signals.ts";
 import type { KvorumClient } from "../client.ts";
 import { lock, type LockOptions } from "../recipes/locks/lock_call.ts";
@@ -5,13 +6,15 @@ import type { Held } from "../recipes/sessions/hold.ts";
 import { SessionLostError } from "../recipes/sessions/session.ts";
 import { aborted } from "../recipes/wait.ts";
 import { type LiveStore, settled, TaskStore } from "./live_store.ts";
+import { PendingWrites } from "./pending_writes.ts";
 
 /** Options of {@linkcode lockStore}: those of `lock`, except `signal`. */
 export type LockStoreOptions = Omit<LockOptions, "signal">;
 
 /**
  * Returns a store that waits for a lock, and holds it while it has subscribers. Its value has the
- * fencing token, and is null unless the lock is held.
+ * fencing token, and is null unless the lock is held. Before it releases the lock, it waits for the
+ * pending writes that were given this value as `lock`.
  *
  * A lost lock sets `error` to a `SessionLostError`. The store does not reacquire the lock, because
  * another holder may have changed the data that the user is editing.
@@ -39,6 +42,8 @@ export function lockStore(
     const { signal, abort, release } = linkSignals(unsubscribed);
     const onUserChange = () => abort(new SessionLostError("the user has changed"));
     client.status.addEventListener("userchange", onUserChange);
+    const unloaded = Promise.withResolvers<void>();
+    const unloading = onUnload(unloaded.resolve);
     try {
       await lock(client, name, { ...options, signal }, async (held) => {
         held.signal.throwIfAborted();
@@ -47,10 +52,14 @@ export function lockStore(
         held.signal.addEventListener("abort", () => set(settled(null, held.signal.reason)));
         set(settled(held));
         await aborted(held.signal);
+        // Why: the server would reject the editor's last values after the release. A page that
+        // unloads receives no more responses, so it must release at once.
+        await Promise.race([PendingWrites.of(client).untilSettled(held), unloaded.promise]);
         throw held.signal.reason;
       });
     } finally {
       client.status.removeEventListener("userchange", onUserChange);
+      unloading.stop();
       release();
     }
   });

@@ -49,6 +49,8 @@ export interface WriteObserver {
 /** The writes to one key that have no response yet. */
 interface Line {
   latest: Write;
+  /** The result of the latest write. */
+  saving?: Promise<Receipt>;
   readonly save: (write: Write) => Promise<Receipt>;
 }
 
@@ -77,6 +79,12 @@ export class PendingWrites {
   /** Returns a key's latest write, if it has no response yet. */
   latest(name: string): Write | undefined {
     return this.#lines.get(name)?.latest;
+  }
+
+  /** Resolves when the writes that now wait under a lock have been stored, or have failed. */
+  async untilSettled(lock: Pick<Held, "key">): Promise<void> {
+    const lines = [...this.#lines.values()].filter(({ latest }) => latest.lock?.key === lock.key);
+    await Promise.allSettled(lines.map(({ saving }) => saving));
   }
 
   /** Reports the writes in progress and all later ones, until the returned function is called. */
@@ -129,6 +137,7 @@ export class PendingWrites {
     this.#updateListeners();
     // A subscriber may write again, so this write must be in line before it is reported.
     const saving = line.save(write);
+    line.saving = saving;
     // A client that closes, as when its component unmounts, waits briefly for the last value.
     // deno-lint-ignore kvorum/no-silent-catch -- the views get the failure below
     const untilSaved = async () => void await Promise.allSettled([saving]);

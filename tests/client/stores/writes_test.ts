@@ -3,7 +3,7 @@ import { assertEquals, assertInstanceOf, assertThrows } from "@std/assert";
 import { getEventListeners } from "node:events";
 import { z } from "zod";
 import { SeededPrng } from "../../../src/base/prng.ts";
-import { KvorumError, SessionLostError } from "../../../src/client/mod.ts";
+import { KvorumError, lock, SessionLostError } from "../../../src/client/mod.ts";
 import { USER_LEAVING_EVENT } from "../../../src/client/recipes/live/live.ts";
 import {
   keyStore,
@@ -256,4 +256,62 @@ Deno.test("a client that closes first sends the latest value of a store", () =>
     text.set("fox");
     await closing.close();
     assertEquals((await client.get("text"))?.text(), '"fox"');
+  }));
+
+for (const end of ["unmounts", "closes its client"]) {
+  Deno.test(`an editor that ${end} keeps its lock until its last value is stored`, () =>
+    withClient(async ({ client, connect }) => {
+      const editor = connect();
+      const text = writableKeyStore(editor, "text");
+      using editing = await loaded(lockStore(editor, "lock"));
+      const seenByNext = lock(client, "lock", () => client.get("text"));
+      const writes = holdWrites(editor);
+      const saving = [text.set("fo", { lock: editing.value })];
+      const first = await writes.next();
+      saving.push(text.set("fox", { lock: editing.value }));
+      const ending = end === "unmounts" ? editing.unmount() : editor.close();
+      await until(() => editing.history.find(Boolean).signal.aborted);
+      first.send();
+      (await writes.next()).send();
+      assertEquals([await Promise.all(saving), (await seenByNext)?.json()], [[true, true], "fox"]);
+      await ending;
+    }));
+}
+
+Deno.test("a lock's release waits neither for a failed write nor for those of others", () =>
+  withClient(async ({ client, connect }) => {
+    const editor = connect();
+    const list = writableListStore(editor, { prefix: "n/" });
+    using editing = await loaded(lockStore(editor, "lock"));
+    using other = await loaded(lockStore(editor, "other"));
+    const writes = holdWrites(editor);
+    const saving = [
+      list.put("n/a", 1, { lock: editing.value }),
+      list.put("n/b", 1, { lock: other.value }),
+      list.put("n/c", 1),
+    ];
+    editing.unmount();
+    await until(() => writes.length === 3 && editing.value.signal.aborted);
+    writes.shift().reject();
+    await lock(client, "lock", () => {});
+    for (const write of writes) write.send();
+    assertEquals(await Promise.all(saving), [false, true, true]);
+  }));
+
+Deno.test("a page that unloads releases its lock although a write is pending", () =>
+  withClient(async ({ client, connect }) => {
+    const editor = connect();
+    const page = new EventTarget();
+    using cleanUp = new DisposableStack();
+    globalThis.document = { defaultView: page };
+    cleanUp.defer(() => delete globalThis.document);
+    using editing = await loaded(lockStore(editor, "lock"));
+    const held = editing.value;
+    const writes = holdWrites(editor);
+    const saving = writableKeyStore(editor, "text").set("fox", { lock: held });
+    const write = await writes.next();
+    for (const type of ["pagehide", "unload"]) page.dispatchEvent(new Event(type));
+    await until(async () => await client.get(held.key) === null);
+    write.send();
+    assertEquals(await saving, false);
   }));

@@ -39,4 +39,11 @@ export const STORE_MUTANTS: readonly Mutant[] = [
     replace: "",
     caughtBy: [WRITES, "a sign-out discards pending values"],
   },
+  {
+    name: "stores: a lock is released before its last write",
+    file: "client/stores/pending_writes.ts",
+    search: "latest.lock?.key === lock.key",
+    replace: "false",
+    caughtBy: [WRITES, "until its last value is stored"],
+  },
 ];
