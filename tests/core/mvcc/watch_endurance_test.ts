@@ -165,6 +165,25 @@ Deno.test("WatchStream tells quiet watchers the revision when a compaction nears
   assertEquals(drain(), []);
 });
 
+Deno.test("WatchStream skips no event if a scan's read fails inside a revision", () => {
+  const { h, stream, drain, commit } = setUp();
+  const others = Array.from({ length: 5_000 }, (_, i) => [`other/${i}`, ""]);
+  commit(others);
+  const large = commit([["a/first", ""], ...others, ["a/last", ""]]);
+  const { log, parts } = h.store;
+  const readFrom = log.readFrom.bind(log);
+  const unreadable = new Error("unreadable page");
+  let failureCount = 0;
+  parts.isReadFailure = (error) => error === unreadable;
+  log.readFrom = (main, sub) => {
+    if (main !== large || !sub || failureCount > 0) return readFrom(main, sub);
+    failureCount++;
+    throw unreadable;
+  };
+  stream.create(prefix("a", { startRevision: 1 }));
+  assertEquals([keysOf(drain()), failureCount], [["a/first", "a/last"], 1]);
+});
+
 Deno.test("A quiet watch resumes if it misses a compaction that keeps one period", () => {
   const { h, hub, stream, drain } = setUp();
   stream.create(prefix("quiet", { progressNotify: true }));

@@ -296,4 +296,11 @@ export const ENDURANCE_MUTANTS: readonly Mutant[] = [
     replace: "false",
     caughtBy: ["core/mvcc/watch_endurance_test.ts", "keeps one period"],
   },
+  {
+    name: "a scan that fails inside a revision keeps its first events",
+    file: "core/mvcc/watch/history_scan.ts",
+    search: "if (revisions.at(-1)?.revision === this.#main) revisions.pop();",
+    replace: "",
+    caughtBy: ["core/mvcc/watch_endurance_test.ts", "fails inside a revision"],
+  },
 ];
