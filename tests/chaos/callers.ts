@@ -10,6 +10,7 @@ import {
   semaphore,
   work,
 } from "@kvorum/kvorum";
+import { dropStackFrames } from "../support/stack_frames.ts";
 import { type Environment, type Findings, type Seen, sleep } from "./environment.ts";
 import { Holders } from "./holders.ts";
 
@@ -90,7 +91,7 @@ export class Callers {
         })
       ),
       repeat(() =>
-        work(client, NAMES.queue, { ...options, onError() {} }, async (job) => {
+        work(client, NAMES.queue, { ...options, onError: dropStackFrames }, async (job) => {
           await done(ITEMS, job.item.text(), job);
           findings.count("jobs done");
         })

@@ -21,6 +21,7 @@ import {
 } from "../../src/client/mod.ts";
 import { AlarmAction, AlarmType, MAINTENANCE } from "../../src/proto/maintenance.ts";
 import { secondCopy } from "../support/second_copy.ts";
+import { dropStackFrames } from "../support/stack_frames.ts";
 import { sleep } from "./environment.ts";
 import { breakWires } from "./faults.ts";
 
@@ -97,7 +98,12 @@ export async function probeFullStore(env, truth, findings) {
   const stop = new AbortController();
   const done = new Set();
   let failures = 0;
-  const options = { attempts: 3, backoff: { minMs: 100 }, signal: stop.signal, onError() {} };
+  const options = {
+    attempts: 3,
+    backoff: { minMs: 100 },
+    signal: stop.signal,
+    onError: dropStackFrames,
+  };
   const working = work(client, name, options, ({ item }) => {
     if (item.text() === "bad") throw new Error(`failure ${++failures}`);
     done.add(item.text());
@@ -159,7 +165,7 @@ async function urgentRetry({ env, client, truth, findings, signal }, name) {
   await Promise.all(Array.from({ length: 20 }, () => queue.enqueue("ordinary", 5, { delayMs: 1 })));
   await queue.enqueue("urgent", 0);
   const stop = new AbortController();
-  const options = { ttlSeconds: TTL_SECONDS, backoff: { minMs: 0 }, onError() {} };
+  const options = { ttlSeconds: TTL_SECONDS, backoff: { minMs: 0 }, onError: dropStackFrames };
   let first = null;
   let overtaking = 0;
   await work(client, name, { ...options, signal: stop.signal }, async ({ item, key }) => {

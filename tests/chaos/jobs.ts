@@ -12,6 +12,7 @@ import {
   tryLock,
   work,
 } from "@kvorum/kvorum";
+import { dropStackFrames } from "../support/stack_frames.ts";
 import { sleep } from "./environment.ts";
 import { Holders } from "./holders.ts";
 
@@ -185,7 +186,7 @@ export class Jobs {
   }
 
   #work(client, env, findings, options, process) {
-    const policy = { codec: JOB, ttlSeconds: TTL_SECONDS, attempts: 4, onError() {} };
+    const policy = { codec: JOB, ttlSeconds: TTL_SECONDS, attempts: 4, onError: dropStackFrames };
     return work(client, QUEUE, { ...options, ...policy }, async (job) => {
       const { kind, serial, dueMs } = job.data;
       if (env.clock.wallMs() < dueMs) findings.report(`job ${serial} ran early`);

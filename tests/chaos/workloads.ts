@@ -9,6 +9,7 @@ import {
   transact,
   work,
 } from "@kvorum/kvorum";
+import { dropStackFrames } from "../support/stack_frames.ts";
 import { type Environment, type Findings, sleep } from "./environment.ts";
 import { Holders } from "./holders.ts";
 
@@ -137,7 +138,10 @@ export class Workloads {
       attempts: 3,
       reportStranded: false,
       backoff: { minMs: 200 },
-      onError: () => findings.count("failed attempts"),
+      onError(error) {
+        dropStackFrames(error);
+        findings.count("failed attempts");
+      },
     };
     return work(client, QUEUE, options, (held) => {
       const job = held.item.text().trim();

@@ -48,7 +48,7 @@ async function work(): Promise<void> {
     const [sweep] = sweeps.filter(({ runCount }) => runCount < runsMax)
       .sort((a, b) => a.spentMs - b.spentMs || a.runCount - b.runCount);
     if (sweep === undefined) return;
-    const report = await sweep.runNext((seed) => runner.run(sweep.name, seed));
+    const report = await sweep.runNext((seed, isRepeat) => runner.run(sweep.name, seed, isRepeat));
     if (report !== null) say(`${report}\n`);
   }
 }

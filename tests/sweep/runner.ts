@@ -8,7 +8,7 @@ export class Runner implements Disposable {
   #worker: Worker | null = null;
 
   /** Runs one seed. Call it again only after it has resolved. */
-  async run(name: string, seed: number): Promise<RunResult> {
+  async run(name: string, seed: number, isRepeat: boolean): Promise<RunResult> {
     const worker = this.#worker ??= new Worker(new URL("worker.ts", import.meta.url), {
       type: "module",
     });
@@ -19,7 +19,7 @@ export class Runner implements Disposable {
       event.preventDefault();
       resolve({ failure: event.message });
     };
-    worker.postMessage({ name, seed });
+    worker.postMessage({ name, seed, isRepeat });
     const result = await promise;
     clearTimeout(timer);
     // A failed run may have left timers or changed globals behind.

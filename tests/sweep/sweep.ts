@@ -10,6 +10,9 @@ export type RunResult =
     readonly coverageRuns?: number;
   };
 
+/** Runs a seed, for the first or the second time. */
+type Run = (seed: number, isRepeat: boolean) => Promise<RunResult>;
+
 /** One seed in this many runs twice. The choice depends on the seed, so a replay makes it too. */
 const REPEAT_INTERVAL = 20;
 /** Fewer runs may miss a rare event by chance. */
@@ -47,7 +50,7 @@ export class Sweep {
   }
 
   /** Runs the next seed. Returns the report of its failure, or null. */
-  async runNext(run: (seed: number) => Promise<RunResult>): Promise<string | null> {
+  async runNext(run: Run): Promise<string | null> {
     const seed = this.#firstSeed + this.runCount++;
     const startMs = performance.now();
     const failure = await this.#check(seed, run);
@@ -57,14 +60,14 @@ export class Sweep {
     return `FAILED ${this.replayCommand(seed)}\n${failure}`;
   }
 
-  async #check(seed: number, run: (seed: number) => Promise<RunResult>): Promise<string | null> {
-    const first = await run(seed);
+  async #check(seed: number, run: Run): Promise<string | null> {
+    const first = await run(seed, false);
     if ("failure" in first) return first.failure;
     this.#coverageRuns = first.coverageRuns ?? COVERAGE_RUNS_MIN;
     for (const event of first.requiredEvents) this.#required.add(event);
     for (const event of first.events) this.#seen.add(event);
     if (seed % REPEAT_INTERVAL !== 0) return null;
-    const second = await run(seed);
+    const second = await run(seed, true);
     const repeated = "failure" in second ? second.failure : second.digest;
     if (repeated === first.digest) return null;
     return `Two runs of this seed differ:\n${first.digest}\n${repeated}`;

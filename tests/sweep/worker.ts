@@ -1,7 +1,12 @@
 /** Runs one seed of a simulator per message. See `runner.ts`. */
 import { SIMULATORS } from "./simulators.ts";
 
-self.onmessage = async ({ data: { name, seed } }) => {
+const STACK_FRAMES = Error.stackTraceLimit;
+
+self.onmessage = async ({ data: { name, seed, isRepeat } }) => {
+  // Why: stack traces hold the checkout's path, so a run that depends on them differs between
+  // machines. Shorter traces in the second run show that on one machine.
+  Error.stackTraceLimit = isRepeat ? 1 : STACK_FRAMES;
   try {
     const simulator = await SIMULATORS[name]();
     const { digest, events } = await simulator.run(seed);

@@ -48,6 +48,7 @@ import { LEASE } from "../../../../../src/proto/lease.ts";
 import { SimulatedLink } from "../../../../../src/testing/simulated_link.ts";
 import { SimClock } from "../../../../../src/testing/simulator/sim_clock.ts";
 import { LocalMember } from "../../../../support/local_member.ts";
+import { dropStackFrames } from "../../../../support/stack_frames.ts";
 import { deletes, intercept, keysIn, puts } from "../../intercept.ts";
 import { checkProgress, compareStates, nameOf } from "./checks.ts";
 import { goesBefore, QueueModel } from "./model.ts";
@@ -437,8 +438,9 @@ export class Simulation {
       ttlSeconds: TTL_SECONDS,
       reportStranded: false,
       signal: worker.stop.signal,
-      onError: ({ code }, { item }) => {
-        if (code !== "ABORTED") return;
+      onError: (error, { item }) => {
+        dropStackFrames(error);
+        if (error.code !== "ABORTED") return;
         this.#count("jobs that died of crashes");
         this.#noteClaim(`${name} gives up`, item, (job) => this.#model.giveUp(job));
       },
