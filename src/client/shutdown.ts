@@ -5,7 +5,7 @@ import { waitAtMost } from "../platform/wait.ts";
  * How long `close` waits for running functions and for revocations. Other leases expire by their
  * TTL.
  */
-const RELEASE_MS_MAX = 1_000;
+export const RELEASE_MS_MAX = 1_000;
 
 /** Lets a client give up its locks and leaderships before its connection closes. */
 export class Shutdown {

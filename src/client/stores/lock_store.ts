@@ -1,4 +1,4 @@
-import { onUnload } from "../../platform/page_events.ts";
+import { isCached, listen } from "../../platform/page_events.ts";
 import { linkSignals } from "../calls/signals.ts";
 import type { KvorumClient } from "../client.ts";
 import { lock, type LockOptions } from "../recipes/locks/lock_call.ts";
@@ -6,7 +6,7 @@ import type { Held } from "../recipes/sessions/hold.ts";
 import { SessionLostError } from "../recipes/sessions/session.ts";
 import { aborted } from "../recipes/wait.ts";
 import { type LiveStore, settled, TaskStore } from "./live_store.ts";
-import { PendingWrites } from "./pending_writes.ts";
+import { untilWritten } from "./locked_writes.ts";
 
 /** Options of {@linkcode lockStore}: those of `lock`, except `signal`. */
 export type LockStoreOptions = Omit<LockOptions, "signal">;
@@ -42,8 +42,11 @@ export function lockStore(
     const { signal, abort, release } = linkSignals(unsubscribed);
     const onUserChange = () => abort(new SessionLostError("the user has changed"));
     client.status.addEventListener("userchange", onUserChange);
-    const unloaded = Promise.withResolvers<void>();
-    const unloading = onUnload(unloaded.resolve);
+    let pageLeft = Promise.withResolvers<void>();
+    const hiding = listen("pagehide", () => pageLeft.resolve());
+    const showing = listen("pageshow", (event) => {
+      if (isCached(event)) pageLeft = Promise.withResolvers();
+    });
     try {
       await lock(client, name, { ...options, signal }, async (held) => {
         held.signal.throwIfAborted();
@@ -52,14 +55,13 @@ export function lockStore(
         held.signal.addEventListener("abort", () => set(settled(null, held.signal.reason)));
         set(settled(held));
         await aborted(held.signal);
-        // Why: the server would reject the editor's last values after the release. A page that
-        // unloads receives no more responses, so it must release at once.
-        await Promise.race([PendingWrites.of(client).untilSettled(held), unloaded.promise]);
+        await untilWritten(client, held.key, pageLeft.promise);
         throw held.signal.reason;
       });
     } finally {
       client.status.removeEventListener("userchange", onUserChange);
-      unloading.stop();
+      hiding.stop();
+      showing.stop();
       release();
     }
   });

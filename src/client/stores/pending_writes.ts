@@ -9,6 +9,7 @@ import { USER_LEAVING_EVENT } from "../recipes/live/live.ts";
 import type { Held } from "../recipes/sessions/hold.ts";
 import { SessionLostError } from "../recipes/sessions/session.ts";
 import { latestWriter } from "../wrappers/latest_writer.ts";
+import { trackWrite } from "./locked_writes.ts";
 
 /** Options of a store's write. */
 export interface StoreWriteOptions {
@@ -49,8 +50,6 @@ export interface WriteObserver {
 /** The writes to one key that have no response yet. */
 interface Line {
   latest: Write;
-  /** The result of the latest write. */
-  saving?: Promise<Receipt>;
   readonly save: (write: Write) => Promise<Receipt>;
 }
 
@@ -79,12 +78,6 @@ export class PendingWrites {
   /** Returns a key's latest write, if it has no response yet. */
   latest(name: string): Write | undefined {
     return this.#lines.get(name)?.latest;
-  }
-
-  /** Resolves when the writes that now wait under a lock have been stored, or have failed. */
-  async untilSettled(lock: Pick<Held, "key">): Promise<void> {
-    const lines = [...this.#lines.values()].filter(({ latest }) => latest.lock?.key === lock.key);
-    await Promise.allSettled(lines.map(({ saving }) => saving));
   }
 
   /** Reports the writes in progress and all later ones, until the returned function is called. */
@@ -137,7 +130,7 @@ export class PendingWrites {
     this.#updateListeners();
     // A subscriber may write again, so this write must be in line before it is reported.
     const saving = line.save(write);
-    line.saving = saving;
+    if (write.lock !== null) trackWrite(client, write.lock.key, saving);
     // A client that closes, as when its component unmounts, waits briefly for the last value.
     // deno-lint-ignore kvorum/no-silent-catch -- the views get the failure below
     const untilSaved = async () => void await Promise.allSettled([saving]);

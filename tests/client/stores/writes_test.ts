@@ -3,7 +3,7 @@ import { assertEquals, assertInstanceOf, assertThrows } from "@std/assert";
 import { getEventListeners } from "node:events";
 import { z } from "zod";
 import { SeededPrng } from "../../../src/base/prng.ts";
-import { KvorumError, lock, SessionLostError } from "../../../src/client/mod.ts";
+import { KvorumError, lock, namespaced, SessionLostError } from "../../../src/client/mod.ts";
 import { USER_LEAVING_EVENT } from "../../../src/client/recipes/live/live.ts";
 import {
   keyStore,
@@ -298,20 +298,62 @@ Deno.test("a lock's release waits neither for a failed write nor for those of ot
     assertEquals(await Promise.all(saving), [false, true, true]);
   }));
 
-Deno.test("a page that unloads releases its lock although a write is pending", () =>
-  withClient(async ({ client, connect }) => {
+/** Runs a test with a page that holds a lock, and whose write under that lock is held back. */
+const withEditor = (run) =>
+  withClient(async ({ client, connect, pass }) => {
     const editor = connect();
     const page = new EventTarget();
+    const fire = (type, persisted) =>
+      page.dispatchEvent(Object.assign(new Event(type), { persisted }));
     using cleanUp = new DisposableStack();
     globalThis.document = { defaultView: page };
     cleanUp.defer(() => delete globalThis.document);
-    using editing = await loaded(lockStore(editor, "lock"));
+    using editing = await loaded(lockStore(namespaced(editor, "n/"), "lock"));
     const held = editing.value;
-    const writes = holdWrites(editor);
-    const saving = writableKeyStore(editor, "text").set("fox", { lock: held });
+    const writer = namespaced(editor, "n/");
+    const writes = holdWrites(writer);
+    const saving = writableKeyStore(writer, "text").set("fox", { lock: held });
     const write = await writes.next();
-    for (const type of ["pagehide", "unload"]) page.dispatchEvent(new Event(type));
-    await until(async () => await client.get(held.key) === null);
-    write.send();
-    assertEquals(await saving, false);
+    await run({
+      editor,
+      pass,
+      fire,
+      unmount: () => (editing.unmount(), until(() => held.signal.aborted)),
+      isFree: async () => await client.get(`n/${held.key}`) === null,
+      send: () => (write.send(), saving),
+    });
+  });
+
+const DEPARTURES = {
+  "unloads": ({ fire }) => ["pagehide", "unload"].forEach((type) => fire(type, false)),
+  "unmounts and is cached": ({ fire, unmount }) => unmount().then(() => fire("pagehide", true)),
+  "unmounts as it is cached": ({ fire, unmount }) => (fire("pagehide", true), unmount()),
+};
+
+for (const [departure, leave] of Object.entries(DEPARTURES)) {
+  Deno.test(`a page that ${departure} releases its lock although a write is pending`, () =>
+    withEditor(async (page) => {
+      await leave(page);
+      await until(page.isFree);
+      assertEquals(await page.send(), false);
+    }));
+}
+
+Deno.test("a lock waits for another wrapper's write, also after a return from the cache", () =>
+  withEditor(async ({ fire, unmount, pass, isFree, send }) => {
+    for (const type of ["pagehide", "pageshow"]) fire(type, true);
+    await unmount();
+    await pass(2_000);
+    assertEquals([await isFree(), await send()], [false, true]);
+    await until(isFree);
+  }));
+
+Deno.test("a closing client releases a lock whose write is too slow", () =>
+  withEditor(async ({ editor, pass, isFree, send }) => {
+    const closing = editor.close();
+    await turn();
+    await pass(900);
+    await until(isFree);
+    assertEquals(await send(), false);
+    await closing;
   }));

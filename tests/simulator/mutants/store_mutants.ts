@@ -41,8 +41,8 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "stores: a lock is released before its last write",
-    file: "client/stores/pending_writes.ts",
-    search: "latest.lock?.key === lock.key",
+    file: "client/stores/locked_writes.ts",
+    search: "key === lockKey",
     replace: "false",
     caughtBy: [WRITES, "until its last value is stored"],
   },
