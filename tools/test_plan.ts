@@ -143,13 +143,14 @@ export function runsAlone({ name, files }: Job): boolean {
 }
 
 /**
- * Whether a job is the long form of a simulation. It uses virtual time, so it can run at a low
- * priority while the other jobs wait for their programs.
+ * Whether a job is a simulation. It uses virtual time, so it can run at a low priority while the
+ * other jobs wait for their programs.
  */
 export function runsInBackground({ files, env }: Job): boolean {
   // This one waits in real time, and can time out at a low priority.
   if (files.includes("tests/client/recipes/locks/long_line_test.ts")) return false;
-  return "KVORUM_SOAK" in env && !files.some(startsProgram);
+  const simulates = "KVORUM_SOAK" in env || files.some((file) => LONG_SIMULATION.test(file));
+  return simulates && !files.some(startsProgram);
 }
 
 /** A job that collects garbage less often, and on one thread, because all cores are busy. */
