@@ -11,38 +11,47 @@ import { isOnWorkers } from "./workers.ts";
 
 /** The shortest round. A watch's timer fires twice in that time. */
 const ROUND_MS = 500;
-/** By default, a request has ended once its timer has missed this many rounds. */
+/** By default, a request has stalled once its timer has missed this many rounds. */
 export const MISSED_ROUNDS = 4;
 
-/** The round at which each watch reports the end of its request, unless its timer fires. */
-const watches = /* @__PURE__ */ new Map<{ readonly onEnded: () => void }, number>();
+/** Follows one request of a Worker. */
+export interface RequestWatch extends Stoppable {
+  /** Whether the request's timer has stopped firing. */
+  isStalled(): boolean;
+}
+
+/** The round from which each watch counts as stalled, unless its timer fires. */
+const watches = /* @__PURE__ */ new Map<{ readonly onStalled: () => void }, number>();
 let round = 0;
 let roundStartMs = -Infinity;
 
 /**
- * Calls `onEnded` in another request, if the current one ends before `stop`. Until then, the timer
- * also tells the runtime that a request which waits for another one does not hang.
+ * Calls `onStalled` in another request, once per round, while the current request does not run.
+ * Until `stop`, the timer also tells the runtime that a request which waits for another one does
+ * not hang.
  *
- * Safety: the request may only be stalled, so `onEnded` must be safe if it runs again.
+ * Safety: a stalled request has usually ended, but a Durable Object runs again after a critical
+ * section. Give up its work only if that holds up other calls, and in a way that stays safe then.
  *
  * @returns null outside Cloudflare Workers
  */
-export function onRequestEnd(
+export function watchRequest(
   clock: Clock,
-  onEnded: () => void,
+  onStalled: () => void,
   missedRounds = MISSED_ROUNDS,
-): Stoppable | null {
+): RequestWatch | null {
   if (!isOnWorkers()) return null;
-  const watch = { onEnded };
+  const watch = { onStalled };
   const timer = clock.every(ROUND_MS / 2, () => {
     if (watches.has(watch)) watches.set(watch, round + missedRounds);
     else timer.stop();
     countRound(clock);
   });
   watches.set(watch, round + missedRounds);
-  // Short calls end before their timers fire. Deferred, so that no `onEnded` interrupts the caller.
+  // Short calls end before their timers fire. Deferred, so that no callback interrupts the caller.
   Promise.resolve(clock).then(countRound);
   return {
+    isStalled: () => (watches.get(watch) ?? Infinity) <= round,
     stop() {
       timer.stop();
       watches.delete(watch);
@@ -54,9 +63,5 @@ function countRound(clock: Clock): void {
   if (clock.nowMs() < roundStartMs + ROUND_MS) return;
   roundStartMs = clock.nowMs();
   round++;
-  for (const [watch, lastRound] of watches) {
-    if (lastRound > round) continue;
-    watches.delete(watch);
-    watch.onEnded();
-  }
+  for (const [watch, stalledRound] of watches) if (stalledRound <= round) watch.onStalled();
 }

@@ -1,5 +1,6 @@
 import { assertEquals, assertRejects, assertStringIncludes, assertThrows } from "@std/assert";
 import {
+  alarms,
   connect,
   FetchTransport,
   type FetchTransportOptions,
@@ -364,4 +365,55 @@ Deno.test("FetchTransport stays with a server that is busy or reports an electio
   await get;
   assertEquals(requests.map(({ request }) => new URL(request.url).host), ["a", "a", "a", "b"]);
   await client.close();
+});
+
+for (
+  const [name, status, body, call] of [
+    ["success with a header of its own", 200, { header: { ok: false } }, (it) => it.put("k", "")],
+    ["success for a call that needs no header", 200, { status: "maintenance" }, alarms],
+    ["missing route", 404, { message: "Not Found" }, (it) => it.get("k")],
+  ]
+) {
+  Deno.test(`FetchTransport fails over from a gateway's ${name}`, async () => {
+    const { client, requests, pass } = fixture(["http://a", "http://b"]);
+    const calling = call(client);
+    await pass(0);
+    requests[0].respond(Response.json(body, { status }));
+    await pass(500);
+    assertEquals(requests.map(({ request }) => new URL(request.url).host), ["a", "b"]);
+    requests[1].respond(Response.json({ header: {} }));
+    await calling;
+    await client.close();
+  });
+}
+
+Deno.test("FetchTransport does not repeat a request that a gateway finds too large", async () => {
+  const { client, requests, pass } = fixture(["http://a"]);
+  const failing = assertRejects(() => client.put("k", ""), KvorumError, "too large for a proxy");
+  await pass(0);
+  requests[0].respond(new Response("<html></html>", { status: 413 }));
+  await pass(500);
+  assertEquals(requests.length, 1);
+  await failing;
+  await client.close();
+});
+
+Deno.test("FetchTransport reads a slow response until it stalls or the deadline passes", async () => {
+  for (const [partCount, abortSecond] of [[5, 8], [20, 10]]) {
+    const { client, requests, pass } = fixture(["http://a"]);
+    const failing = assertRejects(() => client.get("k"), KvorumError);
+    await pass(0);
+    let body;
+    const [{ request: { signal }, respond }] = requests;
+    respond(new Response(new ReadableStream({ start: (controller) => body = controller })));
+    signal.addEventListener("abort", () => body.error(signal.reason));
+    let second = 0;
+    for (; !signal.aborted; second++) {
+      if (second <= partCount) body.enqueue(Uint8Array.of(32));
+      await pass(1_000);
+    }
+    await client.close();
+    await failing;
+    assertEquals(second, abortSecond);
+  }
 });

@@ -5,7 +5,7 @@
  */
 import type { Stoppable } from "../../base/clock.ts";
 import { checkWait } from "../calls/arguments.ts";
-import { scopeOf } from "../calls/call_scope.ts";
+import { retainScope, scopeOf } from "../calls/call_scope.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import { KvorumError, outcomeUnknown } from "../errors.ts";
 import { boundWait } from "../calls/host_transaction.ts";
@@ -100,6 +100,7 @@ export function writeInOrder<T, R = boolean>(
       call.isSettled = true;
       call.timer?.stop();
       linked?.release();
+      releaseScope?.();
       unsent.delete(call);
       lane.unsettledCount--;
       if (subject !== undefined && lastCalls.get(subject) === call) lastCalls.delete(subject);
@@ -126,6 +127,7 @@ export function writeInOrder<T, R = boolean>(
         if (!isSettled && flight !== null && --flight.waitingCount === 0) flight.abandoned?.abort();
       },
     };
+    const releaseScope = retainScope(client, call);
     linked?.signal.addEventListener("abort", () => call.reject(linked.signal.reason));
     unsent.add(call);
     if (subject !== undefined) lastCalls.set(subject, call);

@@ -5,6 +5,12 @@ import { errorFromStatus, KvorumError } from "../errors.ts";
 const STORE_MESSAGE = /^(etcdserver|kvorum|auth|grpc|mvcc): /;
 /** The calls whose responses may have no header. */
 const HEADERLESS_PATH = /^\/v3\/(maintenance|clock)\//;
+/** Unless it is empty, a header has one of these fields. */
+const HEADER_FIELD = /^(cluster_?id|member_?id|raft_?term|revision)$/i;
+/** The same for a response without a header. */
+const HEADERLESS_FIELD = /^(alarms|version|wall_?ms|lease_?age_?ms)$/i;
+/** The status of a request that exceeds a gateway's limit. */
+const TOO_LARGE = 413;
 /** The statuses below 500 after which a gateway may serve the same request. */
 const TEMPORARY_STATUSES = [408, 429, 499];
 
@@ -12,6 +18,21 @@ const TEMPORARY_STATUSES = [408, 429, 499];
 export interface HttpResult {
   readonly status: number;
   readonly text: string;
+}
+
+/** Reads a response to its end, and calls `onPart` whenever more of its body arrives. */
+export async function readResponse(response: Response, onPart: () => void): Promise<HttpResult> {
+  const { status, body } = response;
+  // The responses of React Native and node-fetch have no Web stream.
+  if (!body?.getReader) return { status, text: await response.text() };
+  const reader = body.getReader();
+  const decoder = new TextDecoder();
+  let text = "";
+  for (let part = await reader.read(); !part.done; part = await reader.read()) {
+    text += decoder.decode(part.value, { stream: true });
+    onPart();
+  }
+  return { status, text: text + decoder.decode() };
 }
 
 /** Whether an error of this module, or of a request, is the store's own. Others have a cause. */
@@ -28,15 +49,26 @@ export function resultOf(response: HttpResult, path: string, mayLogIn: boolean):
   const body = response.status === 200 ? parse(response.text) : null;
   const result = Object(body?.result ?? body);
   // Safety: a gateway's own success must not acknowledge a write, or show a key as missing.
-  if (body !== null && (result.header || HEADERLESS_PATH.test(path))) return result;
+  if (body !== null && isResult(result, path)) return result;
   throw errorOf(response, mayLogIn);
+}
+
+function isResult(result: { readonly header?: object }, path: string): boolean {
+  if (result.header) return isEmptyOrHas(result.header, HEADER_FIELD);
+  return HEADERLESS_PATH.test(path) && isEmptyOrHas(result, HEADERLESS_FIELD);
+}
+
+function isEmptyOrHas(message: object, field: RegExp): boolean {
+  const names = Object.keys(message);
+  return names.length === 0 || names.some((name) => field.test(name));
 }
 
 /** Returns the error for a response that has no result. */
 export function errorOf({ status, text }: HttpResult, mayLogIn: boolean): KvorumError {
   const body = parse(text);
   // The response to an unknown call: text in Kvorum and etcd 3.4, and JSON in later releases.
-  if (status === 404 && (text === "Not Found\n" || body?.message === "Not Found")) {
+  const isUnknownCall = text === "Not Found\n" || body?.message === "Not Found" && body.code === 5;
+  if (status === 404 && isUnknownCall) {
     return new KvorumError("UNIMPLEMENTED", "the server does not support this call");
   }
   // A lease's renewal is a stream, whose errors are nested.
@@ -44,6 +76,10 @@ export function errorOf({ status, text }: HttpResult, mayLogIn: boolean): Kvorum
   const isStatus = typeof code === "number" && typeof message === "string";
   if (isStatus && code <= 16 && (error === message || STORE_MESSAGE.test(message))) {
     return errorFromStatus(code, message, mayLogIn);
+  }
+  if (status === TOO_LARGE && !isStatus) {
+    const reason = `the request is too large for a proxy (HTTP status ${status})`;
+    return new KvorumError("INVALID_ARGUMENT", reason, { cause: body ?? status });
   }
   const detail = body === null
     ? "the response is not JSON"

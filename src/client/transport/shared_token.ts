@@ -1,5 +1,5 @@
 import type { Clock } from "../../base/clock.ts";
-import { onRequestEnd } from "../../platform/request_end.ts";
+import { watchRequest } from "../../platform/request_end.ts";
 import type { KvorumError } from "../errors.ts";
 import { LOGIN_TIMEOUT_MS } from "../limits.ts";
 import { isDenial, type RetryPolicy } from "./retry_policy.ts";
@@ -69,7 +69,10 @@ export class SharedToken {
 
   /** It changes only its own record, because a login that has timed out may end after the next. */
   async #run(login: SharedLogin): Promise<void> {
-    const watch = onRequestEnd(this.#clock, () => login.expiresAtMs = 0);
+    const watch = watchRequest(this.#clock, () => {
+      login.expiresAtMs = 0;
+      watch?.stop();
+    });
     try {
       login.token = await this.#logIn();
       login.expiresAtMs = Infinity;
