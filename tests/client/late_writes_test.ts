@@ -397,6 +397,27 @@ for (const wasEnabled of [false, true]) {
     }));
 }
 
+Deno.test("a timed-out authDisable() does not undo the next authEnable()", () =>
+  withRig("binding", async ({ open, link, enableAuth, instance }) => {
+    await enableAuth();
+    const client = await open();
+    const deliver = link.hold("");
+    await assertRejects(() => authDisable(client, { deadlineMs: 500 }), OutcomeUnknownError);
+    const { revision } = instance.log.machine.auth;
+    await authEnable(client);
+    await deliver();
+    assertEquals(instance.log.machine.auth.isEnabled, true);
+    assertEquals(instance.log.machine.auth.revision, revision);
+  }));
+
+Deno.test("lock() runs its function although a round trip takes most of the TTL", () =>
+  withRig("WebSocket", async ({ open, link }) => {
+    const client = await open();
+    await client.get("a round trip");
+    link.delayMs = 750;
+    assertEquals(await lock(client, "l", { ttlSeconds: 2, deadlineMs: 20_000 }, () => 1), 1);
+  }));
+
 Deno.test("authDisable() and authEnable() succeed although their responses are lost", () =>
   withRig("WebSocket", async ({ open, link, enableAuth, instance }) => {
     await enableAuth();

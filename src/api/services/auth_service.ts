@@ -94,12 +94,11 @@ export class AuthService {
   }
 
   /**
-   * Responds to a request that finds authentication as it wants it. Safety: a retry still goes to
-   * the log, so that its first attempt cannot arrive later and undo the opposite call.
+   * Responds to a request that finds authentication as it wants it. Safety: its identity still goes
+   * to the log, which then rejects a late attempt of this call or of the client's failed ones.
    */
   async #unchanged(kind: CommandKind, header: ResponseHeader, context: CallContext): Promise<Done> {
-    const isRetry = context.requestIdentity?.ageMs !== undefined;
-    if (isRetry && this.#backend.machine.level >= levelOf(kind)) {
+    if (context.requestIdentity !== undefined && this.#backend.machine.level >= levelOf(kind)) {
       // The log may refuse it because the first attempt has changed the caller's login.
       await this.#backend.propose(kind, EMPTY_BYTES, proposeOptions(context));
     }

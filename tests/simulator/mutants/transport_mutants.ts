@@ -39,8 +39,8 @@ export const TRANSPORT_MUTANTS: readonly Mutant[] = [
   {
     name: "transports: a gateway's success acknowledges a write",
     file: "client/transport/json_response.ts",
-    search: "result.header ||",
-    replace: "true ||",
+    search: "isResult(result, path)",
+    replace: "true",
     caughtBy: [TABLE, "sends its own success"],
   },
   {
@@ -74,7 +74,7 @@ export const TRANSPORT_MUTANTS: readonly Mutant[] = [
   {
     name: "transports: a retry of authEnable leaves no identity",
     file: "api/services/auth_service.ts",
-    search: "isRetry && ",
+    search: "context.requestIdentity !== undefined && ",
     replace: "false && ",
     caughtBy: ["client/late_writes_test.ts", "a late authEnable() does not"],
   },

@@ -122,6 +122,7 @@ async function enterAndAcquire(
   const { releaseCount } = client.shutdown;
   const isReleased = () => client.shutdown.releaseCount !== releaseCount;
   let hasWaitedOutside = false;
+  let mayAwaitRenewal = true;
   for (;;) {
     const proposed = client.prng.id(63);
     const opening = Session.openAs(client, proposed, ttlSeconds, { ...options, signal });
@@ -142,17 +143,18 @@ async function enterAndAcquire(
       cleanUp(client, () => revokeFailedGrant(client, proposed), { ttlMs: 1_000 * ttlSeconds });
       throw error;
     });
+    let isAcquired = false;
     try {
       const entry = await withSignals([session.retain(), signal], async (linked) => {
         linked.addEventListener("abort", () => interrupted.abort(linked.reason));
         linked.throwIfAborted();
         const entry = await entering;
         await acquire(session, { ...entry, hasWaitedOutside }, linked);
-        // Why: after a slow response, the lease may expire before its renewal returns. That costs
-        // only the place in the queue now, but would interrupt the holder a moment later.
-        while (session.isLive && session.remainingMs < 1_000 * ttlSeconds / RENEWALS_PER_TTL) {
-          await pause(client.clock, CHECK_MS, linked);
-          linked.throwIfAborted();
+        isAcquired = true;
+        if (mayAwaitRenewal) {
+          // Why only once: on a link that stays this slow, no renewal leaves enough time.
+          mayAwaitRenewal = false;
+          await untilRenewed(session, ttlSeconds, linked);
         }
         return entry;
       });
@@ -169,7 +171,27 @@ async function enterAndAcquire(
       }
       // A session lost during an outage has only cost the position in the queue: enter it again.
       if (!(error instanceof SessionLostError) || isClosing(client) || isReleased()) throw error;
+      if (!isAcquired) continue;
+      // A late renewal may keep the unused entry first in the queue, ahead of the next one.
+      const revoke = () => client.leases.revoke(session.lease);
+      const { done } = cleanUp(client, revoke, { ttlMs: 1_000 * ttlSeconds });
+      await waitAtMost(client.clock, CLEANUP_MS, done);
     }
+  }
+}
+
+/**
+ * Waits for an overdue renewal. After a slow response, the lease may expire before that returns.
+ * This costs only the place in the queue now, but would interrupt the holder a moment later.
+ */
+async function untilRenewed(
+  session: Session,
+  ttlSeconds: number,
+  signal: AbortSignal,
+): Promise<void> {
+  while (session.isLive && session.remainingMs < 1_000 * ttlSeconds / RENEWALS_PER_TTL) {
+    await pause(session.client.clock, CHECK_MS, signal);
+    signal.throwIfAborted();
   }
 }
 
