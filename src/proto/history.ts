@@ -19,9 +19,12 @@ export interface History {
   isCopy: boolean;
   /** Whether that read replica is not live. */
   isStale: boolean;
+  /** Whether that read replica is connected, but receives its changes late. */
+  isLagging: boolean;
 }
 export const History: MessageSchema<History> = /* @__PURE__ */ new MessageSchema<History>(() => ({
   members: repeated(message(1, () => MemberInstance)),
   isCopy: bool(2),
   isStale: bool(3),
+  isLagging: bool(4),
 }));

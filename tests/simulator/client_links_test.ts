@@ -1,11 +1,11 @@
 import { assertEquals } from "@std/assert";
-import { connect } from "../../src/client/mod.ts";
+import { connect, Live, lock } from "../../src/client/mod.ts";
 import { take } from "../client/transport_suite.ts";
 import { LINKS } from "../support/link_grid.ts";
 import { fullSizeTest } from "../support/size.ts";
 import { scaled } from "../support/soak.ts";
 import { assertPasses, suiteSeeds } from "../sweep/simulator.ts";
-import { CLIENT_LINKS, readOverLink, TRICKLE } from "./endurance/client_links.ts";
+import { CLIENT_LINKS, fill, readOverLink, TRICKLE } from "./endurance/client_links.ts";
 import { Rig } from "./endurance/rig.ts";
 
 fullSizeTest(
@@ -57,5 +57,33 @@ Deno.test("Messages grow in both directions once a link has proved fast", async 
     await rig.finish("a get", 2_000, client.get("k"));
     assertEquals(largest, { sent: byteLength, received: byteLength });
   }
+  await rig.close();
+});
+
+for (const link of [LINKS.phone, LINKS.collapse]) {
+  Deno.test(`Twenty views load together, and their client keeps its lock: ${link.name}`, async () => {
+    const rig = new Rig(1);
+    await rig.start();
+    await rig.finish("the data", 60_000, fill(rig.connect(), 400, 5_000));
+    const client = rig.connect(link);
+    const sizeOf = async (i) => {
+      await using view = await Live.follow(client, { prefix: `data/${i % 10}` }, (it) => it.size);
+      return view.value;
+    };
+    const loading = lock(client, "editor", () => {
+      client.clock.after(350, () => rig.isCollapsed = true);
+      return Promise.all(Array.from({ length: 20 }, (_, i) => sizeOf(i)));
+    });
+    assertEquals(await rig.finish("the views", 60_000, loading), Array(20).fill(40));
+    await rig.close();
+  });
+}
+
+Deno.test("A view loads a value that takes longer than the client's deadline", async () => {
+  const rig = new Rig(1);
+  await rig.start();
+  await rig.finish("the data", 60_000, fill(rig.connect(), 1, 1_500_000));
+  const loading = Live.follow(rig.connect(LINKS.phone), { prefix: "data/" }, (keys) => keys.size);
+  assertEquals((await rig.finish("the view", 20_000, loading)).value, 1);
   await rig.close();
 });

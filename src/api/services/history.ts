@@ -14,5 +14,5 @@ export function historyOf({ memberId, instanceId, machine }: Backend): History {
     // Only a checksum, because the ID itself authenticates a storage from before 0.2 that has no
     // key pair yet.
     .map(({ id, instanceId }) => ({ memberId: id, instance: crc32(instanceId) }));
-  return { members, isCopy: false, isStale: false };
+  return { members, isCopy: false, isStale: false, isLagging: false };
 }

@@ -33,7 +33,7 @@ import { WATCH } from "../../proto/watch.ts";
 import type { CallContext } from "../call_context.ts";
 import type { CallerResolver } from "../served_api.ts";
 import { reported, rpcError } from "../errors.ts";
-import { type Encoders, FrameOutput } from "./frame_output.ts";
+import { type Encoders, FrameOutput, PAGE } from "./frame_output.ts";
 import type { MultiplexLimits } from "./limits.ts";
 import type { Reading } from "../../proto/codec.ts";
 import { decodeRequest, type HeldRequests, type MultiplexMethods } from "./served_methods.ts";
@@ -328,7 +328,8 @@ export class Connection {
     this.#callBytes += body.length;
     try {
       const request = decodeRequest(rpc.request, body, this.#reading);
-      if (rpc.number === KV.Range.number) this.#limitPage(request as RangeRequest);
+      const page = rpc.number === KV.Range.number ? (request as RangeRequest).page : undefined;
+      if (page !== undefined) this.#limitPage(page);
       // As with gRPC, unknown fields stay out of the log.
       const known = this.#reading.hasUnknown ? undefined : body;
       // A login attempt drops the previous identity, even an in-process one, until it succeeds.
@@ -356,7 +357,11 @@ export class Connection {
         if ((request as AuthenticateRequest).token !== "") this.#token = token;
       }
       this.#leases.noteResponse(rpc.number, response);
-      const sent = this.#output.send(id, writeResponseHead, rpc.response, response);
+      // The pages of several lists add up, and a renewal must not wait behind all of them.
+      const isPaced = page !== undefined && this.#leases.shortestSeconds < Infinity;
+      const sent = isPaced
+        ? this.#output.sendPaced(id, rpc.response, response, "urgent", PAGE)
+        : this.#output.send(id, writeResponseHead, rpc.response, response);
       if (typeof sent !== "number") await sent;
     } catch (thrown) {
       this.#refuse(id, thrown, rpc.name);
@@ -368,8 +373,7 @@ export class Connection {
     if (this.#isDraining) this.leave();
   }
 
-  #limitPage({ page }: RangeRequest): void {
-    if (page === undefined) return;
+  #limitPage(page: { bytesMax: number }): void {
     page.bytesMax = Math.min(page.bytesMax, pageBytesMaxOf(this.#leases, this.#output.flightBytes));
   }
 

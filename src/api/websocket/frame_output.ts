@@ -15,6 +15,7 @@ import {
   writeMessageHead,
   writePartHead,
   writeRepeat,
+  writeResponseHead,
 } from "../../proto/multiplex/frame.ts";
 import type { HeldLeases } from "../../proto/multiplex/held_leases.ts";
 import { beginFrame, FrameAssembler, hasItems, sendFrame } from "../../proto/multiplex/parts.ts";
@@ -38,8 +39,6 @@ const KEPT_BYTES = 65_536;
 const BUFFERED_BYTES_MAX = 1_048_576;
 /** The largest message that is still sent at once under backpressure. */
 const TINY_BYTES_MAX = 1_024;
-/** A larger message of a stream goes in parts, so that it cannot exceed the window by much. */
-const PACED_WHOLE_BYTES_MAX = WINDOW_BYTES / 2;
 /** The polling interval under backpressure, because channels have no drain event. */
 const BUFFER_CHECK_MS = 5;
 
@@ -48,6 +47,20 @@ type Pace = "unpaced" | "urgent" | "in turn";
 
 /** Writes the item header that precedes a message. */
 type WriteHead = (id: number, writer: ByteWriter) => void;
+
+/** A kind of message that waits for the window. Above `wholeBytesMax`, it goes in parts. */
+interface PacedKind {
+  readonly writeHead: WriteHead;
+  readonly wholeBytesMax: number;
+}
+
+/** A message of a stream, which must not exceed the window by much. */
+const STREAM_MESSAGE: PacedKind = { writeHead: writeMessageHead, wholeBytesMax: WINDOW_BYTES / 2 };
+/** A page of a range, which was cut to fit the connection's leases. */
+export const PAGE: PacedKind = {
+  writeHead: writeResponseHead,
+  wholeBytesMax: WHOLE_MESSAGE_BYTES_MAX,
+};
 
 /** The encoders that the connections of a server share, one for each limit on a message's size. */
 export type Encoders = Readonly<Record<"tiny" | "small", SmallEncoder>>;
@@ -154,25 +167,32 @@ export class FrameOutput {
     return sent;
   }
 
-  /** Like `send`, for a stream's message, which waits for the connection's window. */
+  /** Like `send`, for a stream's message or a page, which waits for the connection's window. */
   sendPaced(
     id: number,
     schema: MessageSchema<object>,
     message: object,
     pace: Exclude<Pace, "unpaced">,
+    kind: PacedKind = STREAM_MESSAGE,
   ): number | Promise<number> {
+    const { writeHead, wholeBytesMax } = kind;
     const window = this.#window;
-    if (window === null) return this.send(id, writeMessageHead, schema, message);
+    if (window === null) return this.send(id, writeHead, schema, message);
     if (!window.isOpen && !this.#isClosed) {
       const isTiny = this.#encoders.tiny.encode(schema, message) !== null;
       if (!isTiny || !window.hasReserve) {
         const isUrgent = pace === "urgent" || isTiny;
-        return whenOpen(window, id, isUrgent, () => this.sendPaced(id, schema, message, pace));
+        return whenOpen(
+          window,
+          id,
+          isUrgent,
+          () => this.sendPaced(id, schema, message, pace, kind),
+        );
       }
     }
     const before = this.#writer.length;
-    const sent = this.#writeAtOnce(id, writeMessageHead, schema, message, PACED_WHOLE_BYTES_MAX);
-    if (sent === null) return this.#sendLarge(id, writeMessageHead, schema, message, pace);
+    const sent = this.#writeAtOnce(id, writeHead, schema, message, wholeBytesMax);
+    if (sent === null) return this.#sendLarge(id, writeHead, schema, message, pace);
     window.noteSent(this.#writer.length - before);
     this.#wrote();
     return sent;

@@ -9,6 +9,9 @@ import { abortOnReturn } from "./abort_on_return.ts";
 import type { Watch, WatchBatch } from "./watch.ts";
 import { HistoryChangedError } from "./watch_history.ts";
 
+/** A page has at least one value. The largest takes this long at 0.8 Mbit/s. */
+const LARGE_VALUE_MS = 16_000;
+
 /** All keys at one revision. It replaces all earlier state, and its revision may be lower. */
 export interface StateSnapshot {
   /** Distinguishes it from a change. */
@@ -75,7 +78,7 @@ export function applyUpdate(
 
 /**
  * Implements {@linkcode watchState}.
- * @param deadlineMs The timeout of each request.
+ * @param deadlineMs The timeout of each request. A page gets extra time for a large value.
  */
 export async function* followState(
   client: KvorumClient,
@@ -90,9 +93,9 @@ export async function* followState(
     try {
       const start = await startOf(client, watch, range, options.signal, deadlineMs);
       const kvs: KeyValue[] = [];
-      for await (const kv of client.entries(range, { deadlineMs, ...options, ...start })) {
-        kvs.push(kv);
-      }
+      // The server has just responded, so a late page is probably large, and a retry no faster.
+      const paging = { deadlineMs: deadlineMs + LARGE_VALUE_MS, ...options, ...start };
+      for await (const kv of client.entries(range, paging)) kvs.push(kv);
       const { revision } = start;
       hasStarted = true;
       failures = 0;
@@ -118,21 +121,23 @@ async function startOf(
   signal: AbortSignal,
   timeoutMs: number,
 ): Promise<{ revision: number; serializable: boolean }> {
-  const local = {
-    revision: await openedBeforeDeadline(client, watch, timeoutMs) - 1,
-    serializable: true,
+  const watchedAfter = await openedBeforeDeadline(client, watch, timeoutMs) - 1;
+  const { isCopy = false, isStale = false, isLagging = false } = watch.source ?? {};
+  const read = async (serializable: boolean, deadlineMs: number) => {
+    const options = { signal, deadlineMs, serializable, countOnly: true };
+    const { revision } = await client.range(range, options);
+    return { revision: Math.max(revision, watchedAfter), serializable: isCopy };
   };
-  const { isCopy = false, isStale = false } = watch.source ?? {};
-  if (isStale) return local;
   try {
-    const deadlineMs = Math.min(timeoutMs, isCopy ? RESPONSE_TIMEOUT_MS : Infinity);
-    const { revision } = await client.range(range, { signal, deadlineMs, countOnly: true });
-    return { revision: Math.max(revision, local.revision), serializable: isCopy };
+    const mayBeOffline = isCopy && !isLagging;
+    const deadlineMs = Math.min(timeoutMs, mayBeOffline ? RESPONSE_TIMEOUT_MS : Infinity);
+    if (!isStale) return await read(false, deadlineMs);
   } catch (error) {
     // The read replica had not yet noticed that the cluster is unreachable.
-    if (isCopy && isOutage(error)) return local;
-    throw error;
+    if (!isCopy || !isOutage(error)) throw error;
   }
+  // Safety: the watch's revision may be older than `maxAgeMs`. The replica forwards this read then.
+  return await read(true, timeoutMs);
 }
 
 /** Waits for a watch to open, for as long as a call may take. Returns its first revision. */

@@ -16,6 +16,7 @@ import type { Rpc } from "../../proto/rpc.ts";
 import type { MessageSchema } from "../../proto/schema.ts";
 import { RESPONSE_TIMEOUT_MS } from "./confirmations.ts";
 import { toKvorumError } from "./errors.ts";
+import type { Replicator } from "./replicator.ts";
 
 /** A read waits for a confirmation to be sent, and then for its response. */
 const CONFIRMATION_MS_MAX = 2 * RESPONSE_TIMEOUT_MS;
@@ -45,6 +46,7 @@ export class InProcessTransport implements ClientTransport {
   readonly #serve: (rpc: Rpc) => Served;
   readonly #close: () => Promise<void>;
   readonly #cluster: ClientTransport;
+  readonly #replicator: Replicator;
   readonly #clock: Clock;
 
   /**
@@ -56,9 +58,10 @@ export class InProcessTransport implements ClientTransport {
     serve: (rpc: Rpc) => Served,
     close: () => Promise<void>,
     cluster: ClientTransport,
-    clock: Clock,
+    replicator: Replicator,
   ) {
-    this.#clock = clock;
+    this.#replicator = replicator;
+    this.#clock = replicator.clock;
     this.status = cluster.status;
     this.#cluster = cluster;
     this.#serve = serve;
@@ -82,7 +85,7 @@ export class InProcessTransport implements ClientTransport {
       const serving = served.serve(request, new LocalContext(this.#clock, options));
       // A read may wait for a confirmation that it shares with others, and that ignores its limits.
       const mayWait = method.number === KV.Range.number
-        ? !(request as RangeRequest).serializable
+        ? !(request as RangeRequest).serializable || !this.#replicator.servesAtOnce
         : method.onlyReads?.(request);
       // A timer for every read would double its cost.
       const mayEndFirst = signal !== undefined || deadlineMs < CONFIRMATION_MS_MAX;

@@ -67,7 +67,7 @@ export class ReadReplica implements AsyncDisposable {
       (rpc) => api.serve(rpc),
       () => this.close(),
       cluster.transport,
-      cluster.clock,
+      replicator,
     );
     this.client = new KvorumClient(served, cluster);
   }

@@ -11,7 +11,7 @@ import type { ClientTransport, RelayedCall } from "../../client/transport/transp
 import { rangeResponse } from "../../core/state_machine/kv_response.ts";
 import { checkRangeRequest } from "../../core/mvcc/check_request.ts";
 import { abortable } from "../../platform/abortable.ts";
-import { deadline } from "../../platform/wait.ts";
+import { waitAtMost } from "../../platform/wait.ts";
 import { LEASE } from "../../proto/lease.ts";
 import { Login } from "../../proto/login.ts";
 import {
@@ -172,7 +172,9 @@ export class ReadReplicaApi {
     const isLocal = () =>
       replicator.copy !== null && isCovered(this.#mayRead(replicator.copy, context));
     if (!isLocal()) return null;
-    if (isSerializable && replicator.isFresh) return replicator.copy;
+    if (isSerializable && replicator.servesAtOnce) return replicator.copy;
+    // A confirmation would wait behind the backlog, and a forwarded read does not.
+    if (replicator.lag !== null) return null;
     const [isConfirmed] = await Promise.all([replicator.confirm(), this.#callers.confirm()]);
     return isConfirmed && isLocal() ? replicator.copy : null;
   }
@@ -199,9 +201,7 @@ export class ReadReplicaApi {
     return (key, rangeEnd) => keys.covers(key, rangeEnd) && user.mayRead(key, rangeEnd);
   }
 
-  /**
-   * Forwards a unary call. A write resolves only once the copy has it, or the replica is cut off.
-   */
+  /** Forwards a unary call. Later reads through this replica see its write. */
   async forward(rpc: Rpc, request: object, context: CallContext): Promise<object> {
     const replicator = this.#replicator;
     const relayed = this.#callers.relayed(context);
@@ -209,23 +209,25 @@ export class ReadReplicaApi {
     const response = await forwardCall(this.#transport, rpc, request, context, relayed);
     const { header }: { readonly header?: { readonly revision: number } } = response;
     const { copy } = replicator;
-    if (rpc.retry !== "identified" || header === undefined || copy === null) return response;
+    if (rpc.retry !== "identified" || header === undefined) return response;
+    if (rpc.onlyReads?.(request)) return response;
     // A new lease has no keys, and its TTL would run out behind the lag of the copy.
     if (rpc === LEASE.LeaseGrant) return response;
-    if (rpc === KV.Compact) copy.compactBefore((request as CompactionRequest).revision);
+    if (rpc === KV.Compact) copy?.compactBefore((request as CompactionRequest).revision);
     else if (rpc === KV.Put) {
-      if (!copy.keys.has((request as PutRequest).key)) return response;
+      if (copy?.keys.has((request as PutRequest).key) === false) return response;
     } else if (!replicator.hasReached(header.revision)) {
       // If the write changed no replicated key, the feed reports its revision only on request.
       replicator.confirm();
     }
     await this.#reach(header.revision, deadlineAtMs, context);
+    replicator.noteWrite(header.revision);
     return response;
   }
 
   /**
-   * Waits until the copy has a write. Safety: after the deadline the call must neither succeed,
-   * because a local read could miss the write, nor fail for certain, because it has been applied.
+   * Waits until the copy and its watches have a write, the replica is cut off, or the deadline
+   * passes. The write has been applied, so it succeeds in each case.
    */
   async #reach(revision: number, deadlineAtMs: number, context: CallContext): Promise<void> {
     const replicator = this.#replicator;
@@ -234,16 +236,13 @@ export class ReadReplicaApi {
     const { clock } = replicator;
     const signal = context.signal ?? context.toSignal?.();
     try {
-      if (deadlineAtMs === Infinity) await abortable(reached, signal);
-      else {await deadline(
-          clock,
-          Math.max(0, deadlineAtMs - clock.nowMs()),
-          reached,
-          lagError,
-          signal,
-        );}
+      await waitAtMost(
+        clock,
+        Math.max(0, deadlineAtMs - clock.nowMs()),
+        abortable(reached, signal),
+      );
     } catch {
-      // The deadline has passed or the signal has aborted. An in-process caller gets its reason.
+      // The signal has aborted. An in-process caller gets its reason.
       throw rpcError("timed out", { cause: lagError() });
     }
   }
@@ -298,6 +297,7 @@ export class ReadReplicaApi {
       members: copy.history?.members ?? [],
       isCopy: true,
       isStale: replicator.state !== "live",
+      isLagging: replicator.lag !== null,
     });
     copy.readers.add(reader);
     this.#watches.add(call);

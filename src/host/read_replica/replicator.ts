@@ -155,6 +155,20 @@ export class Replicator {
     return maxAgeMs === Infinity || msSince(this.#copy.asOf, this.clock) <= maxAgeMs;
   }
 
+  /**
+   * Whether the copy may serve a serializable read without a confirmation. It must have this
+   * replica's acknowledged writes, except offline, where nothing else could serve the read.
+   */
+  get servesAtOnce(): boolean {
+    const isOnline = this.#options.transport.status?.state === "connected";
+    return this.isFresh && !(isOnline && this.#confirmations.isWriteMissing);
+  }
+
+  /** Call before acknowledging a forwarded write, so that no later read misses it. */
+  noteWrite(revision: number): void {
+    if ((this.#copy?.revision ?? 0) < revision) this.#confirmations.noteMissingWrite();
+  }
+
   /** Reports an unexpected error to the program. */
   report(error: unknown): void {
     this.#options.onError(error instanceof Error ? error : new Error(String(error)));
@@ -275,11 +289,16 @@ export class Replicator {
       const liveId = openRequest.confirmId + (isLate ? 1 : 0);
       if (isLate) this.confirm();
       const events: Event[] = [];
+      // One large revision can take longer to arrive than the replica may lag.
+      const noteDelay = () => this.#date(copy, times, 0);
       for (;;) {
-        const response = await this.#receive(feed);
+        const response = await this.#receive(feed, noteDelay);
         if (response === null) return;
         for (const event of response.events) events.push(event);
-        if (response.fragment) continue;
+        if (response.fragment) {
+          noteDelay();
+          continue;
+        }
         await copy.apply(events, response.revision, this.slices);
         events.length = 0;
         this.#date(copy, times, response.confirmedId);
@@ -349,7 +368,7 @@ export class Replicator {
   }
 
   /** Returns a stream's next message. Cancels the stream if the server stays silent. */
-  async #receive<A>(stream: ClientStream<A>): Promise<A | null> {
+  async #receive<A>(stream: ClientStream<A>, onPart?: () => void): Promise<A | null> {
     this.#stream = stream;
     if (this.#state === "closed") stream.cancel();
     const startTimer = () => this.clock.after(SILENCE_TIMEOUT_MS, () => stream.cancel());
@@ -358,6 +377,7 @@ export class Replicator {
       this.#receivedAtMs = this.clock.nowMs();
       timer.stop();
       timer = startTimer();
+      onPart?.();
     };
     const response = await stream.next().finally(() => {
       stream.onPart = undefined;

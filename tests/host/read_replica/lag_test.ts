@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { Live, op } from "../../../src/client/mod.ts";
 import { laterStatus } from "../../../src/host/browser/status.ts";
 import { ReadReplica } from "../../../src/host/read_replica/mod.ts";
 import { fill, TRICKLE } from "../../simulator/endurance/client_links.ts";
@@ -53,7 +54,7 @@ Deno.test("A write through a lagging replica ends with its deadline or its signa
   const { client } = await it.open(LINKS.phone);
   await it.run(fill(it.writer, 80, 25_000));
   const controller = new AbortController();
-  const timed = track(client.put("timed", "", { deadlineMs: 5_000 }));
+  const timed = track(client.put("timed", "value", { deadlineMs: 5_000 }));
   const aborted = track(client.put("aborted", "", { signal: controller.signal }));
   const granted = track(client.leases.grant(60));
   const patient = client.put("patient", "value", { deadlineMs: 60_000 });
@@ -61,8 +62,65 @@ Deno.test("A write through a lagging replica ends with its deadline or its signa
   assertEquals([timed.state, aborted.state, granted.state], ["pending", "pending", "resolved"]);
   controller.abort("stop");
   await it.rig.pass(200);
-  assertEquals([timed.value?.name, aborted.value], ["OutcomeUnknownError", "stop"]);
+  assertEquals([timed.state, aborted.value], ["resolved", "stop"]);
+  assertEquals((await it.run(client.get("timed", LOCAL))).text(), "value");
   assertEquals((await it.run(patient.then(() => client.get("patient", LOCAL)))).text(), "value");
+});
+
+/** Opens a replica on a phone's link, which gets the new value of `flag` only after 40 s. */
+async function behindBacklog(it, options) {
+  await it.run(it.writer.put("flag", "old"));
+  const replica = await it.open(LINKS.phone, options);
+  await it.run(fill(it.writer, 160, 25_000));
+  await it.run(it.writer.put("flag", "new"));
+  return replica;
+}
+
+for (const reconnects of [false, true]) {
+  Deno.test(`A new view on a lagging replica is current; it reconnects: ${reconnects}`, async () => {
+    await using it = await setUp();
+    const { client } = await behindBacklog(it, reconnects ? { maxAgeMs: 15_000 } : {});
+    if (reconnects) it.rig.dropConnections();
+    await it.rig.pass(16_000);
+    const view = await it.run(Live.follow(client, "flag", (keys) => keys.get("flag").text()));
+    assertEquals(view.value, "new");
+    await it.run(view.close());
+  });
+}
+
+Deno.test("A replica that catches up after an outage reads its own writes", async () => {
+  await using it = await setUp();
+  const replica = await behindBacklog(it);
+  const { client } = replica;
+  it.rig.dropConnections();
+  await it.rig.pass(8_000);
+  const { revision } = await it.run(client.put("flag", "mine"));
+  assertEquals((await it.run(client.get("flag", LOCAL))).text(), "mine");
+  const hurried = track(client.get("flag", { ...LOCAL, deadlineMs: 100 }));
+  await it.rig.pass(200);
+  assertEquals(hurried.value?.code, "DEADLINE_EXCEEDED");
+
+  await it.rig.until("the copy", 60_000, () => replica.status.revision === revision);
+  await it.rig.pass(1_000);
+  const local = track(client.get("flag", LOCAL));
+  await it.rig.pass(10);
+  assertEquals(local.value?.text(), "mine");
+});
+
+Deno.test("A read-only transaction does not wait for a lagging copy", async () => {
+  await using it = await setUp();
+  const { client } = await behindBacklog(it);
+  const reading = track(client.txn().do(op.get("flag")).commit());
+  await it.rig.pass(7_000);
+  assertEquals(reading.state, "resolved");
+});
+
+Deno.test("A replica is catching up while one large value arrives", async () => {
+  await using it = await setUp();
+  const replica = await it.open(TRICKLE);
+  await it.run(it.writer.put("large", new Uint8Array(600_000)));
+  await it.rig.pass(20_000);
+  assertEquals(replica.status.state, "catching up");
 });
 
 Deno.test("A replica loads a value that takes 20 s, and is then current", async () => {

@@ -129,8 +129,8 @@ export const ENDURANCE_MUTANTS: readonly Mutant[] = [
   {
     name: "a large message ignores the window",
     file: "api/websocket/frame_output.ts",
-    search: "const PACED_WHOLE_BYTES_MAX = WINDOW_BYTES / 2;",
-    replace: "const PACED_WHOLE_BYTES_MAX = WINDOW_BYTES * 8;",
+    search: "wholeBytesMax: WINDOW_BYTES / 2",
+    replace: "wholeBytesMax: WINDOW_BYTES * 8",
     caughtBy: ["api/websocket/stream_window_test.ts", "bytes share one window, and lose nothing"],
   },
   {

@@ -110,8 +110,8 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
   {
     name: "links: a holder's pages grow freely",
     file: "api/websocket/connection.ts",
-    search: "if (page === undefined) return;",
-    replace: "return;",
+    search: "if (page !== undefined) this.#limitPage(page);",
+    replace: "",
     caughtBy: ["client/page_pace_test.ts", "a lease's holder"],
   },
   {
