@@ -190,7 +190,7 @@ export function writableListStore<T = unknown>(
     if (contains(interval, bytes)) return bytes;
     throw new RangeError("Cannot write a key outside the list's range: pass it with its prefix");
   }
-  const writes = PendingWrites.of(client);
+  const writes = () => PendingWrites.of(client);
   return {
     ...decodedStore(
       sharedRange(client, range),
@@ -199,7 +199,7 @@ export function writableListStore<T = unknown>(
     ),
     update(key, change, options) {
       const transform = transformOf(change as (previous: T | null) => T, type);
-      return writes.write(
+      return writes().write(
         checked(key),
         () => (previous) => previous && transform(previous),
         options,
@@ -207,9 +207,9 @@ export function writableListStore<T = unknown>(
     },
     put(key, value, options) {
       const encode = storeEncoder(type);
-      return writes.write(checked(key), () => encode(value), options);
+      return writes().write(checked(key), () => encode(value), options);
     },
-    remove: (key, options) => writes.write(checked(key), () => null, options),
+    remove: (key, options) => writes().write(checked(key), () => null, options),
   };
 }
 
@@ -239,7 +239,7 @@ export function writableKeyStore<T = unknown>(
 ): KeyStore<T> & KeyUpdates<T> {
   const bytes = toBytes(key);
   const source = sharedRange(client, bytes);
-  const writes = PendingWrites.of(client);
+  const writes = () => PendingWrites.of(client);
   return {
     ...decodedStore(
       source,
@@ -252,14 +252,14 @@ export function writableKeyStore<T = unknown>(
     ),
     update(change, options) {
       const transform = transformOf(change, type);
-      return writes.write(bytes, () => transform, options);
+      return writes().write(bytes, () => transform, options);
     },
     set(value, options) {
       const encode = storeEncoder(type);
       if (source.getSnapshot().error !== null) return Promise.resolve(false);
-      return writes.write(bytes, () => encode(value), options);
+      return writes().write(bytes, () => encode(value), options);
     },
-    remove: (options) => writes.write(bytes, () => null, options),
+    remove: (options) => writes().write(bytes, () => null, options),
   };
 }
 

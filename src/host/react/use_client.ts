@@ -21,7 +21,7 @@ import { useStore } from "./use_store.ts";
 export type UseClientOptions = Omit<ConnectOptions, "transport" | "clock" | "prng"> & {
   /**
    * The signed-in user, or null for none, which connects nothing. Each user gets a client of their
-   * own, which accepts from the token function only scoped tokens with this subject.
+   * own, which accepts only scoped tokens with this subject.
    */
   readonly userId?: string | null | undefined;
 };
@@ -63,7 +63,8 @@ function clientStore(
     if (userId === null) return set(settled(null));
     const { token } = options;
     const nextToken = async () => {
-      const text = await (latest().options.token as () => string | Promise<string>)();
+      const { token = "" } = latest().options;
+      const text = typeof token === "function" ? await token() : token;
       try {
         checkUserId(userId, String(text));
       } catch (cause) {
@@ -73,9 +74,10 @@ function clientStore(
       }
       return text;
     };
+    const checksToken = typeof token === "function" || !!token && userId !== undefined;
     const client = connect(endpoints, {
       ...options,
-      ...typeof token === "function" && { token: nextToken },
+      ...checksToken && { token: nextToken },
     });
     set(settled(client));
     await aborted(signal);

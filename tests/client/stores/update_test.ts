@@ -110,7 +110,7 @@ Deno.test("an update() that throws, is async or meets an invalid value fails alo
     assertEquals((await client.get("b")).text(), "no JSON");
   }));
 
-for (const roundTrips of [[300, 300], [10, 300], [300, 300, 300, 300]]) {
+for (const roundTrips of [[300, 300], [10, 300], [450, 600], [300, 300, 300, 300]]) {
   Deno.test(`users who keep typing at round trips of ${roundTrips} ms lose no update`, async () => {
     const rig = new Rig(1);
     await rig.start();
@@ -269,6 +269,9 @@ Deno.test("update() changes no other field through its schema", () =>
       [z.number().transform((ms) => Math.round(ms / 1_000)), 30_000, false],
       [z.array(z.number()).transform((list) => [...list, 0]), [1], false],
       [z.object({}), { city: "Oslo" }, false],
+      [z.number().transform((ms) => Math.round(ms / 1_000)), 400, true],
+      [z.enum(["open"]).catch("open"), "archived", true],
+      [z.string().nullable().catch(null), { city: "Oslo" }, true],
       [z.looseObject({}), { city: "Oslo" }, true],
       [z.string().transform((text) => new Date(text)), new Date(0).toJSON(), true],
     ];
@@ -278,4 +281,54 @@ Deno.test("update() changes no other field through its schema", () =>
       assertEquals(await passing(pass, store.update((it) => ({ ...it, done: true }))), isStored);
       assertEquals(await stored(client, "a"), { field: value, done: isStored });
     }
+  }));
+
+Deno.test("update() keeps the stored form of a list's elements, also if they move", () =>
+  withClient(async ({ client, pass }) => {
+    const schema = z.array(z.object({ id: z.number(), state: z.enum(["open"]).catch("open") }));
+    const [first, second, added] = ["x", "y", "open"].map((state, id) => ({ id, state }));
+    const cases = [
+      [(list) => [added, ...list], [added, first, second]],
+      [(list) => list.slice(1), [second]],
+      [(list) => list.reverse(), [second, first]],
+      [([a, b]) => [a, { ...b, id: 7 }], [first, { ...second, id: 7 }]],
+    ];
+    for (const [change, expected] of cases) {
+      await client.put("a", JSON.stringify([first, second]));
+      await passing(pass, writableKeyStore(client, "a", schema).update(change));
+      assertEquals(await stored(client, "a"), expected);
+    }
+  }));
+
+Deno.test("update() leaves a missing key missing if its function returns null", () =>
+  withClient(async ({ client }) => {
+    const isStored = await writableKeyStore(client, "a").update((shop) => shop && { ...shop });
+    assertEquals([isStored, await client.get("a")], [false, null]);
+  }));
+
+Deno.test("a write in a transaction's other branch follows a pending value", () =>
+  withClient(async ({ client, pass }) => {
+    const saving = writableKeyStore(client, "a").set(1);
+    const direct = client.txn().when(compare.modRevision("missing", ">", 0))
+      .otherwise(op.put("a", "2")).commit();
+    await passing(pass, Promise.all([saving, direct]));
+    assertEquals(await stored(client, "a"), 2);
+  }));
+
+Deno.test("a held lock stays shown after a reconnection", () =>
+  withRig("WebSocket", async ({ open, sleep }) => {
+    const client = await open();
+    using editing = mount(lockStore(client, "lock"));
+    await sleep(2_000);
+    client.status.dispatchEvent(new Event("connected"));
+    assertEquals([editing.isLoading, editing.value === null], [false, false]);
+  }));
+
+Deno.test("update() applies a function that changes its bytes only once", () =>
+  withClient(async ({ client, pass }) => {
+    await client.put("a", "1");
+    const store = writableKeyStore(client, "a", { decode: (it) => it, encode: (it) => it });
+    using _key = await loaded(store);
+    await passing(pass, store.update((bytes) => (bytes[0]++, bytes)));
+    assertEquals(await stored(client, "a"), 2);
   }));

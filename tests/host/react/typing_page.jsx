@@ -33,8 +33,9 @@ function Typing({ endpoints }) {
   return [<Title key="input" client={client} />, <Listed key="list" client={client} />];
 }
 
-function Example({ endpoints, name, userId }) {
-  const client = globalThis.client = useClient(endpoints, { deadlineMs: 60_000, userId }).value;
+function Example({ endpoints, name, userId, token }) {
+  const options = { deadlineMs: 60_000, userId, token };
+  const client = globalThis.client = useClient(endpoints, options).value;
   const Component = { Shop, Contact }[name];
   return <Component client={client} />;
 }

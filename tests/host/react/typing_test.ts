@@ -154,6 +154,9 @@ async function checkUsers(tab, endpoints): Promise<void> {
     await untilEquals(tab, "previous.status.state", "closed");
     await untilEquals(tab, "`${client?.status.state}`", userId ? "connected" : "undefined");
   }
+  const token = `header.${btoa('{"username":"ann"}')}.signature`;
+  await show(tab, "Example", { endpoints, name: "Contact", userId: "bob", token });
+  await untilEquals(tab, '`${client?.status.reason}`.includes("not the given userId")', true);
 }
 
 const ENGINES = {

@@ -1,6 +1,7 @@
 /** A client's optimistic writes, from the call of a store's method until the server's response. */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { rejectUnknownOptions } from "../../../platform/unknown_options.ts";
+import { retainScope, scopeOf } from "../../calls/call_scope.ts";
 import { asWholeWrite } from "../../calls/whole_write.ts";
 import { type CallInOrder, KvorumClient } from "../../client.ts";
 import type { Interval } from "../../kv/key_range.ts";
@@ -52,7 +53,9 @@ interface PendingKey extends Interval {
   last: Promise<boolean> | null;
 }
 
-const byClient = /* @__PURE__ */ new WeakMap<KvorumClient, PendingWrites>();
+const byScope = /* @__PURE__ */ new WeakMap<object, PendingWrites>();
+/** The sum of `#callCount` over each client's instances. */
+const callCounts = /* @__PURE__ */ new WeakMap<KvorumClient, number>();
 
 /** Sends a client's writes, in order for each key, and tells its views about them. */
 export class PendingWrites {
@@ -74,10 +77,14 @@ export class PendingWrites {
     this.#turns = new Turns(client.clock);
   }
 
-  /** Returns the instance that all stores of a client share. */
+  /**
+   * Returns the instance that all stores of a client share. In a Worker, each request has its own,
+   * because a line stops for good when the request that runs it ends.
+   */
   static of(client: KvorumClient): PendingWrites {
-    const writes = byClient.get(client) ?? new PendingWrites(client);
-    byClient.set(client, writes);
+    const scope = scopeOf(client);
+    const writes = byScope.get(scope) ?? new PendingWrites(client);
+    byScope.set(scope, writes);
     return writes;
   }
 
@@ -184,15 +191,29 @@ export class PendingWrites {
 
   /** A client that closes, as when its component unmounts, waits briefly for its last writes. */
   async #track(ended: Promise<unknown>): Promise<void> {
-    const { shutdown } = this.#client;
+    const { shutdown, clock, deadlineMs } = this.#client;
     const untilEnded = async () => void await ended;
     shutdown.releases.add(untilEnded);
     asWholeWrite(this.#client, ended);
-    this.#callCount++;
-    this.#updateListeners();
+    // An edit may wait for one write before its own.
+    const releaseScope = retainScope(this.#client, {
+      deadlineAtMs: clock.nowMs() + 2 * deadlineMs,
+    });
+    this.#countCalls(1);
     await ended;
     shutdown.releases.delete(untilEnded);
-    this.#callCount--;
+    releaseScope?.();
+    this.#countCalls(-1);
+  }
+
+  #countCalls(change: number): void {
+    const client = this.#client;
+    const total = (callCounts.get(client) ?? 0) + change;
+    callCounts.set(client, total);
+    client.callInOrder = total > 0
+      ? (...call) => PendingWrites.of(client).#callInOrder(...call)
+      : undefined;
+    this.#callCount += change;
     this.#updateListeners();
   }
 
@@ -202,7 +223,6 @@ export class PendingWrites {
 
   /** Wrappers share their client's status, so an unused instance must leave no listener on it. */
   #updateListeners(): void {
-    this.#client.callInOrder = this.#callCount > 0 ? this.#callInOrder : undefined;
     const isUsed = this.#callCount > 0 || this.#observers.size > 0;
     const update = isUsed ? "addEventListener" : "removeEventListener";
     this.#client.status[update](USER_LEAVING_EVENT, this.#discard);

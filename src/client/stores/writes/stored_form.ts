@@ -8,6 +8,7 @@ import { checkedBy, type StandardSchema } from "../../wrappers/standard_schema.t
 import { type Codec, encoderOf, jsonCodec } from "../../wrappers/typed.ts";
 import { decoderOf, type ValueType } from "../../wrappers/typed_list.ts";
 import type { Transform } from "./edit.ts";
+import { keepUntouched } from "./untouched_parts.ts";
 
 /**
  * Returns a function that encodes a value, and throws if the type rejects it.
@@ -33,10 +34,22 @@ export function transformOf<T>(change: (previous: T | null) => T, type?: ValueTy
     const next = change(previous && decoderOf(type).decode(previous.slice()));
     // JSON would store a promise as an empty object.
     if (next instanceof Promise) throw new TypeError("The function of update must not be async");
-    const bytes = encode(next);
+    if (previous === null && next === null) return null;
+    const bytes = schema && previous ? mergedWith(previous, schema, encode(next)) : encode(next);
     if (schema) checkLossless(schema, bytes);
     return bytes;
   };
+}
+
+/** Returns an update's result, with the stored form of each part that the update has left alone. */
+function mergedWith<T>(
+  previous: Uint8Array,
+  schema: StandardSchema<unknown, T>,
+  next: Uint8Array,
+): Uint8Array {
+  const json = jsonCodec();
+  const read = JSON.parse(JSON.stringify(checkedBy(schema, json.decode(previous))));
+  return toBytes(json.encode(keepUntouched(json.decode(previous), read, json.decode(next))));
 }
 
 /** Safety: an update must keep the parts of a stored value that its function does not change. */

@@ -158,12 +158,18 @@ export class WriteLine {
     const isEmpty = skipped.size === batch.length;
     const { lock } = batch[batch.length - 1];
     this.#isInFlight = true;
+    const startMs = client.clock.nowMs();
     const receipt = await commit(client, { key, value, basis, isEmpty, lock }, signal);
     return () => {
       this.#basis = receipt;
       if (receipt.isConflict) return this.#retry(conflictError());
       if (basis !== null) {
-        turns.record(name, basis.modRevision, receipt.modRevision, this.#retries > 0);
+        turns.record(name, {
+          previous: basis.modRevision,
+          revision: receipt.modRevision,
+          hadConflict: this.#retries > 0,
+          tookMs: client.clock.nowMs() - startMs,
+        });
       }
       this.#retries = 0;
       for (const edit of this.#edits.splice(0, batch.length)) edit.resolve(!skipped.has(edit));
@@ -200,6 +206,6 @@ function wasNotSent(error: unknown): error is KvorumError {
 
 function conflictError(): KvorumError {
   const message =
-    "the update was not stored: other writes kept changing its key until the deadline";
+    "the update was not stored: another write changed its key, and the deadline has passed";
   return new KvorumError("ABORTED", message, { retryable: true });
 }

@@ -48,5 +48,30 @@ Deno.test("a request that ends in mid-call holds up no other", { ignore }, async
     assertEquals(await act("enqueue", ["a", "b", "c"]), ["a", "b", "c"]);
   });
 
+  await t.step("latestWriter() takes more values than a Worker has timers", async () => {
+    await act("saveMany", 12_000);
+    assertEquals(await act("get", "bound"), "12000");
+  });
+
+  await t.step("each of many concurrent requests keeps the order of its jobs", async () => {
+    await act("pause");
+    assertEquals(await together(12, "enqueueInCrowd", 12), Array(12).fill("123"));
+  });
+
+  await t.step("the calls of an object outlast its critical section", async () => {
+    let isBlocked = true;
+    const others = until(() => act("getOverFetch").then(() => !isBlocked));
+    await Promise.all([act("callAndBlock").finally(() => isBlocked = false), others]);
+    assertEquals(await act("get", "blocked"), "new");
+  });
+
+  await t.step("a store's write waits for no other request", async () => {
+    await act("endDuringSet");
+    for (const name of ["bound", "fetch"]) {
+      await together(10, "addOne", name);
+      assertEquals(await act("get", `${name} count`), "10");
+    }
+  });
+
   assertEquals(failures(), []);
 });

@@ -2,10 +2,21 @@
 import { env } from "cloudflare:workers";
 import { connect, FetchTransport, latestWriter, Queue } from "@kvorum/kvorum";
 import { connectObject, KvorumObject } from "@kvorum/kvorum/cloudflare/slim";
+import { writableKeyStore } from "@kvorum/kvorum/stores";
 
 export class Store extends KvorumObject {
   constructor(state, env) {
     super(state, env, { allowUnauthenticated: true });
+  }
+
+  /** Makes calls, and then holds back this object's timers and responses. */
+  async callAndBlock() {
+    const save = writerOf(bound, "blocked");
+    const calls = [clients.fetch.get("k"), clients.fetch.put("k", ""), save("old")];
+    await Promise.resolve();
+    calls.push(save("new"));
+    await this.ctx.blockConcurrencyWhile(() => scheduler.wait(6_000));
+    await Promise.all(calls);
   }
 }
 
@@ -15,6 +26,9 @@ const bound = connectObject(env.Store, "app", { deadlineMs });
 let intercept = null;
 /** The last request that was intercepted, as plain data. */
 let held = null;
+/** Whether requests wait before they go to the store, and how many have started. */
+let isPaused = false;
+let requestCount = 0;
 
 const send = ({ url, ...init }) => env.Store.getByName("app").fetch(url, init);
 
@@ -22,6 +36,8 @@ function overFetch(settings) {
   async function fetch(request) {
     const { url, method, headers } = request;
     const plain = { url, method, headers: [...headers], body: await request.text() };
+    requestCount++;
+    while (isPaused) await scheduler.wait(10);
     if (intercept === null) return await send(plain);
     intercept();
     [held, intercept] = [plain, null];
@@ -56,6 +72,28 @@ const ACTIONS = {
     await Promise.all(texts.map((text) => queue.enqueue(text, { deadlineMs: 20_000 })));
     return (await bound.range({ prefix: "q/" })).kvs.map((kv) => kv.text());
   },
+  pause: () => void ([isPaused, requestCount] = [true, 0]),
+  /** Adds its last job when `count` requests have one job in flight, and one waiting. */
+  async enqueueInCrowd(count) {
+    const name = crypto.randomUUID();
+    const queue = new Queue(clients.fetch, name);
+    const calls = [queue.enqueue("1")];
+    await scheduler.wait(10);
+    calls.push(queue.enqueue("2"));
+    while (requestCount < count) await scheduler.wait(10);
+    calls.push(queue.enqueue("3"));
+    await scheduler.wait(100);
+    isPaused = false;
+    await Promise.all(calls);
+    return (await bound.range({ prefix: `${name}/` })).kvs.map((kv) => kv.text()).join("");
+  },
+  callAndBlock: () => env.Store.getByName("room").callAndBlock(),
+  getOverFetch: async () => void await clients.fetch.get("k"),
+  async saveMany(count) {
+    await Promise.all(Array.from({ length: count }, (_, i) => writers.bound(`${i + 1}`)));
+  },
+  endDuringSet: () => endDuring(() => writableKeyStore(clients.fetch, "fetch count").set(0)),
+  addOne: (name) => writableKeyStore(clients[name], `${name} count`).update((count) => count + 1),
   deliver: async () => (await send(held)).ok,
   async putMany(count) {
     await Promise.all(Array.from({ length: count }, () => clients.fetch.put("many", "")));
