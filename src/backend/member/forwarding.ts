@@ -80,6 +80,8 @@ export class Forwarding {
   #term = { term: 0, sinceMs: 0 };
   /** The oldest batch in flight, and its age at the last measurement. */
   #oldest = { number: 0, ageMs: 0 };
+  /** When the oldest batch last ended. */
+  #advancedMs = 0;
   /** The approximate latency of the previous batch. */
   #tripMs = 0;
   /** The cap on the timeout derived from that latency; it grows with the bytes in flight. */
@@ -119,7 +121,7 @@ export class Forwarding {
     this.#measure(nowMs);
     for (const batch of proposals.inflight()) {
       const isNewLeader = batch.sentLeader !== raft.leader || batch.sentTerm !== raft.term;
-      const isLate = !raft.isLeader && nowMs - batch.sentMs >= this.#resendTimeoutMs(batch);
+      const isLate = !raft.isLeader && nowMs >= this.#resendAtMs(batch);
       if ((isNewLeader || isLate) && !this.#send(batch, nowMs)) return;
     }
     if (!proposals.hasQueued) this.#hasWaitedForWindow = false;
@@ -149,12 +151,13 @@ export class Forwarding {
     if (batch !== null) this.#send(batch, nowMs);
   }
 
-  #resendTimeoutMs({ bytes, firstSentMs, sentMs }: InflightBatch): number {
-    if (bytes.length <= SMALL_BYTES) return RESEND_MS;
+  #resendAtMs({ bytes, firstSentMs, sentMs }: InflightBatch): number {
+    if (bytes.length <= SMALL_BYTES) return sentMs + RESEND_MS;
     const resendMs = RESEND_MS * Math.max(1, bytes.length / RESEND_BYTES);
     const tripsMs = Math.min(2 * this.#tripMs, this.#tripsMsMax);
     const slowLinkMs = this.#proposals.inflightBytes / SLOW_LINK_BYTES_PER_MS;
-    return Math.max(
+    // As in TCP, progress restarts the timeout: the batch has only waited behind its predecessor.
+    return Math.max(sentMs, this.#advancedMs) + Math.max(
       resendMs,
       Math.min(slowLinkMs, SLOW_LINK_MS_MAX),
       tripsMs,
@@ -167,7 +170,10 @@ export class Forwarding {
     const bytes = this.#proposals.inflightBytes;
     this.#tripsMsMax = FIRST_RESEND_MS_MAX * Math.max(1, bytes / RESEND_BYTES);
     const [oldest] = this.#proposals.inflight();
-    if (oldest?.number !== this.#oldest.number) this.#tripMs = this.#oldest.ageMs;
+    if (oldest?.number !== this.#oldest.number) {
+      this.#tripMs = this.#oldest.ageMs;
+      if (this.#oldest.number !== 0) this.#advancedMs = nowMs;
+    }
     this.#oldest = oldest === undefined
       ? { number: 0, ageMs: 0 }
       : { number: oldest.number, ageMs: nowMs - oldest.firstSentMs };

@@ -47,6 +47,8 @@ type StartsBatch = (kind: CommandKind, body: Uint8Array) => boolean;
 const COMMAND_OVERHEAD_BYTES = 32;
 /** The most renewals in a batch of their own, which keeps it below the entry size limit. */
 const RENEWALS_MAX = 16_384;
+/** Renewals may exceed a full queue by this much, so that bulk writers cost no lock. */
+const RENEWAL_RESERVE_BYTES = UNCOMMITTED_BYTES_MAX / 8;
 
 /**
  * The commands proposed through this member. They are queued between turns of the loop, then in
@@ -63,7 +65,7 @@ export class Proposals {
   #gathered: PendingCommand[] = [];
   #inflight = new Map<number, Inflight>();
   #lastNumber = 0;
-  /** Bytes of queued and in-flight commands. Invariant: at most the limit plus one request. */
+  /** Bytes of queued and in-flight commands. Invariant: at most the limits plus one request. */
   #byteLength = 0;
   #inflightBytes = 0;
   #appliedBytes = 0;
@@ -130,7 +132,8 @@ export class Proposals {
   ): Promise<CommandResult> {
     const { signal } = options;
     if (signal?.aborted) return Promise.reject(signal.reason);
-    if (this.#byteLength >= UNCOMMITTED_BYTES_MAX) {
+    const reserveBytes = kind === CommandKind.LeaseRenew ? RENEWAL_RESERVE_BYTES : 0;
+    if (this.#byteLength >= UNCOMMITTED_BYTES_MAX + reserveBytes) {
       this.#failedCount++;
       return Promise.reject(
         new MemberError(

@@ -1,5 +1,6 @@
 import { assertEquals, assertGreater } from "@std/assert";
 import { type MemberId, NO_MEMBER } from "../../../src/base/ids.ts";
+import { UNCOMMITTED_BYTES_MAX } from "../../../src/base/limits.ts";
 import { CommandKind, decodeBatch, decodeEntry } from "../../../src/proto/command.ts";
 import type { RaftNode } from "../../../src/core/raft/node.ts";
 import { Forwarding } from "../../../src/backend/member/forwarding.ts";
@@ -99,6 +100,15 @@ Deno.test("Forwarding scales the resend timeout with the batch size", () => {
   }
 });
 
+Deno.test("Forwarding does not resend a batch that has only waited behind another", () => {
+  const fixture = new Fixture();
+  for (const _ of [1, 2]) fixture.write(1_000_000);
+  assertEquals([0, 3_400].map((ms) => fixture.run(ms).length), [2, 0]);
+  const results = [{ reason: null, response: null, revision: 1 }];
+  fixture.proposals.settle({ origin: 2n, incarnation: 1, number: 1, duplicate: false, results });
+  assertEquals([3_400, 7_000, 7_500].map((ms) => fixture.run(ms)), [[], [], ["1: 2 with 1"]]);
+});
+
 Deno.test("Forwarding sends a distant leader a further batch every 10 ms, up to a limit", () => {
   const fixture = new Fixture();
   const sentMs = Array.from({ length: 900 }, (_, nowMs) => nowMs).filter((nowMs) => {
@@ -137,6 +147,14 @@ Deno.test("Forwarding lets renewals overtake the writes that it holds back", () 
   for (const nowMs of [0, 200]) fixture.run(nowMs);
   const kinds = [...fixture.proposals.inflight()].map(({ commands }) => commands[0].kind);
   assertEquals(kinds, [CommandKind.Put, CommandKind.Put, CommandKind.LeaseRenew]);
+});
+
+Deno.test("Forwarding sends a renewal although writes have filled the queue", () => {
+  const fixture = new Fixture();
+  while (fixture.proposals.byteLength < UNCOMMITTED_BYTES_MAX) fixture.write(1_000_000);
+  fixture.run(0);
+  fixture.proposals.add(CommandKind.LeaseRenew, new Uint8Array(8), {}, undefined, Infinity);
+  assertEquals(fixture.run(200), ["1: 3 with 1"]);
 });
 
 Deno.test("Forwarding gives a write that it held back a new timeout", () => {
@@ -187,7 +205,7 @@ Deno.test("Forwarding caps the resend timeout after a slow batch", () => {
   assertEquals(fixture.run(6_000), ["1: 1 with 1", "1: 2 with 1"]);
   const results = [{ reason: null, response: null, revision: 1 }];
   fixture.proposals.settle({ origin: 2n, incarnation: 1, number: 1, duplicate: false, results });
-  assertEquals([6_001, 8_499, 8_500].map((ms) => fixture.run(ms).length), [0, 0, 1]);
+  assertEquals([6_001, 8_500, 8_501].map((ms) => fixture.run(ms).length), [0, 0, 1]);
 });
 
 Deno.test("Forwarding resends a small batch every second, without backoff", () => {
