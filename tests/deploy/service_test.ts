@@ -117,10 +117,12 @@ Deno.test("the service refuses a configuration whose password file or peer secre
   const path = `${tempDirectory()}/kvorum.yaml`;
   const args = ["-c", check.replace("$$", "$").replace("/etc/kvorum/kvorum.yaml", path)];
   for (const key of ["auth-root-password-file", "peer-secret", "peer-secret-file"]) {
-    for (const value of ["", '""', "'' # unset", "/etc/secret"]) {
+    for (
+      const value of ["", '""', "'' # unset", "null", "\r", "/etc/secret", ">-\n  /etc/secret"]
+    ) {
       Deno.writeTextFileSync(path, `${read("kvorum.yaml")}${key}: ${value}\n`);
       const { success } = await new Deno.Command("sh", { args }).output();
-      assertEquals(success, value === "/etc/secret", `${key}: ${value}`);
+      assertEquals(success, value.endsWith("/etc/secret"), `${key}: ${value}`);
     }
   }
 });

@@ -56,8 +56,8 @@ export async function applyRootPassword(
   if (password === undefined) return;
   const { auth } = backend.machine;
   const record = readRecord(auth);
-  if (!auth.isEnabled && record?.isInEffect && record.rootLogin === rootLoginOf(backend)) {
-    // Safety: root still has the option's newest value, and this instance's may be outdated.
+  if (!auth.isEnabled && await mayHaveNewerPassword(backend, password, rules)) {
+    // Safety: enabling authentication must not bring back an outdated value.
     await enableForRoot(services);
   } else if (!auth.isEnabled) {
     const rootLogin = await enableAuthentication(backend, services, password);
@@ -78,6 +78,22 @@ export async function applyRootPassword(
     // A store on a read-only database must still open. The next open retries.
     warn(new Error(`rootPassword may not be root's password: ${cause.message}`, { cause }));
   }
+}
+
+/** Whether root has the option's newest value, or `password` is one that has been replaced. */
+async function mayHaveNewerPassword(
+  backend: Backend,
+  password: string,
+  { deriveHash }: RootPasswordRules,
+): Promise<boolean> {
+  const record = readRecord(backend.machine.auth);
+  const rootLogin = rootLoginOf(backend);
+  if (record === null || rootLogin === 0) return false;
+  if (record.isInEffect && record.rootLogin === rootLogin) return true;
+  for (const { hash } of record.replaced) {
+    if (await isHashOf(password, hash, deriveHash)) return true;
+  }
+  return false;
 }
 
 /** Hashes and writes only if the option or root's password has changed since the last record. */

@@ -197,3 +197,14 @@ Deno.test("the current rootPassword corrects an outdated one that the store cann
   for (const password of ["first", "second", "first"]) await deploy(database, password);
   assertEquals(await accepted(database, "first", "second"), ["second"]);
 });
+
+Deno.test("no outdated rootPassword replaces a manual one while authentication is disabled", async () => {
+  using _hashes = cheapHashes();
+  const database = new MemoryDatabase();
+  for (const password of ["first", "second"]) await deploy(database, password);
+  await setPassword(database, "manual");
+  await using store = await open(database);
+  await authDisable(store.client);
+  assertMatch(await deploy(database, "first"), /is ignored/);
+  assertEquals(await accepted(database, "first", "manual"), ["manual"]);
+});
