@@ -208,3 +208,14 @@ Deno.test("no outdated rootPassword replaces a manual one while authentication i
   assertMatch(await deploy(database, "first"), /is ignored/);
   assertEquals(await accepted(database, "first", "manual"), ["manual"]);
 });
+
+Deno.test("replaced values outlast a manual password and auth disable", async () => {
+  using _hashes = cheapHashes();
+  const database = new MemoryDatabase();
+  for (const password of ["first", "second"]) await deploy(database, password);
+  await setPassword(database, "manual");
+  await using store = await open(database);
+  await authDisable(store.client);
+  for (const password of ["third", "first"]) await deploy(database, password);
+  assertEquals(await accepted(database, "first", "third"), ["third"]);
+});
