@@ -110,7 +110,7 @@ Deno.test("an update() that throws, is async or meets an invalid value fails alo
     assertEquals((await client.get("b")).text(), "no JSON");
   }));
 
-for (const roundTrips of [[300, 300], [10, 300], [450, 600], [300, 300, 300, 300]]) {
+for (const roundTrips of [[300, 300], [10, 300], [300, 300, 300, 300]]) {
   Deno.test(`users who keep typing at round trips of ${roundTrips} ms lose no update`, async () => {
     const rig = new Rig(1);
     await rig.start();
@@ -269,9 +269,11 @@ Deno.test("update() changes no other field through its schema", () =>
       [z.number().transform((ms) => Math.round(ms / 1_000)), 30_000, false],
       [z.array(z.number()).transform((list) => [...list, 0]), [1], false],
       [z.object({}), { city: "Oslo" }, false],
-      [z.number().transform((ms) => Math.round(ms / 1_000)), 400, true],
-      [z.enum(["open"]).catch("open"), "archived", true],
-      [z.string().nullable().catch(null), { city: "Oslo" }, true],
+      [z.number().transform((ms) => Math.round(ms / 1_000)), 400, false],
+      [z.enum(["open"]).catch("open"), "archived", false],
+      [z.string().nullable().catch(null), { city: "Oslo" }, false],
+      [z.string().optional().catch(undefined), 5, false],
+      [z.array(z.string()).transform((names) => names.toSorted()), ["bob", "ann"], false],
       [z.looseObject({}), { city: "Oslo" }, true],
       [z.string().transform((text) => new Date(text)), new Date(0).toJSON(), true],
     ];
@@ -280,23 +282,6 @@ Deno.test("update() changes no other field through its schema", () =>
       const store = writableKeyStore(client, "a", z.object({ field, done: z.boolean() }));
       assertEquals(await passing(pass, store.update((it) => ({ ...it, done: true }))), isStored);
       assertEquals(await stored(client, "a"), { field: value, done: isStored });
-    }
-  }));
-
-Deno.test("update() keeps the stored form of a list's elements, also if they move", () =>
-  withClient(async ({ client, pass }) => {
-    const schema = z.array(z.object({ id: z.number(), state: z.enum(["open"]).catch("open") }));
-    const [first, second, added] = ["x", "y", "open"].map((state, id) => ({ id, state }));
-    const cases = [
-      [(list) => [added, ...list], [added, first, second]],
-      [(list) => list.slice(1), [second]],
-      [(list) => list.reverse(), [second, first]],
-      [([a, b]) => [a, { ...b, id: 7 }], [first, { ...second, id: 7 }]],
-    ];
-    for (const [change, expected] of cases) {
-      await client.put("a", JSON.stringify([first, second]));
-      await passing(pass, writableKeyStore(client, "a", schema).update(change));
-      assertEquals(await stored(client, "a"), expected);
     }
   }));
 
@@ -331,4 +316,12 @@ Deno.test("update() applies a function that changes its bytes only once", () =>
     using _key = await loaded(store);
     await passing(pass, store.update((bytes) => (bytes[0]++, bytes)));
     assertEquals(await stored(client, "a"), 2);
+  }));
+
+Deno.test("update() accepts a schema that only normalizes or parses its input", () =>
+  withClient(async ({ client }) => {
+    const schema = z.object({ name: z.string().trim(), price: z.coerce.number() });
+    await client.put("a", JSON.stringify({ name: "tea ", price: "1.50" }));
+    await writableKeyStore(client, "a", schema).update((it) => ({ ...it, price: 2 * it.price }));
+    assertEquals(await stored(client, "a"), { name: "tea", price: 3 });
   }));

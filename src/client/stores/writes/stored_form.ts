@@ -8,7 +8,6 @@ import { checkedBy, type StandardSchema } from "../../wrappers/standard_schema.t
 import { type Codec, encoderOf, jsonCodec } from "../../wrappers/typed.ts";
 import { decoderOf, type ValueType } from "../../wrappers/typed_list.ts";
 import type { Transform } from "./edit.ts";
-import { keepUntouched } from "./untouched_parts.ts";
 
 /**
  * Returns a function that encodes a value, and throws if the type rejects it.
@@ -35,21 +34,10 @@ export function transformOf<T>(change: (previous: T | null) => T, type?: ValueTy
     // JSON would store a promise as an empty object.
     if (next instanceof Promise) throw new TypeError("The function of update must not be async");
     if (previous === null && next === null) return null;
-    const bytes = schema && previous ? mergedWith(previous, schema, encode(next)) : encode(next);
+    const bytes = encode(next);
     if (schema) checkLossless(schema, bytes);
     return bytes;
   };
-}
-
-/** Returns an update's result, with the stored form of each part that the update has left alone. */
-function mergedWith<T>(
-  previous: Uint8Array,
-  schema: StandardSchema<unknown, T>,
-  next: Uint8Array,
-): Uint8Array {
-  const json = jsonCodec();
-  const read = JSON.parse(JSON.stringify(checkedBy(schema, json.decode(previous))));
-  return toBytes(json.encode(keepUntouched(json.decode(previous), read, json.decode(next))));
 }
 
 /** Safety: an update must keep the parts of a stored value that its function does not change. */
@@ -63,6 +51,12 @@ function checkLossless<T>(schema: StandardSchema<unknown, T>, bytes: Uint8Array)
     );
   }
   checkStable(schema, value);
+  if (somePair(stored, value, replacesValue)) {
+    throw new TypeError(
+      "Cannot update a value with a field that its schema replaces, as catch or a sort does: " +
+        "make that change where you show the value, or use a codec",
+    );
+  }
 }
 
 /** @throws {TypeError} unless a value that the schema has produced can be stored unchanged */
@@ -111,7 +105,16 @@ function isObject(value: unknown): value is Record<string, unknown> {
 }
 
 function dropsField(a: unknown, b: unknown): boolean {
-  return isObject(a) && isObject(b) && Object.keys(a).some((name) => !(name in b));
+  return isObject(a) && isObject(b) &&
+    Object.keys(a).some((name) => !(name in b) || a[name] !== null && b[name] === undefined);
+}
+
+/** A parsed date or number still holds the stored value, as does text that is only normalized. */
+function replacesValue(stored: unknown, read: unknown): boolean {
+  if (stored === null || isObject(read) && "toJSON" in read) return false;
+  if (isObject(stored) || isObject(read)) return differInKind(stored, read);
+  const [a, b] = [stored, read].map((value) => String(value).trim().toLowerCase());
+  return a !== b && !(typeof read === "number" && Number(stored) === read);
 }
 
 function differInKind(a: unknown, b: unknown): boolean {
