@@ -7,9 +7,11 @@ import { LongReads } from "../../api/services/long_reads.ts";
 import { partsOf, requireStreamable } from "../../api/services/range_parts.ts";
 import { type KnownRights, WatchCall } from "../../api/services/watch_service.ts";
 import { OutcomeUnknownError } from "../../client/errors.ts";
+import { writtenBy } from "../../client/stores/writes/direct_writes.ts";
 import type { ClientTransport, RelayedCall } from "../../client/transport/transport.ts";
 import { rangeResponse } from "../../core/state_machine/kv_response.ts";
 import { checkRangeRequest } from "../../core/mvcc/check_request.ts";
+import { KeySet } from "../../core/mvcc/key_set.ts";
 import { abortable } from "../../platform/abortable.ts";
 import { waitAtMost } from "../../platform/wait.ts";
 import { LEASE } from "../../proto/lease.ts";
@@ -174,7 +176,7 @@ export class ReadReplicaApi {
     if (!isLocal()) return null;
     if (isSerializable && replicator.servesAtOnce) return replicator.copy;
     // A confirmation would wait behind the backlog, and a forwarded read does not.
-    if (replicator.lag !== null) return null;
+    if (!replicator.isCurrent) return null;
     const [isConfirmed] = await Promise.all([replicator.confirm(), this.#callers.confirm()]);
     return isConfirmed && isLocal() ? replicator.copy : null;
   }
@@ -221,14 +223,17 @@ export class ReadReplicaApi {
       replicator.confirm();
     }
     await this.#reach(header.revision, deadlineAtMs, context);
+    if (copy !== null && (copy.revision >= header.revision || !mayChange(copy, rpc, request))) {
+      return response;
+    }
+    // Safety: the write must neither succeed, because the copy could then go offline without it,
+    // nor fail for certain, because it has been applied.
+    if (!replicator.hasReached(header.revision)) throw rpcError("timed out", { cause: lagError() });
     replicator.noteWrite(header.revision);
     return response;
   }
 
-  /**
-   * Waits until the copy and its watches have a write, the replica is cut off, or the deadline
-   * passes. The write has been applied, so it succeeds in each case.
-   */
+  /** Waits until the copy has a revision, the replica is cut off, or the deadline passes. */
   async #reach(revision: number, deadlineAtMs: number, context: CallContext): Promise<void> {
     const replicator = this.#replicator;
     const reached = replicator.reach(revision);
@@ -303,6 +308,12 @@ export class ReadReplicaApi {
     this.#watches.add(call);
     return call;
   }
+}
+
+/** Whether a write may change the copy. One that names no key may, as a revocation does. */
+function mayChange({ keys }: Copy, rpc: Rpc, request: object): boolean {
+  const written = writtenBy(rpc, request);
+  return written.length === 0 || keys.commonWith(new KeySet(written)).intervals.length > 0;
 }
 
 function lagError(): OutcomeUnknownError {

@@ -54,7 +54,7 @@ Deno.test("A write through a lagging replica ends with its deadline or its signa
   const { client } = await it.open(LINKS.phone);
   await it.run(fill(it.writer, 80, 25_000));
   const controller = new AbortController();
-  const timed = track(client.put("timed", "value", { deadlineMs: 5_000 }));
+  const timed = track(client.put("timed", "", { deadlineMs: 5_000 }));
   const aborted = track(client.put("aborted", "", { signal: controller.signal }));
   const granted = track(client.leases.grant(60));
   const patient = client.put("patient", "value", { deadlineMs: 60_000 });
@@ -62,8 +62,7 @@ Deno.test("A write through a lagging replica ends with its deadline or its signa
   assertEquals([timed.state, aborted.state, granted.state], ["pending", "pending", "resolved"]);
   controller.abort("stop");
   await it.rig.pass(200);
-  assertEquals([timed.state, aborted.value], ["resolved", "stop"]);
-  assertEquals((await it.run(client.get("timed", LOCAL))).text(), "value");
+  assertEquals([timed.value?.name, aborted.value], ["OutcomeUnknownError", "stop"]);
   assertEquals((await it.run(patient.then(() => client.get("patient", LOCAL)))).text(), "value");
 });
 
@@ -113,6 +112,15 @@ Deno.test("A read-only transaction does not wait for a lagging copy", async () =
   const reading = track(client.txn().do(op.get("flag")).commit());
   await it.rig.pass(7_000);
   assertEquals(reading.state, "resolved");
+});
+
+Deno.test("A write outside a lagging copy succeeds, and keeps its reads local", async () => {
+  await using it = await setUp();
+  const { client } = await behindBacklog(it, { select: [{ prefix: "data/" }, "flag"] });
+  await it.run(Promise.all([client.delete("other"), client.increment("count")]));
+  const local = track(client.get("flag", LOCAL));
+  await it.rig.pass(10);
+  assertEquals(local.value?.text(), "old");
 });
 
 Deno.test("A replica is catching up while one large value arrives", async () => {
