@@ -56,9 +56,19 @@ export async function applyRootPassword(
   if (password === undefined) return;
   const { auth } = backend.machine;
   const record = readRecord(auth);
-  if (!auth.isEnabled && await mayHaveNewerPassword(backend, password, rules)) {
-    // Safety: enabling authentication must not bring back an outdated value.
+  if (!auth.isEnabled && record?.isInEffect && record.rootLogin === rootLoginOf(backend)) {
+    // Safety: root still has the option's newest value, and this instance's may be outdated.
     await enableForRoot(services);
+  } else if (!auth.isEnabled && await wasReplaced(backend, password, rules)) {
+    await enableForRoot(services);
+    await ensureTokenSecret(backend);
+    // With this fingerprint, the next value counts as new.
+    await writeRecord(backend, {
+      rootLogin: rootLoginOf(backend),
+      isInEffect: false,
+      fingerprints: [fingerprintOf(auth, password)],
+      replaced: record!.replaced,
+    });
   } else if (!auth.isEnabled) {
     const rootLogin = await enableAuthentication(backend, services, password);
     // Otherwise the first login would write the secret, and fail on a read-only database.
@@ -80,16 +90,14 @@ export async function applyRootPassword(
   }
 }
 
-/** Whether root has the option's newest value, or `password` is one that has been replaced. */
-async function mayHaveNewerPassword(
+/** Whether root exists, and a later value of the option has replaced `password`. */
+async function wasReplaced(
   backend: Backend,
   password: string,
   { deriveHash }: RootPasswordRules,
 ): Promise<boolean> {
   const record = readRecord(backend.machine.auth);
-  const rootLogin = rootLoginOf(backend);
-  if (record === null || rootLogin === 0) return false;
-  if (record.isInEffect && record.rootLogin === rootLogin) return true;
+  if (record === null || rootLoginOf(backend) === 0) return false;
   for (const { hash } of record.replaced) {
     if (await isHashOf(password, hash, deriveHash)) return true;
   }

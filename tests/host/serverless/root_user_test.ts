@@ -205,8 +205,10 @@ Deno.test("no outdated rootPassword replaces a manual one while authentication i
   await setPassword(database, "manual");
   await using store = await open(database);
   await authDisable(store.client);
-  assertMatch(await deploy(database, "first"), /is ignored/);
+  assertMatch(await deploy(database, "first"), /is not root's password/);
   assertEquals(await accepted(database, "first", "manual"), ["manual"]);
+  for (const password of ["third", "first"]) await deploy(database, password);
+  assertEquals(await accepted(database, "first", "manual", "third"), ["third"]);
 });
 
 Deno.test("replaced values outlast a manual password and auth disable", async () => {
