@@ -79,8 +79,8 @@ export class Forwarding {
   /** The leader's term, and since when this member has known that leader. */
   #term = { term: 0, sinceMs: 0 };
   /** The oldest batch in flight, and its age at the last measurement. */
-  #oldest = { number: 0, ageMs: 0 };
-  /** When the oldest batch last ended. */
+  #oldest = { number: 0, ageMs: 0, wasSentOnce: false };
+  /** When the oldest batch last ended without a resend. */
   #advancedMs = 0;
   /** The approximate latency of the previous batch. */
   #tripMs = 0;
@@ -172,11 +172,13 @@ export class Forwarding {
     const [oldest] = this.#proposals.inflight();
     if (oldest?.number !== this.#oldest.number) {
       this.#tripMs = this.#oldest.ageMs;
-      if (this.#oldest.number !== 0) this.#advancedMs = nowMs;
+      if (this.#oldest.wasSentOnce) this.#advancedMs = nowMs;
     }
-    this.#oldest = oldest === undefined
-      ? { number: 0, ageMs: 0 }
-      : { number: oldest.number, ageMs: nowMs - oldest.firstSentMs };
+    this.#oldest = oldest === undefined ? { number: 0, ageMs: 0, wasSentOnce: false } : {
+      number: oldest.number,
+      ageMs: nowMs - oldest.firstSentMs,
+      wasSentOnce: oldest.sentMs === oldest.firstSentMs,
+    };
   }
 
   /** @returns Whether the batch was sent. If not, a later turn retries. */
@@ -193,6 +195,7 @@ export class Forwarding {
     batch.sentLeader = raft.leader;
     batch.sentTerm = raft.term;
     this.#sentMs = batch.sentMs = nowMs;
+    if (batch.number === this.#oldest.number) this.#oldest.wasSentOnce = false;
     return true;
   }
 

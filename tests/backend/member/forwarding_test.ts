@@ -205,7 +205,7 @@ Deno.test("Forwarding caps the resend timeout after a slow batch", () => {
   assertEquals(fixture.run(6_000), ["1: 1 with 1", "1: 2 with 1"]);
   const results = [{ reason: null, response: null, revision: 1 }];
   fixture.proposals.settle({ origin: 2n, incarnation: 1, number: 1, duplicate: false, results });
-  assertEquals([6_001, 8_500, 8_501].map((ms) => fixture.run(ms).length), [0, 0, 1]);
+  assertEquals([6_001, 8_499, 8_500].map((ms) => fixture.run(ms).length), [0, 0, 1]);
 });
 
 Deno.test("Forwarding resends a small batch every second, without backoff", () => {
