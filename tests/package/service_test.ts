@@ -133,6 +133,8 @@ Deno.test("every dynamic import of the package finds named exports", { ignore },
     ),
   );
   assert(targets.size >= 20, `Only ${targets.size} dynamic imports were found`);
+  // This import runs the command, and uses no export.
+  assert(targets.delete(`${root}/command/src/server/main.js`));
   // A bundled CommonJS package has only a default export.
   const program = `for (const target of ${JSON.stringify([...targets])}) {
     if (Object.keys(await import(target)).every((name) => name === "default")) console.log(target);
