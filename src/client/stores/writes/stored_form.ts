@@ -111,10 +111,17 @@ function dropsField(a: unknown, b: unknown): boolean {
 
 /** A parsed date or number still holds the stored value, as does text that is only normalized. */
 function replacesValue(stored: unknown, read: unknown): boolean {
-  if (stored === null || isObject(read) && "toJSON" in read) return false;
+  const isScalar = typeof stored === "string" || typeof stored === "number";
+  if (read instanceof Date) return !isScalar || new Date(stored).getTime() !== read.getTime();
+  if (isObject(read) && typeof read.toJSON === "function") {
+    return JSON.stringify(stored) !== JSON.stringify(read);
+  }
   if (isObject(stored) || isObject(read)) return differInKind(stored, read);
-  const [a, b] = [stored, read].map((value) => String(value).trim().toLowerCase());
-  return a !== b && !(typeof read === "number" && Number(stored) === read);
+  if (typeof stored === "string" && typeof read === "number") {
+    return stored.trim() === "" || Number(stored) !== read ||
+      Math.abs(read) > Number.MAX_SAFE_INTEGER;
+  }
+  return String(stored).trim().toLowerCase() !== String(read).trim().toLowerCase();
 }
 
 function differInKind(a: unknown, b: unknown): boolean {
