@@ -52,7 +52,8 @@ Deno.test("The pages of a lease's holder fit half of its TTL on a collapsed link
   await using it = await setUp(200, 10_000);
   const client = it.rig.connect(LINKS.collapse);
   await it.run(client.leases.grant(10));
-  assertEquals(await it.run(pagesOf(client)), [6, 49, 49, 49, 47]);
+  // The first page is too small to request an echo, so it counts against the second.
+  assertEquals(await it.run(pagesOf(client)), [6, 43, 49, 49, 49, 4]);
 });
 
 Deno.test("A view's deadlineMs covers a value that outlasts the client's deadline", async () => {

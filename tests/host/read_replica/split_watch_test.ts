@@ -33,7 +33,7 @@ async function begin(fields = {}) {
 Deno.test("SplitWatch opens a further watch on a stream that is far behind", async () => {
   await using fixture = await begin();
   const { writer, client, stream } = fixture;
-  for (let i = 0; i < 300; i++) await writer.put(`far/${i}`, new Uint8Array(10_000));
+  for (let i = 0; i < 300; i++) await writer.put(`far/${i}`, new Uint8Array(30_000));
   stream.send(creation(3, "other"));
   // The response shows that the member has received the request before it.
   await client.get("far/0");
