@@ -23,8 +23,6 @@ interface ConfirmRequest {
 export class Confirmations {
   readonly #clock: Clock;
   #lastId = 0;
-  /** The copy may lack an acknowledged write until a request after this ID is confirmed. */
-  #missingAtId: number | null = null;
   /** Sends a request on the feed; null while no feed is open. */
   #send: ((id: number) => void) | null = null;
   /** The requests in flight, oldest first. */
@@ -39,17 +37,6 @@ export class Confirmations {
   /** Allocates a request ID, also for the confirmation that is part of opening a feed. */
   nextId(): number {
     return ++this.#lastId;
-  }
-
-  /** Whether the copy may lack a write that this replica has acknowledged. */
-  get isWriteMissing(): boolean {
-    return this.#missingAtId !== null;
-  }
-
-  /** Records that a write is acknowledged although the copy does not have it. */
-  noteMissingWrite(): void {
-    this.#missingAtId = this.#next === null ? this.#lastId : this.#next.id - 1;
-    this.request();
   }
 
   /** Starts sending requests on a newly opened feed. */
@@ -79,7 +66,6 @@ export class Confirmations {
 
   /** Resolves all requests up to and including `id`. */
   confirmThrough(id: number): void {
-    if (id > (this.#missingAtId ?? Infinity)) this.#missingAtId = null;
     while (this.#sent.length > 0 && this.#sent[0].id <= id) settle(this.#sent.shift()!, true);
     this.#sendNext();
   }

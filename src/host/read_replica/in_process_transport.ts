@@ -85,7 +85,7 @@ export class InProcessTransport implements ClientTransport {
       const serving = served.serve(request, new LocalContext(this.#clock, options));
       // A read may wait for a confirmation that it shares with others, and that ignores its limits.
       const mayWait = method.number === KV.Range.number
-        ? !(request as RangeRequest).serializable || !this.#replicator.servesAtOnce
+        ? !(request as RangeRequest).serializable || !this.#replicator.isFresh
         : method.onlyReads?.(request);
       // A timer for every read would double its cost.
       const mayEndFirst = signal !== undefined || deadlineMs < CONFIRMATION_MS_MAX;

@@ -174,7 +174,7 @@ export class ReadReplicaApi {
     const isLocal = () =>
       replicator.copy !== null && isCovered(this.#mayRead(replicator.copy, context));
     if (!isLocal()) return null;
-    if (isSerializable && replicator.servesAtOnce) return replicator.copy;
+    if (isSerializable && replicator.isFresh) return replicator.copy;
     // A confirmation would wait behind the backlog, and a forwarded read does not.
     if (!replicator.isCurrent) return null;
     const [isConfirmed] = await Promise.all([replicator.confirm(), this.#callers.confirm()]);
@@ -203,7 +203,7 @@ export class ReadReplicaApi {
     return (key, rangeEnd) => keys.covers(key, rangeEnd) && user.mayRead(key, rangeEnd);
   }
 
-  /** Forwards a unary call. Later reads through this replica see its write. */
+  /** Forwards a unary call. A write resolves once the copy has it, or the replica is cut off. */
   async forward(rpc: Rpc, request: object, context: CallContext): Promise<object> {
     const replicator = this.#replicator;
     const relayed = this.#callers.relayed(context);
@@ -211,26 +211,22 @@ export class ReadReplicaApi {
     const response = await forwardCall(this.#transport, rpc, request, context, relayed);
     const { header }: { readonly header?: { readonly revision: number } } = response;
     const { copy } = replicator;
-    if (rpc.retry !== "identified" || header === undefined) return response;
+    if (rpc.retry !== "identified" || header === undefined || copy === null) return response;
     if (rpc.onlyReads?.(request)) return response;
     // A new lease has no keys, and its TTL would run out behind the lag of the copy.
     if (rpc === LEASE.LeaseGrant) return response;
-    if (rpc === KV.Compact) copy?.compactBefore((request as CompactionRequest).revision);
+    if (rpc === KV.Compact) copy.compactBefore((request as CompactionRequest).revision);
     else if (rpc === KV.Put) {
-      if (copy?.keys.has((request as PutRequest).key) === false) return response;
+      if (!copy.keys.has((request as PutRequest).key)) return response;
     } else if (!replicator.hasReached(header.revision)) {
       // If the write changed no replicated key, the feed reports its revision only on request.
       replicator.confirm();
     }
     await this.#reach(header.revision, deadlineAtMs, context);
-    if (copy !== null && (copy.revision >= header.revision || !mayChange(copy, rpc, request))) {
-      return response;
-    }
-    // Safety: the write must neither succeed, because the copy could then go offline without it,
-    // nor fail for certain, because it has been applied.
-    if (!replicator.hasReached(header.revision)) throw rpcError("timed out", { cause: lagError() });
-    replicator.noteWrite(header.revision);
-    return response;
+    if (replicator.hasReached(header.revision) || !mayChange(copy, rpc, request)) return response;
+    // Safety: the write must neither succeed, because a local read could miss it, nor fail for
+    // certain, because it has been applied.
+    throw rpcError("timed out", { cause: lagError() });
   }
 
   /** Waits until the copy has a revision, the replica is cut off, or the deadline passes. */

@@ -24,7 +24,7 @@ import { isSameCluster, StateReader } from "./state_reader.ts";
 const SILENCE_TIMEOUT_MS = 15_000;
 /** Delays before a feed is reopened. */
 const RECONNECT = { minMs: 20, maxMs: 5_000 };
-/** After the replica stops being live, a forwarded write waits this long to appear in the copy. */
+/** After the feed has ended, a forwarded write waits this long to appear in the copy. */
 const CUT_OFF_MS = 2_000;
 /** The age at which a response causes a confirmation request. An idle feed responds every 5 s. */
 const REFRESH_AGE_MS = 4_000;
@@ -155,20 +155,6 @@ export class Replicator {
     return maxAgeMs === Infinity || msSince(this.#copy.asOf, this.clock) <= maxAgeMs;
   }
 
-  /**
-   * Whether the copy may serve a serializable read without a confirmation. It must have this
-   * replica's acknowledged writes, except offline, where nothing else could serve the read.
-   */
-  get servesAtOnce(): boolean {
-    const isOnline = this.#options.transport.status?.state === "connected";
-    return this.isFresh && !(isOnline && this.#confirmations.isWriteMissing);
-  }
-
-  /** Call before acknowledging a forwarded write, so that no later read misses it. */
-  noteWrite(revision: number): void {
-    if ((this.#copy?.revision ?? 0) < revision) this.#confirmations.noteMissingWrite();
-  }
-
   /** Reports an unexpected error to the program. */
   report(error: unknown): void {
     this.#options.onError(error instanceof Error ? error : new Error(String(error)));
@@ -280,6 +266,10 @@ export class Replicator {
       this.#hasVerdict = true;
       const owner = await this.#options.owner?.() ?? EMPTY_BYTES;
       const copy = await this.#begin(header, opened, owner);
+      // Writes wait for the copy while it catches up too, or a read could miss them.
+      this.#cutOffTimer?.stop();
+      this.#cutOffTimer = null;
+      this.#isCutOff = this.#state === "closed";
       this.#confirmations.open((id) => {
         times.add(id);
         feed.send({ confirmRequest: { id } });
@@ -344,7 +334,7 @@ export class Replicator {
       return copy;
     }
     this.#needsReload = true;
-    if (this.#state === "live") {
+    if (this.#state === "live" || !this.#isCutOff) {
       this.#setState("catching up", new KvorumError("UNAVAILABLE", "the replica is loading keys"));
     }
     // Safety: keys that the user may no longer read are dropped before anything is loaded.
@@ -433,13 +423,11 @@ export class Replicator {
     this.#failure = failure;
     if (state === "live") {
       this.#failures = 0;
-      this.#isCutOff = false;
-      this.#cutOffTimer?.stop();
     } else if (state === "closed") {
       this.#cutOffTimer?.stop();
       this.#cutOff();
-    } else if (before === "live") {
-      this.#cutOffTimer = this.clock.after(CUT_OFF_MS, () => this.#cutOff());
+    } else if (!this.#isCutOff) {
+      this.#cutOffTimer ??= this.clock.after(CUT_OFF_MS, () => this.#cutOff());
     }
     if (state !== before) this.#options.onChange();
   }

@@ -89,21 +89,16 @@ for (const reconnects of [false, true]) {
 
 Deno.test("A replica that catches up after an outage reads its own writes", async () => {
   await using it = await setUp();
-  const replica = await behindBacklog(it);
-  const { client } = replica;
+  const { client } = await behindBacklog(it);
   it.rig.dropConnections();
   await it.rig.pass(8_000);
-  const { revision } = await it.run(client.put("flag", "mine"));
-  assertEquals((await it.run(client.get("flag", LOCAL))).text(), "mine");
-  const hurried = track(client.get("flag", { ...LOCAL, deadlineMs: 100 }));
-  await it.rig.pass(200);
-  assertEquals(hurried.value?.code, "DEADLINE_EXCEEDED");
-
-  await it.rig.until("the copy", 60_000, () => replica.status.revision === revision);
-  await it.rig.pass(1_000);
+  const writing = client.put("flag", "mine", { deadlineMs: 60_000 });
+  await it.rig.pass(6_000);
   const local = track(client.get("flag", LOCAL));
   await it.rig.pass(10);
-  assertEquals(local.value?.text(), "mine");
+  assertEquals(local.value?.text(), "old");
+  await it.run(writing);
+  assertEquals((await it.run(client.get("flag", LOCAL))).text(), "mine");
 });
 
 Deno.test("A read-only transaction does not wait for a lagging copy", async () => {

@@ -110,7 +110,7 @@ export const READ_REPLICA_MUTANTS: readonly Mutant[] = [
   {
     name: "a read replica serves linearizable reads from its copy",
     file: "host/read_replica/read_replica_api.ts",
-    search: "if (isSerializable && replicator.servesAtOnce) return",
+    search: "if (isSerializable && replicator.isFresh) return",
     replace: "if (isSerializable || replicator !== null) return",
     caughtBy: [
       "host/read_replica/read_replica_test.ts",
