@@ -57,7 +57,7 @@ Deno.test("The pages of a lease's holder fit half of its TTL on a collapsed link
 });
 
 Deno.test("A view's deadlineMs covers a value that outlasts the client's deadline", async () => {
-  await using it = await setUp(1, 300_000);
+  await using it = await setUp(1, 560_000);
   const client = it.rig.connect(TRICKLE);
   const view = await it.run(Live.follow(client, DATA, ({ size }) => size, { deadlineMs: 30_000 }));
   assertEquals(view.value, 1);
