@@ -111,10 +111,10 @@ function dropsField(a: unknown, b: unknown): boolean {
 
 /** A parsed date or number still holds the stored value, as does text that is only normalized. */
 function replacesValue(stored: unknown, read: unknown): boolean {
-  const isScalar = typeof stored === "string" || typeof stored === "number";
-  if (read instanceof Date) return !isScalar || new Date(stored).getTime() !== read.getTime();
   if (isObject(read) && typeof read.toJSON === "function") {
-    return JSON.stringify(stored) !== JSON.stringify(read);
+    const isScalar = typeof stored === "string" || typeof stored === "number";
+    const asDate = isScalar && new Date(stored).toJSON() || stored;
+    return [stored, asDate].every((form) => JSON.stringify(form) !== JSON.stringify(read));
   }
   if (isObject(stored) || isObject(read)) return differInKind(stored, read);
   if (typeof stored === "string" && typeof read === "number") {
