@@ -163,7 +163,9 @@ async function startBrowser(
     // Keep draining the pipe, or Chromium blocks on it.
     const allExited = rest.pipeTo(new WritableStream()).catch((error) => reportError(error));
     try {
-      const browser = await playwright.connectOverCDP(await debuggingUrl(head), { noDefaults });
+      // Playwright would delete a folder of its own in the background, which can outlast a test.
+      const options = { noDefaults, artifactsDir: profile };
+      const browser = await playwright.connectOverCDP(await debuggingUrl(head), options);
       return { process, allExited, browser };
     } catch (error) {
       if (start === STARTS_MAX) throw error;
