@@ -139,3 +139,12 @@ Deno.test("A tab reports a lagging worker as catching up", () => {
   const { state, reason, ageMs } = laterStatus(sent, 500);
   assertEquals([state, reason, ageMs], ["catching up", "late", 9_500]);
 });
+
+Deno.test("A read past maxAgeMs keeps its deadline while it awaits a confirmation", async () => {
+  await using it = await setUp();
+  const { client } = await behindBacklog(it, { maxAgeMs: 1_000 });
+  await it.rig.pass(1_500);
+  const reading = track(client.get("flag", { ...LOCAL, deadlineMs: 100 }));
+  await it.rig.pass(300);
+  assertEquals(reading.value?.code, "DEADLINE_EXCEEDED");
+});
