@@ -30,6 +30,14 @@ Deno.test("A backlog of 12 s delays no read and ends no session", async () => {
   assertEquals(lostSessions, 0);
 });
 
+Deno.test("A leader stays while large frames fill a tunnel in both directions", async () => {
+  // With this seed, both ends check for silence at almost the same time.
+  const tunnel = { seed: 783527643, link: LINKS.phone, sharing: "one queue" } as const;
+  const load = { valueCount: 6, writerCount: 6, through: "all" } as const;
+  // The run fails if the leader is deposed. No put can cross this link before its timeout.
+  assertEquals((await burst({ ...MEGABYTES, ...tunnel, ...load })).failedPuts, 6);
+});
+
 Deno.test("A follower at 1 Mbit/s catches up at the speed of its link", async () => {
   const link = { ...LINKS.branchOffice, bytesPerSecond: megabits(1) };
   for (const from of ["log", "snapshot"] as const) {

@@ -285,6 +285,14 @@ export class PeerMesh implements PeerTransport, ConnectionOwner {
     this.#openConnectionOf(connection.peer, connection)?.sendOrDrop(copies);
   }
 
+  /**
+   * On a link with one queue, as in a tunnel, the other connection's pings wait behind those parts.
+   * With large frames in both directions, each end would close one connection, and none would stay.
+   */
+  onLinkBusy(connection: PeerConnection, durationMs: number): void {
+    this.#openConnectionOf(connection.peer, connection)?.excuseSilence(durationMs);
+  }
+
   flush(): void {
     for (const connection of this.#dirty) connection.flush();
     this.#dirty.clear();

@@ -60,6 +60,13 @@ export const REGION_MUTANTS: readonly Mutant[] = [
     caughtBy: [LINKS, "succeed under one leader"],
   },
   {
+    name: "a connection whose pings wait behind the other one's data is closed",
+    file: "net/peer/peer_mesh.ts",
+    search: "?.excuseSilence(durationMs)",
+    replace: "?.excuseSilence(0)",
+    caughtBy: [LINKS, "fill a tunnel in both directions"],
+  },
+  {
     name: "a slow link's sign of life confirms a read round",
     file: "net/peer/signs_of_life.ts",
     search: "to, term, readContext: 0 }",
