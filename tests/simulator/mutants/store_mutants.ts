@@ -7,6 +7,13 @@ const PAGES = ["simulator/pages_test.ts", "users who edit the same keys"] as con
 /** Bugs in the optimistic writes of the stores for user interfaces. */
 export const STORE_MUTANTS: readonly Mutant[] = [
   {
+    name: "an update stores what its schema has made of another field",
+    file: "client/stores/writes/stored_form.ts",
+    search: "if (somePair(stored, value, replacesValue))",
+    replace: "if (false)",
+    caughtBy: [UPDATE, "changes no other field through its schema"],
+  },
+  {
     name: "stores: a pending value gives way at its response",
     file: "client/stores/range_view.ts",
     search: "stored.revision < revision && (hasEvent || differs)",

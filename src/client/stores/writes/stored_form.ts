@@ -112,16 +112,21 @@ function dropsField(a: unknown, b: unknown): boolean {
 /** A parsed date or number still holds the stored value, as does text that is only normalized. */
 function replacesValue(stored: unknown, read: unknown): boolean {
   if (isObject(read) && typeof read.toJSON === "function") {
-    const isScalar = typeof stored === "string" || typeof stored === "number";
-    const asDate = isScalar && new Date(stored).toJSON() || stored;
-    return [stored, asDate].every((form) => JSON.stringify(form) !== JSON.stringify(read));
+    return JSON.stringify(stored) !== JSON.stringify(read) && !isSameTime(stored, read.toJSON());
   }
-  if (isObject(stored) || isObject(read)) return differInKind(stored, read);
+  if (typeof stored === "object" || typeof read === "object") return differInKind(stored, read);
   if (typeof stored === "string" && typeof read === "number") {
-    return stored.trim() === "" || Number(stored) !== read ||
-      Math.abs(read) > Number.MAX_SAFE_INTEGER;
+    const withoutTrailingZeros = stored.trim().replace(/^(-?\d+)(?:\.0*|(\.\d*[1-9])0*)$/, "$1$2");
+    return withoutTrailingZeros !== String(read);
   }
   return String(stored).trim().toLowerCase() !== String(read).trim().toLowerCase();
+}
+
+/** Whether a date's JSON keeps all of a stored time: milliseconds, or a shorter form in UTC. */
+function isSameTime(stored: unknown, json: unknown): boolean {
+  if (typeof json !== "string") return false;
+  if (typeof stored === "number") return new Date(stored).toJSON() === json;
+  return stored === json.replace(".000Z", "Z") || stored === json.replace("T00:00:00.000Z", "");
 }
 
 function differInKind(a: unknown, b: unknown): boolean {
