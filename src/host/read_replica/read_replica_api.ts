@@ -7,7 +7,7 @@ import { LongReads } from "../../api/services/long_reads.ts";
 import { partsOf, requireStreamable } from "../../api/services/range_parts.ts";
 import { type KnownRights, WatchCall } from "../../api/services/watch_service.ts";
 import { OutcomeUnknownError } from "../../client/errors.ts";
-import { writtenBy } from "../../client/stores/writes/direct_writes.ts";
+import { writtenBy } from "../../client/kv/written_keys.ts";
 import type { ClientTransport, RelayedCall } from "../../client/transport/transport.ts";
 import { rangeResponse } from "../../core/state_machine/kv_response.ts";
 import { checkRangeRequest } from "../../core/mvcc/check_request.ts";

@@ -4,7 +4,7 @@ import type { Mutant } from "./mutant_source.ts";
 export const CLIENT_MUTANTS: readonly Mutant[] = [
   {
     name: "a transaction writes a key that another client caches",
-    file: "client/cache/leasing.ts",
+    file: "client/kv/written_keys.ts",
     search:
       "if (each.requestPut !== undefined) return { key: each.requestPut.key, rangeEnd: EMPTY_BYTES };",
     replace: "",

@@ -1,35 +1,11 @@
 /** Keeps a client's own puts, deletes and transactions in order with the edits of its stores. */
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { deadline } from "../../../platform/wait.ts";
-import { type ExtendedTxnRequest, KEYS, outlineOfTxn } from "../../../proto/keys.ts";
-import { type DeleteRangeRequest, KV, type PutRequest, type RequestOp } from "../../../proto/kv.ts";
 import { sharedDeadline } from "../../calls/deadline.ts";
 import { stuckWritesError } from "../../calls/fence.ts";
 import { withSignals } from "../../calls/signals.ts";
 import type { KvorumClient } from "../../client.ts";
 import { contains, type Interval } from "../../kv/key_range.ts";
 import type { CallOptions } from "../../transport/transport.ts";
-
-/** The keys that a call may write, in either branch of a transaction. */
-export function writtenBy(method: { readonly number: number }, request: object): Interval[] {
-  switch (method.number) {
-    case KV.Put.number:
-      return writtenByOperation({ requestPut: request as PutRequest });
-    case KV.DeleteRange.number:
-      return [request as DeleteRangeRequest];
-    case KV.Txn.number:
-    case KEYS.Txn.number:
-      return writtenByOperation({ requestTxn: outlineOfTxn(request as ExtendedTxnRequest) });
-    default:
-      return [];
-  }
-}
-
-function writtenByOperation({ requestPut, requestDeleteRange, requestTxn }: RequestOp): Interval[] {
-  if (requestPut) return [{ key: requestPut.key, rangeEnd: EMPTY_BYTES }];
-  if (requestTxn) return [...requestTxn.success, ...requestTxn.failure].flatMap(writtenByOperation);
-  return requestDeleteRange ? [requestDeleteRange] : [];
-}
 
 /** Whether two lists of ranges share a key. */
 export function overlap(some: readonly Interval[], others: readonly Interval[]): boolean {
