@@ -222,6 +222,7 @@ export class ReadReplicaApi {
       // If the write changed no replicated key, the feed reports its revision only on request.
       replicator.confirm();
     }
+    if (replicator.state !== "live" && !mayChange(copy, rpc, request)) return response;
     await this.#reach(header.revision, deadlineAtMs, context);
     if (replicator.hasReached(header.revision) || !mayChange(copy, rpc, request)) return response;
     // Safety: the write must neither succeed, because a local read could miss it, nor fail for

@@ -118,6 +118,16 @@ Deno.test("A write outside a lagging copy succeeds, and keeps its reads local", 
   assertEquals(local.value?.text(), "old");
 });
 
+Deno.test("A write outside the copy does not wait while it catches up after an outage", async () => {
+  await using it = await setUp();
+  const { client } = await behindBacklog(it, { select: [{ prefix: "data/" }, "flag"] });
+  it.rig.dropConnections();
+  await it.rig.pass(8_000);
+  const writes = track(Promise.all([client.delete("other"), client.increment("count")]));
+  await it.rig.pass(6_000);
+  assertEquals(writes.state, "resolved");
+});
+
 Deno.test("A replica is catching up while one large value arrives", async () => {
   await using it = await setUp();
   const replica = await it.open(TRICKLE);
