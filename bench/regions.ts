@@ -9,7 +9,8 @@
  *
  * Needs Linux and etcd (default: the one on PATH).
  *
- * Rows: puts, burst, backlog, slow-follower, catch-up, trips.
+ * Rows: puts, burst, backlog, slow-follower, catch-up, snapshot, trips. `snapshot` is
+ * `catch-up` with a log so short that the follower needs a snapshot.
  */
 import { fileURLToPath } from "node:url";
 import { ETCD, KVORUM, type Program } from "../tests/support/local_cluster.ts";
@@ -25,6 +26,7 @@ const PROGRAMS: Readonly<Record<string, Program>> = {
   serve: KVORUM,
   embedded: [Deno.execPath(), "run", "-A", MEMBER],
 };
+const SHORT_LOG = ["--snapshot-count", "200", "--snapshot-catchup-entries", "20"];
 
 function fail(message: string): never {
   say(message);
@@ -40,7 +42,7 @@ function selected(name: string, choices: object): string[] {
 }
 
 async function measure(row: string, system: string): Promise<Figures> {
-  await using cluster = new RegionalCluster(PROGRAMS[system]);
+  await using cluster = new RegionalCluster(PROGRAMS[system], row === "snapshot" ? SHORT_LOG : []);
   await cluster.local.start();
   const leader = await cluster.local.leader();
   const followers = cluster.local.members.filter((member) => member !== leader);

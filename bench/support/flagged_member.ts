@@ -19,6 +19,10 @@ export async function openMember(): Promise<InProcessMember> {
     members: flag("initial-cluster", "").split(",").map((pair) => pair.split("="))
       .map(([name, url]) => ({ name, peerUrls: [url] })),
     peerSecret: "the secret of the embedded benchmark",
+    timing: flag("snapshot-count", "") === "" ? {} : {
+      snapshotEntries: Number(flag("snapshot-count", "")),
+      snapshotCatchUpEntries: Number(flag("snapshot-catchup-entries", "")),
+    },
   });
   listen("listen-peer-urls", member.fetch);
   return member;

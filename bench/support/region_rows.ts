@@ -150,5 +150,6 @@ export const ROWS: Readonly<Record<string, (subject: Subject) => Promise<Figures
   "backlog": (subject) => burst(subject, { mbits: 10, count: 15, callerCount: 15 }),
   "slow-follower": (subject) => catchUp(subject, 1, 3),
   "catch-up": (subject) => catchUp(subject, 200, 100),
+  "snapshot": (subject) => catchUp(subject, 200, 100),
   "trips": trips,
 };
