@@ -98,16 +98,24 @@ export class MemoryFile {
     this.#visible = new Content(this.#durable.copy());
   }
 
-  #keepSome({ offset, bytes }: UnsyncedWrite, prng: Prng): void {
+  #keepSome(write: UnsyncedWrite, prng: Prng): void {
+    const { offset, bytes } = write;
     switch (prng.between(0, 4)) {
       case 0:
         return;
       case 1:
         this.#durable.write(bytes, offset);
         return;
-      case 2:
-        this.#durable.write(bytes.subarray(0, prng.between(0, bytes.length + 1)), offset);
+      case 2: {
+        let end = offset + prng.between(0, bytes.length + 1);
+        // Another write of these bytes may keep later sectors, and no disk leaves a gap within one.
+        const isRewritten = this.#unsynced.some((other) =>
+          other !== write && other.offset < end && end < other.offset + other.bytes.length
+        );
+        if (isRewritten) end = Math.max(offset, end - end % SECTOR_BYTES);
+        this.#durable.write(bytes.subarray(0, end - offset), offset);
         return;
+      }
       default:
         for (let at = 0; at < bytes.length;) {
           const end = Math.min(bytes.length, at + SECTOR_BYTES - ((offset + at) % SECTOR_BYTES));
