@@ -5,6 +5,7 @@ import { NO_OVERRIDES, optionsOf, replayCommand } from "./overrides.ts";
 import { runSeeds } from "./run_seeds.ts";
 import { Search } from "./search.ts";
 import { simulate } from "./simulation.ts";
+import { RAFT } from "./raft_simulators.ts";
 
 /** Number of new seeds to run. */
 const SEARCHED = scaled(3, 40);
@@ -46,3 +47,11 @@ async function run(seed: number) {
   const { violation, eventCount, simulatedMs, trace } = await simulate(options, true);
   return { violation, eventCount, simulatedMs, trace };
 }
+
+Deno.test("A member restarts after a power loss that tears a rewritten frame", async () => {
+  await RAFT.run(823250935);
+});
+
+Deno.test("A read through a cut-off replica lasts until the client's own deadline", async () => {
+  await RAFT.run(687613259);
+});

@@ -4,6 +4,7 @@ import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
 import type { CallContext } from "../../api/call_context.ts";
 import type { BidiStream } from "../../api/contract.ts";
 import { rpcError, toRpcError } from "../../api/errors.ts";
+import { KvorumError } from "../../client/errors.ts";
 import type {
   ClientStream,
   ClientTransport,
@@ -34,6 +35,11 @@ export async function forwardCall(
   try {
     return await transport.call(rpc, request, (response) => response, options);
   } catch (error) {
+    const hasTimedOut = error instanceof KvorumError && error.code === "DEADLINE_EXCEEDED";
+    // The deadline was the replica's own, so the client may have time to ask again.
+    if (hasTimedOut && context.deadlineMs === undefined && rpc.retry === "always") {
+      throw new RpcError(GrpcCode.UNAVAILABLE, error.message, { cause: error });
+    }
     if (!signal?.aborted) throw toForwardedError(error);
     // "timed out" tells the client that a write's outcome is unknown.
     const isLate = signal.reason instanceof RpcError &&
