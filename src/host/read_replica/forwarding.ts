@@ -10,6 +10,7 @@ import type {
   ClientTransport,
   RelayedCall,
 } from "../../client/transport/transport.ts";
+import { methodFor } from "../../client/transport/write_outcome.ts";
 import type { Rpc } from "../../proto/rpc.ts";
 import { toForwardedError } from "./errors.ts";
 
@@ -36,8 +37,9 @@ export async function forwardCall(
     return await transport.call(rpc, request, (response) => response, options);
   } catch (error) {
     const hasTimedOut = error instanceof KvorumError && error.code === "DEADLINE_EXCEEDED";
+    const isRepeatable = methodFor(rpc, request).retry === "always";
     // The deadline was the replica's own, so the client may have time to ask again.
-    if (hasTimedOut && context.deadlineMs === undefined && rpc.retry === "always") {
+    if (hasTimedOut && context.deadlineMs === undefined && isRepeatable) {
       throw new RpcError(GrpcCode.UNAVAILABLE, error.message, { cause: error });
     }
     if (!signal?.aborted) throw toForwardedError(error);
