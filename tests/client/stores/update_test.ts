@@ -280,6 +280,7 @@ Deno.test("update() changes no other field through its schema", () =>
       [z.coerce.date(), "2027-01-01T10:00:00.123456Z", false],
       [z.coerce.date(), "2027-01-01T10:00:00+02:00", false],
       [z.coerce.date(), "2027-02-31", false],
+      [z.coerce.date(), 1.5, false],
       [z.coerce.string(), null, false],
       [z.string().nullable().catch(null), { city: "Oslo" }, false],
       [z.string().optional().catch(undefined), 5, false],
@@ -334,4 +335,22 @@ Deno.test("update() accepts a schema that only normalizes or parses its input", 
     await client.put("a", JSON.stringify({ name: "tea ", price: "1.50" }));
     await writableKeyStore(client, "a", schema).update((it) => ({ ...it, price: 2 * it.price }));
     assertEquals(await stored(client, "a"), { name: "tea", price: 3 });
+  }));
+
+Deno.test("update() accepts other spellings of the same date or number", () =>
+  withClient(async ({ client, pass }) => {
+    const cases = [
+      [z.coerce.date(), "2027-01-01T10:00:00+00:00", "2027-01-01T10:00:00.000Z"],
+      [z.coerce.date(), "2027-01-01T10:00:00.12Z", "2027-01-01T10:00:00.120Z"],
+      [z.coerce.date(), "2027-01-01", "2027-01-01T00:00:00.000Z"],
+      [z.coerce.number(), ".5", 0.5],
+      [z.coerce.number(), "0.0000001", 1e-7],
+      [z.coerce.number(), "0", 0],
+    ];
+    for (const [field, value, expected] of cases) {
+      await client.put("a", JSON.stringify({ field: value, done: false }));
+      const store = writableKeyStore(client, "a", z.object({ field, done: z.boolean() }));
+      await passing(pass, store.update((it) => ({ ...it, done: true })));
+      assertEquals(await stored(client, "a"), { field: expected, done: true });
+    }
   }));

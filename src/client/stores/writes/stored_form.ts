@@ -116,8 +116,9 @@ function replacesValue(stored: unknown, read: unknown): boolean {
   }
   if (typeof stored === "object" || typeof read === "object") return differInKind(stored, read);
   if (typeof stored === "string" && typeof read === "number") {
-    const withoutTrailingZeros = stored.trim().replace(/^(-?\d+)(?:\.0*|(\.\d*[1-9])0*)$/, "$1$2");
-    return withoutTrailingZeros !== String(read);
+    // Leading zeros are part of a postcode, for example.
+    return !/^-?(?!0\d)\.?\d/.test(stored.trim()) || Number(stored) !== read ||
+      significantDigits(stored) !== significantDigits(String(read));
   }
   return String(stored).trim().toLowerCase() !== String(read).trim().toLowerCase();
 }
@@ -125,8 +126,17 @@ function replacesValue(stored: unknown, read: unknown): boolean {
 /** Whether a date's JSON keeps all of a stored time: milliseconds, or a shorter form in UTC. */
 function isSameTime(stored: unknown, json: unknown): boolean {
   if (typeof json !== "string") return false;
-  if (typeof stored === "number") return new Date(stored).toJSON() === json;
-  return stored === json.replace(".000Z", "Z") || stored === json.replace("T00:00:00.000Z", "");
+  if (typeof stored === "number") return new Date(json).getTime() === stored;
+  if (typeof stored !== "string") return false;
+  return shortestUtc(stored) === shortestUtc(json) || `${stored}T00:00:00.000Z` === json;
+}
+
+function shortestUtc(time: string): string {
+  return time.replace("+00:00", "Z").replace(/(?:\.0+|(\.\d*[1-9])0*)Z$/, "$1Z");
+}
+
+function significantDigits(number: string): string | undefined {
+  return number.replace(".", "").match(/[1-9](?:\d*[1-9])?/)?.[0];
 }
 
 function differInKind(a: unknown, b: unknown): boolean {
