@@ -10,9 +10,6 @@ const ACCEPTED: Readonly<Record<string, readonly RegExp[]>> = {
   // `@internal`.
   "0.1.0": [/^\.\/browser\/worker LocalReplica\(learner\)/],
   "0.2.0": [/^\.\/browser\/worker LocalReplica\(replica\)/],
-  // Only the library returns these. The types that a program can name, such as `KeyStore`, have no
-  // new member.
-  "0.10.0": [/^\.\/(react useW|stores w)ritable(Key|List)(Store)?\(\)\.update is now required$/],
 };
 
 for (const [version, commit] of sampleOfReleases(Object.entries(RELEASES))) {

@@ -21,6 +21,7 @@ export const RELEASES: Readonly<Record<string, string>> = {
   "0.8.0": "fbe7a5c0ced50ae5a1637185644f022b4efb6b73",
   "0.9.0": "847a702b5bffa8679bdc6facf0991ceb709c0326",
   "0.10.0": "7d4b59a79df53ab356b101c0bef6954cd71cd947",
+  "0.11.0": "6528ac13b44532b6058bc483018a0f0ae3b85068",
 };
 
 /** The release that can run in one cluster with this checkout. */
