@@ -125,25 +125,30 @@ Deno.test("The echoes of a large response's parts do not open the window", async
   assert(heldBytes < 1.5 * WINDOW_BYTES, `${heldBytes} bytes are in flight`);
 });
 
-Deno.test("A feed passes the events that wait for the window", async () => {
-  await using fixture = setUp();
-  const { link, writer, reader } = fixture;
-  const openRequest = create(FeedOpenRequest, {
-    spans: [{ key: encodeUtf8("fed"), rangeEnd: new Uint8Array() }],
+for (const isHolder of [false, true]) {
+  Deno.test(`A feed passes the events that wait for the window${isHolder ? " of a holder" : ""}`, async () => {
+    await using fixture = setUp();
+    const { link, writer, reader } = fixture;
+    // A short lease keeps the window at its first size, which prompt echoes otherwise raise.
+    if (isHolder) await reader.leases.grant(5);
+    const openRequest = create(FeedOpenRequest, {
+      spans: [{ key: encodeUtf8("fed"), rangeEnd: new Uint8Array() }],
+    });
+    const feed = reader.transport.open(FEED.Follow, create(FeedRequest, { openRequest }));
+    await feed.next();
+    const busy = Array.from({ length: 120 }, () => reader.watch("k"));
+    for (const watch of busy) await watch.opened();
+    link.isHeld = true;
+    await writer.put("k", new Uint8Array(30_000));
+    await writer.put("fed", new Uint8Array(300_000));
+    const fed = (async () => {
+      while ((await feed.next()).events.length === 0);
+    })();
+    const deliveredBytes = await bytesUntil(fed, fixture);
+    const eventBytesMax = isHolder ? 3 * WINDOW_BYTES : 2 * FLIGHT_BYTES_MAX;
+    assert(deliveredBytes < 300_000 + eventBytesMax, `${deliveredBytes} bytes came first`);
   });
-  const feed = reader.transport.open(FEED.Follow, create(FeedRequest, { openRequest }));
-  await feed.next();
-  const busy = Array.from({ length: 120 }, () => reader.watch("k"));
-  for (const watch of busy) await watch.opened();
-  link.isHeld = true;
-  await writer.put("k", new Uint8Array(30_000));
-  await writer.put("fed", new Uint8Array(300_000));
-  const fed = (async () => {
-    while ((await feed.next()).events.length === 0);
-  })();
-  const deliveredBytes = await bytesUntil(fed, fixture);
-  assert(deliveredBytes < 300_000 + 2 * FLIGHT_BYTES_MAX, `${deliveredBytes} bytes came first`);
-});
+}
 
 /** Delivers the held messages one at a time until a response arrives, and counts their bytes. */
 async function bytesUntil(response: Promise<unknown>, { link, member }): Promise<number> {

@@ -35,6 +35,7 @@ Deno.test("Proposals counts each failed command once", async () => {
     } else proposals.expire(20);
     const { failedCount, pendingCount, byteLength } = proposals;
     assertEquals([failedCount, pendingCount, byteLength], [outcomes.length, 0, 0]);
+    assertEquals(proposals.inflightBytes, 0, "a failed batch must leave the window");
     const [first, ...others] = await Promise.all(outcomes);
     assertEquals([first, ...new Set(others)], [
       "timed out",

@@ -67,6 +67,15 @@ async function joined(clock: ManualClock) {
   return { a, b, atA, atB, dials };
 }
 
+/** Opens the pair's second connection. Returns the end on which `a` then sends. */
+async function dialBack(clock: ManualClock, a: TestNode<PeerMesh>, b: TestNode<PeerMesh>) {
+  const [atB, atA] = MemoryChannel.pair(clock);
+  b.transport.connect(atB, 1n);
+  a.transport.accept(atA);
+  await clock.settleUntil(() => [a, b].every((it) => it.eventsOf("connected").length === 2));
+  return atA;
+}
+
 Deno.test("PeerMesh redials at once, then with backoff and jitter, rotating through the URLs", async () => {
   const clock = new ManualClock();
   const { node, dials } = dialler(clock);
@@ -407,10 +416,7 @@ Deno.test("PeerMesh takes slow bulk data as a heartbeat that commits and confirm
 Deno.test("PeerMesh copies the newest control messages past bulk data, and none without it", async () => {
   const clock = new ManualClock();
   const { a, b } = await joined(clock);
-  const [otherAtB, stalled] = MemoryChannel.pair(clock);
-  b.transport.connect(otherAtB, 1n);
-  a.transport.accept(stalled);
-  await clock.settleUntil(() => [a, b].every((it) => it.eventsOf("connected").length === 2));
+  const stalled = await dialBack(clock, a, b);
   stalled.isCut = true;
   const responses = [1, 3, 2].map((readContext) =>
     ({ type: "heartbeatResponse", from: 1n, to: 2n, term: 1, readContext }) as const
@@ -421,6 +427,40 @@ Deno.test("PeerMesh copies the newest control messages past bulk data, and none 
   a.transport.send(2n, [forward(100_000), ...responses]);
   clock.advance(100);
   assertEquals(b.messages, [responses[1]]);
+});
+
+Deno.test("PeerMesh keeps a waiting large frame intact when a copy passes it", async () => {
+  const clock = new ManualClock();
+  const { a, b, atA } = await joined(clock);
+  // The heartbeat fills the channel, so the large frame is encoded, but none of it is sent.
+  const send = atA.send;
+  atA.send = (bytes) => {
+    send.call(atA, bytes);
+    atA.bufferedBytes = 3_000_000;
+  };
+  const large = forward(100_000);
+  a.transport.send(2n, [large, HEARTBEAT]);
+  clock.advance(102);
+  atA.send = send;
+  (await dialBack(clock, a, b)).isCut = true;
+  a.transport.send(2n, [forward(100_000), HEARTBEAT]);
+  // The channel drains just before the copy is due, and between two polls.
+  clock.advance(19);
+  atA.bufferedBytes = 0;
+  clock.advance(10);
+  assertEquals(b.messages, [HEARTBEAT, HEARTBEAT, large]);
+});
+
+Deno.test("PeerMesh closes a silent connection beside large frames that arrive promptly", async () => {
+  const clock = new ManualClock();
+  const { a, b, atA } = await joined(clock);
+  await dialBack(clock, a, b);
+  atA.isCut = true;
+  for (let second = 0; second < 7; second++) {
+    a.transport.send(2n, [forward(100_000)]);
+    clock.advance(1_000);
+  }
+  assertEquals(b.eventsOf("disconnected").map(({ code }) => code), [CloseCode.Silent]);
 });
 
 Deno.test("PeerMesh closes a connection that delivers invalid parts", async () => {

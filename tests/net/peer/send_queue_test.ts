@@ -25,15 +25,25 @@ Deno.test("SendQueue accepts one message at a time that exceeds its limit", () =
 
 Deno.test("SendQueue returns at most one frame's worth of messages at a time", () => {
   const queue = new SendQueue();
-  for (let i = 0; i <= FRAME_MESSAGES_MAX; i++) queue.push({ type: "manifestRequest", index: 1 });
-  const nextFrame = () => queue.takeFrame().length;
-  while (!queue.isEmpty) assertLess(nextFrame(), FRAME_MESSAGES_MAX);
+  const requests = Array.from(
+    { length: FRAME_MESSAGES_MAX + 1 },
+    (_, index): PeerMessage => ({ type: "manifestRequest", index }),
+  );
+  for (const request of requests) queue.push(request);
+  const taken: PeerMessage[] = [];
+  while (!queue.isEmpty) {
+    const frame = queue.takeFrame();
+    assertLess(frame.length, FRAME_MESSAGES_MAX);
+    taken.push(...frame);
+  }
+  assertEquals(taken, requests);
   for (let i = 0; i <= FRAME_MESSAGES_MAX; i++) {
     queue.push({ type: "leaseClock", term: 1, readingMs: i });
   }
   const nextUrgent = () => queue.takeUrgent().length;
   assertEquals([nextUrgent(), nextUrgent(), nextUrgent()], [FRAME_MESSAGES_MAX, 1, 0]);
   for (let i = 0; i < 5; i++) queue.push(forward(FRAME_BYTES_TARGET / 3));
+  const nextFrame = () => queue.takeFrame().length;
   assertEquals([nextFrame(), nextFrame(), nextFrame()], [2, 2, 1]);
 });
 

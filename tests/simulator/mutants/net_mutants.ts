@@ -69,6 +69,20 @@ export const NET_MUTANTS: readonly Mutant[] = [
     caughtBy: ["net/peer/websocket_test.ts", "times out a connected peer that goes silent"],
   },
   {
+    name: "a copy overwrites a waiting large frame",
+    file: "net/peer/peer_connection.ts",
+    search: "this.#frameOf(this.#writer, messages)",
+    replace: "this.#frameOf(this.#queueWriter, messages)",
+    caughtBy: ["net/peer/peer_mesh_test.ts", "keeps a waiting large frame intact"],
+  },
+  {
+    name: "the pause after a large frame excuses silence",
+    file: "net/peer/peer_connection.ts",
+    search: "frame === null ? nowMs : null",
+    replace: "nowMs",
+    caughtBy: ["net/peer/peer_mesh_test.ts", "beside large frames that arrive promptly"],
+  },
+  {
     name: "a peer frame's checksum is ignored",
     file: "net/peer/frame.ts",
     search: "checksum(bytes.subarray(4)) !== sum",

@@ -46,6 +46,14 @@ export const REGION_MUTANTS: readonly Mutant[] = [
     caughtBy: [READS, "lets a request confirm no other read"],
   },
   {
+    name: "an expired batch stays in the window of proposals",
+    file: "backend/member/proposals.ts",
+    search: "if (batch.lastDeadlineAtMs <= nowMs) this.#forget(batch);",
+    replace: "if (batch.lastDeadlineAtMs <= nowMs) " +
+      "this.#forget(batch), this.#inflightBytes += batch.bytes.length;",
+    caughtBy: ["backend/member/proposals_test.ts", "counts each failed command once"],
+  },
+  {
     name: "a slow link gets a large probe again and again",
     file: "core/raft/replication.ts",
     search: " && !progress.hasLargeProbe",
