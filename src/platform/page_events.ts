@@ -4,7 +4,7 @@ import type { Stoppable } from "../base/clock.ts";
 /** The globals that only a page has. */
 interface PageGlobals {
   readonly document?: {
-    readonly defaultView: EventTarget | null;
+    readonly defaultView: EventTarget & { readonly event?: Event | undefined } | null;
     readonly visibilityState: string;
     readonly prerendering?: boolean;
   };
@@ -49,6 +49,11 @@ export function onUnload(listener: () => void): Stoppable {
     if (!isCached(event)) listeners.push(listen("unload", () => listener()));
   })];
   return { stop: () => listeners.forEach((it) => it.stop()) };
+}
+
+/** The type of the event whose listener is running in this page, or "". */
+export function currentPageEvent(): string {
+  return (globalThis as PageGlobals).document?.defaultView?.event?.type ?? "";
 }
 
 /** Whether a `pagehide` or `pageshow` event concerns the back/forward cache. */

@@ -37,6 +37,7 @@ const CONDITIONS = {
   "level too low": /below feature level \d/,
 
   "authentication off": /authentication is not enabled$/,
+  "permission denied": /permission denied$/,
   /** The request has no token, or one that is no longer valid. The server did not execute it. */
   "login required": /(auth token|auth store is old|user name is empty)$/,
   /** The reason for which a watch was cancelled is any kind of denial. */
@@ -53,7 +54,6 @@ const HOST_CONDITIONS = {
   "not leader": /not leader/,
   "wrong password": /invalid user ID or password/,
   "no credentials": /user name is empty/,
-  "permission denied": /permission denied$/,
   "no root role": /root user does not have root role$/,
   "role exists": /role name already exists$/,
 } satisfies Record<string, RegExp>;

@@ -1,6 +1,7 @@
 import { equalBytes } from "../../base/bytes.ts";
 import type { KvorumClient } from "../client.ts";
 import { type Data, toBytes } from "../data.ts";
+import { failedWith } from "../errors.ts";
 import { contains, type KeyRange, toInterval } from "../kv/key_range.ts";
 import type { Codec } from "../wrappers/typed.ts";
 import type { TypedKeyValue } from "../wrappers/typed_entry.ts";
@@ -34,7 +35,8 @@ export interface ListState<T> extends LiveState<readonly TypedKeyValue<T>[]> {
 export interface KeyWrites<T> {
   /**
    * Replaces the value, whatever it is by then. If the key has failed to load, this writes nothing
-   * and resolves with false, because the page has not shown the value that it would replace.
+   * and resolves with false, because the page has not shown the value that it would replace. A user
+   * who may write the key but not read it can still set it.
    * @throws {TypeError} if the codec has no `encode`
    */
   readonly set: (value: T, options?: StoreWriteOptions) => Promise<boolean>;
@@ -256,11 +258,17 @@ export function writableKeyStore<T = unknown>(
     },
     set(value, options) {
       const encode = storeEncoder(type);
-      if (source.getSnapshot().error !== null) return Promise.resolve(false);
+      const { error } = source.getSnapshot();
+      if (error !== null && !isReadDenied(client, error)) return Promise.resolve(false);
       return writes().write(bytes, () => encode(value), options);
     },
     remove: (options) => writes().write(bytes, () => null, options),
   };
+}
+
+/** Whether the server has denied a read. After a rejected login, a later read may succeed. */
+function isReadDenied({ status }: KvorumClient, error: Error): boolean {
+  return failedWith(error, "permission denied") && !status.refusal && !status.rejection;
 }
 
 /** Decodes equal bytes to the same object, so that writing a value again causes no render. */

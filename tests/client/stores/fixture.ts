@@ -58,3 +58,22 @@ export async function loaded(store) {
   await until(() => !shown.isLoading);
   return shown;
 }
+
+/** Gives this runtime a page's window, whose events a test fires. */
+export function openPage() {
+  const view = new EventTarget();
+  const document = globalThis.document = { defaultView: view, visibilityState: "visible" };
+  return {
+    document,
+    /** @param listener The page's own listener, which runs first. */
+    fire(type, persisted = false, listener = () => {}) {
+      view.event = Object.assign(new Event(type), { persisted });
+      listener();
+      view.dispatchEvent(view.event);
+      view.event = undefined;
+    },
+    [Symbol.dispose]: () => void delete globalThis.document,
+  };
+}
+
+export const stored = async (client, key) => (await client.get(key))?.json();

@@ -4,6 +4,7 @@ import { z } from "zod";
 import { offlineError } from "../../../src/client/errors.ts";
 import {
   compare,
+  issueToken,
   KvorumError,
   op,
   OutcomeUnknownError,
@@ -22,10 +23,9 @@ import { LINKS } from "../../support/link_grid.ts";
 import { until } from "../recipes/fixture.ts";
 import { intercept } from "../recipes/intercept.ts";
 import { withRig } from "../situations/rig.ts";
-import { gateWatches, holdWrites, loaded, mount, REJECTED, withClient } from "./fixture.ts";
+import { gateWatches, holdWrites, loaded, mount, REJECTED, stored, withClient } from "./fixture.ts";
 
 const addOne = (count) => (count ?? 0) + 1;
-const stored = async (client, key) => (await client.get(key))?.json();
 
 /** Lets time pass until a promise has settled. */
 async function passing(pass, promise) {
@@ -149,6 +149,23 @@ Deno.test("after a first outage, set() waits for the value, and a lock's store r
   for (const view of [key, editing]) view.unmount();
   await rig.close();
 });
+
+for (const transport of ["WebSocket", "fetch", "read replica"]) {
+  Deno.test(`set() stores a key that its user may not read, over ${transport}`, () =>
+    withRig(transport, async ({ enableAuth, open, sleep, root }) => {
+      await enableAuth();
+      const permissions = [
+        { access: "read", range: "app/question" },
+        { access: "write", range: "app/vote" },
+      ];
+      const { token } = await issueToken(root, { subject: "ann", ttlSeconds: 300, permissions });
+      const store = writableKeyStore(await open({ token }), "app/vote");
+      using key = mount(store);
+      await sleep(2_000);
+      assertEquals(key.error.code, "PERMISSION_DENIED");
+      assertEquals([await store.set("yes"), await stored(root, "app/vote")], [true, "yes"]);
+    }));
+}
 
 Deno.test("a write that an offline replica has not sent is repeated until the deadline", () =>
   withClient(async ({ client, pass }) => {

@@ -17,6 +17,7 @@ import {
   holdWrites,
   loaded,
   mount,
+  openPage,
   REJECTED,
   valuesOf,
   withClient,
@@ -273,12 +274,7 @@ Deno.test("a lock's release waits neither for a failed write nor for those of ot
 const withEditor = (run) =>
   withClient(async ({ client, connect, pass }) => {
     const editor = connect();
-    const page = new EventTarget();
-    const fire = (type, persisted) =>
-      page.dispatchEvent(Object.assign(new Event(type), { persisted }));
-    using cleanUp = new DisposableStack();
-    globalThis.document = { defaultView: page };
-    cleanUp.defer(() => delete globalThis.document);
+    using page = openPage();
     using editing = await loaded(lockStore(namespaced(editor, "n/"), "lock"));
     const held = editing.value;
     const writer = namespaced(editor, "n/");
@@ -288,7 +284,7 @@ const withEditor = (run) =>
     await run({
       editor,
       pass,
-      fire,
+      fire: page.fire,
       unmount: () => (editing.unmount(), until(() => held.signal.aborted)),
       isFree: async () => await client.get(`n/${held.key}`) === null,
       send: () => (write.send(), saving),

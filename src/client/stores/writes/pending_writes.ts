@@ -4,6 +4,7 @@ import { rejectUnknownOptions } from "../../../platform/unknown_options.ts";
 import { retainScope, scopeOf } from "../../calls/call_scope.ts";
 import { asWholeWrite } from "../../calls/whole_write.ts";
 import { type CallInOrder, KvorumClient } from "../../client.ts";
+import { type KvorumError, OutcomeUnknownError } from "../../errors.ts";
 import type { Interval } from "../../kv/key_range.ts";
 import { distinctName, KeyValue } from "../../kv/key_value.ts";
 import { USER_LEAVING_EVENT } from "../../recipes/live/live.ts";
@@ -12,7 +13,8 @@ import { userChangedError } from "../../transport/retry_policy.ts";
 import { OTHER_USER_EVENT } from "../../transport/token_source.ts";
 import { lockLostError, type Receipt } from "./commit.ts";
 import { writtenBy } from "../../kv/written_keys.ts";
-import { overlap, sendAfter } from "./direct_writes.ts";
+import { Departure } from "./departure.ts";
+import { overlap, replacedBy, sendAfter } from "./direct_writes.ts";
 import { type Basis, type Edit, newerOf, type Value } from "./edit.ts";
 import { trackWrite } from "./locked_writes.ts";
 import { Turns } from "./turns.ts";
@@ -49,9 +51,18 @@ export interface WriteObserver {
 
 /** A key with edits that have no result yet. */
 interface PendingKey extends Interval {
+  readonly name: string;
   readonly line: WriteLine;
   /** The result of its last edit. */
   last: Promise<boolean> | null;
+}
+
+/** A put, delete or transaction that had to wait for edits. */
+interface DirectWrite {
+  readonly ranges: readonly Interval[];
+  readonly ended: Promise<unknown>;
+  /** Sends it in place of the edits for which it still waits. */
+  sendNow(): void;
 }
 
 const byScope = /* @__PURE__ */ new WeakMap<object, PendingWrites>();
@@ -64,10 +75,10 @@ export class PendingWrites {
   /** The client of the lines, whose transactions must not wait for their own edits. */
   readonly #sender: KvorumClient;
   readonly #keys = new Map<string, PendingKey>();
-  /** The end of each direct write that had to wait for edits, with the keys that it writes. */
-  readonly #directWrites = new Map<Promise<unknown>, readonly Interval[]>();
+  readonly #directWrites = new Set<DirectWrite>();
   readonly #turns: Turns;
   readonly #observers = new Set<WriteObserver>();
+  #departure: Departure | null = null;
   #user = new AbortController();
   /** The edits and delayed direct writes that have not ended, including discarded ones. */
   #callCount = 0;
@@ -164,30 +175,62 @@ export class PendingWrites {
         else for (const observer of this.#observers) observer.onProgress(name, key);
       },
     });
-    const pending: PendingKey = { key, rangeEnd: EMPTY_BYTES, line, last: null };
+    const pending: PendingKey = { key, rangeEnd: EMPTY_BYTES, name, line, last: null };
     this.#keys.set(name, pending);
     return pending;
   }
 
-  /** Delays a direct write until the earlier edits of its keys have ended. */
+  /** Delays a direct write until the earlier edits of its keys have ended, or the page leaves. */
   readonly #callInOrder: CallInOrder = (method, request, options, send) => {
     const { signal } = this.#user;
     const ranges = writtenBy(method, request);
     if (ranges.length === 0) return send(options);
-    const edits = [...this.#keys.values()].filter((pending) => overlap([pending], ranges));
+    const edits = [...this.#keys.values()].filter((pending) => overlap([pending], ranges))
+      // The copy keeps `last` as it is now.
+      .map((pending) => ({ ...pending }));
     const earlier = [...edits.map(({ last }) => last), ...this.#directWritesOf(ranges)];
     if (earlier.length === 0) return send(options);
-    const sending = sendAfter(this.#client, Promise.all(earlier), signal, options, send);
-    const forget = () => this.#directWrites.delete(ended);
-    const ended: Promise<unknown> = sending.then(forget, forget);
-    this.#directWrites.set(ended, ranges);
-    this.#track(ended);
+    const call = sendAfter(this.#client, Promise.all(earlier), signal, options, send);
+    const forget = () => this.#directWrites.delete(write);
+    const withdrawEdits = () => {
+      const replaced = replacedBy(method, request);
+      for (const it of edits) this.#withdraw(it, overlap([it], replaced) ? call.result : null);
+    };
+    const write: DirectWrite = {
+      ranges,
+      ended: call.result.then(forget, forget),
+      sendNow: () => call.sendNow(withdrawEdits),
+    };
+    this.#directWrites.add(write);
+    this.#track(write.ended);
+    if (this.#departure?.hasBegun) this.#sendDirectWrites();
     // A new promise, so that the runtime still reports a rejection that the caller ignores.
-    return sending.then((result) => result);
+    return call.result.then((result) => result);
   };
 
+  #sendDirectWrites(): void {
+    for (const write of this.#directWrites) write.sendNow();
+  }
+
+  /**
+   * Ends the edits that a direct write overtakes, with the result of their replacement if any.
+   * Safety: after a return from the back/forward cache, they would overwrite that write.
+   */
+  #withdraw({ name, key, line, last }: PendingKey, replacement: Promise<unknown> | null): void {
+    const { signal } = this.#user;
+    line.withdrawThrough(last, async () => {
+      try {
+        await (replacement ?? Promise.reject(overtakenError()));
+        return true;
+      } catch (error) {
+        if (!signal.aborted) this.#report(name, key, error as Error);
+        return false;
+      }
+    });
+  }
+
   #directWritesOf(ranges: readonly Interval[]): Promise<unknown>[] {
-    return [...this.#directWrites].filter(([, own]) => overlap(own, ranges)).map(([end]) => end);
+    return [...this.#directWrites].filter((it) => overlap(it.ranges, ranges)).map((it) => it.ended);
   }
 
   /** A client that closes, as when its component unmounts, waits briefly for its last writes. */
@@ -229,6 +272,11 @@ export class PendingWrites {
     this.#client.status[update](USER_LEAVING_EVENT, this.#discard);
     this.#client.status[update]("userchange", this.#onUserChange);
     this.#client.status[update](OTHER_USER_EVENT, this.#onOtherUser);
+    if (isUsed) this.#departure ??= new Departure(() => this.#sendDirectWrites());
+    else {
+      this.#departure?.stop();
+      this.#departure = null;
+    }
   }
 
   readonly #discard = (): void => {
@@ -249,6 +297,11 @@ export class PendingWrites {
     this.#onUserChange();
     for (const [name, { key }] of dropped) this.#report(name, key, userChangedError());
   };
+}
+
+function overtakenError(): KvorumError {
+  const message = "the edit may not be stored: a later write of its key was sent as the page left";
+  return new OutcomeUnknownError("ABORTED", message);
 }
 
 /** A key with a pending value. Its revisions are 0. */

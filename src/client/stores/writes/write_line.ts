@@ -41,7 +41,8 @@ interface PendingEdit extends Edit {
   after: Promise<unknown> | null;
   /** After this time it gets no further attempt. Null until its first one. */
   deadlineAtMs: number | null;
-  readonly resolve: (isStored: boolean) => void;
+  readonly result: Promise<boolean>;
+  readonly resolve: (isStored: boolean | Promise<boolean>) => void;
 }
 
 /** Stores a key's edits in order, with one transaction in flight. */
@@ -53,6 +54,8 @@ export class WriteLine {
   /** The result of the first `count` edits on the basis, or null if that must be computed. */
   #shown: { readonly value: Value; readonly count: number } | null = null;
   #isInFlight = false;
+  /** Ends the current wait or attempt, because its edits have been withdrawn. */
+  #withdrawal = new AbortController();
   /** The attempts since the last one that gave edits their result. */
   #retries = 0;
 
@@ -80,10 +83,26 @@ export class WriteLine {
    */
   add(edit: Edit, after: Promise<unknown> | null): Promise<boolean> {
     const { promise, resolve } = Promise.withResolvers<boolean>();
-    const pending: PendingEdit = { ...edit, after, deadlineAtMs: null, resolve };
+    const pending: PendingEdit = { ...edit, after, deadlineAtMs: null, result: promise, resolve };
     after?.then(() => pending.after = null);
     if (this.#edits.push(pending) === 1) this.#run();
     return promise;
+  }
+
+  /**
+   * Removes the edits up to the one whose result is `last`, and cancels their attempt.
+   * @param toResult Returns their result. It is not called if all of them have ended.
+   */
+  withdrawThrough(last: Promise<boolean> | null, toResult: () => Promise<boolean>): void {
+    const count = this.#edits.findIndex(({ result }) => result === last) + 1;
+    if (count === 0) return;
+    const result = toResult();
+    for (const edit of this.#edits.splice(0, count)) edit.resolve(result);
+    this.#shown = null;
+    this.#retries = 0;
+    this.#withdrawal.abort();
+    this.#withdrawal = new AbortController();
+    this.#context.onProgress(null);
   }
 
   /** Adopts the views' state of the key, if that is newer. */
@@ -98,22 +117,27 @@ export class WriteLine {
   async #run(): Promise<void> {
     const { client, onProgress } = this.#context;
     while (!this.isEmpty) {
+      const { signal: withdrawn } = this.#withdrawal;
       // This also lets the edits of one event share a transaction.
       await this.#edits[0].after;
       const waitMs = this.#waitMs();
       if (waitMs > 0) await this.#pause(waitMs);
+      if (withdrawn.aborted) continue;
       const batch = this.#nextBatch();
       for (const edit of batch) edit.deadlineAtMs ??= client.clock.nowMs() + client.deadlineMs;
       let finish: () => Error | null;
       try {
-        finish = await behindFence(client, () => this.#attempt(batch));
+        finish = await withSignals(
+          [this.#context.signal, withdrawn],
+          (signal) => behindFence(client, () => this.#attempt(batch, signal)),
+        );
       } catch (error) {
         // Safety: after an unknown outcome, another attempt could apply an update twice.
         finish = () => wasNotSent(error) ? this.#retry(error) : this.#fail(batch.length, error);
       }
       this.#isInFlight = false;
       this.#shown = null;
-      onProgress(finish());
+      if (!withdrawn.aborted) onProgress(finish());
     }
   }
 
@@ -127,7 +151,10 @@ export class WriteLine {
   /** A client that closes has no time for a pause. */
   #pause(durationMs: number): Promise<void> {
     const { client: { clock, shutdown }, signal } = this.#context;
-    return withSignals([signal, shutdown.signal], (ended) => pause(clock, durationMs, ended));
+    return withSignals(
+      [signal, shutdown.signal, this.#withdrawal.signal],
+      (ended) => pause(clock, durationMs, ended),
+    );
   }
 
   /** The first edits that can share a transaction, which takes the lock of the last one. */
@@ -145,8 +172,8 @@ export class WriteLine {
    * Sends a batch. Returns a function that applies the response to the line, and returns the error
    * to show. The caller runs it in one step with the report, so no view sees half of the change.
    */
-  async #attempt(batch: readonly PendingEdit[]): Promise<() => Error | null> {
-    const { client, key, name, turns, signal, onReceipt } = this.#context;
+  async #attempt(batch: readonly PendingEdit[], signal: AbortSignal): Promise<() => Error | null> {
+    const { client, key, name, turns, onReceipt } = this.#context;
     const needsBasis = batch.every(isUpdate);
     const basis = needsBasis ? this.#rebase() : null;
     if (needsBasis && basis === null) {
