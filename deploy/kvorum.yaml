@@ -46,6 +46,8 @@ initial-cluster-state: new
 # ---- Retention ----
 
 # History to keep: hours in periodic mode, revisions in revision mode. 0 keeps everything.
+# Puts fail while this history fills the quota. Without a retention, the member compacts near its
+# quota instead.
 auto-compaction-mode: periodic
 auto-compaction-retention: "1"
 

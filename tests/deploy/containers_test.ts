@@ -84,3 +84,8 @@ Deno.test("the commands of statefulset.yaml form a cluster, and replace a lost v
   const probes = [container.livenessProbe, container.readinessProbe];
   await assertHeals(containersFor, probes.map(({ httpGet }) => httpGet.path));
 });
+
+Deno.test("the manifests set no retention, which would turn off compaction near the quota", () => {
+  const hasRetention = (file) => /auto.compaction.retention/i.test(read(file));
+  assertEquals(["compose.yaml", "statefulset.yaml"].filter(hasRetention), []);
+});

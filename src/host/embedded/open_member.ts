@@ -47,7 +47,7 @@ export async function openMember(
   assert(peers !== null, "Member.open() did not create a transport");
   peers.start(member);
   const history = watchHistory(member, maintenance, (problem) => {
-    settings.report(`${problem}. Set the option maintenance.quotaBytes or maintenance.compaction`);
+    settings.report(`${problem}. Set the option maintenance.quotaBytes`);
   });
   member.closed.then(() => history.stop());
   return { member, peers, mayServe: mode.start(member, peers) };

@@ -282,7 +282,7 @@ async function run(
   const watch = watchLeader(PLATFORM_CLOCK, member, port, logger, group !== null);
   const reminder = PLATFORM_CLOCK.every(DAY_MS, noteFiles);
   const history = watchHistory(member, options.maintenance, (error) => {
-    const advice = "set --auto-compaction-retention or --quota-backend-bytes";
+    const advice = "set a lower --quota-backend-bytes";
     logger.log("warn", "server/storage", "history dominates memory", { error, advice });
   });
   const { storage, dataDir } = options;

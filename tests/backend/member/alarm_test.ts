@@ -162,3 +162,17 @@ Deno.test("a NOSPACE alarm that names no member stays in a store that is mostly 
   await cluster.run(5_000);
   assertMatch(await put(cluster, services), /space exceeded/);
 });
+
+Deno.test("a retention keeps its history at the quota, and the alarm clears once that is compacted", async () => {
+  const compaction = { mode: "periodic", retentionMs: 20_000 };
+  const maintenance = { quotaBytes: QUOTA_BYTES, compaction };
+  await using cluster = await VirtualCluster.start(3, { maintenance });
+  const { member } = cluster.leader!;
+  const services = createServices(member);
+  for (let i = 0; i < 60; i++) await put(cluster, services);
+  await cluster.run(5_000);
+  assertMatch(await put(cluster, services), /space exceeded/);
+  assert(member.machine.store.compactRevision <= 0, "history was compacted");
+  await cluster.run(45_000);
+  assertEquals(await put(cluster, services), "");
+});

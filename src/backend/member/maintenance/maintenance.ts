@@ -45,7 +45,7 @@ const DATABASE_COMPACTION: CompactionPolicy = { mode: "periodic", retentionMs: 3
 export class Maintenance {
   readonly quota: Quota;
   readonly memory: MemoryGuard;
-  /** Null if history may fill the quota, as in etcd. */
+  /** Null if only an operator compacts and clears the alarm, as in etcd. */
   readonly quotaCompaction: QuotaCompaction | null;
   /** Compares the members' data. */
   readonly hashes: HashCheck;
@@ -59,8 +59,9 @@ export class Maintenance {
     this.#context = context;
     this.quota = new Quota(machine, options.quotaBytes);
     this.memory = new MemoryGuard(machine, options.memory);
-    this.quotaCompaction = options.compactsNearQuota === true
-      ? new QuotaCompaction(context, this.quota)
+    const keepsHistory = options.compactsNearQuota !== true;
+    this.quotaCompaction = !keepsHistory || compaction !== null
+      ? new QuotaCompaction(context, this.quota, { keepsHistory })
       : null;
     this.hashes = new HashCheck({ ...context, intervalMs: hashCheckIntervalMs });
     this.#compactions = new CompactionCheck({ ...context, intervalMs: compactionCheckIntervalMs });

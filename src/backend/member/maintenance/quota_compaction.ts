@@ -19,10 +19,13 @@ const INTERVAL_MS = 1_000;
  * older half of the history as the quota nears. During a NOSPACE alarm it compacts everything, and
  * clears the alarm once deletes have freed space. So does the member that raised the alarm, because
  * its quota may be lower than the leader's.
+ *
+ * With a retention, it compacts nothing, and only clears the alarm once there is space again.
  */
 export class QuotaCompaction {
   readonly #context: MemberContext;
   readonly #quota: Quota;
+  readonly #keepsHistory: boolean;
   #proposedMs = -Infinity;
   #compactRevision: number;
   /** The store's size after the last compaction. */
@@ -32,9 +35,10 @@ export class QuotaCompaction {
   /** Null until the member has caught up: an alarm that it replays may be long gone. */
   #propose: ((command: Command) => void) | null = null;
 
-  constructor(context: MemberContext, quota: Quota) {
+  constructor(context: MemberContext, quota: Quota, options: { readonly keepsHistory: boolean }) {
     this.#context = context;
     this.#quota = quota;
+    this.#keepsHistory = options.keepsHistory;
     this.#compactRevision = context.machine.store.compactRevision;
   }
 
@@ -67,14 +71,17 @@ export class QuotaCompaction {
       commands = managed.map(({ memberId, alarm }) => clearAlarmCommand(memberId, alarm));
     } else if (revision > compactRevision && (this.#wasFull || bytesTotal >= startBytes)) {
       const halfway = Math.ceil((compactRevision + revision) / 2);
-      commands = [this.compactionTo(this.#wasFull ? revision : halfway)];
+      const compaction = this.compactionTo(this.#wasFull ? revision : halfway);
+      if (compaction === null) return;
+      commands = [compaction];
     } else return;
     this.#proposedMs = nowMs();
     for (const command of commands) this.#propose(command);
   }
 
-  /** Logs a compaction for the quota's sake, and returns its command. */
-  compactionTo(revision: number): Command {
+  /** Logs a compaction for the quota's sake, and returns its command. Null with a retention. */
+  compactionTo(revision: number): Command | null {
+    if (this.#keepsHistory) return null;
     const { machine: { bytesTotal }, onEvent } = this.#context;
     onEvent({ type: "quotaNear", revision, bytesTotal, quotaBytes: this.#quota.limitBytes });
     return compactCommand(revision);

@@ -54,7 +54,7 @@ export function logMemberEvent(logger: Logger, self: MemberId, event: MemberEven
         "compact-revision": event.revision,
         "current-db-size-bytes": event.bytesTotal,
         "quota-size-bytes": event.quotaBytes,
-        advice: "set --auto-compaction-retention to choose how much history is kept",
+        advice: "raise --quota-backend-bytes if clients need more history",
       });
     case "compacted":
       return log("info", "scheduled compaction", { "compact-revision": event.revision });
