@@ -111,18 +111,37 @@ for (const { name, isAbstract, data, more } of NOTIFY_CASES) {
   );
 }
 
-Deno.test("the service refuses a configuration whose password file or peer secret is empty", async () => {
-  const read = (name) => Deno.readTextFileSync(new URL(`../../deploy/${name}`, import.meta.url));
-  const [, check] = /^ExecStartPre=\/bin\/sh -c '(.*)'$/m.exec(read("kvorum.service"))!;
+/** Runs the unit's check on the sample configuration with further lines. */
+async function passesCheck(lines) {
+  const read = (name) => Deno.readTextFileSync(DEPLOY + name);
+  const unit = read("kvorum.service").replaceAll("\\\n", " ");
+  const [, check] = /^ExecStartPre=\/bin\/sh -c '(.*)'$/m.exec(unit)!;
   const path = `${tempDirectory()}/kvorum.yaml`;
-  const args = ["-c", check.replace("$$", "$").replace("/etc/kvorum/kvorum.yaml", path)];
+  const args = ["-c", check.replaceAll("$$", "$").replace("/etc/kvorum/kvorum.yaml", path)];
+  Deno.writeTextFileSync(path, `${read("kvorum.yaml")}${lines.join("\n")}\n`);
+  return (await new Deno.Command("sh", { args }).output()).success;
+}
+
+const VALUES = ["", '""', "'' # unset", "null", "\r", "/etc/secret", ">-\n  /etc/secret"];
+
+Deno.test("the service refuses a configuration whose password file or peer secret is empty", async () => {
   for (const key of ["auth-root-password-file", "peer-secret", "peer-secret-file"]) {
-    for (
-      const value of ["", '""', "'' # unset", "null", "\r", "/etc/secret", ">-\n  /etc/secret"]
-    ) {
-      Deno.writeTextFileSync(path, `${read("kvorum.yaml")}${key}: ${value}\n`);
-      const { success } = await new Deno.Command("sh", { args }).output();
-      assertEquals(success, value.endsWith("/etc/secret"), `${key}: ${value}`);
+    for (const line of VALUES.map((value) => `${key}: ${value}`)) {
+      assertEquals(await passesCheck([line]), line.endsWith("/etc/secret"), line);
+    }
+  }
+  assert(!await passesCheck(["peer-secret: abc", 'auth-root-password-file: ""']));
+});
+
+Deno.test("the service accepts an empty secret beside another source of it", async () => {
+  for (const line of ['peer-secret: ""', 'auth-root-password-file: ""']) {
+    assert(await passesCheck([line, "secure: true"]));
+    assert(!await passesCheck([line, "secure: false"]));
+  }
+  const pairs = [["peer-secret", "peer-secret-file"], ["peer-secret-file", "peer-secret"]];
+  for (const [empty, other] of pairs) {
+    for (const line of VALUES.map((value) => `${other}: ${value}`)) {
+      assertEquals(await passesCheck([`${empty}: ""`, line]), line.endsWith("/etc/secret"), line);
     }
   }
 });
