@@ -1,6 +1,6 @@
 import { keyAfter } from "../base/bytes.ts";
 import type { Clock } from "../base/clock.ts";
-import { PageSizes } from "../base/page_sizes.ts";
+import { bytesOf, PageSizes } from "../base/page_sizes.ts";
 import type { Prng } from "../base/prng.ts";
 import {
   atLeast,
@@ -19,7 +19,7 @@ import type { KeyRange } from "./kv/key_range.ts";
 import { KeyValue } from "./kv/key_value.ts";
 import { Leases } from "./leases/leases.ts";
 import { PagePace } from "./kv/page_pace.ts";
-import { PAGE_SIZE } from "./limits.ts";
+import { PAGE_SIZE, READ_AHEAD_BYTES_MAX } from "./limits.ts";
 import { countsOrTouches, KEYS } from "../proto/keys.ts";
 import { KV } from "../proto/kv.ts";
 import type { Rpc } from "../proto/rpc.ts";
@@ -333,8 +333,12 @@ export class KvorumClient implements AsyncDisposable {
     const request = rangeRequest(range, rest);
     const pages = new PageSizes(pageSize);
     const pace = new PagePace(this.clock);
+    const unread: RangeResult[] = [];
+    let unreadCount = 0;
+    let unreadBytes = 0;
     for (let left = limit || Infinity; left > 0;) {
-      request.limit = Math.min(pages.keyCount, left);
+      const wantedCount = pages.keyCount;
+      request.limit = Math.min(wantedCount, left);
       let page: RangeResult;
       try {
         page = await pace.read(
@@ -346,9 +350,18 @@ export class KvorumClient implements AsyncDisposable {
         throw error;
       }
       pages.adaptTo(page);
-      yield* page.kvs;
-      if (!page.more || page.kvs.length === 0) return;
+      unread.push(page);
+      unreadCount += page.kvs.length;
+      unreadBytes += bytesOf(page);
       left -= page.kvs.length;
+      const isLast = !page.more || page.kvs.length === 0 || left <= 0;
+      // The request after a short page does not wait for the caller's loop, during which the
+      // revision could be compacted.
+      if (isLast || unreadCount >= wantedCount || unreadBytes >= READ_AHEAD_BYTES_MAX) {
+        for (const { kvs } of unread.splice(0)) yield* kvs;
+        unreadCount = unreadBytes = 0;
+      }
+      if (isLast) return;
       request.revision ||= page.revision;
       // The next page starts at the last key followed by a zero byte.
       request.key = keyAfter(page.kvs[page.kvs.length - 1].key);

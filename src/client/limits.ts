@@ -69,5 +69,7 @@ export const EXTRA_CREDIT_BYTES = 1_310_720;
 export const SNAPSHOT_CREDIT_BYTES = 8_388_608;
 /** The default number of keys per request of `entries`. */
 export const PAGE_SIZE = 1_000;
+/** `entries` stops reading ahead of its caller at this size, which still fits into a Worker. */
+export const READ_AHEAD_BYTES_MAX = 33_554_432;
 /** The default TTL of a recipe's session: how long others wait after its holder crashes. */
 export const TTL_SECONDS = 10;

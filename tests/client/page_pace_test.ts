@@ -69,3 +69,14 @@ Deno.test("deleteAll() removes keys whose names outlast a deadline on a slow lin
   await it.run(it.rig.connect().txn().do(...puts).commit());
   assertEquals(await it.run(deleteAll(it.rig.connect(TRICKLE), DATA)), 100);
 });
+
+for (const limit of [0, 450]) {
+  Deno.test(`entries() reads a whole pageSize before its loop starts; limit ${limit}`, async () => {
+    await using it = await setUp(500, 1_000);
+    const client = it.rig.connect(LINKS.phone);
+    const entries = client.entries(DATA, { limit });
+    await it.run(entries.next());
+    await it.run(client.compact((await it.run(client.put("other", ""))).revision));
+    assertEquals(1 + (await it.run(Array.fromAsync(entries))).length, limit || 500);
+  });
+}
