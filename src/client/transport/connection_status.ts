@@ -1,4 +1,5 @@
 import type { Clock } from "../../base/clock.ts";
+import { allowManyListeners } from "../../platform/many_listeners.ts";
 import { reportsCondition } from "../../proto/conditions.ts";
 import type { HostTransaction } from "../calls/host_transaction.ts";
 import { closedError, type KvorumError } from "../errors.ts";
@@ -111,6 +112,8 @@ export class ConnectionStatus extends EventTarget {
   /** @internal */
   constructor(clock: Clock, context: ClientContext = {}) {
     super();
+    // Each live view and store listens.
+    allowManyListeners(this);
     this.#clock = clock;
     this.#context = context;
     this.keepAlive = context.keepAlive;
