@@ -7,35 +7,35 @@ import { besideReadReplica, type Connect, connected } from "./connected_client.t
 import { ServedMember } from "../support/served_member.ts";
 
 export const everyTransport: Readonly<Record<string, Connect>> = {
-  "over a WebSocket"(member, credentials) {
-    const served = new ServedMember(member);
+  "over a WebSocket"(member, credentials, options) {
+    const served = new ServedMember(member, options);
     return connected(member, connect(served.url, credentials), served);
   },
-  "inside one program"(member, credentials) {
-    const server = new MultiplexServer({ backend: member });
+  "inside one program"(member, credentials, options) {
+    const server = new MultiplexServer({ backend: member, ...options });
     return connected(member, connect(() => server.connect(), credentials), server);
   },
-  "with JSON over fetch"(member, credentials) {
-    const served = new ServedMember(member);
+  "with JSON over fetch"(member, credentials, options) {
+    const served = new ServedMember(member, options);
     const transport = new FetchTransport([served.url], credentials);
     const client = connect(served.url, { transport });
     return connected(member, client, served);
   },
   "beside a read replica": besideReadReplica,
-  async "through a read replica of a read replica"(member, credentials) {
-    const { url, stack } = await servedByReplicas(member);
+  async "through a read replica of a read replica"(member, credentials, options) {
+    const { url, stack } = await servedByReplicas(member, options);
     return connected(member, connect(url, credentials), stack);
   },
-  async "through read replicas with JSON over fetch"(member, credentials) {
-    const { url, stack } = await servedByReplicas(member);
+  async "through read replicas with JSON over fetch"(member, credentials, options) {
+    const { url, stack } = await servedByReplicas(member, options);
     const transport = new FetchTransport([url], credentials);
     return connected(member, connect(url, { transport }), stack);
   },
 };
 
-async function servedByReplicas(member: LocalMember) {
+async function servedByReplicas(member: LocalMember, options) {
   const stack = new AsyncDisposableStack();
-  const server = stack.use(new MultiplexServer({ backend: member }));
+  const server = stack.use(new MultiplexServer({ backend: member, ...options }));
   const near = stack.use(await ReadReplica.open({ endpoints: () => server.connect() }));
   const far = stack.use(await ReadReplica.open({ endpoints: () => near.dial() }));
   const { addr } = stack.use(Deno.serve({ port: 0, onListen() {} }, far.fetch));

@@ -417,3 +417,43 @@ Deno.test("FetchTransport reads a slow response until it stalls or the deadline 
     assertEquals(second, abortSecond);
   }
 });
+
+/** Starts 40 puts, which take 3.2 MB as JSON. */
+function burstOf(client) {
+  const puts = Array.from({ length: 40 }, (_, i) => client.put(`${i}`, new Uint8Array(60_000)));
+  return Promise.allSettled(puts);
+}
+
+const sentTo = (requests, pattern) => requests.filter(({ request }) => pattern.test(request.url));
+const acknowledge = ({ respond }) => respond(Response.json({ header: { revision: "2" } }));
+
+for (const probes of ["wait", "pass"]) {
+  Deno.test(`FetchTransport sends a slow burst once, on a link where probes ${probes}`, async () => {
+    const { client, requests, pass } = fixture(["http://a", "http://b"]);
+    const burst = burstOf(client);
+    for (let seconds = 0; seconds < 6; seconds++) {
+      await pass(1_000);
+      if (probes === "pass") sentTo(requests, /member/).forEach(acknowledge);
+    }
+    assertEquals(sentTo(requests, /put/).length, 40);
+    requests.forEach(acknowledge);
+    assertEquals((await burst).filter(({ reason }) => reason), []);
+    await client.close();
+  });
+}
+
+Deno.test("FetchTransport moves a burst and a renewal from a server that alone is silent", async () => {
+  const { client, requests, pass } = fixture(["http://a", "http://b"]);
+  const burst = burstOf(client);
+  const renewal = assertRejects(() => client.leases.renew(1n), KvorumError, "closed");
+  await pass(3_200);
+  assertEquals(sentTo(requests, /\/b\/.*keepalive/).length, 1);
+  sentTo(requests, /\/b\/.*member/).forEach(acknowledge);
+  await pass(1_300);
+  const moved = sentTo(requests, /\/b\/.*put/);
+  assertEquals(moved.length, 40);
+  moved.forEach(acknowledge);
+  assertEquals((await burst).filter(({ reason }) => reason), []);
+  await client.close();
+  await renewal;
+});

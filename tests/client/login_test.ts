@@ -6,6 +6,10 @@ import { connect, type Credentials, type KvorumClient, KvorumError } from "../..
 import * as ChannelCode from "../../src/proto/multiplex/channel_code.ts";
 import { CommandKind } from "../../src/proto/command.ts";
 import { type Grant, GuardedMember, PASSWORD } from "../api/users.ts";
+import { createServices } from "../../src/api/services/services.ts";
+import { parseServeOptions } from "../../src/host/flags/serve_flags.ts";
+import { tokenMaker } from "../../src/host/server/ports/json_web_tokens.ts";
+import { tempDirectory } from "../support/temp_directory.ts";
 import { until } from "../support/until.ts";
 import { besideReadReplica, type Connected } from "./connected_client.ts";
 import { everyTransport } from "./every_transport.ts";
@@ -41,6 +45,14 @@ function replaceAnn(member: GuardedMember): Promise<void> {
   return member.replaceUser("ann", [ORDERS], `salt ${replaced++}`);
 }
 
+async function servicesWithJwts(member: GuardedMember) {
+  const path = `${tempDirectory()}/key`;
+  Deno.writeTextFileSync(path, "a secret that is long enough for its digest");
+  const flag = `--auth-token=jwt,sign-method=HS256,priv-key=${path}`;
+  const { clientPort } = await parseServeOptions([flag], () => undefined);
+  return createServices(member, { tokens: (await tokenMaker(clientPort.logins))(member) });
+}
+
 for (const [way, begin] of Object.entries(everyTransport)) {
   /** Defines a test with a client of the user ann, who may access orders. */
   const test = (
@@ -67,6 +79,20 @@ for (const [way, begin] of Object.entries(everyTransport)) {
     assertEquals(error.code, "PERMISSION_DENIED");
     const refusal = await assertRejects(() => client.watch("other").opened(), KvorumError);
     assertEquals([refusal.code, refusal.message], [error.code, error.message]);
+  });
+
+  Deno.test(`connect() ${way} replaces a JWT after another user has changed`, async () => {
+    const member = await GuardedMember.with({ ann: [ORDERS], bob: [] });
+    await using together = await begin(member, ANN, { services: await servicesWithJwts(member) });
+    const { client } = together;
+    const { id } = await client.leases.grant(60);
+    await member.setPassword("bob", "second");
+    assertEquals((await client.put("orders/1", "")).revision, 2);
+    await member.setPassword("bob", "third");
+    assertEquals(await client.leases.renew(id), 60);
+    await member.setPassword("bob", "fourth");
+    await using watch = client.watch("orders/1");
+    assertEquals(await watch.opened(), 3);
   });
 
   for (const [what, end] of Object.entries(ENDS)) {

@@ -14,7 +14,7 @@ export class ServedMember implements AsyncDisposable {
   readonly #http: ServedHttp1;
 
   constructor(member: Backend, options: Partial<MultiplexOptions> = {}, port = 0) {
-    const services = createServices(member);
+    const services = options.services ?? createServices(member);
     const onInternalError = (error: Error) => this.errors.push(error);
     this.multiplex = new MultiplexServer({
       backend: member,

@@ -1,7 +1,7 @@
 import type { Clock } from "../../base/clock.ts";
 import { fromJson } from "../../proto/json.ts";
 import type { MessageSchema } from "../../proto/schema.ts";
-import { errorFromStatus, KvorumError } from "../errors.ts";
+import { errorFromStatus, isLoginExpired, KvorumError } from "../errors.ts";
 import type { ClientStream } from "./transport.ts";
 
 /**
@@ -9,6 +9,8 @@ import type { ClientStream } from "./transport.ts";
  * missing two, the stream is considered dead.
  */
 const SILENCE_MS = 1_500_000;
+/** A gRPC status code. */
+const UNAUTHENTICATED = 16;
 
 /** How long (ms) a stream may be silent before it is considered dead. */
 export interface SilenceLimits {
@@ -19,7 +21,7 @@ export interface SilenceLimits {
 }
 
 interface Line {
-  readonly result?: unknown;
+  readonly result?: { readonly cancel_reason?: string };
   readonly error?: { readonly code?: number; readonly message?: string };
 }
 
@@ -30,7 +32,7 @@ interface Line {
 export class JsonLineStream<A extends object> implements ClientStream<A> {
   readonly #schema: MessageSchema<A>;
   readonly #clock: Clock;
-  readonly #mayLogIn: boolean;
+  readonly #dropToken: (() => void) | null;
   readonly #cancelling = new AbortController();
   readonly #request: (signal: AbortSignal) => Promise<Response>;
   /**
@@ -44,18 +46,18 @@ export class JsonLineStream<A extends object> implements ClientStream<A> {
   readonly #limits: SilenceLimits;
   #silenceMs = SILENCE_MS;
 
-  /** @param mayLogIn Whether an expired login is retryable. */
+  /** @param dropToken Discards the request's token, or null if the client cannot log in. */
   constructor(
     schema: MessageSchema<A>,
     clock: Clock,
-    mayLogIn: boolean,
+    dropToken: (() => void) | null,
     request: (signal: AbortSignal) => Promise<Response>,
     limits: SilenceLimits = { openMs: SILENCE_MS, heartbeatMs: SILENCE_MS },
   ) {
     this.#limits = limits;
     this.#schema = schema;
     this.#clock = clock;
-    this.#mayLogIn = mayLogIn;
+    this.#dropToken = dropToken;
     this.#request = request;
   }
 
@@ -75,6 +77,7 @@ export class JsonLineStream<A extends object> implements ClientStream<A> {
       const { aborted, reason } = this.#cancelling.signal;
       if (reason instanceof KvorumError) throw reason;
       if (aborted) return null;
+      if (error instanceof KvorumError && isLoginExpired(error)) this.#dropToken?.();
       if (error instanceof KvorumError) throw error;
       throw new KvorumError("UNAVAILABLE", String(error), { retryable: true, cause: error });
     }
@@ -109,8 +112,14 @@ export class JsonLineStream<A extends object> implements ClientStream<A> {
   }
 
   #message({ result, error }: Line): A {
+    const mayLogIn = this.#dropToken !== null;
+    if (result?.cancel_reason) {
+      // etcd reports an expired token by cancelling the watch.
+      const reason = errorFromStatus(UNAUTHENTICATED, result.cancel_reason, mayLogIn);
+      if (isLoginExpired(reason)) throw reason;
+    }
     if (error === undefined) return fromJson(this.#schema, result);
     const { code, message = "refused" } = error;
-    throw code === undefined ? new Error(message) : errorFromStatus(code, message, this.#mayLogIn);
+    throw code === undefined ? new Error(message) : errorFromStatus(code, message, mayLogIn);
   }
 }
