@@ -37,8 +37,15 @@ export interface CallContext {
   readonly acceptsShortPages?: boolean;
   /** The size of an Authenticate request as it arrived, including any unknown fields. */
   readonly requestBytes?: number;
-  /** The client's timeout, if it sent one. */
+  /** The time left to a client in this program. It replaces a read replica's own timeouts. */
   readonly deadlineMs?: number;
+  /**
+   * The time that a remote client had left when it sent the call, or 0 if it has no deadline. It
+   * only shortens a read replica's waits, whose timeouts make the client fail over.
+   */
+  readonly remoteDeadlineMs?: number;
+  /** The ID of the client, if its protocol identifies reads too. It outlasts a reconnect. */
+  readonly clientId?: bigint;
   /**
    * Rechecks the caller's rights after a linearizable read. Call it right before an effect that
    * bypasses the log.

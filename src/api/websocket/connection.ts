@@ -378,15 +378,18 @@ export class Connection {
   }
 
   /**
-   * Why no signal or deadline: a proposal cannot be withdrawn, every wait in a backend has a
-   * timeout, and the client enforces its own.
+   * Why no signal or timer: a proposal cannot be withdrawn, every wait in a backend has a timeout,
+   * and the client enforces its own.
    */
-  #context({ sequence, ageMs, requireLeader, relayed }: CallItem, caller: number): CallContext {
+  #context(item: CallItem, caller: number): CallContext {
+    const { sequence, ageMs, requireLeader, relayed } = item;
     const context = {
       caller,
       remote: this.#remote,
       requireLeader,
       isGone: this.#isGone,
+      remoteDeadlineMs: item.deadlineMs,
+      clientId: this.#client as bigint,
     };
     if (sequence === 0) return context;
     const client = relayed?.client || this.#client as bigint;
