@@ -12,6 +12,7 @@ import { ROOT } from "../tests/support/built_once.ts";
 import { type GridLink, LINK_GRID } from "../tests/support/link_grid.ts";
 import { LocalCluster } from "../tests/support/local_cluster.ts";
 import { ShapedLink } from "../tests/support/shaped_link.ts";
+import { TcpProxy } from "../tests/support/tcp_proxy.ts";
 import { flag } from "../tools/program.ts";
 import { say } from "../tools/say.ts";
 import { CASES, type Figures, type Subject, VALUE_BYTES } from "./support/link_cases.ts";
@@ -50,8 +51,9 @@ async function start(root: string, shape: GridLink, stack: AsyncDisposableStack)
 }
 
 async function measure(name: string, subject: Subject, shape: GridLink): Promise<Figures | null> {
-  await using link = new ShapedLink(shape);
-  return await CASES[name](subject, await link.proxy(subject.clientUrl), link);
+  const link = new ShapedLink(shape);
+  await using proxy = new TcpProxy(subject.clientUrl, link);
+  return await CASES[name](subject, proxy.url, link);
 }
 
 function summaryOf(rounds: readonly Figures[]): string {

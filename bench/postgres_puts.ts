@@ -13,9 +13,10 @@ import pg from "pg";
 import process from "node:process";
 import { PostgresServer } from "../tests/backend/serverless/postgres_server.ts";
 import { PREVIOUS } from "../tests/upgrade/releases.ts";
+import { distantLink } from "../tests/support/shaped_link.ts";
+import { TcpProxy } from "../tests/support/tcp_proxy.ts";
 import { flag } from "../tools/program.ts";
 import { say } from "../tools/say.ts";
-import { delayProxy } from "./support/delay_proxy.ts";
 import { median } from "./support/median.ts";
 import * as instances from "./support/postgres_instances.ts";
 import { compared } from "./support/ratios.ts";
@@ -101,7 +102,7 @@ await using server = await PostgresServer.create(
 );
 await server.sql("CREATE TABLE plain (key text PRIMARY KEY, value text)");
 for (const roundTripMs of roundTripsMs) {
-  using proxy = roundTripMs === 0 ? null : await delayProxy(server.url, roundTripMs);
+  await using proxy = roundTripMs === 0 ? null : new TcpProxy(server.url, distantLink(roundTripMs));
   const { url } = proxy ?? server;
   for (const load of loads) {
     const [count, callers] = load.split("x").map(Number);

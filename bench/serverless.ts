@@ -8,9 +8,10 @@
  */
 import { PostgresServer } from "../tests/backend/serverless/postgres_server.ts";
 import { startRemoteKv } from "../tests/backend/serverless/remote_kv.ts";
+import { distantLink } from "../tests/support/shaped_link.ts";
+import { TcpProxy } from "../tests/support/tcp_proxy.ts";
 import { flag } from "../tools/program.ts";
 import { say } from "../tools/say.ts";
-import { delayProxy } from "./support/delay_proxy.ts";
 import type { Job } from "./support/serverless_instance.ts";
 
 const INSTANCE = new URL("support/serverless_instance.ts", import.meta.url).href;
@@ -59,8 +60,8 @@ async function measure(title: string, url: string): Promise<void> {
 }
 
 async function measureRequests(url: string): Promise<void> {
-  using near = await delayProxy(url, 8);
-  using far = await delayProxy(url, 80);
+  await using near = new TcpProxy(url, distantLink(8));
+  await using far = new TcpProxy(url, distantLink(80));
   const versus = (ms: number, bareMs: number) =>
     `${ms.toFixed(1)} ms, bare ${bareMs.toFixed(1)} ms, ${(ms / bareMs).toFixed(2)}x`;
   const one = await run({ kind: "latency", url: near.url, name: "latency", count: 200 });
@@ -74,9 +75,9 @@ async function measureRequests(url: string): Promise<void> {
   row("3 s idle with a watcher", `${one.idleWrites} writes, ${one.idleReads} reads`);
 
   const single = await medians(async () => {
-    const before = near.sentBytes();
+    const before = near.requestBytes;
     const result = await load([near.url], 1);
-    return { ...result, bytes: (near.sentBytes() - before) / result.puts };
+    return { ...result, bytes: (near.requestBytes - before) / result.puts };
   });
   row("1 client", `${single.rate.toFixed()} puts/s; ${single.bytes.toFixed()} bytes sent per put`);
   const { rate } = await medians(() => load(Array(4).fill(near.url), 32));
@@ -86,7 +87,7 @@ async function measureRequests(url: string): Promise<void> {
 }
 
 async function measureColdStarts(url: string): Promise<void> {
-  using near = await delayProxy(url, 8);
+  await using near = new TcpProxy(url, distantLink(8));
   for (const [keys, count] of [[1e4, 1e4], [1e4, 3e5], [1e5, 1e5]]) {
     const name = `keys-${keys}-${count}`;
     await run({ kind: "fill", url, name, keys, count });

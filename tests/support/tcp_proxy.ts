@@ -1,12 +1,26 @@
-/** A TCP proxy that injects network faults: loss, delay, fragmentation and cuts. */
+/** The TCP proxy of tests and benchmarks: it shapes, drops, fragments and cuts connections. */
+import { ShapedLink, sleepUntil } from "./shaped_link.ts";
 import { sleep } from "./sleep.ts";
 
-interface Pair {
+/** The two legs of one connection through the proxy. */
+export interface Pair {
   readonly client: Deno.TcpConn;
   readonly server: Deno.TcpConn;
+  /** Whether its bytes are forwarded. */
+  passes: boolean;
   /** The client's bytes that a stall keeps back. */
   held?: Uint8Array[];
 }
+
+/** The link that a connection crosses. */
+export interface Route {
+  readonly link: ShapedLink;
+  /** Whether its requests take the link's direction "up". */
+  readonly isUp: boolean;
+}
+
+/** Chooses the route of a new connection, before any byte is forwarded. */
+export type Router = (pair: Pair) => Route | undefined | Promise<Route | undefined>;
 
 /** Connections whose requests are kept back. */
 export interface Stall {
@@ -26,7 +40,7 @@ export class TcpProxy implements AsyncDisposable {
   passesResponses = true;
   /** How many more of the client's bytes are forwarded before the connection is cut. */
   cutAfterBytes = Infinity;
-  /** The delay of each write. */
+  /** The delay of each write, which also limits the throughput. A link's delay does not. */
   delayMs = 0;
   /** Forwards in pieces of this size, each with the delay. */
   pieceBytes = Infinity;
@@ -36,30 +50,42 @@ export class TcpProxy implements AsyncDisposable {
   accepted = 0;
   /** How many connections were closed at once. */
   refused = 0;
+  /** The bytes received from clients so far. */
+  requestBytes = 0;
   /** The bytes received from the server so far. */
   responseBytes = 0;
-  readonly #targetPort: number;
+  readonly #target: URL;
+  readonly #router: Router;
   readonly #listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   readonly #pairs = new Set<Pair>();
   readonly #work: Promise<void>[] = [];
+  readonly #accepting: Promise<void>;
   #onAccept: (() => void)[] = [];
 
-  constructor(targetPort: number) {
-    this.#targetPort = targetPort;
-    this.#work.push(this.#accept());
+  /**
+   * @param target The port or the URL of a server on this machine.
+   * @param via The link that all connections share, or a function that chooses one for each.
+   */
+  constructor(target: number | string, via: ShapedLink | Router = () => undefined) {
+    this.#target = new URL(typeof target === "number" ? `http://127.0.0.1:${target}` : target);
+    this.#router = via instanceof ShapedLink ? () => ({ link: via, isUp: true }) : via;
+    this.#accepting = this.#accept();
   }
 
+  /** The server's URL with the proxy's address. */
   get url(): string {
-    return `http://127.0.0.1:${this.#listener.addr.port}`;
+    const url = new URL(this.#target);
+    url.host = `127.0.0.1:${this.#listener.addr.port}`;
+    return url.href.replace(/\/$/, "");
   }
 
-  /** Closes all connections. */
-  cut(): void {
-    for (const { client, server } of this.#pairs) {
-      close(client);
-      close(server);
+  /** Closes some connections; all by default. */
+  cut(pairs: Iterable<Pair> = this.#pairs): void {
+    for (const pair of pairs) {
+      close(pair.client);
+      close(pair.server);
+      this.#pairs.delete(pair);
     }
-    this.#pairs.clear();
   }
 
   /** Keeps back what clients send from now on, on the connections that are open. */
@@ -70,7 +96,7 @@ export class TcpProxy implements AsyncDisposable {
     const deliverOne = async ({ server, held }: Pair) => {
       try {
         for (const [i, bytes] of held!.entries()) {
-          for (let at = 0; at < bytes.length;) at += await server.write(bytes.subarray(at));
+          await writeAll(server, bytes);
           if (i < 5) await sleep(LATE_PAUSE_MS);
         }
       } catch {
@@ -95,7 +121,10 @@ export class TcpProxy implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#listener.close();
+    close(this.#listener);
+    this.cut();
+    // A connection that was being accepted opens after the first cut.
+    await this.#accepting;
     this.cut();
     await Promise.all(this.#work);
   }
@@ -110,37 +139,41 @@ export class TcpProxy implements AsyncDisposable {
       }
       client.setNoDelay(true);
       server.setNoDelay(true);
-      const pair = { client, server };
+      const pair = { client, server, passes: true };
       this.#pairs.add(pair);
       this.accepted++;
-      this.#work.push(this.#carry(pair, true), this.#carry(pair, false));
+      const route = await this.#router(pair);
+      this.#work.push(this.#carry(pair, true, route), this.#carry(pair, false, route));
       for (const wake of this.#onAccept.splice(0)) wake();
     }
   }
 
   async #reach(): Promise<Deno.TcpConn | null> {
     try {
-      return await Deno.connect({ hostname: "127.0.0.1", port: this.#targetPort });
+      return await Deno.connect({ hostname: "127.0.0.1", port: Number(this.#target.port) });
     } catch {
       return null;
     }
   }
 
-  async #carry(pair: Pair, isRequest: boolean): Promise<void> {
+  async #carry(pair: Pair, isRequest: boolean, route: Route | undefined): Promise<void> {
     const [from, to] = isRequest ? [pair.client, pair.server] : [pair.server, pair.client];
+    const shaped = route &&
+      new ShapedWriter(to, route.link, isRequest === route.isUp ? "up" : "down");
     const buffer = new Uint8Array(65_536);
     try {
       for (;;) {
         const length = await from.read(buffer);
         if (length === null) break;
         if (isRequest && pair.held?.push(buffer.slice(0, length))) continue;
-        if (!isRequest) this.responseBytes += length;
-        if (!(isRequest ? this.passesRequests : this.passesResponses)) continue;
+        if (isRequest) this.requestBytes += length;
+        else this.responseBytes += length;
+        if (!pair.passes || !(isRequest ? this.passesRequests : this.passesResponses)) continue;
         const passed = isRequest ? Math.min(length, this.cutAfterBytes) : length;
         for (let at = 0; at < passed;) {
           if (this.delayMs > 0) await sleep(this.delayMs);
           const end = Math.min(passed, at + this.pieceBytes);
-          at += await to.write(buffer.subarray(at, end));
+          at += await (shaped ?? to).write(buffer.subarray(at, end));
         }
         if (isRequest) this.cutAfterBytes -= passed;
         if (isRequest && passed < length) {
@@ -151,15 +184,51 @@ export class TcpProxy implements AsyncDisposable {
     } catch {
       // One side has closed; both are closed below.
     }
+    if (shaped !== undefined) await shaped.delivered;
     this.#pairs.delete(pair);
     close(pair.client);
     if (pair.held === undefined) close(pair.server);
   }
 }
 
-function close(connection: Deno.TcpConn): void {
+/** Writes to a connection through one direction of a link. */
+class ShapedWriter {
+  /** Resolves when all bytes so far have left the link. */
+  delivered: Promise<void> = Promise.resolve();
+  #writing: Promise<void> = Promise.resolve();
+  #isClosed = false;
+
+  constructor(
+    readonly to: Deno.TcpConn,
+    readonly link: ShapedLink,
+    readonly direction: "up" | "down",
+  ) {}
+
+  async write(bytes: Uint8Array): Promise<number> {
+    for await (const { piece, arrivalMs } of this.link.carry(bytes, this.direction)) {
+      if (this.#isClosed) break;
+      this.delivered = this.delivered.then(() => this.#deliver(piece, arrivalMs));
+    }
+    // A receiver that does not read must slow the sender.
+    await this.#writing;
+    return bytes.length;
+  }
+
+  async #deliver(piece: Uint8Array, arrivalMs: number): Promise<void> {
+    await sleepUntil(arrivalMs);
+    // If the receiver has closed, the other direction ends the pair after delivering its bytes.
+    this.#writing = writeAll(this.to, piece).catch(() => void (this.#isClosed = true));
+    await this.#writing;
+  }
+}
+
+async function writeAll(to: Deno.TcpConn, bytes: Uint8Array): Promise<void> {
+  for (let at = 0; at < bytes.length;) at += await to.write(bytes.subarray(at));
+}
+
+function close(socket: Deno.TcpConn | Deno.TcpListener): void {
   try {
-    connection.close();
+    socket.close();
   } catch {
     // Already closed.
   }
