@@ -15,7 +15,7 @@
 import { fileURLToPath } from "node:url";
 import { ETCD, KVORUM, type Program } from "../tests/support/local_cluster.ts";
 import { RegionalCluster } from "../tests/support/regional_cluster.ts";
-import { flag } from "../tools/program.ts";
+import { flag, integerFlag, refuse } from "../tools/program.ts";
 import { say } from "../tools/say.ts";
 import { median } from "./support/median.ts";
 import { type Figures, positionOf, ROWS } from "./support/region_rows.ts";
@@ -28,16 +28,11 @@ const PROGRAMS: Readonly<Record<string, Program>> = {
 };
 const SHORT_LOG = ["--snapshot-count", "200", "--snapshot-catchup-entries", "20"];
 
-function fail(message: string): never {
-  say(message);
-  Deno.exit(2);
-}
-
 /** The names that a flag selects; all by default. */
 function selected(name: string, choices: object): string[] {
   const names = flag(name, Object.keys(choices).join()).split(",");
   const unknown = names.find((it) => !Object.hasOwn(choices, it));
-  if (unknown !== undefined) fail(`--${name} has the unknown name "${unknown}": see --help`);
+  if (unknown !== undefined) refuse(`--${name} has the unknown name "${unknown}": see --help`);
   return names;
 }
 
@@ -64,8 +59,7 @@ function printCells(cells: readonly string[]): void {
 
 const rows = selected("rows", ROWS);
 const systems = selected("only", PROGRAMS);
-const rounds = Number(flag("rounds", "3"));
-if (!Number.isInteger(rounds) || rounds < 1) fail("--rounds must be a positive integer");
+const rounds = integerFlag("rounds", 3);
 
 printCells(["median (range)", ...systems]);
 for (const row of rows) {

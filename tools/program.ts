@@ -56,3 +56,16 @@ export function flag(name: string, value: string): string {
   const [, own] = /=(.*)/s.exec(Deno.args[at]) ?? [];
   return own ?? Deno.args[at + 1];
 }
+
+/** Prints a usage error and exits. */
+export function refuse(message: string): never {
+  say(message);
+  Deno.exit(2);
+}
+
+/** Like {@linkcode flag}, but exits unless the value is an integer of at least `min`. */
+export function integerFlag(name: string, value: number, min = 1): number {
+  const text = flag(name, `${value}`);
+  if (/^\d+$/.test(text) && Number(text) >= min) return Number(text);
+  return refuse(`--${name} must be an integer of at least ${min}, but is "${text}"`);
+}

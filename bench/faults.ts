@@ -1,0 +1,113 @@
+/**
+ * What clients suffer while one of three members is faulty, on real processes.
+ *
+ * deno task bench faults [--rows NAME,…] [--only SYSTEM,…] [--seconds N] [--rounds N] [--jobs N]
+ *   [--round-trip-ms N] [--member-flags=TEXT] [--logs DIRECTORY] [--etcd PATH]
+ *
+ * A row is `leader:FAULT` or `follower:FAULT`, and either half selects all rows that have it. The
+ * faults are killed, dead-machine, frozen, hung-disk, slow-disk, cut-off, cut-from-one,
+ * cut-inbound, cut-outbound, slow-link, packet-loss, black-hole, reset-accepted, reset-dialled,
+ * silent-accepted and silent-dialled. The controls are all:healthy, all:slow-links and
+ * all:slow-disks.
+ *
+ * A system is `etcd`, `serve` or `embedded`; the default is the last two. `serve@0.11.0` runs that
+ * release. In `serve@0.11.0+current`, the faulty member runs the first version, and the other
+ * members and the clients run the second.
+ *
+ * A fault lasts 22 s by default. `--jobs` runs that many trials at once (default 1).
+ * `--round-trip-ms` delays all links between members, `--member-flags` adds flags to `serve` or
+ * etcd, and `--logs` keeps the members' logs, of which n1 is the faulty one.
+ *
+ * Times are in seconds. In A/B, A is for the clients that started on a healthy member, and B for
+ * those on the faulty one.
+ *
+ *     response     the longest put; its deadline is 10 s
+ *     recovery     the end of the last small put that failed or took over 1 s
+ *     read gap     the longest time without a successful get; its deadline is 2 s
+ *     event        the longest time from a put's response to its event, with all URLs
+ *     one URL      the same for a watcher with one URL
+ *     lost locks   of six with a TTL of 4 s + of six with 10 s
+ *     elections    the increase of the term
+ *     stall        the longest delay of the proxies' timers, which shows a busy machine
+ *
+ * Needs Linux with user namespaces, and unshare, ip, nft and strace. The system `etcd` also needs
+ * Go and etcd (default: the one on PATH).
+ */
+import { fileURLToPath } from "node:url";
+import { flag, integerFlag, refuse } from "../tools/program.ts";
+import { say } from "../tools/say.ts";
+import { COLUMNS, type Outcome } from "./support/faults/cells.ts";
+import { IN_OWN_NAMESPACES } from "./support/faults/own_network.ts";
+import { ROWS } from "./support/faults/rows.ts";
+import { etcdSystem, kvorumSystem, type System } from "./support/faults/systems.ts";
+import type { Trial } from "./support/faults/trial.ts";
+
+const TRIAL = fileURLToPath(new URL("support/faults/trial.ts", import.meta.url));
+/** A trial that outlasts its fault by this long is stuck. */
+const OVERTIME_MS_MAX = 180_000;
+const CELL_WIDTH = 12;
+
+function rowsOf(name: string): string[] {
+  const rows = Object.keys(ROWS).filter((row) => [row, ...row.split(":")].includes(name));
+  return rows.length > 0 ? rows : refuse(`--rows has the unknown name "${name}": see --help`);
+}
+
+async function systemOf(name: string): Promise<System> {
+  if (name === "etcd") return await etcdSystem(flag("etcd", "etcd"), directory);
+  return await kvorumSystem(name) ?? refuse(`--only has the unknown system "${name}": see --help`);
+}
+
+async function cellsOf(trial: Trial): Promise<string[]> {
+  const [command, ...args] = [...IN_OWN_NAMESPACES, Deno.execPath(), "run", "-qA", TRIAL];
+  const child = new Deno.Command(command, {
+    args: [...args, JSON.stringify(trial)],
+    env: { TMPDIR: directory },
+    stdout: "piped",
+  }).spawn();
+  const timer = setTimeout(() => child.kill("SIGKILL"), trial.durationMs + OVERTIME_MS_MAX);
+  const { success, signal, stdout } = await child.output();
+  clearTimeout(timer);
+  if (!success) {
+    Deno.exitCode = 1;
+    return [signal === null ? "the trial failed" : "the trial did not finish"];
+  }
+  const outcome: Outcome = JSON.parse(new TextDecoder().decode(stdout));
+  return Object.values(COLUMNS).map((cellOf) => cellOf(outcome));
+}
+
+function printLine(row: string, system: string, cells: readonly string[]): void {
+  const widthOf = (all: string[]) => Math.max(CELL_WIDTH, ...all.map(({ length }) => length + 2));
+  const rest = cells.map((cell) => cell.padEnd(CELL_WIDTH)).join("").trimEnd();
+  say(row.padEnd(widthOf(rows)) + system.padEnd(widthOf(names)) + rest);
+}
+
+const rows = [...new Set(flag("rows", Object.keys(ROWS).join()).split(",").flatMap(rowsOf))];
+const names = flag("only", "serve,embedded").split(",");
+const rounds = integerFlag("rounds", 1);
+const jobs = integerFlag("jobs", 1);
+const logs = flag("logs", "");
+const settings = {
+  durationMs: 1_000 * integerFlag("seconds", 22),
+  roundTripMs: integerFlag("round-trip-ms", 0, 0),
+  memberFlags: flag("member-flags", "").split(" ").filter(Boolean),
+};
+if (settings.memberFlags.length > 0 && names.some((name) => name.startsWith("embedded"))) {
+  refuse("Embedded members take no --member-flags: select other systems with --only");
+}
+if (logs !== "") Deno.mkdirSync(logs, { recursive: true });
+const directory = Deno.makeTempDirSync({ prefix: "kvorum-faults-" });
+globalThis.addEventListener("unload", () => Deno.removeSync(directory, { recursive: true }));
+
+const systems: Record<string, System> = {};
+for (const name of names) systems[name] = await systemOf(name);
+const waiting = rows.flatMap((row) =>
+  Array.from({ length: rounds }, (_, i) => names.map((name) => ({ row, name, round: i + 1 })))
+).flat().values();
+
+printLine("row", "system", Object.keys(COLUMNS));
+await Promise.all(Array.from({ length: jobs }, async () => {
+  for (const { row, name, round } of waiting) {
+    const logPrefix = logs === "" ? null : `${logs}/${row}.${name}.${round}`;
+    printLine(row, name, await cellsOf({ ...settings, row, system: systems[name], logPrefix }));
+  }
+}));

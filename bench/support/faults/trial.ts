@@ -1,0 +1,133 @@
+/** Runs one row on one system. Takes a `Trial` as its argument, and prints an `Outcome`. */
+import type { LocalCluster, Program } from "../../../tests/support/local_cluster.ts";
+import { RegionalCluster } from "../../../tests/support/regional_cluster.ts";
+import { UNSHAPED } from "../../../tests/support/shaped_link.ts";
+import { until } from "../../../tests/support/until.ts";
+import { say } from "../../../tools/say.ts";
+import { FAULTY, type Outcome } from "./cells.ts";
+import type { Load, Report } from "./load.ts";
+import { setUpNetwork } from "./own_network.ts";
+import { type Row, ROWS } from "./rows.ts";
+import type { System } from "./systems.ts";
+
+/** The settings of one trial. */
+export interface Trial {
+  readonly row: string;
+  readonly system: System;
+  readonly memberFlags: readonly string[];
+  readonly durationMs: number;
+  readonly roundTripMs: number;
+  /** The start of the paths of the members' logs, or null to discard them. */
+  readonly logPrefix: string | null;
+}
+
+interface Status {
+  readonly header: { readonly member_id: string };
+  readonly raftTerm: string;
+}
+
+const STATUS = "/v3/maintenance/status";
+const STALL_PROBE_MS = 50;
+
+function loadOf({ members }: LocalCluster, row: Row, durationMs: number): Load {
+  return {
+    urls: members.map(({ clientUrl }) => clientUrl),
+    durationMs,
+    callers: [
+      { kind: "small", intervalMs: 250, deadlineMs: 10_000, valueBytes: 10 },
+      {
+        kind: "large",
+        intervalMs: 1_000,
+        deadlineMs: 10_000,
+        valueBytes: row.largeBytes ?? 200_000,
+      },
+      { kind: "read", intervalMs: 250, deadlineMs: 2_000, valueBytes: 0 },
+    ],
+    ttlSeconds: [10, 4, 10, 4],
+  };
+}
+
+/** The highest term of the members that respond. */
+async function termOf({ members }: LocalCluster): Promise<number> {
+  const statuses = await Promise.all(members.map((it) => it.call<Status>(STATUS, {}, 2_000)));
+  const terms = statuses.filter((it) => it !== null).map((it) => Number(it.raftTerm));
+  if (terms.length === 0) throw new Error("No member reports its term");
+  return Math.max(...terms);
+}
+
+async function makeLeader(cluster: LocalCluster, index: number): Promise<void> {
+  const wanted = cluster.members[index];
+  await until(async () => {
+    const leader = await cluster.leader();
+    if (leader === wanted) return true;
+    const targetID = (await wanted.call<Status>(STATUS, {}))?.header.member_id;
+    await leader.call("/v3/maintenance/transfer-leadership", { targetID });
+    return false;
+  });
+}
+
+/** Starts the clients. Returns a function that marks the fault's start and awaits their report. */
+async function startClients(
+  [command, ...args]: Program,
+  load: Load,
+): Promise<() => Promise<Report>> {
+  const clients = new Deno.Command(command, {
+    args: [...args, JSON.stringify(load)],
+    stdin: "piped",
+    stdout: "piped",
+  }).spawn();
+  const output = clients.stdout.pipeThrough(new TextDecoderStream()).values();
+  if ((await output.next()).done) throw new Error("The clients failed before the fault");
+  return async () => {
+    await clients.stdin.getWriter().write(Uint8Array.of(0));
+    const text = (await Array.fromAsync(output)).join("");
+    if (!(await clients.status).success) throw new Error("The clients failed during the fault");
+    return JSON.parse(text);
+  };
+}
+
+/** Returns a function that gives the longest delay of this process's timers so far. */
+function watchStalls(): () => number {
+  let lastMs = performance.now();
+  let stallMs = 0;
+  setInterval(() => {
+    stallMs = Math.max(stallMs, performance.now() - lastMs - STALL_PROBE_MS);
+    lastMs = performance.now();
+  }, STALL_PROBE_MS);
+  return () => stallMs;
+}
+
+function saveLogs({ members }: LocalCluster, prefix: string): void {
+  for (const { name, lines } of members) {
+    Deno.writeTextFileSync(`${prefix}.${name}.log`, `${lines.join("\n")}\n`);
+  }
+}
+
+async function run(trial: Trial): Promise<Outcome> {
+  const { system, logPrefix, roundTripMs } = trial;
+  const row = ROWS[trial.row];
+  await setUpNetwork(row.hasSmallPackets ?? false);
+  await using stack = new AsyncDisposableStack();
+  const cluster = stack.use(new RegionalCluster(system.healthy, trial.memberFlags));
+  const { local } = cluster;
+  if (logPrefix !== null) stack.defer(() => saveLogs(local, logPrefix));
+  const faulty = local.members[FAULTY];
+  for (const member of local.members) member.start(member === faulty ? system.faulty : undefined);
+  await Promise.all(local.members.map((member) => member.line("serving client traffic")));
+  await makeLeader(local, row.leader);
+  const link = { ...UNSHAPED, roundTripMs };
+  cluster.shape(link);
+  const measure = await startClients(system.clients, loadOf(local, row, trial.durationMs));
+  // A busy machine may have caused an election meanwhile.
+  await makeLeader(local, row.leader);
+  const term = await termOf(local);
+  const stallMs = watchStalls();
+  for (const { lines } of local.members) {
+    lines.push(`${new Date().toISOString()} ${trial.row} begins`);
+  }
+  const [report] = await Promise.all([measure(), row.begin({ cluster, faulty, link, stack })]);
+  return { ...report, elections: await termOf(local) - term, stallMs: stallMs() };
+}
+
+say(JSON.stringify(await run(JSON.parse(Deno.args[0]))));
+Deno.exit(0);
