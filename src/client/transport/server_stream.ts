@@ -40,6 +40,7 @@ export class ServerStream<Q extends object, A extends object> implements ClientS
   #hasReturnedCredit = false;
   /** Whether it may still add to its credit. A server before 0.11.0 could fill a slow link. */
   #mayGrow = false;
+  mayHibernate = false;
   onPart: (() => void) | undefined;
   /** Whether the stream has ended. */
   isOver = false;
@@ -95,6 +96,7 @@ export class ServerStream<Q extends object, A extends object> implements ClientS
   /** Writes the waiting requests. The first opens the stream. */
   write(writer: ByteWriter, hello: ServerHello | null): void {
     if (!this.wasSent) this.#mayGrow = hello?.sizesWindow === true;
+    this.mayHibernate = hello?.hasTextPing === true;
     const { request, number } = this.#method;
     for (const message of this.#unsent) {
       if (this.wasSent) writeMessageHead(this.#id, writer);

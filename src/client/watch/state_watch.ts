@@ -1,7 +1,11 @@
 import { backoffMs } from "../../base/backoff.ts";
+import { create } from "../../proto/codec.ts";
+import { WATCH, WatchCreateRequest, type WatchResponse } from "../../proto/watch.ts";
+import { linkSignals } from "../calls/signals.ts";
+import type { ClientStream } from "../transport/transport.ts";
 import type { KvorumClient } from "../client.ts";
 import { isOutage, KvorumError } from "../errors.ts";
-import type { KeyRange } from "../kv/key_range.ts";
+import { type KeyRange, toInterval } from "../kv/key_range.ts";
 import { distinctName, type KeyValue } from "../kv/key_value.ts";
 import { RESPONSE_TIMEOUT_MS, RETRY } from "../limits.ts";
 import { pause } from "../../platform/wait.ts";
@@ -11,6 +15,8 @@ import { HistoryChangedError } from "./watch_history.ts";
 
 /** A page has at least one value. The largest takes this long at 0.8 Mbit/s. */
 const LARGE_VALUE_MS = 16_000;
+/** How often a new view checks that its lagging read replica is still online. */
+const PROBE_INTERVAL_MS = 1_000;
 
 /** All keys at one revision. It replaces all earlier state, and its revision may be lower. */
 export interface StateSnapshot {
@@ -123,14 +129,16 @@ async function startOf(
 ): Promise<{ revision: number; serializable: boolean }> {
   const watchedAfter = await openedBeforeDeadline(client, watch, timeoutMs) - 1;
   const { isCopy = false, isStale = false, isLagging = false } = watch.source ?? {};
-  const read = async (serializable: boolean, deadlineMs: number) => {
-    const options = { signal, deadlineMs, serializable, countOnly: true };
+  const read = async (serializable: boolean, deadlineMs: number, ended = signal) => {
+    const options = { signal: ended, deadlineMs, serializable, countOnly: true };
     const { revision } = await client.range(range, options);
     return { revision: Math.max(revision, watchedAfter), serializable: isCopy };
   };
   try {
-    const mayBeOffline = isCopy && !isLagging;
-    const deadlineMs = Math.min(timeoutMs, mayBeOffline ? RESPONSE_TIMEOUT_MS : Infinity);
+    if (isLagging) {
+      return await whileOnline(client, range, signal, (ended) => read(false, timeoutMs, ended));
+    }
+    const deadlineMs = Math.min(timeoutMs, isCopy ? RESPONSE_TIMEOUT_MS : Infinity);
     if (!isStale) return await read(false, deadlineMs);
   } catch (error) {
     // The read replica had not yet noticed that the cluster is unreachable.
@@ -138,6 +146,41 @@ async function startOf(
   }
   // Safety: the watch's revision may be older than `maxAgeMs`. The replica forwards this read then.
   return await read(true, timeoutMs);
+}
+
+/**
+ * Runs a read through a lagging replica, and aborts it if the replica loses its feed. A timeout
+ * cannot tell that, because the response waits behind the backlog. A new watch reports it at once.
+ */
+async function whileOnline<T>(
+  client: KvorumClient,
+  range: KeyRange,
+  signal: AbortSignal,
+  read: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const reading = linkSignals(signal);
+  const createRequest = create(WatchCreateRequest, { ...toInterval(range), wantsHistory: {} });
+  let probe: ClientStream<WatchResponse> | undefined;
+  const timer = client.clock.every(PROBE_INTERVAL_MS, async () => {
+    if (probe !== undefined) return;
+    try {
+      probe = client.transport.open(WATCH.Watch, { createRequest });
+      const isStale = (await probe.next())?.history?.isStale;
+      if (isStale) reading.abort(new KvorumError("UNAVAILABLE", "the read replica is offline"));
+    } catch (error) {
+      // A replica's server refuses watches while it is offline.
+      reading.abort(error);
+    }
+    probe?.cancel();
+    probe = undefined;
+  });
+  try {
+    return await read(reading.signal);
+  } finally {
+    timer.stop();
+    probe?.cancel();
+    reading.release();
+  }
 }
 
 /** Waits for a watch to open, for as long as a call may take. Returns its first revision. */

@@ -23,6 +23,7 @@ interface ConfirmRequest {
 export class Confirmations {
   readonly #clock: Clock;
   #lastId = 0;
+  #confirmedId = 0;
   /** Sends a request on the feed; null while no feed is open. */
   #send: ((id: number) => void) | null = null;
   /** The requests in flight, oldest first. */
@@ -32,6 +33,16 @@ export class Confirmations {
 
   constructor(clock: Clock) {
     this.#clock = clock;
+  }
+
+  /** The ID of the newest request. */
+  get lastId(): number {
+    return this.#lastId;
+  }
+
+  /** The ID of the newest request that the cluster has confirmed. */
+  get confirmedId(): number {
+    return this.#confirmedId;
   }
 
   /** Allocates a request ID, also for the confirmation that is part of opening a feed. */
@@ -66,6 +77,7 @@ export class Confirmations {
 
   /** Resolves all requests up to and including `id`. */
   confirmThrough(id: number): void {
+    this.#confirmedId = Math.max(this.#confirmedId, id);
     while (this.#sent.length > 0 && this.#sent[0].id <= id) settle(this.#sent.shift()!, true);
     this.#sendNext();
   }

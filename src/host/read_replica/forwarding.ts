@@ -15,7 +15,7 @@ import type { Rpc } from "../../proto/rpc.ts";
 import { toForwardedError } from "./errors.ts";
 
 /** The deadline of a call that has none, equal to the client's default. */
-const DEADLINE_MS = 10_000;
+export const DEADLINE_MS = 10_000;
 /** A call that waits for other clients, such as Lock, has no deadline and ends with its caller. */
 const WAITING_MS = 2_147_483_647;
 
@@ -30,14 +30,17 @@ export async function forwardCall(
   context: CallContext,
   relayed?: RelayedCall,
 ): Promise<object> {
-  const { deadlineMs = rpc.waits === true ? WAITING_MS : DEADLINE_MS } = context;
+  const isRepeatable = methodFor(rpc, request).retry === "always";
+  // An expired write must stop taking the room of its connection's other calls.
+  const writeMs = Math.min(context.remoteDeadlineMs || Infinity, DEADLINE_MS);
+  const ownMs = isRepeatable ? DEADLINE_MS : writeMs;
+  const { deadlineMs = rpc.waits === true ? WAITING_MS : ownMs } = context;
   const signal = context.signal ?? context.toSignal?.();
   const options = { deadlineMs, ...signal && { signal }, ...relayed && { relayed } };
   try {
     return await transport.call(rpc, request, (response) => response, options);
   } catch (error) {
     const hasTimedOut = error instanceof KvorumError && error.code === "DEADLINE_EXCEEDED";
-    const isRepeatable = methodFor(rpc, request).retry === "always";
     // The deadline was the replica's own, so the client may have time to ask again.
     if (hasTimedOut && context.deadlineMs === undefined && isRepeatable) {
       throw new RpcError(GrpcCode.UNAVAILABLE, error.message, { cause: error });

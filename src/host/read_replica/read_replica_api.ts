@@ -6,14 +6,9 @@ import { rpcError } from "../../api/errors.ts";
 import { LongReads } from "../../api/services/long_reads.ts";
 import { partsOf, requireStreamable } from "../../api/services/range_parts.ts";
 import { type KnownRights, WatchCall } from "../../api/services/watch_service.ts";
-import { OutcomeUnknownError } from "../../client/errors.ts";
-import { writtenBy } from "../../client/kv/written_keys.ts";
 import type { ClientTransport, RelayedCall } from "../../client/transport/transport.ts";
 import { rangeResponse } from "../../core/state_machine/kv_response.ts";
 import { checkRangeRequest } from "../../core/mvcc/check_request.ts";
-import { KeySet } from "../../core/mvcc/key_set.ts";
-import { abortable } from "../../platform/abortable.ts";
-import { waitAtMost } from "../../platform/wait.ts";
 import { LEASE } from "../../proto/lease.ts";
 import { Login } from "../../proto/login.ts";
 import {
@@ -32,6 +27,7 @@ import {
   type WatchResponse,
 } from "../../proto/watch.ts";
 import type { Copy } from "./copy.ts";
+import { OwnWrites, timeoutOf } from "./own_writes.ts";
 import { SplitWatch } from "./split_watch.ts";
 import type { Replicator } from "./replicator.ts";
 import { forwardCall, ForwardedStream, forwardServerStream } from "./forwarding.ts";
@@ -65,6 +61,7 @@ export class ReadReplicaApi {
   readonly #transport: ClientTransport;
   readonly #serveMore: (api: ReadReplicaApi, rpc: Rpc) => Served | null;
   readonly #callers: ReadReplicaCallers;
+  readonly #ownWrites: OwnWrites;
   /** The memory budget that large reads share. */
   readonly reads: LongReads;
   readonly #watches = new Set<WatchCall>();
@@ -83,6 +80,7 @@ export class ReadReplicaApi {
     this.#replicator = replicator;
     this.#transport = transport;
     this.#callers = callers;
+    this.#ownWrites = new OwnWrites(replicator, transport);
     this.reads = new LongReads(replicator.slices);
   }
 
@@ -133,7 +131,7 @@ export class ReadReplicaApi {
     // Only the cluster knows whether a lock holder's lease is past its deadline, so it serves the
     // reads of a lock's queue.
     if (request.queue === undefined && checkRangeRequest(request) === null) {
-      const copy = await this.copyFor(isCovered, serializable, context);
+      const copy = await this.copyFor(isCovered, serializable, context, request.revision);
       const response = copy && await this.readCopy(copy, async (header) => {
         const { store } = copy;
         const begin = () => {
@@ -164,16 +162,22 @@ export class ReadReplicaApi {
 
   /**
    * Returns the copy once it is recent enough for a read, or null if the read must be forwarded.
+   * @param revision The revision that the read names, which no later write affects; or 0.
    */
   async copyFor(
     isCovered: (mayRead: MayRead) => boolean,
     isSerializable: boolean,
     context: CallContext,
+    revision = 0,
   ): Promise<Copy | null> {
     const replicator = this.#replicator;
     const isLocal = () =>
       replicator.copy !== null && isCovered(this.#mayRead(replicator.copy, context));
     if (!isLocal()) return null;
+    if (!this.#ownWrites.areCopied && isSerializable && revision <= 0 && replicator.isFresh) {
+      await this.#ownWrites.beforeRead(isCovered, context);
+      if (!isLocal()) return null;
+    }
     if (isSerializable && replicator.isFresh) return replicator.copy;
     // A confirmation would wait behind the backlog, and a forwarded read does not.
     if (!replicator.isCurrent) return null;
@@ -203,50 +207,24 @@ export class ReadReplicaApi {
     return (key, rangeEnd) => keys.covers(key, rangeEnd) && user.mayRead(key, rangeEnd);
   }
 
-  /** Forwards a unary call. A write resolves once the copy has it, or the replica is cut off. */
+  /** Forwards a unary call. See {@linkcode OwnWrites} for when a write resolves. */
   async forward(rpc: Rpc, request: object, context: CallContext): Promise<object> {
     const replicator = this.#replicator;
     const relayed = this.#callers.relayed(context);
-    const deadlineAtMs = replicator.clock.nowMs() + (context.deadlineMs ?? Infinity);
+    const startMs = replicator.clock.nowMs();
+    const timeoutMs = timeoutOf(context);
     const response = await forwardCall(this.#transport, rpc, request, context, relayed);
     const { header }: { readonly header?: { readonly revision: number } } = response;
     const { copy } = replicator;
-    if (rpc.retry !== "identified" || header === undefined || copy === null) return response;
+    if (rpc.retry !== "identified" || header === undefined) return response;
     if (rpc.onlyReads?.(request)) return response;
     // A new lease has no keys, and its TTL would run out behind the lag of the copy.
     if (rpc === LEASE.LeaseGrant) return response;
-    if (rpc === KV.Compact) copy.compactBefore((request as CompactionRequest).revision);
-    else if (rpc === KV.Put) {
-      if (!copy.keys.has((request as PutRequest).key)) return response;
-    } else if (!replicator.hasReached(header.revision)) {
-      // If the write changed no replicated key, the feed reports its revision only on request.
-      replicator.confirm();
-    }
-    if (replicator.state !== "live" && !mayChange(copy, rpc, request)) return response;
-    await this.#reach(header.revision, deadlineAtMs, context);
-    if (replicator.hasReached(header.revision) || !mayChange(copy, rpc, request)) return response;
-    // Safety: the write must neither succeed, because a local read could miss it, nor fail for
-    // certain, because it has been applied.
-    throw rpcError("timed out", { cause: lagError() });
-  }
-
-  /** Waits until the copy has a revision, the replica is cut off, or the deadline passes. */
-  async #reach(revision: number, deadlineAtMs: number, context: CallContext): Promise<void> {
-    const replicator = this.#replicator;
-    const reached = replicator.reach(revision);
-    if (replicator.hasReached(revision)) return;
-    const { clock } = replicator;
-    const signal = context.signal ?? context.toSignal?.();
-    try {
-      await waitAtMost(
-        clock,
-        Math.max(0, deadlineAtMs - clock.nowMs()),
-        abortable(reached, signal),
-      );
-    } catch {
-      // The signal has aborted. An in-process caller gets its reason.
-      throw rpcError("timed out", { cause: lagError() });
-    }
+    if (rpc === KV.Put && copy?.keys.has((request as PutRequest).key) === false) return response;
+    if (rpc === KV.Compact) copy?.compactBefore((request as CompactionRequest).revision);
+    const write = { rpc, request, revision: header.revision, startMs, timeoutMs };
+    await this.#ownWrites.afterWrite(write, context);
+    return response;
   }
 
   #watch(context: CallContext): BidiStream<WatchRequest, WatchResponse> {
@@ -305,17 +283,6 @@ export class ReadReplicaApi {
     this.#watches.add(call);
     return call;
   }
-}
-
-/** Whether a write may change the copy. One that names no key may, as a revocation does. */
-function mayChange({ keys }: Copy, rpc: Rpc, request: object): boolean {
-  const written = writtenBy(rpc, request);
-  return written.length === 0 || keys.commonWith(new KeySet(written)).intervals.length > 0;
-}
-
-function lagError(): OutcomeUnknownError {
-  const message = "the cluster has responded, but the read replica's copy lags behind the response";
-  return new OutcomeUnknownError("DEADLINE_EXCEEDED", message);
 }
 
 /** Whether the copy may serve a key range to the caller. */

@@ -6,6 +6,7 @@ import type { Clock, Stoppable } from "../../base/clock.ts";
 import { msSince } from "../../base/clock_reading.ts";
 import type { Prng } from "../../base/prng.ts";
 import type { SliceScheduler } from "../../base/slice_scheduler.ts";
+import { linkSignals } from "../../client/calls/signals.ts";
 import { type ErrorCode, KvorumError } from "../../client/errors.ts";
 import { LoginRenewedError, TokenRejectedError } from "../../client/transport/login.ts";
 import type { ClientStream, ClientTransport } from "../../client/transport/transport.ts";
@@ -72,6 +73,13 @@ export interface ReplicatorOptions {
   readonly onError: (error: Error) => void;
 }
 
+/** The place of an acknowledged write in the cluster's history. */
+export interface WriteMark {
+  readonly revision: number;
+  /** The last confirmation that was requested before the acknowledgement. */
+  readonly confirmId: number;
+}
+
 /** Errors that persist until an operator changes the cluster or the credentials. */
 const REFUSALS: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   "PERMISSION_DENIED",
@@ -111,8 +119,9 @@ export class Replicator {
   #stream: ClientStream<unknown> | null = null;
   #failures = 0;
   #pausing: AbortController | null = null;
-  /** Forwarded writes that wait for their revision to reach the copy. */
-  #waiting: { readonly revision: number; readonly resolve: () => void }[] = [];
+  /** For each call that waits for the copy, a function that checks its condition. */
+  readonly #waiting = new Set<() => void>();
+  #hasFeed = false;
   #cutOffTimer: Stoppable | null = null;
   #isCutOff = true;
   #ended: Promise<void> | null = null;
@@ -207,17 +216,46 @@ export class Replicator {
     return this.#confirmations.request();
   }
 
-  /** Whether to stop waiting for a revision: the copy has it, or the replica is cut off. */
-  hasReached(revision: number): boolean {
-    return this.#isCutOff || (this.#copy !== null && this.#copy.revision >= revision);
+  /** Marks a write that the cluster has just acknowledged. */
+  mark(revision: number): WriteMark {
+    return { revision, confirmId: this.#confirmations.lastId };
   }
 
-  /** Resolves when {@linkcode Replicator.hasReached} becomes true. */
-  reach(revision: number): Promise<void> {
-    // The cluster has just responded to a write, so reconnect without waiting for the backoff.
-    if (this.#isCutOff) this.#pausing?.abort();
-    if (this.hasReached(revision)) return Promise.resolve();
-    return new Promise((resolve) => this.#waiting.push({ revision, resolve }));
+  /**
+   * Whether the copy has a write. A later confirmation shows that too, which matters after a
+   * restore, because the restored cluster may never reach the revision.
+   */
+  has({ revision, confirmId }: WriteMark): boolean {
+    if (this.#copy === null) return false;
+    return this.#copy.revision >= revision || this.#confirmations.confirmedId > confirmId;
+  }
+
+  /** Whether the copy has stopped receiving changes, because the replica reconnects or reloads. */
+  get isCutOff(): boolean {
+    return this.#isCutOff;
+  }
+
+  /** Whether a server has accepted the current feed. The keys may still be loading. */
+  get hasFeed(): boolean {
+    return this.#hasFeed;
+  }
+
+  /** Ends the delay before the next feed. */
+  skipBackoff(): void {
+    this.#pausing?.abort();
+  }
+
+  /** Waits for a condition on `has` and `isCutOff`. A timeout or an abort only ends the wait. */
+  async waitUntil(holds: () => boolean, timeoutMs: number, signal?: AbortSignal): Promise<void> {
+    const ended = linkSignals(signal);
+    const check = () => {
+      if (holds()) ended.abort(null);
+    };
+    check();
+    this.#waiting.add(check);
+    await pause(this.clock, timeoutMs, ended.signal);
+    this.#waiting.delete(check);
+    ended.release();
   }
 
   /** Stops replicating and drops the copy. */
@@ -263,7 +301,7 @@ export class Replicator {
     try {
       const { header, opened } = await this.#receive(feed) ?? {};
       if (header === undefined || opened === undefined) return;
-      this.#hasVerdict = true;
+      this.#hasVerdict = this.#hasFeed = true;
       const owner = await this.#options.owner?.() ?? EMPTY_BYTES;
       const copy = await this.#begin(header, opened, owner);
       // Writes wait for the copy while it catches up too, or a read could miss them.
@@ -281,8 +319,12 @@ export class Replicator {
       const events: Event[] = [];
       // One large revision can take longer to arrive than the replica may lag.
       const noteDelay = () => this.#date(copy, times, 0);
+      // Reopening the feed would wake a hibernating server. The connection's pings watch over it.
+      const mayBeSilent = () =>
+        feed.mayHibernate === true && (this.#options.maxAgeMs ?? Infinity) === Infinity &&
+        this.isCurrent && events.length === 0 && (times.waitedMs ?? 0) < LAG_MS_MAX;
       for (;;) {
-        const response = await this.#receive(feed, noteDelay);
+        const response = await this.#receive(feed, noteDelay, mayBeSilent);
         if (response === null) return;
         for (const event of response.events) events.push(event);
         if (response.fragment) {
@@ -298,6 +340,7 @@ export class Replicator {
         this.#options.onProgress?.();
       }
     } finally {
+      this.#hasFeed = false;
       this.#confirmations.close();
       feed.cancel();
     }
@@ -358,10 +401,17 @@ export class Replicator {
   }
 
   /** Returns a stream's next message. Cancels the stream if the server stays silent. */
-  async #receive<A>(stream: ClientStream<A>, onPart?: () => void): Promise<A | null> {
+  async #receive<A>(
+    stream: ClientStream<A>,
+    onPart?: () => void,
+    mayBeSilent?: () => boolean,
+  ): Promise<A | null> {
     this.#stream = stream;
     if (this.#state === "closed") stream.cancel();
-    const startTimer = () => this.clock.after(SILENCE_TIMEOUT_MS, () => stream.cancel());
+    const startTimer = () =>
+      this.clock.every(SILENCE_TIMEOUT_MS, () => {
+        if (!mayBeSilent?.()) stream.cancel();
+      });
     let timer = startTimer();
     stream.onPart = () => {
       this.#receivedAtMs = this.clock.nowMs();
@@ -439,10 +489,7 @@ export class Replicator {
   }
 
   #wake(): void {
-    if (this.#waiting.length === 0) return;
-    const waiting = this.#waiting;
-    this.#waiting = waiting.filter(({ revision }) => !this.hasReached(revision));
-    for (const { revision, resolve } of waiting) if (this.hasReached(revision)) resolve();
+    for (const check of this.#waiting) check();
   }
 
   async #pause(): Promise<void> {

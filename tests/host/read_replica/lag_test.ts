@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import { Live, op } from "../../../src/client/mod.ts";
+import { connect, Live, op } from "../../../src/client/mod.ts";
 import { laterStatus } from "../../../src/host/browser/status.ts";
 import { ReadReplica } from "../../../src/host/read_replica/mod.ts";
 import { fill, TRICKLE } from "../../simulator/endurance/client_links.ts";
@@ -54,7 +54,7 @@ Deno.test("A write through a lagging replica ends with its deadline or its signa
   const { client } = await it.open(LINKS.phone);
   await it.run(fill(it.writer, 80, 25_000));
   const controller = new AbortController();
-  const timed = track(client.put("timed", "", { deadlineMs: 5_000 }));
+  const timed = track(client.put("timed", "", { deadlineMs: 6_000 }));
   const aborted = track(client.put("aborted", "", { signal: controller.signal }));
   const granted = track(client.leases.grant(60));
   const patient = client.put("patient", "value", { deadlineMs: 60_000 });
@@ -62,7 +62,7 @@ Deno.test("A write through a lagging replica ends with its deadline or its signa
   assertEquals([timed.state, aborted.state, granted.state], ["pending", "pending", "resolved"]);
   controller.abort("stop");
   await it.rig.pass(200);
-  assertEquals([timed.value?.name, aborted.value], ["OutcomeUnknownError", "stop"]);
+  assertEquals([timed.state, aborted.value], ["resolved", "stop"]);
   assertEquals((await it.run(patient.then(() => client.get("patient", LOCAL)))).text(), "value");
 });
 
@@ -157,4 +157,119 @@ Deno.test("A read past maxAgeMs keeps its deadline while it awaits a confirmatio
   const reading = track(client.get("flag", { ...LOCAL, deadlineMs: 100 }));
   await it.rig.pass(300);
   assertEquals(reading.value?.code, "DEADLINE_EXCEEDED");
+});
+
+const PATIENT = { ...LOCAL, deadlineMs: 60_000 };
+
+/** A client of the replica's server. */
+function clientOf({ rig }, replica) {
+  const { clock, prng } = rig.routeOver(LINKS.regions);
+  return connect(() => replica.dial(), { clock, prng: prng.fork(`${rig.prng.next()}`) });
+}
+
+/** The text of a key, if the copy serves it at once. */
+async function readAtOnce({ rig }, client, key) {
+  const reading = track(client.get(key, LOCAL));
+  await rig.pass(10);
+  return reading.state === "resolved" ? reading.value?.text() ?? null : reading.state;
+}
+
+function goOffline({ rig }) {
+  rig.dropConnections();
+  for (const node of rig.cluster.nodes) node.crash("process");
+}
+
+for (const place of ["beside", "of the server of"]) {
+  const writerOf = (it, replica) => place === "beside" ? replica.client : clientOf(it, replica);
+
+  Deno.test(`A client ${place} a lagging replica writes, and only its reads of that key wait`, async () => {
+    await using it = await setUp();
+    const replica = await behindBacklog(it);
+    const [client, other] = [writerOf(it, replica), clientOf(it, replica)];
+    await it.run(Promise.all([client.put("flag", "mine"), other.get("flag", LOCAL)]));
+    assertEquals(await readAtOnce(it, other, "flag"), "old");
+    assertEquals(await readAtOnce(it, client, "unwritten"), null);
+    const hasty = track(client.range({ prefix: "f" }, { ...LOCAL, deadlineMs: 500 }));
+    assertEquals((await it.run(client.get("flag", PATIENT))).text(), "mine");
+    assertEquals(hasty.value.code, "DEADLINE_EXCEEDED");
+  });
+
+  Deno.test(`A client ${place} a lagging replica takes no lock`, async () => {
+    await using it = await setUp();
+    const client = writerOf(it, await behindBacklog(it));
+    const { id: lease } = await it.run(client.leases.grant(60));
+    const locking = track(client.txn().do(op.put("lock", "", { lease })).commit());
+    await it.rig.pass(11_000);
+    assertEquals(locking.value?.name, "OutcomeUnknownError");
+  });
+
+  Deno.test(`A client ${place} a lagging replica opens a view as that goes offline`, async () => {
+    await using it = await setUp();
+    const replica = await behindBacklog(it);
+    const client = writerOf(it, replica);
+    await it.rig.pass(16_000);
+    const opening = Live.follow(client, "flag", (keys) => keys.get("flag").text());
+    await it.rig.pass(20);
+    goOffline(it);
+    await it.rig.until("the feed to end", 7_000, () => !/ms late/.test(replica.status.reason));
+    const view = await it.rig.finish("the view", 1_500, opening);
+    assertEquals(view.value, "old");
+    await it.run(view.close());
+  });
+}
+
+Deno.test("An offline replica serves its copy at once, although that lacks a write", async () => {
+  await using it = await setUp();
+  const { client } = await behindBacklog(it);
+  await it.run(client.put("flag", "mine"));
+  const waiting = client.get("flag", LOCAL);
+  goOffline(it);
+  assertEquals((await it.run(waiting)).text(), "old");
+  assertEquals(await readAtOnce(it, client, "flag"), "old");
+});
+
+Deno.test("A replica whose server has no quorum serves a copy that lacks a write", async () => {
+  await using it = await setUp();
+  const { client } = await behindBacklog(it, {
+    endpoints: it.rig.routeOver(LINKS.phone).endpoints[0],
+  });
+  await it.run(client.put("flag", "mine"));
+  for (const node of it.rig.cluster.nodes.slice(1)) node.crash("process");
+  await it.rig.pass(20_000);
+  assertEquals((await it.run(client.get("flag", LOCAL))).text(), "old");
+});
+
+Deno.test("A reloading replica acknowledges a write and a lock, and their clients' reads wait", async () => {
+  await using it = await setUp();
+  const replica = await behindBacklog(it);
+  const holder = clientOf(it, replica);
+  const { id: lease } = await it.run(it.writer.leases.grant(120));
+  await it.run(it.writer.compact((await it.run(it.writer.put("last", ""))).revision));
+  it.rig.dropConnections();
+  await it.rig.pass(8_000);
+  const locking = holder.txn().do(op.put("lock", "", { lease })).commit();
+  await it.run(Promise.all([replica.client.put("own", "mine"), locking]));
+  const reads = [replica.client.get("own", PATIENT), holder.get("flag", PATIENT)];
+  assertEquals((await it.run(Promise.all(reads))).map((kv) => kv?.text()), ["mine", "new"]);
+});
+
+Deno.test("A replica of a lagging replica reads its own writes", async () => {
+  await using it = await setUp();
+  const near = await it.open(LINKS.phone);
+  const { client } = await it.open(LINKS.regions, { endpoints: () => near.dial() });
+  await it.run(fill(it.writer, 160, 25_000));
+  await it.rig.pass(10_000);
+  await it.run(client.put("own", "mine"));
+  assertEquals((await it.run(client.get("own", PATIENT)))?.text(), "mine");
+});
+
+Deno.test("Expired writes do not hold up local reads at a replica's server", async () => {
+  await using it = await setUp();
+  const client = clientOf(it, await behindBacklog(it));
+  await it.run(client.get("flag", LOCAL));
+  goOffline(it);
+  const put = () => client.put("large", new Uint8Array(1_000_000), { deadlineMs: 1_000 });
+  await it.run(Promise.allSettled(Array.from({ length: 24 }, put)));
+  await it.rig.pass(2_000);
+  assertEquals(await readAtOnce(it, client, "flag"), "old");
 });

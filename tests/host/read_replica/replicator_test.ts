@@ -39,12 +39,17 @@ function openingAt(revision: number, instance = 1): FeedResponse {
   return create(FeedResponse, { header: create(ResponseHeader), opened, revision });
 }
 
-function replicatorOf(clock: ManualClock, open: (rpc: unknown) => StallingStream): Replicator {
+function replicatorOf(
+  clock: ManualClock,
+  open: (rpc: unknown) => StallingStream,
+  options = {},
+): Replicator {
   const replicator = new Replicator({
     transport: { open } as unknown as ClientTransport,
     slices: new SliceScheduler(clock),
     prng: new SeededPrng(1),
     selection: [],
+    ...options,
     onChange: () => {},
     onError: (error) => {
       throw error;
@@ -65,7 +70,7 @@ Deno.test("Replicator.close() cancels a running load", async () => {
   assertEquals(clock.timers, 0);
 });
 
-Deno.test("Replicator.reach() stops waiting when the cluster is recreated", async () => {
+Deno.test("Replicator.has() gives up a revision when the cluster is recreated", async () => {
   const clock = new TurningClock();
   const header = create(ResponseHeader);
   const feeds: StallingStream[] = [];
@@ -74,13 +79,14 @@ Deno.test("Replicator.reach() stops waiting when the cluster is recreated", asyn
       return new StallingStream([{ rangeResponse: create(RangeResponse, { header }) }]);
     }
     const [instance, revision] = feeds.length === 0 ? [1, 7] : [2, 3];
-    const live = create(FeedResponse, { revision, confirmedId: 100 });
+    const live = create(FeedResponse, { revision, confirmedId: feeds.length + 1 });
     feeds.push(new StallingStream([openingAt(revision, instance), live]));
     return feeds[feeds.length - 1];
   });
   await turn();
   let isOver = false;
-  replicator.reach(8).then(() => isOver = true);
+  const mark = replicator.mark(8);
+  replicator.waitUntil(() => replicator.has(mark), 60_000).then(() => isOver = true);
   await turn();
   assertEquals([replicator.state, isOver], ["live", false]);
   feeds[0].cancel();
@@ -118,7 +124,7 @@ Deno.test("Replicator drops keys that its user may no longer read before it load
   await replicator.close();
 });
 
-Deno.test("Replicator.reach() ends the reconnect backoff", async () => {
+Deno.test("Replicator.skipBackoff() ends the reconnect backoff", async () => {
   const clock = new TurningClock();
   let feeds = 0;
   const replicator = replicatorOf(clock, () => {
@@ -133,7 +139,7 @@ Deno.test("Replicator.reach() ends the reconnect backoff", async () => {
   }
   await turn();
   const before = feeds;
-  await replicator.reach(8);
+  replicator.skipBackoff();
   await turn();
   assertEquals(feeds, before + 1);
   await replicator.close();
@@ -194,3 +200,38 @@ Deno.test("Replicator does not date a loaded copy before the cluster confirms it
   assertEquals([replicator.copy.revision, msSince(replicator.copy.asOf, clock)], [7, Infinity]);
   await replicator.close();
 });
+
+const SILENT_FEEDS = [
+  { name: "lets a server hibernate", mayHibernate: true, feedCount: 1 },
+  { name: "leaves any other silent server", mayHibernate: false, feedCount: 2 },
+  {
+    name: "wakes a server to keep to maxAgeMs",
+    mayHibernate: true,
+    maxAgeMs: 60_000,
+    feedCount: 2,
+  },
+  { name: "leaves a server that does not wake", mayHibernate: true, confirms: true, feedCount: 2 },
+];
+
+for (const { name, mayHibernate, maxAgeMs, confirms, feedCount } of SILENT_FEEDS) {
+  Deno.test(`Replicator ${name}`, async () => {
+    const clock = new TurningClock();
+    let feeds = 0;
+    const replicator = replicatorOf(clock, (rpc) => {
+      const rangeResponse = create(RangeResponse, { header: create(ResponseHeader) });
+      if (rpc !== FEED.Follow) return new StallingStream([{ rangeResponse }]);
+      const live = create(FeedResponse, { revision: 7, confirmedId: 1 });
+      const responses = ++feeds === 1 ? [openingAt(7), live] : [];
+      return Object.assign(new StallingStream(responses), { mayHibernate });
+    }, { maxAgeMs });
+    await turn();
+    const { asOf } = replicator.copy;
+    if (confirms) replicator.confirm();
+    for (let seconds = 0; seconds < 20; seconds++) {
+      clock.advance(1_000);
+      await turn();
+    }
+    assertEquals([feeds, replicator.copy.asOf], [feedCount, asOf]);
+    await replicator.close();
+  });
+}

@@ -130,8 +130,8 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "links: a write waits for a lagging copy for ever",
-    file: "host/read_replica/read_replica_api.ts",
-    search: "(context.deadlineMs ?? Infinity)",
+    file: "host/read_replica/own_writes.ts",
+    search: "deadlineMs ?? (remoteDeadlineMs || Infinity)",
     replace: "Infinity",
     caughtBy: ["host/read_replica/lag_test.ts", "its deadline or its signal"],
   },
