@@ -120,6 +120,8 @@ export interface ReadBounds {
   readonly searchedBytesMax: number;
   /** The history that a watcher reads in one step, and the events that its stream queues. */
   readonly watchStepBytes: number;
+  /** The unread history of all streams together. Beyond it, each reads one response at a time. */
+  readonly watchHeldBytes: number;
   /** The events of one revision that a watcher receives, and the bytes of their keys and values. */
   readonly revisionEventsMax: number;
   readonly revisionBytesMax: number;

@@ -12,6 +12,7 @@ const BOUNDS: ReadBounds = {
   searchedKeysMax: Infinity,
   searchedBytesMax: Infinity,
   watchStepBytes: Infinity,
+  watchHeldBytes: Infinity,
   revisionEventsMax: Infinity,
   revisionBytesMax: Infinity,
   // A few seconds of changes of a very busy store.

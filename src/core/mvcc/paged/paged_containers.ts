@@ -24,6 +24,7 @@ export const PAGED_BOUNDS: ReadBounds = {
   searchedKeysMax: 2_000,
   searchedBytesMax: 16 * 1_048_576,
   watchStepBytes: 2 * 1_048_576,
+  watchHeldBytes: 16 * 1_048_576,
   // Both cover the largest delete and revocation that a paged store applies itself.
   revisionEventsMax: 524_288,
   revisionBytesMax: 40 * 1_048_576,

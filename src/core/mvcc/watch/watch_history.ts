@@ -39,14 +39,16 @@ const CHAIN_RECORDS = 4_000;
  * must not be compacted. If `skipsLeft` runs out, a shared scan must find the next events.
  *
  * @param budget Is charged for reading the batch and for encoding it, but does not shorten it.
+ * @param bytesMax Ends the batch at the first revision boundary after this many bytes.
  * @returns "too large" if the events of `nextRevision` exceed the store's `ReadBounds`.
  */
 export function readHistory(
   store: StoreView,
   watcher: Watcher,
   budget: StepBudget,
+  bytesMax: number,
 ): Event[] | "too large" {
-  const batch = new HistoryBatch(store, watcher, budget);
+  const batch = new HistoryBatch(store, watcher, budget, Math.min(bytesMax, BATCH_BYTES));
   if (watcher.found !== null) readFound(store, watcher, watcher.found, batch);
   else {
     const chain = watcher.interval === null ? recordsOfKey(store, watcher, budget) : null;
@@ -133,6 +135,7 @@ class HistoryBatch {
   readonly #store: StoreView;
   readonly #watcher: Watcher;
   readonly #budget: StepBudget;
+  readonly #bytesMax: number;
   /** The revision of the last visited record, and the number and size of all visited ones. */
   #visitedRevision = 0;
   #visitedCount = 0;
@@ -147,10 +150,11 @@ class HistoryBatch {
   #revisionBytes = 0;
   #isTooLarge = false;
 
-  constructor(store: StoreView, watcher: Watcher, budget: StepBudget) {
+  constructor(store: StoreView, watcher: Watcher, budget: StepBudget, bytesMax: number) {
     this.#store = store;
     this.#watcher = watcher;
     this.#budget = budget;
+    this.#bytesMax = bytesMax;
   }
 
   /** The events before a revision that is too large are delivered first. */
@@ -187,7 +191,7 @@ class HistoryBatch {
   add(segment: Segment, offset: number): boolean {
     const main = segment.main(offset);
     if (main !== this.#lastRevision) {
-      if (this.#revisions === BATCH_REVISIONS_MAX || this.#bytes >= BATCH_BYTES) {
+      if (this.#revisions === BATCH_REVISIONS_MAX || this.#bytes >= this.#bytesMax) {
         this.endBefore(main);
         return false;
       }

@@ -81,6 +81,8 @@ export class WatchHub implements StoreListener, StreamHub {
    */
   onLate: () => void = () => {};
   watcherCount = 0;
+  /** The size of all streams' unread batches of history. */
+  heldBytes = 0;
   keyBytes = 0;
   takenEventCount = 0;
 

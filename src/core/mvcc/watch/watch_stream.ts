@@ -11,7 +11,7 @@ import type { Event } from "../results.ts";
 import type { Backlog, WaitingStream } from "./backlog.ts";
 import type { CompactedRecords } from "./compacted_records.ts";
 import { AS_QUEUED, ResponseQueue, type ResponseSizes } from "./response_queue.ts";
-import { readHistory } from "./watch_history.ts";
+import { readHistory, RESPONSE_BYTES } from "./watch_history.ts";
 import type { StoreView } from "../store_view.ts";
 import {
   FIRST_SKIPS,
@@ -37,6 +37,8 @@ export interface StreamHub {
   watcherCount: number;
   /** The total size of those watchers' keys. */
   keyBytes: number;
+  /** The size of all streams' unread batches of history. */
+  heldBytes: number;
   /** The total number of events taken from streams. */
   takenEventCount: number;
   /** Removes a closed stream. */
@@ -82,6 +84,8 @@ export class WatchStream implements WatcherOwner, WaitingStream {
   readonly #queue = new ResponseQueue();
   /** The last batch of history. The next is read once this one has been taken. */
   #batch: WatchResponse | null = null;
+  /** That batch's share of the hub's `heldBytes`. */
+  #heldBytes = 0;
   /** The error of a read in a time slice, which the next `take` throws. */
   #failure: { readonly error: unknown } | null = null;
   /** The watchers that are due a progress notification. */
@@ -322,7 +326,7 @@ export class WatchStream implements WatcherOwner, WaitingStream {
     const taken = this.#queue.take(sizes);
     if (taken === null) this.#notified = false;
     else this.#hub.takenEventCount += taken.events.length;
-    if (this.#batch !== null && !this.#queue.includes(this.#batch)) this.#batch = null;
+    if (this.#batch !== null && !this.#queue.includes(this.#batch)) this.#setBatch(null, 0);
     return taken;
   }
 
@@ -375,20 +379,32 @@ export class WatchStream implements WatcherOwner, WaitingStream {
   #catchUp(watcher: Watcher, budget: StepBudget): void {
     const { store, backlog } = this.#hub;
     budget.units -= RESPONSE_UNITS;
-    const events = readHistory(store, watcher, budget);
+    // Each stream may read one response, so that stalled streams stop no other.
+    const freeBytes = store.parts.bounds.watchHeldBytes - this.#hub.heldBytes;
+    const events = readHistory(store, watcher, budget, Math.max(RESPONSE_BYTES, freeBytes));
     if (events === "too large") {
       // Why: every client recovers from a compaction by reading the keys again, which it can do in
       // pages.
       return this.#cancelAsCompacted(watcher, watcher.nextRevision + 1, "revision too large");
     }
     // Safety: some clients resume after the header's revision, so it covers only what was read.
-    if (events.length > 0) this.#batch = this.#send(watcher, watcher.nextRevision - 1, events);
+    if (events.length > 0) {
+      const queuedBytes = this.#queue.byteLength;
+      const batch = this.#send(watcher, watcher.nextRevision - 1, events);
+      this.#setBatch(batch, this.#queue.byteLength - queuedBytes);
+    }
     if (watcher.nextRevision > store.revision) this.#sync(watcher);
     else if (watcher.skipsLeft <= 0) {
       watcher.skipsLeft = FIRST_SKIPS;
       this.#reading.delete(watcher);
       backlog.scanFor(watcher);
     }
+  }
+
+  #setBatch(batch: WatchResponse | null, heldBytes: number): void {
+    this.#batch = batch;
+    this.#hub.heldBytes += heldBytes - this.#heldBytes;
+    this.#heldBytes = heldBytes;
   }
 
   #sync(watcher: Watcher): void {
@@ -481,7 +497,8 @@ export class WatchStream implements WatcherOwner, WaitingStream {
   close(): void {
     for (const watcher of this.#watchers.values()) this.#forget(watcher);
     this.#queue.clear();
-    this.#batch = this.#compacted = null;
+    this.#setBatch(null, 0);
+    this.#compacted = null;
     this.#hub.forget(this);
   }
 }

@@ -1,5 +1,5 @@
-/** Watches of a paged store at a revision whose events do not fit in memory. */
-import { assertEquals } from "@std/assert";
+/** Watches of a paged store whose events do not fit in memory. */
+import { assert, assertEquals } from "@std/assert";
 import { unlimited } from "../../../../src/base/step_budget.ts";
 import { PAGED_BOUNDS } from "../../../../src/core/mvcc/paged/paged_containers.ts";
 import { Machine } from "../../../../src/core/state_machine/machine.ts";
@@ -84,4 +84,21 @@ fullSizeTest("a watch of a paged store ends as compacted at a revision of too ma
     log.readFrom = () => ({ segment, offset, next: () => left-- > 0 });
     assertEquals(watch(machine, { startRevision: 2 })(), [expected]);
   }
+});
+
+Deno.test("the stalled watches of a paged store share one budget, and stop no other watch", () => {
+  const machine = PagedMachine.create({ medium: new MemoryPages() });
+  for (let i = 0; i < 2_000; i++) putAll(machine, 1, new Uint8Array(1_000));
+  const readAll = () => watch(machine, { startRevision: 2 })();
+  const stalled = Array.from({ length: 100 }, () => {
+    const stream = machine.watches.openStream(() => {});
+    stream.create(create(WatchCreateRequest, { ...ALL, startRevision: 2 }));
+    stream.take();
+    return stream;
+  });
+  const { pendingEventCount } = machine.watches;
+  assert(pendingEventCount < 20_000, `${pendingEventCount} events of 1 kB`);
+  assertEquals(readAll().reduce((sum, count) => sum + count), 2_000);
+  for (const stream of stalled) stream.close();
+  assertEquals([readAll(), machine.watches.heldBytes], [[1_000, 1_000], 0]);
 });
