@@ -41,9 +41,9 @@ export function readRootPassword(
     throw new CommandError(`Cannot read --${NAME} ${path}: ${reasonOf(error)}`);
   }
   // Editors add line ends. The decoder has dropped any byte order mark.
-  const password = text.replace(/[\r\n]+$/g, "");
+  const password = /^([^\r\n]*)[\r\n]*$/.exec(text)?.[1] ?? "";
   const lengthMin = Math.max(1, flags.number("min-password-length"));
-  if ([...password].length < lengthMin || /[\r\n\0\uFFFD]/.test(password)) {
+  if ([...password].length < lengthMin || /[\0\uFFFD]/.test(password)) {
     throw new CommandError(
       `--${NAME} ${path} must hold one line of UTF-8 text, with a length of at least ${lengthMin}`,
     );

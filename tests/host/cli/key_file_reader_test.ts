@@ -80,3 +80,16 @@ Deno.test("piecesOf() yields each entry before it reads far beyond it", async ()
   }
   assertEquals(count, 1_001);
 });
+
+Deno.test("checkKeyFile() stops reading at a value that no server accepts", async () => {
+  let readMib = 0;
+  function* read() {
+    yield encodeUtf8('{"prefix":"","keys":[{"key":"a","value":""},{"key":"b","value":"');
+    for (; readMib < 100; readMib++) yield new Uint8Array(1_048_576).fill(97);
+    yield encodeUtf8('"}]}');
+  }
+  assertEquals([await outcomeOf(() => checkKeyFile(read)), readMib], [
+    "entry 2 exceeds the largest request (33554432 bytes), or lacks its closing quote",
+    42,
+  ]);
+});

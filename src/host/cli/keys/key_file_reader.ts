@@ -1,6 +1,7 @@
 /** Reads a key file in pieces, so that memory does not grow with the file. */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { crc32 } from "../../../base/crc32.ts";
+import { REQUEST_BYTES_LIMIT } from "../../../base/limits.ts";
 import {
   advance,
   positionOf,
@@ -13,11 +14,14 @@ import {
   encodingOf,
   KeyChecker,
   type KeyFile,
+  KeyFileError,
   parseKeyText,
 } from "../../../client/admin/key_file.ts";
 
 /** The bits of the filter for repeated keys: 16 MiB, which clears 99% of a million keys. */
 const FILTER_BITS = 2 ** 27;
+/** No server accepts a longer key or value, even if the text is base64. */
+const STRING_LENGTH_MAX = 4 * Math.ceil(REQUEST_BYTES_LIMIT / 3);
 
 /** Returns a file's bytes from the start, on every call. */
 export type Rereadable = () => AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
@@ -80,6 +84,12 @@ export async function* piecesOf(read: Rereadable): AsyncGenerator<KeyFile> {
   };
   for await (const chunk of read()) {
     const cut = scanner.scan(decode(chunk, true));
+    if (scanner.stringLength > STRING_LENGTH_MAX) {
+      throw new KeyFileError(
+        `entry ${entriesBefore + 1} exceeds the largest request (${REQUEST_BYTES_LIMIT} bytes), ` +
+          "or lacks its closing quote",
+      );
+    }
     if (cut === null) {
       checkKeyFileSize(
         rest.length,
@@ -102,6 +112,8 @@ export async function* piecesOf(read: Rereadable): AsyncGenerator<KeyFile> {
 class EntryScanner {
   /** The length of the text through the bracket that opens the entries. */
   headLength = 0;
+  /** The length of the last string so far. An escape counts as one character. */
+  stringLength = 0;
   #offset = 0;
   #depth = 0;
   #isInString = false;
@@ -118,11 +130,15 @@ class EntryScanner {
     for (let i = 0; i < text.length; i++) {
       if (this.#isEscaped) {
         this.#isEscaped = false;
+        // The four digits after `u` are counted as ordinary text.
+        this.stringLength += text[i] === "u" ? 1 - 4 : 1;
         continue;
       }
       if (this.#isInString) {
         stringStop.lastIndex = i;
-        i = stringStop.exec(text)!.index;
+        const stop = stringStop.exec(text)!.index;
+        this.stringLength += stop - i;
+        i = stop;
         this.#isInString = text[i] !== '"';
         this.#isEscaped = text[i] === "\\";
         continue;
@@ -130,8 +146,10 @@ class EntryScanner {
       const char = text[i];
       const offset = this.#offset + i;
       if (" \t\r\n".includes(char)) continue;
-      if (char === '"') this.#isInString = true;
-      else if (char === "{" || char === "[") {
+      if (char === '"') {
+        this.#isInString = true;
+        this.stringLength = 0;
+      } else if (char === "{" || char === "[") {
         const isInArray = this.#depth === 2 && this.headLength > 0 && !this.#hasLeftArray;
         if (isInArray && this.#previous === "}," && char === "{") {
           cut = { end: this.#entryEnd, start: offset };

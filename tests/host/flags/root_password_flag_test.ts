@@ -1,0 +1,18 @@
+import { assertEquals, assertRejects } from "@std/assert";
+import { parseServeOptions } from "../../../src/host/flags/serve_flags.ts";
+import { tempDirectory } from "../../support/temp_directory.ts";
+
+async function passwordIn(text) {
+  const path = `${tempDirectory()}/password`;
+  Deno.writeTextFileSync(path, text);
+  return (await parseServeOptions(["--auth-root-password-file", path], () => undefined))
+    .rootPassword;
+}
+
+Deno.test("a password file may have a million blank lines only after the password", async () => {
+  const blank = "\n".repeat(1_000_000);
+  assertEquals(await passwordIn(`a password\r${blank}`), "a password");
+  for (const text of [`${blank}a password`, `a${blank}password`, blank]) {
+    await assertRejects(() => passwordIn(text), Error, "must hold one line");
+  }
+});
