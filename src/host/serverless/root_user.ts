@@ -4,6 +4,7 @@ import { rpcError } from "../../api/errors.ts";
 import type { AuthService } from "../../api/services/auth_service.ts";
 import { ensureTokenSecret } from "../../api/services/token_service.ts";
 import { type Backend, NO_LEASES } from "../../backend/backend.ts";
+import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { RpcError } from "../../base/rpc_error.ts";
 import { decodeUtf8 } from "../../base/utf8.ts";
 import { ROOT } from "../../core/state_machine/auth/auth_table.ts";
@@ -14,6 +15,7 @@ import { fingerprintOf, readRecord, writeRecord } from "./root_password_record.t
 const NOTICES = {
   replaced:
     "rootPassword has a new value, so root's password was changed and its tokens are invalid",
+  reset: "rootPassword has replaced root's password, because authentication was disabled",
   outdated: "rootPassword is ignored, because a newer value has replaced this one: " +
     "give this instance the current value, or choose one that the store has never had",
   overridden: "rootPassword is not root's password, which was changed in another way: " +
@@ -55,6 +57,7 @@ export async function applyRootPassword(
 ): Promise<void> {
   if (password === undefined) return;
   const { auth } = backend.machine;
+  const warn = (error: Error) => onEvent({ type: "databaseWarning", error });
   const record = readRecord(auth);
   if (!auth.isEnabled && record?.isInEffect && record.rootLogin === rootLoginOf(backend)) {
     // Safety: root still has the option's newest value, and this instance's may be outdated.
@@ -70,16 +73,19 @@ export async function applyRootPassword(
       replaced: record!.replaced,
     });
   } else if (!auth.isEnabled) {
+    const oldHash = decodeUtf8(auth.user(ROOT)?.password ?? EMPTY_BYTES);
     const rootLogin = await enableAuthentication(backend, services, password);
     // Otherwise the first login would write the secret, and fail on a read-only database.
     await ensureTokenSecret(backend);
     if (rootLogin !== null) {
       const fingerprints = [fingerprintOf(auth, password)];
       const replaced = record?.replaced ?? [];
-      return await writeRecord(backend, { rootLogin, isInEffect: true, fingerprints, replaced });
+      await writeRecord(backend, { rootLogin, isInEffect: true, fingerprints, replaced });
+      const hasChanged = oldHash !== "" && !await isHashOf(password, oldHash, rules.deriveHash);
+      if (hasChanged) warn(new Error(NOTICES.reset));
+      return;
     }
   }
-  const warn = (error: Error) => onEvent({ type: "databaseWarning", error });
   try {
     const notice = await reconcile(backend, services, password, rules);
     if (notice !== null) warn(new Error(NOTICES[notice]));

@@ -221,3 +221,14 @@ Deno.test("replaced values outlast a manual password and auth disable", async ()
   for (const password of ["third", "first"]) await deploy(database, password);
   assertEquals(await accepted(database, "first", "third"), ["third"]);
 });
+
+Deno.test("rootPassword reports it if it replaces a manual password after auth disable", async () => {
+  using _hashes = cheapHashes();
+  const database = new MemoryDatabase();
+  await using store = await open(database, "first");
+  for (const [manual, report] of [["manual", /has replaced root's password/], ["first", /^$/]]) {
+    await setPassword(database, manual);
+    await authDisable(store.client);
+    assertMatch(await deploy(database, "first"), report);
+  }
+});

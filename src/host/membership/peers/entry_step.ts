@@ -88,7 +88,11 @@ export function entryStep(
   if (eligible.length > 0) return joinStep(own, eligible, pinnedId ?? seenId);
   if (members.length > 0) return wait("other cluster", [members[0]], members[0].clusterId);
   const prepared = peers.filter(({ state }) => state === "prepared");
-  if (prepared.length > 0) return wait("prepared", prepared);
+  if (prepared.length > 0) {
+    const isPinOutdated = pinnedId !== null && prepared.every((it) => it.clusterId !== pinnedId);
+    if (isPinOutdated) return wait("other cluster", [prepared[0]], prepared[0].clusterId);
+    return wait("prepared", prepared);
+  }
   // Safety: a process with another token hides the member that its address stands for.
   if (foreign.length > 0) return wait("other token", foreign);
   if (pinnedId !== null) return wait("pinned", [], pinnedId);

@@ -83,8 +83,7 @@ export class Exchange {
       );
     } catch (error) {
       if (signal.aborted) return transportFailure(`did not respond within ${TIMEOUTS_MS[kind]} ms`);
-      // Node's `fetch` says only "fetch failed", and gives the reason as the cause.
-      return transportFailure(`is unreachable (${messageOf(Object(error).cause ?? error)})`);
+      return transportFailure(`is unreachable (${causeOf(error)})`);
     } finally {
       timer.stop();
     }
@@ -123,6 +122,17 @@ export class Exchange {
       throw error;
     }
   }
+}
+
+/** Why a request failed, without the URL that runtimes repeat. */
+function causeOf(error: unknown): string {
+  // Node's `fetch` says only "fetch failed", and gives the reason as the cause.
+  const cause = Object(error).cause ?? error;
+  const message = messageOf(cause);
+  if (/ECONNREFUSED|connection ?refused/i.test(`${Object(cause).code} ${message}`)) {
+    return "connection refused";
+  }
+  return message.replace(/^error sending request .*?: client error \(\w+\): /, "");
 }
 
 function signed(payload: string, request: string): string {

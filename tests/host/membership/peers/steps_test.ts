@@ -81,12 +81,15 @@ Deno.test("entryStep() keeps a member to the cluster that it has seen, or is con
   const awaiting = { founders: [{ ...A, instanceId: NO_ID }, B, C] };
   const led = { leader: C.id };
   const other = { token: "staging" };
+  const restored = empty(C, { state: "prepared", clusterId: 7n });
   const table = {
     "it has seen a cluster": [[a, b, c], { seenId: 7n }, "seen"],
     "that cluster awaits it": [[a, b, member(C, awaiting)], { seenId: 7n }, "form"],
     "a rival needs its vote": [[a, b, member(C, awaiting)], { seenId: 8n }, "seen"],
     "a forced cluster has replaced that one": [[a, b, member(C, led)], { seenId: 8n }, "join"],
     "it is pinned": [[a, b, c], { pinnedId: clusterId }, "pinned"],
+    "its cluster is about to start": [[a, null, restored], { pinnedId: 7n }, "prepared"],
+    "a restore has outdated its pin": [[a, null, restored], { pinnedId: 8n }, "other cluster"],
     "its cluster serves": [[a, b, member(C, led)], { pinnedId: 7n }, "join"],
     "its cluster awaits it": [[a, b, member(C, awaiting)], { pinnedId: 7n, seenId: 8n }, "form"],
     "another cluster serves": [[a, b, member(C, led)], { pinnedId: 8n }, "other cluster"],
