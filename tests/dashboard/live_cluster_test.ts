@@ -6,7 +6,7 @@ import { LocalMember } from "../support/local_member.ts";
 import { ServedMember } from "../support/served_member.ts";
 import { until } from "../support/until.ts";
 
-Deno.test("LiveCluster.addresses changes when a member is replaced", async () => {
+Deno.test("LiveCluster.addresses changes when a member is replaced, and plots have full names", async () => {
   const document = Object.assign(new EventTarget(), { hidden: false });
   const page = { document, location: { protocol: "http:" } };
   for (const [name, value] of Object.entries(page)) {
@@ -15,7 +15,7 @@ Deno.test("LiveCluster.addresses changes when a member is replaced", async () =>
   const member = new LocalMember();
   await using served = new ServedMember(member);
   const { members } = member.machine;
-  const [first] = members.list();
+  const first = { ...members.list()[0], name: "default" };
   const other = (id: bigint, port: number): MemberRecord => {
     return { ...first, id, name: `n${id}`, clientUrls: [`http://127.0.0.1:${port}`] };
   };
@@ -41,4 +41,6 @@ Deno.test("LiveCluster.addresses changes when a member is replaced", async () =>
   assertEquals(await seen(2), `${served.url},http://127.0.0.1:2`);
   consistsOf(first, other(3n, 3), other(4n, 4));
   assertEquals(await seen(3), `${served.url},http://127.0.0.1:3,http://127.0.0.1:4`);
+  await until(() => cluster.report.samples.length > 0);
+  assertEquals([...cluster.report.samples[0].lag.keys()], ["default"]);
 });

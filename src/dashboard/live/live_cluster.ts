@@ -240,11 +240,13 @@ export class LiveCluster implements AsyncDisposable {
     if (scrapes.length === 0) return;
     const { members, samples } = this.#report;
     const running = members.filter(({ state }) => state === "running");
+    // Only the short names are sure to be unique.
+    const areUnique = new Set(members.map(({ fullName }) => fullName)).size === members.length;
     const sample: Sample = {
       ...measure(scrapes),
       atMs: Date.now(),
       leaderChanges: this.#leaderChanges,
-      lag: new Map(running.map(({ name, lagEntries }) => [name, lagEntries])),
+      lag: new Map(running.map((it) => [areUnique ? it.fullName : it.name, it.lagEntries])),
     };
     this.#report = { ...this.#report, samples: [...samples.slice(1 - SAMPLES_MAX), sample] };
   }
