@@ -1,0 +1,11 @@
+/** Opens more live views than Node.js allows listeners by default, and prints the warnings. */
+import process from "node:process";
+import { Live } from "../../src/client/mod.ts";
+import { TestCluster } from "../../src/testing/mod.ts";
+
+const warnings: string[] = [];
+process.on("warning", ({ message }) => warnings.push(message));
+const cluster = await TestCluster.start({ members: 1 });
+for (let i = 0; i < 20; i++) await Live.follow(cluster.client, `${i}`, ({ size }) => size);
+await cluster.close();
+process.stdout.write(JSON.stringify(warnings));
