@@ -14,7 +14,8 @@
  * release. In `serve@0.11.0+current`, the faulty member runs the first version, and the other
  * members and the clients run the second.
  *
- * A fault lasts 22 s by default. `--jobs` runs that many trials at once (default 1).
+ * A fault lasts 22 s by default. `--jobs` runs that many trials at once (default 1); each needs
+ * about half a core, and a starved one reports delays that its fault did not cause.
  * `--round-trip-ms` delays all links between members, `--member-flags` adds flags to `serve` or
  * etcd, and `--logs` keeps the members' logs, of which n1 is the faulty one.
  *
@@ -34,6 +35,7 @@
  * Go and etcd (default: the one on PATH).
  */
 import { fileURLToPath } from "node:url";
+import { memoryDir } from "../tests/support/etcd_process.ts";
 import { flag, integerFlag, refuse } from "../tools/program.ts";
 import { say } from "../tools/say.ts";
 import { COLUMNS, type Outcome } from "./support/faults/cells.ts";
@@ -53,7 +55,7 @@ function rowsOf(name: string): string[] {
 }
 
 async function systemOf(name: string): Promise<System> {
-  if (name === "etcd") return await etcdSystem(flag("etcd", "etcd"), directory);
+  if (name === "etcd") return await etcdSystem(flag("etcd", "etcd"), programDir);
   return await kvorumSystem(name) ?? refuse(`--only has the unknown system "${name}": see --help`);
 }
 
@@ -61,18 +63,26 @@ async function cellsOf(trial: Trial): Promise<string[]> {
   const [command, ...args] = [...IN_OWN_NAMESPACES, Deno.execPath(), "run", "-qA", TRIAL];
   const child = new Deno.Command(command, {
     args: [...args, JSON.stringify(trial)],
-    env: { TMPDIR: directory },
+    env: { TMPDIR: dataDir },
     stdout: "piped",
   }).spawn();
+  running.add(child);
   const timer = setTimeout(() => child.kill("SIGKILL"), trial.durationMs + OVERTIME_MS_MAX);
   const { success, signal, stdout } = await child.output();
   clearTimeout(timer);
+  running.delete(child);
   if (!success) {
     Deno.exitCode = 1;
     return [signal === null ? "the trial failed" : "the trial did not finish"];
   }
   const outcome: Outcome = JSON.parse(new TextDecoder().decode(stdout));
   return Object.values(COLUMNS).map((cellOf) => cellOf(outcome));
+}
+
+function directoryUntilExit(options: Deno.MakeTempOptions): string {
+  const directory = Deno.makeTempDirSync({ prefix: "kvorum-faults-", ...options });
+  globalThis.addEventListener("unload", () => Deno.removeSync(directory, { recursive: true }));
+  return directory;
 }
 
 function printLine(row: string, system: string, cells: readonly string[]): void {
@@ -95,8 +105,16 @@ if (settings.memberFlags.length > 0 && names.some((name) => name.startsWith("emb
   refuse("Embedded members take no --member-flags: select other systems with --only");
 }
 if (logs !== "") Deno.mkdirSync(logs, { recursive: true });
-const directory = Deno.makeTempDirSync({ prefix: "kvorum-faults-" });
-globalThis.addEventListener("unload", () => Deno.removeSync(directory, { recursive: true }));
+const programDir = directoryUntilExit({});
+// On a shared disk, one slow fsync would be a fault of all three members.
+const dataDir = directoryUntilExit(memoryDir());
+const running = new Set<Deno.ChildProcess>();
+for (const signal of ["SIGINT", "SIGTERM"] as const) {
+  Deno.addSignalListener(signal, () => {
+    for (const child of running) child.kill("SIGKILL");
+    Deno.exit(1);
+  });
+}
 
 const systems: Record<string, System> = {};
 for (const name of names) systems[name] = await systemOf(name);

@@ -87,7 +87,7 @@ export class EtcdProcess implements AsyncDisposable {
 }
 
 /** Temp directory options that select a RAM-backed filesystem, if there is one. */
-function memoryDir(): { dir?: string } {
+export function memoryDir(): { dir?: string } {
   try {
     return Deno.statSync("/dev/shm").isDirectory ? { dir: "/dev/shm" } : {};
   } catch {
