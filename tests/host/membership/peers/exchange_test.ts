@@ -34,6 +34,6 @@ Deno.test("Exchange reports an unreachable peer's URL once, with a short cause",
     const settings = { clock: new ManualClock(), prng: new SeededPrng(1), secret: null, post };
     const exchange = new Exchange(settings, new AbortController().signal);
     const { text } = await exchange.request("http://b", "profile", PROFILE);
-    assertEquals(text, `http://b/members is unreachable (${cause})`);
+    assertEquals(text, `http://b/kvorum/members is unreachable (${cause})`);
   }
 });
