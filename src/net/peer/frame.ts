@@ -1,7 +1,6 @@
 import { ByteReader, MalformedBytesError } from "../../base/byte_reader.ts";
 import type { ByteWriter } from "../../base/byte_writer.ts";
 import { crc32 } from "../../base/crc32.ts";
-import { MORE } from "../../proto/multiplex/numbers.ts";
 
 /**
  * The version of everything after the frame header. Peers with different versions reject each
@@ -43,12 +42,20 @@ export function beginFrame(writer: ByteWriter, kind: number): void {
 
 /** Ends the frame: fills in the checksum. Returns a view that the writer's next use overwrites. */
 export function endFrame(writer: ByteWriter, checksum: Checksum = crc32): Uint8Array {
-  writer.target.setUint32(0, checksum(writer.view().subarray(4)), true);
-  return writer.view();
+  return writeChecksum(writer.view(), checksum);
 }
 
-/** A frame with a valid checksum. */
+/** Fills in the checksum of a complete frame, and returns the frame. */
+export function writeChecksum(frame: Uint8Array, checksum: Checksum): Uint8Array {
+  const sum = checksum(frame.subarray(4));
+  for (let i = 0; i < 4; i++) frame[i] = sum >>> 8 * i;
+  return frame;
+}
+
+/** A frame whose header has been read. */
 export interface Frame {
+  /** The checksum that the header states. */
+  readonly sum: number;
   readonly kind: number;
   readonly version: number;
   /** Positioned at the first byte after the header. */
@@ -57,14 +64,22 @@ export interface Frame {
 
 /** Checks the checksum and reads the header. */
 export function openFrame(bytes: Uint8Array, checksum: Checksum = crc32): Frame {
+  const frame = readHeader(bytes);
+  verifyChecksum(bytes, frame.sum, checksum);
+  return frame;
+}
+
+/** Reads the header without checking the checksum. */
+export function readHeader(bytes: Uint8Array): Frame {
   const body = new ByteReader(bytes);
-  const sum = body.uint32();
-  const kind = body.byte();
-  const version = body.byte();
+  return { sum: body.uint32(), kind: body.byte(), version: body.byte(), body };
+}
+
+/** Throws unless the frame's checksum is `sum`. */
+export function verifyChecksum(bytes: Uint8Array, sum: number, checksum: Checksum): void {
   if (checksum(bytes.subarray(4)) !== sum) {
     throw new MalformedBytesError("Cannot read the frame: its checksum does not match");
   }
-  return { kind, version, body };
 }
 
 /** Throws if any bytes are left unread. */
@@ -92,40 +107,4 @@ export function readFlags(reader: ByteReader, mask: number): number {
   const flags = reader.byte();
   if ((flags & ~mask) !== 0) throw new MalformedBytesError(`Cannot read the flags ${flags}`);
   return flags;
-}
-
-/**
- * Splits a large frame into parts, so that urgent messages can be sent between them.
- * `FrameAssembler` reassembles it.
- */
-export class FrameSplitter {
-  readonly #frame: Uint8Array;
-  readonly #partBytes: number;
-  readonly #checksum: Checksum;
-  #sentBytes = 0;
-
-  /**
-   * @param frame Must not be modified until the last part is sent.
-   * @param partBytes The size of a part, which bounds how long a heartbeat waits.
-   */
-  constructor(frame: Uint8Array, partBytes: number, checksum: Checksum) {
-    this.#frame = frame;
-    this.#partBytes = partBytes;
-    this.#checksum = checksum;
-  }
-
-  /** Whether the last part has been taken. */
-  get isDone(): boolean {
-    return this.#sentBytes === this.#frame.length;
-  }
-
-  /** Returns the next part as a frame. The writer's next use overwrites it. */
-  next(writer: ByteWriter): Uint8Array {
-    const part = this.#frame.subarray(this.#sentBytes, this.#sentBytes + this.#partBytes);
-    this.#sentBytes += part.length;
-    beginFrame(writer, FrameKind.Part);
-    writer.byte(this.isDone ? 0 : MORE);
-    writer.raw(part);
-    return endFrame(writer, this.#checksum);
-  }
 }

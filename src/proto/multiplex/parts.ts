@@ -70,15 +70,9 @@ export function sendFrame(
  */
 export class FrameAssembler {
   readonly #frameBytesMax: number;
-  readonly #buffer: ByteWriter | null;
   #parts: ByteWriter | null = null;
 
-  /**
-   * @param buffer Collects the parts of every frame. Without it each frame gets a new buffer, which
-   * is slower, but an idle connection then holds none.
-   */
-  constructor(frameBytesMax: number, buffer: ByteWriter | null = null) {
-    this.#buffer = buffer;
+  constructor(frameBytesMax: number) {
     this.#frameBytesMax = frameBytesMax;
   }
 
@@ -107,11 +101,10 @@ export class FrameAssembler {
     }
     const isLast = (flags & MORE) === 0;
     if (isLast && this.#parts === null) return part;
-    this.#parts ??= this.#buffer ?? new ByteWriter(4 * part.length + 1);
+    this.#parts ??= new ByteWriter(4 * part.length + 1);
     this.#parts.raw(part);
     if (!isLast) return null;
     const frame = this.#parts.copy();
-    this.#buffer?.reset();
     this.#parts = null;
     return frame;
   }

@@ -7,7 +7,8 @@ import {
 import { ByteWriter } from "../../../src/base/byte_writer.ts";
 import { CONNECTION_REFUSED } from "../../../src/net/channel/channel.ts";
 import { CloseCode } from "../../../src/net/peer/close_code.ts";
-import { beginFrame, endFrame, FrameKind } from "../../../src/net/peer/frame.ts";
+import { beginFrame, endFrame, FrameKind, openFrame } from "../../../src/net/peer/frame.ts";
+import { PARTS_MAX } from "../../../src/net/peer/frame_parts.ts";
 import { encodeHello, NONCE_BYTES } from "../../../src/net/peer/hello.ts";
 import { encodeMessagesFrame } from "../../../src/net/peer/peer_codec.ts";
 import { PeerConnection } from "../../../src/net/peer/peer_connection.ts";
@@ -477,6 +478,7 @@ Deno.test("PeerMesh closes a connection that delivers invalid parts", async () =
     [part(4, 9)],
     [part(0, 9)], // The reassembled bytes are not a frame.
     Array(PEER_MESSAGE_BYTES_MAX / 1_048_576 + 1).fill(full),
+    Array(PARTS_MAX + 1).fill(part(1, 0)),
   ];
   for (const attack of attacks) {
     const clock = new ManualClock();
@@ -484,6 +486,26 @@ Deno.test("PeerMesh closes a connection that delivers invalid parts", async () =
     for (const frame of attack) atA.send(frame);
     clock.settle();
     assertEquals(b.eventsOf("disconnected").map(({ code }) => code), [CloseCode.Malformed]);
+  }
+});
+
+Deno.test("PeerMesh rejects a large frame of which a part is corrupted or lost", async () => {
+  // The offsets of the kind, the flags and the data. Null loses the part.
+  const faults = [4, 6, 1_000].flatMap((offset) => [0, 1, 2].map((index) => [index, offset]));
+  for (const [index, offset] of [...faults, [0, null], [1, null]]) {
+    const clock = new ManualClock();
+    const { a, b, atA, atB } = await joined(clock);
+    atA.isCut = true;
+    a.transport.send(2n, [forward(150_000)]);
+    clock.settle();
+    const parts = atA.sent.filter((frame) => frame[4] === FrameKind.Part);
+    // Releases up to 0.11.0 verify the checksum of every part.
+    assertEquals(parts.map((part) => openFrame(part).body.byte()), [1, 1, 0]);
+    if (offset === null) parts.splice(index!, 1);
+    else parts[index!][offset] ^= 1;
+    for (const part of parts) atB.receive(part);
+    clock.settle();
+    assertEquals([b.messages, atB.closedWith?.code], [[], CloseCode.Malformed]);
   }
 });
 

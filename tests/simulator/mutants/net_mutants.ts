@@ -83,6 +83,13 @@ export const NET_MUTANTS: readonly Mutant[] = [
     caughtBy: ["net/peer/peer_mesh_test.ts", "beside large frames that arrive promptly"],
   },
   {
+    name: "a reassembled frame's checksum is ignored",
+    file: "net/peer/peer_connection.ts",
+    search: "openFrame(bytes, this.#owner.checksum)",
+    replace: "openFrame(bytes, () => new DataView(bytes.buffer).getUint32(0, true))",
+    caughtBy: ["net/peer/peer_mesh_test.ts", "of which a part is corrupted or lost"],
+  },
+  {
     name: "a peer frame's checksum is ignored",
     file: "net/peer/frame.ts",
     search: "checksum(bytes.subarray(4)) !== sum",
