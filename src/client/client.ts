@@ -182,6 +182,11 @@ export class KvorumClient implements AsyncDisposable {
    * @internal
    */
   callInOrder?: CallInOrder | undefined;
+  /**
+   * For a result of `namespaced`: the client below all namespaces, and their joined prefix.
+   * @internal
+   */
+  namespace?: { readonly root: KvorumClient; readonly prefix: Uint8Array };
   readonly #isWrapper: boolean;
 
   /**
@@ -446,7 +451,8 @@ export class KvorumClient implements AsyncDisposable {
 
   /**
    * Ends the client's sessions, then cancels pending calls and closes the connection. It waits at
-   * most one second.
+   * most one second. For the pending writes of hooks and stores, it waits as long as the server
+   * keeps responding, up to `deadlineMs`.
    *
    * A function that runs under `lock`, `semaphore`, `lead`, `schedule` or `work` has its signal
    * aborted and keeps what it holds until it returns. If it is still running after that second,

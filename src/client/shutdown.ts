@@ -22,6 +22,8 @@ export class Shutdown {
   /** How often all sessions were ended, at a close or at a change of user. */
   releaseCount = 0;
   readonly #closing = new AbortController();
+  /** When the client began to close, and when it stops waiting. */
+  #wait: { readonly startMs: number; endMs: number } | null = null;
 
   /** Aborts when the client begins to close. */
   get signal(): AbortSignal {
@@ -36,9 +38,27 @@ export class Shutdown {
 
   /** Begins every release. Returns null if there is nothing to wait for. */
   begin(clock: Clock, reason: unknown): Promise<unknown> | null {
+    const startMs = clock.nowMs();
+    this.#wait ??= { startMs, endMs: startMs };
+    this.extend(startMs + RELEASE_MS_MAX, Infinity);
     const releases = this.releaseAll();
     this.#closing.abort(reason);
     if (releases.length === 0) return null;
-    return waitAtMost(clock, RELEASE_MS_MAX, Promise.all(releases));
+    return this.waitFor(clock, Promise.all(releases));
+  }
+
+  /** If the client is closing, lets it wait until `endMs`, but at most `totalMsMax` in all. */
+  extend(endMs: number, totalMsMax: number): void {
+    const wait = this.#wait;
+    if (wait) wait.endMs = Math.max(wait.endMs, Math.min(endMs, wait.startMs + totalMsMax));
+  }
+
+  /** Waits for `work` until the closing client has only `reserveMs` left. */
+  async waitFor(clock: Clock, work: Promise<unknown>, reserveMs = 0): Promise<void> {
+    let endMs = -Infinity;
+    while (this.#wait !== null && endMs < this.#wait.endMs) {
+      endMs = this.#wait.endMs;
+      await waitAtMost(clock, endMs - reserveMs - clock.nowMs(), work);
+    }
   }
 }

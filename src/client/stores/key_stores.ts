@@ -7,7 +7,7 @@ import type { Codec } from "../wrappers/typed.ts";
 import type { TypedKeyValue } from "../wrappers/typed_entry.ts";
 import { decoderOf, TypedList, type ValueType } from "../wrappers/typed_list.ts";
 import type { LiveState, LiveStore } from "./live_store.ts";
-import { PendingWrites, type StoreWriteOptions } from "./writes/pending_writes.ts";
+import { NamespaceWrites, type StoreWriteOptions } from "./writes/namespace_writes.ts";
 import { NOT_LOADED, type RangeKeys } from "./range_view.ts";
 import { sharedRange } from "./shared_range.ts";
 import { storeEncoder, transformOf } from "./writes/stored_form.ts";
@@ -31,6 +31,7 @@ export interface ListState<T> extends LiveState<readonly TypedKeyValue<T>[]> {
  * The optimistic writes of one key. Each shows its result at once, in all stores of the client. It
  * resolves with true once it, or a later write that replaces it, is stored. If it fails, it
  * resolves with false, the stored value returns, and `error` is set until the key's next write.
+ * The error of a lost edit outlasts later updates, until the user pauses for 10 s between two.
  */
 export interface KeyWrites<T> {
   /**
@@ -192,7 +193,7 @@ export function writableListStore<T = unknown>(
     if (contains(interval, bytes)) return bytes;
     throw new RangeError("Cannot write a key outside the list's range: pass it with its prefix");
   }
-  const writes = () => PendingWrites.of(client);
+  const writes = () => new NamespaceWrites(client);
   return {
     ...decodedStore(
       sharedRange(client, range),
@@ -241,7 +242,7 @@ export function writableKeyStore<T = unknown>(
 ): KeyStore<T> & KeyUpdates<T> {
   const bytes = toBytes(key);
   const source = sharedRange(client, bytes);
-  const writes = () => PendingWrites.of(client);
+  const writes = () => new NamespaceWrites(client);
   return {
     ...decodedStore(
       source,

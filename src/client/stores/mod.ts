@@ -25,5 +25,5 @@ export {
 } from "./key_stores.ts";
 export type { LiveState, LiveStore } from "./live_store.ts";
 export { lockStore, type LockStoreOptions } from "./lock_store.ts";
-export type { StoreWriteOptions } from "./writes/pending_writes.ts";
+export type { StoreWriteOptions } from "./writes/namespace_writes.ts";
 export { type PresenceStore, presenceStore } from "./presence_store.ts";

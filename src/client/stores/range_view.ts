@@ -10,10 +10,9 @@ import { type LiveState, loading, type SetState, TaskStore } from "./live_store.
 import { inNextTask } from "./next_task.ts";
 import type { Receipt } from "./writes/commit.ts";
 import { type Basis, basisOf, newerOf } from "./writes/edit.ts";
-import { PendingWrites, unstored, type WriteObserver } from "./writes/pending_writes.ts";
-
-/** Bounds the failed keys that a view remembers. It forgets the oldest first. */
-const WRITE_ERRORS_MAX = 100;
+import { NamespaceWrites } from "./writes/namespace_writes.ts";
+import { unstored, type WriteObserver } from "./writes/pending_writes.ts";
+import { WriteErrors, type WriteEvent } from "./writes/write_errors.ts";
 
 /** The keys that a range shows. */
 export interface RangeKeys {
@@ -21,7 +20,7 @@ export interface RangeKeys {
   readonly keys: KeysByName;
   /** The names of the keys that show a write which the watch has not reported yet. */
   readonly pending: ReadonlySet<string>;
-  /** The newest failure among the keys that have not been written again since. */
+  /** The error of a write that has failed or is overdue. */
   readonly writeError: Error | null;
   /** One more than in the previous `RangeKeys` of the same map. */
   readonly version: number;
@@ -58,10 +57,12 @@ export class RangeView implements WriteObserver {
   readonly store: TaskStore<RangeKeys>;
   readonly #client: KvorumClient;
   readonly #interval: Interval;
-  readonly #writes: PendingWrites;
+  readonly #writes: NamespaceWrites;
+  /** The keys that may have edits without a response. */
+  readonly #edited = new Map<string, Uint8Array>();
   /** The acknowledged writes that the watch has not reached. */
   readonly #receipts = new Map<string, Receipt>();
-  readonly #writeErrors = new Map<string, Error>();
+  readonly #writeErrors: WriteErrors;
   /** Its value is null while the watch is loading or has failed. */
   #stored: LiveState<StoredKeys | null> = loading(null);
   readonly #shown = new Map<string, KeyValue>();
@@ -78,7 +79,8 @@ export class RangeView implements WriteObserver {
   constructor(client: KvorumClient, range: KeyRange, onIdle: () => void) {
     this.#client = client;
     this.#interval = toInterval(range);
-    this.#writes = PendingWrites.of(client);
+    this.#writes = new NamespaceWrites(client);
+    this.#writeErrors = new WriteErrors(client.clock);
     // Safety: this precedes the watch, so a user's writes are gone before the view reports that the
     // user has changed.
     const stopObserving = this.#writes.observe(this);
@@ -96,18 +98,17 @@ export class RangeView implements WriteObserver {
     });
   }
 
-  onWrite(name: string, key: Uint8Array, error: Error | null): void {
+  onWrite(name: string, key: Uint8Array, event: WriteEvent): void {
     if (!contains(this.#interval, key)) return;
-    const errors = this.#writeErrors;
-    errors.delete(name);
-    if (error !== null) errors.set(name, error);
-    if (errors.size > WRITE_ERRORS_MAX) errors.delete([...errors.keys()][0]);
+    this.#writeErrors.record(name, event);
+    this.#edited.set(name, key);
     this.#changed.add(name);
     this.#publish();
   }
 
   onProgress(name: string, key: Uint8Array): void {
     if (!contains(this.#interval, key)) return;
+    this.#edited.set(name, key);
     this.#changed.add(name);
     this.#publishSoon();
   }
@@ -177,7 +178,7 @@ export class RangeView implements WriteObserver {
     }
     const pending = this.#resolveChanged();
     const changed = this.#isReloaded ? null : [...this.#changed];
-    const writeError = [...this.#writeErrors.values()].at(-1) ?? null;
+    const writeError = this.#writeErrors.shown;
     const version = this.#published.version + 1;
     this.#published = { keys: this.#shown, pending, writeError, version, changed };
     this.#changed.clear();
@@ -199,7 +200,11 @@ export class RangeView implements WriteObserver {
     const before = this.#published.pending;
     let after: Set<string> | null = null;
     for (const name of this.#changed) {
-      const write = this.#writes.latest(name) ?? this.#receipts.get(name);
+      const key = this.#edited.get(name);
+      const edited = key && this.#writes.latest(key);
+      if (edited === undefined) this.#edited.delete(name);
+      this.#writeErrors.setOverdue(name, edited?.overdueError ?? null);
+      const write = edited ?? this.#receipts.get(name);
       const kv = write
         ? write.value && unstored(write.key, write.value)
         : this.#stored.value?.keys.get(name);

@@ -1,3 +1,4 @@
+import { concatBytes, EMPTY_BYTES } from "../../base/bytes.ts";
 import { KvorumClient } from "../client.ts";
 import type { ConnectionStatus } from "../transport/connection_status.ts";
 import { type Data, toBytes } from "../data.ts";
@@ -35,8 +36,10 @@ import type { CallOptions, ClientStream, ClientTransport } from "../transport/tr
 export function namespaced(client: KvorumClient, prefix: Data): KvorumClient {
   const bytes = toBytes(prefix, "prefix");
   if (bytes.length === 0) throw new TypeError("Cannot create a namespace: the prefix is empty");
-  const transport = new NamespaceTransport(client.transport, new KeySpace(bytes));
-  return new KvorumClient(transport, client);
+  const wrapper = new KvorumClient(new NamespaceTransport(client, new KeySpace(bytes)), client);
+  const outer = client.namespace ?? { root: client, prefix: EMPTY_BYTES };
+  wrapper.namespace = { root: outer.root, prefix: concatBytes([outer.prefix, bytes]) };
+  return wrapper;
 }
 
 /**
@@ -44,11 +47,13 @@ export function namespaced(client: KvorumClient, prefix: Data): KvorumClient {
  * client/v3/namespace.
  */
 class NamespaceTransport implements ClientTransport {
+  readonly #client: KvorumClient;
   readonly #inner: ClientTransport;
   readonly #space: KeySpace;
 
-  constructor(inner: ClientTransport, space: KeySpace) {
-    this.#inner = inner;
+  constructor(client: KvorumClient, space: KeySpace) {
+    this.#client = client;
+    this.#inner = client.transport;
     this.#space = space;
   }
 
@@ -67,12 +72,10 @@ class NamespaceTransport implements ClientTransport {
     toResult: (response: A) => R,
     options: CallOptions,
   ): Promise<R> {
-    return this.#inner.call(
-      method,
-      this.#space.addPrefix(method, request),
-      (response) => toResult(this.#space.stripPrefix(method, response)),
-      options,
-    );
+    const prefixed = this.#space.addPrefix(method, request);
+    const toStripped = (response: A) => toResult(this.#space.stripPrefix(method, response));
+    const send = (wait: CallOptions) => this.#inner.call(method, prefixed, toStripped, wait);
+    return this.#client.callInOrder?.(method, prefixed, options, send) ?? send(options);
   }
 
   open<Q extends object, A extends object>(

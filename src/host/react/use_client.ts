@@ -62,12 +62,16 @@ function clientStore(
     const { endpoints, options: { userId, ...options } } = latest();
     if (userId === null) return set(settled(null));
     const { token } = options;
+    const invalid = Promise.withResolvers<never>();
     const nextToken = async () => {
       const { token = "" } = latest().options;
       const text = typeof token === "function" ? await token() : token;
       try {
         checkUserId(userId, String(text));
       } catch (cause) {
+        if (typeof userId !== "string") {
+          invalid.reject(new TypeError(`Invalid userId: expected a string, got ${typeof userId}`));
+        }
         // Just after a sign-in, the function may still return the previous user's token. The client
         // retries an ordinary error.
         throw new Error(messageOf(cause), { cause });
@@ -80,7 +84,6 @@ function clientStore(
       ...checksToken && { token: nextToken },
     });
     set(settled(client));
-    await aborted(signal);
-    await client.close();
+    await Promise.race([aborted(signal), invalid.promise]).finally(() => client.close());
   });
 }

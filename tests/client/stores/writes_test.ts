@@ -278,9 +278,11 @@ const withEditor = (run) =>
     using editing = await loaded(lockStore(namespaced(editor, "n/"), "lock"));
     const held = editing.value;
     const writer = namespaced(editor, "n/");
-    const writes = holdWrites(writer);
+    const { call } = editor.transport;
+    const writes = holdWrites(editor);
     const saving = writableKeyStore(writer, "text").set("fox", { lock: held });
     const write = await writes.next();
+    editor.transport.call = call;
     await run({
       editor,
       pass,

@@ -36,8 +36,8 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "stores: a write with a lost lock is unconditional",
-    file: "client/stores/writes/pending_writes.ts",
-    search: 'if ("lock" in options && !options.lock) throw lockLostError();',
+    file: "client/stores/writes/namespace_writes.ts",
+    search: 'if ("lock" in options && !lock) throw lockLostError();',
     replace: "",
     caughtBy: [WRITES, "a write under a lock"],
   },

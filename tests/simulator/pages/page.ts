@@ -1,7 +1,7 @@
 // deno-lint-ignore-file explicit-module-boundary-types -- test helpers
 /** One user's page. Each value is a list of the tags of the writes that built it. */
 import { behindFence } from "../../../src/client/calls/fence.ts";
-import { connect, KvorumError, op } from "../../../src/client/mod.ts";
+import { connect, KvorumError, namespaced, op } from "../../../src/client/mod.ts";
 import { writableKeyStore, writableListStore } from "../../../src/client/stores/mod.ts";
 import { failingOfflineWrites } from "../../../src/host/browser/offline_writes.ts";
 import { CachedReplicator } from "../../../src/host/read_replica/cached_replicator.ts";
@@ -57,12 +57,18 @@ export class Page {
     if (error !== null) this.findings.count(error.name);
   }
 
-  /** Starts a write. It waits only for a direct write whose order the stores do not keep. */
-  async write(kind, key) {
-    const { client, user, findings } = this;
+  /**
+   * Starts a write. It waits only for a direct write whose order the stores do not keep.
+   * @param depth How many of the key's first characters each get a new `namespaced` client.
+   */
+  async write(kind, key, depth) {
+    const { user, findings } = this;
+    const client = [...key.slice(0, depth)].reduce((it, at) => namespaced(it, at), this.client);
+    const rest = key.slice(depth);
+    if (depth > 0) findings.count("writes through namespaces");
     const number = this.writes.length;
     const tag = `${user}.${number}`;
-    const store = this.stores.get(key);
+    const store = depth === 0 ? this.stores.get(key) : writableKeyStore(client, rest);
     const pending = this.writes.filter((it) => it.key === key && it.isStored === undefined);
     const write = { user, number, tag, kind, key };
     this.writes.push(write);
@@ -79,8 +85,8 @@ export class Page {
       updateEntry: () => this.list.update(key, append),
       set: () => store.set([tag]),
       remove: () => store.remove(),
-      put: () => direct(() => client.put(key, JSON.stringify([tag]))),
-      delete: () => direct(() => client.txn().do(op.delete({ prefix: key })).commit()),
+      put: () => direct(() => client.put(rest, JSON.stringify([tag]))),
+      delete: () => direct(() => client.txn().do(op.delete({ prefix: rest })).commit()),
     };
     if (kind === "set" || kind === "remove") pending.forEach((it) => it.mayBeReplaced = true);
     const ended = calls[kind]().then((isStored) => {

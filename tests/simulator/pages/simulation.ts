@@ -8,12 +8,13 @@ import { LINK_GRID } from "../../support/link_grid.ts";
 import { outcomeOf, type Simulator } from "../../sweep/simulator.ts";
 import { Rig } from "../endurance/rig.ts";
 import { connectThroughReplica, LOG, Page, SHARED } from "./page.ts";
+import { typeThroughFaults } from "./typist.ts";
 
 const USERS = ["ann", "bob", "eve"];
 const WRITES_PER_USER = 30;
 const KINDS = ["update", "update", "updateEntry", "set", "set", "remove", "put", "delete"];
-/** The longest outlasts a write's deadline. */
-const OUTAGES_MS = [500, 2_000, 12_000];
+/** The longer ones outlast a write's deadline. */
+const OUTAGES_MS = [500, 2_000, 12_000, 18_000];
 
 /** The optimistic writes of pages. */
 export const PAGES: Simulator = {
@@ -22,6 +23,9 @@ export const PAGES: Simulator = {
     "update failed",
     "direct writes behind edits",
     "OutcomeUnknownError",
+    "writes through namespaces",
+    "typing after a loss",
+    "typing past a deadline",
     "failovers",
     "replicas",
   ],
@@ -46,6 +50,7 @@ async function simulatePages(seed) {
     pages.push(resources.use(new Page(user, client, findings)));
   }
   const editing = pages.map((page) => edit(page, prng.fork(page.user)));
+  editing.push(...pages.map((page) => typeThroughFaults(page, prng.next() * 8_000)));
   await rig.finish("the users", 300_000, Promise.all([...editing, disturb(rig, pages, findings)]));
   await rig.until("the writes to end", 60_000, () => pages.every((page) => page.isSettled));
   // A write with an unknown outcome may still be on its way.
@@ -68,7 +73,7 @@ async function simulatePages(seed) {
 async function edit(page, prng) {
   for (let count = 0; count < WRITES_PER_USER; count++) {
     const key = pick(prng, [LOG, SHARED, page.ownKey]);
-    await page.write(key === LOG ? "update" : pick(prng, KINDS), key);
+    await page.write(key === LOG ? "update" : pick(prng, KINDS), key, pick(prng, [0, 0, 1, 2]));
     await sleep(page.client.clock, prng.next() * pick(prng, [5, 100, 600]));
   }
 }

@@ -1,6 +1,26 @@
 /** Tells a client's writes that their page is leaving, and will receive no more responses. */
 import type { Stoppable } from "../../../base/clock.ts";
-import { currentPageEvent, listen } from "../../../platform/page_events.ts";
+import { currentPageEvent, isHidden, listen } from "../../../platform/page_events.ts";
+
+/** The events after which a page may run no further timer. */
+const LAST_EVENTS = ["beforeunload", "pagehide", "unload"];
+
+/** Whether the running code handles an event with which the page is hidden or may leave. */
+export function isLastChance(): boolean {
+  const type = currentPageEvent();
+  return type === "visibilitychange" ? isHidden() : LAST_EVENTS.includes(type);
+}
+
+/** Calls `listener` when the page is hidden or may leave. */
+export function onLastChance(listener: () => void): Stoppable {
+  // An `unload` listener would keep the page out of the back/forward cache.
+  const listeners = [
+    listen("visibilitychange", () => isHidden() && listener()),
+    listen("beforeunload", listener),
+    listen("pagehide", listener),
+  ];
+  return { stop: () => listeners.forEach((it) => it.stop()) };
+}
 
 /** Follows the page from `pagehide` until it returns from the back/forward cache. */
 export class Departure implements Stoppable {

@@ -1,5 +1,4 @@
-/** The writes of stores as plain data, and the value that a series of them produces. */
-import type { Held } from "../../recipes/sessions/hold.ts";
+/** The writes of stores as plain data. */
 
 /** A key's encoded value. Null stands for a missing key. */
 export type Value = Uint8Array | null;
@@ -8,7 +7,10 @@ export type Value = Uint8Array | null;
 export type Transform = (previous: Value) => Value;
 
 /** The part of a held lock that fences a write. */
-export type WriteLock = Pick<Held, "key" | "token">;
+export interface WriteLock {
+  readonly key: Uint8Array;
+  readonly token: number;
+}
 
 /** One call of `set`, `put`, `remove` or `update`. */
 export interface Edit {
@@ -26,32 +28,9 @@ export interface Basis {
   readonly revision: number;
 }
 
-/** The result of a series of edits. */
-export interface Applied {
-  readonly value: Value;
-  /** The updates without an effect, each with its error, or with null if its key was missing. */
-  readonly skipped: ReadonlyMap<Edit, Error | null>;
-}
-
 /** Whether an edit depends on the previous value. */
 export function isUpdate({ change }: Edit): boolean {
   return typeof change === "function";
-}
-
-/** Applies edits in order. Those before the last `set` or `remove` do not run. */
-export function applyEdits(value: Value, edits: readonly Edit[]): Applied {
-  const skipped = new Map<Edit, Error | null>();
-  const first = Math.max(0, edits.findLastIndex((edit) => !isUpdate(edit)));
-  for (const edit of edits.slice(first)) {
-    const { change } = edit;
-    try {
-      value = typeof change === "function" ? change(value) : change;
-      if (value === null && isUpdate(edit)) skipped.set(edit, null);
-    } catch (error) {
-      skipped.set(edit, error as Error);
-    }
-  }
-  return { value, skipped };
 }
 
 /** Returns the more recent of two states, or the first if they are equally recent. */

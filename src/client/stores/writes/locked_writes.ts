@@ -5,8 +5,8 @@ import type { KvorumClient } from "../../client.ts";
 import { aborted } from "../../recipes/wait.ts";
 import { RELEASE_MS_MAX, type Shutdown } from "../../shutdown.ts";
 
-/** The wait of a closing client. It leaves time to send the release before the connection ends. */
-const CLOSING_WAIT_MS = 0.8 * RELEASE_MS_MAX;
+/** The time that a closing client keeps for sending the release. */
+const RELEASE_RESERVE_MS = 200;
 
 /** The lock's key of each pending write. A client and its wrappers share one `Shutdown`. */
 const byClient = /* @__PURE__ */ new WeakMap<Shutdown, Map<Promise<unknown>, string>>();
@@ -32,5 +32,8 @@ export async function untilWritten(
   if (writes.length === 0) return;
   const ended = Promise.race([Promise.allSettled(writes.map(([write]) => write)), pageLeft]);
   await withSignals([shutdown.signal], (closing) => Promise.race([ended, aborted(closing)]));
-  if (shutdown.signal.aborted) await waitAtMost(clock, CLOSING_WAIT_MS, ended);
+  if (!shutdown.signal.aborted) return;
+  // A client of an earlier release has a fixed wait.
+  await (shutdown.waitFor?.(clock, ended, RELEASE_RESERVE_MS) ??
+    waitAtMost(clock, RELEASE_MS_MAX - RELEASE_RESERVE_MS, ended));
 }

@@ -1,6 +1,6 @@
 /** A client's optimistic writes, from the call of a store's method until the server's response. */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { rejectUnknownOptions } from "../../../platform/unknown_options.ts";
+import type { Stoppable } from "../../../base/clock.ts";
 import { retainScope, scopeOf } from "../../calls/call_scope.ts";
 import { asWholeWrite } from "../../calls/whole_write.ts";
 import { type CallInOrder, KvorumClient } from "../../client.ts";
@@ -8,37 +8,30 @@ import { type KvorumError, OutcomeUnknownError } from "../../errors.ts";
 import type { Interval } from "../../kv/key_range.ts";
 import { distinctName, KeyValue } from "../../kv/key_value.ts";
 import { USER_LEAVING_EVENT } from "../../recipes/live/live.ts";
-import type { Held } from "../../recipes/sessions/hold.ts";
 import { userChangedError } from "../../transport/retry_policy.ts";
 import { OTHER_USER_EVENT } from "../../transport/token_source.ts";
-import { lockLostError, type Receipt } from "./commit.ts";
+import type { Receipt } from "./commit.ts";
 import { writtenBy } from "../../kv/written_keys.ts";
-import { Departure } from "./departure.ts";
+import { ClosingWait } from "./closing_wait.ts";
+import { Departure, isLastChance, onLastChance } from "./departure.ts";
 import { overlap, replacedBy, sendAfter } from "./direct_writes.ts";
-import { type Basis, type Edit, newerOf, type Value } from "./edit.ts";
-import { trackWrite } from "./locked_writes.ts";
+import { type Basis, type Edit, isUpdate, newerOf, type Value } from "./edit.ts";
 import { Turns } from "./turns.ts";
+import type { WriteEvent } from "./write_errors.ts";
 import { WriteLine } from "./write_line.ts";
-
-/** Options of a store's write. */
-export interface StoreWriteOptions {
-  /**
-   * The value of `useLock` or `lockStore`. The write fails with a `SessionLostError` unless the
-   * server finds that this lock is still held. It also fails if this is null or undefined.
-   */
-  readonly lock?: Pick<Held, "key" | "token"> | null | undefined;
-}
 
 /** A key with the value that a write gives it. */
 export interface Write {
   readonly key: Uint8Array;
   readonly value: Value;
+  /** Why the write is still pending after its deadline. */
+  readonly overdueError: Error | null;
 }
 
 /** A view that shows the writes in its range. Names are those of `distinctName`. */
 export interface WriteObserver {
-  /** A write has begun, or has failed with `error`. */
-  onWrite(name: string, key: Uint8Array, error: Error | null): void;
+  /** A write has begun or failed. */
+  onWrite(name: string, key: Uint8Array, event: WriteEvent): void;
   /** The pending value of a key may have changed. */
   onProgress(name: string, key: Uint8Array): void;
   /** The server has confirmed a state of the key. */
@@ -77,8 +70,10 @@ export class PendingWrites {
   readonly #keys = new Map<string, PendingKey>();
   readonly #directWrites = new Set<DirectWrite>();
   readonly #turns: Turns;
+  readonly #closingWait: ClosingWait;
   readonly #observers = new Set<WriteObserver>();
   #departure: Departure | null = null;
+  #lastChance: Stoppable | null = null;
   #user = new AbortController();
   /** The edits and delayed direct writes that have not ended, including discarded ones. */
   #callCount = 0;
@@ -87,6 +82,7 @@ export class PendingWrites {
     this.#client = client;
     this.#sender = new KvorumClient(client.transport, client);
     this.#turns = new Turns(client.clock);
+    this.#closingWait = new ClosingWait(client);
   }
 
   /**
@@ -101,16 +97,16 @@ export class PendingWrites {
   }
 
   /** Returns the result of a key's pending edits, if it has any. */
-  latest(name: string): Write | undefined {
-    const pending = this.#keys.get(name);
-    return pending && { key: pending.key, value: pending.line.value() };
+  latest(key: Uint8Array): Write | undefined {
+    const line = this.#keys.get(nameOf(key))?.line;
+    return line && { key, value: line.value(), overdueError: line.overdueError };
   }
 
   /** Reports the writes in progress and all later ones, until the returned function is called. */
   observe(observer: WriteObserver): () => void {
     this.#observers.add(observer);
     this.#updateListeners();
-    for (const [name, { key }] of this.#keys) observer.onWrite(name, key, null);
+    for (const [name, { key }] of this.#keys) observer.onProgress(name, key);
     return () => {
       this.#observers.delete(observer);
       this.#updateListeners();
@@ -118,28 +114,16 @@ export class PendingWrites {
   }
 
   /**
-   * Shows a write at once, and sends it. A failure goes to the views, so event handlers need not
-   * catch one.
-   *
-   * @param encode Returns the value to put, null to delete the key, or the function of an update.
-   * @returns whether the write, or a later one that replaces it, was stored
-   * @throws {TypeError} if an option is unknown
+   * Shows an edit at once, and sends it. The views get its failure, also if `toEdit` throws.
+   * @returns whether the edit, or a later one that replaces it, was stored
    */
-  write(
-    key: Uint8Array,
-    encode: () => Edit["change"],
-    options: StoreWriteOptions = {},
-  ): Promise<boolean> {
-    // Safety: a misspelled `lock` must not make the write unconditional.
-    rejectUnknownOptions(options, ["lock"]);
-    const name = distinctName(unstored(key, EMPTY_BYTES));
+  write(key: Uint8Array, toEdit: () => Edit): Promise<boolean> {
+    const name = nameOf(key);
     let edit: Edit;
     try {
-      // Safety: `useLock` returns null once the lock is lost.
-      if ("lock" in options && !options.lock) throw lockLostError();
-      edit = { change: encode(), lock: options.lock ?? null };
+      edit = toEdit();
     } catch (error) {
-      this.#report(name, key, error as Error);
+      this.#report(name, key, { type: "invalid", error: error as Error });
       return Promise.resolve(false);
     }
     return this.#save(name, key, edit);
@@ -151,9 +135,9 @@ export class PendingWrites {
     // A subscriber may write again, so this edit must be in line before it is reported.
     const saving = pending.line.add(edit, earlier.length > 0 ? Promise.all(earlier) : null);
     pending.last = saving;
-    if (edit.lock !== null) trackWrite(this.#client, edit.lock.key, saving);
+    if (isLastChance()) pending.line.hurry();
     this.#track(saving);
-    this.#report(name, key, null);
+    this.#report(name, key, { type: isUpdate(edit) ? "update" : "replacement" });
     return saving;
   }
 
@@ -168,10 +152,11 @@ export class PendingWrites {
       signal: this.#user.signal,
       knownState: () => observers().map((it) => it.stateOf(name, key)).reduce(newerOf, null),
       onReceipt: (receipt) => observers().forEach((it) => it.onReceipt(name, receipt)),
-      onProgress: (error) => {
+      closingWait: this.#closingWait,
+      onProgress: (failure) => {
         if (this.#keys.get(name) !== pending) return;
         if (line.isEmpty) this.#keys.delete(name);
-        if (error !== null) this.#report(name, key, error);
+        if (failure !== null) this.#report(name, key, failure);
         else for (const observer of this.#observers) observer.onProgress(name, key);
       },
     });
@@ -190,7 +175,8 @@ export class PendingWrites {
       .map((pending) => ({ ...pending }));
     const earlier = [...edits.map(({ last }) => last), ...this.#directWritesOf(ranges)];
     if (earlier.length === 0) return send(options);
-    const call = sendAfter(this.#client, Promise.all(earlier), signal, options, send);
+    const timedSend: typeof send = (wait) => this.#closingWait.track(send(wait));
+    const call = sendAfter(this.#client, Promise.all(earlier), signal, options, timedSend);
     const forget = () => this.#directWrites.delete(write);
     const withdrawEdits = () => {
       const replaced = replacedBy(method, request);
@@ -223,7 +209,7 @@ export class PendingWrites {
         await (replacement ?? Promise.reject(overtakenError()));
         return true;
       } catch (error) {
-        if (!signal.aborted) this.#report(name, key, error as Error);
+        if (!signal.aborted) this.#report(name, key, { type: "lost", error: error as Error });
         return false;
       }
     });
@@ -233,10 +219,13 @@ export class PendingWrites {
     return [...this.#directWrites].filter((it) => overlap(it.ranges, ranges)).map((it) => it.ended);
   }
 
-  /** A client that closes, as when its component unmounts, waits briefly for its last writes. */
+  /** A client that closes, as when its component unmounts, waits for its last writes. */
   async #track(ended: Promise<unknown>): Promise<void> {
     const { shutdown, clock, deadlineMs } = this.#client;
-    const untilEnded = async () => void await ended;
+    const untilEnded = async () => {
+      this.#closingWait.extend();
+      await ended;
+    };
     shutdown.releases.add(untilEnded);
     asWholeWrite(this.#client, ended);
     // An edit may wait for one write before its own.
@@ -258,11 +247,17 @@ export class PendingWrites {
       ? (...call) => PendingWrites.of(client).#callInOrder(...call)
       : undefined;
     this.#callCount += change;
+    if (this.#callCount > 0) {
+      this.#lastChance ??= onLastChance(() => this.#keys.forEach(({ line }) => line.hurry()));
+    } else {
+      this.#lastChance?.stop();
+      this.#lastChance = null;
+    }
     this.#updateListeners();
   }
 
-  #report(name: string, key: Uint8Array, error: Error | null): void {
-    for (const observer of [...this.#observers]) observer.onWrite(name, key, error);
+  #report(name: string, key: Uint8Array, event: WriteEvent): void {
+    for (const observer of [...this.#observers]) observer.onWrite(name, key, event);
   }
 
   /** Wrappers share their client's status, so an unused instance must leave no listener on it. */
@@ -295,13 +290,20 @@ export class PendingWrites {
   readonly #onOtherUser = (): void => {
     const dropped = [...this.#keys];
     this.#onUserChange();
-    for (const [name, { key }] of dropped) this.#report(name, key, userChangedError());
+    for (const [name, { key }] of dropped) {
+      this.#report(name, key, { type: "lost", error: userChangedError() });
+    }
   };
 }
 
 function overtakenError(): KvorumError {
   const message = "the edit may not be stored: a later write of its key was sent as the page left";
   return new OutcomeUnknownError("ABORTED", message);
+}
+
+/** The name by which views know a key. */
+export function nameOf(key: Uint8Array): string {
+  return distinctName(unstored(key, EMPTY_BYTES));
 }
 
 /** A key with a pending value. Its revisions are 0. */

@@ -1,24 +1,24 @@
 /** The edits of one key that have no result yet. */
 import { backoffMs } from "../../../base/backoff.ts";
+import { equalBytes } from "../../../base/bytes.ts";
 import { pause } from "../../../platform/wait.ts";
 import { behindFence } from "../../calls/fence.ts";
 import { withSignals } from "../../calls/signals.ts";
 import type { KvorumClient } from "../../client.ts";
 import { isOffline, KvorumError, OutcomeUnknownError } from "../../errors.ts";
+import type { ClosingWait } from "./closing_wait.ts";
 import { commit, type Receipt } from "./commit.ts";
-import {
-  applyEdits,
-  type Basis,
-  basisOf,
-  type Edit,
-  isUpdate,
-  newerOf,
-  type Value,
-} from "./edit.ts";
+import { type Basis, basisOf, type Edit, isUpdate, newerOf, type Value } from "./edit.ts";
+import { type Applied, Replay } from "./replay.ts";
 import type { Turns } from "./turns.ts";
+import type { WriteFailure } from "./write_errors.ts";
 
 /** Short, because a retry must fit into the gap that another user leaves. */
 const RETRY = { minMs: 10, maxMs: 100 };
+/** How long an edit may outlast its deadline. Other users do not expect a much older edit. */
+const OVERDUE_MS_MAX = 120_000;
+/** Bounds a line with overdue edits, because all of them run again when their key changes. */
+const KEPT_EDITS_MAX = 1_000;
 
 /** What a line needs from its client. */
 export interface LineContext {
@@ -26,6 +26,7 @@ export interface LineContext {
   readonly key: Uint8Array;
   readonly name: string;
   readonly turns: Turns;
+  readonly closingWait: ClosingWait;
   /** Aborts when the user is gone. */
   readonly signal: AbortSignal;
   /** The most recent state of the key that a view knows. */
@@ -33,14 +34,16 @@ export interface LineContext {
   /** The server has confirmed this state. */
   onReceipt(receipt: Receipt): void;
   /** An attempt has ended, so `value` and `isEmpty` may have changed. */
-  onProgress(error: Error | null): void;
+  onProgress(failure: WriteFailure | null): void;
 }
 
 interface PendingEdit extends Edit {
   /** The end of the direct writes that precede it, until they have ended. */
   after: Promise<unknown> | null;
-  /** After this time it gets no further attempt. Null until its first one. */
+  /** After this time it is overdue. Null until its first attempt. */
   deadlineAtMs: number | null;
+  /** Whether it must not wait for other users' turns. */
+  isUrgent: boolean;
   readonly result: Promise<boolean>;
   readonly resolve: (isStored: boolean | Promise<boolean>) => void;
 }
@@ -51,10 +54,14 @@ export class WriteLine {
   readonly #edits: PendingEdit[] = [];
   /** Invariant: this state includes none of `#edits`. */
   #basis: Basis | null = null;
-  /** The result of the first `count` edits on the basis, or null if that must be computed. */
-  #shown: { readonly value: Value; readonly count: number } | null = null;
+  readonly #allEdits = new Replay();
+  /** For a batch that leaves out later edits. */
+  readonly #firstEdits = new Replay();
+  #lastEditMs = 0;
+  #overdueError: Error | null = null;
+  #pausing: AbortController | null = null;
   #isInFlight = false;
-  /** Ends the current wait or attempt, because its edits have been withdrawn. */
+  /** Ends the current attempt, because its edits have been withdrawn. */
   #withdrawal = new AbortController();
   /** The attempts since the last one that gave edits their result. */
   #retries = 0;
@@ -68,13 +75,15 @@ export class WriteLine {
     return this.#edits.length === 0;
   }
 
+  /** Why edits that are past their deadline have not been stored yet. */
+  get overdueError(): Error | null {
+    return this.#overdueError;
+  }
+
   /** The value after all edits. Null also while updates wait for the key to load. */
   value(): Value {
     if (this.#edits.every(isUpdate) && this.#rebase() === null) return null;
-    const from = this.#shown ?? { value: this.#basis?.value ?? null, count: 0 };
-    const { value } = applyEdits(from.value, this.#edits.slice(from.count));
-    this.#shown = { value, count: this.#edits.length };
-    return value;
+    return this.#allEdits.apply(this.#basis?.value ?? null, this.#edits).value;
   }
 
   /**
@@ -83,10 +92,24 @@ export class WriteLine {
    */
   add(edit: Edit, after: Promise<unknown> | null): Promise<boolean> {
     const { promise, resolve } = Promise.withResolvers<boolean>();
-    const pending: PendingEdit = { ...edit, after, deadlineAtMs: null, result: promise, resolve };
+    const pending: PendingEdit = {
+      ...edit,
+      after,
+      deadlineAtMs: null,
+      isUrgent: false,
+      result: promise,
+      resolve,
+    };
+    this.#lastEditMs = this.#context.client.clock.nowMs();
     after?.then(() => pending.after = null);
     if (this.#edits.push(pending) === 1) this.#run();
     return promise;
+  }
+
+  /** Sends the current edits without a pause, because their page may be gone after it. */
+  hurry(): void {
+    for (const edit of this.#edits) edit.isUrgent = true;
+    this.#pausing?.abort();
   }
 
   /**
@@ -97,9 +120,8 @@ export class WriteLine {
     const count = this.#edits.findIndex(({ result }) => result === last) + 1;
     if (count === 0) return;
     const result = toResult();
-    for (const edit of this.#edits.splice(0, count)) edit.resolve(result);
-    this.#shown = null;
-    this.#retries = 0;
+    for (const edit of this.#take(count)) edit.resolve(result);
+    this.#pausing?.abort();
     this.#withdrawal.abort();
     this.#withdrawal = new AbortController();
     this.#context.onProgress(null);
@@ -109,13 +131,11 @@ export class WriteLine {
   #rebase(): Basis | null {
     // Safety: a watch can report a write before its response, and its edits would then show twice.
     if (this.#isInFlight) return this.#basis;
-    const basis = newerOf(this.#basis, this.#context.knownState());
-    if (basis?.modRevision !== this.#basis?.modRevision) this.#shown = null;
-    return this.#basis = basis;
+    return this.#basis = newerOf(this.#basis, this.#context.knownState());
   }
 
   async #run(): Promise<void> {
-    const { client, onProgress } = this.#context;
+    const { client, closingWait, onProgress } = this.#context;
     while (!this.isEmpty) {
       const { signal: withdrawn } = this.#withdrawal;
       // This also lets the edits of one event share a transaction.
@@ -125,18 +145,17 @@ export class WriteLine {
       if (withdrawn.aborted) continue;
       const batch = this.#nextBatch();
       for (const edit of batch) edit.deadlineAtMs ??= client.clock.nowMs() + client.deadlineMs;
-      let finish: () => Error | null;
+      let finish: () => WriteFailure | null;
       try {
         finish = await withSignals(
           [this.#context.signal, withdrawn],
-          (signal) => behindFence(client, () => this.#attempt(batch, signal)),
+          (signal) => behindFence(client, () => closingWait.track(this.#attempt(batch, signal))),
         );
       } catch (error) {
         // Safety: after an unknown outcome, another attempt could apply an update twice.
         finish = () => wasNotSent(error) ? this.#retry(error) : this.#fail(batch.length, error);
       }
       this.#isInFlight = false;
-      this.#shown = null;
       if (!withdrawn.aborted) onProgress(finish());
     }
   }
@@ -144,17 +163,19 @@ export class WriteLine {
   #waitMs(): number {
     const { client, turns, name } = this.#context;
     if (this.#retries > 0) return backoffMs(RETRY, this.#retries - 1, client.prng);
-    const competes = this.#edits.every((edit) => isUpdate(edit) && edit.lock === null);
+    const competes = this.#edits.every((edit) =>
+      isUpdate(edit) && edit.lock === null && !edit.isUrgent
+    );
     return competes ? turns.waitMs(name) : 0;
   }
 
-  /** A client that closes has no time for a pause. */
+  /** A closing client skips the turns of other users, but still pauses between its retries. */
   #pause(durationMs: number): Promise<void> {
-    const { client: { clock, shutdown }, signal } = this.#context;
-    return withSignals(
-      [signal, shutdown.signal, this.#withdrawal.signal],
-      (ended) => pause(clock, durationMs, ended),
-    );
+    const { client: { clock, shutdown, status }, signal } = this.#context;
+    const closing = this.#retries > 0 ? status.ended : shutdown.signal;
+    this.#pausing = new AbortController();
+    const signals = [signal, closing, this.#pausing.signal];
+    return withSignals(signals, (ended) => pause(clock, durationMs, ended));
   }
 
   /** The first edits that can share a transaction, which takes the lock of the last one. */
@@ -172,7 +193,10 @@ export class WriteLine {
    * Sends a batch. Returns a function that applies the response to the line, and returns the error
    * to show. The caller runs it in one step with the report, so no view sees half of the change.
    */
-  async #attempt(batch: readonly PendingEdit[], signal: AbortSignal): Promise<() => Error | null> {
+  async #attempt(
+    batch: readonly PendingEdit[],
+    signal: AbortSignal,
+  ): Promise<() => WriteFailure | null> {
     const { client, key, name, turns, onReceipt } = this.#context;
     const needsBasis = batch.every(isUpdate);
     const basis = needsBasis ? this.#rebase() : null;
@@ -181,7 +205,8 @@ export class WriteLine {
       this.#basis = basisOf(kvs[0], revision);
       return () => null;
     }
-    const { value, skipped } = applyEdits(basis?.value ?? null, batch);
+    const replay = batch.length === this.#edits.length ? this.#allEdits : this.#firstEdits;
+    const { value, skipped } = replay.apply(basis?.value ?? null, batch);
     const isEmpty = skipped.size === batch.length;
     const { lock } = batch[batch.length - 1];
     this.#isInFlight = true;
@@ -198,37 +223,61 @@ export class WriteLine {
           tookMs: client.clock.nowMs() - startMs,
         });
       }
-      this.#retries = 0;
-      for (const edit of this.#edits.splice(0, batch.length)) edit.resolve(!skipped.has(edit));
+      for (const edit of this.#take(batch.length)) edit.resolve(!skipped.has(edit));
       onReceipt(receipt);
-      return [...skipped.values()].findLast((error) => error !== null) ?? null;
+      return this.#failureOf(skipped);
     };
   }
 
-  /** Follows an attempt without an effect. Only the edits that are past their deadline fail. */
-  #retry(error: KvorumError): Error | null {
-    const nowMs = this.#context.client.clock.nowMs();
-    const late = this.#edits.filter(({ deadlineAtMs }) => (deadlineAtMs ?? Infinity) <= nowMs);
-    this.#retries++;
-    return late.length === 0 ? null : this.#fail(late.length, error);
+  /** An update counts as lost if the views have shown it on an earlier value. */
+  #failureOf(skipped: Applied["skipped"]): WriteFailure | null {
+    const failures = [...skipped].flatMap(([edit, error]): WriteFailure[] =>
+      error === null ? [] : [{ type: this.#allEdits.hasApplied(edit) ? "lost" : "invalid", error }]
+    );
+    return failures.findLast(({ type }) => type === "lost") ?? failures.at(-1) ?? null;
   }
 
-  /** Fails the first edits. Returns their error, unless a later value replaces them anyway. */
-  #fail(count: number, error: unknown): Error | null {
+  /** Follows an attempt without an effect. Overdue edits stay while the user keeps editing. */
+  #retry(error: KvorumError): WriteFailure | null {
+    const { clock, deadlineMs, status } = this.#context.client;
+    if (status.ended.aborted) return this.#fail(this.#edits.length, error);
+    const nowMs = clock.nowMs();
+    const overdueMs = ({ deadlineAtMs }: PendingEdit) => nowMs - (deadlineAtMs ?? Infinity);
+    const overdueCount = this.#edits.filter((edit) => overdueMs(edit) >= 0).length;
+    this.#retries++;
+    if (overdueCount === 0) return null;
+    const isReplaced = !this.#edits.slice(overdueCount).every(isUpdate);
+    const isEditing = nowMs - this.#lastEditMs < deadlineMs;
+    const isWithinLimits = overdueMs(this.#edits[0]) < OVERDUE_MS_MAX &&
+      this.#edits.length <= KEPT_EDITS_MAX;
+    if (isReplaced || !isEditing || !isWithinLimits) return this.#fail(overdueCount, error);
+    this.#overdueError ??= error;
+    return null;
+  }
+
+  /** Fails the first edits. Returns their failure, unless a later value replaces them anyway. */
+  #fail(count: number, error: unknown): WriteFailure | null {
+    for (const edit of this.#take(count)) edit.resolve(false);
+    return this.#edits.every(isUpdate) ? { type: "lost", error: error as Error } : null;
+  }
+
+  /** Removes the first edits. The caller gives them their result. */
+  #take(count: number): PendingEdit[] {
     this.#retries = 0;
-    for (const edit of this.#edits.splice(0, count)) edit.resolve(false);
-    return this.#edits.every(isUpdate) ? error as Error : null;
+    this.#overdueError = null;
+    return this.#edits.splice(0, count);
   }
 }
 
 function hasSameLock({ lock: a }: Edit, { lock: b }: Edit): boolean {
-  return a?.key === b?.key && a?.token === b?.token;
+  return a === null || b === null ? a === b : a.token === b.token && equalBytes(a.key, b.key);
 }
 
-/** A browser replica without a connection rejects a write promptly, instead of at its deadline. */
+/** Whether an outage has kept an attempt from having any effect. Ref: `write_outcome.ts`. */
 function wasNotSent(error: unknown): error is KvorumError {
-  return error instanceof KvorumError && isOffline(error) &&
-    !(error instanceof OutcomeUnknownError);
+  if (!(error instanceof KvorumError) || error instanceof OutcomeUnknownError) return false;
+  return isOffline(error) ||
+    error.retryable && (error.code === "DEADLINE_EXCEEDED" || error.code === "UNAVAILABLE");
 }
 
 function conflictError(): KvorumError {
