@@ -10,7 +10,7 @@ import type { LiveState, LiveStore } from "./live_store.ts";
 import { NamespaceWrites, type StoreWriteOptions } from "./writes/namespace_writes.ts";
 import { NOT_LOADED, type RangeKeys } from "./range_view.ts";
 import { sharedRange } from "./shared_range.ts";
-import { storeEncoder, transformOf } from "./writes/stored_form.ts";
+import { storeEncoder, transformOf } from "./stored_form/encoders.ts";
 
 /** The state of one key. */
 export interface KeyState<T> extends LiveState<T | null> {
@@ -194,12 +194,13 @@ export function writableListStore<T = unknown>(
     throw new RangeError("Cannot write a key outside the list's range: pass it with its prefix");
   }
   const writes = () => new NamespaceWrites(client);
+  const store = decodedStore(
+    sharedRange(client, range),
+    type,
+    (value, { pending, writeError }) => ({ value, pending, error: writeError }),
+  );
   return {
-    ...decodedStore(
-      sharedRange(client, range),
-      type,
-      (value, { pending, writeError }) => ({ value, pending, error: writeError }),
-    ),
+    ...store,
     update(key, change, options) {
       const transform = transformOf(change as (previous: T | null) => T, type);
       return writes().write(
@@ -209,8 +210,11 @@ export function writableListStore<T = unknown>(
       );
     },
     put(key, value, options) {
-      const encode = storeEncoder(type);
-      return writes().write(checked(key), () => encode(value), options);
+      const bytes = checked(key);
+      const shown = () =>
+        store.getSnapshot().value.find((it) => equalBytes(it.key, bytes))?.value ?? null;
+      const encode = storeEncoder(type, shown);
+      return writes().write(bytes, () => encode(value), options);
     },
     remove: (key, options) => writes().write(checked(key), () => null, options),
   };
@@ -243,22 +247,23 @@ export function writableKeyStore<T = unknown>(
   const bytes = toBytes(key);
   const source = sharedRange(client, bytes);
   const writes = () => new NamespaceWrites(client);
+  const store = decodedStore(
+    source,
+    rememberingLast(decoderOf(type)),
+    ([entry], { pending, writeError }) => ({
+      value: entry?.value ?? null,
+      isPending: pending.size > 0,
+      error: writeError,
+    }),
+  );
   return {
-    ...decodedStore(
-      source,
-      rememberingLast(decoderOf(type)),
-      ([entry], { pending, writeError }) => ({
-        value: entry?.value ?? null,
-        isPending: pending.size > 0,
-        error: writeError,
-      }),
-    ),
+    ...store,
     update(change, options) {
       const transform = transformOf(change, type);
       return writes().write(bytes, () => transform, options);
     },
     set(value, options) {
-      const encode = storeEncoder(type);
+      const encode = storeEncoder(type, () => store.getSnapshot().value);
       const { error } = source.getSnapshot();
       if (error !== null && !isReadDenied(client, error)) return Promise.resolve(false);
       return writes().write(bytes, () => encode(value), options);

@@ -1,6 +1,8 @@
-/** The pending writes of a page that leaves. */
-import { assertEquals, assertMatch } from "@std/assert";
+/** The pending writes of a page that leaves, and of a client that closes. */
+import { assertEquals, assertLess, assertMatch } from "@std/assert";
 import { compare, op } from "../../../src/client/mod.ts";
+import { lockStore } from "../../../src/client/stores/mod.ts";
+import { mount } from "./fixture.ts";
 import { withForm } from "./form.ts";
 
 const REPLACEMENTS = {
@@ -52,4 +54,57 @@ Deno.test("a page that returns shows the edits that a conditional write has over
     client.txn().when(compare.version("b", "==", 7)).do(op.delete("a")).commit();
     await rig.pass(5_000);
     assertEquals(results, [false, false, true]);
+  }));
+
+for (const event of ["visibilitychange", "beforeunload", "pagehide"]) {
+  Deno.test(`${event} ends the pause that a typist leaves for other users`, () =>
+    withForm(async ({ rig, page, type, read, results }) => {
+      let count = 0;
+      while (count - results.length < 2) await type("x", 120).then(() => count++);
+      page.document.visibilityState = "hidden";
+      page.fire(event);
+      await rig.pass(100);
+      assertEquals(await read(), "x".repeat(count));
+    }, { roundTripMs: 20 }));
+}
+
+for (const roundTripMs of [600, 1_200]) {
+  Deno.test(`close() waits for edits and their lock at a round trip of ${roundTripMs} ms`, () =>
+    withForm(async ({ rig, client, other, store, read }) => {
+      using editing = mount(lockStore(client, "lock"));
+      await rig.until("the lock", 20_000, () => editing.value !== null);
+      const lock = editing.value;
+      await rig.finish("a first write", 10_000, store.set(""));
+      other.put("a", '">"');
+      for (const letter of "ab") {
+        store.update((text) => text + letter, { lock });
+        await rig.pass(10);
+      }
+      store.update((text) => `${text}c`);
+      await rig.finish("the close", 10_000, client.close());
+      await rig.pass(1_000);
+      const entry = await rig.finish("a read", 5_000, other.get(lock.key));
+      assertEquals([await read(), entry], [">abc", null]);
+    }, { roundTripMs }));
+}
+
+Deno.test("close() waits one second for a server that has fallen silent", () =>
+  withForm(async ({ rig, client, type, results }) => {
+    await type("a", 1_000);
+    rig.isCut = () => true;
+    await type("bc", 10);
+    await rig.finish("the close", 1_010, client.close());
+    await rig.pass(10);
+    assertEquals(results, [true, false, false]);
+  }, { roundTripMs: 300 }));
+
+Deno.test("close() waits until the deadline for an edit that keeps conflicting", () =>
+  withForm(async ({ rig, client, other, type }) => {
+    const writing = other.clock.every(100, () => other.put("a", '""'));
+    await type("abc", 500);
+    const startMs = client.clock.nowMs();
+    await rig.finish("the close", 10_010, client.close());
+    assertLess(9_000, client.clock.nowMs() - startMs);
+    writing.stop();
+    await rig.pass(1_000);
   }));

@@ -283,33 +283,44 @@ for (const transport of ["WebSocket", "fetch", "read replica"]) {
 Deno.test("update() changes no other field through its schema", () =>
   withClient(async ({ client, pass }) => {
     const cases = [
-      [z.number().transform((ms) => Math.round(ms / 1_000)), 30_000, false],
-      [z.array(z.number()).transform((list) => [...list, 0]), [1], false],
-      [z.object({}), { city: "Oslo" }, false],
-      [z.number().transform((ms) => Math.round(ms / 1_000)), 400, false],
-      [z.enum(["open"]).catch("open"), "archived", false],
-      [z.enum(["open"]).catch("open"), null, false],
-      [z.coerce.date().catch(new Date(0)), "next week", false],
-      [z.coerce.number(), "9007199254740993", false],
-      [z.coerce.number(), "0.123456789012345678901", false],
-      [z.coerce.number(), "01234", false],
-      [z.coerce.date(), "Sprint 5", false],
-      [z.coerce.date(), "2027-01-01T10:00:00.123456Z", false],
-      [z.coerce.date(), "2027-01-01T10:00:00+02:00", false],
-      [z.coerce.date(), "2027-02-31", false],
-      [z.coerce.date(), 1.5, false],
-      [z.coerce.string(), null, false],
-      [z.string().nullable().catch(null), { city: "Oslo" }, false],
-      [z.string().optional().catch(undefined), 5, false],
-      [z.array(z.string()).transform((names) => names.toSorted()), ["bob", "ann"], false],
-      [z.looseObject({}), { city: "Oslo" }, true],
-      [z.string().transform((text) => new Date(text)), new Date(0).toJSON(), true],
+      [z.number().transform((ms) => Math.round(ms / 1_000)), 30_000],
+      [z.array(z.number()).transform((list) => [...list, 0]), [1]],
+      [z.object({}), { city: "Oslo" }],
+      [z.number().transform((ms) => Math.round(ms / 1_000)), 400],
+      [z.enum(["open"]).catch("open"), "archived"],
+      [z.enum(["open"]).catch("open"), null],
+      [z.coerce.date().catch(new Date(0)), "next week"],
+      [z.coerce.number(), "9007199254740993"],
+      [z.coerce.number(), "0.123456789012345678901"],
+      [z.coerce.number(), "01234"],
+      [z.coerce.date(), "Sprint 5"],
+      [z.coerce.date(), "2027-01-01T10:00:00.123456Z"],
+      [z.coerce.date(), "2027-01-01T10:00:00+02:00"],
+      [z.coerce.date(), "2027-02-31"],
+      [z.coerce.date(), 1.5],
+      [z.coerce.string(), null],
+      [z.string().nullable().catch(null), { city: "Oslo" }],
+      [z.string().optional().catch(undefined), 5],
+      [z.array(z.string()).transform((names) => names.toSorted()), ["bob", "ann"]],
+      [z.looseObject({}), { city: "Oslo" }],
+      [z.string().transform((text) => new Date(text)), new Date(0).toJSON()],
+      [z.string().toLowerCase(), "McDonald"],
+      [z.string().nullish().transform((it) => it ?? undefined), null],
+      [z.url().transform((it) => new URL(it)), "https://a.test"],
+      [z.coerce.date(), "2027-01-01T10:00"],
+      [z.coerce.date(), "2027-01-01T10:00:00+00:00"],
+      [z.coerce.date(), "2027-01-01T10:00:00.12Z"],
+      [z.coerce.date(), "2027-01-01"],
+      [z.coerce.number(), ".5"],
+      [z.coerce.number(), "0.0000001"],
+      [z.coerce.bigint(), "1"],
+      [z.array(z.string()).transform((it) => new Set(it)), ["a"]],
     ];
-    for (const [field, value, isStored] of cases) {
+    for (const [field, value] of cases) {
       await client.put("a", JSON.stringify({ field: value, done: false }));
       const store = writableKeyStore(client, "a", z.object({ field, done: z.boolean() }));
-      assertEquals(await passing(pass, store.update((it) => ({ ...it, done: true }))), isStored);
-      assertEquals(await stored(client, "a"), { field: value, done: isStored });
+      assertEquals(await passing(pass, store.update((it) => ({ ...it, done: true }))), true);
+      assertEquals(await stored(client, "a"), { field: value, done: true });
     }
   }));
 
@@ -351,23 +362,5 @@ Deno.test("update() accepts a schema that only normalizes or parses its input", 
     const schema = z.object({ name: z.string().trim(), price: z.coerce.number() });
     await client.put("a", JSON.stringify({ name: "tea ", price: "1.50" }));
     await writableKeyStore(client, "a", schema).update((it) => ({ ...it, price: 2 * it.price }));
-    assertEquals(await stored(client, "a"), { name: "tea", price: 3 });
-  }));
-
-Deno.test("update() accepts other spellings of the same date or number", () =>
-  withClient(async ({ client, pass }) => {
-    const cases = [
-      [z.coerce.date(), "2027-01-01T10:00:00+00:00", "2027-01-01T10:00:00.000Z"],
-      [z.coerce.date(), "2027-01-01T10:00:00.12Z", "2027-01-01T10:00:00.120Z"],
-      [z.coerce.date(), "2027-01-01", "2027-01-01T00:00:00.000Z"],
-      [z.coerce.number(), ".5", 0.5],
-      [z.coerce.number(), "0.0000001", 1e-7],
-      [z.coerce.number(), "0", 0],
-    ];
-    for (const [field, value, expected] of cases) {
-      await client.put("a", JSON.stringify({ field: value, done: false }));
-      const store = writableKeyStore(client, "a", z.object({ field, done: z.boolean() }));
-      await passing(pass, store.update((it) => ({ ...it, done: true })));
-      assertEquals(await stored(client, "a"), { field: expected, done: true });
-    }
+    assertEquals(await stored(client, "a"), { name: "tea ", price: 3 });
   }));

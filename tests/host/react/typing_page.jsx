@@ -35,9 +35,15 @@ function Typing({ endpoints }) {
 
 function Example({ endpoints, name, userId, token }) {
   const options = { deadlineMs: 60_000, userId, token };
-  const client = globalThis.client = useClient(endpoints, options).value;
+  const { value: client, error } = useClient(endpoints, options);
+  globalThis.client = client;
   const Component = { Shop, Contact }[name];
-  return <Component client={client} />;
+  return error?.message ?? <Component client={client} />;
+}
+
+function ReplicatedShop({ endpoints }) {
+  const { value } = useBrowserReplica({ worker: "/worker.js", endpoints, name: "shop" });
+  return <Shop client={value?.client} />;
 }
 
 function Holder({ client, name }) {
@@ -79,7 +85,7 @@ async function click(times) {
 }
 
 function show(name, props) {
-  const Component = { Typing, Example, Direct, Replicated, SignedIn }[name];
+  const Component = { Typing, Example, Direct, Replicated, ReplicatedShop, SignedIn }[name];
   root.render(<StrictMode>{Component && <Component {...props} />}</StrictMode>);
 }
 

@@ -21,6 +21,7 @@ import { blocksOf } from "../cloudflare/guide.ts";
 const ROUND_TRIP_MS = 300;
 const TEXT = "the quick brown fox";
 const INPUT = 'document.querySelector("input")';
+const WARNS = '!dispatchEvent(new Event("beforeunload", { cancelable: true }))';
 const PAGE = `<!doctype html><meta charset="utf-8"><main></main>
   <script type="module">await import("/page.js"); fetch("/arrived");</script>`;
 
@@ -108,14 +109,15 @@ async function checkReload(tab, site, component: string, props): Promise<void> {
   await shows(tab, "held 1");
 }
 
-/** Two users fill different fields of one value, and each adds 100 likes. */
+/** Two users fill different fields, and each adds 101 likes. The second has a replica. */
 async function checkTwoUsers(tabs, cluster: LocalCluster, client): Promise<void> {
   await using resources = new AsyncDisposableStack();
   const links = cluster.members.map((member) => resources.use(proxyOf(member)));
   for (const link of links) link.delayMs = ROUND_TRIP_MS / 2;
   await client.put("shop", JSON.stringify({ title: "", city: "", likes: 0 }));
   const endpoints = links.map(({ url }) => url);
-  for (const tab of tabs) await show(tab, "Example", { endpoints, name: "Shop" });
+  await show(tabs[0], "Example", { endpoints, name: "Shop" });
+  await show(tabs[1], "ReplicatedShop", { endpoints });
   for (const tab of tabs) await shows(tab, "0 likesSaved");
   const edit = () =>
     Promise.all(
@@ -126,14 +128,20 @@ async function checkTwoUsers(tabs, cluster: LocalCluster, client): Promise<void>
         )
       ),
     );
+  // The form warns of leaving while a like is pending.
+  for (const tab of tabs) {
+    const script = `document.querySelector("button").click(); await null; return ${WARNS};`;
+    assertEquals(await inPage(tab, script), true);
+  }
   const leader = await cluster.leader();
   await edit();
   await leader.end("SIGKILL");
   for (const link of links) link.cut();
   await edit();
-  for (const tab of tabs) await shows(tab, "200 likesSaved");
+  for (const tab of tabs) await shows(tab, "202 likesSaved");
+  for (const tab of tabs) await untilEquals(tab, WARNS, false);
   const text = TEXT.repeat(2);
-  assertEquals((await client.get("shop")).json(), { title: text, city: text, likes: 200 });
+  assertEquals((await client.get("shop")).json(), { title: text, city: text, likes: 202 });
   for (const tab of tabs) await show(tab, "Nothing");
   leader.start();
 }
@@ -157,6 +165,10 @@ async function checkUsers(tab, endpoints): Promise<void> {
   const token = `header.${btoa('{"username":"ann"}')}.signature`;
   await show(tab, "Example", { endpoints, name: "Contact", userId: "bob", token });
   await untilEquals(tab, '`${client?.status.reason}`.includes("not the given userId")', true);
+  await show(tab, "Example", { endpoints, name: "Contact", userId: 7, token });
+  await shows(tab, "Invalid userId: expected a string, got number");
+  await show(tab, "Example", { endpoints, name: "Contact", userId: 7 });
+  await untilEquals(tab, "`${client?.status.state}`", "connected");
 }
 
 const ENGINES = {
@@ -194,6 +206,13 @@ Deno.test("A page that writes through hooks", {
       `${name} and a second browser lose no update through a failover`,
       () => checkTwoUsers([tab, second.page], cluster, client),
     );
+    // The second browser is Chromium, so that engine has had both roles.
+    if (name !== "Chromium") {
+      await t.step(
+        `${name} loses no update on a replica either`,
+        () => checkTwoUsers([second.page, tab], cluster, client),
+      );
+    }
     await t.step(
       `${name} releases a client's lock and presence at a reload`,
       () => checkReload(tab, site, "Direct", { endpoints, name: `${name}-direct` }),

@@ -8,9 +8,9 @@ const PAGES = ["simulator/pages_test.ts", "users who edit the same keys"] as con
 export const STORE_MUTANTS: readonly Mutant[] = [
   {
     name: "an update stores what its schema has made of another field",
-    file: "client/stores/writes/stored_form.ts",
-    search: "if (somePair(stored, value, replacesValue))",
-    replace: "if (false)",
+    file: "client/stores/stored_form/encoders.ts",
+    search: "origins === null ? value",
+    replace: "true ? value",
     caughtBy: [UPDATE, "changes no other field through its schema"],
   },
   {
@@ -72,7 +72,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   {
     name: "stores: an update runs again after an unknown outcome",
     file: "client/stores/writes/write_line.ts",
-    search: "wasNotSent(error) ?",
+    search: "wasNotSent(client, error) ?",
     replace: "true ?",
     caughtBy: [UPDATE, "after an unknown outcome"],
   },

@@ -153,7 +153,8 @@ export class WriteLine {
         );
       } catch (error) {
         // Safety: after an unknown outcome, another attempt could apply an update twice.
-        finish = () => wasNotSent(error) ? this.#retry(error) : this.#fail(batch.length, error);
+        finish = () =>
+          wasNotSent(client, error) ? this.#retry(error) : this.#fail(batch.length, error);
       }
       this.#isInFlight = false;
       if (!withdrawn.aborted) onProgress(finish());
@@ -274,10 +275,11 @@ function hasSameLock({ lock: a }: Edit, { lock: b }: Edit): boolean {
 }
 
 /** Whether an outage has kept an attempt from having any effect. Ref: `write_outcome.ts`. */
-function wasNotSent(error: unknown): error is KvorumError {
+function wasNotSent({ status }: KvorumClient, error: unknown): error is KvorumError {
   if (!(error instanceof KvorumError) || error instanceof OutcomeUnknownError) return false;
+  const isUnreachable = error.code === "UNAVAILABLE" && status.state === "lost";
   return isOffline(error) ||
-    error.retryable && (error.code === "DEADLINE_EXCEEDED" || error.code === "UNAVAILABLE");
+    error.retryable && (error.code === "DEADLINE_EXCEEDED" || isUnreachable);
 }
 
 function conflictError(): KvorumError {

@@ -1,0 +1,268 @@
+/**
+ * Checks a write by parsing its JSON as a reader would. It must read back as the caller's value, or
+ * as a tidied value that then stays unchanged. A schema has no inverse, so each check is a trial.
+ */
+import type { StandardSchema, Validation } from "../../wrappers/standard_schema.ts";
+import { encoderOf } from "../../wrappers/typed.ts";
+import {
+  type Difference,
+  differences,
+  isObject,
+  isRecord,
+  isSame,
+  isSameKind,
+  partAt,
+  partOf,
+  type Path,
+  type Replacement,
+  withParts,
+} from "./parts.ts";
+
+/** Bounds the fields that one update tries singly, because each trial parses the whole value. */
+const TRIED_FIELDS_MAX = 16;
+/** An arbitrary input that a schema of texts or numbers reads as a value, and others reject. */
+const OTHER_INPUT = "7919";
+/** The result of a trial that a reader would reject. */
+const REJECTED = Symbol();
+
+/** A write through a schema. */
+export interface Draft {
+  readonly schema: StandardSchema<unknown, unknown>;
+  /** The caller's value. */
+  readonly value: unknown;
+  /** What to store as JSON. */
+  readonly json: unknown;
+  /** The JSON that an update has patched. */
+  readonly stored?: unknown;
+  /** Returns the key's value before the write, or null. */
+  shown(): unknown;
+}
+
+/** What a reader would get, and how that differs from the caller's value. */
+interface Reading {
+  readonly read: unknown;
+  readonly changes: readonly Difference[];
+}
+
+/**
+ * Returns the JSON of an update. That is the minimal patch of the draft, unless the schema then
+ * reads an unchanged part differently, as it does with a random default.
+ * @throws {TypeError} unless the schema at most parses and tidies what the update has changed
+ */
+export function checkedPatch(minimal: Draft, explicitPatch: () => unknown): unknown {
+  const reading = readBack(minimal);
+  if (reading.changes.length === 0) return minimal.json;
+  const altered = unwrittenChanges(minimal, reading);
+  if (altered.length > 0 || reading.read === REJECTED) {
+    const explicit = withoutRejectedForms({ ...minimal, json: explicitPatch() });
+    const other = readBack(explicit);
+    const isBetter = other.read !== REJECTED &&
+      altered.some(({ path, from }) => isSame(partAt(other.read, path), from));
+    if (isBetter || reading.read === REJECTED) {
+      checkUpdate(explicit, other);
+      return explicit.json;
+    }
+  }
+  checkUpdate(minimal, reading);
+  return minimal.json;
+}
+
+/** The changes of parts that the JSON does not hold as the caller has given them. */
+function unwrittenChanges({ json }: Draft, { changes }: Reading): Difference[] {
+  return changes.filter(({ path, from }) => !isSame(partAt(json, path), from));
+}
+
+/** Writes a part as it is shown if its stored form is invalid in another case of a union. */
+function withoutRejectedForms(draft: Draft): Draft {
+  const { issues } = validate(draft, draft.json);
+  if (issues === undefined) return draft;
+  const parts = issues.flatMap((issue) => {
+    const path = Array.from(issue.path ?? [], (it) => String(typeof it === "object" ? it.key : it));
+    return differences(partAt(draft.json, path), partAt(draft.value, path))
+      .filter(({ from, to }) => !isObject(from) && to !== undefined)
+      .map((it) => ({ ...it, path: [...path, ...it.path] }));
+  });
+  const json = withParts(draft.json, parts);
+  return tryReading(draft, json) === REJECTED ? draft : { ...draft, json };
+}
+
+/** @throws {TypeError} unless the schema at most parses and tidies the value of a `set` */
+export function checkReplacement(draft: Draft): void {
+  const { read, changes } = readBack(draft);
+  checkValid(draft, { read, changes });
+  const tidied = changes.filter(keepsKind);
+  if (tidied.length === 0) return;
+  // The output of a field that is parsed, such as a number, may not be valid as its input.
+  const staysTidy = [read, withParts(draft.json, tidied)].some((json) => {
+    const again = tryReading(draft, json);
+    return again !== REJECTED && !differences(read, again).some(keepsKind);
+  });
+  if (!staysTidy || convertsShown(draft, tidied)) throw conversionError();
+}
+
+function checkUpdate(draft: Draft, { read, changes }: Reading): void {
+  checkValid(draft, { read, changes });
+  const edits = changes.filter(({ path, from }) =>
+    from !== undefined && isSame(partAt(draft.json, path), from) &&
+    !isSame(partAt(draft.shown(), path), from)
+  );
+  if (changes.some(isDropped) || ignoresAny(draft, edits)) {
+    throw new TypeError(
+      "Cannot update a field whose new value its schema drops or replaces: store a value that " +
+        "the schema keeps, or use a codec",
+    );
+  }
+  if (!readsLikeValue(draft, { read, changes }) && !keepsItemOrder(draft)) {
+    throw new TypeError(
+      "Cannot update an array that its schema reorders: sort it where you show it, or use a codec",
+    );
+  }
+  // A clamped number cannot be told from one whose unit is converted and rounded.
+  const altersNumber = edits.some((it) => typeof it.from === "number" && keepsKind(it));
+  if (altersNumber || !staysUnchanged(draft, read, changes)) throw conversionError();
+  if (convertsShown(draft, changes.filter(keepsKind))) throw conversionError();
+}
+
+function readBack(draft: Draft): Reading {
+  const read = tryReading(draft, draft.json);
+  return { read, changes: differences(draft.value, read) };
+}
+
+/** @throws {TypeError} with the schema's issues, if a reader would reject the write */
+function checkValid(draft: Draft, { read, changes }: Reading): void {
+  const isLostInJson = (it: Difference) =>
+    it.from !== undefined && it.to !== undefined && !keepsKind(it) &&
+    !isSameKind(it.from, throughJson([it.from])[0]);
+  // A value with a Map, for example, must be valid input, as for `typed`.
+  if (read === REJECTED || changes.some(isLostInJson)) encoderOf(draft.schema)(draft.json);
+}
+
+function tryReading(draft: Draft, json: unknown): unknown {
+  const { value, issues } = validate(draft, json);
+  return issues === undefined ? value : REJECTED;
+}
+
+/** An exception only fails the trial. `checkValid` reports it if it concerns the write itself. */
+function validate({ schema }: Draft, json: unknown): Validation<unknown> {
+  try {
+    const result = schema["~standard"].validate(throughJson(json));
+    if (!("then" in result)) return result;
+    // deno-lint-ignore kvorum/no-silent-catch -- Zod reports a transform's exception in this way
+    result.catch(() => {});
+    return { issues: [] };
+  } catch {
+    // The schema or JSON cannot take this input.
+    return { issues: [] };
+  }
+}
+
+/** Whether readers would get the same if the differing parts had not kept their stored form. */
+function readsLikeValue(draft: Draft, { read, changes }: Reading): boolean {
+  const json = withParts(draft.json, enclosingParts(draft.value, changes));
+  // The default of a part that neither has may be random.
+  const isDefault = ({ path }: Difference) =>
+    [json, draft.json].every((it) => partAt(it, path) === undefined);
+  return isSame(json, draft.json) || differences(tryReading(draft, json), read).every(isDefault);
+}
+
+/** Safety: a patch pairs stored and shown items by their index, which a sort would make wrong. */
+function keepsItemOrder(draft: Draft): boolean {
+  const [stored, shown] = [draft.stored, draft.shown()];
+  return isSame(tryReading(draft, rearranged(stored, shown)), rearranged(shown, stored));
+}
+
+/** Rearranges each array that is one in `other` too, in a way that no sort or reversal keeps. */
+function rearranged(value: unknown, other: unknown): unknown {
+  if (Array.isArray(value) && Array.isArray(other)) {
+    const items = value.map((item, at) => rearranged(item, other[at]));
+    return [...items.slice(1), ...items.slice(0, 1), ...items.slice(0, 1)];
+  }
+  if (!isRecord(value) || !isRecord(other)) return value;
+  return Object.fromEntries(
+    Object.entries(value).map(([name, part]) => [name, rearranged(part, partOf(other, name))]),
+  );
+}
+
+/** Whether readers would get the same value if the tidied parts were stored. */
+function staysUnchanged(draft: Draft, read: unknown, changes: readonly Difference[]): boolean {
+  const readWith = (parts: readonly Difference[]) =>
+    tryReading(draft, withParts(draft.json, parts));
+  const again = readWith(changes);
+  if (again !== REJECTED) return isSame(again, read);
+  // The output of a field that is parsed or derived may not be valid as its input.
+  const tidied = changes.filter((it) => keepsKind(it) && partAt(draft.json, it.path) !== undefined);
+  return isSame(readWith(tidied), read);
+}
+
+/** Whether the schema would also change the parts that it has produced for the previous value. */
+function convertsShown(draft: Draft, tidied: readonly Difference[]): boolean {
+  const shown = draft.shown();
+  const parts = enclosingParts(shown, tidied).filter(({ to }) => to !== undefined);
+  const fields = new Set(tidied.map(({ path }) => fieldOf(path)));
+  const changesAny = (read: unknown) =>
+    parts.some(({ path, to }) =>
+      differences(to, partAt(read, path)).some((it) =>
+        keepsKind(it) && fields.has(fieldOf([...path, ...it.path]))
+      )
+    );
+  const whole = tryReading(draft, shown);
+  if (whole !== REJECTED) return changesAny(whole);
+  const written = parts.filter(({ path }) => partAt(draft.json, path) !== undefined);
+  return written.length === parts.length &&
+    changesAny(tryReading(draft, withParts(draft.json, parts)));
+}
+
+/** A value's parts with these changes. An array counts as one part, because its items can move. */
+function enclosingParts(value: unknown, changes: readonly Difference[]): Replacement[] {
+  const parts = new Map<string, Replacement>();
+  for (const { path: full } of changes) {
+    const end = full.findIndex((_, at) => Array.isArray(partAt(value, full.slice(0, at))));
+    const path = end < 0 ? full : full.slice(0, end);
+    parts.set(JSON.stringify(path), { path, to: partAt(value, path) });
+  }
+  return [...parts.values()];
+}
+
+/** Names a field alike in all items of an array. */
+function fieldOf(path: Path): string {
+  return JSON.stringify(path.filter((name) => !/^\d+$/.test(name)));
+}
+
+/** Whether an edited field reads the same whatever it stores, as one that the schema renames. */
+function ignoresAny(draft: Draft, edits: readonly Difference[]): boolean {
+  const byField = new Map(edits.map((edit) => [fieldOf(edit.path), edit]));
+  const ignored = [...byField.values()].slice(0, TRIED_FIELDS_MAX).filter(({ path, to }) =>
+    (path.length > 0 ? [OTHER_INPUT, undefined] : [OTHER_INPUT]).every((input) => {
+      const read = tryReading(draft, withParts(draft.json, [{ path, to: input }]));
+      return read !== REJECTED && isSame(partAt(read, path), to);
+    })
+  );
+  // The fallback of a `catch` also passes that trial if the caller has chosen it, as with "false".
+  const textOf = (part: unknown) => String(part).trim().toLowerCase();
+  return ignored.some(({ from, to }) =>
+    isObject(from) || textOf(from) !== textOf(to) || tryReading(draft, draft.value) === REJECTED
+  );
+}
+
+/** Whether a part reads back as missing, although it was not empty. */
+function isDropped({ from, to }: Difference): boolean {
+  if ((to ?? null) !== null) return false;
+  const [json] = throughJson([from]);
+  return json !== null && (typeof json !== "string" || json.trim() !== "");
+}
+
+/** A part that keeps its kind is tidied or converted. Any other is parsed, added or dropped. */
+function keepsKind({ from, to }: Difference): boolean {
+  return isSameKind(from, to);
+}
+
+function throughJson<T>(value: T): T {
+  return JSON.parse(JSON.stringify(value));
+}
+
+function conversionError(): TypeError {
+  return new TypeError(
+    "Cannot store a value that its schema would change with every save: use a codec whose " +
+      "encode reverses the transformation",
+  );
+}

@@ -1,0 +1,150 @@
+/** The JSON that `update` and `set` store through a schema. */
+import { assertEquals, assertNotEquals, assertThrows } from "@std/assert";
+import * as v from "valibot";
+import { z } from "zod";
+import { SeededPrng } from "../../../src/base/prng.ts";
+import { toBytes, toText } from "../../../src/client/data.ts";
+import { storeEncoder, transformOf } from "../../../src/client/stores/stored_form/encoders.ts";
+import { SEED } from "../../support/seed.ts";
+
+const updated = (schema, json, change) =>
+  JSON.parse(toText(transformOf(change, schema)(toBytes(JSON.stringify(json)))));
+
+const LIBRARIES = {
+  Zod: {
+    object: z.object,
+    array: z.array,
+    mapped: (map) => z.unknown().transform(map),
+    withDefault: (text) => z.string().default(text),
+    withFallback: (names) => z.enum(names).catch(names[0]),
+  },
+  Valibot: {
+    object: v.object,
+    array: v.array,
+    mapped: (map) => v.pipe(v.unknown(), v.transform(map)),
+    withDefault: (text) => v.optional(v.string(), text),
+    withFallback: (names) => v.fallback(v.picklist(names), names[0]),
+  },
+};
+
+/** Schemas of a field, each with stored values that it shows in another form. */
+const fieldsOf = ({ mapped, withDefault, withFallback }) => [
+  [mapped((it) => it.toLowerCase()), ["McDonald", "MCDONALD", "mcdonald"]],
+  [mapped((it) => it ?? undefined), [null, "a"]],
+  [mapped(Number), ["1.50", "01234", 1.5]],
+  [mapped((it) => new Date(it)), ["2027-01-01T10:00", "2027-01-01T10:00:00+02:00", 0]],
+  [mapped((it) => new URL(it)), ["https://a.test", "https://a.test/"]],
+  [mapped((it) => it / 100), [1999, 0]],
+  [mapped((it) => it.split(",")), ["a,b", ""]],
+  [mapped((it) => new Set(it)), [["a", "a"], []]],
+  [withDefault("none"), [undefined, "none"]],
+  [withFallback(["open", "done"]), ["archived", "open", null]],
+];
+
+/** Each works on the shown value and on the stored JSON alike, so the latter is the oracle. */
+const EDITS = [
+  (it, note) => ({ ...it, note }),
+  (it, note) => ({ ...it, open: it.open.map((item) => ({ ...item, note })) }),
+  (it, note) => ({ ...it, open: it.open.map((item, at) => at === 1 ? { ...item, note } : item) }),
+  (it, note) => (it.done.forEach((item) => item.note = note), it),
+  (it) => ({ ...it, open: it.open.toReversed() }),
+  (it) => ({ ...it, open: it.open.slice(1) }),
+  (it) => ({ ...it, open: it.open.slice(1), done: [...it.open.slice(0, 1), ...it.done] }),
+];
+
+for (const [name, library] of Object.entries(LIBRARIES)) {
+  Deno.test(`update() keeps the stored form of untouched fields, with ${name}`, () => {
+    const prng = new SeededPrng(SEED);
+    const pick = (list) => list[prng.between(0, list.length)];
+    const some = (make) => Array.from({ length: prng.between(1, 4) }, make);
+    for (let round = 0; round < 300; round++) {
+      const fields = some((_, at) => [`field${at}`, ...pick(fieldsOf(library))]);
+      const shape = { ...Object.fromEntries(fields), note: library.mapped((it) => it.trim()) };
+      const list = library.array(library.object(shape));
+      const schema = library.object({ ...shape, open: list, done: list });
+      const record = (_, at) => ({
+        ...Object.fromEntries(fields.map(([field, , values]) => [field, pick(values)])),
+        note: `note ${at}`,
+        unknown: pick([undefined, prng.next()]),
+      });
+      const text = JSON.stringify({ ...record(), open: some(record), done: some(record) });
+      const edits = some(() => [pick(EDITS), pick(["new", "half a "])]);
+      const change = (value) => edits.reduce((it, [edit, note]) => edit(it, note), value);
+      assertEquals(
+        updated(schema, JSON.parse(text), change),
+        change(JSON.parse(text)),
+        `${text} ${edits}`,
+      );
+    }
+  });
+}
+
+const lower = z.string().toLowerCase();
+const items = z.array(z.object({ id: z.number(), tag: lower }));
+const seconds = z.number().transform((ms) => Math.round(ms / 1_000));
+const renamed = z.object({ a_b: z.string().optional() }).transform((it) => ({ aB: it.a_b }));
+const sorted = items.transform((list) => list.toSorted((a, b) => a.id - b.id));
+const union = z.discriminatedUnion("kind", [
+  z.object({ kind: z.literal(1), a: z.coerce.number(), b: z.number().default(5) }),
+  z.object({ kind: z.literal(2), a: z.number(), b: z.number() }),
+]);
+const [a, b] = [{ id: 1, tag: "A" }, { id: 2, tag: "B" }];
+
+Deno.test("update() stores a change that reads back, or is only tidied", () => {
+  const derived = z.object({ n: z.number() }).transform(({ n }) => ({ n, twice: 2 * n }));
+  const cases = [
+    [lower, "a", () => "Bob", "Bob"],
+    [z.string().trim().default(""), "a", () => " ", " "],
+    [z.stringbool().catch(false), "true", () => "false", "false"],
+    [derived, { n: 1 }, (it) => ({ ...it, n: 2 }), { n: 2 }],
+    [union, { kind: 1, a: "1" }, (it) => ({ ...it, kind: 2 }), { kind: 2, a: 1, b: 5 }],
+    [items, [a, b], (it) => it.map(({ tag }) => ({ id: 0, tag })), [{ ...a, id: 0 }, {
+      ...b,
+      id: 0,
+    }]],
+    [items, [a, b], () => [{ id: 3, tag: "c" }], [{ id: 3, tag: "c" }]],
+    [items, [a, b], (it) => structuredClone(it).reverse(), [b, a]],
+    [z.array(lower), ["A", "B"], (it) => [it[1], "c"], ["B", "c"]],
+    [z.array(z.string()).transform((it) => it.toSorted()), ["c", "a"], (it) => it.slice(1), ["c"]],
+    [z.record(z.string(), lower), { a: "A", b: "B" }, (it) => ({ b: it.b, a: it.a }), {
+      b: "B",
+      a: "A",
+    }],
+  ];
+  for (const [schema, json, change, expected] of cases) {
+    assertEquals(JSON.stringify(updated(schema, json, change)), JSON.stringify(expected));
+  }
+});
+
+Deno.test("update() stores a default that differs at each read", () => {
+  let count = 0;
+  const schema = z.object({ id: z.number().default(() => count++), tag: lower });
+  assertNotEquals(updated(schema, { tag: "A" }, (it) => ({ ...it, tag: "B" })).id, undefined);
+  assertEquals(updated(z.array(schema), [a], (it) => [...it, { tag: "b" }]), [a, { tag: "b" }]);
+});
+
+Deno.test("update() refuses a change that readers would not get, or that loses hidden data", () => {
+  const cases = [
+    [seconds, 0, () => 45, "every save"],
+    [z.string().transform((it) => `/${it}`), "a", () => "/b", "every save"],
+    [z.object({}), {}, () => ({ city: "Oslo" }), "drops or replaces"],
+    [z.enum(["open", "done"]).catch("open"), "done", () => "other", "drops or replaces"],
+    [renamed, { a_b: "a" }, () => ({ aB: "b" }), "drops or replaces"],
+    [renamed, { a_b: "a" }, () => ({}), "stored data"],
+    [items, [{ ...a, by: "Ann" }], () => [{ id: 3, tag: "a" }], "stored data"],
+    [items.transform((it) => it.slice(1)), [a, b], () => [], "stored data"],
+    [sorted, [b, a], (it) => it.slice(1), "reorders"],
+    [sorted, [b, a], (it) => it.with(0, { ...it[0], tag: "c" }), "reorders"],
+    [items, [a], (it) => [{ ...it[0], id: "1" }], "does not match"],
+  ];
+  for (const [schema, json, change, message] of cases) {
+    assertThrows(() => updated(schema, json, change), TypeError, message, `${change}`);
+  }
+});
+
+Deno.test("set() stores a tidied field beside a parsed one, but no converted unit", () => {
+  const form = { email: "Ann@example.com", age: "5" };
+  const schema = z.object({ email: lower, age: z.string().transform(Number) });
+  assertEquals(JSON.parse(toText(storeEncoder(schema)(form))), form);
+  assertThrows(() => storeEncoder(seconds, () => 30)(30), TypeError, "every save");
+});
