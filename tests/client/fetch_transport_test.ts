@@ -428,13 +428,18 @@ const sentTo = (requests, pattern) => requests.filter(({ request }) => pattern.t
 const acknowledge = ({ respond }) => respond(Response.json({ header: { revision: "2" } }));
 
 for (const probes of ["wait", "pass"]) {
-  Deno.test(`FetchTransport sends a slow burst once, on a link where probes ${probes}`, async () => {
+  Deno.test(`FetchTransport sends a slow burst once, on a link where small probes ${probes}`, async () => {
     const { client, requests, pass } = fixture(["http://a", "http://b"]);
     const burst = burstOf(client);
     for (let seconds = 0; seconds < 6; seconds++) {
       await pass(1_000);
-      if (probes === "pass") sentTo(requests, /member/).forEach(acknowledge);
+      for (const probe of probes === "pass" ? sentTo(requests, /member/) : []) {
+        if ((await probe.request.clone().text()).length < 80_000) acknowledge(probe);
+      }
     }
+    // The large probe arrives last, but needs no commit.
+    sentTo(requests, /member/).forEach(acknowledge);
+    await pass(500);
     assertEquals(sentTo(requests, /put/).length, 40);
     requests.forEach(acknowledge);
     assertEquals((await burst).filter(({ reason }) => reason), []);
@@ -456,4 +461,16 @@ Deno.test("FetchTransport moves a burst and a renewal from a server that alone i
   assertEquals((await burst).filter(({ reason }) => reason), []);
   await client.close();
   await renewal;
+});
+
+Deno.test("FetchTransport resends a burst whose connections to its only server are dead", async () => {
+  const { client, requests, pass } = fixture(["http://a"]);
+  const burst = burstOf(client);
+  await pass(3_200);
+  sentTo(requests, /member/).forEach(acknowledge);
+  await pass(400);
+  assertEquals(sentTo(requests, /put/).length, 80);
+  requests.forEach(acknowledge);
+  assertEquals((await burst).filter(({ reason }) => reason), []);
+  await client.close();
 });

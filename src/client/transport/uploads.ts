@@ -1,5 +1,5 @@
 import type { Clock, Stoppable } from "../../base/clock.ts";
-import { waitAtMost } from "../../platform/wait.ts";
+import { pause, waitAtMost } from "../../platform/wait.ts";
 import { linkSignals } from "../calls/signals.ts";
 
 /** The slowest upload rate assumed: 0.8 Mbit/s. */
@@ -22,16 +22,18 @@ interface UploadOptions {
   /** The timeout of a small request on an idle link. */
   readonly attemptMs: number;
   readonly closing: AbortSignal;
-  /** Returns whether a server serves a small request. It never rejects. */
-  readonly probe: (base: string, signal: AbortSignal) => Promise<boolean>;
+  /** Returns whether a server serves a request that is padded to a size. It never rejects. */
+  readonly probe: (base: string, byteLength: number, signal: AbortSignal) => Promise<boolean>;
 }
 
 /**
  * The requests that share the link of a `FetchTransport`. A late attempt gets time for the bytes of
  * all of them, because a retry would only add to those bytes.
  *
- * `fetch` reports no progress, so a full link looks like a failed server. To tell them apart, the
- * client probes two servers: a full link delays both.
+ * `fetch` reports no progress, so probes must tell a full link from a failure:
+ *
+ * - A request's connection has failed if a later probe of at least its size overtakes it.
+ * - A server has failed if only the next one responds to a small probe.
  */
 export class Uploads {
   readonly #options: UploadOptions;
@@ -42,6 +44,8 @@ export class Uploads {
   readonly #respondedMs = new Map<string, number>();
   readonly #probedMs = new Map<string, number>();
   readonly #failedMs = new Map<string, number>();
+  /** For each server, when the last large probe that it has served was sent. */
+  readonly #overtakenMs = new Map<string, number>();
 
   constructor(options: UploadOptions) {
     this.#options = options;
@@ -69,16 +73,19 @@ export class Uploads {
     return uploadMs(this.#totalBytes - (this.#sizes.get(call) ?? 0));
   }
 
-  /** Calls `abort` after `extraMs`, or earlier if the server has failed. The caller stops it. */
-  extend(base: string, extraMs: number, abort: () => void): Stoppable {
+  /** Calls `abort` after `extraMs`, or earlier if a probe shows a failure. The caller stops it. */
+  extend(base: string, sentMs: number, extraMs: number, abort: () => void): Stoppable {
     const { clock, bases } = this.#options;
     const timeout = clock.after(extraMs, abort);
-    if (bases.length === 1) return timeout;
     const poll = clock.every(POLL_MS, () => {
-      // In a browser, a probe would wait for a connection behind the requests that still progress.
-      if (this.#isRecent(this.#respondedMs, base)) return;
-      if (this.#isRecent(this.#failedMs, base)) abort();
-      else if (!this.#isRecent(this.#probedMs, base)) this.#compareWithNext(base);
+      // In a browser, a probe also waits for a connection behind requests that still progress.
+      const isSilent = !this.#isRecent(this.#respondedMs, base);
+      const isOvertaken = (this.#overtakenMs.get(base) ?? -Infinity) > sentMs;
+      if (isOvertaken || isSilent && this.#isRecent(this.#failedMs, base)) return abort();
+      if (this.#isRecent(this.#probedMs, base)) return;
+      this.#probedMs.set(base, clock.nowMs());
+      if (bases.length > 1) this.#compareWithNext(base);
+      this.#tryToOvertake(base);
     });
     return {
       stop() {
@@ -97,13 +104,28 @@ export class Uploads {
     return Math.max(this.#options.attemptMs, PROBE_MARGIN_MS);
   }
 
+  /** Sends a probe as large as any pending request, and records its success. Never rejects. */
+  async #tryToOvertake(base: string): Promise<void> {
+    const { clock, closing, probe } = this.#options;
+    const sentMs = clock.nowMs();
+    const byteLength = [...this.#sizes.values()].reduce((a, b) => Math.max(a, b), 0);
+    const { signal, abort, release } = linkSignals(closing);
+    const isServed = await waitAtMost(clock, this.#probeMs, probe(base, byteLength, signal));
+    if (isServed) {
+      // A slow probe has arrived just behind the other requests, which still need to commit.
+      await pause(clock, clock.nowMs() - sentMs, signal);
+      this.#overtakenMs.set(base, sentMs);
+    }
+    abort();
+    release();
+  }
+
   /** Probes a server and the next one, and records if only that one responds. Never rejects. */
   async #compareWithNext(base: string): Promise<void> {
     const { clock, bases, closing, probe } = this.#options;
-    this.#probedMs.set(base, clock.nowMs());
     const { signal, abort, release } = linkSignals(closing);
-    const own = probe(base, signal);
-    const next = probe(bases[(bases.indexOf(base) + 1) % bases.length], signal);
+    const own = probe(base, 0, signal);
+    const next = probe(bases[(bases.indexOf(base) + 1) % bases.length], 0, signal);
     const isLinkFree = await waitAtMost(clock, this.#probeMs, next);
     if (isLinkFree && !await waitAtMost(clock, PROBE_MARGIN_MS, own)) {
       this.#failedMs.set(base, clock.nowMs());
