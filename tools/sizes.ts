@@ -2,17 +2,17 @@
 import { say } from "./say.ts";
 
 /** The release that {@linkcode RELEASED_BYTES} describes. */
-const RELEASE = "0.10.0";
+const RELEASE = "0.11.0";
 
 /** Each size in bytes. Scripts are bundled and minified, and compressed with gzip unless noted. */
 export const RELEASED_BYTES = {
-  "the whole client": 95_653,
-  "the browser replica's worker": 74_783,
-  "a page with connect() and lock()": 31_566,
-  "that page with Brotli": 28_105,
-  "that page, built by Vite from the package": 31_373,
-  "the guide's slim Worker": 269_956,
-  "the npm install without Deno, uncompressed": 11_281_300,
+  "the whole client": 99_649,
+  "the browser replica's worker": 77_584,
+  "a page with connect() and lock()": 33_453,
+  "that page with Brotli": 29_622,
+  "that page, built by Vite from the package": 33_131,
+  "the guide's slim Worker": 273_699,
+  "the npm install without Deno, uncompressed": 11_431_689,
 } as const;
 
 /** A row of the table. */
