@@ -12,6 +12,8 @@ export const SIMULATORS: Readonly<Record<string, () => Promise<Simulator>>> = {
   "reconfigurations": async () =>
     (await import("../simulator/reconfigurations.ts")).RECONFIGURATIONS,
   "regions": async () => (await import("../simulator/regions/simulation.ts")).REGIONS,
+  "faulty-member": async () =>
+    (await import("../simulator/faulty_member/simulation.ts")).FAULTY_MEMBER,
   "read-replicas": async () => (await raft()).READ_REPLICAS,
   "endurance": async () => (await import("../simulator/endurance/simulation.ts")).ENDURANCE,
   "client-links": async () => (await import("../simulator/endurance/client_links.ts")).CLIENT_LINKS,

@@ -1,23 +1,28 @@
 import { createFetchHandler } from "../../support/fetch_handler.ts";
 import type { FetchHandler } from "../../../src/api/serving_stack.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
+import type { SimNode } from "../../../src/testing/simulator/sim_node.ts";
 import type { CheckedCluster } from "../cluster/checked_cluster.ts";
-import type { CheckedNode } from "../cluster/checked_node.ts";
 import type { WireNetwork } from "../cluster/sim_wires.ts";
 import type { SimServices } from "./sim_services.ts";
 
 /** Retransmission interval while the path is cut. */
 const RESEND_MS = 200;
 
+interface HttpCluster extends Pick<CheckedCluster, "world" | "verdict"> {
+  readonly nodes: readonly SimNode[];
+  readonly oracle: { isMember(id: MemberId): boolean };
+}
+
 /** Carries HTTP requests to a member's real fetch handler. */
 export class HttpWires {
-  readonly #cluster: CheckedCluster;
+  readonly #cluster: HttpCluster;
   readonly #services: SimServices;
   readonly #network: WireNetwork;
   readonly #handlers = new WeakMap<object, FetchHandler>();
   readonly #closing = new AbortController();
 
-  constructor(cluster: CheckedCluster, services: SimServices, network: WireNetwork) {
+  constructor(cluster: HttpCluster, services: SimServices, network: WireNetwork) {
     this.#cluster = cluster;
     this.#services = services;
     this.#network = network;
@@ -66,7 +71,7 @@ export class HttpWires {
     this.#closing.abort();
   }
 
-  #handlerOf({ member, name }: CheckedNode): FetchHandler {
+  #handlerOf({ member, name }: SimNode): FetchHandler {
     if (member === null) throw new TypeError("No process is running on this node");
     let handler = this.#handlers.get(member);
     if (handler === undefined) {

@@ -21,39 +21,54 @@ import { GridNetwork, type Sharing } from "./grid_network.ts";
 const RUN_MS_MAX = 600_000;
 const POLL_MS = 20;
 
-/** Three members with production's limits and the real peer transport, on a `GridNetwork`. */
+/** How a cluster differs from three members with default settings. */
+export interface ClusterSettings extends Pick<MemberOptions, "timing" | "readMode" | "onEvent"> {
+  readonly memberCount?: number;
+}
+
+/** Members with production's limits and the real peer transport, on a `GridNetwork`. */
 export class DistantCluster {
   readonly world: World;
   readonly prng: Prng;
   readonly network: GridNetwork;
   leader!: SimNode;
   followers!: SimNode[];
-  readonly #verdict: Verdict;
+  readonly verdict: Verdict;
   readonly #cluster: SimCluster;
 
-  constructor(seed: number, sharing: Sharing, timing: MemberOptions["timing"] = {}) {
+  constructor(seed: number, sharing: Sharing, settings: ClusterSettings = {}) {
+    const { timing, memberCount = 3, readMode = "readIndex", onEvent } = settings;
     const world = this.world = new World(seed);
     world.eventRounds = 32;
-    world.onExcess = (what) => this.#verdict.report("excess", what);
-    this.#verdict = new Verdict(world, false);
+    world.onExcess = (what) => this.verdict.report("excess", what);
+    this.verdict = new Verdict(world, false);
     this.prng = world.prngFor("regions");
     this.network = new GridNetwork(world, sharing);
     this.#cluster = new SimCluster(world, {
       ...drawOptions(seed, true),
-      memberCount: 3,
-      readMode: "readIndex",
+      memberCount,
+      readMode,
+      quotaBytes: 2 ** 31,
+      bounds: {},
       clockDrift: 0,
       syncMinMs: 0.5,
       syncMaxMs: 2,
       diskSegmentBytes: 4_194_304,
       hasSharedDisks: false,
       timing: { ...DEFAULT_TIMING, ...timing },
-    }, this.#verdict);
+    }, this.verdict);
     this.#cluster.bootstrap((id) => {
       const node = new SimNode(this.#cluster, id, this.#cluster.initialMembers);
       node.observer = {
-        starting: (options) => ({ ...options, connect: (it) => this.#meshOf(node, it) }),
-        failed: (error) => this.#verdict.report("invariants", `${node.name} fails: ${error}`),
+        starting: (options) => ({
+          ...options,
+          connect: (it) => this.#meshOf(node, it),
+          onEvent(event) {
+            options.onEvent?.(event);
+            onEvent?.(event);
+          },
+        }),
+        failed: (error) => this.verdict.report("invariants", `${node.name} fails: ${error}`),
         observeStorage() {},
         started() {},
         ending() {},
@@ -80,13 +95,27 @@ export class DistantCluster {
    * Runs a scenario in virtual time, once there is a leader.
    * @throws {Error} if that leader loses its office, or the members do not end with equal data
    */
-  async run<T>(scenario: () => Promise<T>): Promise<T> {
+  run<T>(scenario: () => Promise<T>): Promise<T> {
+    return this.runWithFaults(async () => {
+      const leader = this.leader.member!;
+      const { term } = leader;
+      this.until(() => leader.term !== term || leader.leader !== leader.memberId)
+        .then(() => this.verdict.report("elections", "A leader on a working link is deposed"));
+      const result = await scenario();
+      await this.until(() => this.nodes.every((node) => this.hasCaughtUp(node)));
+      assertEquals(new Set(this.nodes.map(({ member }) => member!.machine.hash())).size, 1);
+      return result;
+    });
+  }
+
+  /** Like `run`, but the leader may change, and members may stay behind. */
+  async runWithFaults<T>(scenario: () => Promise<T>): Promise<T> {
     let isOver = false;
     const result = this.#play(scenario);
     Promise.allSettled([result]).then(() => isOver = true);
-    await this.world.runUntil(RUN_MS_MAX, () => isOver || this.#verdict.violation !== null);
+    await this.world.runUntil(RUN_MS_MAX, () => isOver || this.verdict.violation !== null);
     for (const node of this.#cluster.nodes) node.crash("process");
-    assertEquals(this.#verdict.violation, null);
+    assertEquals(this.verdict.violation, null);
     assert(isOver, "The scenario does not end, or a follower does not catch up");
     return await result;
   }
@@ -98,14 +127,16 @@ export class DistantCluster {
     await this.sleep(DEFAULT_PEER_TIMING.helloTimeoutMs + 1_000);
     this.leader = this.#cluster.leader()!;
     this.followers = nodes.filter((node) => node !== this.leader);
-    const leader = this.leader.member!;
-    const { term } = leader;
-    this.until(() => leader.term !== term || leader.leader !== leader.memberId)
-      .then(() => this.#verdict.report("elections", "A leader on a working link is deposed"));
-    const result = await scenario();
-    await this.until(() => nodes.every((node) => this.hasCaughtUp(node)));
-    assertEquals(new Set(nodes.map(({ member }) => member!.machine.hash())).size, 1);
-    return result;
+    return await scenario();
+  }
+
+  get nodes(): readonly SimNode[] {
+    return this.#cluster.nodes;
+  }
+
+  /** The highest term of any running member. */
+  get term(): number {
+    return Math.max(...this.nodes.map(({ member }) => member?.term ?? 0));
   }
 
   /** Whether a node has applied the leader's whole log. */
@@ -117,7 +148,7 @@ export class DistantCluster {
   connect({ member, clock }: SimNode): KvorumClient {
     const server = new MultiplexServer({
       backend: member!,
-      onInternalError: (error) => this.#verdict.report("responses", `${error.stack}`),
+      onInternalError: (error) => this.verdict.report("responses", `${error.stack}`),
     });
     const dial = () => {
       const [near, far] = channelPair();

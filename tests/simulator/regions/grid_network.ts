@@ -1,5 +1,5 @@
 import type { MemberId } from "../../../src/base/ids.ts";
-import type { Channel } from "../../../src/net/channel/channel.ts";
+import type { Channel, ChannelHandler } from "../../../src/net/channel/channel.ts";
 import type { World } from "../../../src/testing/simulator/world.ts";
 import type { GridLink } from "../../support/link_grid.ts";
 import { SimWires, type WiredProcess, type WireNetwork } from "../cluster/sim_wires.ts";
@@ -11,7 +11,8 @@ import { SimWires, type WiredProcess, type WireNetwork } from "../cluster/sim_wi
  * - `one socket`: only one of the two members can be dialled.
  */
 export const SHARINGS = ["in turns", "one queue", "one socket"] as const;
-export type Sharing = typeof SHARINGS[number];
+/** With `one uplink`, all connections of a member take turns, whichever peer they lead to. */
+export type Sharing = typeof SHARINGS[number] | "one uplink";
 
 /** A link within one data centre. */
 export const LOCAL: GridLink = { name: "local", roundTripMs: 1, bytesPerSecond: 1e9 };
@@ -19,10 +20,23 @@ export const LOCAL: GridLink = { name: "local", roundTripMs: 1, bytesPerSecond: 
 /** The bytes per connection that kernels and proxies hold, and `bufferedBytes` does not show. */
 const HIDDEN_BYTES = 4 * 1_048_576;
 const TURN_MS = 10;
+/** The close code of a broken connection. */
+const BROKEN = 1006;
+
+/** One end of a connection. */
+export interface GridEnd {
+  readonly from: MemberId;
+  readonly to: MemberId;
+  readonly dialler: MemberId;
+  /** Once set, nothing that this end sends arrives, and the other end is not told. */
+  isDead: boolean;
+  /** Ends the connection at both ends. Data that waits for the link is lost. */
+  reset(): void;
+}
 
 /** A message that waits for its link, or is being transmitted. */
 interface Transmission {
-  readonly sender: { queuedBytes: number; isOver(): boolean };
+  readonly sender: { queuedBytes: number; turnMs: number; isOver(): boolean };
   leftBytes: number;
   deliver(): void;
 }
@@ -31,6 +45,12 @@ interface Transmission {
 export class GridNetwork implements WireNetwork {
   /** The current link between two members. */
   linkOf: (from: MemberId, to: MemberId) => GridLink = () => LOCAL;
+  /** Whether a link never delivers a message of this size. It then blocks its connection. */
+  drops: (from: MemberId, to: MemberId, byteLength: number) => boolean = () => false;
+  /** The ends of all open connections. */
+  readonly ends = new Set<GridEnd>();
+  /** The bytes that all members have sent. */
+  sentBytes = 0;
   readonly #world: World;
   readonly #sharing: Sharing;
   readonly #wires: SimWires;
@@ -47,39 +67,50 @@ export class GridNetwork implements WireNetwork {
   plugIn(process: WiredProcess): (to: MemberId) => Channel {
     const shaped: WiredProcess = {
       ...process,
-      accept: (channel, from) => process.accept(this.#shape(channel, process, from), from),
+      accept: (channel, from) => process.accept(this.#shape(channel, process, from, from), from),
     };
     this.#wires.plugIn(shaped);
     return (to) => {
       if (this.#sharing === "one socket" && to < process.id) throw new TypeError("No route");
-      return this.#shape(this.#wires.dial(shaped, to), process, to);
+      return this.#shape(this.#wires.dial(shaped, to), process, to, process.id);
     };
   }
 
-  #shape(channel: Channel, { id, clock }: WiredProcess, to: MemberId): Channel {
-    const queue = this.#queues.get(`${id}>${to}`) ?? [];
-    this.#queues.set(`${id}>${to}`, queue);
+  #shape(channel: Channel, { id, clock }: WiredProcess, to: MemberId, dialler: MemberId): Channel {
+    const name = this.#sharing === "one uplink" ? `${id}` : `${id}>${to}`;
+    const queue = this.#queues.get(name) ?? [];
+    this.#queues.set(name, queue);
+    const end = { from: id, to, dialler, isDead: false, reset: () => channel.close(BROKEN, "") };
+    this.ends.add(end);
+    let release: ChannelHandler["onClose"];
     let isClosed = false;
-    const sender = { queuedBytes: 0, isOver: () => isClosed || clock.isDead };
+    const sender = { queuedBytes: 0, turnMs: 0, isOver: () => isClosed || clock.isDead };
     return {
       get bufferedBytes() {
         return Math.max(0, sender.queuedBytes - HIDDEN_BYTES);
       },
-      start: (handler) =>
-        channel.start({
-          ...handler,
-          onClose(code, reason) {
-            isClosed = true;
-            handler.onClose(code, reason);
-          },
-        }),
+      start: (handler) => {
+        release = (code, reason) => {
+          if (isClosed) return;
+          isClosed = true;
+          this.ends.delete(end);
+          handler.onClose(code, reason);
+        };
+        channel.start({ ...handler, onClose: release });
+      },
       send: (bytes) => {
+        this.sentBytes += bytes.length;
+        sender.queuedBytes += bytes.length;
+        end.isDead ||= this.drops(id, to, bytes.length);
+        if (end.isDead) return;
         const copy = bytes.slice();
-        sender.queuedBytes += copy.length;
         queue.push({ sender, leftBytes: copy.length, deliver: () => channel.send(copy) });
         if (queue.length === 1) this.#transmit(queue, id, to);
       },
-      close: (code, reason) => channel.close(code, reason),
+      close(code, reason) {
+        if (end.isDead) clock.defer(() => release(code, reason));
+        else channel.close(code, reason);
+      },
     };
   }
 
@@ -94,8 +125,8 @@ export class GridNetwork implements WireNetwork {
       first.sender.queuedBytes -= byteCount;
       first.leftBytes -= byteCount;
       if (first.leftBytes === 0) queue.shift()!.deliver();
-      const rival = queue.findIndex(({ sender }) => sender !== first.sender);
-      if (this.#sharing === "in turns" && rival > 0) queue.unshift(...queue.splice(rival, 1));
+      first.sender.turnMs = this.#world.nowMs;
+      if (this.#sharing !== "one queue") giveNextTurn(queue);
       this.#transmit(queue, from, to);
     });
   }
@@ -104,9 +135,18 @@ export class GridNetwork implements WireNetwork {
     return this.linkOf(from, to).roundTripMs / 2;
   }
 
-  isCut = (): boolean => false;
+  isCut: (from: MemberId, to: MemberId) => boolean = () => false;
   isOnAgain = (): boolean => false;
   isBulky = (): boolean => false;
   isUnreliable = (): boolean => false;
   deliveriesOf = (): [] => [];
+}
+
+/** Moves the first message of the connection that has waited longest to the front. */
+function giveNextTurn(queue: Transmission[]): void {
+  let next = 0;
+  for (let at = 1; at < queue.length; at++) {
+    if (queue[at].sender.turnMs < queue[next].sender.turnMs) next = at;
+  }
+  if (next > 0) queue.unshift(...queue.splice(next, 1));
 }

@@ -23,7 +23,7 @@ export interface Setting {
 }
 
 /** Writes without an identity and without retries, as an etcd client does. */
-function put({ member }: SimNode, valueBytes: number) {
+export function put({ member }: SimNode, valueBytes: number): Promise<{ revision: number }> {
   const request = create(PutRequest, { key: Uint8Array.of(1), value: new Uint8Array(valueBytes) });
   return member!.propose(CommandKind.Put, encodeToBytes(PutRequest, request));
 }
@@ -86,7 +86,7 @@ export function burst(
 /** A follower that missed the values returns over the link. Resolves with its time to catch up. */
 export function catchUp(setting: Setting & { from: "log" | "snapshot" }): Promise<number> {
   const timing = setting.from === "log" ? {} : { snapshotEntries: 2, snapshotCatchUpEntries: 0 };
-  const cluster = new DistantCluster(setting.seed, setting.sharing, timing);
+  const cluster = new DistantCluster(setting.seed, setting.sharing, { timing });
   return cluster.run(async () => {
     const { leader, followers: [late] } = cluster;
     late.crash("process");

@@ -5,6 +5,7 @@
  * Left out: lost messages, partitions and disk faults, which the cluster simulator has.
  */
 import { assertEquals, assertLess } from "@std/assert";
+import { REQUEST_TIMEOUT_BASE_MS } from "../../../src/base/limits.ts";
 import { SeededPrng } from "../../../src/base/prng.ts";
 import { LINK_GRID } from "../../support/link_grid.ts";
 import type { Simulator } from "../../sweep/simulator.ts";
@@ -37,10 +38,14 @@ export const REGIONS: Simulator = {
       return { digest: `${tookMs}`, events: [`catching up, ${link.name}`] };
     }
     const through = pick(["leader", "follower", "all"] as const);
-    const figures = await burst({ ...setting, through, writerCount: pick([1, 4, valueCount]) });
+    const writerCount = pick([1, 4, valueCount]);
+    const figures = await burst({ ...setting, through, writerCount });
     if (bytesPerSecond >= WRITER_BYTES_PER_SECOND * (through === "all" ? 3 : 1)) {
       assertEquals(figures.lostSessions, 0, "Sessions are lost");
     }
+    // A forwarded value crosses the link twice.
+    const backlogMs = 2_000 * Math.min(writerCount, valueCount) * valueBytes / bytesPerSecond;
+    if (backlogMs < REQUEST_TIMEOUT_BASE_MS) assertEquals(figures.failedPuts, 0, "Puts fail");
     return { digest: JSON.stringify(figures), events: [`burst, ${link.name}`] };
   },
 };

@@ -1,0 +1,89 @@
+import { authEnable, Roles, Users } from "../../../src/client/admin/users.ts";
+import type { KvorumClient } from "../../../src/client/client.ts";
+import { connect } from "../../../src/client/connect.ts";
+import { FetchTransport } from "../../../src/client/transport/fetch_transport.ts";
+import type { ConnectOptions } from "../../../src/client/transport/open_transport.ts";
+import { SimClock } from "../../../src/testing/simulator/sim_clock.ts";
+import type { SimNode } from "../../../src/testing/simulator/sim_node.ts";
+import { MultiplexServer } from "../../support/multiplex_server.ts";
+import { HttpWires } from "../clients/http_wires.ts";
+import { SimServices } from "../clients/sim_services.ts";
+import { SimWires, type WiredProcess, type WireNetwork } from "../cluster/sim_wires.ts";
+import type { DistantCluster } from "../regions/distant_cluster.ts";
+
+/** Clients are 2 ms from every member, and the faults between members do not affect their links. */
+const NETWORK: WireNetwork = {
+  delayMs: () => 1,
+  isCut: () => false,
+  isOnAgain: () => false,
+  isBulky: () => false,
+  isUnreliable: () => false,
+  deliveriesOf: () => [],
+};
+
+/** Serves a cluster's members to clients on another machine. */
+export class ClientPorts {
+  /** How often any client has dialled, and how often one has changed its member. */
+  dialCount = 0;
+  moveCount = 0;
+  readonly #cluster: DistantCluster;
+  readonly #wires: SimWires;
+  readonly #http: HttpWires | null;
+  readonly #machine: WiredProcess;
+  #credentials = {};
+
+  constructor(cluster: DistantCluster, usesFetch = false) {
+    const { world, verdict, nodes } = this.#cluster = cluster;
+    const services = new SimServices(verdict);
+    const oracle = { isMember: () => true };
+    this.#http = usesFetch
+      ? new HttpWires({ world, verdict, nodes, oracle }, services, NETWORK)
+      : null;
+    this.#wires = new SimWires(world, NETWORK);
+    this.#machine = { id: -1n, clock: new SimClock(world, 1), accept() {} };
+    this.#machine.clock.release();
+    this.#wires.plugIn(this.#machine);
+    for (const { id, clock, member } of nodes) {
+      const server = new MultiplexServer({ backend: member!, services: services.of(member!) });
+      this.#wires.plugIn({ id, clock, accept: (channel) => server.attach(channel) });
+    }
+  }
+
+  /** Enables authentication. Later clients log in. */
+  async requireLogins(): Promise<void> {
+    await using client = this.connect(this.#cluster.leader);
+    await new Roles(client).add("root");
+    await new Users(client).add("root", "password");
+    await new Users(client).grant("root", "root");
+    await authEnable(client);
+    this.#credentials = { user: "root", password: "password" };
+  }
+
+  /** Creates a client with its own connection, which starts on `first`. */
+  connect(first: SimNode, known = this.#cluster.nodes, options: ConnectOptions = {}): KvorumClient {
+    const client = this.#open(known, known.indexOf(first), options);
+    client.status.addEventListener("moved", () => this.moveCount++);
+    return client;
+  }
+
+  #open(known: readonly SimNode[], firstIndex: number, options: ConnectOptions): KvorumClient {
+    const { clock, id } = this.#machine;
+    const prng = this.#cluster.prng.fork("client");
+    const nodeAt = (i: number) => known[(firstIndex + i + known.length) % known.length];
+    const http = this.#http;
+    if (http !== null) {
+      const urls = known.map((_, i) => `http://sim:${this.#cluster.nodes.indexOf(nodeAt(i))}`);
+      const fetch = (request: Request) => http.fetch(id, request);
+      const transport = new FetchTransport(urls, { clock, prng, fetch, ...this.#credentials });
+      return connect([], { clock, prng, transport, ...options });
+    }
+    // A client starts at a random endpoint, so the list is rotated at its first dial.
+    let start: number | undefined;
+    const endpoints = known.map((_, i) => () => {
+      this.dialCount++;
+      start ??= i;
+      return this.#wires.dial(this.#machine, nodeAt(i - start).id);
+    });
+    return connect(endpoints, { clock, prng, ...this.#credentials, ...options });
+  }
+}

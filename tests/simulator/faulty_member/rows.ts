@@ -1,0 +1,172 @@
+/** The rows of the table: what goes wrong, and under which load. */
+import type { MemberId } from "../../../src/base/ids.ts";
+import type { SimNode } from "../../../src/testing/simulator/sim_node.ts";
+import { type GridLink, LINKS, megabits } from "../../support/link_grid.ts";
+import type { ClusterSettings, DistantCluster } from "../regions/distant_cluster.ts";
+import type { GridEnd, Sharing } from "../regions/grid_network.ts";
+
+/** Starts a fault that lasts until the end of the run. */
+export type Fault = (node: SimNode, cluster: DistantCluster) => void;
+
+/** Writers of large values that start with the fault. Each awaits one put before the next. */
+export interface Burst {
+  readonly writerCount: number;
+  readonly valueBytes: number;
+  readonly through: "leader" | "follower" | "all";
+}
+
+/** One situation. Without a burst, the clients write 4.8 Mbit/s in all. */
+export interface Row extends ClusterSettings {
+  readonly fault: Fault;
+  /** The faulty member. In a control it is absent, and the fault gets the leader. */
+  readonly of?: "leader" | "follower";
+  /** The link between members before the fault. Default: one data centre. */
+  readonly link?: GridLink;
+  readonly sharing?: Sharing;
+  readonly burst?: Burst;
+  readonly hasLogins?: boolean;
+  readonly usesFetch?: boolean;
+}
+
+/** Longer than any run. */
+const FOR_EVER_MS = 86_400_000;
+const PACKET_BYTES_MAX = 1_400;
+
+type LinkTest = (from: MemberId, to: MemberId) => boolean;
+
+const touching = (id: MemberId): LinkTest => (from, to) => from === id || to === id;
+
+/** Lowers the bandwidth of some links, and keeps their distance. */
+export function throttle(
+  { network }: DistantCluster,
+  megabitsPerSecond: number,
+  isSlow: LinkTest = () => true,
+): void {
+  const { linkOf } = network;
+  const bytesPerSecond = megabits(megabitsPerSecond);
+  network.linkOf = (...ends) =>
+    isSlow(...ends) ? { ...linkOf(...ends), bytesPerSecond } : linkOf(...ends);
+}
+
+/** The ends of a member's connections that it has dialled, or of those that it has accepted. */
+export function endsOf({ id }: SimNode, cluster: DistantCluster, isDialled: boolean): GridEnd[] {
+  return [...cluster.network.ends].filter(({ from, to, dialler }) =>
+    touching(id)(from, to) && (dialler === id) === isDialled
+  );
+}
+
+function slowDisk({ disk: { memory } }: SimNode, cluster: DistantCluster, syncMs = 2_000): void {
+  const { onOperation } = memory;
+  memory.onOperation = (operation) =>
+    operation.kind === "sync" ? cluster.sleep(syncMs) : onOperation?.(operation);
+}
+
+/** The faults of one member. Packet loss needs real TCP, and is in `bench faults`. */
+export const FAULTS: Readonly<Record<string, Fault>> = {
+  "killed": (node) => node.crash("process"),
+  "machine dead": (node) => node.crash("power"),
+  "frozen": ({ clock }) => clock.pause(FOR_EVER_MS),
+  "hung disk": ({ disk }) => disk.hangsUntil = new Promise(() => {}),
+  "2 s per fsync": slowDisk,
+  "cut from all": ({ id }, { network }) => network.isCut = touching(id),
+  "cut from one": (node, { network, leader, followers }) => {
+    const other = node === leader ? followers[0] : leader;
+    network.isCut = (...ends) => ends.includes(node.id) && ends.includes(other.id);
+  },
+  "cut inbound": ({ id }, { network }) => network.isCut = (_, to) => to === id,
+  "cut outbound": ({ id }, { network }) => network.isCut = (from) => from === id,
+  "1 Mbit/s": ({ id }, cluster) => throttle(cluster, 1, touching(id)),
+  "drops large packets": ({ id }, { network }) => {
+    network.drops = (from, to, byteLength) =>
+      touching(id)(from, to) && byteLength > PACKET_BYTES_MAX;
+  },
+  "accepted reset": (node, cluster) => endsOf(node, cluster, false).forEach((end) => end.reset()),
+  "dialled reset": (node, cluster) => endsOf(node, cluster, true).forEach((end) => end.reset()),
+  "accepted dead": (node, cluster) => {
+    for (const end of endsOf(node, cluster, false)) end.isDead = true;
+  },
+  "dialled dead": (node, cluster) => {
+    for (const end of endsOf(node, cluster, true)) end.isDead = true;
+  },
+};
+
+/** Each fault, of a leader and of a follower. */
+export const FAULT_ROWS: Readonly<Record<string, Row>> = Object.fromEntries(
+  Object.entries(FAULTS).flatMap(([name, fault]) =>
+    (["leader", "follower"] as const).map((of) => [`${of}: ${name}`, { fault, of }])
+  ),
+);
+
+const SLOW_LEADER = FAULT_ROWS["leader: 1 Mbit/s"];
+
+const VARIANT_ROWS: Readonly<Record<string, Row>> = {
+  "leader: 1 Mbit/s, 80 ms": { ...SLOW_LEADER, link: LINKS.regions },
+  "leader: 1 Mbit/s, five members": { ...SLOW_LEADER, memberCount: 5 },
+  "leader: 1 Mbit/s, lease reads": { ...SLOW_LEADER, readMode: "lease" },
+  "leader: 1 Mbit/s inbound": {
+    of: "leader",
+    fault: ({ id }, cluster) => throttle(cluster, 1, (_, to) => to === id),
+  },
+  "leader: 3 Mbit/s": {
+    of: "leader",
+    fault: ({ id }, cluster) => throttle(cluster, 3, touching(id)),
+  },
+  "leader: frozen, fetch": { ...FAULT_ROWS["leader: frozen"], usesFetch: true },
+  "follower: 1 Mbit/s, fetch": { ...FAULT_ROWS["follower: 1 Mbit/s"], usesFetch: true },
+};
+
+function allLinks(megabitsPerSecond: number, burst: Partial<Burst> = {}): Row {
+  return {
+    link: LINKS.regions,
+    fault: (_, cluster) => throttle(cluster, megabitsPerSecond),
+    burst: { writerCount: 1, valueBytes: 1_000_000, through: "leader", ...burst },
+  };
+}
+
+const BACKLOG = allLinks(5, { writerCount: 4 });
+
+/** All members are equally slow, so neither another leader nor another endpoint can help. */
+export const CONTROL_ROWS: Readonly<Record<string, Row>> = {
+  "all: healthy": { fault() {} },
+  "all: 2 s per fsync": {
+    fault: (_, cluster) => cluster.nodes.forEach((node) => slowDisk(node, cluster)),
+  },
+  "all: 1 s per fsync": {
+    fault: (_, cluster) => cluster.nodes.forEach((node) => slowDisk(node, cluster, 1_000)),
+  },
+  "all: 0 to 1.5 s per fsync": {
+    fault: (_, { nodes }) => nodes.forEach(({ disk }) => disk.slownessMs = 1_500),
+  },
+  "all: 20 Mbit/s, five, one uplink": {
+    ...allLinks(20, { writerCount: 5, through: "all" }),
+    memberCount: 5,
+    sharing: "one uplink",
+  },
+  "all: 10 Mbit/s, one uplink": { ...allLinks(10, { writerCount: 4 }), sharing: "one uplink" },
+  "all: 5 Mbit/s": allLinks(5),
+  "all: 5 Mbit/s, backlog": BACKLOG,
+  "all: 5 Mbit/s, forwarded": allLinks(5, { writerCount: 2, through: "follower" }),
+  "all: 5 Mbit/s, all write": allLinks(5, { writerCount: 3, through: "all" }),
+  "all: 5 Mbit/s, one queue": { ...BACKLOG, sharing: "one queue" },
+  "all: 5 Mbit/s, one socket": { ...BACKLOG, sharing: "one socket" },
+  "all: 5 Mbit/s, two voters": { ...BACKLOG, memberCount: 2 },
+  "all: 5 Mbit/s, dead follower": {
+    ...BACKLOG,
+    of: "follower",
+    fault(node, cluster) {
+      node.crash("process");
+      throttle(cluster, 5);
+    },
+  },
+  "all: 2 Mbit/s": allLinks(2),
+  "all: 2 Mbit/s, forwarded": allLinks(2, { valueBytes: 700_000, through: "follower" }),
+  "all: 0.8 Mbit/s": allLinks(0.8, { valueBytes: 400_000 }),
+  "all: 0.3 Mbit/s": allLinks(0.3, { valueBytes: 150_000 }),
+};
+
+/** The whole table. */
+export const ROWS: Readonly<Record<string, Row>> = {
+  ...FAULT_ROWS,
+  ...VARIANT_ROWS,
+  ...CONTROL_ROWS,
+};
