@@ -45,6 +45,8 @@ export interface MemberCounts {
   readonly heartbeatsLate?: number;
   /** Entries that took longer than 100 ms to apply. Absent without Raft. */
   readonly appliesSlow?: number;
+  /** Batches of writes that were forwarded to a leader again. Absent without Raft. */
+  readonly forwardsResent?: number;
   /** Pending writes, reads, peer calls and unacknowledged appends; 0 when idle. */
   readonly requestsHeld: number;
   /** Bytes of uncommitted writes; 0 when idle. */
@@ -124,5 +126,18 @@ export type MemberEvent =
     /** The names of all founders. */
     readonly names: readonly string[];
   }
+  | {
+    /** This follower leaves its leader, whose links are much slower than those of the followers. */
+    readonly type: "slowLeader";
+    readonly peer: MemberId;
+    readonly name: string;
+    /** How long a round trip to that leader has waited behind the data. */
+    readonly waitedMs: number;
+    /** The most that the link can have carried meanwhile. */
+    readonly bytesPerSecond: number;
+  }
   | { readonly type: "removed" }
   | { readonly type: "failed"; readonly error: Error };
+
+/** The event of a follower that leaves a badly connected leader. */
+export type SlowLeaderEvent = Extract<MemberEvent, { type: "slowLeader" }>;

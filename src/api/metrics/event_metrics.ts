@@ -17,13 +17,21 @@ export class EventMetrics {
     "kvorum_snapshots_installed_total",
     "Snapshots received from a leader.",
   );
+  readonly #slowLeaders = new Counter(
+    "kvorum_slow_leader_replacements_total",
+    "Times that this member left a leader whose links were much slower than its followers'.",
+  );
+  readonly #counters = [
+    this.#leaderChanges,
+    this.#snapshotsSaved,
+    this.#snapshotsInstalled,
+    this.#slowLeaders,
+  ];
   readonly #peers = new Set<MemberId>();
   #leader: MemberId = NO_MEMBER;
 
   constructor() {
-    for (const counter of [this.#leaderChanges, this.#snapshotsSaved, this.#snapshotsInstalled]) {
-      counter.cell();
-    }
+    for (const counter of this.#counters) counter.cell();
   }
 
   /** The metrics to register. */
@@ -41,7 +49,7 @@ export class EventMetrics {
         members.list().filter(({ id, isLearner }) => id !== self && !isLearner)
           .map(({ id, name }) => [{ voter: name || formatId(id) }, Number(this.#peers.has(id))]),
     );
-    return [this.#leaderChanges, this.#snapshotsSaved, this.#snapshotsInstalled, peers, voters];
+    return [...this.#counters, peers, voters];
   }
 
   /** Updates the metrics for an event. */
@@ -58,6 +66,9 @@ export class EventMetrics {
         return;
       case "peerDisconnected":
         this.#peers.delete(event.peer);
+        return;
+      case "slowLeader":
+        this.#slowLeaders.cell().value++;
         return;
       case "snapshotSaved":
         this.#snapshotsSaved.cell().value++;

@@ -118,6 +118,12 @@ function proposalMetrics(backend: Backend): readonly Metric[] {
       () => backend.counts().appliesSlow ?? 0,
     ),
     counterOf(
+      "kvorum_forwards_resent_total",
+      "Batches of writes that this member forwarded again, after a lost connection, a leader " +
+        "change or a timeout.",
+      () => backend.counts().forwardsResent ?? 0,
+    ),
+    counterOf(
       "etcd_server_slow_read_indexes_total",
       "Requests to confirm a linearizable read (read index) that timed out and were retried.",
       () => backend.counts().readIndexesSlow,

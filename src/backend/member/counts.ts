@@ -5,7 +5,7 @@ import type { MemberCounts } from "../status.ts";
 /** Collects the counters of pending and failed requests from a member's components. */
 export function countsOf(
   { proposals, barriers, raft }: OpenedParts,
-  { calls, stalls }: Loop,
+  { calls, stalls, forwarding }: Loop,
 ): MemberCounts {
   const { uncommittedBytes, progress } = raft.status();
   const unacknowledged = progress.reduce((sum, { inflightMessages }) => sum + inflightMessages, 0);
@@ -16,6 +16,7 @@ export function countsOf(
     readIndexesFailed: barriers.failedCount,
     heartbeatsLate: stalls.lateHeartbeats,
     appliesSlow: stalls.slowApplies,
+    forwardsResent: forwarding.resendCount,
     requestsHeld: proposals.pendingCount + barriers.waitingCount + calls.waitingCount +
       unacknowledged,
     bytesHeld: proposals.byteLength + uncommittedBytes,

@@ -1,35 +1,28 @@
 import { ByteReader } from "../../base/byte_reader.ts";
 import { ByteWriter } from "../../base/byte_writer.ts";
-import { NO_MEMBER } from "../../base/ids.ts";
+import { type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import { ENTRY_BYTES_MAX } from "../../base/limits.ts";
 import { type Command, decodeBatchHead, encodeBatch, stampBatch } from "../../proto/command.ts";
 import type { RaftNode } from "../../core/raft/node.ts";
 import type { PeerTransport } from "../../net/peer/peer_transport.ts";
 import type { AppendScreen, ArrivedCommand, RetryScreen } from "../retry_screen.ts";
+import type { LeaderTrips } from "./links/leader_trips.ts";
 import { DEFAULT_TIMING, requestTimeoutMs } from "./options.ts";
 import { ProposalWindow } from "./proposal_window.ts";
 import type { InflightBatch, Proposals } from "./proposals.ts";
 
 /**
- * A forwarded batch is resent if it has not been applied after this long per MiB, since a large
- * batch may still be in transit. The timeout is also at least twice the previous batch's latency,
- * and doubles with each resend. Otherwise duplicates would saturate a slow link.
+ * A batch that is not applied after this long is resent, because the leader may have dropped it.
+ * For a large batch, the timeout doubles with each resend.
  */
 const RESEND_MS = 1_000;
-const RESEND_BYTES = 1_048_576;
 /**
- * The timeout also lets the bytes in flight cross a link of 2 Mbit/s, but only up to a limit, so
- * that a lost batch is still resent before its commands time out.
+ * A large batch is resent only after this many round trips behind the data, so that it cannot be in
+ * transit: the one in progress, and one each behind the batch, its entry and the acknowledgement.
  */
-const SLOW_LINK_BYTES_PER_MS = 250;
-const SLOW_LINK_MS_MAX = 5_000;
-/** Batches up to this size are resent without backoff: they are negligible even on a slow link. */
+const RESEND_TRIPS = 4;
+/** A batch up to this size is not large: its duplicates are negligible even on a slow link. */
 const SMALL_BYTES = 1_024;
-/**
- * Caps the first resend timeout, per MiB in flight. The previous batch may have been slow only
- * because it waited for a quorum, and an uncapped timeout would outlast the client's.
- */
-const FIRST_RESEND_MS_MAX = 2_500;
 /** A follower sends this many batches at once. Further commands accumulate into larger batches. */
 const FORWARDED_BATCHES_MAX = 4;
 /**
@@ -61,12 +54,15 @@ export interface RetryChecks {
  * applied.
  */
 export class Forwarding {
+  /** How often a batch was forwarded again. */
+  resendCount = 0;
   readonly #raft: RaftNode;
   readonly #proposals: Proposals;
   readonly #transport: PeerTransport;
   readonly #stampMs: () => number;
   readonly #retries: RetryChecks;
   readonly #hasLeases: () => boolean;
+  readonly #trips: Pick<LeaderTrips, "endedCount">;
   readonly #window = new ProposalWindow();
   /** Whether the window has been full since the queue was last empty. */
   #hasWaitedForWindow = false;
@@ -78,14 +74,6 @@ export class Forwarding {
   #appendedTerm = 0;
   /** The leader's term, and since when this member has known that leader. */
   #term = { term: 0, sinceMs: 0 };
-  /** The oldest batch in flight, and its age at the last measurement. */
-  #oldest = { number: 0, ageMs: 0, wasSentOnce: false };
-  /** When the oldest batch last ended without a resend. */
-  #advancedMs = 0;
-  /** The approximate latency of the previous batch. */
-  #tripMs = 0;
-  /** The cap on the timeout derived from that latency; it grows with the bytes in flight. */
-  #tripsMsMax = FIRST_RESEND_MS_MAX;
 
   /**
    * @param stampMs Reads the lease clock, with which a leader stamps each entry.
@@ -98,7 +86,9 @@ export class Forwarding {
     stampMs: () => number,
     retries: RetryChecks,
     hasLeases: () => boolean,
+    trips: Pick<LeaderTrips, "endedCount">,
   ) {
+    this.#trips = trips;
     this.#hasLeases = hasLeases;
     this.#retries = retries;
     this.#raft = raft;
@@ -108,7 +98,7 @@ export class Forwarding {
   }
 
   /**
-   * Resends batches that timed out or went to an earlier leader, then sends the queued commands.
+   * Resends batches that may be lost or went to an earlier leader, then sends the queued commands.
    * @param isWriting Whether a storage write is in progress. A leader lets commands accumulate
    * meanwhile.
    * @param isThrottled Whether queued commands must wait for a snapshot to catch up.
@@ -118,10 +108,9 @@ export class Forwarding {
     const proposals = this.#proposals;
     if (raft.leader === NO_MEMBER) return;
     if (raft.term !== this.#term.term) this.#term = { term: raft.term, sinceMs: nowMs };
-    this.#measure(nowMs);
     for (const batch of proposals.inflight()) {
       const isNewLeader = batch.sentLeader !== raft.leader || batch.sentTerm !== raft.term;
-      const isLate = !raft.isLeader && nowMs >= this.#resendAtMs(batch);
+      const isLate = !raft.isLeader && this.#mayBeDropped(batch, nowMs);
       if ((isNewLeader || isLate) && !this.#send(batch, nowMs)) return;
     }
     if (!proposals.hasQueued) this.#hasWaitedForWindow = false;
@@ -151,34 +140,18 @@ export class Forwarding {
     if (batch !== null) this.#send(batch, nowMs);
   }
 
-  #resendAtMs({ bytes, firstSentMs, sentMs }: InflightBatch): number {
-    if (bytes.length <= SMALL_BYTES) return sentMs + RESEND_MS;
-    const resendMs = RESEND_MS * Math.max(1, bytes.length / RESEND_BYTES);
-    const tripsMs = Math.min(2 * this.#tripMs, this.#tripsMsMax);
-    const slowLinkMs = this.#proposals.inflightBytes / SLOW_LINK_BYTES_PER_MS;
-    // As in TCP, progress restarts the timeout: the batch has only waited behind its predecessor.
-    return Math.max(sentMs, this.#advancedMs) + Math.max(
-      resendMs,
-      Math.min(slowLinkMs, SLOW_LINK_MS_MAX),
-      tripsMs,
-      sentMs - firstSentMs,
-    );
+  #mayBeDropped({ bytes, firstSentMs, sentMs, sentTrip }: InflightBatch, nowMs: number): boolean {
+    if (nowMs - sentMs < RESEND_MS) return false;
+    if (bytes.length <= SMALL_BYTES) return true;
+    return nowMs - sentMs >= sentMs - firstSentMs &&
+      this.#trips.endedCount - sentTrip >= RESEND_TRIPS;
   }
 
-  /** Updates the latency estimate from the batches in flight. */
-  #measure(nowMs: number): void {
-    const bytes = this.#proposals.inflightBytes;
-    this.#tripsMsMax = FIRST_RESEND_MS_MAX * Math.max(1, bytes / RESEND_BYTES);
-    const [oldest] = this.#proposals.inflight();
-    if (oldest?.number !== this.#oldest.number) {
-      this.#tripMs = this.#oldest.ageMs;
-      if (this.#oldest.wasSentOnce) this.#advancedMs = nowMs;
+  /** Makes the next turn resend the batches that may have been lost on their way to a peer. */
+  onRerouted(peer: MemberId): void {
+    for (const batch of this.#proposals.inflight()) {
+      if (batch.sentLeader === peer) batch.sentLeader = NO_MEMBER;
     }
-    this.#oldest = oldest === undefined ? { number: 0, ageMs: 0, wasSentOnce: false } : {
-      number: oldest.number,
-      ageMs: nowMs - oldest.firstSentMs,
-      wasSentOnce: oldest.sentMs === oldest.firstSentMs,
-    };
   }
 
   /** @returns Whether the batch was sent. If not, a later turn retries. */
@@ -190,12 +163,13 @@ export class Forwarding {
       if (!this.#propose(bytes)) return false;
     } else {
       this.#transport.send(raft.leader, [{ type: "forward", batch: bytes }]);
+      if (batch.sentTerm !== 0) this.resendCount++;
     }
     if (batch.sentLeader !== raft.leader || batch.sentTerm !== raft.term) batch.firstSentMs = nowMs;
     batch.sentLeader = raft.leader;
     batch.sentTerm = raft.term;
     this.#sentMs = batch.sentMs = nowMs;
-    if (batch.number === this.#oldest.number) this.#oldest.wasSentOnce = false;
+    batch.sentTrip = this.#trips.endedCount;
     return true;
   }
 

@@ -17,6 +17,8 @@ import { Inbox } from "./inbox.ts";
 import { refreshMembersOnUnknownPeer } from "./membership/member_refresh.ts";
 import { PeerCalls } from "./peer_calls.ts";
 import { LeaseKeeper } from "./leases/lease_keeper.ts";
+import { LeaderTrips } from "./links/leader_trips.ts";
+import { SlowLeader } from "./links/slow_leader.ts";
 import { Levels } from "./membership/levels.ts";
 import { MachineEvents } from "./machine_events.ts";
 import { MemberChanges } from "./membership/member_changes.ts";
@@ -59,11 +61,13 @@ export class Loop {
   /** Late heartbeats and slow applies, for metrics. */
   readonly stalls: StallCounts;
   readonly retries: RetryScreen;
+  readonly forwarding: Forwarding;
+  readonly slowLeader: SlowLeader;
   readonly #parts: OpenedParts;
   readonly #onEvent: (event: MemberEvent) => void;
   readonly #machineEvents: MachineEvents;
   readonly #unapplied: ApplyQueue;
-  readonly #forwarding: Forwarding;
+  readonly #trips: LeaderTrips;
   readonly #departure: Departure;
   readonly #snapshots: SnapshotExchange;
   readonly #inbox: Inbox;
@@ -103,11 +107,6 @@ export class Loop {
     });
     const stampMs = () => this.leases.clockMs();
     this.retries = new RetryScreen(machine.identities, () => clock.nowMs(), stampMs);
-    this.#forwarding = new Forwarding(raft, parts.proposals, transport, stampMs, {
-      arrived: this.retries,
-      appended: new AppendScreen(machine.identities),
-      applied: () => this.#applied,
-    }, () => machine.leases.size > 0);
     this.#departure = new Departure(
       raft,
       clock,
@@ -158,6 +157,22 @@ export class Loop {
       onEvent,
       fail: (error) => this.fail(error),
     };
+    this.#trips = new LeaderTrips({ ...parts, ...context });
+    this.slowLeader = new SlowLeader({ ...parts, ...context }, this.#trips);
+    const retryChecks = {
+      arrived: this.retries,
+      appended: new AppendScreen(machine.identities),
+      applied: () => this.#applied,
+    };
+    this.forwarding = new Forwarding(
+      raft,
+      parts.proposals,
+      transport,
+      stampMs,
+      retryChecks,
+      () => machine.leases.size > 0,
+      this.#trips,
+    );
     const levelMax = Math.min(parts.levelMax, options.featureLevel ?? Infinity);
     this.levels = new Levels({ ...context, levelMax });
     this.leases = new LeaseKeeper(context, parts.leaseClock);
@@ -181,7 +196,7 @@ export class Loop {
     this.#inbox = new Inbox({
       ...parts,
       ...context,
-      forwarding: this.#forwarding,
+      forwarding: this.forwarding,
       snapshots: this.#snapshots,
       leases: this.leases,
       onCaughtUp: this.#caughtUp.resolve,
@@ -204,6 +219,10 @@ export class Loop {
         raft.reportUnreachable(peer);
         this.changes.setConnected(peer, false);
         onEvent({ type: "peerDisconnected", peer });
+      },
+      onRerouted: (peer) => {
+        this.forwarding.onRerouted(peer);
+        this.schedule();
       },
       onGone: (peer) => raft.reportGone(peer),
       onExpelled: (reason) => {
@@ -309,6 +328,8 @@ export class Loop {
     barriers.expire(nowMs);
     this.#snapshots.tick(nowMs);
     this.calls.tick();
+    this.#trips.tick();
+    this.slowLeader.tick();
     if (!this.#isHeld) raft.tick();
     this.leases.follow();
     this.leases.tick();
@@ -327,7 +348,7 @@ export class Loop {
   #turn(): void {
     const { raft, barriers, proposals, options } = this.#parts;
     const isThrottled = this.#keeper.shouldThrottle(proposals.byteLength);
-    this.#forwarding.run(options.clock.nowMs(), this.#isWriting, isThrottled);
+    this.forwarding.run(options.clock.nowMs(), this.#isWriting, isThrottled);
     this.#requestReadIndex();
     // Processing one `Ready` can produce another.
     for (let round = 0; round < TURN_ROUNDS_MAX && !this.#stopped; round++) {
@@ -483,7 +504,8 @@ export class Loop {
   }
 
   #receive(from: MemberId, messages: readonly PeerMessage[]): string | null {
-    if (this.#stopped || this.#isHeld) return null;
+    if (this.#stopped || this.#isHeld || this.slowLeader.ignores(from)) return null;
+    this.#trips.onMessages(from);
     this.schedule();
     try {
       return this.#inbox.receive(from, messages);
@@ -495,7 +517,7 @@ export class Loop {
 
   #proposeAsLeader(commands: readonly Command[]): boolean {
     this.schedule();
-    return this.#forwarding.proposeAsLeader(commands);
+    return this.forwarding.proposeAsLeader(commands);
   }
 
   /** Updates the transport's peer list, and starts the shutdown if this member has been removed. */

@@ -2,8 +2,8 @@
  * A Raft member. `Member` is the facade that hosts and services use. `open.ts` recovers its
  * components from storage, and `Loop` drives them: proposals and reads enter through `Proposals`
  * and `ReadBarriers`, peer messages through `Inbox`, and Raft's output leaves through `Outbox` and
- * the `LogStore`. The subfolders hold leases, membership, snapshots, maintenance and the validation
- * of peer input.
+ * the `LogStore`. The subfolders hold leases, links, membership, snapshots, maintenance and the
+ * validation of peer input.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
@@ -53,7 +53,7 @@ import { publishAttributes } from "./membership/publish.ts";
 import { encodeUrlCheck, serveUrlChecks, URL_CHECK_CALL } from "./membership/url_check.ts";
 import type { CallOptions } from "./peer_calls.ts";
 import { untilReady } from "./readiness.ts";
-import type { MemberCounts, MemberStatus } from "../status.ts";
+import type { MemberCounts, MemberStatus, SlowLeaderEvent } from "../status.ts";
 
 /**
  * One member of a cluster. It replicates commands through Raft, applies them, and keeps
@@ -380,6 +380,14 @@ export class Member implements Backend, AsyncDisposable {
   /** Whether a storage write hangs, so that this member applies nothing that others commit. */
   get isDiskHung(): boolean {
     return this.#loop.writingMs >= HUNG_FSYNC_MS;
+  }
+
+  /** The badly connected leader that this member has left within the last `withinMs`, if any. */
+  slowLeaderWithin(withinMs: number): SlowLeaderEvent | undefined {
+    const { latest } = this.#loop.slowLeader;
+    return latest !== null && this.clock.nowMs() - latest.atMs < withinMs
+      ? latest.event
+      : undefined;
   }
 
   /** Whether this member is a non-voting learner. */

@@ -3,6 +3,7 @@ import { ByteWriter } from "../../base/byte_writer.ts";
 import type { MemberId } from "../../base/ids.ts";
 import { ENTRY_BYTES_MAX, UNCOMMITTED_BYTES_MAX } from "../../base/limits.ts";
 import type { AppliedBatch, Machine } from "../../core/state_machine/machine.ts";
+import { PROPOSER_WINDOW } from "../../core/state_machine/proposer_table.ts";
 import type { CommandResult } from "../../core/state_machine/result.ts";
 import { CommandKind, encodeBatch } from "../../proto/command.ts";
 import { Login } from "../../proto/login.ts";
@@ -31,6 +32,8 @@ export interface InflightBatch {
   sentTerm: number;
   sentMs: number;
   firstSentMs: number;
+  /** How many round trips to a leader had ended before the last send. */
+  sentTrip: number;
 }
 
 interface Inflight extends InflightBatch {
@@ -159,11 +162,12 @@ export class Proposals {
   }
 
   /**
-   * Turns queued commands into a batch, up to the entry size limit. Returns null if there are none.
+   * Turns queued commands into a batch, up to the entry size limit. Returns null if there are none,
+   * or if they must wait for the oldest batch.
    * @param deadlineAtMsMin Earlier deadlines of the batch's commands are postponed to this time.
    */
   nextBatch(deadlineAtMsMin = 0): InflightBatch | null {
-    if (this.#gathered.length === 0) return null;
+    if (this.#gathered.length === 0 || this.#isOutOfNumbers) return null;
     let count = 0;
     let byteLength = 0;
     for (const { kind, body } of this.#gathered) {
@@ -181,8 +185,9 @@ export class Proposals {
     return this.#batchOf(commands);
   }
 
-  /** Turns the queued lease renewals into a batch. Returns null if there are none. */
+  /** Turns the queued lease renewals into a batch. Returns null as `nextBatch` does. */
   nextRenewals(): InflightBatch | null {
+    if (this.#isOutOfNumbers) return null;
     const renewals: PendingCommand[] = [];
     const others: PendingCommand[] = [];
     for (const command of this.#gathered) {
@@ -191,6 +196,11 @@ export class Proposals {
     }
     this.#gathered = others;
     return renewals.length === 0 ? null : this.#batchOf(renewals);
+  }
+
+  /** Whether a further batch would make the state machine discard the oldest one in flight. */
+  get #isOutOfNumbers(): boolean {
+    return this.#inflight.has(this.#lastNumber + 1 - PROPOSER_WINDOW);
   }
 
   #batchOf(commands: readonly PendingCommand[]): InflightBatch {
@@ -213,6 +223,7 @@ export class Proposals {
       sentTerm: 0,
       sentMs: 0,
       firstSentMs: 0,
+      sentTrip: 0,
     };
     this.#inflight.set(number, batch);
     this.#inflightBytes += batch.bytes.length;

@@ -398,6 +398,14 @@ function isSecure({ url }: Request): boolean {
 }
 
 function logEvent(event: MemberEvent): void {
+  if (event.type === "slowLeader") {
+    const { name, peer, waitedMs, bytesPerSecond } = event;
+    logReport(
+      `replacing the badly connected leader ${name || formatId(peer)}: a round trip has taken ` +
+        `${waitedMs} ms, at no more than ${bytesPerSecond / 1_000} kB/s. Check that member's ` +
+        "bandwidth, packet loss and MTU",
+    );
+  }
   if (event.type !== "clusterFormed") return;
   const id = formatId(event.clusterId);
   logReport(

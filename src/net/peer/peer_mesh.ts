@@ -17,6 +17,7 @@ import { PeerDialler } from "./peer_dialler.ts";
 import { probePeer } from "./peer_probe.ts";
 import { KeyProofs, type Proofs } from "./handshake.ts";
 import {
+  BULK_FRAME_BYTES_MIN,
   CONNECTIONS_MAX,
   DEFAULT_PEER_TIMING,
   HANDSHAKES_MAX,
@@ -24,7 +25,7 @@ import {
   WHOLE_FRAME_BYTES_MAX,
 } from "./peer_limits.ts";
 import type { PeerAddress, PeerMessage } from "./peer_message.ts";
-import type { PeerListener, PeerTransport } from "./peer_transport.ts";
+import type { Inflow, PeerListener, PeerTransport } from "./peer_transport.ts";
 import { type TransportEvent, TransportEvents } from "./transport_event.ts";
 
 /** Options for {@linkcode PeerMesh}. */
@@ -69,6 +70,9 @@ interface Peer {
   dialledUrl: string;
   dialled: PeerConnection | null;
   accepted: PeerConnection | null;
+  /** The connection that took the latest messages; null if there was none for them. */
+  route: PeerConnection | null;
+  readonly inflow: { byteCount: number; backlogSigns: number };
 }
 
 /**
@@ -187,6 +191,8 @@ export class PeerMesh implements PeerTransport, ConnectionOwner {
         dialledUrl: "",
         dialled: null,
         accepted: null,
+        route: null,
+        inflow: { byteCount: 0, backlogSigns: 0 },
       };
       this.#peers.set(id, peer);
     }
@@ -270,8 +276,8 @@ export class PeerMesh implements PeerTransport, ConnectionOwner {
   }
 
   send(to: MemberId, messages: readonly PeerMessage[]): void {
-    const connection = this.#openConnectionOf(to);
     if (messages.length === 0) return;
+    const connection = this.#chooseRoute(to);
     if (!connection) return this.#options.onSendFailure?.(to, messages.length);
     if (!connection.enqueue(messages)) {
       this.#options.onSendFailure?.(to, messages.length);
@@ -279,6 +285,24 @@ export class PeerMesh implements PeerTransport, ConnectionOwner {
     }
     if (this.#dirty.size === 0) this.clock.defer(() => this.flush());
     this.#dirty.add(connection);
+  }
+
+  /**
+   * Avoids a connection that stays open only because its silence is excused: it may be dead. If it
+   * merely shares one queue with the other, the choice makes no difference.
+   */
+  #chooseRoute(id: MemberId): PeerConnection | null {
+    const peer = this.#peers.get(id);
+    if (!peer) return null;
+    const { route, accepted, dialled } = peer;
+    // New messages must not overtake queued appends, or the peer would reject them.
+    if (route?.isOpen && route.queuedBytes > 0) return route;
+    const avoidsAccepted = accepted?.isSilent && dialled?.isOpen && !dialled.isSilent;
+    return peer.route = avoidsAccepted ? dialled : this.#openConnectionOf(id);
+  }
+
+  inflowOf(id: MemberId): Inflow | undefined {
+    return this.#peers.get(id)?.inflow;
   }
 
   sendCopies(connection: PeerConnection, copies: readonly PeerMessage[]): void {
@@ -321,10 +345,13 @@ export class PeerMesh implements PeerTransport, ConnectionOwner {
     }
     this.#events.connected(id, dialled, peer.dialledUrl);
     if (isNew) this.#notify((listener) => listener.onConnected(id));
+    if (peer.route === null) this.#notify((listener) => listener.onRerouted?.(id));
   }
 
   onMessages(connection: PeerConnection, messages: readonly PeerMessage[]): void {
     const { peer } = connection;
+    const known = this.#peers.get(peer);
+    if (connection === known?.accepted && known.dialled?.isOpen) known.inflow.backlogSigns++;
     this.#notify((listener) => {
       const reason = listener.onMessages(peer, messages);
       if (reason === null) return;
@@ -335,6 +362,10 @@ export class PeerMesh implements PeerTransport, ConnectionOwner {
 
   onBytes({ peer }: PeerConnection, sentBytes: number, receivedBytes: number): void {
     this.#options.onBytes?.(peer, sentBytes, receivedBytes);
+    const inflow = this.#peers.get(peer)?.inflow;
+    if (inflow === undefined) return;
+    inflow.byteCount += receivedBytes;
+    if (receivedBytes >= BULK_FRAME_BYTES_MIN) inflow.backlogSigns++;
   }
 
   onEnd(connection: PeerConnection, end: ConnectionEnd): void {
@@ -356,6 +387,10 @@ export class PeerMesh implements PeerTransport, ConnectionOwner {
         refused: isRefusalCode(end.code),
         isConnectionRefused,
       });
+    }
+    if (peer?.route === connection) {
+      peer.route = null;
+      if (this.isConnected(id)) this.#notify((listener) => listener.onRerouted?.(id));
     }
     if (this.#openConnectionOf(id) === null) {
       if (openedAtMs !== null) {

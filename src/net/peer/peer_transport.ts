@@ -12,10 +12,20 @@ export interface PeerListener {
   onConnected(peer: MemberId): void;
   /** The last connection to the peer has closed, or the peer replaced it with a new one. */
   onDisconnected(peer: MemberId): void;
+  /** Messages to the peer now take another connection, and earlier ones may be lost. */
+  onRerouted?(peer: MemberId): void;
   /** The peer's process is gone: it is disconnected, and all its URLs refuse connections. */
   onGone(peer: MemberId): void;
   /** An authenticated peer rejected this member as removed. */
   onExpelled(reason: string): void;
+}
+
+/** Running totals of what has arrived from a peer. */
+export interface Inflow {
+  /** All bytes, including the parts of incomplete messages. */
+  readonly byteCount: number;
+  /** Frames that suggest a backlog at the peer: bulk data, and copies that bypass it. */
+  readonly backlogSigns: number;
 }
 
 /**
@@ -31,6 +41,8 @@ export interface PeerTransport {
   send(to: MemberId, messages: readonly PeerMessage[]): void;
   /** Sends what is queued now, instead of after the current turn. It never calls the listener. */
   flush?(): void;
+  /** What has arrived from a peer so far. Without it, no leader is replaced for its links. */
+  inflowOf?(peer: MemberId): Inflow | undefined;
   /** Replaces the set of peers: new ones are dialled, connections to removed ones are closed. */
   setPeers(peers: readonly PeerAddress[]): void;
   /** Dials a URL once. Resolves with null if the member `id` is there, or else with the reason. */

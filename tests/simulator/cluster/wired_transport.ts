@@ -8,7 +8,7 @@ import { KeyProofs } from "../../../src/net/peer/handshake.ts";
 import type { Identity } from "../../../src/net/peer/hello.ts";
 import { PeerMesh } from "../../../src/net/peer/peer_mesh.ts";
 import type { PeerAddress, PeerMessage } from "../../../src/net/peer/peer_message.ts";
-import type { PeerListener, PeerTransport } from "../../../src/net/peer/peer_transport.ts";
+import type { Inflow, PeerListener, PeerTransport } from "../../../src/net/peer/peer_transport.ts";
 import type { TransportEvent } from "../../../src/net/peer/transport_event.ts";
 import type { TransportContract } from "../checks/transport_contract.ts";
 import type { NetworkObserver } from "../../../src/testing/simulator/observer.ts";
@@ -112,6 +112,7 @@ export class WiredTransport implements PeerTransport, WiredProcess {
         this.#contract.checkPeerState(peer, false);
         listener.onGone(peer);
       },
+      onRerouted: (peer) => listener.onRerouted?.(peer),
       onExpelled: (reason) => listener.onExpelled(reason),
     });
   }
@@ -121,6 +122,10 @@ export class WiredTransport implements PeerTransport, WiredProcess {
     for (const message of messages) this.#observer.sending(message, to);
     this.#contract.sending(to, messages);
     this.#mesh.send(to, messages);
+  }
+
+  inflowOf(peer: MemberId): Inflow | undefined {
+    return this.#mesh.inflowOf(peer);
   }
 
   setPeers(peers: readonly PeerAddress[]): void {

@@ -52,6 +52,8 @@ export const CALLERS: ReadonlyMap<string, readonly PeerRole[]> = new Map([
   ["members/reach", ALL],
   ["hash", ALL],
   ["hash/compaction", ALL],
+  ["leader/report", ALL],
+  ["leader/leave", VOTERS],
   ["level/known", ALL],
   ["level/raise", ALL],
 ]);

@@ -1,5 +1,6 @@
 /** The health model: which observations are problems, and what the operator should do next. */
 import type { MemoryUse } from "../../../backend/member/maintenance/memory_guard.ts";
+import type { SlowLeaderEvent } from "../../../backend/status.ts";
 import { formatId, type MemberId, NO_MEMBER } from "../../../base/ids.ts";
 import { HUNG_FSYNC_MS, QUOTA_WARNING_SHARE } from "../../../base/limits.ts";
 import { AlarmType, type HealthProblem } from "../../../proto/maintenance.ts";
@@ -50,6 +51,8 @@ export interface Observation {
   readonly self: MemberId;
   readonly leader: MemberId;
   readonly members: readonly MemberObservation[];
+  /** The leader that this member has recently left because of its links. */
+  readonly slowLeader?: SlowLeaderEvent | undefined;
   readonly alarms: readonly { readonly memberId: MemberId; readonly alarm: AlarmType }[];
   readonly storeBytes: number;
   readonly quotaBytes: number;
@@ -80,6 +83,7 @@ export const ADVICE = {
   "member-down": "Check its process, its log and its peer URL. If its data is lost or corrupted, " +
     "replace the member (docs/operate/backup.md).",
   "member-lagging": "Check its disk, CPU and network. It catches up automatically.",
+  "member-link": "Check the bandwidth, packet loss and MTU of its links to the other members.",
   "quota-high": FREE_SPACE,
   "quota-full": `${FREE_SPACE} Then run "kvorum alarm disarm".`,
   "disk-slow": "Move the data directory to a faster disk, or stop other I/O on this one.",
@@ -116,7 +120,7 @@ type Report = (
 type NameOf = (id: MemberId) => string;
 
 function checkMembers(
-  { self, leader, members, isSplitOff }: Observation,
+  { self, leader, members, isSplitOff, slowLeader }: Observation,
   report: Report,
   nameOf: NameOf,
 ): void {
@@ -133,6 +137,12 @@ function checkMembers(
     report("no-quorum", "critical", self, `No quorum: ${count} and needs ${quorum}`);
   } else if (leader === NO_MEMBER) {
     report("no-leader", "critical", self, `Member ${nameOf(self)} has no leader`);
+  }
+  if (slowLeader !== undefined && members.some(({ id }) => id === slowLeader.peer)) {
+    const { peer, bytesPerSecond } = slowLeader;
+    const message = `Member ${nameOf(peer)} was replaced as the leader in the last 10 minutes: ` +
+      `its link to ${nameOf(self)} carried at most ${bytesPerSecond / 1_000} kB/s`;
+    report("member-link", "warning", peer, message);
   }
   for (const { id, outage, lagEntries } of members) {
     if (outage !== undefined) {

@@ -18,6 +18,8 @@ const TICK_MS = 1_000;
 const LAG_TICKS = 5;
 /** Peers are pinged and certificate files and disk space are read once in this many ticks. */
 const PROBE_TICKS = 5;
+/** A replaced leader is reported for this long. A follower's link shows only as lag. */
+const SLOW_LEADER_REPORT_MS = 600_000;
 
 interface HealthSources {
   readonly member: Member;
@@ -80,6 +82,7 @@ export class HealthMonitor implements Stoppable {
       self: member.memberId,
       leader: member.leader,
       members: this.#members(),
+      slowLeader: member.slowLeaderWithin(SLOW_LEADER_REPORT_MS),
       alarms: member.machine.alarms.get(AlarmType.NONE),
       storeBytes: member.machine.bytesTotal,
       quotaBytes: member.status().quotaBytes,

@@ -70,6 +70,14 @@ export function logMemberEvent(logger: Logger, self: MemberId, event: MemberEven
         index: event.index,
         advice: "check whether its data was rolled back or its disk ignores fsync",
       });
+    case "slowLeader":
+      return log("warn", "replacing a badly connected leader", {
+        "remote-peer-id": formatId(event.peer),
+        name: event.name,
+        waited: `${event.waitedMs}ms`,
+        "bytes-per-second-max": event.bytesPerSecond,
+        advice: "check that member's bandwidth, packet loss and MTU",
+      });
     case "membershipChanged":
       return log("info", "changed the membership", {
         change: event.change,
