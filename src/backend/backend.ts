@@ -3,6 +3,7 @@
  * by a Raft member and by a serverless store; `Host` is the part that a read replica has too.
  */
 import type { Clock } from "../base/clock.ts";
+import type { Delay } from "../base/delay.ts";
 import type { ClusterId, LeaseId, MemberId } from "../base/ids.ts";
 import type { Prng } from "../base/prng.ts";
 import type { RpcError } from "../base/rpc_error.ts";
@@ -23,6 +24,8 @@ export interface Host {
   readonly memberId: MemberId;
   /** The current leader, or `NO_MEMBER` while writes cannot commit. */
   readonly leader: MemberId;
+  /** How well it can serve. Absent if its clients have no other server to move to. */
+  readonly delay?: Delay | undefined;
   readonly clock: Clock;
   /** Splits long work so that it does not block the event loop. */
   readonly slices: SliceScheduler;

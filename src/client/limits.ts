@@ -23,6 +23,11 @@ export const PING_MS = 1_000;
 /** The same while it awaits none. */
 export const IDLE_PING_MS = 15_000;
 
+/** A lease of up to this TTL may expire before a silent server's connection times out. */
+export const SHORT_LEASE_SECONDS_MAX = 7;
+/** The holder of such a lease looks for another server once a ping has waited this long. */
+export const SHORT_LEASE_SILENCE_MS = 500;
+
 /** The backoff before a rejected call or watch is retried. */
 export const RETRY = { minMs: 20, maxMs: 1_000 };
 /** The backoff between rounds of failed connection attempts. */

@@ -17,11 +17,12 @@ import {
   streamFault,
 } from "./responses.ts";
 import { type AbortStream, isIdle, piecesBeforeLast, textStream } from "./text_stream.ts";
+import { Heartbeats } from "./heartbeats.ts";
 import { JsonMessages } from "./json_messages.ts";
 import { GrpcCode } from "../../base/rpc_error.ts";
 import type { MessageSchema } from "../../proto/schema.ts";
 import { encodeToBytes } from "../../proto/codec.ts";
-import { WATCH_HEARTBEAT_MS, WATCH_HEARTBEAT_PARAMETER } from "../../proto/watch.ts";
+import { WATCH_HEARTBEAT_PARAMETER } from "../../proto/watch.ts";
 import { queryOf } from "../request_url.ts";
 import { hasRepeatedFields } from "../../proto/repeated_fields.ts";
 
@@ -139,7 +140,7 @@ export async function serveBidiStream(
   { rpc, serve }: ServedAs<"bidiStream">,
   request: Request,
   context: CallContext,
-  { intake, slices, onInternalError }: HttpServiceSet,
+  { host, intake, slices, onInternalError }: HttpServiceSet,
 ): Promise<Response> {
   const call = serve(context);
   const messages = new JsonMessages(bodyOf(request), intake);
@@ -155,12 +156,13 @@ export async function serveBidiStream(
     call.end();
     throw streamFault(error);
   }
-  const hasHeartbeats = queryOf(request.url).has(WATCH_HEARTBEAT_PARAMETER);
+  const query = queryOf(request.url);
+  const heartbeats = query.has(WATCH_HEARTBEAT_PARAMETER) ? new Heartbeats(host, query) : null;
   const lines = textStream(async function* (abort) {
     const receiving = receiveAll(receive, call);
     try {
-      if (hasHeartbeats) yield "\n";
-      yield* responseLines(call, rpc.response, slices, abort, hasHeartbeats);
+      if (heartbeats !== null) yield "\n";
+      yield* responseLines(call, rpc.response, slices, abort, heartbeats);
       if (call.failure !== null) yield errorLine(reported(call.failure, rpc.name, onInternalError));
     } finally {
       call.end();
@@ -200,10 +202,8 @@ async function* responseLines(
   schema: MessageSchema<object>,
   slices: SliceScheduler,
   abort: AbortStream,
-  hasHeartbeats: boolean,
+  heartbeats: Heartbeats | null,
 ): AsyncGenerator<string, void> {
-  const { clock } = slices;
-  let heartbeatAtMs = clock.nowMs() + WATCH_HEARTBEAT_MS;
   while (!call.ended) {
     let lines = "";
     while (lines.length < TEXT_LENGTH_MAX) {
@@ -215,11 +215,9 @@ async function* responseLines(
       lines += "}\n";
     }
     // A watch that scans history without a match is readable again and again, but silent.
-    const leftMs = hasHeartbeats ? heartbeatAtMs - clock.nowMs() : Infinity;
-    if (lines !== "" || leftMs <= 0) {
-      yield lines || "\n";
-      heartbeatAtMs = clock.nowMs() + WATCH_HEARTBEAT_MS;
-    } else await (hasHeartbeats ? isIdle(call, clock, Math.ceil(leftMs)) : call.readable());
+    lines = heartbeats?.addTo(lines) ?? lines;
+    if (lines !== "") yield lines;
+    else await (heartbeats ? isIdle(call, slices.clock, heartbeats.leftMs) : call.readable());
   }
 }
 

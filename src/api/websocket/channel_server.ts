@@ -14,6 +14,7 @@ import { useResponseEncoders } from "../../proto/response_encoders.ts";
 import type { Host } from "../../backend/backend.ts";
 import type { ServiceSet } from "../served_api.ts";
 import { Connection, type ConnectionHost } from "./connection.ts";
+import { DelayReports } from "./delay_reports.ts";
 import { createEncoders } from "./frame_output.ts";
 import { MULTIPLEX_LIMITS, type MultiplexLimits } from "./limits.ts";
 import { multiplexMethods } from "./served_methods.ts";
@@ -53,6 +54,7 @@ export class ChannelServer implements Disposable {
       untilReady: () => host.isReady ? null : host.ready,
       hello: () => helloOf(host, limits),
       pingIntervalMs: () => pingIntervalMsOf(this.#connections.size),
+      delays: new DelayReports(host),
       onInternalError,
       onClose: (connection) => this.#forget(connection),
     };
@@ -162,5 +164,7 @@ function helloOf(host: Host, limits: MultiplexLimits): ServerHello {
     callBytesMax,
     streamsMax,
     idleMs,
+    // Reports need a timer, which a server without checks of silence must not hold.
+    delay: limits.silenceCheckMs < Infinity ? host.delay : undefined,
   };
 }

@@ -1,4 +1,5 @@
 import { BudgetShare, type ByteBudget } from "../../base/byte_budget.ts";
+import type { Delay } from "../../base/delay.ts";
 import { MalformedBytesError } from "../../base/byte_reader.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Remote } from "../../base/remote.ts";
@@ -12,6 +13,7 @@ import {
   type OpenItem,
   type Relayed,
   type RequestItem,
+  writeDelay,
   writeEnd,
   writeError,
   writeMessageHead,
@@ -33,6 +35,7 @@ import { WATCH } from "../../proto/watch.ts";
 import type { CallContext } from "../call_context.ts";
 import type { CallerResolver } from "../served_api.ts";
 import { reported, rpcError } from "../errors.ts";
+import type { DelayReports } from "./delay_reports.ts";
 import { type Encoders, FrameOutput, PAGE } from "./frame_output.ts";
 import type { MultiplexLimits } from "./limits.ts";
 import type { Reading } from "../../proto/codec.ts";
@@ -56,6 +59,7 @@ export interface ConnectionHost {
   hello(): ServerHello;
   /** The interval of pings for clients that only watch, or 0 if the server is not crowded. */
   pingIntervalMs(): number;
+  readonly delays: DelayReports;
   readonly logins: CallerResolver;
   /** The memory for incomplete frames, across all connections. */
   readonly unread: ByteBudget;
@@ -96,6 +100,8 @@ export class Connection {
   #client: bigint | null = null;
   /** No request is served before the server's hello. */
   #hasSentHello = false;
+  /** The delay in that hello. Without one, the client gets no reports. */
+  #helloDelay: Delay | undefined;
   /** The blocking calls that a client may always repeat. They are saved as streams are. */
   readonly #repeatable = new Set<number>();
   /** The connection's current login. */
@@ -191,6 +197,11 @@ export class Connection {
     }
   }
 
+  /** Tells the client of a change in the server's delay. */
+  sendDelay(delay: Delay): void {
+    this.#output.write((writer) => writeDelay(delay, writer));
+  }
+
   /** Closes the connection as soon as it has no pending calls, because the server is stopping. */
   leave(): void {
     this.#isDraining = true;
@@ -213,6 +224,7 @@ export class Connection {
     for (const stream of this.#streams.values()) stream.cancel();
     for (const id of this.#waiting.keys()) this.#endWaiting(id);
     this.#streams.clear();
+    this.#host.delays.delete(this);
     this.#host.onClose(this);
   }
 
@@ -277,6 +289,7 @@ export class Connection {
       readsAge: true,
       sizesWindow: true,
     };
+    this.#helloDelay = hello.delay;
     this.#output.write((writer) => writeServerHello(hello, writer));
     this.#output.flush();
   }
@@ -298,6 +311,9 @@ export class Connection {
         break;
       case "credit":
         this.#streams.get(item.id)?.grant(item.bytes);
+        break;
+      case "follow delay":
+        if (this.#helloDelay !== undefined) this.#host.delays.add(this, this.#helloDelay);
         break;
       case "cancel":
         this.#streams.get(item.id)?.cancel();

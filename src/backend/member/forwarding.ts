@@ -163,12 +163,13 @@ export class Forwarding {
       if (!this.#propose(bytes)) return false;
     } else {
       this.#transport.send(raft.leader, [{ type: "forward", batch: bytes }]);
-      if (batch.sentTerm !== 0) this.resendCount++;
+      if (batch.startedMs !== null) this.resendCount++;
     }
     if (batch.sentLeader !== raft.leader || batch.sentTerm !== raft.term) batch.firstSentMs = nowMs;
     batch.sentLeader = raft.leader;
     batch.sentTerm = raft.term;
     this.#sentMs = batch.sentMs = nowMs;
+    batch.startedMs ??= nowMs;
     batch.sentTrip = this.#trips.endedCount;
     return true;
   }

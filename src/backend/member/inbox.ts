@@ -27,6 +27,8 @@ interface InboxContext extends OpenedParts, MemberContext {
  * member.
  */
 export class Inbox {
+  /** The commit index that a leader has last reported. This member's log may end before it. */
+  leaderCommit = 0;
   readonly #context: InboxContext;
   readonly #termSteps = new TermSteps();
   /** A leader whose entries or snapshot this member cannot read, with its term and the reason. */
@@ -155,6 +157,7 @@ export class Inbox {
       raft.step({ ...message, term: raft.term + 1, rejected: true });
       return null;
     }
+    if (message.type === "snapshot") this.leaderCommit = message.snapshot.index;
     if (message.type !== "snapshot" || !snapshots.offer(message, nowMs())) this.#step(message);
     return null;
   }
@@ -187,6 +190,7 @@ export class Inbox {
     leases.onMessage(message);
     // Raft ignores an append from an outdated leader, so its entries must not update the roster.
     if (message.type !== "append" || message.term < raft.term) return;
+    this.leaderCommit = message.commit;
     if (raft.commit >= message.commit) onCaughtUp(raft.commit);
     for (const entry of message.entries) {
       const isAppended = raft.termAt(entry.index) === entry.term;

@@ -8,6 +8,7 @@ import type { PeerMessage } from "../../net/peer/peer_message.ts";
 import { ApplyQueue } from "./apply_queue.ts";
 import { CommitNoticeTimer } from "./commit_notices.ts";
 import type { MemberContext } from "./context.ts";
+import { DelayMeter } from "./delay_meter.ts";
 import { Departure } from "./membership/departure.ts";
 import { MemberError } from "../errors.ts";
 import { Waits } from "../waits.ts";
@@ -63,6 +64,7 @@ export class Loop {
   readonly retries: RetryScreen;
   readonly forwarding: Forwarding;
   readonly slowLeader: SlowLeader;
+  readonly delays: DelayMeter = new DelayMeter();
   readonly #parts: OpenedParts;
   readonly #onEvent: (event: MemberEvent) => void;
   readonly #machineEvents: MachineEvents;
@@ -330,6 +332,7 @@ export class Loop {
     this.calls.tick();
     this.#trips.tick();
     this.slowLeader.tick();
+    this.#measureDelay(nowMs);
     if (!this.#isHeld) raft.tick();
     this.leases.follow();
     this.leases.tick();
@@ -343,6 +346,19 @@ export class Loop {
     // Safety: the write in progress may be installing a snapshot, which replaces the state.
     if (!this.#isWriting) this.#saveIfDue();
     this.schedule();
+  }
+
+  #measureDelay(nowMs: number): void {
+    const { raft, proposals, timing } = this.#parts;
+    const [oldest] = proposals.inflight();
+    this.delays.measure({
+      applied: this.#applied,
+      knownIndex: Math.max(raft.lastIndex, this.#inbox.leaderCommit),
+      leaderlessMs: this.#trips.silentMs - timing.heartbeatIntervalMs,
+      trip: this.#trips.current,
+      proposal: oldest &&
+        { waitedMs: nowMs - (oldest.startedMs ?? nowMs), byteCount: oldest.bytes.length },
+    }, nowMs);
   }
 
   #turn(): void {

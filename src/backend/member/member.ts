@@ -6,6 +6,7 @@
  * validation of peer input.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
+import type { Delay } from "../../base/delay.ts";
 import type { Clock } from "../../base/clock.ts";
 import { AUTH_LEVEL } from "../../base/level.ts";
 import {
@@ -380,6 +381,11 @@ export class Member implements Backend, AsyncDisposable {
   /** Whether a storage write hangs, so that this member applies nothing that others commit. */
   get isDiskHung(): boolean {
     return this.#loop.writingMs >= HUNG_FSYNC_MS;
+  }
+
+  /** Implements `Host.delay`. */
+  get delay(): Delay {
+    return this.#loop.delays.report(this.clock.nowMs(), this.isLearner);
   }
 
   /** The badly connected leader that this member has left within the last `withinMs`, if any. */

@@ -34,6 +34,8 @@ export interface InflightBatch {
   firstSentMs: number;
   /** How many round trips to a leader had ended before the last send. */
   sentTrip: number;
+  /** When it was first sent to any leader; null until then. */
+  startedMs: number | null;
 }
 
 interface Inflight extends InflightBatch {
@@ -224,6 +226,7 @@ export class Proposals {
       sentMs: 0,
       firstSentMs: 0,
       sentTrip: 0,
+      startedMs: null,
     };
     this.#inflight.set(number, batch);
     this.#inflightBytes += batch.bytes.length;

@@ -1,4 +1,5 @@
 import { MalformedBytesError } from "../../base/byte_reader.ts";
+import type { Delay } from "../../base/delay.ts";
 import { ByteWriter } from "../../base/byte_writer.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Channel } from "../../net/channel/channel.ts";
@@ -11,7 +12,7 @@ import {
 } from "../../proto/multiplex/hello.ts";
 import type { HeldLeases } from "../../proto/multiplex/held_leases.ts";
 import { FIRST_MESSAGE_BYTES_MAX, MessageSize } from "../../proto/multiplex/message_size.ts";
-import { PROTOCOL_VERSION } from "../../proto/multiplex/numbers.ts";
+import { FOLLOW_DELAY, PROTOCOL_VERSION } from "../../proto/multiplex/numbers.ts";
 import {
   beginFrame,
   FrameAssembler,
@@ -64,7 +65,8 @@ export class Connection {
   readonly #channel: Channel;
   readonly #clock: Clock;
   readonly #options: ConnectionOptions;
-  readonly #listener: ConnectionListener;
+  /** It changes when the client moves to a connection that a search has opened. */
+  listener: ConnectionListener;
   readonly #leases: HeldLeases;
   readonly #isDelayed = delaysSmallWrites();
   readonly #assembler = new FrameAssembler(RESPONSE_BYTES_MAX);
@@ -91,6 +93,8 @@ export class Connection {
   /** When the outstanding ping was sent. `#silentChecks` is nonzero while there is one. */
   #pingedMs = 0;
   #silentChecks = 0;
+  /** The server's latest report, once the client has requested them. */
+  #delay: Delay | undefined;
 
   constructor(
     channel: Channel,
@@ -102,7 +106,7 @@ export class Connection {
     this.#channel = channel;
     this.#clock = clock;
     this.#options = options;
-    this.#listener = listener;
+    this.listener = listener;
     this.#leases = leases;
     this.#startedMs = this.#sentMs = this.#receivedMs = clock.nowMs();
     beginFrame(this.writer);
@@ -143,6 +147,21 @@ export class Connection {
         this.#flush();
       });
     }
+  }
+
+  /** How long the server has been silent since a ping, or 0 if none is outstanding. */
+  get pingWaitMs(): number {
+    return this.#silentChecks > 0 ? this.#clock.nowMs() - this.#pingedMs : 0;
+  }
+
+  /** Returns the server's delay, if it reports one. The first call requests further reports. */
+  followDelay(): Delay | undefined {
+    if (this.#delay === undefined && this.hello?.delay !== undefined) {
+      this.#delay = this.hello.delay;
+      this.writer.byte(FOLLOW_DELAY);
+      this.wrote();
+    }
+    return this.#delay;
   }
 
   /** Whether the client only watches a crowded server, and therefore pings less often. */
@@ -197,7 +216,7 @@ export class Connection {
   #lose(reason: string, isForbidden = false): void {
     if (this.#isLost) return;
     this.#isLost = true;
-    this.#listener.onLost(reason, isForbidden);
+    this.listener.onLost(reason, isForbidden);
   }
 
   #receive(message: Uint8Array): void {
@@ -211,10 +230,10 @@ export class Connection {
       if (frame === null || frame.length === 0) return;
       if (this.hello === null) {
         this.hello = decodeServerHello(frame);
-        this.#listener.onReady(this.hello);
+        this.listener.onReady(this.hello);
       } else {
         for (const item of decodeResponses(frame)) this.#take(item);
-        this.#listener.onFrameEnd();
+        this.listener.onFrameEnd();
       }
     } catch (error) {
       if (!(error instanceof MalformedBytesError)) throw error;
@@ -227,6 +246,10 @@ export class Connection {
       if (this.#options.mayPingLess) this.#crowdPingMs = item.intervalMs;
       return;
     }
+    if (item.type === "delay") {
+      this.#delay = item.delay;
+      return;
+    }
     const { id } = item;
     if (id === this.#upload?.id) {
       this.#messageSize.noteDelivery(this.#upload.byteLength, this.#receivedMs - this.#upload.atMs);
@@ -234,13 +257,13 @@ export class Connection {
     }
     if (item.type !== "part") {
       this.#large.delete(id);
-      return this.#listener.onItem(item);
+      return this.listener.onItem(item);
     }
     const assembler = this.#large.get(id) ?? new FrameAssembler(RESPONSE_BYTES_MAX);
     const frame = assembler.take(item.body);
     if (frame === null) {
       this.#large.set(id, assembler);
-      this.#listener.onPart(id);
+      this.listener.onPart(id);
     } else for (const whole of decodeResponses(frame)) this.#take(whole);
   }
 

@@ -21,7 +21,7 @@ export function endpointUrl(endpoint: string | URL): string {
 }
 
 /** One endpoint. */
-interface Server {
+export interface Server {
   /** Its name in messages: the URL's origin, which omits secrets, or its position in the list. */
   readonly address: string;
   readonly dial: () => Channel;
@@ -34,7 +34,7 @@ export class Endpoints {
   #servers: readonly Server[];
   readonly #configuredCount: number;
   readonly #webSocket: ((url: string) => WebSocket) | undefined;
-  readonly #prng: Prng;
+  readonly prng: Prng;
   /** The index of the endpoint in use, or tried last. */
   #current: number;
   #failures = 0;
@@ -71,7 +71,7 @@ export class Endpoints {
     );
     this.#configuredCount = endpoints.length;
     this.#webSocket = webSocket;
-    this.#prng = prng;
+    this.prng = prng;
     // A random start spreads clients over the servers.
     this.#current = prng.between(0, endpoints.length);
   }
@@ -140,9 +140,22 @@ export class Endpoints {
     this.status.connected(this.#servers[this.#current].address);
   }
 
-  /** Records a temporary error from the current server. */
-  rejected(reason: string): void {
-    this.status.recordProblem(this.#servers[this.#current].address, describeFailure(reason));
+  /** The endpoint that is `offset` places after the current one. */
+  after(offset: number): Server {
+    return this.#servers[(this.#current + offset) % this.count];
+  }
+
+  /** Makes an endpoint the current one, even if the membership has dropped it meanwhile. */
+  moveTo(server: Server): void {
+    if (!this.#servers.includes(server)) this.#servers = [...this.#servers, server];
+    this.#current = this.#servers.indexOf(server);
+    this.#failures = 0;
+    this.status.disconnected(false);
+  }
+
+  /** Records a temporary error from a server. */
+  rejected(reason: string, { address }: Server = this.#servers[this.#current]): void {
+    this.status.recordProblem(address, describeFailure(reason));
   }
 
   /**
@@ -170,7 +183,7 @@ export class Endpoints {
     this.#current = (this.#current + 1) % this.count;
     const rounds = Math.floor(++this.#failures / this.count);
     this.status.disconnected(rounds > 0);
-    return rounds === 0 ? 0 : backoffMs(REDIAL, rounds, this.#prng);
+    return rounds === 0 ? 0 : backoffMs(REDIAL, rounds, this.prng);
   }
 }
 

@@ -1,4 +1,5 @@
 import type { Clock } from "../../base/clock.ts";
+import type { Delay } from "../../base/delay.ts";
 import { fromJson } from "../../proto/json.ts";
 import type { MessageSchema } from "../../proto/schema.ts";
 import { errorFromStatus, isLoginExpired, KvorumError } from "../errors.ts";
@@ -18,9 +19,12 @@ export interface SilenceLimits {
   readonly openMs: number;
   /** Once the server has shown, by an empty line, that it sends heartbeats. */
   readonly heartbeatMs: number;
+  /** Once it has reported its delay, which it does more often. */
+  readonly reportMs?: number;
 }
 
 interface Line {
+  readonly delay?: Delay;
   readonly result?: { readonly cancel_reason?: string };
   readonly error?: { readonly code?: number; readonly message?: string };
 }
@@ -30,6 +34,10 @@ interface Line {
  * backpressure.
  */
 export class JsonLineStream<A extends object> implements ClientStream<A> {
+  /** Receives the server's reports, if it sends any. It may throw to fail the stream. */
+  onDelay: (delay: Delay) => void = () => {};
+  /** Called when the stream times out. */
+  onSilence: () => void = () => {};
   readonly #schema: MessageSchema<A>;
   readonly #clock: Clock;
   readonly #dropToken: (() => void) | null;
@@ -64,15 +72,14 @@ export class JsonLineStream<A extends object> implements ClientStream<A> {
   async next(): Promise<A | null> {
     try {
       this.#reader ??= await this.#within(this.#limits.openMs, this.#start());
-      while (this.#lines.length === 0) {
-        const { value, done } = await this.#within(this.#silenceMs, this.#reader.read());
-        if (done) return null;
-        const lines = (this.#rest + value).split("\n");
-        this.#rest = lines.pop() as string;
-        if (lines.includes("")) this.#silenceMs = this.#limits.heartbeatMs;
-        this.#lines = lines.filter((line) => line !== "");
+      for (;;) {
+        const text = this.#lines.shift() ?? await this.#readLine(this.#reader);
+        if (text === null) return null;
+        const line: Line = JSON.parse(text);
+        if (line.delay === undefined) return this.#message(line);
+        this.#silenceMs = this.#limits.reportMs ?? this.#silenceMs;
+        this.onDelay(line.delay);
       }
-      return this.#message(JSON.parse(this.#lines.shift() as string));
     } catch (error) {
       const { aborted, reason } = this.#cancelling.signal;
       if (reason instanceof KvorumError) throw reason;
@@ -81,6 +88,18 @@ export class JsonLineStream<A extends object> implements ClientStream<A> {
       if (error instanceof KvorumError) throw error;
       throw new KvorumError("UNAVAILABLE", String(error), { retryable: true, cause: error });
     }
+  }
+
+  async #readLine(reader: ReadableStreamDefaultReader<string>): Promise<string | null> {
+    while (this.#lines.length === 0) {
+      const { value, done } = await this.#within(this.#silenceMs, reader.read());
+      if (done) return null;
+      const lines = (this.#rest + value).split("\n");
+      this.#rest = lines.pop() as string;
+      if (lines.includes("")) this.#silenceMs = this.#limits.heartbeatMs;
+      this.#lines = lines.filter((line) => line !== "");
+    }
+    return this.#lines.shift() as string;
   }
 
   send(): never {
@@ -93,13 +112,15 @@ export class JsonLineStream<A extends object> implements ClientStream<A> {
 
   /** A reader never notices a connection that a proxy holds, or that broke during a suspension. */
   #within<T>(timeoutMs: number, pending: Promise<T>): Promise<T> {
-    const timer = this.#clock.after(Math.min(timeoutMs, SILENCE_MS), () =>
+    const timer = this.#clock.after(Math.min(timeoutMs, SILENCE_MS), () => {
+      this.onSilence();
       this.#cancelling.abort(
         new KvorumError("UNAVAILABLE", "the stream timed out without a message", {
           retryable: true,
           cause: new Error(`no response for ${timeoutMs} ms`),
         }),
-      ));
+      );
+    });
     return pending.finally(() => timer.stop());
   }
 

@@ -44,6 +44,14 @@ export class LeaderSearch {
     return false;
   }
 
+  /** Records that the client has left a delayed member. It does not return to that leader soon. */
+  left({ memberId }: ServerHello): void {
+    this.#sought = memberId;
+    this.#soughtMs = this.#clock.nowMs();
+    // The next server has been chosen already, so it must not be skipped.
+    this.#skipped = this.#count;
+  }
+
   /** Periodically asks the current server who leads, and calls `onMoved` if another member does. */
   check(hello: ServerHello, onMoved: () => void): void {
     const nowMs = this.#clock.nowMs();

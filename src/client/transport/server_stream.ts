@@ -57,6 +57,11 @@ export class ServerStream<Q extends object, A extends object> implements ClientS
     this.#creditBytes = this.isBackup ? SNAPSHOT_CREDIT_BYTES : CREDIT_BYTES;
   }
 
+  /** Whether its reader resumes it on a new connection, as those of watches and feeds do. */
+  get isResumable(): boolean {
+    return this.#method.shape === "bidiStream";
+  }
+
   next(): Promise<A | null> {
     const buffered = this.#messages.shift();
     if (buffered !== undefined) return Promise.resolve(this.#read(...buffered));

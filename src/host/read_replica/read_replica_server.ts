@@ -83,7 +83,7 @@ export function readReplicaBackend(
     onInternalError,
     logins: callers,
     intake,
-    host: hostOf(replicator),
+    host: hostOf(replicator, transport),
     health: healthOf(replicator),
     close() {
       feeds.close();

@@ -4,6 +4,7 @@
  * docs/internals/websocket_protocol.md.
  */
 import type { ByteWriter } from "../../base/byte_writer.ts";
+import type { Delay } from "../../base/delay.ts";
 import { concatBytes } from "../../base/bytes.ts";
 import { encodeUtf8 } from "../../base/utf8.ts";
 import { WireReader } from "../wire_reader.ts";
@@ -11,8 +12,10 @@ import {
   CALL,
   CANCEL,
   CREDIT,
+  DELAY,
   END,
   ERROR,
+  FOLLOW_DELAY,
   FRAME_ITEMS_MAX,
   HAS_AGE,
   HAS_DEADLINE,
@@ -101,8 +104,21 @@ export interface CancelItem {
   readonly id: number;
 }
 
+/** Requests a {@linkcode DelayItem} whenever the server's delay changes. */
+export interface FollowDelayItem {
+  readonly type: "follow delay";
+  /** It belongs to no call or stream, and has no ID on the wire. */
+  readonly id: 0;
+}
+
 /** An item from a client. */
-export type RequestItem = CallItem | OpenItem | MessageItem | CreditItem | CancelItem;
+export type RequestItem =
+  | CallItem
+  | OpenItem
+  | MessageItem
+  | CreditItem
+  | CancelItem
+  | FollowDelayItem;
 
 /** The response that completes a call. */
 export interface ResponseItem {
@@ -129,6 +145,14 @@ export interface PingIntervalItem {
   readonly intervalMs: number;
 }
 
+/** The server's new delay. */
+export interface DelayItem {
+  readonly type: "delay";
+  /** It belongs to no call or stream, and has no ID on the wire. */
+  readonly id: 0;
+  readonly delay: Delay;
+}
+
 /** The error that ends a call or a stream. */
 export interface ErrorItem {
   readonly type: "error";
@@ -147,6 +171,7 @@ export interface EndItem {
 /** An item from a server. */
 export type ServerItem =
   | PingIntervalItem
+  | DelayItem
   | ResponseItem
   | PartItem
   | ErrorItem
@@ -243,6 +268,18 @@ export function writePingInterval(intervalMs: number, writer: ByteWriter): void 
   writer.varint(intervalMs);
 }
 
+/** Appends a server's delay after `tag`: as an item, or as the end of its hello. */
+export function writeDelay(delay: Delay, writer: ByteWriter, tag: number = DELAY): void {
+  writer.byte(tag);
+  writer.varint(delay.currentMs);
+  writer.varint(delay.recentMs);
+}
+
+/** Reads a server's delay after its tag. */
+export function readDelay(reader: WireReader): Delay {
+  return { currentMs: reader.uint64(), recentMs: reader.uint64() };
+}
+
 /** Ends a stream. */
 export function writeEnd(id: number, writer: ByteWriter): void {
   begin(END, id, writer);
@@ -293,6 +330,7 @@ const RELAY_FLAGS = IS_RELAYED | HAS_NO_TOKEN;
 
 function readRequest(reader: WireReader): RequestItem {
   const type = reader.byte();
+  if (type === FOLLOW_DELAY) return { type: "follow delay", id: 0 };
   const id = readId(reader);
   switch (type) {
     case CALL:
@@ -350,6 +388,7 @@ function readResponse(
   repeats: Repeat[],
 ): ServerItem {
   const type = reader.byte();
+  if (type === DELAY) return { type: "delay", id: 0, delay: readDelay(reader) };
   if (type === PING_INTERVAL) return { type: "ping interval", id: 0, intervalMs: reader.uint64() };
   const id = readId(reader);
   if (type === ERROR) {

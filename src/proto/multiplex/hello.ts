@@ -1,9 +1,12 @@
 /** The hello messages that open a connection: each side's identity, and the server's limits. */
 import type { ByteWriter } from "../../base/byte_writer.ts";
+import type { Delay } from "../../base/delay.ts";
 import type { ClusterId, MemberId } from "../../base/ids.ts";
 import { WireReader } from "../wire_reader.ts";
+import { readDelay, writeDelay } from "./frame.ts";
 import {
   ECHOES_EXACTLY,
+  HAS_DELAY,
   HAS_TEXT_PING,
   MAGIC,
   READS_AGE,
@@ -54,6 +57,8 @@ export interface ServerHello extends ServerLimits {
   readonly readsAge?: boolean;
   /** Whether its window protects a slow link, whatever the streams' credit. Needs `readsAge`. */
   readonly sizesWindow?: boolean;
+  /** Its delay, if it reports changes of that on request. Needs `sizesWindow`. */
+  readonly delay?: Delay | undefined;
 }
 
 /** Appends a client's hello. */
@@ -101,6 +106,7 @@ export function writeServerHello(hello: ServerHello, writer: ByteWriter): void {
   if (hello.hasTextPing || hello.readsAge) writer.byte(hello.hasTextPing ? HAS_TEXT_PING : 0);
   if (hello.readsAge) writer.byte(READS_AGE);
   if (hello.sizesWindow) writer.byte(SIZES_WINDOW);
+  if (hello.delay) writeDelay(hello.delay, writer, HAS_DELAY);
 }
 
 /**
@@ -123,6 +129,7 @@ export function decodeServerHello(frame: Uint8Array): ServerHello {
     ...(reader.hasMore && reader.byte() === HAS_TEXT_PING && { hasTextPing: true }),
     ...(reader.hasMore && reader.byte() === READS_AGE && { readsAge: true }),
     ...(reader.hasMore && reader.byte() === SIZES_WINDOW && { sizesWindow: true }),
+    ...(reader.hasMore && reader.byte() === HAS_DELAY && { delay: readDelay(reader) }),
   };
 }
 

@@ -14,6 +14,8 @@ export const HAS_TEXT_PING = 1;
 export const READS_AGE = 1;
 /** The optional byte after that one: the server sizes its window for the link and the leases. */
 export const SIZES_WINDOW = 1;
+/** The optional byte after that one: the server's delay follows, and it accepts `FOLLOW_DELAY`. */
+export const HAS_DELAY = 1;
 /** The optional byte after a client's ID: it responds to each echo request with one empty frame. */
 export const ECHOES_EXACTLY = 1;
 /** The optional byte after that one: the client accepts `REPEAT`. */
@@ -35,7 +37,7 @@ export const DATABASE_WRITE = 103;
 /** The limit on items per frame, against floods of tiny ones. */
 export const FRAME_ITEMS_MAX = 65_536;
 
-// Item types. The first five come from clients; MESSAGE comes from both sides.
+// Item types. The first five and FOLLOW_DELAY come from clients; MESSAGE comes from both sides.
 export const CALL = 1;
 export const OPEN = 2;
 export const MESSAGE = 3;
@@ -47,6 +49,8 @@ export const END = 8;
 export const PART = 9;
 export const REPEAT = 10;
 export const PING_INTERVAL = 11;
+export const FOLLOW_DELAY = 12;
+export const DELAY = 13;
 
 // The flags of a call or stream.
 export const HAS_SEQUENCE = 1;

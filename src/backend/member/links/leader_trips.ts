@@ -4,6 +4,7 @@ import { WHOLE_FRAME_BYTES_MAX } from "../../../net/peer/peer_limits.ts";
 import type { Inflow } from "../../../net/peer/peer_transport.ts";
 import { MemberError } from "../../errors.ts";
 import type { MemberContext } from "../context.ts";
+import type { Upload } from "../delay_meter.ts";
 import { SUPPORTED_LEVEL_CALL } from "../membership/levels.ts";
 import type { OpenedParts } from "../open.ts";
 import { TICKS_PER_HEARTBEAT } from "../options.ts";
@@ -52,9 +53,11 @@ export class LeaderTrips {
     this.#heardMs = context.nowMs();
   }
 
-  /** How long the round trip in progress has taken so far, or 0 if there is none. */
-  get waitedMs(): number {
-    return this.#trip === null ? 0 : this.#context.nowMs() - this.#trip.sentMs;
+  /** The round trip in progress. */
+  get current(): Upload | undefined {
+    if (this.#trip === null) return undefined;
+    const { sentMs, forwardedBytes } = this.#trip;
+    return { waitedMs: this.#context.nowMs() - sentMs, byteCount: forwardedBytes };
   }
 
   /** The time since this member last led, or received a message from a leader. */

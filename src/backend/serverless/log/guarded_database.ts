@@ -1,4 +1,5 @@
 import { InvariantError } from "../../../base/assert.ts";
+import { type Delay, delayOf, RecentWaits } from "../../../base/delay.ts";
 import type { Clock, Stoppable } from "../../../base/clock.ts";
 import type * as db from "../database.ts";
 import {
@@ -53,8 +54,9 @@ export class GuardedDatabase implements db.SharedDatabase {
   readonly #inner: db.SharedDatabase;
   readonly #clock: Clock;
   readonly #onEvent: (event: StoreEvent) => void;
-  /** Rejects a call in flight. */
-  readonly #aborts = new Set<(error: Error) => void>();
+  /** The function that rejects each call in flight, and its start if a request may wait for it. */
+  readonly #aborts = new Map<(error: Error) => void, number | null>();
+  readonly #waits = new RecentWaits();
   #outage: { readonly sinceMs: number; readonly error: DatabaseUnavailableError } | null = null;
   /** Appends have their own limit, so that reads continue while only commits hang. */
   readonly #appends: Throttle = { abandonedCount: 0, startedMs: 0, error: null };
@@ -94,6 +96,14 @@ export class GuardedDatabase implements db.SharedDatabase {
   get outageError(): DatabaseUnavailableError | null {
     const outage = this.#isOutageCurrent ? this.#outage : null;
     return outage && this.#clock.nowMs() - outage.sinceMs >= OUTAGE_GRACE_MS ? outage.error : null;
+  }
+
+  /** How long the database has been failing, or has kept a call waiting. */
+  get delay(): Delay {
+    const nowMs = this.#clock.nowMs();
+    let sinceMs = this.#outage !== null && this.#isOutageCurrent ? this.#outage.sinceMs : nowMs;
+    for (const startedMs of this.#aborts.values()) sinceMs = Math.min(sinceMs, startedMs ?? nowMs);
+    return delayOf(nowMs - sinceMs, this.#waits.longestMs(nowMs));
   }
 
   read(index: number): Promise<db.LogTail> {
@@ -147,7 +157,7 @@ export class GuardedDatabase implements db.SharedDatabase {
   /** Rejects all current and future calls with `error`. */
   stop(error: Error): void {
     this.stopped ??= error;
-    for (const abort of this.#aborts) abort(error);
+    for (const abort of this.#aborts.keys()) abort(error);
   }
 
   close(): Promise<void> {
@@ -175,7 +185,8 @@ export class GuardedDatabase implements db.SharedDatabase {
       this.#outage = { ...this.#outage, sinceMs: startedMs };
     }
     const { promise: aborted, reject: abort } = Promise.withResolvers<never>();
-    this.#aborts.add(abort);
+    const isAwaited = timeoutMs === CALL_MS_MAX;
+    this.#aborts.set(abort, isAwaited ? startedMs : null);
     let timer: Stoppable | undefined;
     try {
       const call = start();
@@ -201,6 +212,8 @@ export class GuardedDatabase implements db.SharedDatabase {
     } finally {
       timer?.stop();
       this.#aborts.delete(abort);
+      const nowMs = this.#clock.nowMs();
+      if (isAwaited) this.#waits.add(nowMs - (this.#outage?.sinceMs ?? startedMs), nowMs);
     }
   }
 
