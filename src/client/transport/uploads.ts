@@ -46,6 +46,8 @@ export class Uploads {
   readonly #failedMs = new Map<string, number>();
   /** For each server, when the last large probe that it has served was sent. */
   readonly #overtakenMs = new Map<string, number>();
+  /** When the last attempt to overtake began. */
+  readonly #overtakingMs = new Map<string, number>();
 
   constructor(options: UploadOptions) {
     this.#options = options;
@@ -73,26 +75,41 @@ export class Uploads {
     return uploadMs(this.#totalBytes - (this.#sizes.get(call) ?? 0));
   }
 
-  /** Calls `abort` after `extraMs`, or earlier if a probe shows a failure. The caller stops it. */
-  extend(base: string, sentMs: number, extraMs: number, abort: () => void): Stoppable {
+  /**
+   * Calls `abort` after `timeoutMs` if the server has failed, and otherwise `extraMs()` later. The
+   * small probes start before the timeout, so that they delay no failover. The caller stops it.
+   */
+  limit(base: string, timeoutMs: number, extraMs: () => number, abort: () => void): Stoppable {
     const { clock, bases } = this.#options;
-    const timeout = clock.after(extraMs, abort);
-    const poll = clock.every(POLL_MS, () => {
-      // In a browser, a probe also waits for a connection behind requests that still progress.
-      const isSilent = !this.#isRecent(this.#respondedMs, base);
+    const sentMs = clock.nowMs();
+    let isExtended = false;
+    const timers = [clock.after(timeoutMs, () => {
+      isExtended = extraMs() > 0 && !this.#hasFailed(base);
+      if (isExtended) timers.push(clock.after(extraMs(), abort));
+      else abort();
+    })];
+    const poll = () => {
       const isOvertaken = (this.#overtakenMs.get(base) ?? -Infinity) > sentMs;
-      if (isOvertaken || isSilent && this.#isRecent(this.#failedMs, base)) return abort();
-      if (this.#isRecent(this.#probedMs, base)) return;
-      this.#probedMs.set(base, clock.nowMs());
-      if (bases.length > 1) this.#compareWithNext(base);
-      this.#tryToOvertake(base);
-    });
-    return {
-      stop() {
-        timeout.stop();
-        poll.stop();
-      },
+      if (isExtended && (isOvertaken || this.#hasFailed(base))) return abort();
+      const mayFailOver = bases.length > 1 && (isExtended || extraMs() > 0);
+      if (mayFailOver && this.#takeTurn(this.#probedMs, base)) this.#compareWithNext(base);
+      if (isExtended && this.#takeTurn(this.#overtakingMs, base)) this.#tryToOvertake(base);
     };
+    const startMs = Math.max(timeoutMs / 2, timeoutMs - 2 * PROBE_MARGIN_MS);
+    timers.push(clock.after(startMs, () => timers.push(clock.every(POLL_MS, poll))));
+    return { stop: () => timers.forEach((timer) => timer.stop()) };
+  }
+
+  /** In a browser, a probe may fail only because it waits behind requests that still progress. */
+  #hasFailed(base: string): boolean {
+    return this.#isRecent(this.#failedMs, base) && !this.#isRecent(this.#respondedMs, base);
+  }
+
+  /** Records the start of a probe, unless one of its kind has started recently. */
+  #takeTurn(times: Map<string, number>, base: string): boolean {
+    if (this.#isRecent(times, base)) return false;
+    times.set(base, this.#options.clock.nowMs());
+    return true;
   }
 
   #isRecent(times: ReadonlyMap<string, number>, base: string): boolean {
