@@ -8,6 +8,7 @@ export const SITUATIONS = [
   "a read index response reaches the next process",
   "a partitioned leader receives a read",
   "two members lead at once",
+  "a follower leaves a badly connected leader",
   "leadership is transferred",
   "leadership is transferred twice in quick succession",
   "a leader is elected in a joint configuration",

@@ -70,7 +70,8 @@ export class ControlCopies {
   }
 }
 
-function isControl({ type }: PeerMessage): boolean {
+/** Whether a message is copied, and so bypasses a backlog. */
+export function isControl({ type }: PeerMessage): boolean {
   switch (type) {
     case "vote":
     case "voteResponse":

@@ -43,8 +43,9 @@ export const FAULT_KINDS = [
   "leaderReturns",
   "leaderHunt",
 ] as const;
+const DRAWN_CHAIN_KINDS = ["readAtLost", "handOn", "snapshotInChange"] as const;
 /** The kinds of fault sequence (`chains.ts`). */
-export const CHAIN_KINDS = ["readAtLost", "handOn", "snapshotInChange"] as const;
+export const CHAIN_KINDS = [...DRAWN_CHAIN_KINDS, "blockedData"] as const;
 /** One of {@linkcode FAULT_KINDS} or {@linkcode CHAIN_KINDS}. */
 export type FaultKind = typeof FAULT_KINDS[number] | typeof CHAIN_KINDS[number];
 
@@ -377,10 +378,12 @@ function drawFaults(prng: Prng, isSteady: boolean): Partial<Record<FaultKind, Fa
 function withChains(later: Prng | null, faults: SimOptions["faults"]): SimOptions["faults"] {
   if (later === null) return faults;
   const chains: Partial<Record<FaultKind, FaultPlan>> = {};
-  for (const kind of CHAIN_KINDS) {
+  for (const kind of DRAWN_CHAIN_KINDS) {
     const plan = { gapMs: pick(later, [1_000, 5_000]), durationMs: pick(later, [1_000, 2_000]) };
     if (later.chance(0.4)) chains[kind] = plan;
   }
+  // It shares a plan, because another draw would change the options of recorded seeds.
+  if (chains.handOn !== undefined) chains.blockedData = chains.handOn;
   // Permanent storage loss together with membership changes could lose the quorum.
   if (STORAGE_LOSSES.some((kind) => faults[kind] !== undefined)) delete chains.snapshotInChange;
   return { ...faults, ...chains };

@@ -19,6 +19,7 @@ Deno.test("Member.counts() reports pending and failed requests", async () => {
     readIndexesFailed: 0,
     heartbeatsLate: 0,
     appliesSlow: 0,
+    forwardsResent: 0,
     requestsHeld: 0,
     bytesHeld: 0,
   };
@@ -40,6 +41,7 @@ Deno.test("Member.counts() reports pending and failed requests", async () => {
     readIndexesFailed: 1,
     heartbeatsLate: 0,
     appliesSlow: 0,
+    forwardsResent: 0,
     requestsHeld: 0,
     bytesHeld: 0,
   });

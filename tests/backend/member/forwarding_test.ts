@@ -8,6 +8,7 @@ import { Proposals } from "../../../src/backend/member/proposals.ts";
 import type { PeerTransport } from "../../../src/net/peer/peer_transport.ts";
 import { AppendScreen, RetryScreen } from "../../../src/backend/retry_screen.ts";
 import { IdentityTable } from "../../../src/core/state_machine/identity_table.ts";
+import { PROPOSER_WINDOW } from "../../../src/core/state_machine/proposer_table.ts";
 import { settle } from "../../support/virtual_time.ts";
 
 function retryChecks() {
@@ -35,8 +36,9 @@ class Fixture {
   };
   readonly proposals = new Proposals(2n, 1);
   hasLeases = true;
+  readonly trips = { endedCount: 0 };
   #moves: string[] = [];
-  readonly #forwarding = new Forwarding(
+  readonly forwarding = new Forwarding(
     this.raft as unknown as RaftNode,
     this.proposals,
     {
@@ -48,6 +50,7 @@ class Fixture {
     () => 77,
     retryChecks(),
     () => this.hasLeases,
+    this.trips,
   );
 
   write(byteLength = 1, deadlineAtMs = Infinity): void {
@@ -65,7 +68,7 @@ class Fixture {
   /** Runs one turn, and returns what it sent or proposed. */
   run(nowMs: number, isWriting = false): string[] {
     this.#moves = [];
-    this.#forwarding.run(nowMs, isWriting);
+    this.forwarding.run(nowMs, isWriting);
     return this.#moves;
   }
 }
@@ -92,21 +95,42 @@ Deno.test("Forwarding sends a batch to each new leader, and resends it after a t
   assertEquals([2_010, 90_000].map((ms) => fixture.run(ms)), [["log: 1 with 1 at 77"], []]);
 });
 
-Deno.test("Forwarding scales the resend timeout with the batch size", () => {
-  for (const [byteLength, timeoutMs] of [[500_000, 2_000], [3 << 20, 5_000], [6 << 20, 6_000]]) {
-    const fixture = new Fixture();
-    fixture.write(byteLength);
-    assertEquals([0, timeoutMs - 1, timeoutMs + 1].map((ms) => fixture.run(ms).length), [1, 0, 1]);
-  }
+Deno.test("Forwarding resends a large batch only once it cannot be in transit", () => {
+  const fixture = new Fixture();
+  const runAfter = (tripCount: number, nowMs: number) => {
+    fixture.trips.endedCount += tripCount;
+    return fixture.run(nowMs).length;
+  };
+  fixture.write(500_000);
+  assertEquals([runAfter(0, 0), runAfter(3, 6_000), runAfter(1, 6_000)], [1, 0, 1]);
+  assertEquals([runAfter(4, 11_999), runAfter(0, 12_000)], [0, 1]);
+  assertEquals(fixture.forwarding.resendCount, 2);
 });
 
-Deno.test("Forwarding does not resend a batch that has only waited behind another", () => {
+Deno.test("Forwarding resends at once when the connection to the leader ends", () => {
   const fixture = new Fixture();
-  for (const _ of [1, 2]) fixture.write(1_000_000);
-  assertEquals([0, 3_400].map((ms) => fixture.run(ms).length), [2, 0]);
+  fixture.write(500_000);
+  fixture.run(0);
+  fixture.forwarding.onRerouted(3n);
+  assertEquals(fixture.run(1), []);
+  fixture.forwarding.onRerouted(1n);
+  assertEquals([fixture.run(2), fixture.run(3)], [["1: 1 with 1"], []]);
+});
+
+Deno.test("Forwarding sends no batch that would push a lost one out of the proposer window", () => {
+  const fixture = new Fixture();
   const results = [{ reason: null, response: null, revision: 1 }];
-  fixture.proposals.settle({ origin: 2n, incarnation: 1, number: 1, duplicate: false, results });
-  assertEquals([3_400, 7_000, 7_500].map((ms) => fixture.run(ms)), [[], [], ["1: 2 with 1"]]);
+  const apply = (number: number) =>
+    fixture.proposals.settle({ origin: 2n, incarnation: 1, number, duplicate: false, results });
+  for (let number = 1; number <= PROPOSER_WINDOW; number++) {
+    fixture.write();
+    assertEquals(fixture.run(0), [`1: ${number} with 1`]);
+    if (number > 1) apply(number);
+  }
+  fixture.proposals.add(CommandKind.LeaseRenew, new Uint8Array(8), {}, undefined, Infinity);
+  assertEquals([fixture.run(500), fixture.proposals.nextRenewals()], [[], null]);
+  apply(1);
+  assertEquals(fixture.run(500), [`1: ${PROPOSER_WINDOW + 1} with 1`]);
 });
 
 Deno.test("Forwarding sends a distant leader a further batch every 10 ms, up to a limit", () => {
@@ -197,17 +221,6 @@ Deno.test("Forwarding preserves the order of batches rejected during a leadershi
   assertEquals(fixture.run(2), ["log: 1 with 1 at 77", "log: 2 with 1 at 77"]);
 });
 
-Deno.test("Forwarding caps the resend timeout after a slow batch", () => {
-  const fixture = new Fixture();
-  fixture.write(2_000);
-  fixture.run(0);
-  fixture.write(2_000);
-  assertEquals(fixture.run(6_000), ["1: 1 with 1", "1: 2 with 1"]);
-  const results = [{ reason: null, response: null, revision: 1 }];
-  fixture.proposals.settle({ origin: 2n, incarnation: 1, number: 1, duplicate: false, results });
-  assertEquals([6_001, 8_499, 8_500].map((ms) => fixture.run(ms).length), [0, 0, 1]);
-});
-
 Deno.test("Forwarding resends a small batch every second, without backoff", () => {
   const fixture = new Fixture();
   fixture.write();
@@ -218,6 +231,9 @@ Deno.test("Forwarding resends a small batch every second, without backoff", () =
 Deno.test("Forwarding does not saturate a slow link with duplicates", async () => {
   const proposals = new Proposals(2n, 1);
   const line: { readonly batch: Uint8Array; leftBytes: number }[] = [];
+  const trips = { endedCount: 0 };
+  /** The last message ahead of the ping in progress. */
+  let aheadOfPing;
   const forwarding = new Forwarding(
     { leader: 1n, term: 1, isLeader: false } as RaftNode,
     proposals,
@@ -230,6 +246,7 @@ Deno.test("Forwarding does not saturate a slow link with duplicates", async () =
     () => 77,
     retryChecks(),
     () => true,
+    trips,
   );
   let nowMs = 0;
   let doneCount = 0;
@@ -250,6 +267,10 @@ Deno.test("Forwarding does not saturate a slow link with duplicates", async () =
       const { number, commands } = decodeBatch(batch);
       const results = commands.map(() => ({ reason: null, response: null, revision: 1 }));
       proposals.settle({ origin: 2n, incarnation: 1, number, duplicate: false, results });
+    }
+    if (!line.includes(aheadOfPing)) {
+      trips.endedCount++;
+      aheadOfPing = line.at(-1);
     }
     if (line.length > 0) line[0].leftBytes -= budgetBytes;
     await settle();

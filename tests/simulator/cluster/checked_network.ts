@@ -33,6 +33,7 @@ export class CheckedNetwork extends SimNetwork implements WireNetwork, Carrier {
   readonly #mayCorrupt: boolean;
   /** Whether unauthenticated peers are sending malformed frames. */
   hasUnknownPeers = false;
+  blockedMember: MemberId | null = null;
   readonly #verdict: Verdict;
   readonly #moved = new Map<MemberId, string>();
   /** The time since which every frame is delivered, while no link is cut. */

@@ -13,6 +13,7 @@ import type { TransportEvent } from "../../../src/net/peer/transport_event.ts";
 import type { TransportContract } from "../checks/transport_contract.ts";
 import type { NetworkObserver } from "../../../src/testing/simulator/observer.ts";
 import type { SimClock } from "../../../src/testing/simulator/sim_clock.ts";
+import { isControl } from "../../../src/net/peer/control_copies.ts";
 import { SIM_SIGNING } from "./sim_signing.ts";
 import type { SimWires, WiredProcess } from "./sim_wires.ts";
 
@@ -20,6 +21,8 @@ import type { SimWires, WiredProcess } from "./sim_wires.ts";
 export interface Carrier {
   readonly wires: SimWires;
   readonly wholeFrameBytesMax: number;
+  /** The member whose links carry only control messages, if any. */
+  readonly blockedMember: MemberId | null;
   /** A member's current address. */
   addressOf(id: MemberId): string;
   /** Creates the contract check for a process's transport. */
@@ -120,8 +123,10 @@ export class WiredTransport implements PeerTransport, WiredProcess {
   send(to: MemberId, messages: readonly PeerMessage[]): void {
     if (this.clock.isDead) return;
     for (const message of messages) this.#observer.sending(message, to);
-    this.#contract.sending(to, messages);
-    this.#mesh.send(to, messages);
+    const isBlocked = [this.id, to].some((id) => id === this.#carrier.blockedMember);
+    const passing = isBlocked ? messages.filter(isControl) : messages;
+    this.#contract.sending(to, passing);
+    this.#mesh.send(to, passing);
   }
 
   inflowOf(peer: MemberId): Inflow | undefined {

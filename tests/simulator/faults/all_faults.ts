@@ -1,4 +1,4 @@
-import { handOn, readAtLost, snapshotInChange } from "./chains.ts";
+import { blockedData, handOn, readAtLost, snapshotInChange } from "./chains.ts";
 import { anyOf, cut, type Fault, NOTHING, separate } from "../../../src/testing/simulator/fault.ts";
 import { changeMembership, reconfigure } from "./membership_faults.ts";
 import type { FaultKind } from "../../../src/testing/simulator/sim_options.ts";
@@ -87,4 +87,5 @@ export const ALL_FAULTS: Readonly<Record<FaultKind, Fault<CheckedCluster>>> = {
   readAtLost,
   handOn,
   snapshotInChange,
+  blockedData,
 };

@@ -125,3 +125,15 @@ export function snapshotInChange(cluster: CheckedCluster, prng: Prng): Undo | nu
     for (const node of gone) node.start();
   };
 }
+
+/**
+ * Lets only heartbeats, votes and reads pass to and from a member, usually the leader. That is how a
+ * slow link, a lossy one or one dead connection of two looks, and it makes the followers leave.
+ */
+export function blockedData(cluster: CheckedCluster, prng: Prng): Undo | null {
+  const node = prng.chance(0.75) ? cluster.leader() : anyOf(prng, cluster.upNodes());
+  if (node === undefined) return null;
+  cluster.verdict.note(node.name, () => "exchanges only control messages");
+  cluster.network.blockedMember = node.id;
+  return () => cluster.network.blockedMember = null;
+}

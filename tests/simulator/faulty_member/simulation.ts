@@ -1,12 +1,22 @@
 /** The table's rows as `deno task sweep` runs them: on new seeds, and in other clusters. */
+import { assertEquals } from "@std/assert";
 import { SeededPrng } from "../../../src/base/prng.ts";
 import { LINKS } from "../../support/link_grid.ts";
 import type { Simulator } from "../../sweep/simulator.ts";
 import { LOCAL } from "../regions/grid_network.ts";
+import { excessesOf } from "./bounds.ts";
 import { CONTROL_ROWS, FAULT_ROWS, type Row } from "./rows.ts";
-import { runRow } from "./run_row.ts";
+import { type Cells, runRow } from "./run_row.ts";
 
 const SWEPT_ROWS = Object.entries({ ...FAULT_ROWS, ...CONTROL_ROWS });
+
+/** What docs/operate/guarantees.md promises for a row. */
+function promiseFor(name: string, { burst, usesFetch }: Row): Partial<Cells> {
+  // A leader whose own disk stalls hands over its office, even if the others are no faster.
+  if (name in CONTROL_ROWS) return burst ? { elections: 0 } : {};
+  const bounds = { failed: 0, lost10: 0, ...name.startsWith("follower") && { elections: 0 } };
+  return usesFetch ? bounds : { ...bounds, response: 5_000, read: 5_000, event: 5_000 };
+}
 
 /** Consecutive seeds cover all rows. */
 export const FAULTY_MEMBER: Simulator = {
@@ -23,6 +33,8 @@ export const FAULTY_MEMBER: Simulator = {
       ...base,
     };
     const cells = await runRow(row, seed);
+    const excesses = excessesOf(cells, promiseFor(name, row));
+    assertEquals(excesses, [], `${name} with ${JSON.stringify(row)}`);
     return { digest: JSON.stringify(cells), events: [name] };
   },
 };

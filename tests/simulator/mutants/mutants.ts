@@ -16,6 +16,7 @@ import { PEERS_MUTANTS } from "./peers_mutants.ts";
 import { PEERS_SEARCH_MUTANTS } from "./peers_search_mutants.ts";
 import { RAFT_MUTANTS } from "./raft_mutants.ts";
 import { READ_REPLICA_MUTANTS } from "./read_replica_mutants.ts";
+import { FAULTY_MEMBER_MUTANTS } from "./faulty_member_mutants.ts";
 import { REGION_MUTANTS } from "./region_mutants.ts";
 import { SERVERLESS_MUTANTS } from "./serverless_mutants.ts";
 import { STORAGE_MUTANTS } from "./storage_mutants.ts";
@@ -30,6 +31,7 @@ import type { Mutant } from "./mutant_source.ts";
 export const MUTANTS: readonly Mutant[] = [
   ...RAFT_MUTANTS,
   ...REGION_MUTANTS,
+  ...FAULTY_MEMBER_MUTANTS,
   ...STORAGE_MUTANTS,
   ...MEMBER_MUTANTS,
   ...EMBEDDED_MUTANTS,

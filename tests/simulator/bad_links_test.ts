@@ -1,0 +1,120 @@
+/** Members with a bad link, in virtual time. `faulty_member_test.ts` has what their clients suffer. */
+import { assertEquals, assertGreater, assertLess } from "@std/assert";
+import { LINKS } from "../support/link_grid.ts";
+import { endsOf, FAULTS, throttle } from "./faulty_member/rows.ts";
+import { type ClusterSettings, DistantCluster } from "./regions/distant_cluster.ts";
+import { put } from "./regions/scenarios.ts";
+
+/** A cluster, and the times at which its followers have left a leader for its links. */
+function observed(settings: ClusterSettings = {}, seed = 1) {
+  const left: { atMs: number; peer: bigint; bytesPerSecond: number }[] = [];
+  const cluster: DistantCluster = new DistantCluster(seed, "in turns", {
+    ...settings,
+    onEvent: (event) =>
+      event.type === "slowLeader" && left.push({ ...event, atMs: cluster.world.nowMs }),
+  });
+  return { cluster, left };
+}
+
+/** Starts a write whose outcome does not matter. */
+const start = (node, valueBytes: number) => Promise.allSettled([put(node, valueBytes)]);
+
+Deno.test("Idle followers replace a leader whose writes do not arrive, and it stays replaced", async () => {
+  for (const fault of ["1 Mbit/s", "drops large packets"]) {
+    const { cluster, left } = observed();
+    await cluster.runWithFaults(async () => {
+      const { leader, followers, term } = cluster;
+      FAULTS[fault](leader, cluster);
+      start(leader, 1_000_000);
+      assertLess(await cluster.time(cluster.until(() => cluster.term > term)), 2_000);
+      for (let i = 0; i < 15; i++, await cluster.sleep(2_000)) await put(followers[0], 100_000);
+      assertEquals([cluster.term, left.map(({ peer }) => peer)], [term + 1, [
+        leader.id,
+        leader.id,
+      ]]);
+      assertLess(left[0].bytesPerSecond, 250_000);
+      assertEquals(followers[0].member!.slowLeaderWithin(60_000)?.name, leader.name);
+      assertEquals(followers[0].member!.slowLeaderWithin(10_000), undefined);
+    });
+  }
+});
+
+Deno.test("With lease reads, no follower votes before a slow leader's lease has ended", async () => {
+  const { cluster, left } = observed({ readMode: "lease" });
+  await cluster.runWithFaults(async () => {
+    const { leader, term } = cluster;
+    FAULTS["1 Mbit/s"](leader, cluster);
+    start(leader, 1_000_000);
+    assertLess(await cluster.time(cluster.until(() => cluster.term > term)), 4_000);
+    assertGreater(cluster.world.nowMs - left[0].atMs, 900);
+  });
+});
+
+Deno.test("A pause of the leader is not taken for a bad link", async () => {
+  for (let seed = 1; seed <= 6; seed++) {
+    const { cluster, left } = observed({}, seed);
+    await cluster.runWithFaults(async () => {
+      cluster.leader.clock.pause(1_250);
+      await Promise.all(cluster.followers.map((node) => put(node, 10)));
+      assertEquals(left, []);
+    });
+  }
+});
+
+Deno.test("Idle members send as little after writes as before them", async () => {
+  const { cluster } = observed();
+  const idleBytes = async () => {
+    await cluster.sleep(2_000);
+    const before = cluster.network.sentBytes;
+    await cluster.sleep(10_000);
+    return cluster.network.sentBytes - before;
+  };
+  await cluster.run(async () => {
+    const before = await idleBytes();
+    await put(cluster.followers[0], 10_000);
+    assertLess(await idleBytes(), 1.05 * before);
+    assertLess(before, 12_500, "Heartbeats and keep-alives take 11,914 bytes");
+  });
+});
+
+Deno.test("A follower resends its writes as soon as their connection is reset", async () => {
+  const { cluster } = observed();
+  await cluster.run(async () => {
+    const [follower] = cluster.followers;
+    await cluster.connect(follower).leases.grant(600);
+    throttle(cluster, 200);
+    const large = [put(follower, 900_000), put(follower, 900_000)];
+    await cluster.sleep(10);
+    endsOf(follower, cluster, false).forEach((end) => end.reset());
+    assertLess(await cluster.time(Promise.all([...large, put(follower, 10)])), 500);
+    assertEquals(follower.member!.counts().forwardsResent, 2);
+  });
+});
+
+Deno.test("A large forward crosses a slow link once", async () => {
+  const { cluster } = observed();
+  await cluster.run(async () => {
+    const [follower] = cluster.followers;
+    cluster.network.linkOf = () => LINKS.regions;
+    FAULTS["1 Mbit/s"](follower, cluster);
+    for (let i = 0; i < 4; i++) await put(follower, 300_000);
+    assertEquals(follower.member!.counts().forwardsResent, 0);
+  });
+});
+
+Deno.test("A member stops sending on a dead connection while a backlog fills its other one", async () => {
+  const { cluster } = observed();
+  await cluster.runWithFaults(async () => {
+    const { leader, followers: [follower] } = cluster;
+    throttle(cluster, 0.8, (...ends) => ends.includes(follower.id));
+    await Promise.all([1, 2, 3].map(() => put(leader, 1_000_000)));
+    const { store } = leader.member!.machine;
+    const { revision } = store;
+    // Each new connection from the leader dies too.
+    cluster.network.drops = () => (FAULTS["accepted dead"](follower, cluster), false);
+    FAULTS["accepted dead"](follower, cluster);
+    start(follower, 10);
+    await cluster.sleep(7_000);
+    assertEquals(store.revision, revision + 1);
+  });
+});

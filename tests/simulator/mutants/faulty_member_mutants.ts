@@ -1,0 +1,86 @@
+import type { Mutant } from "./mutant_source.ts";
+
+const LINKS = "simulator/bad_links_test.ts";
+const SEARCH = "simulator/server_search_test.ts";
+const TABLE = "simulator/faulty_member_test.ts";
+
+/** Bugs in the replacement of a badly connected leader, and in the moves of clients. */
+export const FAULTY_MEMBER_MUTANTS: readonly Mutant[] = [
+  {
+    name: "faulty member: followers vote during a slow leader's lease",
+    file: "core/raft/node.ts",
+    search: 'if (this.#state.settings.readMode !== "lease") scheduleFastFailover',
+    replace: "scheduleFastFailover",
+    caughtBy: [LINKS, "no follower votes before"],
+  },
+  {
+    name: "faulty member: a pause counts as a bad link",
+    file: "backend/member/links/leader_trips.ts",
+    search: "if (this.silentMs >= this.#timeoutMs / 2) return;",
+    replace: "",
+    caughtBy: [LINKS, "A pause of the leader"],
+  },
+  {
+    name: "faulty member: an idle follower pings",
+    file: "backend/member/links/leader_trips.ts",
+    search: "if (this.#isDataOutstanding)",
+    replace: "if (true)",
+    caughtBy: [LINKS, "Idle members"],
+  },
+  {
+    name: "faulty member: copies of heartbeats are no sign of a backlog",
+    file: "net/peer/peer_mesh.ts",
+    search: "known.inflow.backlogSigns++;",
+    replace: ";",
+    caughtBy: [LINKS, "Idle followers"],
+  },
+  {
+    name: "faulty member: a leader is replaced without a probe",
+    file: "backend/member/links/slow_leader.ts",
+    search: "[32_768, 524_288]",
+    replace: "[0]",
+    caughtBy: [TABLE, "5 Mbit/s, backlog"],
+  },
+  {
+    name: "faulty member: a reset resends nothing",
+    file: "backend/member/loop.ts",
+    search: "this.forwarding.onRerouted(peer);",
+    replace: "",
+    caughtBy: [LINKS, "connection is reset"],
+  },
+  {
+    name: "faulty member: a silent connection takes new messages",
+    file: "net/peer/peer_mesh.ts",
+    search: "avoidsAccepted ? dialled :",
+    replace: "",
+    caughtBy: [LINKS, "stops sending on a dead"],
+  },
+  {
+    name: "faulty member: a client moves to any server",
+    file: "client/transport/better_server.ts",
+    search: "ADVANTAGE * other.recentMs",
+    replace: "0",
+    caughtBy: [SEARCH, "no member has a quorum"],
+  },
+  {
+    name: "faulty member: a client moves to another cluster",
+    file: "client/transport/server_search.ts",
+    search: "isSameCluster && ",
+    replace: "",
+    caughtBy: [SEARCH, "another cluster"],
+  },
+  {
+    name: "faulty member: a move abandons any call",
+    file: "client/transport/server_search.ts",
+    search: " || !mayMove()",
+    replace: "",
+    caughtBy: [SEARCH, "cannot retry"],
+  },
+  {
+    name: "faulty member: a late error is ignored",
+    file: "client/transport/multiplex_transport.ts",
+    search: "this.#search.onLateError();",
+    replace: ";",
+    caughtBy: [SEARCH, "after the deadline"],
+  },
+];

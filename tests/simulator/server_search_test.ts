@@ -1,0 +1,97 @@
+/** When clients leave a delayed member and when they stay, in virtual time. */
+import { assertEquals, assertLess } from "@std/assert";
+import { LOCK, LockRequest } from "../../src/proto/lock.ts";
+import { create } from "../../src/proto/codec.ts";
+import { lock } from "../../src/client/mod.ts";
+import { encodeUtf8 } from "../../src/base/utf8.ts";
+import { ClientPorts } from "./faulty_member/client_ports.ts";
+import { FAULTS } from "./faulty_member/rows.ts";
+import { DistantCluster } from "./regions/distant_cluster.ts";
+import { put } from "./regions/scenarios.ts";
+
+function play(scenario: (cluster: DistantCluster, ports: ClientPorts) => Promise<void>, seed = 1) {
+  const cluster = new DistantCluster(seed, "in turns");
+  return cluster.runWithFaults(() => scenario(cluster, new ClientPorts(cluster)));
+}
+
+Deno.test("An ordinary election makes no client of a follower dial", async () => {
+  for (let seed = 1; seed <= 5; seed++) {
+    await play(async (cluster, ports) => {
+      const clients = cluster.followers.map((node) => ports.connect(node));
+      await Promise.all(clients.map((client) => client.watch("k").opened()));
+      FAULTS["frozen"](cluster.leader, cluster);
+      await Promise.all([...clients.map((client) => client.put("k", "")), cluster.sleep(6_000)]);
+      assertEquals(ports.dialCount, clients.length);
+    }, seed);
+  }
+});
+
+Deno.test("Clients stay, and dial rarely, while no member has a quorum", () =>
+  play(async (cluster, ports) => {
+    await ports.connect(cluster.followers[0]).get("k");
+    cluster.network.isCut = () => true;
+    await cluster.sleep(60_000);
+    cluster.network.isCut = () => false;
+    await cluster.sleep(10_000);
+    assertEquals(ports.moveCount, 0);
+    assertLess(ports.dialCount, 25);
+  }));
+
+Deno.test("A client with one URL keeps its connection, late events and serializable reads", () =>
+  play(async (cluster, ports) => {
+    const { leader, followers: [slow] } = cluster;
+    const client = ports.connect(slow, [slow]);
+    const watch = client.watch(Uint8Array.of(1));
+    await watch.opened();
+    FAULTS["1 Mbit/s"](slow, cluster);
+    const { revision } = await put(leader, 1_000_000);
+    await cluster.sleep(5_000);
+    assertEquals(await client.get("k", { serializable: true }), null);
+    assertEquals((await watch[Symbol.asyncIterator]().next()).value?.revision, revision);
+    assertEquals(ports.dialCount, 1);
+  }));
+
+Deno.test("A client does not abandon a call that it cannot retry", () =>
+  play(async (cluster, ports) => {
+    const { leader, followers: [slow] } = cluster;
+    const client = ports.connect(slow);
+    const { id: lease } = await client.leases.grant(60);
+    FAULTS["1 Mbit/s"](slow, cluster);
+    await put(leader, 600_000);
+    const request = create(LockRequest, { name: encodeUtf8("name"), lease });
+    await client.call(LOCK.Lock, () => request, () => {});
+    assertEquals(ports.moveCount, 0);
+  }));
+
+Deno.test("A client acts on an error after the deadline, if its member reports no delay", () =>
+  play(async (cluster, ports) => {
+    for (const { member } of cluster.nodes) Object.defineProperty(member, "delay", {});
+    const client = ports.connect(cluster.followers[0]);
+    await client.get("k");
+    FAULTS["cut from all"](cluster.followers[0], cluster);
+    await Promise.allSettled([client.get("k", { deadlineMs: 2_000 })]);
+    await cluster.sleep(7_000);
+    assertEquals(await client.get("k", { deadlineMs: 100 }), null);
+  }));
+
+Deno.test("A client does not move to a member of another cluster", () =>
+  play(async (cluster, ports) => {
+    const { leader, followers: [own] } = cluster;
+    const client = ports.connect(own, [own, leader]);
+    await client.get("k");
+    Object.assign(leader.member!, { clusterId: 7n });
+    FAULTS["cut from all"](own, cluster);
+    await cluster.sleep(8_000);
+    assertEquals(client.status.connectionCount, 1);
+  }));
+
+Deno.test("A client that prefers the leader stays away from one with a hung disk", () =>
+  play(async (cluster, ports) => {
+    const client = ports.connect(cluster.leader, cluster.nodes, { prefer: "leader" });
+    await lock(client, "name", { ttlSeconds: 4 }, async ({ signal }) => {
+      FAULTS["hung disk"](cluster.leader, cluster);
+      await client.put("k", "");
+      await cluster.sleep(3_000);
+      assertEquals([ports.moveCount, signal.aborted], [1, false]);
+    });
+  }));
