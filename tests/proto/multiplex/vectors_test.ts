@@ -8,6 +8,7 @@ import {
   decodeResponses,
   type RequestItem,
   type ServerItem,
+  writeDelay,
 } from "../../../src/proto/multiplex/frame.ts";
 import {
   type ClientHello,
@@ -135,6 +136,17 @@ Deno.test("Multiplex frames match the golden vectors", () => {
   assertEquals(decodeRequests(check("relayed", encodeItems(RELAYED))), [...RELAYED]);
   assertEquals(decodeResponses(check("answers", encodeItems(RESPONSES))), [...RESPONSES]);
   assertEquals(decodeResponses(check("parts", encodeItems(PARTS))), [...PARTS]);
+});
+
+Deno.test("Reports of a delay match the golden vector", () => {
+  const delay = { currentMs: 500, recentMs: 4_000 };
+  const report = check("delay", written((writer) => writeDelay(delay, writer)));
+  assertEquals(decodeResponses(report), [{ type: "delay", id: 0, delay }]);
+  assertEquals(decodeRequests(Uint8Array.of(12)), [{ type: "follow delay", id: 0 }]);
+  const hello = { ...SERVER_HELLO, readsAge: true, sizesWindow: true, delay };
+  const bytes = written((writer) => writeServerHello(hello, writer));
+  assertEquals(bytes.subarray(-5), Uint8Array.of(1, ...report.subarray(1)));
+  assertEquals(decodeServerHello(bytes), hello);
 });
 
 Deno.test("Method numbers match the golden list", () => {

@@ -11,8 +11,11 @@ import {
   FAILOVER_INTERVAL_MS,
   IDLE_PING_MS,
   PING_MS,
+  RESPONSE_TIMEOUT_MS,
   RETRY,
+  SHORT_LEASE_SILENCE_MS,
 } from "../../../src/client/limits.ts";
+import { SHORT_LEASE_TOLERANCE } from "../../../src/client/transport/better_server.ts";
 import { LOGIN } from "../../../src/client/transport/login.ts";
 import type {
   CallOptions,
@@ -69,7 +72,8 @@ interface CallCounts {
  * - A call ends by its deadline and is retried until then.
  * - A failed write reports whether it may have been applied.
  * - The client sends no duplicate call and respects the server's limits.
- * - The client neither reconnects nor pings without need.
+ * - The client neither reconnects nor pings without need. It opens a second connection only beside
+ *   a delayed or silent server, and makes calls on one at a time.
  */
 export class ClientContract {
   readonly #clientName: string;
@@ -77,7 +81,8 @@ export class ClientContract {
   readonly #verdict: Verdict;
   readonly #isInSteadyState: () => boolean;
   readonly #dialsMs: number[] = [];
-  #last: ClientChannel | null = null;
+  /** The latest connection, after the one that was still open when the client dialled it. */
+  #channels: ClientChannel[] = [];
   readonly #counts = new Map<number, CallCounts>();
   readonly #progress = new WatchProgress();
   #isClosed = false;
@@ -91,6 +96,11 @@ export class ClientContract {
     this.#clock = clock;
     this.#verdict = verdict;
     this.#isInSteadyState = isInSteadyState;
+  }
+
+  /** The connection that carries the client's calls, or did so last. */
+  get #last(): ClientChannel | null {
+    return this.#channels.find(({ isOver }) => !isOver) ?? this.#channels[0] ?? null;
   }
 
   /** The connected server, or null. */
@@ -116,7 +126,9 @@ export class ClientContract {
   /** Checks a dial and wraps its channel for observation. */
   dialling(channel: Channel): Channel {
     const nowMs = this.#clock.nowMs();
-    if (this.#last?.isOver === false) this.#report("has two connections");
+    const open = this.#channels.filter(({ isOver }) => !isOver);
+    if (open.length > 1) this.#report("has three connections");
+    if (open[0]?.isSuspect === false) this.#report("has two connections");
     // An idle client may notice a lost connection much later.
     const wasHealthy = this.#last !== null && nowMs - this.#last.receivedMs <= 2 * PING_MS;
     if (wasHealthy && this.#isInSteadyState()) this.#report("reconnects in steady state");
@@ -125,11 +137,14 @@ export class ClientContract {
       if (forMs < 1_000) this.#report(`connects ${DIALS_MAX} times within ${forMs} ms`);
     }
     const isClosed = () => this.#isClosed;
-    return this.#last = new ClientChannel(channel, this.#clock, {
+    const observed: ClientChannel = new ClientChannel(channel, this.#clock, {
       get isClosed() {
         return isClosed();
       },
-      onCall: (method) => this.#countsOf(method).sent++,
+      onCall: (method) => {
+        if (open[0]?.isOver === false) this.#report("makes calls on two connections");
+        this.#countsOf(method).sent++;
+      },
       onRefused: (method) => this.#countsOf(method).refused++,
       onFault: (what) => this.#report(what),
       onLeft: () => {
@@ -140,6 +155,8 @@ export class ClientContract {
         this.#leftMs = leftMs;
       },
     });
+    this.#channels = [...open, observed];
+    return observed;
   }
 
   #countsOf(method: number): CallCounts {
@@ -335,6 +352,10 @@ class ClientChannel implements Channel {
   #otherErrorMs = -1;
   /** Time of the last error other than UNAVAILABLE. */
   #availableErrorMs = -1;
+  #unavailableMs = -Infinity;
+  /** The delay that the server has last reported, and the time of a ping without a response. */
+  #delayMs = 0;
+  #pingedMs = Infinity;
 
   constructor(channel: Channel, clock: Clock, observer: ClientObserver) {
     this.#channel = channel;
@@ -349,6 +370,14 @@ class ClientChannel implements Channel {
 
   get streamCount(): number {
     return this.#streams.size;
+  }
+
+  /** Whether the client has a reason to look for a better server. */
+  get isSuspect(): boolean {
+    const nowMs = this.#clock.nowMs();
+    return this.#delayMs >= SHORT_LEASE_TOLERANCE.delayMs ||
+      nowMs - this.#pingedMs >= SHORT_LEASE_SILENCE_MS ||
+      nowMs - this.#unavailableMs <= RESPONSE_TIMEOUT_MS;
   }
 
   get bufferedBytes(): number {
@@ -375,14 +404,17 @@ class ClientChannel implements Channel {
 
   #onServerMessage(message: Uint8Array): void {
     this.receivedMs = this.#clock.nowMs();
+    this.#pingedMs = Infinity;
     const frame = this.#incoming.take(message.slice());
     if (frame === null || frame.length === 0) return;
     if (this.#hello === null) {
       this.#hello = decodeServerHello(frame);
+      this.#delayMs = this.#hello.delay?.currentMs ?? 0;
       return;
     }
     for (const item of decodeResponses(frame).flatMap((item) => this.#whole(item))) {
       const { id, type } = item;
+      if (type === "delay") this.#delayMs = item.delay.currentMs;
       const pending = this.#inFlight.get(id);
       this.#inFlightBytes -= pending?.bytes ?? 0;
       if (type === "error" && pending !== undefined) this.#observer.onRefused(pending.method);
@@ -390,6 +422,7 @@ class ClientChannel implements Channel {
         if (item.message.endsWith("leader changed")) this.#electionErrorMs = this.receivedMs;
         else this.#otherErrorMs = this.receivedMs;
         if (item.code !== GrpcCode.UNAVAILABLE) this.#availableErrorMs = this.receivedMs;
+        else this.#unavailableMs = this.receivedMs;
         // Only streams count: the caller of a unary call may have stopped waiting.
         if (this.#streams.has(id)) this.#refused(item);
       }
@@ -432,6 +465,7 @@ class ClientChannel implements Channel {
   }
 
   #ping(): void {
+    this.#pingedMs = this.#clock.nowMs();
     // The server's idle timeout needs this ping, however recent the last response is.
     if (this.#clock.nowMs() - this.#sentMs > this.#hello!.idleMs / 2) return;
     const quietMs = this.#clock.nowMs() - this.receivedMs;
@@ -450,9 +484,10 @@ class ClientChannel implements Channel {
 
   #look(frame: Uint8Array): void {
     const { callsMax = 0, callBytesMax = 0 } = this.#hello ?? {};
-    this.#hasCalled = true;
     for (const item of decodeRequests(frame)) {
       const { id, type } = item;
+      if (type === "follow delay") continue;
+      this.#hasCalled = true;
       if (type === "call") {
         if (this.#inFlight.has(id)) this.#report(`sends a duplicate call to method ${item.method}`);
         if (this.#inFlight.size >= callsMax || this.#inFlightBytes >= callBytesMax) {

@@ -2,7 +2,6 @@ import type { Mutant } from "./mutant_source.ts";
 
 const LINKS = "simulator/bad_links_test.ts";
 const SEARCH = "simulator/server_search_test.ts";
-const TABLE = "simulator/faulty_member_test.ts";
 
 /** Bugs in the replacement of a badly connected leader, and in the moves of clients. */
 export const FAULTY_MEMBER_MUTANTS: readonly Mutant[] = [
@@ -39,7 +38,7 @@ export const FAULTY_MEMBER_MUTANTS: readonly Mutant[] = [
     file: "backend/member/links/slow_leader.ts",
     search: "[32_768, 524_288]",
     replace: "[0]",
-    caughtBy: [TABLE, "5 Mbit/s, backlog"],
+    caughtBy: ["simulator/regions_test.ts", "A backlog of 12 s"],
   },
   {
     name: "faulty member: a reset resends nothing",

@@ -64,8 +64,8 @@ export const NET_MUTANTS: readonly Mutant[] = [
   {
     name: "a silent peer stays connected",
     file: "net/peer/peer_connection.ts",
-    search: ">= timing.silenceTimeoutMs",
-    replace: ">= Infinity",
+    search: "#excusedUntilMs >= timing.silenceTimeoutMs",
+    replace: "#excusedUntilMs >= Infinity",
     caughtBy: ["net/peer/websocket_test.ts", "times out a connected peer that goes silent"],
   },
   {

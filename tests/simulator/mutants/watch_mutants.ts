@@ -138,7 +138,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
   {
     name: "links: a replica takes a large value for silence",
     file: "client/transport/connection.ts",
-    search: "this.#listener.onPart(id);",
+    search: "this.listener.onPart(id);",
     replace: "",
     caughtBy: ["host/read_replica/lag_test.ts", "takes 20 s"],
   },
