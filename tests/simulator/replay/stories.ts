@@ -23,7 +23,7 @@ export const STORIES: readonly Story[] = [
     title: "Leader in a minority",
     text:
       "With two of five members, the leader cannot commit. The other three elect a new leader, which all five follow once the partition heals.",
-    options: { seed: 28501 },
+    options: { seed: 74153 },
   },
   {
     title: "Leader pause",
