@@ -11,7 +11,7 @@ export interface Delay {
 /** The report of a healthy server. */
 export const NO_DELAY: Delay = { currentMs: 0, recentMs: 0 };
 /** A shorter delay is reported as none. */
-export const DELAY_MS_MIN = 500;
+const DELAY_MS_MIN = 500;
 /** A longer delay is reported as this. */
 export const DELAY_MS_MAX = 32_000;
 /** The delay of a server that cannot serve, but does not know since when. */

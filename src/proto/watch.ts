@@ -132,8 +132,9 @@ export const WATCH_HEARTBEAT_PARAMETER = "kvorum-heartbeat";
 export const WATCH_HEARTBEAT_MS = 3_000;
 
 /**
- * Not in etcd: a further query parameter of a stream with heartbeats. The stream then also gets lines
- * with the server's delay: one at once, and one at least every {@linkcode WATCH_DELAY_REPORT_MS}.
+ * Not in etcd: a further query parameter of a stream with heartbeats. The stream then also gets
+ * lines with the server's delay: one at once, and one at least every {@linkcode
+ * WATCH_DELAY_REPORT_MS}.
  */
 export const WATCH_DELAY_PARAMETER = "kvorum-delay";
 /** The longest silence of a stream with reports of the delay. */

@@ -1,4 +1,6 @@
-/** Members with a bad link, in virtual time. `faulty_member_test.ts` has what their clients suffer. */
+/**
+ * Members with a bad link, in virtual time. `faulty_member_test.ts` has what their clients suffer.
+ */
 import { assertEquals, assertGreater, assertLess } from "@std/assert";
 import { LINKS } from "../support/link_grid.ts";
 import { endsOf, FAULTS, throttle } from "./faulty_member/rows.ts";

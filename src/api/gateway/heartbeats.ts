@@ -25,7 +25,9 @@ export class Heartbeats {
     return Math.max(0, Math.ceil(this.#dueAtMs - this.#host.clock.nowMs()));
   }
 
-  /** Returns the lines of responses, which may be none, with a heartbeat or report if one is due. */
+  /**
+   * Returns the lines of responses, which may be none, with a heartbeat or report if one is due.
+   */
   addTo(lines: string): string {
     const nowMs = this.#host.clock.nowMs();
     const isDue = nowMs >= this.#dueAtMs;

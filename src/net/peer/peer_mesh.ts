@@ -72,7 +72,7 @@ interface Peer {
   accepted: PeerConnection | null;
   /** The connection that took the latest messages; null if there was none for them. */
   route: PeerConnection | null;
-  readonly inflow: { byteCount: number; backlogSigns: number };
+  readonly inflow: { byteCount: number; hiddenBytesMax: number; backlogSigns: number };
 }
 
 /**
@@ -192,7 +192,7 @@ export class PeerMesh implements PeerTransport, ConnectionOwner {
         dialled: null,
         accepted: null,
         route: null,
-        inflow: { byteCount: 0, backlogSigns: 0 },
+        inflow: { byteCount: 0, hiddenBytesMax: WHOLE_FRAME_BYTES_MAX, backlogSigns: 0 },
       };
       this.#peers.set(id, peer);
     }

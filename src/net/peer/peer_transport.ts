@@ -24,6 +24,8 @@ export interface PeerListener {
 export interface Inflow {
   /** All bytes, including the parts of incomplete messages. */
   readonly byteCount: number;
+  /** How many more may have arrived: a standard WebSocket hides an incomplete part. */
+  readonly hiddenBytesMax: number;
   /** Frames that suggest a backlog at the peer: bulk data, and copies that bypass it. */
   readonly backlogSigns: number;
 }

@@ -127,8 +127,8 @@ export function snapshotInChange(cluster: CheckedCluster, prng: Prng): Undo | nu
 }
 
 /**
- * Lets only heartbeats, votes and reads pass to and from a member, usually the leader. That is how a
- * slow link, a lossy one or one dead connection of two looks, and it makes the followers leave.
+ * Lets only heartbeats, votes and reads pass to and from a member, usually the leader. That is how
+ * a slow link, a lossy one or one dead connection of two looks, and it makes the followers leave.
  */
 export function blockedData(cluster: CheckedCluster, prng: Prng): Undo | null {
   const node = prng.chance(0.75) ? cluster.leader() : anyOf(prng, cluster.upNodes());

@@ -10,7 +10,9 @@ import { type Cells, runRow } from "./run_row.ts";
 
 /** Any change shifts the phases of timers, so a wait's bound is at least one such step higher. */
 const STEP_MS = 250;
-/** For the same reason, the bound on the many failed calls of an overloaded cluster has a margin. */
+/**
+ * For the same reason, the bound on the many failed calls of an overloaded cluster has a margin.
+ */
 const FAILED_FACTOR = 1.05;
 
 function boundsOf(row: Row, worst: Cells): Cells {

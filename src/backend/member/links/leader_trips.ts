@@ -1,6 +1,5 @@
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { type MemberId, NO_MEMBER } from "../../../base/ids.ts";
-import { WHOLE_FRAME_BYTES_MAX } from "../../../net/peer/peer_limits.ts";
 import type { Inflow } from "../../../net/peer/peer_transport.ts";
 import { MemberError } from "../../errors.ts";
 import type { MemberContext } from "../context.ts";
@@ -11,7 +10,7 @@ import { TICKS_PER_HEARTBEAT } from "../options.ts";
 
 /** The most round trips per election timeout. */
 const TRIPS_PER_TIMEOUT = 4;
-const NO_INFLOW: Inflow = { byteCount: 0, backlogSigns: 0 };
+const NO_INFLOW: Inflow = { byteCount: 0, hiddenBytesMax: 0, backlogSigns: 0 };
 
 /** The bytes that a link may have carried, at most, in some time. */
 export interface LinkReading {
@@ -139,9 +138,8 @@ export class LeaderTrips {
   #readingIfLate({ sentMs, receivedBytes, forwardedBytes }: Trip): LinkReading | null {
     const durationMs = this.#context.nowMs() - sentMs;
     if (durationMs < this.#timeoutMs / 2) return null;
-    // A standard WebSocket hides the message that is still arriving.
-    const arrivedBytes = Math.max(0, this.#inflow.byteCount - receivedBytes) +
-      WHOLE_FRAME_BYTES_MAX;
+    const { byteCount, hiddenBytesMax } = this.#inflow;
+    const arrivedBytes = Math.max(0, byteCount - receivedBytes) + hiddenBytesMax;
     return { byteCount: arrivedBytes + forwardedBytes, durationMs };
   }
 }

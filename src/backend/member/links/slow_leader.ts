@@ -1,6 +1,6 @@
 /**
- * The replacement of a leader whose links are bad. `LeaderTrips` notices a late leader, `SlowLeader`
- * collects evidence from the other followers, and `judgeLinks` decides.
+ * The replacement of a leader whose links are bad. `LeaderTrips` notices a late leader,
+ * `SlowLeader` collects evidence from the other followers, and `judgeLinks` decides.
  */
 import { ByteReader, MalformedBytesError } from "../../../base/byte_reader.ts";
 import { ByteWriter } from "../../../base/byte_writer.ts";
@@ -199,7 +199,7 @@ export class SlowLeader {
   }
 }
 
-/** In bytes per millisecond, and at least 1. */
+/** In bytes per millisecond. */
 function speedOf({ byteCount, durationMs }: LinkReading): number {
   return Math.ceil(byteCount / durationMs);
 }
