@@ -431,8 +431,8 @@ for (const probes of ["wait", "pass"]) {
   Deno.test(`FetchTransport sends a slow burst once, on a link where small probes ${probes}`, async () => {
     const { client, requests, pass } = fixture(["http://a", "http://b"]);
     const burst = burstOf(client);
-    for (let seconds = 0; seconds < 6; seconds++) {
-      await pass(1_000);
+    for (let step = 0; step < 6; step++) {
+      await pass(980);
       for (const probe of probes === "pass" ? sentTo(requests, /member/) : []) {
         if ((await probe.request.clone().text()).length < 80_000) acknowledge(probe);
       }
