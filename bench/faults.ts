@@ -29,7 +29,7 @@
  *     one URL      the same for a watcher with one URL
  *     lost locks   of six with a TTL of 4 s + of six with 10 s
  *     elections    the increase of the term
- *     stall        the longest delay of the proxies' timers, which shows a busy machine
+ *     CPU wait     the share of time in which the proxies waited for a CPU: it shows a busy machine
  *
  * Needs Linux with user namespaces, and unshare, ip, nft and strace. The system `etcd` also needs
  * Go and etcd (default: the one on PATH).

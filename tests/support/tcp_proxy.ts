@@ -54,7 +54,8 @@ export class TcpProxy implements AsyncDisposable {
   requestBytes = 0;
   /** The bytes received from the server so far. */
   responseBytes = 0;
-  readonly #target: URL;
+  /** The server's URL. */
+  readonly target: URL;
   readonly #router: Router;
   readonly #listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   readonly #pairs = new Set<Pair>();
@@ -67,14 +68,14 @@ export class TcpProxy implements AsyncDisposable {
    * @param via The link that all connections share, or a function that chooses one for each.
    */
   constructor(target: number | string, via: ShapedLink | Router = () => undefined) {
-    this.#target = new URL(typeof target === "number" ? `http://127.0.0.1:${target}` : target);
+    this.target = new URL(typeof target === "number" ? `http://127.0.0.1:${target}` : target);
     this.#router = via instanceof ShapedLink ? () => ({ link: via, isUp: true }) : via;
     this.#accepting = this.#accept();
   }
 
   /** The server's URL with the proxy's address. */
   get url(): string {
-    const url = new URL(this.#target);
+    const url = new URL(this.target);
     url.host = `127.0.0.1:${this.#listener.addr.port}`;
     return url.href.replace(/\/$/, "");
   }
@@ -150,7 +151,7 @@ export class TcpProxy implements AsyncDisposable {
 
   async #reach(): Promise<Deno.TcpConn | null> {
     try {
-      return await Deno.connect({ hostname: "127.0.0.1", port: Number(this.#target.port) });
+      return await Deno.connect({ hostname: "127.0.0.1", port: Number(this.target.port) });
     } catch {
       return null;
     }

@@ -31,7 +31,7 @@ Deno.test("The cells of `bench faults` start at the fault, and count what never 
     ]),
     lostTtlSeconds: [4, 10, 4],
     elections: 1,
-    stallMs: 200,
+    cpuWaitMs: 1_900,
   };
   const cells = Object.entries(COLUMNS).map(([title, cellOf]) => [title, cellOf(outcome)]);
   assertEquals(Object.fromEntries(cells), {
@@ -44,6 +44,6 @@ Deno.test("The cells of `bench faults` start at the fault, and count what never 
     "failed gets": "1 of 2",
     "lost locks": "2+1",
     "elections": "1",
-    "stall": "0.2",
+    "CPU wait": "10%",
   });
 });

@@ -12,8 +12,8 @@ const RECOVERED_MS_MIN = 3_000;
 /** The result of a trial. */
 export interface Outcome extends Report {
   readonly elections: number;
-  /** The longest delay of a timer in the proxies' process. */
-  readonly stallMs: number;
+  /** How long the proxies' process waited for a CPU during the fault. */
+  readonly cpuWaitMs: number;
 }
 
 /** The columns of the table, which `bench/faults.ts` explains. */
@@ -28,7 +28,7 @@ export const COLUMNS: Readonly<Record<string, (outcome: Outcome) => string>> = {
   "lost locks": ({ lostTtlSeconds }) =>
     [4, 10].map((ttl) => lostTtlSeconds.filter((lost) => lost === ttl).length).join("+"),
   "elections": ({ elections }) => `${elections}`,
-  "stall": ({ stallMs }) => seconds(stallMs),
+  "CPU wait": (it) => `${Math.round(100 * it.cpuWaitMs / (it.endMs - it.faultMs))}%`,
 };
 
 function longest(timesMs: readonly number[]): number {

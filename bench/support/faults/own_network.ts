@@ -26,27 +26,37 @@ const TCP_SETTINGS = {
   congestion_control: "reno",
 };
 
-/**
- * Prepares the namespace of a process that `IN_OWN_NAMESPACES` has started.
- * @param hasSmallPackets Whether packets have Ethernet's size, which costs CPU time.
- */
-export async function setUpNetwork(hasSmallPackets: boolean): Promise<void> {
+/** Prepares the namespace of a process that `IN_OWN_NAMESPACES` has started. */
+export async function setUpNetwork(): Promise<void> {
   // Safety: only a new namespace has no address, not even on its loopback interface.
   if (Deno.networkInterfaces().length > 0) {
     throw new Error("A trial needs its own network namespace: run `deno task bench faults`");
   }
-  const sizes = hasSmallPackets ? ["mtu", "1500", "gso_max_segs", "1"] : [];
-  await run("ip", ["link", "set", "lo", "up", ...sizes]);
+  await run("ip", ["link", "set", "lo", "up"]);
   for (const [name, value] of Object.entries(TCP_SETTINGS)) {
     Deno.writeTextFileSync(`/proc/sys/net/ipv4/tcp_${name}`, value);
   }
 }
 
+/** Gives later connections to these ports packets of Ethernet's size, which costs CPU time. */
+export async function useSmallPackets(ports: readonly string[]): Promise<void> {
+  await run("ip", ["link", "set", "lo", "gso_max_segs", "1"]);
+  await addRules(packetsAt(ports), "tcp flags syn tcp option maxseg size set 1460");
+}
+
+/** The nftables expressions that match all packets to and from these ports. */
+export function packetsAt(ports: readonly string[]): string[] {
+  return ports.flatMap((port) => [`tcp sport ${port}`, `tcp dport ${port}`]);
+}
+
 /** From now on, drops the packets that match any of these nftables expressions. */
-export async function dropPackets(matches: readonly string[]): Promise<void> {
+export function dropPackets(matches: readonly string[]): Promise<void> {
+  return addRules(matches, "drop");
+}
+
+async function addRules(matches: readonly string[], action: string): Promise<void> {
   if (matches.length === 0) return;
-  const rules = matches.map((match) => `${match} drop;`).join(" ");
-  await run("nft", [
-    `table ip faults { chain in { type filter hook input priority 0; ${rules} }; }`,
-  ]);
+  const rules = matches.map((match) => `${match} ${action};`).join(" ");
+  const chain = `chain in { type filter hook input priority 0; ${rules} }`;
+  await run("nft", [`table ip faults { ${chain}; }`]);
 }

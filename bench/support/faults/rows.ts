@@ -5,7 +5,7 @@ import type { MemberConnection, RegionalCluster } from "../../../tests/support/r
 import { sleep } from "../../../tests/support/sleep.ts";
 import { until } from "../../../tests/support/until.ts";
 import { FAULTY } from "./cells.ts";
-import { dropPackets } from "./own_network.ts";
+import { dropPackets, packetsAt } from "./own_network.ts";
 
 /** The faulty member's peer in a partition from one peer. It leads in the rows of a follower. */
 const PEER = 1;
@@ -98,7 +98,7 @@ async function kill({ cluster, faulty }: Scene): Promise<void> {
 async function cutPower({ cluster, faulty }: Scene): Promise<void> {
   const ports = [faulty.clientUrl, cluster.proxies[FAULTY].url].map((url) => new URL(url).port);
   await dropPackets([
-    ...ports.flatMap((port) => [`tcp sport ${port}`, `tcp dport ${port}`]),
+    ...packetsAt(ports),
     ...cluster.connections.flatMap((it) => packetsOf(it, ALL_ITS_LINKS)),
   ]);
   await faulty.end("SIGKILL");

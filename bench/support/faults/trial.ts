@@ -6,7 +6,7 @@ import { until } from "../../../tests/support/until.ts";
 import { say } from "../../../tools/say.ts";
 import { FAULTY, type Outcome } from "./cells.ts";
 import type { Load, Report } from "./load.ts";
-import { setUpNetwork } from "./own_network.ts";
+import { setUpNetwork, useSmallPackets } from "./own_network.ts";
 import { type Row, ROWS } from "./rows.ts";
 import type { System } from "./systems.ts";
 
@@ -27,7 +27,6 @@ interface Status {
 }
 
 const STATUS = "/v3/maintenance/status";
-const STALL_PROBE_MS = 50;
 
 function loadOf({ members }: LocalCluster, row: Row, durationMs: number): Load {
   return {
@@ -86,15 +85,9 @@ async function startClients(
   };
 }
 
-/** Returns a function that gives the longest delay of this process's timers so far. */
-function watchStalls(): () => number {
-  let lastMs = performance.now();
-  let stallMs = 0;
-  setInterval(() => {
-    stallMs = Math.max(stallMs, performance.now() - lastMs - STALL_PROBE_MS);
-    lastMs = performance.now();
-  }, STALL_PROBE_MS);
-  return () => stallMs;
+/** How long this process's main thread has been ready to run, but without a CPU. */
+function cpuWaitMs(): number {
+  return Number(Deno.readTextFileSync("/proc/self/schedstat").split(" ")[1]) / 1e6;
 }
 
 function saveLogs({ members }: LocalCluster, prefix: string): void {
@@ -106,10 +99,11 @@ function saveLogs({ members }: LocalCluster, prefix: string): void {
 async function run(trial: Trial): Promise<Outcome> {
   const { system, logPrefix, roundTripMs } = trial;
   const row = ROWS[trial.row];
-  await setUpNetwork(row.hasSmallPackets ?? false);
+  await setUpNetwork();
   await using stack = new AsyncDisposableStack();
   const cluster = stack.use(new RegionalCluster(system.healthy, trial.memberFlags));
-  const { local } = cluster;
+  const { local, proxies } = cluster;
+  if (row.hasSmallPackets) await useSmallPackets(proxies.map(({ target }) => target.port));
   if (logPrefix !== null) stack.defer(() => saveLogs(local, logPrefix));
   const faulty = local.members[FAULTY];
   for (const member of local.members) member.start(member === faulty ? system.faulty : undefined);
@@ -121,12 +115,12 @@ async function run(trial: Trial): Promise<Outcome> {
   // A busy machine may have caused an election meanwhile.
   await makeLeader(local, row.leader);
   const term = await termOf(local);
-  const stallMs = watchStalls();
+  const waitedMs = cpuWaitMs();
   for (const { lines } of local.members) {
     lines.push(`${new Date().toISOString()} ${trial.row} begins`);
   }
   const [report] = await Promise.all([measure(), row.begin({ cluster, faulty, link, stack })]);
-  return { ...report, elections: await termOf(local) - term, stallMs: stallMs() };
+  return { ...report, cpuWaitMs: cpuWaitMs() - waitedMs, elections: await termOf(local) - term };
 }
 
 say(JSON.stringify(await run(JSON.parse(Deno.args[0]))));
