@@ -1,19 +1,9 @@
-/** The globals of Node.js that this module uses. */
-interface Globals {
-  readonly navigator?: { readonly userAgent?: string };
-  readonly process?: {
-    getBuiltinModule?(name: string): { setMaxListeners(count: number, target: EventTarget): void };
-  };
-}
-
-/** Keeps Node.js from warning of a leak at a target's eleventh listener. */
+/**
+ * Keeps Node.js from warning of a leak at a target's eleventh listener. It sets the property that
+ * `events.setMaxListeners` sets, because pages load this module too. Other runtimes have none.
+ */
 export function allowManyListeners(target: EventTarget): void {
-  const globals = globalThis as Globals;
-  if (!globals.navigator?.userAgent?.startsWith("Node.js")) return;
-  try {
-    globals.process?.getBuiltinModule?.("node:events").setMaxListeners(0, target);
-  } catch (error) {
-    // A simulated DOM replaces `EventTarget` with a class that has no limit.
-    if (Object(error).code !== "ERR_INVALID_ARG_TYPE") throw error;
-  }
+  const limit = Object.getOwnPropertySymbols(target)
+    .find(({ description }) => description === "events.maxEventTargetListeners");
+  if (limit !== undefined) Reflect.set(target, limit, Infinity);
 }
