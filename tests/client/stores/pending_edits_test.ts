@@ -1,7 +1,7 @@
 /** What a form keeps and shows through an outage, and through several namespaces. */
 import { assertEquals, assertInstanceOf, assertMatch } from "@std/assert";
 import { offlineError } from "../../../src/client/errors.ts";
-import { namespaced, OutcomeUnknownError } from "../../../src/client/mod.ts";
+import { KvorumError, namespaced, OutcomeUnknownError } from "../../../src/client/mod.ts";
 import { writableKeyStore, writableListStore } from "../../../src/client/stores/mod.ts";
 import { intercept } from "../recipes/intercept.ts";
 import { loaded, stored, withClient } from "./fixture.ts";
@@ -25,6 +25,14 @@ Deno.test("a form keeps its unsent edits while its user types, and shows why the
     rig.isCut = () => false;
     await type("ijk", 4_000);
     assertEquals([await read(), view.isPending, view.error], ["abcdefghijk", false, null]);
+  }));
+
+Deno.test("an update retries its first read, which a replica fails during an outage", () =>
+  withForm(async ({ rig, client }) => {
+    const error = new KvorumError("UNAVAILABLE", "no leader", { retryable: true });
+    const reconnect = intercept(client, () => (reconnect(), Promise.reject(error)));
+    const saving = writableKeyStore(client, "b").update(() => 1);
+    assertEquals(await rig.finish("the update", 5_000, saving), true);
   }));
 
 for (const [limit, count, pauseMs] of [["age", 26, 5_000], ["count", 1_000, 20]]) {

@@ -72,7 +72,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   {
     name: "stores: an update runs again after an unknown outcome",
     file: "client/stores/writes/write_line.ts",
-    search: "wasNotSent(client, error) ?",
+    search: "mayRetry ?",
     replace: "true ?",
     caughtBy: [UPDATE, "after an unknown outcome"],
   },

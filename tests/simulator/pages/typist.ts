@@ -32,7 +32,9 @@ export async function typeThroughFaults({ user, client, findings }, delayMs) {
       if (isStored) return;
       hasLoss = true;
       if (store.getSnapshot().error instanceof OutcomeUnknownError) return;
-      if (isTyping && !hasLoadError()) report("an unsent edit is dropped while its user types");
+      if (isTyping && !hasLoadError()) {
+        report(`an unsent edit is dropped while its user types: ${store.getSnapshot().error}`);
+      }
     }));
     const { error } = store.getSnapshot();
     if (hasLoss && error === null) report("a keystroke hides a lost edit");

@@ -153,8 +153,9 @@ export class WriteLine {
         );
       } catch (error) {
         // Safety: after an unknown outcome, another attempt could apply an update twice.
+        const mayRetry = wasNotSent(client, error, this.#isInFlight);
         finish = () =>
-          wasNotSent(client, error) ? this.#retry(error) : this.#fail(batch.length, error);
+          mayRetry ? this.#retry(error as KvorumError) : this.#fail(batch.length, error);
       }
       this.#isInFlight = false;
       if (!withdrawn.aborted) onProgress(finish());
@@ -275,9 +276,10 @@ function hasSameLock({ lock: a }: Edit, { lock: b }: Edit): boolean {
 }
 
 /** Whether an outage has kept an attempt from having any effect. Ref: `write_outcome.ts`. */
-function wasNotSent({ status }: KvorumClient, error: unknown): error is KvorumError {
+function wasNotSent({ status }: KvorumClient, error: unknown, isWrite: boolean): boolean {
   if (!(error instanceof KvorumError) || error instanceof OutcomeUnknownError) return false;
-  const isUnreachable = error.code === "UNAVAILABLE" && status.state === "lost";
+  // Safety: a store in this process can report a write in doubt as plain `UNAVAILABLE`.
+  const isUnreachable = error.code === "UNAVAILABLE" && (!isWrite || status.state === "lost");
   return isOffline(error) ||
     error.retryable && (error.code === "DEADLINE_EXCEEDED" || isUnreachable);
 }
