@@ -95,3 +95,14 @@ Deno.test("A client that prefers the leader stays away from one with a hung disk
       assertEquals([ports.moveCount, signal.aborted], [1, false]);
     });
   }));
+
+Deno.test("A client leaves a read replica whose only member is faulty", async () => {
+  for (const fault of ["killed", "frozen", "cut from all", "hung disk"]) {
+    await play(async (cluster, ports) => {
+      const client = await ports.connectToReplicas(cluster.followers);
+      await client.get("k");
+      FAULTS[fault](cluster.followers[client.status.address === "endpoint 1" ? 0 : 1], cluster);
+      assertLess(await cluster.time(client.put("k", "")), 4_000, fault);
+    });
+  }
+});

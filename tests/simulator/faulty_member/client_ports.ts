@@ -3,6 +3,7 @@ import type { KvorumClient } from "../../../src/client/client.ts";
 import { connect } from "../../../src/client/connect.ts";
 import { FetchTransport } from "../../../src/client/transport/fetch_transport.ts";
 import type { ConnectOptions } from "../../../src/client/transport/open_transport.ts";
+import { ReadReplica } from "../../../src/host/read_replica/mod.ts";
 import { SimClock } from "../../../src/testing/simulator/sim_clock.ts";
 import type { SimNode } from "../../../src/testing/simulator/sim_node.ts";
 import { MultiplexServer } from "../../support/multiplex_server.ts";
@@ -57,6 +58,17 @@ export class ClientPorts {
     await new Users(client).grant("root", "root");
     await authEnable(client);
     this.#credentials = { user: "root", password: "password" };
+  }
+
+  /** Opens a read replica of each of these members, and a client that knows all the replicas. */
+  async connectToReplicas(upstreams: readonly SimNode[]): Promise<KvorumClient> {
+    const options = { clock: this.#machine.clock, prng: this.#cluster.prng.fork("replicas") };
+    const replicas = await Promise.all(
+      upstreams.map(({ id }) =>
+        ReadReplica.open({ endpoints: [() => this.#wires.dial(this.#machine, id)], ...options })
+      ),
+    );
+    return connect(replicas.map((replica) => () => replica.dial()), options);
   }
 
   /** Creates a client with its own connection, which starts on `first`. */

@@ -131,3 +131,10 @@ Deno.test("diagnose() names the limit that stops writes, its member and its sett
     /exceeded on n2 .* n1 uses .*--quota-backend-bytes/,
   );
 });
+
+Deno.test("diagnose() names a replaced leader for as long as it is a member", () => {
+  const [problem] = problemsOf({ slowLeader: { peer: 2n, bytesPerSecond: 125_000 } });
+  assertEquals([problem.kind, problem.memberId], ["member-link", 2n]);
+  assertMatch(problem.message, /^Member n2 was replaced .* to n1 carried at most 125 kB\/s$/);
+  assertEquals(problemsOf({ slowLeader: { peer: 9n, bytesPerSecond: 125_000 } }), []);
+});
