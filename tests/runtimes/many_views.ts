@@ -8,4 +8,5 @@ process.on("warning", ({ message }) => warnings.push(message));
 const cluster = await TestCluster.start({ members: 1 });
 for (let i = 0; i < 20; i++) await Live.follow(cluster.client, `${i}`, ({ size }) => size);
 await cluster.close();
-process.stdout.write(JSON.stringify(warnings));
+// Node.js emits a warning in a later tick.
+process.on("exit", () => process.stdout.write(JSON.stringify(warnings)));
