@@ -121,6 +121,7 @@ for (const roundTrips of [[300, 300], [10, 300], [300, 300, 300, 300]]) {
     for (let keystroke = 0; keystroke < 100; keystroke++) {
       results.push(...stores.map((store) => store.update(addOne)));
       await rig.pass(150);
+      for (const { error } of views) assertEquals(error, null);
     }
     assertEquals(
       new Set(await rig.finish("updates", 20_000, Promise.all(results))),
