@@ -289,14 +289,12 @@ export class PeerMesh implements PeerTransport, ConnectionOwner {
 
   /**
    * Avoids a connection that stays open only because its silence is excused: it may be dead. If it
-   * merely shares one queue with the other, the choice makes no difference.
+   * merely shares one queue with the other, that one is no slower.
    */
   #chooseRoute(id: MemberId): PeerConnection | null {
     const peer = this.#peers.get(id);
     if (!peer) return null;
-    const { route, accepted, dialled } = peer;
-    // New messages must not overtake queued appends, or the peer would reject them.
-    if (route?.isOpen && route.queuedBytes > 0) return route;
+    const { accepted, dialled } = peer;
     const avoidsAccepted = accepted?.isSilent && dialled?.isOpen && !dialled.isSilent;
     return peer.route = avoidsAccepted ? dialled : this.#openConnectionOf(id);
   }
