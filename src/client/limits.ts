@@ -25,7 +25,7 @@ export const IDLE_PING_MS = 15_000;
 
 /** A lease of up to this TTL may expire before a silent server's connection times out. */
 export const SHORT_LEASE_SECONDS_MAX = 7;
-/** The holder of such a lease looks for another server once a ping has waited this long. */
+/** The holder of such a lease looks for another server after at least this wait for a ping. */
 export const SHORT_LEASE_SILENCE_MS = 500;
 
 /** The backoff before a rejected call or watch is retried. */

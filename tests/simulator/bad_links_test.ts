@@ -120,3 +120,31 @@ Deno.test("A member stops sending on a dead connection while a backlog fills its
     assertEquals(store.revision, revision + 1);
   });
 });
+
+Deno.test("A follower with a bad disk does not help to depose a leader", async () => {
+  for (const fault of ["hung disk", "2 s per fsync"]) {
+    const { cluster, left } = observed();
+    await cluster.runWithFaults(async () => {
+      const { leader, followers, term } = cluster;
+      FAULTS[fault](followers[0], cluster);
+      await put(leader, 10);
+      await cluster.sleep(5_000);
+      FAULTS["1 Mbit/s"](leader, cluster);
+      await put(leader, 400_000);
+      assertEquals([left, cluster.term], [[], term]);
+    });
+  }
+});
+
+Deno.test("A follower with a hung disk does not hinder an election", async () => {
+  const { cluster } = observed({ memberCount: 5 });
+  await cluster.runWithFaults(async () => {
+    const { leader, followers: [hung, healthy], term } = cluster;
+    FAULTS["hung disk"](hung, cluster);
+    await put(leader, 10);
+    await cluster.sleep(1_500);
+    leader.crash("process");
+    assertLess(await cluster.time(put(healthy, 10)), 500);
+    assertEquals(cluster.term, term + 1);
+  });
+});

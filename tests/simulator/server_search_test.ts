@@ -2,7 +2,8 @@
 import { assertEquals, assertLess } from "@std/assert";
 import { LOCK, LockRequest } from "../../src/proto/lock.ts";
 import { create } from "../../src/proto/codec.ts";
-import { lock } from "../../src/client/mod.ts";
+import { AUTH, AuthenticateRequest } from "../../src/proto/auth.ts";
+import { lock, Session } from "../../src/client/mod.ts";
 import { encodeUtf8 } from "../../src/base/utf8.ts";
 import { ClientPorts } from "./faulty_member/client_ports.ts";
 import { FAULTS } from "./faulty_member/rows.ts";
@@ -103,6 +104,62 @@ Deno.test("A client leaves a read replica whose only member is faulty", async ()
       await client.get("k");
       FAULTS[fault](cluster.followers[client.status.address === "endpoint 1" ? 0 : 1], cluster);
       assertLess(await cluster.time(client.put("k", "")), 4_000, fault);
+    });
+  }
+});
+
+/** Cuts the first follower from its peers, for just longer than its clients bear. */
+async function cutBriefly(cluster: DistantCluster) {
+  FAULTS["cut from all"](cluster.followers[0], cluster);
+  await cluster.sleep(3_500);
+  cluster.network.isCut = () => false;
+}
+
+Deno.test("A client moves only to a member that has accepted its login", async () => {
+  for (const later of ["works", "hangs", "fails", "is wrong"]) {
+    await play(async (cluster, ports) => {
+      await ports.requireLogins();
+      const request = create(AuthenticateRequest, { name: "root", password: "password" });
+      const valid = await ports.connect(cluster.leader).call(
+        AUTH.Authenticate,
+        () => request,
+        (it) => it.token,
+      );
+      let callCount = 0;
+      const token = () => {
+        if (callCount++ === 0 || later === "works") return valid;
+        if (later === "fails") throw new Error("no token");
+        return later === "hangs" ? new Promise<string>(() => {}) : "wrong";
+      };
+      const login = { user: "", password: "", token };
+      const client = ports.connect(cluster.followers[0], cluster.nodes, login);
+      await client.get("k");
+      await cutBriefly(cluster);
+      await client.put("k", "", { deadlineMs: 1_000 });
+      assertEquals(ports.moveCount, later === "works" ? 1 : 0, later);
+      if (later === "works") assertEquals(callCount, 2);
+    });
+  }
+});
+
+Deno.test("A client does not restart a slow upload for a short delay of its member", () =>
+  play(async (cluster, ports) => {
+    ports.bytesPerSecond = 100_000;
+    const written = ports.connect(cluster.followers[0]).put("k", new Uint8Array(650_000));
+    await cluster.sleep(1_500);
+    await Promise.all([written, cutBriefly(cluster)]);
+    assertEquals(ports.moveCount, 0);
+  }));
+
+Deno.test("A client with a short lease finishes a download that makes every member seem silent", async () => {
+  for (const ttlSeconds of [4, 7]) {
+    await play(async (cluster, ports) => {
+      const client = ports.connect(cluster.leader);
+      await ports.connect(cluster.leader).put("k", new Uint8Array(70_000));
+      ports.bytesPerSecond = 12_500;
+      await Session.open(client, { ttlSeconds });
+      assertEquals((await client.get("k"))?.value.length, 70_000);
+      assertLess(ports.moveCount, ttlSeconds === 4 ? 2 : 1);
     });
   }
 });

@@ -21,6 +21,8 @@ const RESEND_MS = 1_000;
  * transit: the one in progress, and one each behind the batch, its entry and the acknowledgement.
  */
 const RESEND_TRIPS = 4;
+/** After the first two of those, the batch has reached the leader. */
+const ARRIVAL_TRIPS = 2;
 /** A batch up to this size is not large: its duplicates are negligible even on a slow link. */
 const SMALL_BYTES = 1_024;
 /** A follower sends this many batches at once. Further commands accumulate into larger batches. */
@@ -150,7 +152,8 @@ export class Forwarding {
   /** Makes the next turn resend the batches that may have been lost on their way to a peer. */
   onRerouted(peer: MemberId): void {
     for (const batch of this.#proposals.inflight()) {
-      if (batch.sentLeader === peer) batch.sentLeader = NO_MEMBER;
+      const hasArrived = this.#trips.endedCount - batch.sentTrip >= ARRIVAL_TRIPS;
+      if (batch.sentLeader === peer && !hasArrived) batch.sentLeader = NO_MEMBER;
     }
   }
 

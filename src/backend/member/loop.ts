@@ -89,6 +89,8 @@ export class Loop {
   #turnScheduled = false;
   #isWriting = false;
   #writingSinceMs = 0;
+  /** How long the last storage write took. */
+  #lastWriteMs = 0;
   /** See `MemberOptions.holdStart`. */
   #isHeld: boolean;
   #stopped = false;
@@ -160,7 +162,11 @@ export class Loop {
       fail: (error) => this.fail(error),
     };
     this.#trips = new LeaderTrips({ ...parts, ...context });
-    this.slowLeader = new SlowLeader({ ...parts, ...context }, this.#trips);
+    this.slowLeader = new SlowLeader(
+      { ...parts, ...context },
+      this.#trips,
+      () => Math.max(this.writingMs, this.#lastWriteMs),
+    );
     const retryChecks = {
       arrived: this.retries,
       appended: new AppendScreen(machine.identities),
@@ -323,7 +329,7 @@ export class Loop {
 
   #tick(): void {
     if (this.#stopped) return;
-    const { proposals, barriers, raft, machine, options } = this.#parts;
+    const { proposals, barriers, raft, machine, options, timing } = this.#parts;
     const nowMs = options.clock.nowMs();
     this.stalls.onTick(nowMs, () => raft.isLeader ? machine.members.list().length - 1 : 0);
     proposals.expire(nowMs);
@@ -333,7 +339,10 @@ export class Loop {
     this.#trips.tick();
     this.slowLeader.tick();
     this.#measureDelay(nowMs);
-    if (!this.#isHeld) raft.tick();
+    // A follower with a stalled disk starts no election. It could not store its vote, and its
+    // higher term would only cancel the campaigns of the others.
+    const isStalled = !raft.isLeader && this.writingMs >= timing.electionTimeoutMs;
+    if (!this.#isHeld && !isStalled) raft.tick();
     this.leases.follow();
     this.leases.tick();
     this.maintenance.tick();
@@ -442,6 +451,7 @@ export class Loop {
     this.#writingSinceMs = this.#parts.options.clock.nowMs();
     this.#writeDone = this.#write(write).then(
       () => {
+        this.#lastWriteMs = this.writingMs;
         this.#isWriting = false;
         if (this.#stopped) return;
         this.#outbox.sendWritten(write.messages);

@@ -3,6 +3,7 @@
  * tests/client/failover_limits_test.ts checks how its limits relate to those of a member.
  */
 import { type Delay, OUTAGE_DELAY_MS } from "../../base/delay.ts";
+import { RENEWALS_PER_TTL, SHORT_LEASE_SILENCE_MS } from "../limits.ts";
 
 /** How long a client bears a delay, and how long another server must then stay the better one. */
 export interface Tolerance {
@@ -32,3 +33,12 @@ export function isBetter(other: Delay | undefined, ownDelayMs: number): boolean 
 
 /** What a silent server counts as: worse than a member that waits for an election. */
 export const SILENT_DELAY_MS: number = ADVANTAGE * USUAL_TOLERANCE.delayMs;
+
+/** The shortest TTL that outlasts a failover. */
+const FAILOVER_TTL_SECONDS = 4;
+
+/** How long a short lease's holder waits for a ping's response: as long as its renewal allows. */
+export function bearableSilenceMs(ttlSeconds: number): number {
+  const spareMs = 1_000 * Math.max(0, ttlSeconds - FAILOVER_TTL_SECONDS);
+  return SHORT_LEASE_SILENCE_MS + spareMs * (1 - 1 / RENEWALS_PER_TTL);
+}

@@ -80,6 +80,10 @@ export class Connection {
   /** A large call in flight, whose response will show the speed of the link. */
   #upload: { readonly id: number; readonly byteLength: number; readonly atMs: number } | null =
     null;
+  /** How long the link has been busy with requests since that call began. */
+  uploadMs = 0;
+  /** How long the server took to send a message after the last request or ping. */
+  responseMs = 0;
   #isLost = false;
   #isScheduled = false;
   #startedMs: number;
@@ -221,7 +225,12 @@ export class Connection {
 
   #receive(message: Uint8Array): void {
     if (this.#isLost) return;
-    this.#receivedMs = this.#clock.nowMs();
+    const nowMs = this.#clock.nowMs();
+    const waitedMs = nowMs - Math.max(this.#receivedMs, this.#sentMs);
+    if (this.#hasRequested || this.#silentChecks > 0) this.responseMs = waitedMs;
+    // The server echoes each part of an upload with a message that has only its flags.
+    if (this.#upload !== null && message.length === 1) this.uploadMs += waitedMs;
+    this.#receivedMs = nowMs;
     this.#silentChecks = 0;
     this.#hasRequested = false;
     try {
@@ -254,6 +263,7 @@ export class Connection {
     if (id === this.#upload?.id) {
       this.#messageSize.noteDelivery(this.#upload.byteLength, this.#receivedMs - this.#upload.atMs);
       this.#upload = null;
+      this.uploadMs = 0;
     }
     if (item.type !== "part") {
       this.#large.delete(id);

@@ -71,6 +71,21 @@ export class TokenSource {
     });
   }
 
+  /** Whether the client logs in with a token, whose user can change. */
+  get usesToken(): boolean {
+    return this.#credentials.token !== "";
+  }
+
+  /**
+   * Returns the request of a login on a second connection. It does not change the client's user.
+   */
+  async preview(): Promise<AuthenticateRequest> {
+    const { user: name, password } = this.#credentials;
+    const request = { name, password, token: await this.request() };
+    checkRequest(AuthenticateRequest, request);
+    return request;
+  }
+
   /** Makes the next login use a token that was requested ahead of it. */
   reserve(token: Promise<string>): void {
     this.#reserved = token;

@@ -73,7 +73,7 @@ interface CallCounts {
  * - A failed write reports whether it may have been applied.
  * - The client sends no duplicate call and respects the server's limits.
  * - The client neither reconnects nor pings without need. It opens a second connection only beside
- *   a delayed or silent server, and makes calls on one at a time.
+ *   a delayed or silent server, and only logs in on it until it has moved.
  */
 export class ClientContract {
   readonly #clientName: string;
@@ -142,7 +142,9 @@ export class ClientContract {
         return isClosed();
       },
       onCall: (method) => {
-        if (open[0]?.isOver === false) this.#report("makes calls on two connections");
+        if (open[0]?.isOver === false && method !== LOGIN.number) {
+          this.#report("makes calls on two connections");
+        }
         this.#countsOf(method).sent++;
       },
       onRefused: (method) => this.#countsOf(method).refused++,

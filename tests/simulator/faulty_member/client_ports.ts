@@ -27,6 +27,8 @@ export class ClientPorts {
   /** How often any client has dialled, and how often one has changed its member. */
   dialCount = 0;
   moveCount = 0;
+  /** The bandwidth of each WebSocket. */
+  bytesPerSecond = Infinity;
   readonly #cluster: DistantCluster;
   readonly #wires: SimWires;
   readonly #http: HttpWires | null;
@@ -40,7 +42,7 @@ export class ClientPorts {
     this.#http = usesFetch
       ? new HttpWires({ world, verdict, nodes, oracle }, services, NETWORK)
       : null;
-    this.#wires = new SimWires(world, NETWORK);
+    this.#wires = new SimWires(world, { ...NETWORK, bytesPerSecond: () => this.bytesPerSecond });
     this.#machine = { id: -1n, clock: new SimClock(world, 1), accept() {} };
     this.#machine.clock.release();
     this.#wires.plugIn(this.#machine);

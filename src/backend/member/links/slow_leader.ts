@@ -53,12 +53,15 @@ export class SlowLeader {
   latest: { readonly event: SlowLeaderEvent; readonly atMs: number } | null = null;
   readonly #context: MemberContext & OpenedParts;
   readonly #trips: LeaderTrips;
+  readonly #writeMs: () => number;
   readonly #timeoutMs: number;
   /** What this member last told another follower about a late leader. */
   #reported: { readonly reading: LinkReading; readonly untilMs: number } | null = null;
   #nextCheckMs = 0;
 
-  constructor(context: MemberContext & OpenedParts, trips: LeaderTrips) {
+  /** @param writeMs Returns how long the current or the last storage write has taken. */
+  constructor(context: MemberContext & OpenedParts, trips: LeaderTrips, writeMs: () => number) {
+    this.#writeMs = writeMs;
     this.#context = context;
     this.#trips = trips;
     this.#timeoutMs = context.timing.electionTimeoutMs;
@@ -76,7 +79,7 @@ export class SlowLeader {
 
   tick(): void {
     const { id, raft, transport, nowMs, fail } = this.#context;
-    if (!this.#trips.isOverdue || nowMs() < this.#nextCheckMs) return;
+    if (!this.#trips.isOverdue || nowMs() < this.#nextCheckMs || !this.#canElect) return;
     if (transport.inflowOf === undefined || !votersOf(raft.configuration).includes(id)) return;
     this.#nextCheckMs = Infinity;
     this.#check({ term: raft.term, tripsMs: new Map() }).then((probeMs) => {
@@ -110,7 +113,8 @@ export class SlowLeader {
     const witnesses = new Map<MemberId, Witness>();
     return new Promise((resolve, reject) => {
       const decide = () => {
-        const reading = this.#trips.lateReading;
+        // Both links must be measured at the same time, because all may have recovered together.
+        const reading = this.#trips.isOverdue ? this.#trips.lateReading : null;
         if (reading === null || !this.#follows(check.term)) return resolve("unconfirmed");
         const leaderBytesPerMs = speedOf(reading);
         const verdict = judgeLinks({ configuration, self, leaderBytesPerMs, witnesses });
@@ -160,6 +164,11 @@ export class SlowLeader {
     return votersOf(configuration).filter((id) => id !== self && id !== leader);
   }
 
+  /** Whether this member's disk is fast enough to be part of a quorum without the leader. */
+  get #canElect(): boolean {
+    return this.#writeMs() < this.#timeoutMs / 2;
+  }
+
   #follows(term: number): boolean {
     const { raft } = this.#context;
     return raft.term === term && raft.leader !== NO_MEMBER && !raft.isLeader &&
@@ -167,7 +176,7 @@ export class SlowLeader {
   }
 
   #onReportCall(term: number): Uint8Array {
-    if (!this.#follows(term)) return EMPTY_BYTES;
+    if (!this.#follows(term) || !this.#canElect) return EMPTY_BYTES;
     const reading = this.#trips.lateReading;
     if (reading === null) return encodeNumber(0);
     const untilMs = this.#context.nowMs() + REPORT_TIMEOUTS * this.#timeoutMs;
