@@ -4,6 +4,7 @@ import { type Channel, channelPair } from "../../net/channel/channel.ts";
 import * as ChannelCode from "../../proto/multiplex/channel_code.ts";
 import { WebSocketChannel, webSocketUrl } from "../../net/channel/web_socket_channel.ts";
 import { MULTIPLEX_PATH } from "../../proto/multiplex/numbers.ts";
+import { holdProcessFor } from "../../platform/node_web_sockets.ts";
 import { absoluteEndpoint, lacksPage } from "./absolute_endpoint.ts";
 import { type ConnectionStatus, describeFailure } from "./connection_status.ts";
 import { keepsAbandonedHandshakes, probedDial } from "./probed_dial.ts";
@@ -216,7 +217,7 @@ function serverAt(
     socket.addEventListener("error", (event) => {
       if (status.state !== "connected") status.diagnose(address, webSocket ? event : httpUrl);
     }, { once: true });
-    return new WebSocketChannel(socket);
+    return new WebSocketChannel(socket, holdProcessFor(httpUrl));
   };
   const isProbed = webSocket === undefined && keepsAbandonedHandshakes();
   return { address, dial: isProbed ? probedDial(httpUrl, dial) : dial };

@@ -20,11 +20,16 @@ export function webSocketUrl(server: string, path: string): string {
 /** A WebSocket as a channel. */
 export class WebSocketChannel implements Channel {
   readonly #socket: WebSocket;
+  readonly #onUnused: () => void;
   #error = "";
   #hasSentTextPing = false;
 
-  /** @param socket Must have been created or upgraded in the current turn. */
-  constructor(socket: WebSocket) {
+  /**
+   * @param socket Must have been created or upgraded in the current turn.
+   * @param onUnused Called at least once when either end has closed the socket.
+   */
+  constructor(socket: WebSocket, onUnused: () => void = () => {}) {
+    this.#onUnused = onUnused;
     this.#socket = socket;
     socket.binaryType = "arraybuffer";
   }
@@ -37,6 +42,10 @@ export class WebSocketChannel implements Channel {
   /** Starts delivering events to `handler`. */
   start(handler: ChannelHandler): void {
     const socket = this.#socket;
+    const onClose = (code: number, reason: string) => {
+      this.#onUnused();
+      handler.onClose(code, reason);
+    };
     socket.onopen = () => handler.onOpen();
     socket.onmessage = ({ data }) => {
       if (data === TEXT_PONG && this.#hasSentTextPing) return handler.onMessage(new Uint8Array(1));
@@ -48,9 +57,9 @@ export class WebSocketChannel implements Channel {
       if (socket.readyState !== WebSocket.CONNECTING) return;
       // Node 22 fires no close event for a socket that never opened.
       socket.onclose = socket.onerror = null;
-      handler.onClose(1006, this.#error);
+      onClose(1006, this.#error);
     };
-    socket.onclose = ({ code, reason }) => handler.onClose(code, reason || this.#error);
+    socket.onclose = ({ code, reason }) => onClose(code, reason || this.#error);
     if (socket.readyState === WebSocket.OPEN) handler.onOpen();
   }
 
@@ -68,6 +77,7 @@ export class WebSocketChannel implements Channel {
   /** Starts the closing handshake. */
   close(code: number, reason: string): void {
     this.#socket.close(code, reason);
+    this.#onUnused();
   }
 }
 
