@@ -19,3 +19,17 @@ Deno.test("a watch over fetch replaces a token that etcd no longer accepts", {
   await using watch = client.watch("k");
   assertEquals(await watch.opened(), 2);
 });
+
+Deno.test("a password over fetch works on etcd before and after authentication is enabled", {
+  ignore: lacks("etcd"),
+}, async () => {
+  await using etcd = await EtcdProcess.start(["--bcrypt-cost=4"]);
+  const transport = new FetchTransport([etcd.clientUrl], { user: "root", password: "secret" });
+  await using client = connect([], { transport, deadlineMs: 60_000 });
+  await client.put("k", "before");
+  await new Users(client).add("root", "secret");
+  await new Users(client).grant("root", "root");
+  await authEnable(client);
+  await client.put("k", "after");
+  assertEquals((await client.get("k"))?.version, 2);
+});

@@ -7,7 +7,7 @@ import type { TokenSource } from "./token_source.ts";
 
 /** The result of a login over `fetch`. */
 export interface AcceptedToken {
-  /** The value of the header of that name. */
+  /** The value of the header of that name, or "" to send none. */
   readonly authorization: string;
   /** See `bearerIdOf`. */
   readonly bearer: string | undefined;
@@ -30,6 +30,7 @@ export class SharedToken {
   readonly #source: TokenSource;
   readonly #logIn: () => Promise<AcceptedToken>;
   #login: SharedLogin | null = null;
+  #rejected: AcceptedToken | null = null;
 
   constructor(
     clock: Clock,
@@ -64,7 +65,16 @@ export class SharedToken {
 
   /** Discards a token that a server rejected, unless it has already been replaced. */
   drop(token: AcceptedToken): void {
-    if (this.current === token) this.#login = null;
+    if (this.current !== token) return;
+    this.#login = null;
+    this.#rejected = token;
+  }
+
+  /** Returns the token whose rejection has caused this login, if any. */
+  takeRejected(): AcceptedToken | null {
+    const rejected = this.#rejected;
+    this.#rejected = null;
+    return rejected;
   }
 
   /** It changes only its own record, because a login that has timed out may end after the next. */
