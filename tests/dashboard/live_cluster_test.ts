@@ -41,6 +41,8 @@ Deno.test("LiveCluster.addresses changes when a member is replaced, and plots ha
   assertEquals(await seen(2), `${served.url},http://127.0.0.1:2`);
   consistsOf(first, other(3n, 3), other(4n, 4));
   assertEquals(await seen(3), `${served.url},http://127.0.0.1:3,http://127.0.0.1:4`);
-  await until(() => cluster.report.samples.length > 0);
-  assertEquals([...cluster.report.samples[0].lag.keys()], ["default"]);
+  // A sample has only the members whose status has arrived.
+  const plotted = () => [...cluster.report.samples.at(-1)?.lag.keys() ?? []];
+  await until(() => plotted().length > 0);
+  assertEquals(plotted(), ["default"]);
 });

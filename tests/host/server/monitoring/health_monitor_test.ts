@@ -19,6 +19,7 @@ function setUp(stored: Map<bigint, number>, initialUrls: string[] = []) {
     status: () => status,
     memoryUse: () => ({ share: 0 }),
     followerIndexes: () => stored,
+    slowLeaderWithin() {},
     ping: (id) => pinged.push(id),
   };
   const metrics = {
