@@ -123,6 +123,13 @@ Deno.test("update() stores a default that differs at each read", () => {
   assertEquals(updated(z.array(schema), [a], (it) => [...it, { tag: "b" }]), [a, { tag: "b" }]);
 });
 
+Deno.test("update() stores an assigned value that equals its default, and no other default", () => {
+  const schema = z.object({ day: z.string().default(() => "today"), n: z.number().default(0) });
+  assertEquals(updated(schema, {}, (it) => ({ ...it, day: "today" })), { day: "today" });
+  assertEquals(updated(schema, {}, (it) => ({ ...it, day: it.day.trim() })).day, "today");
+  assertEquals(updated(z.array(schema), [{}], ([it]) => [{ ...it, n: 0 }]), [{ n: 0 }]);
+});
+
 Deno.test("update() refuses a change that readers would not get, or that loses hidden data", () => {
   const cases = [
     [seconds, 0, () => 45, "every save"],

@@ -67,6 +67,14 @@ export function checkedPatch(minimal: Draft, explicitPatch: () => unknown): unkn
   return minimal.json;
 }
 
+/** Adds parts to the draft's JSON, if a reader then gets them as they are. */
+export function withReadableParts(draft: Draft, parts: readonly Replacement[]): unknown {
+  if (parts.length === 0) return draft.json;
+  const json = withParts(draft.json, parts);
+  const read = tryReading(draft, json);
+  return parts.every(({ path, to }) => isSame(partAt(read, path), to)) ? json : draft.json;
+}
+
 /** The changes of parts that the JSON does not hold as the caller has given them. */
 function unwrittenChanges({ json }: Draft, { changes }: Reading): Difference[] {
   return changes.filter(({ path, from }) => !isSame(partAt(json, path), from));
