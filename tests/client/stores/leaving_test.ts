@@ -1,5 +1,5 @@
 /** The pending writes of a page that leaves, and of a client that closes. */
-import { assertEquals, assertLess, assertMatch } from "@std/assert";
+import { assertEquals, assertLess } from "@std/assert";
 import { compare, op } from "../../../src/client/mod.ts";
 import { lockStore } from "../../../src/client/stores/mod.ts";
 import { mount } from "./fixture.ts";
@@ -42,18 +42,15 @@ Deno.test("direct writes that wait at pagehide keep their order, and later edits
     assertEquals(await read(), "2d");
   }));
 
-Deno.test("a page that returns shows the edits that a conditional write has overtaken as failed", () =>
-  withForm(async ({ rig, page, client, view, type, results }) => {
+Deno.test("a write at pagehide that does not replace the key's edits waits for them", () =>
+  withForm(async ({ rig, page, client, type, read, results }) => {
     await type("ab", 10);
     page.fire("pagehide", true);
     client.txn().when(compare.version("b", "==", 7)).do(op.delete("a")).commit();
+    client.touch("a", { ttlSeconds: 600 });
     page.fire("pageshow", true);
     await rig.pass(5_000);
-    assertMatch(view.error.message, /as the page left/);
-    await type("c", 10);
-    client.txn().when(compare.version("b", "==", 7)).do(op.delete("a")).commit();
-    await rig.pass(5_000);
-    assertEquals(results, [false, false, true]);
+    assertEquals([await read(), results], ["ab", [true, true]]);
   }));
 
 for (const event of ["visibilitychange", "beforeunload", "pagehide"]) {

@@ -4,7 +4,6 @@ import type { Stoppable } from "../../../base/clock.ts";
 import { retainScope, scopeOf } from "../../calls/call_scope.ts";
 import { asWholeWrite } from "../../calls/whole_write.ts";
 import { type CallInOrder, KvorumClient } from "../../client.ts";
-import { type KvorumError, OutcomeUnknownError } from "../../errors.ts";
 import type { Interval } from "../../kv/key_range.ts";
 import { distinctName, KeyValue } from "../../kv/key_value.ts";
 import { USER_LEAVING_EVENT } from "../../recipes/live/live.ts";
@@ -52,6 +51,8 @@ interface PendingKey extends Interval {
 
 /** A put, delete or transaction that had to wait for edits. */
 interface DirectWrite {
+  /** Whether a leaving page may send it at once, because it replaces the edits before it. */
+  readonly mayOvertake: boolean;
   readonly ranges: readonly Interval[];
   readonly ended: Promise<unknown>;
   /** Sends it in place of the edits for which it still waits. */
@@ -178,13 +179,13 @@ export class PendingWrites {
     const timedSend: typeof send = (wait) => this.#closingWait.track(send(wait));
     const call = sendAfter(this.#client, Promise.all(earlier), signal, options, timedSend);
     const forget = () => this.#directWrites.delete(write);
-    const withdrawEdits = () => {
-      const replaced = replacedBy(method, request);
-      for (const it of edits) this.#withdraw(it, overlap([it], replaced) ? call.result : null);
-    };
+    const replaced = replacedBy(method, request);
+    const withdrawEdits = () => edits.forEach((it) => this.#withdraw(it, call.result));
     const write: DirectWrite = {
       ranges,
       ended: call.result.then(forget, forget),
+      mayOvertake: edits.every((it) => overlap([it], replaced)) &&
+        [...this.#directWrites].every((it) => it.mayOvertake || !overlap(it.ranges, ranges)),
       sendNow: () => call.sendNow(withdrawEdits),
     };
     this.#directWrites.add(write);
@@ -195,18 +196,18 @@ export class PendingWrites {
   };
 
   #sendDirectWrites(): void {
-    for (const write of this.#directWrites) write.sendNow();
+    for (const write of this.#directWrites) if (write.mayOvertake) write.sendNow();
   }
 
   /**
-   * Ends the edits that a direct write overtakes, with the result of their replacement if any.
+   * Ends the edits that a direct write overtakes, with the result of that replacement.
    * Safety: after a return from the back/forward cache, they would overwrite that write.
    */
-  #withdraw({ name, key, line, last }: PendingKey, replacement: Promise<unknown> | null): void {
+  #withdraw({ name, key, line, last }: PendingKey, replacement: Promise<unknown>): void {
     const { signal } = this.#user;
     line.withdrawThrough(last, async () => {
       try {
-        await (replacement ?? Promise.reject(overtakenError()));
+        await replacement;
         return true;
       } catch (error) {
         if (!signal.aborted) this.#report(name, key, { type: "lost", error: error as Error });
@@ -294,11 +295,6 @@ export class PendingWrites {
       this.#report(name, key, { type: "lost", error: userChangedError() });
     }
   };
-}
-
-function overtakenError(): KvorumError {
-  const message = "the edit may not be stored: a later write of its key was sent as the page left";
-  return new OutcomeUnknownError("ABORTED", message);
 }
 
 /** The name by which views know a key. */
