@@ -71,11 +71,12 @@ Deno.test("deleteAll() removes keys whose names outlast a deadline on a slow lin
 });
 
 for (const limit of [0, 450]) {
-  Deno.test(`entries() reads a whole pageSize before its loop starts; limit ${limit}`, async () => {
+  Deno.test(`entries() yields its first page at once, and reads a pageSize ahead; limit ${limit}`, async () => {
     await using it = await setUp(500, 1_000);
     const client = it.rig.connect(LINKS.phone);
     const entries = client.entries(DATA, { limit });
-    await it.run(entries.next());
+    await it.rig.finish("the first entry", 2_000, entries.next());
+    await it.rig.pass(7_000);
     await it.run(client.compact((await it.run(client.put("other", ""))).revision));
     assertEquals(1 + (await it.run(Array.fromAsync(entries))).length, limit || 500);
   });
