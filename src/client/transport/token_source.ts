@@ -24,6 +24,8 @@ export class TokenSource {
   /** The callers that get the next result of any running request. */
   readonly #waiting = new Set<(token: string) => void>();
   #reserved: Promise<string> | null = null;
+  /** The running token request of `preview`. */
+  #previewing: Promise<string> | null = null;
   /** How long the last token request took. */
   #requestMs = 0;
   #failures = 0;
@@ -81,7 +83,8 @@ export class TokenSource {
    */
   async preview(): Promise<AuthenticateRequest> {
     const { user: name, password } = this.#credentials;
-    const request = { name, password, token: await this.request() };
+    this.#previewing = this.request().finally(() => this.#previewing = null);
+    const request = { name, password, token: await this.#previewing };
     checkRequest(AuthenticateRequest, request);
     return request;
   }
@@ -139,8 +142,10 @@ export class TokenSource {
       attempt(this.request());
     });
     signal.addEventListener("abort", () => retry.stop());
+    // The function may refuse a call that overlaps the one of a preview.
+    if (this.#reserved === null && this.#previewing !== null) attempt(this.#previewing);
     attempt(this.#reserved ?? this.request());
-    this.#reserved = null;
+    this.#reserved = this.#previewing = null;
     return abortable(promise, signal).finally(() => retry.stop());
   }
 
