@@ -142,7 +142,7 @@ Deno.test("A follower with a hung disk does not hinder an election", async () =>
     const { leader, followers: [hung, healthy], term } = cluster;
     FAULTS["hung disk"](hung, cluster);
     await put(leader, 10);
-    await cluster.sleep(1_500);
+    await cluster.sleep(2_500);
     leader.crash("process");
     assertLess(await cluster.time(put(healthy, 10)), 500);
     assertEquals(cluster.term, term + 1);

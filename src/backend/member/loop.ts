@@ -341,7 +341,7 @@ export class Loop {
     this.#measureDelay(nowMs);
     // A follower with a stalled disk starts no election. It could not store its vote, and its
     // higher term would only cancel the campaigns of the others.
-    const isStalled = !raft.isLeader && this.writingMs >= timing.electionTimeoutMs;
+    const isStalled = !raft.isLeader && this.writingMs >= 2 * timing.electionTimeoutMs;
     if (!this.#isHeld && !isStalled) raft.tick();
     this.leases.follow();
     this.leases.tick();
