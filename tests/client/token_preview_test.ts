@@ -1,4 +1,4 @@
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertRejects } from "@std/assert";
 import { TokenSource } from "../../src/client/transport/token_source.ts";
 import { VirtualTime } from "../support/virtual_time.ts";
 
@@ -15,4 +15,14 @@ Deno.test("TokenSource.next() uses a running preview if the function refuses a s
   await clock.pass(1_000);
   first.resolve("token");
   assertEquals((await logins).map((it) => it.token), ["token", "token"]);
+});
+
+Deno.test("TokenSource.preview() accepts a new token of the client's user only", async () => {
+  const jwtOf = (username: string, signature: string) =>
+    `e30.${btoa(JSON.stringify({ username })).replaceAll("=", "")}.${signature}`;
+  const tokens = [jwtOf("ann", "b"), jwtOf("bob", "c")];
+  const source = TokenSource.of({ token: () => tokens.shift()! }, new VirtualTime())!;
+  source.accept(jwtOf("ann", "a"), new EventTarget());
+  assertEquals((await source.preview()).token, jwtOf("ann", "b"));
+  await assertRejects(() => source.preview(), Error, "another user");
 });

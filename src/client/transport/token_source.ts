@@ -86,6 +86,8 @@ export class TokenSource {
     this.#previewing = this.request().finally(() => this.#previewing = null);
     const request = { name, password, token: await this.#previewing };
     checkRequest(AuthenticateRequest, request);
+    // The cluster deduplicates a write only for its user, so a move would leave writes in doubt.
+    if (this.#userOf(request.token) !== this.#user) throw new Error("the token is another user's");
     return request;
   }
 
@@ -156,11 +158,16 @@ export class TokenSource {
   accept(token: string, status: EventTarget): string | undefined {
     const bearer = bearerIdOf(token);
     const previous = this.#user;
-    this.#user = bearer ?? subjectOf(token) ?? previous;
+    this.#user = this.#userOf(token);
     if (previous !== null && previous !== this.#user) {
       status.dispatchEvent(new Event(OTHER_USER_EVENT));
     }
     return bearer;
+  }
+
+  /** A token that does not show its user counts as the current user's. */
+  #userOf(token: string): string | null {
+    return bearerIdOf(token) ?? subjectOf(token) ?? this.#user;
   }
 
   /** Returns the error that callers get for a login that has failed for good. */
