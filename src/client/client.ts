@@ -1,6 +1,5 @@
-import { keyAfter } from "../base/bytes.ts";
 import type { Clock } from "../base/clock.ts";
-import { bytesOf, PageSizes } from "../base/page_sizes.ts";
+import { PageSizes } from "../base/page_sizes.ts";
 import type { Prng } from "../base/prng.ts";
 import {
   atLeast,
@@ -18,9 +17,9 @@ import { callKeys, extendedTxn } from "./kv/extended_txn.ts";
 import type { KeyRange } from "./kv/key_range.ts";
 import { KeyValue } from "./kv/key_value.ts";
 import { Leases } from "./leases/leases.ts";
-import { PagePace } from "./kv/page_pace.ts";
-import { type PacedPage, readAhead } from "./kv/read_ahead.ts";
-import { PAGE_SIZE, READ_AHEAD_BYTES_MAX } from "./limits.ts";
+import { RangePages } from "./kv/range_pages.ts";
+import { readAhead } from "./kv/read_ahead.ts";
+import { PAGE_SIZE } from "./limits.ts";
 import { countsOrTouches, KEYS } from "../proto/keys.ts";
 import { KV } from "../proto/kv.ts";
 import type { Rpc } from "../proto/rpc.ts";
@@ -328,8 +327,21 @@ export class KvorumClient implements AsyncDisposable {
    * orders.
    * @throws {CompactedError} if that revision is compacted during the iteration
    */
-  entries(range: KeyRange, options: PageOptions = {}): AsyncGenerator<KeyValue> {
-    return readAhead(pagesOf(this, range, options));
+  async *entries(range: KeyRange, options: PageOptions = {}): AsyncGenerator<KeyValue> {
+    checkNames(options, PAGE_OPTIONS);
+    const { pageSize = PAGE_SIZE, limit = 0, sortBy = "key", descending, ...rest } = options;
+    if (sortBy !== "key" || descending) {
+      throw new TypeError("Cannot page with sortBy or descending: use range() for other orders");
+    }
+    atLeast(1, pageSize, "pageSize");
+    atLeast(0, limit, "limit");
+    const pages = new RangePages(rangeRequest(range, rest), pageSize, limit, this.clock);
+    const read = (leftMs?: number) => {
+      const wait = leftMs === undefined ? options : { ...options, deadlineMs: leftMs };
+      return pages.read((it) => this.call(KV.Range, () => it, toRangeResult, wait, PAGE_OPTIONS));
+    };
+    const { deadlineMs = this.deadlineMs } = options;
+    for await (const kvs of readAhead(read, deadlineMs, this.clock)) yield* kvs;
   }
 
   /** Starts building a transaction. */
@@ -429,53 +441,5 @@ export class KvorumClient implements AsyncDisposable {
   /** Calls {@linkcode KvorumClient.close}, for `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
-  }
-}
-
-/** The pages of {@linkcode KvorumClient.entries}. */
-async function* pagesOf(
-  client: KvorumClient,
-  range: KeyRange,
-  options: PageOptions,
-): AsyncGenerator<PacedPage, void> {
-  checkNames(options, PAGE_OPTIONS);
-  const { pageSize = PAGE_SIZE, limit = 0, sortBy = "key", descending, ...rest } = options;
-  if (sortBy !== "key" || descending) {
-    throw new TypeError("Cannot page with sortBy or descending: use range() for other orders");
-  }
-  atLeast(1, pageSize, "pageSize");
-  atLeast(0, limit, "limit");
-  const request = rangeRequest(range, rest);
-  const pages = new PageSizes(pageSize);
-  const pace = new PagePace(client.clock);
-  let unreadCount = 0;
-  let unreadBytes = 0;
-  for (let left = limit || Infinity; left > 0;) {
-    const wantedCount = pages.keyCount;
-    request.limit = Math.min(wantedCount, left);
-    let page: RangeResult;
-    try {
-      page = await pace.read(
-        request,
-        (paced) => client.call(KV.Range, () => paced, toRangeResult, options, PAGE_OPTIONS),
-      );
-    } catch (error) {
-      if (isTooMuchData(error) && pages.shrink()) continue;
-      throw error;
-    }
-    pages.adaptTo(page);
-    unreadCount += page.kvs.length;
-    unreadBytes += bytesOf(page);
-    left -= page.kvs.length;
-    const isLast = !page.more || page.kvs.length === 0 || left <= 0;
-    // The request after a short page does not wait for the caller's loop, during which the
-    // revision could be compacted.
-    const readsAhead = unreadCount < wantedCount && unreadBytes < READ_AHEAD_BYTES_MAX;
-    if (!readsAhead) unreadCount = unreadBytes = 0;
-    yield { kvs: page.kvs, readsAhead };
-    if (isLast) return;
-    request.revision ||= page.revision;
-    // The next page starts at the last key followed by a zero byte.
-    request.key = keyAfter(page.kvs[page.kvs.length - 1].key);
   }
 }

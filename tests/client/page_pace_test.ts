@@ -81,3 +81,15 @@ for (const limit of [0, 450]) {
     assertEquals(1 + (await it.run(Array.fromAsync(entries))).length, limit || 500);
   });
 }
+
+for (const recovers of [true, false]) {
+  Deno.test(`entries() counts a page's deadline from when its loop needs it; recovers: ${recovers}`, async () => {
+    await using it = await setUp(200, 1_000);
+    const entries = it.rig.connect(LINKS.phone).entries(DATA);
+    await it.run(entries.next());
+    for (const { clock } of it.rig.cluster.nodes) clock.pause(recovers ? 11_000 : 19_000);
+    await it.rig.pass(7_000);
+    const rest = Array.fromAsync(entries).then(({ length }) => length, ({ code }) => code);
+    assertEquals(await it.run(rest), recovers ? 199 : "DEADLINE_EXCEEDED");
+  });
+}
