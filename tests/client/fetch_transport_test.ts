@@ -474,3 +474,14 @@ Deno.test("FetchTransport resends a burst whose connections to its only server a
   assertEquals((await burst).filter(({ reason }) => reason), []);
   await client.close();
 });
+
+Deno.test("FetchTransport moves a burst past two silent servers", async () => {
+  const { client, requests, pass } = fixture(["http://a", "http://b", "http://c"]);
+  const burst = burstOf(client);
+  for (let step = 0; step < 44; step++) {
+    await pass(250);
+    sentTo(requests, /\/c\//).forEach(acknowledge);
+  }
+  assertEquals((await burst).filter(({ reason }) => reason), []);
+  await client.close();
+});

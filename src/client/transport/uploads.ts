@@ -33,7 +33,7 @@ interface UploadOptions {
  * `fetch` reports no progress, so probes must tell a full link from a failure:
  *
  * - A request's connection has failed if a later probe of at least its size overtakes it.
- * - A server has failed if only the next one responds to a small probe.
+ * - A server has failed if only other servers respond to a small probe.
  */
 export class Uploads {
   readonly #options: UploadOptions;
@@ -92,7 +92,7 @@ export class Uploads {
       const isOvertaken = (this.#overtakenMs.get(base) ?? -Infinity) > sentMs;
       if (isExtended && (isOvertaken || this.#hasFailed(base))) return abort();
       const mayFailOver = bases.length > 1 && (isExtended || extraMs() > 0);
-      if (mayFailOver && this.#takeTurn(this.#probedMs, base)) this.#compareWithNext(base);
+      if (mayFailOver && this.#takeTurn(this.#probedMs, base)) this.#compareWithOthers(base);
       if (isExtended && this.#takeTurn(this.#overtakingMs, base)) this.#tryToOvertake(base);
     };
     const startMs = Math.max(timeoutMs / 2, timeoutMs - 2 * PROBE_MARGIN_MS);
@@ -137,17 +137,23 @@ export class Uploads {
     release();
   }
 
-  /** Probes a server and the next one, and records if only that one responds. Never rejects. */
-  async #compareWithNext(base: string): Promise<void> {
+  /** Probes all servers, and records if another responds but this one does not. Never rejects. */
+  async #compareWithOthers(base: string): Promise<void> {
     const { clock, bases, closing, probe } = this.#options;
     const { signal, abort, release } = linkSignals(closing);
     const own = probe(base, 0, signal);
-    const next = probe(bases[(bases.indexOf(base) + 1) % bases.length], 0, signal);
-    const isLinkFree = await waitAtMost(clock, this.#probeMs, next);
+    const others = bases.filter((it) => it !== base).map((it) => probe(it, 0, signal));
+    const isLinkFree = await waitAtMost(clock, this.#probeMs, isAnyTrue(others));
     if (isLinkFree && !await waitAtMost(clock, PROBE_MARGIN_MS, own)) {
       this.#failedMs.set(base, clock.nowMs());
     }
     abort();
     release();
   }
+}
+
+/** Resolves as soon as one result is true, or all are false. */
+function isAnyTrue(results: readonly Promise<boolean>[]): Promise<boolean> {
+  const afterAll = Promise.all(results).then((all) => all.includes(true));
+  return Promise.race(results.map(async (result) => await result || afterAll));
 }
