@@ -1,4 +1,6 @@
 import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
+import { OUTAGE_DELAY_MS } from "../../base/delay.ts";
+import type { CallContext } from "../../api/call_context.ts";
 import { rpcError } from "../../api/errors.ts";
 import {
   errorFromStatus,
@@ -27,6 +29,17 @@ export function toForwardedError(error: unknown): unknown {
   // The read replica is closing, not its client, which can retry on another server.
   if (error.code === "CANCELLED") return rpcError("stopped", { cause: error });
   return new RpcError(GrpcCode[error.code], error.message, { cause: error });
+}
+
+/**
+ * The error of a write that has no known outcome at its deadline. `UNAVAILABLE` makes a client fail
+ * over, so it is not the response to a deadline that a healthy cluster can miss too.
+ */
+export function writeTimeoutError(cause: Error, { remoteDeadlineMs }: CallContext): RpcError {
+  const isShort = (remoteDeadlineMs || Infinity) < OUTAGE_DELAY_MS;
+  if (!isShort) return rpcError("timed out", { cause });
+  const message = "kvorum: the read replica could not confirm the write before its deadline";
+  return new RpcError(GrpcCode.DEADLINE_EXCEEDED, message, { cause });
 }
 
 /** Converts a server-side error into the error for an in-process client. */

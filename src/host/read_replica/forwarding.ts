@@ -4,7 +4,7 @@ import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
 import type { CallContext } from "../../api/call_context.ts";
 import type { BidiStream } from "../../api/contract.ts";
 import { rpcError, toRpcError } from "../../api/errors.ts";
-import { KvorumError } from "../../client/errors.ts";
+import { KvorumError, OutcomeUnknownError } from "../../client/errors.ts";
 import type {
   ClientStream,
   ClientTransport,
@@ -12,7 +12,7 @@ import type {
 } from "../../client/transport/transport.ts";
 import { methodFor } from "../../client/transport/write_outcome.ts";
 import type { Rpc } from "../../proto/rpc.ts";
-import { toForwardedError } from "./errors.ts";
+import { toForwardedError, writeTimeoutError } from "./errors.ts";
 
 /** The deadline of a call that has none, equal to the client's default. */
 export const DEADLINE_MS = 10_000;
@@ -44,6 +44,9 @@ export async function forwardCall(
     // The deadline was the replica's own, so the client may have time to ask again.
     if (hasTimedOut && context.deadlineMs === undefined && isRepeatable) {
       throw new RpcError(GrpcCode.UNAVAILABLE, error.message, { cause: error });
+    }
+    if (hasTimedOut && error instanceof OutcomeUnknownError) {
+      throw writeTimeoutError(error, context);
     }
     if (!signal?.aborted) throw toForwardedError(error);
     // "timed out" tells the client that a write's outcome is unknown.

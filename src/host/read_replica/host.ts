@@ -1,6 +1,6 @@
 import type { Host } from "../../backend/backend.ts";
 import { NO_MEMBER } from "../../base/ids.ts";
-import { delayOf, NO_DELAY, OUTAGE_DELAY_MS } from "../../base/delay.ts";
+import { DELAY_MS_MAX, delayOf, NO_DELAY, OUTAGE_DELAY_MS } from "../../base/delay.ts";
 import type { ClientTransport } from "../../client/transport/transport.ts";
 import type { Replicator } from "./replicator.ts";
 
@@ -12,6 +12,7 @@ export function hostOf(replicator: Replicator, upstream?: ClientTransport): Host
   const { clock, slices } = replicator;
   let clusterId = 0n;
   let memberId = NO_MEMBER;
+  let delayedSinceMs = -Infinity;
   const refresh = () => {
     // Keep the last identity while there is no copy.
     if (replicator.copy !== null) ({ clusterId, memberId } = replicator.copy.header);
@@ -28,8 +29,14 @@ export function hostOf(replicator: Replicator, upstream?: ClientTransport): Host
     },
     get delay() {
       if (upstream === undefined) return undefined;
-      if (!replicator.isCurrent) return delayOf(OUTAGE_DELAY_MS, 0);
-      return upstream.followDelay?.() ?? NO_DELAY;
+      if (replicator.isCurrent) {
+        const delay = upstream.followDelay?.() ?? NO_DELAY;
+        delayedSinceMs = clock.nowMs() - delay.currentMs;
+        return delay;
+      }
+      // The copy may be of any age, so the replica attracts no client.
+      const lagMs = replicator.lag === null ? 0 : OUTAGE_DELAY_MS;
+      return delayOf(Math.max(lagMs, clock.nowMs() - delayedSinceMs), DELAY_MS_MAX);
     },
     leader: NO_MEMBER,
     isReady: true,

@@ -1,5 +1,4 @@
 import type { CallContext } from "../../api/call_context.ts";
-import { rpcError } from "../../api/errors.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { GrpcCode, RpcError } from "../../base/rpc_error.ts";
 import { KvorumError, OutcomeUnknownError } from "../../client/errors.ts";
@@ -17,6 +16,7 @@ import {
 import { KV, RangeRequest } from "../../proto/kv.ts";
 import type { Rpc } from "../../proto/rpc.ts";
 import { RESPONSE_TIMEOUT_MS } from "./confirmations.ts";
+import { writeTimeoutError } from "./errors.ts";
 import { DEADLINE_MS } from "./forwarding.ts";
 import { MissingWrites } from "./missing_writes.ts";
 import type { Replicator } from "./replicator.ts";
@@ -98,7 +98,7 @@ export class OwnWrites {
       // Safety: the write has been applied, so it must not fail for certain.
       const message =
         "the cluster has responded, but the read replica's copy lags behind the response";
-      throw rpcError("timed out", { cause: new OutcomeUnknownError("DEADLINE_EXCEEDED", message) });
+      throw writeTimeoutError(new OutcomeUnknownError("DEADLINE_EXCEEDED", message), context);
     }
     this.#missing.add(context, awaited, mark);
   }

@@ -273,3 +273,30 @@ Deno.test("Expired writes do not hold up local reads at a replica's server", asy
   await it.rig.pass(2_000);
   assertEquals(await readAtOnce(it, client, "flag"), "old");
 });
+
+/** A client that starts on the first of these replicas. */
+async function clientOfAll({ rig, run }, replicas) {
+  const { clock, prng } = rig.routeOver(LINKS.regions);
+  let start;
+  const dials = replicas.map((_, i) => () => replicas.at(i - (start ??= i)).dial());
+  const client = connect(dials, { clock, prng: prng.fork("of all") });
+  await run(client.get("flag", LOCAL));
+  return client;
+}
+
+Deno.test("A write that misses its short deadline does not end a healthy replica's connection", async () => {
+  await using it = await setUp();
+  const client = await clientOfAll(it, [await it.open(LINKS.ocean), await it.open(LINKS.ocean)]);
+  const writing = track(client.put("flag", "", { deadlineMs: 20 }));
+  await it.rig.pass(3_000);
+  assertEquals([writing.value.name, client.status.connectionCount], ["OutcomeUnknownError", 1]);
+});
+
+Deno.test("Clients stay on a replica that reconnects within a second", async () => {
+  await using it = await setUp();
+  const own = await it.open({ ...LINKS.ocean, roundTripMs: 300 });
+  const client = await clientOfAll(it, [own, await it.open({ ...LINKS.ocean, roundTripMs: 2 })]);
+  it.rig.dropConnections();
+  await it.rig.pass(5_000);
+  assertEquals(client.status.connectionCount, 1);
+});
