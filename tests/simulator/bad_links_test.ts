@@ -148,3 +148,16 @@ Deno.test("A follower with a hung disk does not hinder an election", async () =>
     assertEquals(cluster.term, term + 1);
   });
 });
+
+Deno.test("A follower with a hung disk forgets a leader that has gone silent", async () => {
+  const { cluster } = observed();
+  await cluster.runWithFaults(async () => {
+    const { leader, followers: [hung] } = cluster;
+    FAULTS["hung disk"](hung, cluster);
+    await put(leader, 10);
+    await cluster.sleep(2_500);
+    FAULTS["cut from all"](hung, cluster);
+    await cluster.sleep(2_100);
+    assertEquals(hung.member!.leader, 0n);
+  });
+});

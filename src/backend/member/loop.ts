@@ -341,8 +341,8 @@ export class Loop {
     this.#measureDelay(nowMs);
     // A follower with a stalled disk starts no election. It could not store its vote, and its
     // higher term would only cancel the campaigns of the others.
-    const isStalled = !raft.isLeader && this.writingMs >= 2 * timing.electionTimeoutMs;
-    if (!this.#isHeld && !isStalled) raft.tick();
+    const isStalled = this.writingMs >= 2 * timing.electionTimeoutMs;
+    if (!this.#isHeld) raft.tick(!isStalled);
     this.leases.follow();
     this.leases.tick();
     this.maintenance.tick();

@@ -161,13 +161,16 @@ export class RaftNode {
     return statusOf(this.#state);
   }
 
-  /** Advances the logical clock by one tick. */
-  tick(): void {
+  /**
+   * Advances the logical clock by one tick.
+   * @param mayCampaign If false, the election timeout only makes a follower forget its leader.
+   */
+  tick(mayCampaign = true): void {
     const state = this.#state;
     state.ticks++;
     state.clockTicks = Math.max(state.clockTicks, state.ticks);
     if (state.role === "leader") this.#tickLeader();
-    else this.#tickElection();
+    else this.#tickElection(mayCampaign);
   }
 
   #tickLeader(): void {
@@ -183,11 +186,11 @@ export class RaftNode {
     tickHeartbeat(state);
   }
 
-  #tickElection(): void {
+  #tickElection(mayCampaign: boolean): void {
     const state = this.#state;
     if (++state.electionElapsed < state.electionTimeout) return;
     resetElectionTimer(state);
-    if (state.isPromotable) this.campaign();
+    if (mayCampaign && state.isPromotable) this.campaign();
     // A member that cannot campaign still forgets a leader that has gone silent.
     const hasSilentLeader = state.role === "follower" && state.leader !== NO_MEMBER;
     if (hasSilentLeader) becomeFollower(state, state.term, NO_MEMBER);
