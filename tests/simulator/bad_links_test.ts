@@ -161,3 +161,34 @@ Deno.test("A follower with a hung disk forgets a leader that has gone silent", a
     assertEquals(hung.member!.leader, 0n);
   });
 });
+
+const leads = ({ id, member }) => member.leader === id;
+
+Deno.test("Followers stop replacing leaders if every leader's links are slow", async () => {
+  const { cluster } = observed();
+  await cluster.runWithFaults(async () => {
+    const { term, nodes } = cluster;
+    throttle(
+      cluster,
+      2,
+      (from) => nodes.some((it) => it.id === from && leads(it)),
+    );
+    for (let i = 0; i < 10; i++) await put(nodes.find(leads)!, 500_000);
+    assertEquals(cluster.term, term + 1);
+  });
+});
+
+Deno.test("A replaced leader that has recovered takes part in the next election", async () => {
+  const { cluster } = observed();
+  await cluster.runWithFaults(async () => {
+    const { leader, followers, network, network: { linkOf } } = cluster;
+    FAULTS["1 Mbit/s"](leader, cluster);
+    start(leader, 1_000_000);
+    await cluster.sleep(100);
+    await put(followers[0], 10);
+    network.linkOf = linkOf;
+    await cluster.sleep(300);
+    followers.find(leads)!.crash("process");
+    assertLess(await cluster.time(put(leader, 10)), 500);
+  });
+});

@@ -14,6 +14,7 @@ import type { MemberContext } from "../context.ts";
 import type { OpenedParts } from "../open.ts";
 import type { LeaderTrips, LinkReading } from "./leader_trips.ts";
 import { judgeLinks, type LinkVerdict, type Witness } from "./link_verdict.ts";
+import { ReplacementLimit } from "./replacement_limit.ts";
 
 /** Returns the speed of a follower's link to the leader of a term, or 0 if that link is prompt. */
 const REPORT_CALL = "leader/report";
@@ -22,7 +23,7 @@ const LEAVE_CALL = "leader/leave";
 
 /**
  * The paddings that measure the links between followers. The small one spares a slow link the large
- * one, which a traffic shaper's burst allowance cannot hide.
+ * one, which exceeds the burst allowance of most traffic shapers.
  */
 const PROBE_BYTES = [32_768, 524_288];
 /** After a failed check, a follower rests this many times as long as its padding took. */
@@ -55,9 +56,12 @@ export class SlowLeader {
   readonly #trips: LeaderTrips;
   readonly #writeMs: () => number;
   readonly #timeoutMs: number;
+  readonly #limit: ReplacementLimit;
   /** What this member last told another follower about a late leader. */
   #reported: { readonly reading: LinkReading; readonly untilMs: number } | null = null;
   #nextCheckMs = 0;
+  /** The leader that this member has left, until it knows another. */
+  #left: MemberId = NO_MEMBER;
 
   /** @param writeMs Returns how long the current or the last storage write has taken. */
   constructor(context: MemberContext & OpenedParts, trips: LeaderTrips, writeMs: () => number) {
@@ -65,13 +69,14 @@ export class SlowLeader {
     this.#context = context;
     this.#trips = trips;
     this.#timeoutMs = context.timing.electionTimeoutMs;
+    this.#limit = new ReplacementLimit(this.#timeoutMs);
     context.calls.handleAnywhere(REPORT_CALL, (body) => this.#onReportCall(decodeNumber(body)));
     context.calls.handleAnywhere(LEAVE_CALL, (body) => this.#onLeaveCall(decodeNumber(body)));
   }
 
   /** Whether to drop a member's messages, so that it neither stays nor becomes the leader. */
   ignores(from: MemberId): boolean {
-    if (from !== this.latest?.event.peer) return false;
+    if (from !== this.#left || this.latest === null) return false;
     const { raft: { leader }, nowMs } = this.#context;
     return (leader === from || leader === NO_MEMBER) &&
       nowMs() - this.latest.atMs < IGNORED_TIMEOUTS * this.#timeoutMs;
@@ -79,8 +84,12 @@ export class SlowLeader {
 
   tick(): void {
     const { id, raft, transport, nowMs, fail } = this.#context;
-    if (!this.#trips.isOverdue || nowMs() < this.#nextCheckMs || !this.#canElect) return;
-    if (transport.inflowOf === undefined || !votersOf(raft.configuration).includes(id)) return;
+    if (raft.leader !== this.#left && raft.leader !== NO_MEMBER) this.#left = NO_MEMBER;
+    if (!this.#trips.isOverdue) return;
+    const voters = votersOf(raft.configuration);
+    this.#limit.onOverdue(raft.leader, voters.length, nowMs());
+    if (nowMs() < this.#nextCheckMs || !this.#mayReplace) return;
+    if (transport.inflowOf === undefined || !voters.includes(id)) return;
     this.#nextCheckMs = Infinity;
     this.#check({ term: raft.term, tripsMs: new Map() }).then((probeMs) => {
       this.#nextCheckMs = nowMs() + this.#timeoutMs / 4 + REST_FACTOR * probeMs;
@@ -164,9 +173,11 @@ export class SlowLeader {
     return votersOf(configuration).filter((id) => id !== self && id !== leader);
   }
 
-  /** Whether this member's disk is fast enough to be part of a quorum without the leader. */
-  get #canElect(): boolean {
-    return this.#writeMs() < this.#timeoutMs / 2;
+  /** A member with a slow disk could not be part of a quorum without the leader. */
+  get #mayReplace(): boolean {
+    const { raft: { leader, configuration }, nowMs } = this.#context;
+    return this.#writeMs() < this.#timeoutMs / 2 &&
+      this.#limit.allows(leader, votersOf(configuration).length, nowMs());
   }
 
   #follows(term: number): boolean {
@@ -176,7 +187,7 @@ export class SlowLeader {
   }
 
   #onReportCall(term: number): Uint8Array {
-    if (!this.#follows(term) || !this.#canElect) return EMPTY_BYTES;
+    if (!this.#follows(term) || !this.#mayReplace) return EMPTY_BYTES;
     const reading = this.#trips.lateReading;
     if (reading === null) return encodeNumber(0);
     const untilMs = this.#context.nowMs() + REPORT_TIMEOUTS * this.#timeoutMs;
@@ -203,6 +214,8 @@ export class SlowLeader {
       bytesPerSecond: 1_000 * speedOf(reading),
     };
     this.latest = { event, atMs: nowMs() };
+    this.#left = raft.leader;
+    this.#limit.onReplaced(raft.leader, nowMs());
     raft.reportGone(raft.leader);
     onEvent(event);
   }
