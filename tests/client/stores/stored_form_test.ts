@@ -37,7 +37,7 @@ const fieldsOf = ({ mapped, withDefault, withFallback }) => [
   [mapped((it) => it / 100), [1999, 0]],
   [mapped((it) => it.split(",")), ["a,b", ""]],
   [mapped((it) => new Set(it)), [["a", "a"], []]],
-  [withDefault("none"), [undefined, "none"]],
+  [withDefault("none"), ["other", "none"]],
   [withFallback(["open", "done"]), ["archived", "open", null]],
 ];
 
@@ -123,15 +123,46 @@ Deno.test("update() stores a default that differs at each read", () => {
   assertEquals(updated(z.array(schema), [a], (it) => [...it, { tag: "b" }]), [a, { tag: "b" }]);
 });
 
-Deno.test("update() stores an assigned value that equals its default, and no other default", () => {
-  const schema = z.object({ day: z.string().default(() => "today"), n: z.number().default(0) });
-  assertEquals(updated(schema, {}, (it) => ({ ...it, day: "today" })), { day: "today" });
-  assertEquals(updated(schema, {}, (it) => ({ ...it, day: it.day.trim() })).day, "today");
-  assertEquals(updated(z.array(schema), [{}], ([it]) => [{ ...it, n: 0 }]), [{ n: 0 }]);
+Deno.test("update() stores defaults that are valid input, because it may have assigned them", () => {
+  const day = z.string().default(() => "today");
+  const schema = z.object({ start: day, end: day, isOn: z.stringbool().default(false) });
+  const expected = { start: "today", end: "today" };
+  assertEquals(updated(schema, {}, (it) => ({ ...it, end: it.start })), expected);
+  assertEquals(updated(z.array(schema), [{}], ([it]) => [{ ...it, end: "today" }]), [expected]);
+});
+
+Deno.test("update() stores the last run of its function, which gets the value as it is shown", () => {
+  const runs = [];
+  const [{ id }] = updated(items, [a], ([it]) => [{ ...it, id: runs.push(it) }]);
+  assertEquals([id, runs.at(-1)], [runs.length, { id: 1, tag: "a" }]);
+});
+
+const pair = z.object({ x: items.element, y: items.element });
+const board = z.object({ x: items, y: items });
+const [byAnn, byBob] = [{ ...a, by: "Ann" }, { ...b, by: "Bob" }];
+
+Deno.test("update() moves hidden fields with a copy of their object", () => {
+  const swap = ({ x, y }) => ({ x: { ...y }, y: { ...x } });
+  assertEquals(updated(pair, { x: byAnn, y: byBob }, swap), { x: byBob, y: byAnn });
+  const byName = z.record(z.string(), items.element);
+  assertEquals(updated(byName, { x: byAnn }, ({ x }) => ({ y: { ...x } })), { y: byAnn });
+  let time = 10;
+  const move = ({ x }) => ({ x: [], y: [{ ...x[0], id: ++time }] });
+  assertEquals(updated(board, { x: [byAnn], y: [] }, move).y, [{ ...byAnn, id: time }]);
 });
 
 Deno.test("update() refuses a change that readers would not get, or that loses hidden data", () => {
+  let turn = 0;
   const cases = [
+    [pair, { x: byAnn, y: b }, (it) => ({ ...it, x: { id: 3, tag: "c" } }), "stored data"],
+    [board, { x: [byAnn, byBob], y: [] }, ({ x }) => ({ x, y: [{ ...x[turn++] }] }), "stored data"],
+    [
+      sorted,
+      [byBob, byAnn],
+      (it) => it.map((row) => ({ ...row, id: row.id + 5, tag: "" })),
+      "stored data",
+    ],
+    [z.coerce.date(), "2027-01-01", () => new Date(""), "drops or replaces"],
     [seconds, 0, () => 45, "every save"],
     [z.string().transform((it) => `/${it}`), "a", () => "/b", "every save"],
     [z.object({}), {}, () => ({ city: "Oslo" }), "drops or replaces"],

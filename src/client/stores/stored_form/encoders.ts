@@ -8,11 +8,11 @@ import type { StandardSchema } from "../../wrappers/standard_schema.ts";
 import { type Codec, encoderOf, jsonCodec } from "../../wrappers/typed.ts";
 import { decoderOf, type ValueType } from "../../wrappers/typed_list.ts";
 import type { Transform, Value } from "../writes/edit.ts";
-import { assignedDefaults } from "./assigned_defaults.ts";
+import { withDefaults } from "./defaults.ts";
 import { Origins } from "./origins.ts";
 import { isSame } from "./parts.ts";
 import { type Extent, Patcher } from "./patch.ts";
-import { checkedPatch, checkReplacement, withReadableParts } from "./read_back.ts";
+import { checkedPatch, checkReplacement } from "./read_back.ts";
 
 /**
  * Returns a function that encodes a value, and throws if the type rejects it.
@@ -65,14 +65,13 @@ function updateThrough<T>(
   const stored = previous && jsonCodec().decode(previous);
   const isShownAsStored = isSame(stored, argument);
   const root = { stored, shown: isShownAsStored ? stored : decode() };
-  const rerun = (prepare: (argument: unknown) => unknown) => change(prepare(decode()) as T);
-  const origins = isShownAsStored ? null : new Origins(root, argument, rerun);
+  const runTrial = (mark: (argument: unknown) => unknown) => change(mark(decode()) as T);
+  const origins = isShownAsStored ? null : new Origins(root, argument, runTrial);
   const value = change(argument);
   if (previous === null && value === null) return null;
   const patch = (extent: Extent) =>
     origins === null ? value : new Patcher(origins, extent).patch(root, value);
   const draft = { schema, value, stored, json: patch("minimal"), shown: () => root.shown };
   const json = checkedPatch(draft, () => patch("explicit"));
-  const assigned = origins === null ? [] : assignedDefaults(root, json, value, rerun);
-  return toBytes(jsonCodec().encode(withReadableParts({ ...draft, json }, assigned)));
+  return toBytes(jsonCodec().encode(origins === null ? json : withDefaults({ ...draft, json })));
 }

@@ -1,57 +1,34 @@
 /** Finds the stored object from which an update's function has made an object of its result. */
-import {
-  differences,
-  fingerprint,
-  isObject,
-  isRecord,
-  isSame,
-  partAt,
-  partOf,
-  type Path,
-  withParts,
-} from "./parts.ts";
+import { hiddenDataError, hidesField, type Origin, showsAllItems } from "./hidden_data.ts";
+import { differences, isObject, isRecord, partAt, partOf, type Path, withParts } from "./parts.ts";
 
-/** The field that marks an array's item. Unlike a symbol, it survives `structuredClone`. */
+/** The field that marks an object. Unlike a symbol, it survives `structuredClone`. */
 const MARK = "\0kvorum";
 
-/** A part of the value before an update. */
-export interface Origin {
-  readonly stored: unknown;
-  /** What the schema has made of it. */
-  readonly shown: unknown;
-}
-
-/** Whether each stored item of an array is also shown unchanged, perhaps in another place. */
-export function showsAllItems(stored: readonly unknown[], shown: readonly unknown[]): boolean {
-  const first = stored.findIndex((item, at) => !isSame(item, shown[at]));
-  if (first < 0) return true;
-  if (!shown.some((item) => isSame(stored[first], item))) return false;
-  const prints = new Set(shown.map(fingerprint));
-  return stored.every((item) => prints.has(fingerprint(item)));
-}
+/** Runs an update's function on a new argument, which has passed through `mark`. */
+type TrialRun = (mark: (argument: unknown) => unknown) => unknown;
 
 /**
- * An object that the function has moved or mutated keeps its identity. A copy does not, so for
- * copies the function runs once more, on items that carry a mark. That result is never stored.
+ * An object that the function has moved or mutated keeps its identity. A copy does not, so the
+ * function first runs on objects that carry a mark. That result is never stored, and the real run
+ * comes last, because the function may pass values to its caller.
  */
 export class Origins {
   readonly #byIdentity = new Map<unknown, Origin>();
-  /** The items of the arrays that are not stored as they are shown. A mark is an index in here. */
-  readonly #items: (Origin & { readonly path: Path })[] = [];
-  readonly #rerun: (mark: (argument: unknown) => unknown) => unknown;
-  #marked: { readonly result: unknown } | null = null;
-
   /**
-   * @param argument The function's argument, before the function has run.
-   * @param rerun Runs the function on a new argument, which has passed through `mark`.
+   * The objects with hidden fields, and the items of the arrays that are not stored as they are
+   * shown. A mark is an index in here.
    */
-  constructor(
-    root: Origin,
-    argument: unknown,
-    rerun: (mark: (argument: unknown) => unknown) => unknown,
-  ) {
-    this.#rerun = rerun;
+  readonly #marked: (Origin & { readonly path: Path })[] = [];
+  readonly #trialResult: unknown;
+  /** Whether an object below the root has a field that the schema drops. */
+  readonly hasHiddenFields: boolean;
+
+  /** @param argument The function's argument, before the function has run. */
+  constructor(root: Origin, argument: unknown, runTrial: TrialRun) {
     this.#collect(root, argument, []);
+    this.hasHiddenFields = this.#marked.some(hidesField);
+    this.#trialResult = this.#marked.length > 0 ? this.#runMarked(runTrial) : undefined;
   }
 
   #collect(origin: Origin, argument: unknown, path: Path): void {
@@ -64,37 +41,48 @@ export class Origins {
     for (const name of Object.keys(stored)) {
       if (!isObject(partOf(argument, name))) continue;
       const part = { stored: stored[name], shown: partOf(shown, name), path: [...path, name] };
-      if (isList && isRecord(part.shown)) this.#items.push(part);
+      if (isList ? isRecord(part.shown) : hidesField(part)) this.#marked.push(part);
       this.#collect(part, partOf(argument, name), part.path);
     }
   }
 
-  /** The origin of an object that the function has taken from its argument. */
-  ofObject(part: unknown): Origin | undefined {
-    return this.#byIdentity.get(part);
-  }
-
-  /** The origin of the item at a path of the result, which may also be an edited copy. */
-  ofItem(item: unknown, path: Path): Origin | undefined {
-    const known = this.ofObject(item);
-    if (known !== undefined || !isRecord(item) || this.#items.length === 0) return known;
-    this.#marked ??= { result: this.#runMarked() };
-    const twin = partAt(this.#marked.result, path);
+  /**
+   * The origin of the part at a path of the result, which may also be an edited copy.
+   * @throws {TypeError} if the trial leaves it open whether the part has hidden fields
+   */
+  of(part: unknown, path: Path): Origin | undefined {
+    const known = this.#byIdentity.get(part);
+    if (known !== undefined || !isRecord(part) || this.#marked.length === 0) return known;
+    const twin = partAt(this.#trialResult, path);
     const mark = partOf(twin, MARK);
-    const origin = typeof mark === "number" ? this.#items[mark] : undefined;
-    // Safety: the marks may have changed what the function does, so a move needs the same result.
-    const isProven = isSame(origin?.path, path) ||
-      differences(item, twin).every((it) => it.path.at(-1) === MARK);
-    return isProven ? origin : undefined;
+    const origin = typeof mark === "number" ? this.#marked[mark] : undefined;
+    if (isRecord(twin) && (origin === undefined || keepsSameFields(part, twin, origin))) {
+      return origin;
+    }
+    // Safety: chance or the marks have changed what the function does.
+    if (this.hasHiddenFields) throw hiddenDataError();
+    return undefined;
   }
 
-  #runMarked(): unknown {
-    const marks = this.#items.map(({ path }, to) => ({ path: [...path, MARK], to }));
+  #runMarked(runTrial: TrialRun): unknown {
+    const marks = this.#marked.map(({ path }, to) => ({ path: [...path, MARK], to }));
     try {
-      return this.#rerun((argument) => withParts(argument, marks));
+      return runTrial((argument) => withParts(argument, marks));
     } catch {
-      // The function has succeeded without marks, so this only leaves its copies without origins.
+      // This only leaves the copies without origins. The real run reports its own error.
       return undefined;
     }
   }
+}
+
+/** Whether a copy has all fields that its twin has kept. An assigned one may be a timestamp. */
+function keepsSameFields(copy: object, twin: Record<string, unknown>, { shown }: Origin): boolean {
+  return Object.keys(twin).every((name) =>
+    name === MARK || differsOnlyInMarks(partOf(copy, name), twin[name]) ||
+    !differsOnlyInMarks(partOf(shown, name), twin[name])
+  );
+}
+
+function differsOnlyInMarks(a: unknown, b: unknown): boolean {
+  return a === b || differences(a, b).every(({ path }) => path.at(-1) === MARK);
 }

@@ -1,7 +1,14 @@
 /** Writes the changes of an update into the stored JSON. */
-import { type Origin, type Origins, showsAllItems } from "./origins.ts";
 import {
-  differences,
+  areMispaired,
+  hiddenDataError,
+  hidesData,
+  hidesField,
+  type Origin,
+  showsAllItems,
+} from "./hidden_data.ts";
+import type { Origins } from "./origins.ts";
+import {
   fingerprint,
   hasToJson,
   isObject,
@@ -17,7 +24,7 @@ const NEW: Origin = { stored: undefined, shown: undefined };
 
 /**
  * An explicit patch also writes defaults, and parts that have moved to another parent, as they are
- * shown. The schema may read those differently after the change.
+ * shown. The schema may read those differently after the change. Hidden data always moves along.
  */
 export type Extent = "minimal" | "explicit";
 
@@ -33,7 +40,7 @@ export class Patcher {
 
   /** @throws {TypeError} if the change could lose stored data that the schema does not show */
   patch({ stored, shown }: Origin, next: unknown, path: Path = []): unknown {
-    if (stored === undefined && !this.#isMinimal) return next;
+    if (stored === undefined && !this.#isMinimal && !this.#origins.hasHiddenFields) return next;
     if (this.#isMinimal && isSameInOrder(shown, next)) return stored;
     if (isRecord(stored) && isRecord(shown) && isRecord(next)) {
       return this.#patchFields(stored, shown, next, path);
@@ -44,7 +51,7 @@ export class Patcher {
       }
       if (isSameInOrder(shown, next)) return stored;
       if (!showsAllItems(stored, shown)) throw hiddenDataError();
-    } else if (isSame(shown, next)) return stored;
+    } else if (stored !== undefined && isSame(shown, next)) return stored;
     if (isObject(stored) && hasToJson(shown) && hasToJson(next)) {
       return this.patch({ stored, shown: shown.toJSON() }, next.toJSON(), path);
     }
@@ -57,20 +64,31 @@ export class Patcher {
     if (mayMissChange(stored, shown, next)) throw hiddenDataError();
     const fields = Object.keys({ ...next, ...stored }).map((name) => {
       const part = partOf(next, name);
-      const moved = this.#isMinimal ? this.#origins.ofObject(part) : undefined;
-      const origin = moved ?? { stored: partOf(stored, name), shown: partOf(shown, name) };
-      return [name, this.patch(origin, part, [...path, name])];
+      const inPlace = { stored: partOf(stored, name), shown: partOf(shown, name) };
+      const partPath = [...path, name];
+      return [name, this.patch(this.#originOfField(part, partPath, inPlace), part, partPath)];
     });
     return Object.fromEntries(fields.filter(([, part]) => part !== undefined));
+  }
+
+  #originOfField(part: unknown, path: Path, inPlace: Origin): Origin {
+    if (!isObject(part)) return inPlace;
+    const traced = this.#origins.of(part, path);
+    if (traced && (this.#isMinimal || hidesData(traced))) return traced;
+    // Safety: an object that is built field by field may be an edit, or a different object.
+    if (hidesField(inPlace) && !isSame(inPlace.shown, part)) throw hiddenDataError();
+    return inPlace;
   }
 
   #patchItems(stored: unknown[], shown: unknown[], next: unknown[], path: Path): unknown[] {
     const own = new Set(shown);
     const origins = Array.from(next, (item, at) => {
-      const origin = this.#origins.ofItem(item, [...path, `${at}`]);
-      return this.#isMinimal || own.has(origin?.shown) ? origin : undefined;
+      const origin = this.#origins.of(item, [...path, `${at}`]);
+      const applies = origin && (this.#isMinimal || own.has(origin.shown) || hidesData(origin));
+      return applies ? origin : undefined;
     });
     const candidates = shown.map((item, at) => ({ stored: stored[at], shown: item }));
+    if (this.#origins.hasHiddenFields && areMispaired(candidates)) throw hiddenDataError();
     return completeOrigins(origins, candidates, next)
       .map((origin, at) => this.patch(origin, next[at], [...path, `${at}`]));
   }
@@ -106,19 +124,4 @@ function completeOrigins(
   // Safety: an item that is built field by field may be a new one, or an edit of any unused one.
   if (origins.includes(undefined) && [...unused].some(hidesData)) throw hiddenDataError();
   return origins.map((origin, at) => origin ?? take(candidates[at]) ?? NEW);
-}
-
-function hidesData({ stored, shown }: Origin): boolean {
-  return differences(stored, shown).some(({ from, to }) =>
-    Array.isArray(from) && Array.isArray(to)
-      ? !showsAllItems(from, to)
-      : from !== null && to === undefined
-  );
-}
-
-function hiddenDataError(): TypeError {
-  return new TypeError(
-    "Cannot update a part with stored data that its schema drops: copy an item as in " +
-      "{ ...item }, or let the schema keep that data, as looseObject does",
-  );
 }

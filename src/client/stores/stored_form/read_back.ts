@@ -7,6 +7,7 @@ import { encoderOf } from "../../wrappers/typed.ts";
 import {
   type Difference,
   differences,
+  hasToJson,
   isObject,
   isRecord,
   isSame,
@@ -21,7 +22,7 @@ import {
 /** Bounds the fields that one update tries singly, because each trial parses the whole value. */
 const TRIED_FIELDS_MAX = 16;
 /** An arbitrary input that a schema of texts or numbers reads as a value, and others reject. */
-const OTHER_INPUT = "7919";
+export const OTHER_INPUT = "7919";
 /** The result of a trial that a reader would reject. */
 const REJECTED = Symbol();
 
@@ -67,14 +68,6 @@ export function checkedPatch(minimal: Draft, explicitPatch: () => unknown): unkn
   return minimal.json;
 }
 
-/** Adds parts to the draft's JSON, if a reader then gets them as they are. */
-export function withReadableParts(draft: Draft, parts: readonly Replacement[]): unknown {
-  if (parts.length === 0) return draft.json;
-  const json = withParts(draft.json, parts);
-  const read = tryReading(draft, json);
-  return parts.every(({ path, to }) => isSame(partAt(read, path), to)) ? json : draft.json;
-}
-
 /** The changes of parts that the JSON does not hold as the caller has given them. */
 function unwrittenChanges({ json }: Draft, { changes }: Reading): Difference[] {
   return changes.filter(({ path, from }) => !isSame(partAt(json, path), from));
@@ -114,7 +107,7 @@ function checkUpdate(draft: Draft, { read, changes }: Reading): void {
     from !== undefined && isSame(partAt(draft.json, path), from) &&
     !isSame(partAt(draft.shown(), path), from)
   );
-  if (changes.some(isDropped) || ignoresAny(draft, edits)) {
+  if (changes.some(isDropped) || edits.some(turnsNullIntoDate) || ignoresAny(draft, edits)) {
     throw new TypeError(
       "Cannot update a field whose new value its schema drops or replaces: store a value that " +
         "the schema keeps, or use a codec",
@@ -145,7 +138,8 @@ function checkValid(draft: Draft, { read, changes }: Reading): void {
   if (read === REJECTED || changes.some(isLostInJson)) encoderOf(draft.schema)(draft.json);
 }
 
-function tryReading(draft: Draft, json: unknown): unknown {
+/** What a reader would get for this JSON, or a symbol if the reader would reject it. */
+export function tryReading(draft: Draft, json: unknown): unknown {
   const { value, issues } = validate(draft, json);
   return issues === undefined ? value : REJECTED;
 }
@@ -257,6 +251,11 @@ function isDropped({ from, to }: Difference): boolean {
   if ((to ?? null) !== null) return false;
   const [json] = throughJson([from]);
   return json !== null && (typeof json !== "string" || json.trim() !== "");
+}
+
+/** Coercion reads a cleared or invalid date as 1 January 1970. */
+function turnsNullIntoDate({ from, to }: Difference): boolean {
+  return hasToJson(to) && throughJson([from])[0] === null;
 }
 
 /** A part that keeps its kind is tidied or converted. Any other is parsed, added or dropped. */

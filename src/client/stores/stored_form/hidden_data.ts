@@ -1,0 +1,54 @@
+/** Finds stored data that a schema does not show, and that an update must keep in its place. */
+import { differences, fingerprint, isObject, isRecord, isSame, partOf } from "./parts.ts";
+
+/** A part of the value before an update. */
+export interface Origin {
+  readonly stored: unknown;
+  /** What the schema has made of it. */
+  readonly shown: unknown;
+}
+
+/** Whether each stored item of an array is also shown unchanged, perhaps in another place. */
+export function showsAllItems(stored: readonly unknown[], shown: readonly unknown[]): boolean {
+  const first = stored.findIndex((item, at) => !isSame(item, shown[at]));
+  if (first < 0) return true;
+  if (!shown.some((item) => isSame(stored[first], item))) return false;
+  const prints = new Set(shown.map(fingerprint));
+  return stored.every((item) => prints.has(fingerprint(item)));
+}
+
+/** Whether the schema drops a field or an item, at any depth. */
+export function hidesData({ stored, shown }: Origin): boolean {
+  return differences(stored, shown).some(({ from, to }) =>
+    Array.isArray(from) && Array.isArray(to)
+      ? !showsAllItems(from, to)
+      : from !== null && to === undefined
+  );
+}
+
+/** Whether the schema drops one of an object's own fields. */
+export function hidesField({ stored, shown }: Origin): boolean {
+  return isRecord(stored) && isRecord(shown) &&
+    Object.keys(stored).some((name) => !Object.hasOwn(shown, name));
+}
+
+/** Whether a field's stored value is shown in another item than its own, as after a sort. */
+export function areMispaired(items: readonly Origin[]): boolean {
+  const names = new Set(items.flatMap(({ shown }) => isRecord(shown) ? Object.keys(shown) : []));
+  return [...names].some((name) => {
+    const shownValues = new Set(items.map(({ shown }) => partOf(shown, name)));
+    return items.some(({ stored, shown }) => {
+      const value = partOf(stored, name);
+      return value !== undefined && !isObject(value) && value !== partOf(shown, name) &&
+        shownValues.has(value);
+    });
+  });
+}
+
+/** The error of an update that could lose hidden data, or give it to another object. */
+export function hiddenDataError(): TypeError {
+  return new TypeError(
+    "Cannot update a part with stored data that its schema drops: copy an item as in " +
+      "{ ...item }, or let the schema keep that data, as looseObject does",
+  );
+}
