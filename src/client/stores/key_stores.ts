@@ -266,7 +266,7 @@ export function writableKeyStore<T = unknown>(
       const encode = storeEncoder(type, () => store.getSnapshot().value);
       const { error } = source.getSnapshot();
       if (error !== null && !isReadDenied(client, error)) return Promise.resolve(false);
-      return writes().write(bytes, () => encode(value), options);
+      return writes().write(bytes, () => encode(value), options, error !== null);
     },
     remove: (options) => writes().write(bytes, () => null, options),
   };

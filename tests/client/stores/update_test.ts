@@ -9,6 +9,7 @@ import {
   op,
   OutcomeUnknownError,
   SessionLostError,
+  Users,
 } from "../../../src/client/mod.ts";
 import {
   keyStore,
@@ -167,6 +168,22 @@ for (const transport of ["WebSocket", "fetch", "read replica"]) {
       assertEquals([await store.set("yes"), await stored(root, "app/vote")], [true, "yes"]);
     }));
 }
+
+Deno.test("set() keeps a value whose read was denied, if its user has got access since", () =>
+  withRig("WebSocket", async ({ enableAuth, open, sleep, root }) => {
+    await enableAuth();
+    await root.put("app/text", '"long text"');
+    await new Users(root).add("editor", "password");
+    const store = writableKeyStore(
+      await open({ user: "editor", password: "password" }),
+      "app/text",
+    );
+    using key = mount(store);
+    await sleep(2_000);
+    assertEquals(key.error.code, "PERMISSION_DENIED");
+    await new Users(root).grant("editor", "root");
+    assertEquals([await store.set("x"), await stored(root, "app/text")], [false, "long text"]);
+  }));
 
 Deno.test("a write that an offline replica has not sent is repeated until the deadline", () =>
   withClient(async ({ client, pass }) => {

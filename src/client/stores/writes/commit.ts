@@ -1,5 +1,6 @@
 /** The one transaction that stores a key's edits. */
 import type { KvorumClient } from "../../client.ts";
+import { failedWith, KvorumError } from "../../errors.ts";
 import { compare, op } from "../../kv/txn.ts";
 import { SessionLostError } from "../../recipes/sessions/session.ts";
 import { type Basis, basisOf, type Value, type WriteLock } from "./edit.ts";
@@ -51,6 +52,24 @@ export async function commit(
   const found = basisOf(outcome.results[0] ?? undefined, revision);
   if (basis === null || found.modRevision === basis.modRevision) throw lockLostError();
   return { ...found, key, hasEvent: false, isConflict: true };
+}
+
+/**
+ * Tells a user who may only write from a form that was loaded before its user got access.
+ * @throws {KvorumError} if the key has a value that the user may read by now
+ */
+export async function checkBlindWrite(
+  client: KvorumClient,
+  key: Uint8Array,
+  signal: AbortSignal,
+): Promise<void> {
+  try {
+    if ((await client.range(key, { countOnly: true, signal })).count === 0) return;
+  } catch (error) {
+    if (failedWith(error, "permission denied")) return;
+    throw error;
+  }
+  throw new KvorumError("FAILED_PRECONDITION", "cannot replace a value that has failed to load");
 }
 
 /** The error of a write whose lock is not held. */

@@ -17,6 +17,8 @@ export interface Edit {
   /** The new value, or the function that computes it. */
   readonly change: Value | Transform;
   readonly lock: WriteLock | null;
+  /** Whether the page has not shown the value that this replaces, because its read was denied. */
+  readonly isBlind?: boolean;
 }
 
 /** A stored state of one key. */

@@ -65,6 +65,7 @@ export class NamespaceWrites {
    * catch one.
    *
    * @param encode Returns the value to put, null to delete the key, or the function of an update.
+   * @param isBlind See `Edit`.
    * @returns whether the write, or a later one that replaces it, was stored
    * @throws {TypeError} if an option is unknown
    */
@@ -72,6 +73,7 @@ export class NamespaceWrites {
     key: Uint8Array,
     encode: () => Edit["change"],
     options: StoreWriteOptions = {},
+    isBlind = false,
   ): Promise<boolean> {
     // Safety: a misspelled `lock` must not make the write unconditional.
     rejectUnknownOptions(options, ["lock"]);
@@ -80,7 +82,7 @@ export class NamespaceWrites {
       // Safety: `useLock` returns null once the lock is lost.
       if ("lock" in options && !lock) throw lockLostError();
       const fence = lock ? { key: this.#fullKey(toBytes(lock.key)), token: lock.token } : null;
-      return { change: encode(), lock: fence };
+      return { change: encode(), lock: fence, isBlind };
     });
     if (lock) trackWrite(this.#client, lock.key, saving);
     return saving;

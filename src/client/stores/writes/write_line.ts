@@ -7,7 +7,7 @@ import { withSignals } from "../../calls/signals.ts";
 import type { KvorumClient } from "../../client.ts";
 import { isOffline, KvorumError, OutcomeUnknownError } from "../../errors.ts";
 import type { ClosingWait } from "./closing_wait.ts";
-import { commit, type Receipt } from "./commit.ts";
+import { checkBlindWrite, commit, type Receipt } from "./commit.ts";
 import { type Basis, basisOf, type Edit, isUpdate, newerOf, type Value } from "./edit.ts";
 import { type Applied, Replay } from "./replay.ts";
 import type { Turns } from "./turns.ts";
@@ -200,6 +200,9 @@ export class WriteLine {
     signal: AbortSignal,
   ): Promise<() => WriteFailure | null> {
     const { client, key, name, turns, onReceipt } = this.#context;
+    if (batch.findLast((edit) => !isUpdate(edit))?.isBlind) {
+      await checkBlindWrite(client, key, signal);
+    }
     const needsBasis = batch.every(isUpdate);
     const basis = needsBasis ? this.#rebase() : null;
     if (needsBasis && basis === null) {
