@@ -163,3 +163,13 @@ Deno.test("A client with a short lease finishes a download that makes every memb
     });
   }
 });
+
+Deno.test("A new client leaves a member that cannot complete its login", () =>
+  play(async (cluster, ports) => {
+    await ports.requireLogins();
+    FAULTS["cut from all"](cluster.followers[0], cluster);
+    const client = ports.connect(cluster.followers[0]);
+    assertLess(await cluster.time(client.put("k", "")), 4_000);
+    await cluster.sleep(20_000);
+    assertEquals(client.status.connectionCount, 1);
+  }));
