@@ -14,6 +14,7 @@ import {
   outlineOfTxn,
 } from "../../proto/keys.ts";
 import { KV, RangeRequest } from "../../proto/kv.ts";
+import { LEASE } from "../../proto/lease.ts";
 import type { Rpc } from "../../proto/rpc.ts";
 import { RESPONSE_TIMEOUT_MS } from "./confirmations.ts";
 import { writeTimeoutError } from "./errors.ts";
@@ -100,7 +101,8 @@ export class OwnWrites {
         "the cluster has responded, but the read replica's copy lags behind the response";
       throw writeTimeoutError(new OutcomeUnknownError("DEADLINE_EXCEEDED", message), context);
     }
-    this.#missing.add(context, awaited, mark);
+    // The release of any lock revokes a lease, and must not stop all of its client's reads.
+    if (rpc !== LEASE.LeaseRevoke) this.#missing.add(context, awaited, mark);
   }
 
   /**

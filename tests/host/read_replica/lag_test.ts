@@ -300,3 +300,14 @@ Deno.test("Clients stay on a replica that reconnects within a second", async () 
   await it.rig.pass(5_000);
   assertEquals(client.status.connectionCount, 1);
 });
+
+Deno.test("A revocation through a reloading replica holds up no read", async () => {
+  await using it = await setUp();
+  const { client } = await behindBacklog(it);
+  const { id } = await it.run(it.writer.leases.grant(120));
+  await it.run(it.writer.compact((await it.run(it.writer.put("last", ""))).revision));
+  it.rig.dropConnections();
+  await it.rig.pass(8_000);
+  await it.run(client.leases.revoke(id));
+  assertEquals(await readAtOnce(it, client, "flag"), "old");
+});
