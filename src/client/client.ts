@@ -341,7 +341,10 @@ export class KvorumClient implements AsyncDisposable {
       return pages.read((it) => this.call(KV.Range, () => it, toRangeResult, wait, PAGE_OPTIONS));
     };
     const { deadlineMs = this.deadlineMs } = options;
-    for await (const kvs of readAhead(read, deadlineMs, this.clock)) yield* kvs;
+    for await (const kvs of readAhead(read, deadlineMs, this.clock)) {
+      options.signal?.throwIfAborted();
+      yield* kvs;
+    }
   }
 
   /** Starts building a transaction. */

@@ -93,3 +93,13 @@ for (const recovers of [true, false]) {
     assertEquals(await it.run(rest), recovers ? 199 : "DEADLINE_EXCEEDED");
   });
 }
+
+Deno.test("entries() yields no page that it has read ahead once its signal has aborted", async () => {
+  await using it = await setUp(200, 1_000);
+  const controller = new AbortController();
+  const entries = it.rig.connect().entries(DATA, { signal: controller.signal });
+  await it.run(entries.next());
+  await it.rig.pass(1_000);
+  controller.abort("stop");
+  assertEquals(await it.run(Array.fromAsync(entries).catch((reason) => reason)), "stop");
+});
