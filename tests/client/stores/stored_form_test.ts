@@ -133,8 +133,8 @@ Deno.test("update() stores defaults that are valid input, because it may have as
 
 Deno.test("update() stores the last run of its function, which gets the value as it is shown", () => {
   const runs = [];
-  const [{ id }] = updated(items, [a], ([it]) => [{ ...it, id: runs.push(it) }]);
-  assertEquals([id, runs.at(-1)], [runs.length, { id: 1, tag: "a" }]);
+  const [{ id }] = updated(items, [a], ([it]) => [{ ...it, id: -runs.push(it) }]);
+  assertEquals([-id, runs.at(-1)], [runs.length, { id: 1, tag: "a" }]);
 });
 
 const pair = z.object({ x: items.element, y: items.element });
