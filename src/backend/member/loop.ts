@@ -6,6 +6,7 @@ import { type Entry, EntryKind } from "../../core/raft/entry.ts";
 import type { Ready, Write } from "../../core/raft/ready.ts";
 import type { PeerMessage } from "../../net/peer/peer_message.ts";
 import { ApplyQueue } from "./apply_queue.ts";
+import { BlockedReads } from "./blocked_reads.ts";
 import { CommitNoticeTimer } from "./commit_notices.ts";
 import type { MemberContext } from "./context.ts";
 import { DelayMeter } from "./delay_meter.ts";
@@ -70,6 +71,7 @@ export class Loop {
   readonly #machineEvents: MachineEvents;
   readonly #unapplied: ApplyQueue;
   readonly #trips: LeaderTrips;
+  readonly #blockedReads: BlockedReads;
   readonly #departure: Departure;
   readonly #snapshots: SnapshotExchange;
   readonly #inbox: Inbox;
@@ -161,6 +163,7 @@ export class Loop {
       onEvent,
       fail: (error) => this.fail(error),
     };
+    this.#blockedReads = new BlockedReads(parts.timing.electionTimeoutMs);
     this.#trips = new LeaderTrips({ ...parts, ...context });
     this.slowLeader = new SlowLeader(
       { ...parts, ...context },
@@ -339,6 +342,9 @@ export class Loop {
     this.#trips.tick();
     this.slowLeader.tick();
     this.#measureDelay(nowMs);
+    if (this.#blockedReads.measure(raft, this.#ownership.checkingMs, this.writingMs, nowMs)) {
+      raft.reportStalledWrite();
+    }
     // A follower with a stalled disk starts no election. It could not store its vote, and its
     // higher term would only cancel the campaigns of the others.
     const isStalled = this.writingMs >= 2 * timing.electionTimeoutMs;

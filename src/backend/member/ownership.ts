@@ -44,6 +44,11 @@ export class Ownership {
     else if (this.#waiting.length < WAITING_MAX) this.#waiting.push(action);
   }
 
+  /** How long the check in progress has taken so far, or 0 if there is none. */
+  get checkingMs(): number {
+    return this.#checking === null ? 0 : this.#nowMs() - this.#checkedMs;
+  }
+
   /** Checks periodically, so that an idle member also notices a new owner. */
   tick(): void {
     if (this.#nowMs() - this.#checkedMs >= CHECK_INTERVAL_MS) this.confirmed(() => {});

@@ -52,6 +52,7 @@ import {
   maybeSendTimeoutNow,
   tickTransfer,
   tickWrite,
+  transferIfOvertaken,
   transferLeadership,
   type TransferResult,
 } from "./transfer.ts";
@@ -250,6 +251,11 @@ export class RaftNode {
   /** Starts transferring leadership to a voter. */
   transferLeadership(to: MemberId): TransferResult {
     return transferLeadership(this.#state, to);
+  }
+
+  /** Makes a leader treat its write in progress as stalled, before the usual timeout. */
+  reportStalledWrite(): void {
+    if (this.isLeader) transferIfOvertaken(this.#state);
   }
 
   /**

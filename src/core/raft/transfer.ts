@@ -75,9 +75,15 @@ export function tickTransfer(state: RaftState): void {
  * but it applies only what is durable locally, so it could neither expire leases nor serve reads.
  */
 export function tickWrite(state: RaftState): void {
-  const { log, settings, writing } = state;
+  const { settings, writing } = state;
   if (writing === null || ++state.writingTicks < STALLED_WRITE_TIMEOUTS * settings.electionTicks) {
     return;
   }
+  transferIfOvertaken(state);
+}
+
+/** Transfers leadership if the followers have committed entries that the leader has not stored. */
+export function transferIfOvertaken(state: RaftState): void {
+  const { log } = state;
   if (state.transferee === NO_MEMBER && log.commit > log.stable) transferToBestVoter(state);
 }

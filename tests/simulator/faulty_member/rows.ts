@@ -61,6 +61,28 @@ function slowDisk({ disk: { memory } }: SimNode, cluster: DistantCluster, syncMs
     operation.kind === "sync" ? cluster.sleep(syncMs) : onOperation?.(operation);
 }
 
+/** Lets ownership checks wait behind the sync in progress, as they do on Deno KV. */
+function queueChecks({ disk: { memory } }: SimNode): void {
+  const { onOperation } = memory;
+  let syncing: Promise<void> | void;
+  memory.onOperation = (operation) => {
+    if (operation.kind === "checkOwnership") return syncing;
+    const done = onOperation?.(operation);
+    if (operation.kind === "sync") syncing = done;
+    return done;
+  };
+}
+
+function onDenoKv(row: Row): Row {
+  return {
+    ...row,
+    fault(node, cluster) {
+      row.fault(node, cluster);
+      cluster.nodes.forEach(queueChecks);
+    },
+  };
+}
+
 /** The faults of one member. Packet loss needs real TCP, and is in `bench faults`. */
 export const FAULTS: Readonly<Record<string, Fault>> = {
   "killed": (node) => node.crash("process"),
@@ -111,6 +133,8 @@ const VARIANT_ROWS: Readonly<Record<string, Row>> = {
     of: "leader",
     fault: ({ id }, cluster) => throttle(cluster, 3, touching(id)),
   },
+  "leader: hung disk, Deno KV": onDenoKv({ ...FAULT_ROWS["leader: hung disk"], hasLogins: true }),
+  "leader: 2 s per fsync, Deno KV": onDenoKv(FAULT_ROWS["leader: 2 s per fsync"]),
   "leader: frozen, fetch": { ...FAULT_ROWS["leader: frozen"], usesFetch: true },
   "follower: 1 Mbit/s, fetch": { ...FAULT_ROWS["follower: 1 Mbit/s"], usesFetch: true },
 };
@@ -131,6 +155,9 @@ export const CONTROL_ROWS: Readonly<Record<string, Row>> = {
   "all: 2 s per fsync": {
     fault: (_, cluster) => cluster.nodes.forEach((node) => slowDisk(node, cluster)),
   },
+  "all: 1.8 s per fsync, Deno KV": onDenoKv({
+    fault: (_, cluster) => cluster.nodes.forEach((node) => slowDisk(node, cluster, 1_800)),
+  }),
   "all: 1 s per fsync": {
     fault: (_, cluster) => cluster.nodes.forEach((node) => slowDisk(node, cluster, 1_000)),
   },
