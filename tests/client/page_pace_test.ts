@@ -103,3 +103,13 @@ Deno.test("entries() yields no page that it has read ahead once its signal has a
   controller.abort("stop");
   assertEquals(await it.run(Array.fromAsync(entries).catch((reason) => reason)), "stop");
 });
+
+Deno.test("entries() requests no further page once its loop has ended", async () => {
+  await using it = await setUp(500, 1_000);
+  const client = it.rig.connect(LINKS.phone);
+  const entries = client.entries(DATA);
+  await it.run(entries.next());
+  await entries.return(null);
+  await it.rig.pass(2_000);
+  await it.rig.finish("a get on the free link", 150, client.get("title"));
+});

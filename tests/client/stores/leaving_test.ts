@@ -105,3 +105,13 @@ Deno.test("close() waits until the deadline for an edit that keeps conflicting",
     writing.stop();
     await rig.pass(1_000);
   }));
+
+Deno.test("a put at pagehide does not overtake a direct write that waits for edits", () =>
+  withForm(async ({ rig, page, client, type, read }) => {
+    await type("ab", 10);
+    client.txn().when(compare.version("b", "==", 0)).do(op.put("a", '"first"')).commit();
+    page.fire("pagehide", true, () => client.put("a", '"last"'));
+    page.fire("pageshow", true);
+    await rig.pass(5_000);
+    assertEquals(await read(), "last");
+  }));

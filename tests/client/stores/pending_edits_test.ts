@@ -105,3 +105,24 @@ Deno.test("a client and its namespaces show each other's writes, and keep their 
       assertEquals(await stored(client, "a/b/c"), undefined);
     }
   }));
+
+Deno.test("edits that keep conflicting leave time for a delete of their key", () =>
+  withForm(async ({ rig, client, other, type, results }) => {
+    const writing = other.clock.every(100, () => other.put("a", '""'));
+    await type("ab", 10);
+    assertEquals((await rig.finish("the delete", 7_000, client.delete("a"))).deleted, 1);
+    assertEquals(results, [false, false]);
+    writing.stop();
+    await rig.pass(1_000);
+  }));
+
+Deno.test("an update is not repeated after a connected store has reported UNAVAILABLE", () =>
+  withForm(async ({ rig, client, store, read }) => {
+    const restore = intercept(client, async (_method, _request, send) => {
+      restore();
+      await send();
+      throw new KvorumError("UNAVAILABLE", "the database has failed", { retryable: true });
+    });
+    const isStored = await rig.finish("the update", 10_000, store.update((count) => count + 1));
+    assertEquals([isStored, await read()], [false, 1]);
+  }));

@@ -1,5 +1,5 @@
 /** Lets a client and all of its namespaces share one order of writes for each full key. */
-import { concatBytes, EMPTY_BYTES, equalBytes } from "../../../base/bytes.ts";
+import { concatBytes, EMPTY_BYTES } from "../../../base/bytes.ts";
 import { rejectUnknownOptions } from "../../../platform/unknown_options.ts";
 import type { KvorumClient } from "../../client.ts";
 import { toBytes } from "../../data.ts";
@@ -45,7 +45,8 @@ export class NamespaceWrites {
       fullKey: Uint8Array,
       report: (name: string, key: Uint8Array) => T,
     ): T | null {
-      if (!equalBytes(fullKey.subarray(0, prefix.length), prefix)) return null;
+      // Every view gets every write, so this test allocates nothing.
+      for (let at = 0; at < prefix.length; at++) if (fullKey[at] !== prefix[at]) return null;
       const key = fullKey.slice(prefix.length);
       return report(nameOf(key), key);
     }

@@ -180,6 +180,9 @@ export class PendingWrites {
     const call = sendAfter(this.#client, Promise.all(earlier), signal, options, timedSend);
     const forget = () => this.#directWrites.delete(write);
     const replaced = replacedBy(method, request);
+    // Edits that keep conflicting must leave time for the write that replaces them anyway.
+    const yieldAtMs = this.#client.clock.nowMs() + options.deadlineMs / 2;
+    for (const it of edits) if (overlap([it], replaced)) it.line.yieldAt(yieldAtMs);
     const withdrawEdits = () => edits.forEach((it) => this.#withdraw(it, call.result));
     const write: DirectWrite = {
       ranges,

@@ -44,6 +44,8 @@ interface PendingEdit extends Edit {
   deadlineAtMs: number | null;
   /** Whether it must not wait for other users' turns. */
   isUrgent: boolean;
+  /** From this time a conflict ends it, because a direct write waits to replace its value. */
+  yieldsAtMs: number;
   readonly result: Promise<boolean>;
   readonly resolve: (isStored: boolean | Promise<boolean>) => void;
 }
@@ -97,6 +99,7 @@ export class WriteLine {
       after,
       deadlineAtMs: null,
       isUrgent: false,
+      yieldsAtMs: Infinity,
       result: promise,
       resolve,
     };
@@ -110,6 +113,11 @@ export class WriteLine {
   hurry(): void {
     for (const edit of this.#edits) edit.isUrgent = true;
     this.#pausing?.abort();
+  }
+
+  /** Limits how long the current edits compete with other users. */
+  yieldAt(atMs: number): void {
+    for (const edit of this.#edits) edit.yieldsAtMs = Math.min(edit.yieldsAtMs, atMs);
   }
 
   /**
@@ -219,7 +227,7 @@ export class WriteLine {
     const receipt = await commit(client, { key, value, basis, isEmpty, lock }, signal);
     return () => {
       this.#basis = receipt;
-      if (receipt.isConflict) return this.#retry(conflictError());
+      if (receipt.isConflict) return this.#onConflict();
       if (basis !== null) {
         turns.record(name, {
           previous: basis.modRevision,
@@ -240,6 +248,12 @@ export class WriteLine {
       error === null ? [] : [{ type: this.#allEdits.hasApplied(edit) ? "lost" : "invalid", error }]
     );
     return failures.findLast(({ type }) => type === "lost") ?? failures.at(-1) ?? null;
+  }
+
+  #onConflict(): WriteFailure | null {
+    const nowMs = this.#context.client.clock.nowMs();
+    const count = this.#edits.filter(({ yieldsAtMs }) => yieldsAtMs <= nowMs).length;
+    return count > 0 ? this.#fail(count, conflictError()) : this.#retry(conflictError());
   }
 
   /** Follows an attempt without an effect. Overdue edits stay while the user keeps editing. */
