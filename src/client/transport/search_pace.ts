@@ -25,6 +25,11 @@ export class SearchPace {
     return 1 + (this.#start + this.#triedCount) % (endpointCount - 1);
   }
 
+  /** Whether the current attempt leaves endpoints that the search has never tried. */
+  hasUntried(endpointCount: number): boolean {
+    return this.#triedCount < endpointCount - 2;
+  }
+
   /** Records the end of the attempt that `next` has allowed. */
   ended(endpointCount: number, nowMs: number): void {
     const rounds = ++this.#triedCount / (endpointCount - 1);

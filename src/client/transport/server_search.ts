@@ -123,7 +123,9 @@ export class ServerSearch {
     if (typeof candidate.login === "object" && nowMs - candidate.betterSinceMs >= proofMs) {
       return true;
     }
-    const timeoutMs = isBetterNow ? LOGIN_TIMEOUT_MS : connectTimeoutMs / 2;
+    // A slow link or a crowd delays every handshake, and another dial would only start it again.
+    const isPatient = connection.hello === null && !this.#pace.hasUntried(this.#endpoints.count);
+    const timeoutMs = isBetterNow ? LOGIN_TIMEOUT_MS : connectTimeoutMs / (isPatient ? 1 : 2);
     if (nowMs - dialledMs > timeoutMs) connection.close("it is no better");
     return false;
   }
