@@ -192,3 +192,27 @@ Deno.test("A replaced leader that has recovered takes part in the next election"
     assertLess(await cluster.time(put(leader, 10)), 500);
   });
 });
+
+Deno.test("A replaced leader's writes do not wait behind the entries of its term", async () => {
+  const { cluster, left } = observed();
+  await cluster.runWithFaults(async () => {
+    const { leader } = cluster;
+    throttle(cluster, 5, (...ends) => ends.includes(leader.id));
+    const puts = [1, 2].map(() => put(leader, 1_000_000));
+    assertLess(await cluster.time(Promise.all(puts)), 7_000);
+    assertEquals(left.length, 2);
+  });
+});
+
+Deno.test("Followers accept their old leader again if they cannot elect another", async () => {
+  const { cluster, left } = observed();
+  await cluster.runWithFaults(async () => {
+    const { leader, followers, network, network: { linkOf } } = cluster;
+    FAULTS["1 Mbit/s"](leader, cluster);
+    start(leader, 1_000_000);
+    while (left.length < 2) await cluster.sleep(1);
+    followers[1].crash("process");
+    network.linkOf = linkOf;
+    assertLess(await cluster.time(put(followers[0], 10)), 7_000);
+  });
+});

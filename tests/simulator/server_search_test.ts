@@ -173,3 +173,17 @@ Deno.test("A new client leaves a member that cannot complete its login", () =>
     await cluster.sleep(20_000);
     assertEquals(client.status.connectionCount, 1);
   }));
+
+Deno.test("A client waits for a slow handshake of its only other member", () =>
+  play(async (cluster, ports) => {
+    const [own, other] = cluster.followers;
+    const client = ports.connect(own, [own, other]);
+    await client.get("k");
+    FAULTS["cut from all"](own, cluster);
+    Object.defineProperties(other.member, {
+      isReady: { value: false },
+      ready: { get: () => cluster.sleep(2_000).then(() => true) },
+    });
+    await cluster.sleep(6_000);
+    assertEquals([ports.dialCount, ports.moveCount], [2, 1]);
+  }));

@@ -303,6 +303,13 @@ export class PeerMesh implements PeerTransport, ConnectionOwner {
     return this.#peers.get(id)?.inflow;
   }
 
+  /** A peer sends on the connection that it has accepted. */
+  dropInflow(id: MemberId): void {
+    const peer = this.#peers.get(id);
+    if (!peer?.dialler || !peer.dialled?.isOpen) return;
+    peer.dialled.close(CloseCode.Replaced, "its backlog is from a replaced leader");
+  }
+
   sendCopies(connection: PeerConnection, copies: readonly PeerMessage[]): void {
     this.#openConnectionOf(connection.peer, connection)?.sendOrDrop(copies);
   }

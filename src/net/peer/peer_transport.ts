@@ -45,6 +45,8 @@ export interface PeerTransport {
   flush?(): void;
   /** What has arrived from a peer so far. Without it, no leader is replaced for its links. */
   inflowOf?(peer: MemberId): Inflow | undefined;
+  /** Discards what a peer has queued for this member, if their connection can be replaced. */
+  dropInflow?(peer: MemberId): void;
   /** Replaces the set of peers: new ones are dialled, connections to removed ones are closed. */
   setPeers(peers: readonly PeerAddress[]): void;
   /** Dials a URL once. Resolves with null if the member `id` is there, or else with the reason. */

@@ -129,6 +129,10 @@ export class WiredTransport implements PeerTransport, WiredProcess {
     this.#mesh.send(to, passing);
   }
 
+  dropInflow(peer: MemberId): void {
+    this.#mesh.dropInflow(peer);
+  }
+
   inflowOf(peer: MemberId): Inflow | undefined {
     return this.#mesh.inflowOf(peer);
   }

@@ -84,7 +84,11 @@ export class SlowLeader {
 
   tick(): void {
     const { id, raft, transport, nowMs, fail } = this.#context;
-    if (raft.leader !== this.#left && raft.leader !== NO_MEMBER) this.#left = NO_MEMBER;
+    if (this.#left !== NO_MEMBER && raft.leader !== this.#left && raft.leader !== NO_MEMBER) {
+      // The old leader's writes would wait behind the entries of its term, which no member needs.
+      transport.dropInflow?.(this.#left);
+      this.#left = NO_MEMBER;
+    }
     if (!this.#trips.isOverdue) return;
     const voters = votersOf(raft.configuration);
     this.#limit.onOverdue(raft.leader, voters.length, nowMs());
