@@ -218,8 +218,10 @@ class Life {
     for (const program of lost) program.loseDisk();
     if (isRunning) await this.#start(survivor);
     await Promise.all(lost.map((program) => this.#startWithFaults(program, true)));
+    // A member reports a missing peer once, and a delayed first request may have timed out.
+    const absence = ["unreachable", `${survivor.url}/kvorum/members did not respond`];
     for (const program of lost) {
-      await program.reported(isRunning ? "forceNewCluster" : "unreachable");
+      await program.reported(...isRunning ? ["forceNewCluster"] : absence);
     }
     assert(this.#members.every(({ isReady }) => !isReady), "A member serves without a majority");
     survivor.kill();

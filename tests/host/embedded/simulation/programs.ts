@@ -109,10 +109,10 @@ export class Program {
     Object.assign(this.disk, { memory });
   }
 
-  /** Waits for a report that contains `text`, and returns it. */
-  async reported(text: string): Promise<string> {
-    const find = () => this.reports.find((report) => report.includes(text));
-    await this.#all.until(`${this.name} to report "${text}"`, () => find() !== undefined);
+  /** Waits for a report that contains one of these texts, and returns it. */
+  async reported(...texts: string[]): Promise<string> {
+    const find = () => this.reports.find((report) => texts.some((it) => report.includes(it)));
+    await this.#all.until(`${this.name} to report "${texts[0]}"`, () => find() !== undefined);
     return find()!;
   }
 
