@@ -198,8 +198,8 @@ Deno.test("A replaced leader's writes do not wait behind the entries of its term
   await cluster.runWithFaults(async () => {
     const { leader } = cluster;
     throttle(cluster, 5, (...ends) => ends.includes(leader.id));
-    const puts = [1, 2].map(() => put(leader, 1_000_000));
-    assertLess(await cluster.time(Promise.all(puts)), 7_000);
+    const puts = [1, 2, 3, 4].map(() => put(leader, 400_000));
+    assertLess(await cluster.time(Promise.all(puts)), 6_750);
     assertEquals(left.length, 2);
   });
 });
@@ -214,5 +214,19 @@ Deno.test("Followers accept their old leader again if they cannot elect another"
     followers[1].crash("process");
     network.linkOf = linkOf;
     assertLess(await cluster.time(put(followers[0], 10)), 7_000);
+  });
+});
+
+Deno.test("A large forward that a reset has lost crosses a slow link only once more", async () => {
+  const { cluster } = observed();
+  await cluster.run(async () => {
+    const [follower] = cluster.followers;
+    await cluster.sleep(10_000);
+    throttle(cluster, 4, (from) => from === follower.id);
+    const writing = put(follower, 1_000_000);
+    await cluster.sleep(100);
+    endsOf(follower, cluster, false).forEach((end) => end.reset());
+    await writing;
+    assertEquals(follower.member!.counts().forwardsResent, 1);
   });
 });

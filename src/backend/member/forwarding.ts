@@ -21,7 +21,12 @@ const RESEND_MS = 1_000;
  * transit: the one in progress, and one each behind the batch, its entry and the acknowledgement.
  */
 const RESEND_TRIPS = 4;
-/** After the first two of those, the batch has reached the leader. */
+/**
+ * While a lost connection is redialled, batches take the peer's other one. Round trips on the new
+ * connection can overtake them, so such a batch also waits this long.
+ */
+const DETOUR_RESEND_MS = 5_000;
+/** After the first two round trips, the batch has reached the leader. */
 const ARRIVAL_TRIPS = 2;
 /** A batch up to this size is not large: its duplicates are negligible even on a slow link. */
 const SMALL_BYTES = 1_024;
@@ -70,6 +75,8 @@ export class Forwarding {
   #hasWaitedForWindow = false;
   /** When the last batch was sent. */
   #sentMs = 0;
+  /** When a connection to a peer was last replaced. */
+  #reroutedMs = -Infinity;
   /** When the queue was last empty, or was searched for renewals. */
   #renewalsSentMs = 0;
   /** The term of the batches that `#retries.appended` holds. A later leader may replace them. */
@@ -145,12 +152,15 @@ export class Forwarding {
   #mayBeDropped({ bytes, firstSentMs, sentMs, sentTrip }: InflightBatch, nowMs: number): boolean {
     if (nowMs - sentMs < RESEND_MS) return false;
     if (bytes.length <= SMALL_BYTES) return true;
+    const mayBeOnDetour = sentMs < this.#reroutedMs + RESEND_MS;
+    if (mayBeOnDetour && nowMs - sentMs < DETOUR_RESEND_MS) return false;
     return nowMs - sentMs >= sentMs - firstSentMs &&
       this.#trips.endedCount - sentTrip >= RESEND_TRIPS;
   }
 
   /** Makes the next turn resend the batches that may have been lost on their way to a peer. */
-  onRerouted(peer: MemberId): void {
+  onRerouted(peer: MemberId, nowMs: number): void {
+    this.#reroutedMs = nowMs;
     for (const batch of this.#proposals.inflight()) {
       const hasArrived = this.#trips.endedCount - batch.sentTrip >= ARRIVAL_TRIPS;
       if (batch.sentLeader === peer && !hasArrived) batch.sentLeader = NO_MEMBER;

@@ -232,7 +232,7 @@ export class Loop {
         onEvent({ type: "peerDisconnected", peer });
       },
       onRerouted: (peer) => {
-        this.forwarding.onRerouted(peer);
+        this.forwarding.onRerouted(peer, this.#parts.options.clock.nowMs());
         this.schedule();
       },
       onGone: (peer) => raft.reportGone(peer),

@@ -111,9 +111,9 @@ Deno.test("Forwarding resends at once when the connection to the leader ends", (
   const fixture = new Fixture();
   fixture.write(500_000);
   fixture.run(0);
-  fixture.forwarding.onRerouted(3n);
+  fixture.forwarding.onRerouted(3n, 0);
   assertEquals(fixture.run(1), []);
-  fixture.forwarding.onRerouted(1n);
+  fixture.forwarding.onRerouted(1n, 0);
   assertEquals([fixture.run(2), fixture.run(3)], [["1: 1 with 1"], []]);
 });
 

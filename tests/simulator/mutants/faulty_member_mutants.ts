@@ -43,7 +43,7 @@ export const FAULTY_MEMBER_MUTANTS: readonly Mutant[] = [
   {
     name: "faulty member: a reset resends nothing",
     file: "backend/member/loop.ts",
-    search: "this.forwarding.onRerouted(peer);",
+    search: "this.forwarding.onRerouted(peer, this.#parts.options.clock.nowMs());",
     replace: "",
     caughtBy: [LINKS, "connection is reset"],
   },

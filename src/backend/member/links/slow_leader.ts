@@ -84,11 +84,7 @@ export class SlowLeader {
 
   tick(): void {
     const { id, raft, transport, nowMs, fail } = this.#context;
-    if (this.#left !== NO_MEMBER && raft.leader !== this.#left && raft.leader !== NO_MEMBER) {
-      // The old leader's writes would wait behind the entries of its term, which no member needs.
-      transport.dropInflow?.(this.#left);
-      this.#left = NO_MEMBER;
-    }
+    if (raft.leader !== this.#left && raft.leader !== NO_MEMBER) this.#left = NO_MEMBER;
     if (!this.#trips.isOverdue) return;
     const voters = votersOf(raft.configuration);
     this.#limit.onOverdue(raft.leader, voters.length, nowMs());
@@ -209,7 +205,7 @@ export class SlowLeader {
 
   #leave(term: number, reading: LinkReading): void {
     if (!this.#follows(term)) return;
-    const { raft, machine, nowMs, onEvent } = this.#context;
+    const { raft, machine, transport, nowMs, onEvent } = this.#context;
     const event: SlowLeaderEvent = {
       type: "slowLeader",
       peer: raft.leader,
@@ -220,6 +216,8 @@ export class SlowLeader {
     this.latest = { event, atMs: nowMs() };
     this.#left = raft.leader;
     this.#limit.onReplaced(raft.leader, nowMs());
+    // The old leader's writes would wait behind its entries, which this member now ignores.
+    transport.dropInflow?.(raft.leader);
     raft.reportGone(raft.leader);
     onEvent(event);
   }
