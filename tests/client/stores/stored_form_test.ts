@@ -129,6 +129,21 @@ Deno.test("update() stores defaults that are valid input, because it may have as
   const expected = { start: "today", end: "today" };
   assertEquals(updated(schema, {}, (it) => ({ ...it, end: it.start })), expected);
   assertEquals(updated(z.array(schema), [{}], ([it]) => [{ ...it, end: "today" }]), [expected]);
+  const caught = z.object({ day: z.iso.date().catch("2027-01-01") });
+  assertEquals(updated(caught, {}, (it) => it), { day: "2027-01-01" });
+});
+
+Deno.test("update() stores no default that changes how another field is read", () => {
+  const schema = z.object({ price: z.number(), version: z.number().optional() })
+    .transform((it) => it.version ? it : { price: 100 * it.price, version: 2 });
+  assertEquals(updated(schema, { price: 5 }, (it) => it), { price: 5 });
+});
+
+Deno.test("update() runs its function once if the schema respells nothing", () => {
+  const schema = z.array(z.object({ at: z.coerce.date(), runs: z.number().default(0) }));
+  const at = "2027-01-01T00:00:00.000Z";
+  let runs = 0;
+  assertEquals(updated(schema, [{ at }], ([it]) => [{ ...it, runs: ++runs }]), [{ at, runs: 1 }]);
 });
 
 Deno.test("update() stores the last run of its function, which gets the value as it is shown", () => {
@@ -153,7 +168,15 @@ Deno.test("update() moves hidden fields with a copy of their object", () => {
 
 Deno.test("update() refuses a change that readers would not get, or that loses hidden data", () => {
   let turn = 0;
+  let kept;
+  const zeroed = (it) => ({
+    ...Object.fromEntries(Object.keys(it).map((name) => [name, 0])),
+    tag: "",
+  });
   const cases = [
+    [pair, { x: byAnn, y: byBob }, ({ x, y }) => ({ x, y: zeroed(y) }), "stored data"],
+    [board, { x: [byAnn], y: [] }, () => ({ x: [], y: [{ id: 1, tag: "a" }] }), "stored data"],
+    [items, [a], ([it]) => [kept ??= { ...it, id: 2 }], "must not keep"],
     [pair, { x: byAnn, y: b }, (it) => ({ ...it, x: { id: 3, tag: "c" } }), "stored data"],
     [board, { x: [byAnn, byBob], y: [] }, ({ x }) => ({ x, y: [{ ...x[turn++] }] }), "stored data"],
     [

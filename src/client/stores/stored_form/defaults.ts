@@ -1,22 +1,35 @@
-import { differences, isSame, partAt, type Replacement, withParts } from "./parts.ts";
-import { type Draft, OTHER_INPUT, tryReading } from "./read_back.ts";
+import { differences, isObject, isSame, partAt, type Replacement, withParts } from "./parts.ts";
+import { type Draft, fieldOf, TRIED_FIELDS_MAX, tryReading } from "./read_back.ts";
 
 /**
  * Adds the fields that a patch omits because they equal their default. The update's function may
  * have assigned such a value, and a default such as today's date differs for later readers.
  */
 export function withDefaults(draft: Draft): unknown {
-  const readsBack = (parts: readonly Replacement[], inputs = parts) => {
-    const read = tryReading(draft, withParts(draft.json, inputs));
-    return parts.every(({ path, to }) => isSame(partAt(read, path), to));
-  };
-  const omitted = differences(draft.json, draft.value).filter(({ from }) => from === undefined);
-  // A field that reads the same whatever it stores is no default: the schema derives it.
-  const fields = [...Map.groupBy(omitted, ({ path }) => path.at(-1)).values()]
-    .filter((parts) => !readsBack(parts, parts.map(({ path }) => ({ path, to: OTHER_INPUT }))));
-  if (fields.length === 0) return draft.json;
-  if (readsBack(fields.flat())) return withParts(draft.json, fields.flat());
-  // The default of a field that is parsed may not be valid as its input.
-  const valid = fields.filter((parts) => readsBack(parts)).flat();
-  return readsBack(valid) ? withParts(draft.json, valid) : draft.json;
+  const { json, value } = draft;
+  const omitted = differences(json, value).filter(({ from }) => from === undefined);
+  if (omitted.length === 0) return json;
+  const defaults = inputsAmong(draft, omitted);
+  if (defaults.length === 0) return json;
+  const read = tryReading(draft, json);
+  // Safety: a stored field can change how the others are read, as a version number does.
+  const areHarmless = (parts: readonly Replacement[]) =>
+    isSame(tryReading(draft, withParts(json, parts)), read);
+  if (areHarmless(defaults)) return withParts(json, defaults);
+  const fields = [...Map.groupBy(defaults, ({ path }) => fieldOf(path)).values()];
+  const harmless = fields.slice(0, TRIED_FIELDS_MAX).filter(areHarmless).flat();
+  return areHarmless(harmless) ? withParts(json, harmless) : json;
+}
+
+/** The missing parts that the schema looks for. It derives the others from the stored fields. */
+function inputsAmong(draft: Draft, missing: readonly Replacement[]): Replacement[] {
+  const inputs = new Set<Replacement>();
+  tryReading(draft, draft.json, (input) => {
+    for (const part of missing) {
+      const parent = partAt(input, part.path.slice(0, -1));
+      const probe = { enumerable: true, get: () => void inputs.add(part), set() {} };
+      if (isObject(parent)) Object.defineProperty(parent, part.path.at(-1)!, probe);
+    }
+  });
+  return [...inputs];
 }

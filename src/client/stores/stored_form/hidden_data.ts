@@ -1,5 +1,5 @@
 /** Finds stored data that a schema does not show, and that an update must keep in its place. */
-import { differences, fingerprint, isObject, isRecord, isSame, partOf } from "./parts.ts";
+import { differences, fingerprint, hasToJson, isRecord, isSame, partOf } from "./parts.ts";
 
 /** A part of the value before an update. */
 export interface Origin {
@@ -26,6 +26,13 @@ export function hidesData({ stored, shown }: Origin): boolean {
   );
 }
 
+/** Whether the JSON of the shown value has all that is stored, in the same spelling. */
+export function keepsSpelling({ stored, shown }: Origin): boolean {
+  return differences(stored, shown).every(({ from, to }) =>
+    from === undefined || hasToJson(to) && to.toJSON() === from
+  );
+}
+
 /** Whether the schema drops one of an object's own fields. */
 export function hidesField({ stored, shown }: Origin): boolean {
   return isRecord(stored) && isRecord(shown) &&
@@ -36,12 +43,11 @@ export function hidesField({ stored, shown }: Origin): boolean {
 export function areMispaired(items: readonly Origin[]): boolean {
   const names = new Set(items.flatMap(({ shown }) => isRecord(shown) ? Object.keys(shown) : []));
   return [...names].some((name) => {
-    const shownValues = new Set(items.map(({ shown }) => partOf(shown, name)));
-    return items.some(({ stored, shown }) => {
-      const value = partOf(stored, name);
-      return value !== undefined && !isObject(value) && value !== partOf(shown, name) &&
-        shownValues.has(value);
-    });
+    const changed = items.map(({ stored, shown }) => [partOf(stored, name), partOf(shown, name)])
+      .filter(([from, to]) => from !== undefined && from !== to)
+      .map((pair) => pair.map(fingerprint));
+    const shownPrints = new Set(changed.map(([, to]) => to));
+    return changed.some(([from, to]) => from !== to && shownPrints.has(from));
   });
 }
 

@@ -1,5 +1,11 @@
 /** Finds the stored object from which an update's function has made an object of its result. */
-import { hiddenDataError, hidesField, type Origin, showsAllItems } from "./hidden_data.ts";
+import {
+  hiddenDataError,
+  hidesField,
+  keepsSpelling,
+  type Origin,
+  showsAllItems,
+} from "./hidden_data.ts";
 import { differences, isObject, isRecord, partAt, partOf, type Path, withParts } from "./parts.ts";
 
 /** The field that marks an object. Unlike a symbol, it survives `structuredClone`. */
@@ -17,18 +23,20 @@ export class Origins {
   readonly #byIdentity = new Map<unknown, Origin>();
   /**
    * The objects with hidden fields, and the items of the arrays that are not stored as they are
-   * shown. A mark is an index in here.
+   * shown. A mark names an index in here.
    */
   readonly #marked: (Origin & { readonly path: Path })[] = [];
   readonly #trialResult: unknown;
   /** Whether an object below the root has a field that the schema drops. */
   readonly hasHiddenFields: boolean;
+  #dropsHiddenFields: boolean | undefined;
 
   /** @param argument The function's argument, before the function has run. */
   constructor(root: Origin, argument: unknown, runTrial: TrialRun) {
     this.#collect(root, argument, []);
     this.hasHiddenFields = this.#marked.some(hidesField);
-    this.#trialResult = this.#marked.length > 0 ? this.#runMarked(runTrial) : undefined;
+    if (this.#marked.every(keepsSpelling)) this.#marked.length = 0;
+    else this.#trialResult = this.#runMarked(runTrial);
   }
 
   #collect(origin: Origin, argument: unknown, path: Path): void {
@@ -53,19 +61,43 @@ export class Origins {
   of(part: unknown, path: Path): Origin | undefined {
     const known = this.#byIdentity.get(part);
     if (known !== undefined || !isRecord(part) || this.#marked.length === 0) return known;
+    // The function has kept this object from the trial.
+    if (MARK in part) throw new TypeError("The function of update must not keep its objects");
     const twin = partAt(this.#trialResult, path);
-    const mark = partOf(twin, MARK);
-    const origin = typeof mark === "number" ? this.#marked[mark] : undefined;
-    if (isRecord(twin) && (origin === undefined || keepsSameFields(part, twin, origin))) {
-      return origin;
+    if (isRecord(twin)) {
+      if (!(MARK in twin)) return undefined;
+      const origin = this.#originOfMark(twin);
+      if (origin && keepsSameFields(part, twin, origin)) return origin;
     }
     // Safety: chance or the marks have changed what the function does.
     if (this.hasHiddenFields) throw hiddenDataError();
     return undefined;
   }
 
+  /** Whether the result lacks an object that has hidden fields. */
+  get dropsHiddenFields(): boolean {
+    if (!this.hasHiddenFields) return false;
+    return this.#dropsHiddenFields ??= this.#droppedOrigins().some(hidesField);
+  }
+
+  #droppedOrigins(): Origin[] {
+    const dropped = new Set<Origin | undefined>(this.#marked);
+    const visit = (part: unknown) => {
+      dropped.delete(this.#originOfMark(part));
+      if (isRecord(part) || Array.isArray(part)) Object.values(part).forEach(visit);
+    };
+    visit(this.#trialResult);
+    return this.#marked.filter((origin) => dropped.has(origin));
+  }
+
+  /** A mark is a text, so that a function which changes all numbers cannot turn it into another. */
+  #originOfMark(part: unknown): Origin | undefined {
+    const mark = partOf(part, MARK);
+    return typeof mark === "string" ? this.#marked[Number(/^<(\d+)>$/.exec(mark)?.[1])] : undefined;
+  }
+
   #runMarked(runTrial: TrialRun): unknown {
-    const marks = this.#marked.map(({ path }, to) => ({ path: [...path, MARK], to }));
+    const marks = this.#marked.map(({ path }, at) => ({ path: [...path, MARK], to: `<${at}>` }));
     try {
       return runTrial((argument) => withParts(argument, marks));
     } catch {

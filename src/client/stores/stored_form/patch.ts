@@ -57,7 +57,10 @@ export class Patcher {
     }
     // A new part may hold objects that have moved.
     if (Array.isArray(next)) return this.#patchItems([], [], next, path);
-    return isRecord(next) ? this.#patchFields({}, {}, next, path) : next;
+    if (!isRecord(next)) return next;
+    // Safety: a new object may be a removed one that the function has built again elsewhere.
+    if (this.#origins.dropsHiddenFields) throw hiddenDataError();
+    return this.#patchFields({}, {}, next, path);
   }
 
   #patchFields(stored: object, shown: object, next: object, path: Path): object {
@@ -76,7 +79,7 @@ export class Patcher {
     const traced = this.#origins.of(part, path);
     if (traced && (this.#isMinimal || hidesData(traced))) return traced;
     // Safety: an object that is built field by field may be an edit, or a different object.
-    if (hidesField(inPlace) && !isSame(inPlace.shown, part)) throw hiddenDataError();
+    if (hidesField(inPlace)) throw hiddenDataError();
     return inPlace;
   }
 

@@ -20,9 +20,9 @@ import {
 } from "./parts.ts";
 
 /** Bounds the fields that one update tries singly, because each trial parses the whole value. */
-const TRIED_FIELDS_MAX = 16;
+export const TRIED_FIELDS_MAX = 16;
 /** An arbitrary input that a schema of texts or numbers reads as a value, and others reject. */
-export const OTHER_INPUT = "7919";
+const OTHER_INPUT = "7919";
 /** The result of a trial that a reader would reject. */
 const REJECTED = Symbol();
 
@@ -38,6 +38,9 @@ export interface Draft {
   /** Returns the key's value before the write, or null. */
   shown(): unknown;
 }
+
+/** Changes the copy of the JSON that a trial passes to the schema. */
+type Prepare = (input: unknown) => void;
 
 /** What a reader would get, and how that differs from the caller's value. */
 interface Reading {
@@ -139,15 +142,17 @@ function checkValid(draft: Draft, { read, changes }: Reading): void {
 }
 
 /** What a reader would get for this JSON, or a symbol if the reader would reject it. */
-export function tryReading(draft: Draft, json: unknown): unknown {
-  const { value, issues } = validate(draft, json);
+export function tryReading(draft: Draft, json: unknown, prepare?: Prepare): unknown {
+  const { value, issues } = validate(draft, json, prepare);
   return issues === undefined ? value : REJECTED;
 }
 
 /** An exception only fails the trial. `checkValid` reports it if it concerns the write itself. */
-function validate({ schema }: Draft, json: unknown): Validation<unknown> {
+function validate({ schema }: Draft, json: unknown, prepare?: Prepare): Validation<unknown> {
   try {
-    const result = schema["~standard"].validate(throughJson(json));
+    const input = throughJson(json);
+    prepare?.(input);
+    const result = schema["~standard"].validate(input);
     if (!("then" in result)) return result;
     // deno-lint-ignore kvorum/no-silent-catch -- Zod reports a transform's exception in this way
     result.catch(() => {});
@@ -226,7 +231,7 @@ function enclosingParts(value: unknown, changes: readonly Difference[]): Replace
 }
 
 /** Names a field alike in all items of an array. */
-function fieldOf(path: Path): string {
+export function fieldOf(path: Path): string {
   return JSON.stringify(path.filter((name) => !/^\d+$/.test(name)));
 }
 
