@@ -126,3 +126,12 @@ Deno.test("an update is not repeated after a connected store has reported UNAVAI
     const isStored = await rig.finish("the update", 10_000, store.update((count) => count + 1));
     assertEquals([isStored, await read()], [false, 1]);
   }));
+
+Deno.test("edits do not give way to a put that has failed", () =>
+  withForm(async ({ rig, client, other, type, read }) => {
+    other.put("a", '">"');
+    await type("a", 10);
+    const failing = client.put("a", '""', { deadlineMs: 100 }).catch(({ code }) => code);
+    await rig.pass(5_000);
+    assertEquals([await failing, await read()], ["DEADLINE_EXCEEDED", ">a"]);
+  }));

@@ -182,7 +182,7 @@ export class PendingWrites {
     const replaced = replacedBy(method, request);
     // Edits that keep conflicting must leave time for the write that replaces them anyway.
     const yieldAtMs = this.#client.clock.nowMs() + options.deadlineMs / 2;
-    for (const it of edits) if (overlap([it], replaced)) it.line.yieldAt(yieldAtMs);
+    for (const it of edits) if (overlap([it], replaced)) it.line.yieldTo(call.result, yieldAtMs);
     const withdrawEdits = () => edits.forEach((it) => this.#withdraw(it, call.result));
     const write: DirectWrite = {
       ranges,

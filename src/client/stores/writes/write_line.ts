@@ -44,8 +44,6 @@ interface PendingEdit extends Edit {
   deadlineAtMs: number | null;
   /** Whether it must not wait for other users' turns. */
   isUrgent: boolean;
-  /** From this time a conflict ends it, because a direct write waits to replace its value. */
-  yieldsAtMs: number;
   readonly result: Promise<boolean>;
   readonly resolve: (isStored: boolean | Promise<boolean>) => void;
 }
@@ -59,6 +57,8 @@ export class WriteLine {
   readonly #allEdits = new Replay();
   /** For a batch that leaves out later edits. */
   readonly #firstEdits = new Replay();
+  /** The direct writes that wait to replace the edits up to `last`. */
+  readonly #replacements = new Set<{ readonly last: PendingEdit; readonly atMs: number }>();
   #lastEditMs = 0;
   #overdueError: Error | null = null;
   #pausing: AbortController | null = null;
@@ -99,7 +99,6 @@ export class WriteLine {
       after,
       deadlineAtMs: null,
       isUrgent: false,
-      yieldsAtMs: Infinity,
       result: promise,
       resolve,
     };
@@ -115,9 +114,12 @@ export class WriteLine {
     this.#pausing?.abort();
   }
 
-  /** Limits how long the current edits compete with other users. */
-  yieldAt(atMs: number): void {
-    for (const edit of this.#edits) edit.yieldsAtMs = Math.min(edit.yieldsAtMs, atMs);
+  /** Lets a conflict after `atMs` end the current edits, while their replacement is pending. */
+  yieldTo(replacement: Promise<unknown>, atMs: number): void {
+    const waiting = { last: this.#edits[this.#edits.length - 1], atMs };
+    const forget = () => this.#replacements.delete(waiting);
+    this.#replacements.add(waiting);
+    replacement.then(forget, forget);
   }
 
   /**
@@ -252,7 +254,8 @@ export class WriteLine {
 
   #onConflict(): WriteFailure | null {
     const nowMs = this.#context.client.clock.nowMs();
-    const count = this.#edits.filter(({ yieldsAtMs }) => yieldsAtMs <= nowMs).length;
+    const due = [...this.#replacements].findLast(({ atMs }) => atMs <= nowMs);
+    const count = due === undefined ? 0 : this.#edits.indexOf(due.last) + 1;
     return count > 0 ? this.#fail(count, conflictError()) : this.#retry(conflictError());
   }
 
