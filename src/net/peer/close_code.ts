@@ -24,7 +24,7 @@ export const CloseCode = {
   TooMany: 4010,
   /** A frame was larger than allowed. */
   FrameTooLarge: 4011,
-  /** The member is closing. */
+  /** The member is closing, or has no more use for the connection. */
   Closing: 4012,
   /** The peer sent a message that is invalid or that its role does not allow. */
   Forbidden: 4013,

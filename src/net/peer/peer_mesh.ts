@@ -307,7 +307,8 @@ export class PeerMesh implements PeerTransport, ConnectionOwner {
   dropInflow(id: MemberId): void {
     const peer = this.#peers.get(id);
     if (!peer?.dialler || !peer.dialled?.isOpen) return;
-    peer.dialled.close(CloseCode.Replaced, "its backlog is from a replaced leader");
+    // Not `Replaced`, which on a dialled connection reports a second process of this member.
+    peer.dialled.close(CloseCode.Closing, "its backlog is from a replaced leader");
   }
 
   sendCopies(connection: PeerConnection, copies: readonly PeerMessage[]): void {

@@ -798,3 +798,14 @@ Deno.test("PeerMesh closes any channel passed to it while it is closing", async 
   assertEquals(accepted.closedWith?.code, CloseCode.TooMany);
   assertEquals(dials, []);
 });
+
+Deno.test("PeerMesh.dropInflow() closes only a connection that it can redial, as no duplicate", async () => {
+  const clock = new ManualClock();
+  const { a, b } = await joined(clock);
+  await dialBack(clock, a, b);
+  b.transport.dropInflow(1n);
+  a.transport.dropInflow(2n);
+  clock.settle();
+  const ends = a.eventsOf("disconnected").map(({ dialled, code }) => [dialled, code]);
+  assertEquals(ends, [[true, CloseCode.Closing]]);
+});
