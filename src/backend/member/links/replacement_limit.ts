@@ -2,8 +2,8 @@ import type { MemberId } from "../../../base/ids.ts";
 
 /** In election timeouts: a replacement has helped if the next leader is prompt for this long. */
 const PROBATION_TIMEOUTS = 10;
-/** In election timeouts: how long a leader stays after replacements that have not helped. */
-const TRUCE_TIMEOUTS = 300;
+/** In election timeouts: how long a next leader that keeps being late stays. */
+const PROBATION_TIMEOUTS_MAX = 300;
 
 /**
  * Ends a series of replacements that does not help. Behind a traffic shaper with a large burst
@@ -14,7 +14,7 @@ export class ReplacementLimit {
   readonly #timeoutMs: number;
   readonly #replaced = new Set<MemberId>();
   #probationEndMs = -Infinity;
-  #truce: { readonly leader: MemberId; readonly endMs: number } | null = null;
+  #replacedMs = -Infinity;
 
   constructor(electionTimeoutMs: number) {
     this.#timeoutMs = electionTimeoutMs;
@@ -24,23 +24,22 @@ export class ReplacementLimit {
   onReplaced(leader: MemberId, nowMs: number): void {
     if (nowMs >= this.#probationEndMs) this.#replaced.clear();
     this.#replaced.add(leader);
+    this.#replacedMs = nowMs;
     this.#probationEndMs = nowMs + PROBATION_TIMEOUTS * this.#timeoutMs;
   }
 
   /** Records that a round trip to the leader is overdue. */
-  onOverdue(leader: MemberId, voterCount: number, nowMs: number): void {
-    if (!this.#endsSeries(leader, voterCount, nowMs)) return;
-    this.#truce = { leader, endMs: nowMs + TRUCE_TIMEOUTS * this.#timeoutMs };
+  onOverdue(nowMs: number): void {
+    if (nowMs >= this.#probationEndMs) return;
+    this.#probationEndMs = Math.min(
+      nowMs + PROBATION_TIMEOUTS * this.#timeoutMs,
+      this.#replacedMs + PROBATION_TIMEOUTS_MAX * this.#timeoutMs,
+    );
   }
 
   /** Whether this member may help to replace a leader. */
   allows(leader: MemberId, voterCount: number, nowMs: number): boolean {
-    if (leader === this.#truce?.leader && nowMs < this.#truce.endMs) return false;
-    return !this.#endsSeries(leader, voterCount, nowMs);
-  }
-
-  #endsSeries(leader: MemberId, voterCount: number, nowMs: number): boolean {
-    return nowMs < this.#probationEndMs && !this.#replaced.has(leader) &&
-      2 * (this.#replaced.size + 1) >= voterCount;
+    return nowMs >= this.#probationEndMs || this.#replaced.has(leader) ||
+      2 * (this.#replaced.size + 1) < voterCount;
   }
 }

@@ -86,10 +86,9 @@ export class SlowLeader {
     const { id, raft, transport, nowMs, fail } = this.#context;
     if (raft.leader !== this.#left && raft.leader !== NO_MEMBER) this.#left = NO_MEMBER;
     if (!this.#trips.isOverdue) return;
-    const voters = votersOf(raft.configuration);
-    this.#limit.onOverdue(raft.leader, voters.length, nowMs());
+    this.#limit.onOverdue(nowMs());
     if (nowMs() < this.#nextCheckMs || !this.#mayReplace) return;
-    if (transport.inflowOf === undefined || !voters.includes(id)) return;
+    if (transport.inflowOf === undefined || !votersOf(raft.configuration).includes(id)) return;
     this.#nextCheckMs = Infinity;
     this.#check({ term: raft.term, tripsMs: new Map() }).then((probeMs) => {
       this.#nextCheckMs = nowMs() + this.#timeoutMs / 4 + REST_FACTOR * probeMs;

@@ -12,10 +12,11 @@ Deno.test("ReplacementLimit allows a minority of leaders in a row, and each of t
   assertEquals(limit.allows(4n, 5, 14_000), true);
 });
 
-Deno.test("ReplacementLimit keeps a successor that is as slow for five minutes", () => {
-  const limit = new ReplacementLimit(1_000);
-  limit.onReplaced(1n, 0);
-  for (const nowMs of [2_000, 200_000]) limit.onOverdue(2n, 3, nowMs);
-  assertEquals([2n, 3n].map((leader) => limit.allows(leader, 3, 301_000)), [false, true]);
-  assertEquals(limit.allows(2n, 3, 302_000), true);
+Deno.test("ReplacementLimit keeps a late successor until it is prompt, for at most five minutes", () => {
+  for (const [lateUntilMs, endMs] of [[20_000, 30_000], [400_000, 300_000]]) {
+    const limit = new ReplacementLimit(1_000);
+    limit.onReplaced(1n, 0);
+    for (let nowMs = 5_000; nowMs <= lateUntilMs; nowMs += 5_000) limit.onOverdue(nowMs);
+    assertEquals([endMs - 1, endMs].map((nowMs) => limit.allows(2n, 3, nowMs)), [false, true]);
+  }
 });
