@@ -803,6 +803,7 @@ Deno.test("PeerMesh.dropInflow() closes only a connection that it can redial, as
   const clock = new ManualClock();
   const { a, b } = await joined(clock);
   await dialBack(clock, a, b);
+  a.transport.setPeers([PEER]);
   b.transport.dropInflow(1n);
   a.transport.dropInflow(2n);
   clock.settle();
