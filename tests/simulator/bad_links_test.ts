@@ -198,8 +198,8 @@ Deno.test("A replaced leader's writes do not wait behind the entries of its term
   await cluster.runWithFaults(async () => {
     const { leader } = cluster;
     throttle(cluster, 5, (...ends) => ends.includes(leader.id));
-    const puts = [1, 2, 3, 4].map(() => put(leader, 400_000));
-    assertLess(await cluster.time(Promise.all(puts)), 6_750);
+    const puts = [1, 2, 3, 4].map(() => put(leader, 1_000_000));
+    assertLess(await cluster.time(Promise.all(puts)), 9_500);
     assertEquals(left.length, 2);
   });
 });

@@ -30,6 +30,8 @@ const DETOUR_RESEND_MS = 5_000;
 const ARRIVAL_TRIPS = 2;
 /** A batch up to this size is not large: its duplicates are negligible even on a slow link. */
 const SMALL_BYTES = 1_024;
+/** A larger batch occupies a link of 1 Mbit/s for over half a second. */
+const BULK_BYTES = 65_536;
 /** A follower sends this many batches at once. Further commands accumulate into larger batches. */
 const FORWARDED_BATCHES_MAX = 4;
 /**
@@ -120,6 +122,14 @@ export class Forwarding {
     for (const batch of proposals.inflight()) {
       const isNewLeader = batch.sentLeader !== raft.leader || batch.sentTerm !== raft.term;
       const isLate = !raft.isLeader && this.#mayBeDropped(batch, nowMs);
+      if (isNewLeader && this.#wasLeaderOf(batch)) {
+        // The acknowledgement of the new leader's first entry must not wait behind these batches.
+        if (this.#retries.applied().term !== raft.term) return;
+        proposals.postpone(
+          batch,
+          nowMs + requestTimeoutMs(DEFAULT_TIMING, proposals.inflightBytes),
+        );
+      }
       if ((isNewLeader || isLate) && !this.#send(batch, nowMs)) return;
     }
     if (!proposals.hasQueued) this.#hasWaitedForWindow = false;
@@ -132,6 +142,11 @@ export class Forwarding {
       if (batch === null || !this.#send(batch, nowMs)) return;
     }
     this.#sendHeldRenewals(nowMs);
+  }
+
+  /** Whether this follower has sent a bulky batch as the leader, and must now start all over. */
+  #wasLeaderOf({ bytes, sentLeader }: InflightBatch): boolean {
+    return bytes.length > BULK_BYTES && sentLeader === this.#raft.id && !this.#raft.isLeader;
   }
 
   #mayForward(nowMs: number): boolean {

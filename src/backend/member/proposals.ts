@@ -43,7 +43,7 @@ interface Inflight extends InflightBatch {
   /** The earliest deadline among its commands that have not timed out. */
   nextDeadlineAtMs: number;
   /** The latest deadline among its commands. */
-  readonly lastDeadlineAtMs: number;
+  lastDeadlineAtMs: number;
 }
 
 type StartsBatch = (kind: CommandKind, body: Uint8Array) => boolean;
@@ -236,6 +236,17 @@ export class Proposals {
   /** The batches in flight, oldest first. */
   inflight(): Iterable<InflightBatch> {
     return this.#inflight.values();
+  }
+
+  /** Postpones the deadlines of a batch in flight, unless one of its commands has timed out. */
+  postpone({ number }: InflightBatch, deadlineAtMsMin: number): void {
+    const batch = this.#inflight.get(number)!;
+    if (waitingIn(batch).length < batch.commands.length) return;
+    for (const command of batch.commands) {
+      command.deadlineAtMs = Math.max(command.deadlineAtMs, deadlineAtMsMin);
+    }
+    batch.nextDeadlineAtMs = Math.max(batch.nextDeadlineAtMs, deadlineAtMsMin);
+    batch.lastDeadlineAtMs = Math.max(batch.lastDeadlineAtMs, deadlineAtMsMin);
   }
 
   /** Resolves the commands of an applied batch if this member proposed it. */
