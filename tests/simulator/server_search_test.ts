@@ -1,8 +1,9 @@
 /** When clients leave a delayed member and when they stay, in virtual time. */
-import { assertEquals, assertLess } from "@std/assert";
+import { assertEquals, assertLess, assertRejects } from "@std/assert";
 import { LOCK, LockRequest } from "../../src/proto/lock.ts";
 import { create } from "../../src/proto/codec.ts";
 import { AUTH, AuthenticateRequest } from "../../src/proto/auth.ts";
+import { Users } from "../../src/client/admin/users.ts";
 import { lock, Session } from "../../src/client/mod.ts";
 import { encodeUtf8 } from "../../src/base/utf8.ts";
 import { ClientPorts } from "./faulty_member/client_ports.ts";
@@ -115,16 +116,16 @@ async function cutBriefly(cluster: DistantCluster) {
   cluster.network.isCut = () => false;
 }
 
+function tokenOf(client, name: string) {
+  const request = create(AuthenticateRequest, { name, password: "password" });
+  return client.call(AUTH.Authenticate, () => request, (it) => it.token);
+}
+
 Deno.test("A client moves only to a member that has accepted its login", async () => {
   for (const later of ["works", "hangs", "fails", "is wrong"]) {
     await play(async (cluster, ports) => {
       await ports.requireLogins();
-      const request = create(AuthenticateRequest, { name: "root", password: "password" });
-      const valid = await ports.connect(cluster.leader).call(
-        AUTH.Authenticate,
-        () => request,
-        (it) => it.token,
-      );
+      const valid = await tokenOf(ports.connect(cluster.leader), "root");
       let callCount = 0;
       const token = () => {
         if (callCount++ === 0 || later === "works") return valid;
@@ -141,6 +142,25 @@ Deno.test("A client moves only to a member that has accepted its login", async (
     });
   }
 });
+
+Deno.test("A move does not bring back the user that a renewed login has replaced", () =>
+  play(async (cluster, ports) => {
+    await ports.requireLogins();
+    const admin = ports.connect(cluster.leader);
+    await new Users(admin).add("guest", "password");
+    const [root, guest] = [await tokenOf(admin, "root"), await tokenOf(admin, "guest")];
+    let callCount = 0;
+    // The second call is that of the search.
+    const token = () => ++callCount <= 2 ? root : guest;
+    const login = { user: "", password: "", token };
+    const client = ports.connect(cluster.followers[0], cluster.nodes, login);
+    await client.get("k");
+    FAULTS["cut from all"](cluster.followers[0], cluster);
+    await cluster.until(() => callCount === 2);
+    await client.transport.renewLogin(guest);
+    await cluster.until(() => client.status.connectionCount === 2);
+    await assertRejects(() => client.get("k"), Error, "permission denied");
+  }));
 
 Deno.test("A client does not restart a slow upload for a short delay of its member", () =>
   play(async (cluster, ports) => {
