@@ -38,6 +38,15 @@ Deno.test("A leader stays while large frames fill a tunnel in both directions", 
   assertEquals((await burst({ ...MEGABYTES, ...tunnel, ...load })).failedPuts, 6);
 });
 
+Deno.test("A leader stays when both followers start an upload between two of its parts", async () => {
+  const load = { valueBytes: 200_000, valueCount: 20, writerCount: 4, through: "all" } as const;
+  for (const sharing of ["one socket", "one queue"] as const) {
+    // The run fails if the leader is deposed. The load exceeds the link, so most puts time out.
+    const { failedPuts } = await burst({ seed: 1, link: LINKS.phone, sharing, ...load });
+    assertLess(failedPuts, load.valueCount);
+  }
+});
+
 Deno.test("A follower at 1 Mbit/s catches up at the speed of its link", async () => {
   const link = { ...LINKS.branchOffice, bytesPerSecond: megabits(1) };
   for (const from of ["log", "snapshot"] as const) {

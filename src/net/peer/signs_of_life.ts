@@ -1,23 +1,34 @@
 import type { Message } from "../../core/raft/message.ts";
 import type { PeerMessage } from "./peer_message.ts";
 
-/** The least time between signs, so that a fast link gets none. */
-const SIGN_INTERVAL_MS = 50;
+/**
+ * The least time between signs. A fast link therefore gets none, and a member that exchanges
+ * heartbeats at the default interval sends none.
+ */
+const SIGN_INTERVALS_MS = { incoming: 50, outgoing: 200 } as const;
 
 /**
  * Lets the bulk data on a connection stand in for the heartbeats, or their responses, that wait
  * behind it. Kernels and proxies hold seconds of data, which no later message can overtake, so a
  * large write on a slow link would otherwise depose the leader.
  *
- * Safety: a sign says less than a message that the peer has sent, and Raft tolerates duplicates. It
+ * A receiver sees only whole parts. So a sender that has been quiet puts a sign ahead of its data,
+ * or the time of the first part would add to that silence.
+ *
+ * Safety: a sign says less than an earlier message of its sender, and Raft tolerates duplicates. It
  * repeats that message's term, but carries no commit index and confirms no read round or lease.
  */
 export class SignsOfLife {
-  /** The peer's last message as a leader or follower; null once it campaigns. */
+  readonly #intervalMs: number;
+  /** The sender's last message as a leader or follower; null once it campaigns. */
   #last: Message | null = null;
   #lastMs = 0;
 
-  /** Learns the peer's role and term from its messages. */
+  constructor(direction: keyof typeof SIGN_INTERVALS_MS) {
+    this.#intervalMs = SIGN_INTERVALS_MS[direction];
+  }
+
+  /** Learns the sender's role and term from its messages. */
   onMessages(messages: readonly PeerMessage[], nowMs: number): void {
     for (const message of messages) {
       switch (message.type) {
@@ -36,9 +47,9 @@ export class SignsOfLife {
     }
   }
 
-  /** Call when bulk data arrives. Returns the sign to deliver, or null if none is due. */
+  /** Call when bulk data arrives or leaves. Returns a sign, or null if none is due. */
   onBulk(nowMs: number): Message | null {
-    if (this.#last === null || nowMs - this.#lastMs < SIGN_INTERVAL_MS) return null;
+    if (this.#last === null || nowMs - this.#lastMs < this.#intervalMs) return null;
     this.#lastMs = nowMs;
     const { type, from, to, term } = this.#last;
     return type === "append" || type === "heartbeat"
