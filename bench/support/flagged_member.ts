@@ -6,7 +6,8 @@ import { flag } from "../../tools/program.ts";
 
 type Handler = (request: Request) => Promise<Response>;
 
-function listen(urlFlag: string, handler: Handler): void {
+/** Serves the URL that a flag names. */
+export function listen(urlFlag: string, handler: Handler): void {
   const { hostname, port } = new URL(flag(urlFlag, ""));
   Deno.serve({ hostname, port: Number(port) }, handler);
 }
