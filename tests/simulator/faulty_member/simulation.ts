@@ -7,6 +7,7 @@ import { LOCAL } from "../regions/grid_network.ts";
 import { excessesOf } from "./bounds.ts";
 import { CONTROL_ROWS, FAULT_ROWS, type Row } from "./rows.ts";
 import { type Cells, runRow } from "./run_row.ts";
+import { CALL_INTERVAL_MS } from "./workload.ts";
 
 const SWEPT_ROWS = Object.entries({ ...FAULT_ROWS, ...CONTROL_ROWS });
 
@@ -15,7 +16,9 @@ function promiseFor(name: string, { burst, usesFetch }: Row): Partial<Cells> {
   // A leader whose own disk stalls hands over its office, even if the others are no faster.
   if (name in CONTROL_ROWS) return burst ? { elections: 0 } : {};
   const bounds = { failed: 0, lost10: 0, ...name.startsWith("follower") && { elections: 0 } };
-  return usesFetch ? bounds : { ...bounds, response: 5_000, read: 5_000, event: 5_000 };
+  // After a success, the reader pauses before it starts to wait for the next one.
+  const read = CALL_INTERVAL_MS + 5_000;
+  return usesFetch ? bounds : { ...bounds, response: 5_000, read, event: 5_000 };
 }
 
 /** Consecutive seeds cover all rows. */

@@ -23,7 +23,8 @@ export interface Suffering {
 }
 
 const SMALL_KEY = "small";
-const CALL_INTERVAL_MS = 250;
+/** The pause before each read, and the time between two small puts. */
+export const CALL_INTERVAL_MS = 250;
 const SHORT_DEADLINE_MS = 2_000;
 /** Events that have not arrived this long after the last response count as arriving then. */
 const LAST_EVENTS_MS = 1_000;
