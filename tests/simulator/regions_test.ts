@@ -1,11 +1,13 @@
 import { assertEquals, assertLess } from "@std/assert";
+import { WHOLE_FRAME_BYTES_MAX } from "../../src/net/peer/peer_limits.ts";
 import { LINKS, megabits } from "../support/link_grid.ts";
 import { SEED } from "../support/seed.ts";
 import { scaled } from "../support/soak.ts";
 import { assertPasses, suiteSeeds } from "../sweep/simulator.ts";
 import { RECONFIGURATIONS } from "./reconfigurations.ts";
-import { SHARINGS } from "./regions/grid_network.ts";
-import { burst, catchUp, followerTrips } from "./regions/scenarios.ts";
+import { DistantCluster } from "./regions/distant_cluster.ts";
+import { LOCAL, SHARINGS } from "./regions/grid_network.ts";
+import { burst, catchUp, followerTrips, put } from "./regions/scenarios.ts";
 import { REGIONS } from "./regions/simulation.ts";
 
 const MEGABYTES = {
@@ -39,11 +41,19 @@ Deno.test("A leader stays while large frames fill a tunnel in both directions", 
 });
 
 Deno.test("A leader stays when both followers start an upload between two of its parts", async () => {
-  const load = { valueBytes: 200_000, valueCount: 20, writerCount: 4, through: "all" } as const;
-  for (const sharing of ["one socket", "one queue"] as const) {
-    // The run fails if the leader is deposed. The load exceeds the link, so most puts time out.
-    const { failedPuts } = await burst({ seed: 1, link: LINKS.phone, sharing, ...load });
-    assertLess(failedPuts, load.valueCount);
+  for (const electionTimeoutMs of [1_000, 250]) {
+    const timing = { electionTimeoutMs, heartbeatIntervalMs: electionTimeoutMs / 10 };
+    const partMs = 0.65 * electionTimeoutMs;
+    const link = { ...LOCAL, bytesPerSecond: 1_000 * WHOLE_FRAME_BYTES_MAX / partMs };
+    const cluster = new DistantCluster(1, "one socket", { timing });
+    await cluster.runWithFaults(async () => {
+      const { leader, followers, term } = cluster;
+      cluster.network.linkOf = () => link;
+      const written = put(leader, 250_000);
+      await cluster.sleep(1.95 * partMs);
+      await Promise.all([written, ...followers.map((node) => put(node, 70_000))]);
+      assertEquals(cluster.term, term);
+    });
   }
 });
 

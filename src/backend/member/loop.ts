@@ -221,6 +221,8 @@ export class Loop {
     }).catch((error) => this.fail(error));
     this.#updatePeers();
     transport.start({
+      // Two heartbeats by default, so that a healthy link carries no signs.
+      quietMsMax: this.#parts.timing.electionTimeoutMs / 5,
       onMessages: (from, messages) => this.#receive(from, messages),
       onConnected: (peer) => {
         this.changes.setConnected(peer, true);

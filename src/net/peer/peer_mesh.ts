@@ -128,6 +128,10 @@ export class PeerMesh implements PeerTransport, ConnectionOwner {
     return this.#held.size >= CONNECTIONS_MAX || this.#listener === null || this.#isClosing;
   }
 
+  get quietMsMax(): number {
+    return this.#listener?.quietMsMax ?? Infinity;
+  }
+
   start(listener: PeerListener): void {
     this.#listener = listener;
     const periodMs = this.timing.pingIntervalMs / 4;

@@ -3,6 +3,8 @@ import type { PeerAddress, PeerMessage } from "./peer_message.ts";
 
 /** Receives a transport's messages and connection events, one call at a time. */
 export interface PeerListener {
+  /** After this long without a Raft message to a peer, a sign of life precedes bulk data. */
+  readonly quietMsMax?: number;
   /**
    * Delivers a peer's messages, in order within one connection.
    * @returns Why the connection must be closed, or null.

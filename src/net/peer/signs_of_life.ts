@@ -1,11 +1,8 @@
 import type { Message } from "../../core/raft/message.ts";
 import type { PeerMessage } from "./peer_message.ts";
 
-/**
- * The least time between signs. A fast link therefore gets none, and a member that exchanges
- * heartbeats at the default interval sends none.
- */
-const SIGN_INTERVALS_MS = { incoming: 50, outgoing: 200 } as const;
+/** The least time between a receiver's signs, so that a fast link gets none. */
+const SIGN_INTERVAL_MS = 50;
 
 /**
  * Lets the bulk data on a connection stand in for the heartbeats, or their responses, that wait
@@ -19,14 +16,9 @@ const SIGN_INTERVALS_MS = { incoming: 50, outgoing: 200 } as const;
  * repeats that message's term, but carries no commit index and confirms no read round or lease.
  */
 export class SignsOfLife {
-  readonly #intervalMs: number;
   /** The sender's last message as a leader or follower; null once it campaigns. */
   #last: Message | null = null;
   #lastMs = 0;
-
-  constructor(direction: keyof typeof SIGN_INTERVALS_MS) {
-    this.#intervalMs = SIGN_INTERVALS_MS[direction];
-  }
 
   /** Learns the sender's role and term from its messages. */
   onMessages(messages: readonly PeerMessage[], nowMs: number): void {
@@ -48,8 +40,8 @@ export class SignsOfLife {
   }
 
   /** Call when bulk data arrives or leaves. Returns a sign, or null if none is due. */
-  onBulk(nowMs: number): Message | null {
-    if (this.#last === null || nowMs - this.#lastMs < this.#intervalMs) return null;
+  onBulk(nowMs: number, intervalMs = SIGN_INTERVAL_MS): Message | null {
+    if (this.#last === null || nowMs - this.#lastMs < intervalMs) return null;
     this.#lastMs = nowMs;
     const { type, from, to, term } = this.#last;
     return type === "append" || type === "heartbeat"
