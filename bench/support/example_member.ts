@@ -9,7 +9,7 @@ await Deno.mkdir(directory, { recursive: true });
 const member = await InProcessMember.open({
   name: flag("name", ""),
   storage: await openDenoKvLogStore(`${directory}/member.kv`),
-  peerUrls: [flag("listen-peer-urls", "")],
+  peerUrls: [flag("initial-advertise-peer-urls", "")],
   peers: flag("initial-cluster", "").split(",").map((pair) => pair.split("=")[1]),
   peerSecret: "the secret of the embedded benchmark",
   rootPassword: flag("root-password", ""),

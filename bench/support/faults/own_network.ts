@@ -41,7 +41,7 @@ export async function setUpNetwork(): Promise<void> {
 /** Gives later connections to these ports packets of Ethernet's size, which costs CPU time. */
 export async function useSmallPackets(ports: readonly string[]): Promise<void> {
   await run("ip", ["link", "set", "lo", "gso_max_segs", "1"]);
-  await addRules(packetsAt(ports), "tcp flags syn tcp option maxseg size set 1460");
+  await addRules("packet_size", packetsAt(ports), "tcp flags syn tcp option maxseg size set 1460");
 }
 
 /** The nftables expressions that match all packets to and from these ports. */
@@ -51,12 +51,23 @@ export function packetsAt(ports: readonly string[]): string[] {
 
 /** From now on, drops the packets that match any of these nftables expressions. */
 export function dropPackets(matches: readonly string[]): Promise<void> {
-  return addRules(matches, "drop");
+  return addRules("faults", matches, "drop");
 }
 
-async function addRules(matches: readonly string[], action: string): Promise<void> {
+/** From now on, refuses new connections to a port, as if no program listened there. */
+export function refuseConnections(port: string): Promise<void> {
+  return addRules("faults", [`tcp dport ${port} tcp flags syn`], "reject with tcp reset");
+}
+
+/** Undoes `dropPackets` and `refuseConnections`. */
+export async function passAllPackets(): Promise<void> {
+  // The table must exist before it can be deleted.
+  await run("nft", ["add table ip faults; delete table ip faults"]);
+}
+
+async function addRules(table: string, matches: readonly string[], action: string): Promise<void> {
   if (matches.length === 0) return;
   const rules = matches.map((match) => `${match} ${action};`).join(" ");
   const chain = `chain in { type filter hook input priority 0; ${rules} }`;
-  await run("nft", [`table ip faults { ${chain}; }`]);
+  await run("nft", [`table ip ${table} { ${chain}; }`]);
 }

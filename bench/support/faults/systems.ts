@@ -4,7 +4,8 @@ import { cachedRelease, RELEASES, ROOT } from "../../../tests/upgrade/releases.t
 import { deno } from "../../../tools/release/npm_package.ts";
 import { buildGenerator } from "../go_load.ts";
 
-const CURRENT = "current";
+/** The release name of this checkout. */
+export const CURRENT = "current";
 
 /** The programs of one trial. */
 export interface System {
@@ -46,7 +47,7 @@ async function rootOf(release: string): Promise<string> {
 }
 
 /** Runs a script with a release's package. Its imports are fetched now: a trial has no network. */
-async function programOn(release: string, script: string): Promise<Program> {
+export async function programOn(release: string, script: string): Promise<Program> {
   const root = await rootOf(release);
   const flags = ["--quiet", `--config=${root}/deno.json`];
   await deno(root, "cache", ...flags, script);

@@ -6,8 +6,9 @@ import { until } from "../../../tests/support/until.ts";
 import { say } from "../../../tools/say.ts";
 import { FAULTY, type Outcome } from "./cells.ts";
 import type { Load, Report } from "./load.ts";
+import { saveLogs } from "./logs.ts";
 import { setUpNetwork, useSmallPackets } from "./own_network.ts";
-import { type Row, ROWS } from "./rows.ts";
+import { PEER, type Row, ROWS } from "./rows.ts";
 import type { System } from "./systems.ts";
 
 /** The settings of one trial. */
@@ -90,12 +91,6 @@ function cpuWaitMs(): number {
   return Number(Deno.readTextFileSync("/proc/self/schedstat").split(" ")[1]) / 1e6;
 }
 
-function saveLogs({ members }: LocalCluster, prefix: string): void {
-  for (const { name, lines } of members) {
-    Deno.writeTextFileSync(`${prefix}.${name}.log`, `${lines.join("\n")}\n`);
-  }
-}
-
 async function run(trial: Trial): Promise<Outcome> {
   const { system, logPrefix, roundTripMs } = trial;
   const row = ROWS[trial.row];
@@ -119,7 +114,8 @@ async function run(trial: Trial): Promise<Outcome> {
   for (const { lines } of local.members) {
     lines.push(`${new Date().toISOString()} ${trial.row} begins`);
   }
-  const [report] = await Promise.all([measure(), row.begin({ cluster, faulty, link, stack })]);
+  const scene = { cluster, faulty, peer: local.members[PEER], link, stack };
+  const [report] = await Promise.all([measure(), row.begin(scene)]);
   return { ...report, cpuWaitMs: cpuWaitMs() - waitedMs, elections: await termOf(local) - term };
 }
 

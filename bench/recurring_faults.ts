@@ -1,0 +1,42 @@
+/**
+ * The README's cluster with 80 ms between members, one of which has another fault every minute.
+ *
+ * deno task bench recurring_faults [--minutes N] [--logs DIRECTORY]
+ *
+ * Each fault of `bench faults` hits the leader and then a follower, for 25 s. The default is 60
+ * minutes. `--logs` keeps the members' logs. The exit code is 1 if a call failed, a lock was lost
+ * or a result was wrong.
+ *
+ *     clients   how many of the clients were connected to the faulty member
+ *     call      the longest put, get or transaction, in seconds
+ *     event     the longest time from a put's response to its event, in seconds
+ *     memory    the resident memory of each member at the end of the minute, in MiB
+ *
+ * Needs Linux with user namespaces, and unshare, ip, nft and strace.
+ */
+import { fileURLToPath } from "node:url";
+import { memoryDir } from "../tests/support/etcd_process.ts";
+import { flag, integerFlag } from "../tools/program.ts";
+import { IN_OWN_NAMESPACES } from "./support/faults/own_network.ts";
+import type { Series } from "./support/faults/series.ts";
+import { CURRENT, programOn } from "./support/faults/systems.ts";
+
+const pathOf = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
+
+const logs = flag("logs", "");
+if (logs !== "") Deno.mkdirSync(logs, { recursive: true });
+const series: Series = {
+  minutes: integerFlag("minutes", 60),
+  member: await programOn(CURRENT, pathOf("support/example_member.ts")),
+  logPrefix: logs === "" ? null : `${logs}/member`,
+};
+const program = await programOn(CURRENT, pathOf("support/faults/series.ts"));
+const [command, ...args] = [...IN_OWN_NAMESPACES, ...program, JSON.stringify(series)];
+const dataDir = Deno.makeTempDirSync({ prefix: "kvorum-faults-", ...memoryDir() });
+const child = new Deno.Command(command, { args, env: { TMPDIR: dataDir } }).spawn();
+for (const signal of ["SIGINT", "SIGTERM"] as const) {
+  Deno.addSignalListener(signal, () => child.kill("SIGKILL"));
+}
+const { code } = await child.status;
+Deno.removeSync(dataDir, { recursive: true });
+Deno.exit(code);
