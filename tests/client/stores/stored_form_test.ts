@@ -133,6 +133,40 @@ Deno.test("update() stores defaults that are valid input, because it may have as
   assertEquals(updated(caught, {}, (it) => it), { day: "2027-01-01" });
 });
 
+Deno.test("update() stores an assigned time, whenever the clock of its default advances", () => {
+  for (let readsBeforeTick = 0; readsBeforeTick < 10; readsBeforeTick++) {
+    let count = 0;
+    const schema = z.object({ at: z.number().default(() => count++ < readsBeforeTick ? 1 : 2) });
+    assertEquals(updated(schema, {}, () => ({ at: 1 })), { at: 1 }, `${readsBeforeTick}`);
+  }
+});
+
+Deno.test("update() changes a field that its schema adds to an old value", () => {
+  const added = { version: 2, done: false, note: "imported" };
+  const migrated = z.union([
+    z.object({ id: z.number(), version: z.literal(2), done: z.boolean(), note: lower.optional() }),
+    z.object({ id: z.number() }).transform((it) => ({ ...it, ...added })),
+  ]);
+  const tick = (it) => ({ ...it, done: true });
+  const [old, ticked] = [{ id: 1 }, { id: 1, ...added, done: true }];
+  assertEquals(updated(migrated, old, tick), ticked);
+  assertEquals(updated(z.array(migrated), [old], (it) => it.map(tick)), [ticked]);
+  assertEquals(updated(migrated, old, ({ note: _, ...it }) => it), {
+    id: 1,
+    version: 2,
+    done: false,
+  });
+  const caught = z.object({ x: z.number(), y: z.number() }).catch({ x: 1, y: 2 });
+  assertEquals(updated(caught, {}, (it) => ({ ...it, x: 5 })), { x: 5, y: 2 });
+});
+
+Deno.test("update() rebuilds an item whose array the schema tidies and pads", () => {
+  const tags = z.array(lower).transform((it) => [...it, "", ""].slice(0, 2));
+  const schema = z.array(z.object({ id: z.number(), tags }));
+  const renumber = (it) => it.map(({ id, tags }) => ({ id: id + 1, tags }));
+  assertEquals(updated(schema, [{ id: 1, tags: ["A"] }], renumber), [{ id: 2, tags: ["A"] }]);
+});
+
 Deno.test("update() stores no default that changes how another field is read", () => {
   const schema = z.object({ price: z.number(), version: z.number().optional() })
     .transform((it) => it.version ? it : { price: 100 * it.price, version: 2 });

@@ -12,9 +12,11 @@ export function withDefaults(draft: Draft): unknown {
   const defaults = inputsAmong(draft, omitted);
   if (defaults.length === 0) return json;
   const read = tryReading(draft, json);
-  // Safety: a stored field can change how the others are read, as a version number does.
+  // Safety: a stored field can change how the others are read, as a version number does. A part
+  // may only come closer to the caller's value, as a time does whose default has since advanced.
   const areHarmless = (parts: readonly Replacement[]) =>
-    isSame(tryReading(draft, withParts(json, parts)), read);
+    differences(read, tryReading(draft, withParts(json, parts)))
+      .every(({ path, to }) => isSame(to, partAt(value, path)));
   if (areHarmless(defaults)) return withParts(json, defaults);
   const fields = [...Map.groupBy(defaults, ({ path }) => fieldOf(path)).values()];
   const harmless = fields.slice(0, TRIED_FIELDS_MAX).filter(areHarmless).flat();

@@ -21,9 +21,16 @@ export function showsAllItems(stored: readonly unknown[], shown: readonly unknow
 export function hidesData({ stored, shown }: Origin): boolean {
   return differences(stored, shown).some(({ from, to }) =>
     Array.isArray(from) && Array.isArray(to)
-      ? !showsAllItems(from, to)
+      ? hidesItem(from, to)
       : from !== null && to === undefined
   );
+}
+
+/** A schema that pads an array may also tidy its items, which then count as shown in their place. */
+function hidesItem(stored: readonly unknown[], shown: readonly unknown[]): boolean {
+  if (showsAllItems(stored, shown)) return false;
+  return stored.length > shown.length ||
+    stored.some((item, at) => hidesData({ stored: item, shown: shown[at] }));
 }
 
 /** Whether the JSON of the shown value has all that is stored, in the same spelling. */

@@ -50,7 +50,8 @@ interface Reading {
 
 /**
  * Returns the JSON of an update. That is the minimal patch of the draft, unless the schema then
- * reads an unchanged part differently, as it does with a random default.
+ * reads an unchanged part differently, as it does with a random default, or ignores the change, as
+ * it does while it still migrates the stored value.
  * @throws {TypeError} unless the schema at most parses and tidies what the update has changed
  */
 export function checkedPatch(minimal: Draft, explicitPatch: () => unknown): unknown {
@@ -66,9 +67,24 @@ export function checkedPatch(minimal: Draft, explicitPatch: () => unknown): unkn
       checkUpdate(explicit, other);
       return explicit.json;
     }
+  } else {
+    const exact = tryExactPatch(minimal, explicitPatch);
+    if (exact !== REJECTED) return exact;
   }
   checkUpdate(minimal, reading);
   return minimal.json;
+}
+
+/** Returns the explicit patch if it reads back as the caller's value, and otherwise `REJECTED`. */
+function tryExactPatch(minimal: Draft, explicitPatch: () => unknown): unknown {
+  try {
+    const json = explicitPatch();
+    return isSame(tryReading(minimal, json), minimal.value) ? json : REJECTED;
+  } catch (error) {
+    // Only the explicit patch would lose hidden data, so the minimal one may still be right.
+    if (error instanceof TypeError) return REJECTED;
+    throw error;
+  }
 }
 
 /** The changes of parts that the JSON does not hold as the caller has given them. */
