@@ -75,7 +75,8 @@ class NamespaceTransport implements ClientTransport {
     const prefixed = this.#space.addPrefix(method, request);
     const toStripped = (response: A) => toResult(this.#space.stripPrefix(method, response));
     const send = (wait: CallOptions) => this.#inner.call(method, prefixed, toStripped, wait);
-    return this.#client.callInOrder?.(method, prefixed, options, send) ?? send(options);
+    const marked = { origin: this, ...options };
+    return this.#client.callInOrder?.(method, prefixed, marked, send) ?? send(marked);
   }
 
   open<Q extends object, A extends object>(

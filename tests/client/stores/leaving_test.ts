@@ -1,8 +1,8 @@
 /** The pending writes of a page that leaves, and of a client that closes. */
 import { assertEquals, assertLess } from "@std/assert";
-import { compare, op } from "../../../src/client/mod.ts";
-import { lockStore } from "../../../src/client/stores/mod.ts";
-import { mount } from "./fixture.ts";
+import { compare, namespaced, op } from "../../../src/client/mod.ts";
+import { lockStore, writableKeyStore } from "../../../src/client/stores/mod.ts";
+import { mount, stored } from "./fixture.ts";
 import { withForm } from "./form.ts";
 
 const REPLACEMENTS = {
@@ -53,6 +53,31 @@ Deno.test("a write at pagehide that does not replace the key's edits waits for t
     assertEquals([await read(), results], ["ab", [true, true]]);
   }));
 
+for (const isNested of [false, true]) {
+  Deno.test(`a write at pagehide waits only for the edits of its own namespace; nested: ${isNested}`, () =>
+    withForm(async ({ rig, page, client, other }) => {
+      const outer = namespaced(client, "x/");
+      const [own, another] = isNested ? [namespaced(outer, "y/"), outer] : [outer, client];
+      const [key, otherKey, fullKey] = isNested ? ["k", "y/k", "x/y/k"] : ["k", "x/k", "x/k"];
+      const store = writableKeyStore(own, key);
+      using view = mount(store);
+      await rig.until("the store to load", 20_000, () => !view.isLoading);
+      const valueAfterLeaving = async (writer, key) => {
+        store.set("edit");
+        await rig.pass(10);
+        const txn = writer.txn().when(compare.version(key, ">", 0)).do(op.put(key, '"last"'));
+        page.fire("pagehide", true, () => txn.commit());
+        await rig.pass(400);
+        const value = await rig.finish("a read", 100, stored(other, fullKey));
+        page.fire("pageshow", true);
+        await rig.pass(5_000);
+        return value;
+      };
+      assertEquals(await valueAfterLeaving(another, otherKey), "last");
+      assertEquals(await valueAfterLeaving(own, key), "edit");
+    }));
+}
+
 for (const event of ["visibilitychange", "beforeunload", "pagehide"]) {
   Deno.test(`${event} ends the pause that a typist leaves for other users`, () =>
     withForm(async ({ rig, page, type, read, results }) => {
@@ -94,6 +119,15 @@ Deno.test("close() waits one second for a server that has fallen silent", () =>
     await rig.pass(10);
     assertEquals(results, [true, false, false]);
   }, { roundTripMs: 300 }));
+
+Deno.test("close() waits one second while offline, even after a slow response", () =>
+  withForm(async ({ rig, client, type }) => {
+    await type("a", 3_000);
+    rig.isCut = () => true;
+    await rig.until("the outage", 20_000, () => client.status.state === "lost");
+    await type("b", 10);
+    await rig.finish("the close", 1_010, client.close());
+  }, { roundTripMs: 1_200 }));
 
 Deno.test("close() waits until the deadline for an edit that keeps conflicting", () =>
   withForm(async ({ rig, client, other, type }) => {

@@ -1,7 +1,13 @@
 /** What a form keeps and shows through an outage, and through several namespaces. */
 import { assertEquals, assertInstanceOf, assertMatch } from "@std/assert";
 import { offlineError } from "../../../src/client/errors.ts";
-import { KvorumError, namespaced, OutcomeUnknownError } from "../../../src/client/mod.ts";
+import {
+  compare,
+  KvorumError,
+  namespaced,
+  op,
+  OutcomeUnknownError,
+} from "../../../src/client/mod.ts";
 import { writableKeyStore, writableListStore } from "../../../src/client/stores/mod.ts";
 import { intercept } from "../recipes/intercept.ts";
 import { loaded, stored, withClient } from "./fixture.ts";
@@ -106,14 +112,34 @@ Deno.test("a client and its namespaces show each other's writes, and keep their 
     }
   }));
 
-Deno.test("edits that keep conflicting leave time for a delete of their key", () =>
-  withForm(async ({ rig, client, other, type, results }) => {
+const DIRECT_WRITES = {
+  "delete": (client) => client.delete("a"),
+  "conditional transaction": (client) =>
+    client.txn().when(compare.version("a", ">", 0)).do(op.put("a", '"last"')).commit(),
+};
+
+for (const [name, write] of Object.entries(DIRECT_WRITES)) {
+  Deno.test(`conflicting edits do not outlast their deadline while a ${name} waits`, () =>
+    withForm(async ({ rig, client, other, type, results }) => {
+      const writing = other.clock.every(100, () => other.put("a", '""'));
+      await type("a", 3_000);
+      const written = write(client);
+      await rig.pass(4_000);
+      await type("b", 0);
+      await rig.finish("the direct write", 5_000, written);
+      assertEquals(results, [false]);
+      writing.stop();
+      await rig.pass(3_000);
+    }));
+}
+
+Deno.test("conflicting edits keep their whole deadline while a put waits", () =>
+  withForm(async ({ rig, client, other, type, view, read, results }) => {
     const writing = other.clock.every(100, () => other.put("a", '""'));
-    await type("ab", 10);
-    assertEquals((await rig.finish("the delete", 7_000, client.delete("a"))).deleted, 1);
-    assertEquals(results, [false, false]);
-    writing.stop();
-    await rig.pass(1_000);
+    other.clock.after(6_500, () => writing.stop());
+    await type("a", 10);
+    await rig.finish("the put", 10_000, client.put("a", '"last"'));
+    assertEquals([await read(), results, view.error], ["last", [true], null]);
   }));
 
 Deno.test("an update is not repeated after a connected store has reported UNAVAILABLE", () =>
@@ -129,9 +155,10 @@ Deno.test("an update is not repeated after a connected store has reported UNAVAI
 
 Deno.test("edits do not give way to a put that has failed", () =>
   withForm(async ({ rig, client, other, type, read }) => {
-    other.put("a", '">"');
+    const writing = other.clock.every(100, () => other.put("a", '">"'));
+    other.clock.after(12_000, () => writing.stop());
     await type("a", 10);
     const failing = client.put("a", '""', { deadlineMs: 100 }).catch(({ code }) => code);
-    await rig.pass(5_000);
-    assertEquals([await failing, await read()], ["DEADLINE_EXCEEDED", ">a"]);
+    await type("bc", 8_000);
+    assertEquals([await failing, await read()], ["DEADLINE_EXCEEDED", ">abc"]);
   }));

@@ -79,7 +79,7 @@ export class NamespaceWrites {
     // Safety: a misspelled `lock` must not make the write unconditional.
     rejectUnknownOptions(options, ["lock"]);
     const { lock } = options;
-    const saving = this.#writes.write(this.#fullKey(key), () => {
+    const saving = this.#writes.write(this.#fullKey(key), this.#client.transport, () => {
       // Safety: `useLock` returns null once the lock is lost.
       if ("lock" in options && !lock) throw lockLostError();
       const fence = lock ? { key: this.#fullKey(toBytes(lock.key)), token: lock.token } : null;

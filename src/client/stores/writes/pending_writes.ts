@@ -45,13 +45,18 @@ export interface WriteObserver {
 interface PendingKey extends Interval {
   readonly name: string;
   readonly line: WriteLine;
+  /** The transports of the client and namespaces through which it was edited. */
+  readonly origins: Set<object>;
   /** The result of its last edit. */
   last: Promise<boolean> | null;
 }
 
 /** A put, delete or transaction that had to wait for edits. */
 interface DirectWrite {
-  /** Whether a leaving page may send it at once, because it replaces the edits before it. */
+  /**
+   * Whether a leaving page may send it at once, because it replaces the edits before it, or they
+   * belong to other namespaces. Otherwise the page would never send it.
+   */
   readonly mayOvertake: boolean;
   readonly ranges: readonly Interval[];
   readonly ended: Promise<unknown>;
@@ -116,9 +121,10 @@ export class PendingWrites {
 
   /**
    * Shows an edit at once, and sends it. The views get its failure, also if `toEdit` throws.
+   * @param origin The transport of the client or namespace that the store uses.
    * @returns whether the edit, or a later one that replaces it, was stored
    */
-  write(key: Uint8Array, toEdit: () => Edit): Promise<boolean> {
+  write(key: Uint8Array, origin: object, toEdit: () => Edit): Promise<boolean> {
     const name = nameOf(key);
     let edit: Edit;
     try {
@@ -127,15 +133,16 @@ export class PendingWrites {
       this.#report(name, key, { type: "invalid", error: error as Error });
       return Promise.resolve(false);
     }
-    return this.#save(name, key, edit);
+    return this.#save(name, key, origin, edit);
   }
 
-  #save(name: string, key: Uint8Array, edit: Edit): Promise<boolean> {
+  #save(name: string, key: Uint8Array, origin: object, edit: Edit): Promise<boolean> {
     const pending = this.#keys.get(name) ?? this.#open(name, key);
     const earlier = this.#directWritesOf([pending]);
     // A subscriber may write again, so this edit must be in line before it is reported.
     const saving = pending.line.add(edit, earlier.length > 0 ? Promise.all(earlier) : null);
     pending.last = saving;
+    pending.origins.add(origin);
     if (isLastChance()) pending.line.hurry();
     this.#track(saving);
     this.#report(name, key, { type: isUpdate(edit) ? "update" : "replacement" });
@@ -161,7 +168,14 @@ export class PendingWrites {
         else for (const observer of this.#observers) observer.onProgress(name, key);
       },
     });
-    const pending: PendingKey = { key, rangeEnd: EMPTY_BYTES, name, line, last: null };
+    const pending: PendingKey = {
+      key,
+      rangeEnd: EMPTY_BYTES,
+      name,
+      line,
+      origins: new Set(),
+      last: null,
+    };
     this.#keys.set(name, pending);
     return pending;
   }
@@ -180,17 +194,20 @@ export class PendingWrites {
     const call = sendAfter(this.#client, Promise.all(earlier), signal, options, timedSend);
     const forget = () => this.#directWrites.delete(write);
     const replaced = replacedBy(method, request);
-    // Edits that keep conflicting must leave time for the write that replaces them anyway.
-    const yieldAtMs = this.#client.clock.nowMs() + options.deadlineMs / 2;
-    for (const it of edits) if (overlap([it], replaced)) it.line.yieldTo(call.result, yieldAtMs);
-    const withdrawEdits = () => edits.forEach((it) => this.#withdraw(it, call.result));
+    const [overtaken, kept] = [true, false].map((isReplaced) =>
+      edits.filter((it) => overlap([it], replaced) === isReplaced)
+    );
+    const withdrawEdits = () => overtaken.forEach((it) => this.#withdraw(it, call.result));
+    const { origin = this.#client.transport } = options;
     const write: DirectWrite = {
       ranges,
       ended: call.result.then(forget, forget),
-      mayOvertake: edits.every((it) => overlap([it], replaced)) &&
+      mayOvertake: kept.every(({ origins }) => !origins.has(origin)) &&
         [...this.#directWrites].every((it) => it.mayOvertake || !overlap(it.ranges, ranges)),
       sendNow: () => call.sendNow(withdrawEdits),
     };
+    // Edits that keep conflicting would use up its deadline.
+    for (const { line } of edits) line.yieldTo(write.ended);
     this.#directWrites.add(write);
     this.#track(write.ended);
     if (this.#departure?.hasBegun) this.#sendDirectWrites();

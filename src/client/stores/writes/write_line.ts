@@ -57,8 +57,8 @@ export class WriteLine {
   readonly #allEdits = new Replay();
   /** For a batch that leaves out later edits. */
   readonly #firstEdits = new Replay();
-  /** The direct writes that wait to replace the edits up to `last`. */
-  readonly #replacements = new Set<{ readonly last: PendingEdit; readonly atMs: number }>();
+  /** The number of direct writes that wait for edits of this line. */
+  #waitingWriteCount = 0;
   #lastEditMs = 0;
   #overdueError: Error | null = null;
   #pausing: AbortController | null = null;
@@ -114,12 +114,10 @@ export class WriteLine {
     this.#pausing?.abort();
   }
 
-  /** Lets a conflict after `atMs` end the current edits, while their replacement is pending. */
-  yieldTo(replacement: Promise<unknown>, atMs: number): void {
-    const waiting = { last: this.#edits[this.#edits.length - 1], atMs };
-    const forget = () => this.#replacements.delete(waiting);
-    this.#replacements.add(waiting);
-    replacement.then(forget, forget);
+  /** Lets a conflict end the overdue edits until a direct write that waits for them has ended. */
+  yieldTo(ended: Promise<unknown>): void {
+    this.#waitingWriteCount++;
+    ended.then(() => this.#waitingWriteCount--);
   }
 
   /**
@@ -229,7 +227,7 @@ export class WriteLine {
     const receipt = await commit(client, { key, value, basis, isEmpty, lock }, signal);
     return () => {
       this.#basis = receipt;
-      if (receipt.isConflict) return this.#onConflict();
+      if (receipt.isConflict) return this.#retry(conflictError(), this.#waitingWriteCount === 0);
       if (basis !== null) {
         turns.record(name, {
           previous: basis.modRevision,
@@ -252,15 +250,8 @@ export class WriteLine {
     return failures.findLast(({ type }) => type === "lost") ?? failures.at(-1) ?? null;
   }
 
-  #onConflict(): WriteFailure | null {
-    const nowMs = this.#context.client.clock.nowMs();
-    const due = [...this.#replacements].findLast(({ atMs }) => atMs <= nowMs);
-    const count = due === undefined ? 0 : this.#edits.indexOf(due.last) + 1;
-    return count > 0 ? this.#fail(count, conflictError()) : this.#retry(conflictError());
-  }
-
   /** Follows an attempt without an effect. Overdue edits stay while the user keeps editing. */
-  #retry(error: KvorumError): WriteFailure | null {
+  #retry(error: KvorumError, mayKeep = true): WriteFailure | null {
     const { clock, deadlineMs, status } = this.#context.client;
     if (status.ended.aborted) return this.#fail(this.#edits.length, error);
     const nowMs = clock.nowMs();
@@ -272,7 +263,8 @@ export class WriteLine {
     const isEditing = nowMs - this.#lastEditMs < deadlineMs;
     const isWithinLimits = overdueMs(this.#edits[0]) < OVERDUE_MS_MAX &&
       this.#edits.length <= KEPT_EDITS_MAX;
-    if (isReplaced || !isEditing || !isWithinLimits) return this.#fail(overdueCount, error);
+    const keeps = mayKeep && !isReplaced && isEditing && isWithinLimits;
+    if (!keeps) return this.#fail(overdueCount, error);
     this.#overdueError ??= error;
     return null;
   }
