@@ -335,7 +335,7 @@ export class KvorumClient implements AsyncDisposable {
     }
     atLeast(1, pageSize, "pageSize");
     atLeast(0, limit, "limit");
-    const pages = new RangePages(rangeRequest(range, rest), pageSize, limit, this.clock);
+    const pages = new RangePages(rangeRequest(range, rest), pageSize, limit, this);
     const read = (leftMs?: number) => {
       const wait = leftMs === undefined ? options : { ...options, deadlineMs: leftMs };
       return pages.read((it) => this.call(KV.Range, () => it, toRangeResult, wait, PAGE_OPTIONS));

@@ -16,9 +16,8 @@ async function setUp(count, valueBytes) {
   return { rig, run, [Symbol.asyncDispose]: () => rig.close() };
 }
 
-/** Reads all entries, and returns the number of keys in each page. */
-async function pagesOf(client) {
-  const { transport } = client;
+/** Returns an array that gets the number of keys in each of a client's later pages. */
+function recordPages({ transport }) {
   const call = transport.call.bind(transport);
   const counts = [];
   transport.call = async (method, ...rest) => {
@@ -26,6 +25,12 @@ async function pagesOf(client) {
     if (method === KV.Range) counts.push(result.kvs.length);
     return result;
   };
+  return counts;
+}
+
+/** Reads all entries, and returns the number of keys in each page. */
+async function pagesOf(client) {
+  const counts = recordPages(client);
   const names = await Array.fromAsync(client.entries(DATA), ({ name }) => name);
   assertEquals(names, [...new Set(names)].sort());
   return counts;
@@ -73,9 +78,9 @@ Deno.test("deleteAll() removes keys whose names outlast a deadline on a slow lin
 for (const limit of [0, 450]) {
   Deno.test(`entries() yields its first page at once, and reads a pageSize ahead; limit ${limit}`, async () => {
     await using it = await setUp(500, 1_000);
-    const client = it.rig.connect(LINKS.phone);
+    const client = it.rig.connect(LINKS.ocean);
     const entries = client.entries(DATA, { limit });
-    await it.rig.finish("the first entry", 2_000, entries.next());
+    await it.rig.finish("the first entry", 600, entries.next());
     await it.rig.pass(7_000);
     await it.run(client.compact((await it.run(client.put("other", ""))).revision));
     assertEquals(1 + (await it.run(Array.fromAsync(entries))).length, limit || 500);
@@ -85,7 +90,7 @@ for (const limit of [0, 450]) {
 for (const recovers of [true, false]) {
   Deno.test(`entries() counts a page's deadline from when its loop needs it; recovers: ${recovers}`, async () => {
     await using it = await setUp(200, 1_000);
-    const entries = it.rig.connect(LINKS.phone).entries(DATA);
+    const entries = it.rig.connect(LINKS.ocean).entries(DATA);
     await it.run(entries.next());
     for (const { clock } of it.rig.cluster.nodes) clock.pause(recovers ? 11_000 : 19_000);
     await it.rig.pass(7_000);
@@ -105,11 +110,24 @@ Deno.test("entries() yields no page that it has read ahead once its signal has a
 });
 
 Deno.test("entries() requests no further page once its loop has ended", async () => {
-  await using it = await setUp(500, 1_000);
-  const client = it.rig.connect(LINKS.phone);
+  await using it = await setUp(500, 10_000);
+  const client = it.rig.connect(LINKS.ocean);
+  const counts = recordPages(client);
   const entries = client.entries(DATA);
   await it.run(entries.next());
   await entries.return(null);
   await it.rig.pass(2_000);
-  await it.rig.finish("a get on the free link", 150, client.get("title"));
+  assertEquals(counts.length, 2);
 });
+
+for (const [link, waitMsMax] of [[LINKS.phone, 150], [LINKS.branchOffice, 900]]) {
+  Deno.test(`entries() leaves a slow link to the calls of its loop: ${link.name}`, async () => {
+    await using it = await setUp(100, 20_000);
+    const client = it.rig.connect(link);
+    const entries = client.entries(DATA);
+    for (let i = 0; i < 30; i++) {
+      await it.run(entries.next());
+      await it.rig.finish("a put", i === 0 ? waitMsMax : 150, client.put("done", ""));
+    }
+  });
+}

@@ -13,6 +13,8 @@ const KEY_OVERHEAD_BYTES = 48;
 
 /** Fits the pages of a range to the link: they start small, and grow while they arrive quickly. */
 export class PagePace {
+  /** How long the last page took. */
+  lastMs = 0;
   readonly #clock: Clock;
   #bytesMax = PAGE_BYTES_MIN;
   #fastestMs = Infinity;
@@ -29,7 +31,7 @@ export class PagePace {
     if (request.rangeEnd.length === 0) return await send(request);
     const startMs = this.#clock.nowMs();
     const page = await send({ ...request, page: { bytesMax: this.#bytesMax } });
-    const tookMs = Math.max(1, this.#clock.nowMs() - startMs);
+    const tookMs = this.lastMs = Math.max(1, this.#clock.nowMs() - startMs);
     this.#fastestMs = Math.min(this.#fastestMs, tookMs);
     const bytesPerMs = (bytesOf(page) + KEY_OVERHEAD_BYTES * page.kvs.length) / tookMs;
     const bytes = Math.round(bytesPerMs * (this.#fastestMs + EXTRA_MS));

@@ -4,6 +4,7 @@ import { bytesOf, PageSizes } from "../../base/page_sizes.ts";
 import type { RangeRequest } from "../../proto/kv.ts";
 import { isTooMuchData } from "../errors.ts";
 import { READ_AHEAD_BYTES_MAX } from "../limits.ts";
+import type { ConnectionStatus } from "../transport/connection_status.ts";
 import type { KeyValue } from "./key_value.ts";
 import { PagePace } from "./page_pace.ts";
 import type { RangeResult } from "./results.ts";
@@ -15,23 +16,34 @@ export interface PacedPage {
   readonly next: "at once" | "on demand" | "never";
 }
 
+/** After a slower page, the link is left to the caller's loop, whose calls would wait behind more. */
+const QUICK_PAGE_MS_MAX = 250;
+
 type Send = (request: RangeRequest) => Promise<RangeResult>;
+
+/** The client that reads the pages. */
+interface Reader {
+  readonly clock: Clock;
+  readonly status: ConnectionStatus;
+}
 
 /** Reads a range in pages, all at the revision of the first. */
 export class RangePages {
   readonly #request: RangeRequest;
   readonly #sizes: PageSizes;
   readonly #pace: PagePace;
+  readonly #status: ConnectionStatus;
   #leftCount: number;
   /** The keys that were read since the caller last had to demand a page, and their size. */
   #aheadCount = 0;
   #aheadBytes = 0;
 
   /** @param limit The most keys in all pages, or 0 for no limit. */
-  constructor(request: RangeRequest, pageSize: number, limit: number, clock: Clock) {
+  constructor(request: RangeRequest, pageSize: number, limit: number, { clock, status }: Reader) {
     this.#request = request;
     this.#sizes = new PageSizes(pageSize);
     this.#pace = new PagePace(clock);
+    this.#status = status;
     this.#leftCount = limit || Infinity;
   }
 
@@ -58,9 +70,10 @@ export class RangePages {
     this.#aheadBytes += bytesOf(page);
     // The request after a short page does not wait for the caller's loop, during which the
     // revision could be compacted.
-    if (this.#aheadCount < wantedCount && this.#aheadBytes < READ_AHEAD_BYTES_MAX) {
-      return { kvs, next: "at once" };
-    }
+    const hasRoom = this.#aheadCount < wantedCount && this.#aheadBytes < READ_AHEAD_BYTES_MAX;
+    // The wait for a connection says nothing about its speed.
+    const tookMs = Math.min(this.#pace.lastMs, this.#status.connectedMs);
+    if (hasRoom && tookMs <= QUICK_PAGE_MS_MAX) return { kvs, next: "at once" };
     this.#aheadCount = this.#aheadBytes = 0;
     return { kvs, next: "on demand" };
   }
