@@ -28,6 +28,11 @@ export interface BidiStream<Q, A> {
   readable(): Promise<void>;
   /** Resolves when the stream is no longer `full`, or has ended. */
   drained(): Promise<void>;
+  /**
+   * Tells the client the current revision, because it may soon resume on another server. That
+   * server may have compacted the last revision of a quiet watch.
+   */
+  notifyProgress?(): void;
   /** Ends the stream, with an error if the server is ending it. */
   end(failure?: RpcError | null): void;
 }

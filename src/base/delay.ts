@@ -16,6 +16,8 @@ const DELAY_MS_MIN = 500;
 export const DELAY_MS_MAX = 32_000;
 /** The delay of a server that cannot serve, but does not know since when. */
 export const OUTAGE_DELAY_MS = 4_000;
+/** From this delay on, a client may leave its server. */
+export const LEAVING_DELAY_MS_MIN = 1_000;
 /** How often a server checks whether its report has changed. */
 export const DELAY_CHECK_MS = 100;
 

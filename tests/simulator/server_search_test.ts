@@ -53,6 +53,25 @@ Deno.test("A client with one URL keeps its connection, late events and serializa
     assertEquals(ports.dialCount, 1);
   }));
 
+for (const via of ["a WebSocket", "fetch"]) {
+  Deno.test(`A quiet watch over ${via} moves although the others have compacted meanwhile`, () =>
+    play(async (cluster) => {
+      const ports = new ClientPorts(cluster, via === "fetch");
+      const { leader, followers: [own] } = cluster;
+      const client = ports.connect(own);
+      const writer = ports.connect(leader, [leader]);
+      const watch = client.watch("quiet");
+      await watch.opened();
+      for (let i = 0; i < 5; i++) await writer.put("other", "");
+      const { revision } = await writer.put("other", "");
+      await cluster.sleep(1_000);
+      FAULTS["hung disk"](own, cluster);
+      await writer.compact(revision);
+      const event = await writer.put("quiet", "");
+      assertEquals((await watch[Symbol.asyncIterator]().next()).value?.revision, event.revision);
+    }));
+}
+
 Deno.test("A client does not abandon a call that it cannot retry", () =>
   play(async (cluster, ports) => {
     const { leader, followers: [slow] } = cluster;

@@ -1,4 +1,5 @@
 import type { Host } from "../../backend/backend.ts";
+import { LEAVING_DELAY_MS_MIN } from "../../base/delay.ts";
 import {
   WATCH_DELAY_PARAMETER,
   WATCH_DELAY_REPORT_MS,
@@ -12,10 +13,13 @@ const DELAYED_REPORT_MS = 250;
 export class Heartbeats {
   readonly #host: Host;
   readonly #reportsDelay: boolean;
+  readonly #onMayLeave: () => void;
   #dueAtMs: number;
 
-  constructor(host: Host, query: URLSearchParams) {
+  /** @param onMayLeave Called with each report that may make the client leave. */
+  constructor(host: Host, query: URLSearchParams, onMayLeave: () => void) {
     this.#host = host;
+    this.#onMayLeave = onMayLeave;
     this.#reportsDelay = query.has(WATCH_DELAY_PARAMETER) && host.delay !== undefined;
     this.#dueAtMs = host.clock.nowMs() + (this.#reportsDelay ? 0 : WATCH_HEARTBEAT_MS);
   }
@@ -40,6 +44,7 @@ export class Heartbeats {
   #report(nowMs: number): string {
     const { delay } = this.#host;
     this.#dueAtMs = nowMs + (delay?.currentMs ? DELAYED_REPORT_MS : WATCH_DELAY_REPORT_MS);
+    if ((delay?.currentMs ?? 0) >= LEAVING_DELAY_MS_MIN) this.#onMayLeave();
     return `${JSON.stringify({ delay })}\n`;
   }
 }

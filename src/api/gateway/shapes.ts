@@ -157,7 +157,9 @@ export async function serveBidiStream(
     throw streamFault(error);
   }
   const query = queryOf(request.url);
-  const heartbeats = query.has(WATCH_HEARTBEAT_PARAMETER) ? new Heartbeats(host, query) : null;
+  const heartbeats = query.has(WATCH_HEARTBEAT_PARAMETER)
+    ? new Heartbeats(host, query, () => call.notifyProgress?.())
+    : null;
   const lines = textStream(async function* (abort) {
     const receiving = receiveAll(receive, call);
     try {

@@ -1,5 +1,5 @@
 import { BudgetShare, type ByteBudget } from "../../base/byte_budget.ts";
-import type { Delay } from "../../base/delay.ts";
+import { type Delay, LEAVING_DELAY_MS_MIN } from "../../base/delay.ts";
 import { MalformedBytesError } from "../../base/byte_reader.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Remote } from "../../base/remote.ts";
@@ -200,6 +200,8 @@ export class Connection {
   /** Tells the client of a change in the server's delay. */
   sendDelay(delay: Delay): void {
     this.#output.write((writer) => writeDelay(delay, writer));
+    if (delay.currentMs < LEAVING_DELAY_MS_MIN) return;
+    for (const stream of this.#streams.values()) stream.notifyProgress();
   }
 
   /** Closes the connection as soon as it has no pending calls, because the server is stopping. */

@@ -20,6 +20,8 @@ export interface OpenedStream {
    * @throws {RpcError}
    */
   receive(body: Uint8Array): void;
+  /** See `BidiStream`. */
+  notifyProgress?(): void;
   /** Cancels the stream. */
   cancel(): void;
 }
@@ -104,6 +106,7 @@ function openerOfBidiStream({ rpc, serve }: ServedAs<"bidiStream">): ServedStrea
           if (stream.failure !== null) throw stream.failure;
         },
         receive: receiverOf(rpc, stream, held),
+        notifyProgress: () => stream.notifyProgress?.(),
         cancel: () => stream.end(),
       };
     },

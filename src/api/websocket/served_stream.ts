@@ -52,6 +52,11 @@ export class ServedStream {
     this.#stream.receive(body);
   }
 
+  /** See `BidiStream`. */
+  notifyProgress(): void {
+    this.#stream.notifyProgress?.();
+  }
+
   /** Adds credit. */
   grant(bytes: number): void {
     this.#creditBytes = Math.min(this.#creditBytes + bytes, Number.MAX_SAFE_INTEGER);

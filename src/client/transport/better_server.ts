@@ -2,7 +2,7 @@
  * When a client leaves a server that is still connected. All transports follow this rule, and
  * tests/client/failover_limits_test.ts checks how its limits relate to those of a member.
  */
-import { type Delay, OUTAGE_DELAY_MS } from "../../base/delay.ts";
+import { type Delay, LEAVING_DELAY_MS_MIN, OUTAGE_DELAY_MS } from "../../base/delay.ts";
 import { RENEWALS_PER_TTL, SHORT_LEASE_SILENCE_MS } from "../limits.ts";
 
 /** How long a client bears a delay, and how long another server must then stay the better one. */
@@ -14,7 +14,7 @@ export interface Tolerance {
 /** It outlasts an ordinary election, and the moments between the members' recoveries from one. */
 export const USUAL_TOLERANCE: Tolerance = { delayMs: 2_000, proofMs: 500 };
 /** For a client whose lease would not survive that. */
-export const SHORT_LEASE_TOLERANCE: Tolerance = { delayMs: 1_000, proofMs: 250 };
+export const SHORT_LEASE_TOLERANCE: Tolerance = { delayMs: LEAVING_DELAY_MS_MIN, proofMs: 250 };
 /** The pause between searches, by the number of rounds that have found no better server. */
 export const SEARCH_PAUSE = { minMs: 250, maxMs: 8_000 };
 /** Those rounds are forgotten after this long without a search. */
