@@ -463,6 +463,18 @@ Deno.test("FetchTransport moves a burst and a renewal from a server that alone i
   await renewal;
 });
 
+Deno.test("FetchTransport resends large writes on dead connections at their own timeout", async () => {
+  const { client, requests, pass } = fixture(["http://a"]);
+  const puts = Promise.all(["a", "b"].map((key) => client.put(key, new Uint8Array(300_000))));
+  await pass(5_800);
+  sentTo(requests, /member/).forEach(acknowledge);
+  await pass(1_400);
+  assertEquals(sentTo(requests, /put/).length, 4);
+  requests.forEach(acknowledge);
+  await puts;
+  await client.close();
+});
+
 Deno.test("FetchTransport resends a burst whose connections to its only server are dead", async () => {
   const { client, requests, pass } = fixture(["http://a"]);
   const burst = burstOf(client);

@@ -46,7 +46,8 @@ export class Uploads {
   readonly #failedMs = new Map<string, number>();
   /** For each server, when the last large probe that it has served was sent. */
   readonly #overtakenMs = new Map<string, number>();
-  /** When the last attempt to overtake began. */
+  /** When the last attempt to overtake began, before and after a request's timeout. */
+  readonly #earlyOvertakingMs = new Map<string, number>();
   readonly #overtakingMs = new Map<string, number>();
 
   constructor(options: UploadOptions) {
@@ -76,24 +77,27 @@ export class Uploads {
   }
 
   /**
-   * Calls `abort` after `timeoutMs` if the server has failed, and otherwise `extraMs()` later. The
-   * small probes start before the timeout, so that they delay no failover. The caller stops it.
+   * Calls `abort` after `timeoutMs` if the request is lost, and otherwise `extraMs()` later. The
+   * probes start before the timeout, so that they delay no retry. The caller stops it.
    */
   limit(base: string, timeoutMs: number, extraMs: () => number, abort: () => void): Stoppable {
     const { clock, bases } = this.#options;
     const sentMs = clock.nowMs();
     let isExtended = false;
+    const isLost = () =>
+      (this.#overtakenMs.get(base) ?? -Infinity) > sentMs || this.#hasFailed(base);
     const timers = [clock.after(timeoutMs, () => {
-      isExtended = extraMs() > 0 && !this.#hasFailed(base);
+      isExtended = extraMs() > 0 && !isLost();
       if (isExtended) timers.push(clock.after(extraMs(), abort));
       else abort();
     })];
     const poll = () => {
-      const isOvertaken = (this.#overtakenMs.get(base) ?? -Infinity) > sentMs;
-      if (isExtended && (isOvertaken || this.#hasFailed(base))) return abort();
-      const mayFailOver = bases.length > 1 && (isExtended || extraMs() > 0);
-      if (mayFailOver && this.#takeTurn(this.#probedMs, base)) this.#compareWithOthers(base);
-      if (isExtended && this.#takeTurn(this.#overtakingMs, base)) this.#tryToOvertake(base);
+      if (isExtended && isLost()) return abort();
+      if (!isExtended && extraMs() <= 0) return;
+      if (bases.length > 1 && this.#takeTurn(this.#probedMs, base)) this.#compareWithOthers(base);
+      // An early probe may be lost in the same outage, so it must not put off the next one.
+      const overtakingMs = isExtended ? this.#overtakingMs : this.#earlyOvertakingMs;
+      if (this.#takeTurn(overtakingMs, base)) this.#tryToOvertake(base);
     };
     const startMs = Math.max(timeoutMs / 2, timeoutMs - 2 * PROBE_MARGIN_MS);
     timers.push(clock.after(startMs, () => timers.push(clock.every(POLL_MS, poll))));
