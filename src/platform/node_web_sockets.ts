@@ -23,16 +23,23 @@ interface Globals {
   };
 }
 
-/**
- * For each URL, how many WebSockets are in use, and the TCP sockets of those and of closed ones.
- */
-const usesByUrl = new Map<string, { count: number; readonly sockets: Set<TcpSocket> }>();
+/** This module's WebSockets to one URL. */
+interface Uses {
+  /** How many are in use. */
+  count: number;
+  /** How many have not shown a TCP socket yet. Below 0, other code has dialled the URL too. */
+  unmatchedCount: number;
+  /** The TCP sockets, also those of closed WebSockets. */
+  readonly sockets: Set<TcpSocket>;
+}
+
+const usesByUrl = new Map<string, Uses>();
 let isSubscribed = false;
 
 /**
  * Call it in the turn that opens a WebSocket, and call the result when that is no longer in use.
  * The channel does not say which WebSocket owns a socket, so those of one URL are released
- * together.
+ * together, and not at all if one of them may belong to other code.
  * @param httpUrl The WebSocket's URL, with the scheme `http` or `https`.
  */
 export function holdProcessFor(httpUrl: string): () => void {
@@ -42,24 +49,26 @@ export function holdProcessFor(httpUrl: string): () => void {
       ?.subscribe("undici:client:sendHeaders", onSentHeaders);
     isSubscribed = true;
   }
-  const uses = usesByUrl.get(httpUrl) ?? { count: 0, sockets: new Set() };
+  const uses = usesByUrl.get(httpUrl) ?? { count: 0, unmatchedCount: 0, sockets: new Set() };
   usesByUrl.set(httpUrl, uses);
   uses.count++;
+  uses.unmatchedCount++;
   let isHeld = true;
   return () => {
     if (!isHeld) return;
     isHeld = false;
     if (--uses.count > 0) return;
     usesByUrl.delete(httpUrl);
-    for (const socket of uses.sockets) socket.unref();
+    if (uses.unmatchedCount >= 0) { for (const socket of uses.sockets) socket.unref(); }
   };
 }
 
 function onSentHeaders({ request, socket }: SentHeaders): void {
   // With HTTP/2, other requests share the socket.
   if (request.upgrade !== "websocket" || socket.alpnProtocol === "h2") return;
-  const sockets = usesByUrl.get(`${request.origin}${request.path}`)?.sockets;
-  if (sockets === undefined) return;
-  sockets.add(socket);
-  socket.once("close", () => sockets.delete(socket));
+  const uses = usesByUrl.get(`${request.origin}${request.path}`);
+  if (uses === undefined) return;
+  uses.unmatchedCount--;
+  uses.sockets.add(socket);
+  socket.once("close", () => uses.sockets.delete(socket));
 }

@@ -1,4 +1,7 @@
-/** Closes a client whose server has accepted its WebSocket and is silent since. It must exit. */
+/**
+ * Closes a client whose server has accepted its WebSocket and is silent since. It must exit.
+ * With the argument `shared`, the program has its own WebSocket to the same URL, and must stay.
+ */
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:http";
@@ -7,8 +10,9 @@ import { connect } from "../../src/client/mod.ts";
 
 const server = createServer().listen(0, "127.0.0.1");
 await once(server, "listening");
-const client = connect(`http://127.0.0.1:${server.address().port}`, { connectTimeoutMs: 600_000 });
-const [{ headers }, socket] = await once(server, "upgrade");
+const host = `127.0.0.1:${server.address().port}`;
+const client = connect(`http://${host}`, { connectTimeoutMs: 600_000 });
+const [{ headers, url }, socket] = await once(server, "upgrade");
 const accept = createHash("sha1")
   .update(`${headers["sec-websocket-key"]}258EAFA5-E914-47DA-95CA-C5AB0DC85B11`).digest("base64");
 socket.write(
@@ -16,10 +20,14 @@ socket.write(
     `Sec-WebSocket-Accept: ${accept}\r\n\r\n`,
 );
 await once(socket, "data");
-socket.unref();
-server.unref();
+const sockets = [socket];
+if (process.argv[2] === "shared") {
+  new WebSocket(`ws://${host}${url}`);
+  sockets.push((await once(server, "upgrade"))[1]);
+}
+for (const each of [...sockets, server]) each.unref();
 await client.close();
 process.stdout.write(
   JSON.stringify(process.getActiveResourcesInfo().filter((it) => /TCP/.test(it))),
 );
-socket.destroy();
+for (const each of sockets) each.destroy();

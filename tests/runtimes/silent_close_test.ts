@@ -1,4 +1,4 @@
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertMatch } from "@std/assert";
 import { run } from "../../tools/release/npm_package.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { bundleForAll, RUNTIMES, runtimesIgnored as ignore } from "./runtimes.ts";
@@ -8,5 +8,7 @@ Deno.test("a closed client does not wait for a silent server", { ignore }, async
   await bundleForAll(new URL("silent_close.ts", import.meta.url).href, script);
   for (const [name, executable] of RUNTIMES) {
     assertEquals(await run(await executable(), [script]), "[]", name);
+    if (!name.startsWith("Node")) continue;
+    assertMatch(await run(await executable(), [script, "shared"]), /TCP/, name);
   }
 });
