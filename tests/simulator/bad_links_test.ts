@@ -52,6 +52,26 @@ Deno.test("With lease reads, no follower votes before a slow leader's lease has 
   });
 });
 
+Deno.test("Followers without lease reads also wait for a slow leader that still has them", async () => {
+  let readMode = "lease";
+  const { cluster, left } = observed({ readModeOf: () => readMode });
+  await cluster.runWithFaults(async () => {
+    const { leader, followers, term } = cluster;
+    readMode = "readIndex";
+    for (const follower of followers) {
+      follower.crash("process");
+      await cluster.sleep(100);
+      follower.start();
+      await cluster.sleep(5_000);
+    }
+    assertEquals(cluster.term, term);
+    FAULTS["1 Mbit/s"](leader, cluster);
+    start(leader, 1_000_000);
+    assertLess(await cluster.time(cluster.until(() => cluster.term > term)), 4_000);
+    assertGreater(cluster.world.nowMs - left[0].atMs, 900);
+  });
+});
+
 Deno.test("A pause of the leader is not taken for a bad link", async () => {
   for (let seed = 1; seed <= 6; seed++) {
     const { cluster, left } = observed({}, seed);

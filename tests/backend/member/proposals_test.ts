@@ -118,3 +118,14 @@ fullSizeTest("Proposals.rejectAll() handles a very large number of commands", as
   proposals.rejectAll(new MemberError("stopped", "The member has stopped"));
   assertEquals(new Set(await Promise.all(outcomes)), new Set(["stopped"]));
 });
+
+Deno.test("Proposals postpones no batch of which a command has timed out", async () => {
+  const proposals = new Proposals(1n, 1);
+  const outcomes = [write(proposals, 10), write(proposals, 20)];
+  const batch = proposals.nextBatch()!;
+  proposals.expire(10);
+  proposals.postpone(batch, 100);
+  proposals.expire(20);
+  assertEquals([proposals.failedCount, proposals.pendingCount], [2, 0]);
+  assertEquals(await Promise.all(outcomes), ["timed out", "timed out"]);
+});

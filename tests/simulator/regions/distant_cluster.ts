@@ -24,6 +24,8 @@ const POLL_MS = 20;
 /** How a cluster differs from three members with default settings. */
 export interface ClusterSettings extends Pick<MemberOptions, "timing" | "readMode" | "onEvent"> {
   readonly memberCount?: number;
+  /** Returns the read mode of a member that is starting, if it differs from `readMode`. */
+  readonly readModeOf?: (node: SimNode) => MemberOptions["readMode"];
 }
 
 /** Members with production's limits and the real peer transport, on a `GridNetwork`. */
@@ -37,7 +39,7 @@ export class DistantCluster {
   readonly #cluster: SimCluster;
 
   constructor(seed: number, sharing: Sharing, settings: ClusterSettings = {}) {
-    const { timing, memberCount = 3, readMode = "readIndex", onEvent } = settings;
+    const { timing, memberCount = 3, readMode = "readIndex", readModeOf, onEvent } = settings;
     const world = this.world = new World(seed);
     world.eventRounds = 32;
     world.onExcess = (what) => this.verdict.report("excess", what);
@@ -62,6 +64,7 @@ export class DistantCluster {
       node.observer = {
         starting: (options) => ({
           ...options,
+          readMode: readModeOf?.(node) ?? readMode,
           connect: (it) => this.#meshOf(node, it),
           onEvent(event) {
             options.onEvent?.(event);

@@ -4,10 +4,11 @@ import type { Inflow } from "../../../net/peer/peer_transport.ts";
 import { MemberError } from "../../errors.ts";
 import type { MemberContext } from "../context.ts";
 import type { Upload } from "../delay_meter.ts";
-import { SUPPORTED_LEVEL_CALL } from "../membership/levels.ts";
 import type { OpenedParts } from "../open.ts";
 import { TICKS_PER_HEARTBEAT } from "../options.ts";
 
+/** Returns one byte, which is 1 if a member uses lease reads. Older releases respond with an error. */
+const MODE_CALL = "leader/mode";
 /** The most round trips per election timeout. */
 const TRIPS_PER_TIMEOUT = 4;
 const NO_INFLOW: Inflow = { byteCount: 0, hiddenBytesMax: 0, backlogSigns: 0 };
@@ -35,6 +36,8 @@ interface Trip {
 export class LeaderTrips {
   /** How many round trips have ended. Each begins after the previous one has ended. */
   endedCount = 0;
+  /** False once the leader of this term has reported that it serves no lease reads. */
+  mayHaveLease = true;
   readonly #context: MemberContext & OpenedParts;
   readonly #timeoutMs: number;
   #followed = { leader: NO_MEMBER, term: 0 };
@@ -50,6 +53,8 @@ export class LeaderTrips {
     this.#context = context;
     this.#timeoutMs = context.timing.electionTimeoutMs;
     this.#heardMs = context.nowMs();
+    const mode = Uint8Array.of(context.options.readMode === "lease" ? 1 : 0);
+    context.calls.handleAnywhere(MODE_CALL, () => mode);
   }
 
   /** The round trip in progress. */
@@ -87,6 +92,7 @@ export class LeaderTrips {
       this.#followed = { leader, term };
       this.#trip?.cancelling.abort(new MemberError("not leader", "The leader has changed"));
       this.#trip = this.#lateTrip = null;
+      this.mayHaveLease = true;
     }
     if (isLeader || leader === NO_MEMBER) return;
     if (this.#trip !== null) {
@@ -123,13 +129,15 @@ export class LeaderTrips {
     this.#latest = { sentMs: trip.sentMs, lastIndex, backlogSigns };
     const { signal } = trip.cancelling;
     const options = { to, signal, deadlineAtMs: Infinity, isIdempotent: true, mayBeUnknown: true };
+    let mode: Uint8Array = EMPTY_BYTES;
     try {
-      await calls.call(SUPPORTED_LEVEL_CALL, EMPTY_BYTES, options);
+      mode = await calls.call(MODE_CALL, EMPTY_BYTES, options);
     } catch (error) {
       // A refusal ends a round trip too.
       if (!(error instanceof MemberError)) throw error;
     }
     if (signal.aborted) return;
+    this.mayHaveLease = mode[0] !== 0;
     this.#lateTrip = this.#readingIfLate(trip);
     this.#trip = null;
     this.endedCount++;

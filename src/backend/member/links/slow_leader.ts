@@ -46,8 +46,9 @@ interface Check {
  * Lets a quorum of followers leave their leader. The leader cannot hand over its office, because
  * all that it sends waits behind its backlog.
  *
- * Safety: the followers only drop the leader's messages for a while, as a network may. With lease
- * reads, `reportGone` has no effect, so they refuse votes until the leader's lease has ended.
+ * Safety: the followers only drop the leader's messages for a while, as a network may. They
+ * refuse votes until the leader's lease has ended, unless that leader has reported that it has none.
+ * Their own read mode proves nothing, because it differs during a rolling change.
  */
 export class SlowLeader {
   /** The latest replacement in which this member took part, and its time. */
@@ -217,7 +218,7 @@ export class SlowLeader {
     this.#limit.onReplaced(raft.leader, nowMs());
     // The old leader's writes would wait behind its entries, which this member now ignores.
     transport.dropInflow?.(raft.leader);
-    raft.reportGone(raft.leader);
+    if (!this.#trips.mayHaveLease) raft.reportGone(raft.leader);
     onEvent(event);
   }
 }
