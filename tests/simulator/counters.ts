@@ -9,6 +9,7 @@
  */
 import { MemberError } from "../../src/backend/errors.ts";
 import { Login } from "../../src/proto/login.ts";
+import type { SimOptions } from "../../src/testing/simulator/sim_options.ts";
 import { outcomeOf, type Simulator } from "../sweep/simulator.ts";
 import { NO_OVERRIDES, optionsOf } from "./overrides.ts";
 import type { CheckedCluster } from "./cluster/checked_cluster.ts";
@@ -45,11 +46,22 @@ function proposeCounters({ world, nodes, oracle, verdict }: CheckedCluster): voi
   world.after(PAUSE_MS, () => next(1));
 }
 
+/**
+ * A network that reorders appends carries about one per round trip. If each has a single entry and
+ * that takes longer than `PAUSE_MS`, the commands above would pile up until all calls time out.
+ */
+function timingOf({ network, timing }: SimOptions): SimOptions["timing"] {
+  const isTooSlow = !network.isOrdered && network.delayMaxMs > PAUSE_MS &&
+    timing.appendBytesMax === 1;
+  return isTooSlow ? { ...timing, appendBytesMax: 4_096 } : timing;
+}
+
 /** The cluster simulator with counters. */
 export const COUNTERS: Simulator = {
   requiredEvents: ["counters: applied"],
   async run(seed) {
-    const options = { ...optionsOf(seed, { ...NO_OVERRIDES, stormMs: STORM_MS }), userCount: 0 };
+    const drawn = optionsOf(seed, { ...NO_OVERRIDES, stormMs: STORM_MS });
+    const options = { ...drawn, userCount: 0, timing: timingOf(drawn) };
     const { violation, counts } = await simulate(options, false, proposeCounters);
     const violations = violation === null ? [] : [`${violation.rule}: ${violation.text}`];
     return outcomeOf({ violations, counts });
