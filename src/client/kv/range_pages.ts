@@ -16,7 +16,7 @@ export interface PacedPage {
   readonly next: "at once" | "on demand" | "never";
 }
 
-/** After a slower page, the link is left to the caller's loop, whose calls would wait behind more. */
+/** A slower page ends the reading ahead, because the loop's own calls would wait behind more. */
 const QUICK_PAGE_MS_MAX = 250;
 
 type Send = (request: RangeRequest) => Promise<RangeResult>;

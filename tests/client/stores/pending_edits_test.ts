@@ -154,7 +154,7 @@ Deno.test("an update is not repeated after a connected store has reported UNAVAI
   }));
 
 Deno.test("edits do not give way to a put that has failed", () =>
-  withForm(async ({ rig, client, other, type, read }) => {
+  withForm(async ({ client, other, type, read }) => {
     const writing = other.clock.every(100, () => other.put("a", '">"'));
     other.clock.after(12_000, () => writing.stop());
     await type("a", 10);

@@ -47,7 +47,7 @@ interface Check {
  * all that it sends waits behind its backlog.
  *
  * Safety: the followers only drop the leader's messages for a while, as a network may. They
- * refuse votes until the leader's lease has ended, unless that leader has reported that it has none.
+ * refuse votes until the leader's lease has ended, unless it has reported that it has none.
  * Their own read mode proves nothing, because it differs during a rolling change.
  */
 export class SlowLeader {

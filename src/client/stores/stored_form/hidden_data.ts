@@ -26,7 +26,7 @@ export function hidesData({ stored, shown }: Origin): boolean {
   );
 }
 
-/** A schema that pads an array may also tidy its items, which then count as shown in their place. */
+/** A schema that pads an array may also tidy its items, so those are compared in their place. */
 function hidesItem(stored: readonly unknown[], shown: readonly unknown[]): boolean {
   if (showsAllItems(stored, shown)) return false;
   return stored.length > shown.length ||
