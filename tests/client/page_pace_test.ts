@@ -1,5 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { deleteAll, Live, op } from "../../src/client/mod.ts";
+import { RangePages } from "../../src/client/kv/range_pages.ts";
+import { rangeRequest } from "../../src/client/kv/operation.ts";
 import { ReadReplica } from "../../src/host/read_replica/mod.ts";
 import { KV } from "../../src/proto/kv.ts";
 import { fill, TRICKLE } from "../simulator/endurance/client_links.ts";
@@ -107,6 +109,16 @@ Deno.test("entries() yields no page that it has read ahead once its signal has a
   await it.rig.pass(1_000);
   controller.abort("stop");
   assertEquals(await it.run(Array.fromAsync(entries).catch((reason) => reason)), "stop");
+});
+
+Deno.test("entries() reads at most 32 MiB ahead", async () => {
+  const reader = { clock: { nowMs: () => 0 }, status: { connectedMs: 0 } };
+  const pages = new RangePages(rangeRequest(DATA), 1_000, 0, reader);
+  const kvs = [{ key: Uint8Array.of(1), value: new Uint8Array(2 ** 20) }];
+  let count = 1;
+  const send = () => Promise.resolve({ kvs, more: true, revision: 1 });
+  while ((await pages.read(send)).next === "at once") count++;
+  assertEquals(count, 32);
 });
 
 Deno.test("entries() requests no further page once its loop has ended", async () => {
