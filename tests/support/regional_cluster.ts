@@ -33,6 +33,11 @@ export class RegionalCluster implements AsyncDisposable {
     });
   }
 
+  /** The connections that have not closed. */
+  get openConnections(): MemberConnection[] {
+    return this.connections.filter(({ acceptor, pair }) => this.proxies[acceptor].carries(pair));
+  }
+
   /** Shapes all links, or only those of one member. They start without a delay or limit. */
   shape(link: GridLink, only?: ServerProcess): void {
     for (const i of MEMBERS) if (this.local.members[i] !== only) this.#links[i].shape = link;

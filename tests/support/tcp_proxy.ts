@@ -80,6 +80,11 @@ export class TcpProxy implements AsyncDisposable {
     return url.href.replace(/\/$/, "");
   }
 
+  /** Whether a connection of this proxy is still open. */
+  carries(pair: Pair): boolean {
+    return this.#pairs.has(pair);
+  }
+
   /** Closes some connections; all by default. */
   cut(pairs: Iterable<Pair> = this.#pairs): void {
     for (const pair of pairs) {

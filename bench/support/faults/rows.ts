@@ -120,7 +120,7 @@ async function cutPower(scene: Scene): Promise<void> {
   const { cluster, faulty } = scene;
   await dropPackets([
     ...packetsAt([new URL(faulty.clientUrl).port, proxyPortOf(scene)]),
-    ...cluster.connections.flatMap((it) => packetsOf(cluster, it, linksOf(faulty))),
+    ...cluster.openConnections.flatMap((it) => packetsOf(cluster, it, linksOf(faulty))),
   ]);
   await faulty.end("SIGKILL");
 }
@@ -159,11 +159,11 @@ async function drop({ cluster }: Scene, directions: Directions, condition = ""):
   const matchesOf = (it: MemberConnection) =>
     packetsOf(cluster, it, directions).map((match) => `${match} ${condition}`);
   cluster.onConnection = (connection) => dropPackets(matchesOf(connection));
-  await dropPackets(cluster.connections.flatMap(matchesOf));
+  await dropPackets(cluster.openConnections.flatMap(matchesOf));
 }
 
 function connectionsOf({ cluster, faulty }: Scene, role: Role): MemberConnection[] {
-  return cluster.connections.filter((it) => cluster.local.members[it[role]] === faulty);
+  return cluster.openConnections.filter((it) => cluster.local.members[it[role]] === faulty);
 }
 
 async function reset(scene: Scene, role: Role): Promise<void> {
