@@ -42,6 +42,10 @@ export class ForwardingStream<Q, A> implements BidiStream<Q, A> {
     return this.#inner.drained();
   }
 
+  notifyProgress(): void {
+    this.#inner.notifyProgress?.();
+  }
+
   end(failure?: RpcError | null): void {
     this.#inner.end(failure);
   }

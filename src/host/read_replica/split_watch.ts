@@ -76,6 +76,10 @@ export class SplitWatch extends BaseStream implements Watches {
     this.wakeUp();
   }
 
+  notifyProgress(): void {
+    this.#local?.notifyProgress?.();
+  }
+
   #create(side: Watches, request: WatchRequest): void {
     this.#creating.set(side, (this.#creating.get(side) ?? 0) + 1);
     side.send(request);
