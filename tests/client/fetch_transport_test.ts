@@ -475,6 +475,18 @@ Deno.test("FetchTransport resends large writes on dead connections at their own 
   await client.close();
 });
 
+Deno.test("FetchTransport gives large writes the time that its early probe has taken", async () => {
+  const { client, requests, pass } = fixture(["http://a"]);
+  const puts = Promise.all(["a", "b"].map((key) => client.put(key, new Uint8Array(200_000))));
+  await pass(4_500);
+  assertEquals(sentTo(requests, /member/).map(({ request }) => request.signal.aborted), [true]);
+  await pass(3_400);
+  assertEquals(sentTo(requests, /put/).length, 2);
+  requests.forEach(acknowledge);
+  await puts;
+  await client.close();
+});
+
 Deno.test("FetchTransport resends a burst whose connections to its only server are dead", async () => {
   const { client, requests, pass } = fixture(["http://a"]);
   const burst = burstOf(client);

@@ -6,6 +6,8 @@ import { linkSignals } from "../calls/signals.ts";
 const SLOW_BYTES_PER_SECOND = 100_000;
 /** A server has failed if it responds to a probe this much later than another server. */
 const PROBE_MARGIN_MS = 1_000;
+/** The timeout of a large probe before a request's own. It takes bandwidth from that request. */
+const EARLY_PROBE_MS = 1_000;
 /** Attempts poll for the result of the probes, because a Worker's promise ends with its request. */
 const POLL_MS = 100;
 
@@ -71,9 +73,10 @@ export class Uploads {
     this.#respondedMs.set(base, this.#options.clock.nowMs());
   }
 
-  /** The time that the requests of all other calls may need. */
+  /** The time that the requests of all other calls may need, with the early probe beside them. */
   othersMs(call: object): number {
-    return uploadMs(this.#totalBytes - (this.#sizes.get(call) ?? 0));
+    const othersMs = uploadMs(this.#totalBytes - (this.#sizes.get(call) ?? 0));
+    return othersMs > 0 ? othersMs + EARLY_PROBE_MS : 0;
   }
 
   /**
@@ -97,7 +100,8 @@ export class Uploads {
       if (bases.length > 1 && this.#takeTurn(this.#probedMs, base)) this.#compareWithOthers(base);
       // An early probe may be lost in the same outage, so it must not put off the next one.
       const overtakingMs = isExtended ? this.#overtakingMs : this.#earlyOvertakingMs;
-      if (this.#takeTurn(overtakingMs, base)) this.#tryToOvertake(base);
+      if (!this.#takeTurn(overtakingMs, base)) return;
+      this.#tryToOvertake(base, isExtended ? this.#probeMs : EARLY_PROBE_MS);
     };
     const startMs = Math.max(timeoutMs / 2, timeoutMs - 2 * PROBE_MARGIN_MS);
     timers.push(clock.after(startMs, () => timers.push(clock.every(POLL_MS, poll))));
@@ -126,12 +130,12 @@ export class Uploads {
   }
 
   /** Sends a probe as large as any pending request, and records its success. Never rejects. */
-  async #tryToOvertake(base: string): Promise<void> {
+  async #tryToOvertake(base: string, timeoutMs: number): Promise<void> {
     const { clock, closing, probe } = this.#options;
     const sentMs = clock.nowMs();
     const byteLength = [...this.#sizes.values()].reduce((a, b) => Math.max(a, b), 0);
     const { signal, abort, release } = linkSignals(closing);
-    const isServed = await waitAtMost(clock, this.#probeMs, probe(base, byteLength, signal));
+    const isServed = await waitAtMost(clock, timeoutMs, probe(base, byteLength, signal));
     if (isServed) {
       // A slow probe has arrived just behind the other requests, which still need to commit.
       await pause(clock, clock.nowMs() - sentMs, signal);
