@@ -141,6 +141,15 @@ Deno.test("update() stores an assigned time, whenever the clock of its default a
   }
 });
 
+Deno.test("update() stores a tidied edit, whenever the clock of a default advances", () => {
+  for (let readsBeforeTick = 0; readsBeforeTick < 20; readsBeforeTick++) {
+    let count = 0;
+    const at = z.number().default(() => count++ < readsBeforeTick ? 1 : 2);
+    const json = updated(z.object({ tag: lower, at }), { tag: "a" }, (it) => ({ ...it, tag: "B" }));
+    assertEquals(json.tag, "B");
+  }
+});
+
 Deno.test("update() changes a field that its schema adds to an old value", () => {
   const added = { version: 2, done: false, note: "imported" };
   const migrated = z.union([
@@ -156,6 +165,9 @@ Deno.test("update() changes a field that its schema adds to an old value", () =>
     version: 2,
     done: false,
   });
+  assertEquals(updated(migrated, old, (it) => ({ ...it, note: "New" })).note, "New");
+  const derived = migrated.transform((it) => ({ ...it, hasNote: "note" in it }));
+  assertEquals(derived.parse(updated(derived, old, ({ note: _, ...it }) => it)).hasNote, false);
   const caught = z.object({ x: z.number(), y: z.number() }).catch({ x: 1, y: 2 });
   assertEquals(updated(caught, {}, (it) => ({ ...it, x: 5 })), { x: 5, y: 2 });
 });
@@ -165,6 +177,19 @@ Deno.test("update() rebuilds an item whose array the schema tidies and pads", ()
   const schema = z.array(z.object({ id: z.number(), tags }));
   const renumber = (it) => it.map(({ id, tags }) => ({ id: id + 1, tags }));
   assertEquals(updated(schema, [{ id: 1, tags: ["A"] }], renumber), [{ id: 2, tags: ["A"] }]);
+});
+
+Deno.test("update() refuses to overwrite an item that a padded array hides", () => {
+  const slots = z.array(z.string())
+    .transform((it) => [...it.filter((text) => text[0] !== "#"), "", "", ""].slice(0, 3));
+  const rows = z.array(z.object({ id: z.number(), slots }));
+  const json = [{ id: 1, slots: ["a", "#1"] }, { id: 2, slots: ["#2", "b"] }];
+  const changes = [
+    (it) => it.with(0, { ...it[0], slots: it[0].slots.with(1, "x") }),
+    (it) => it.with(1, { ...it[1], slots: it[1].slots.with(0, "x") }),
+    (it) => [{ id: 3, slots: [...it[1].slots] }],
+  ];
+  for (const change of changes) assertThrows(() => updated(rows, json, change), TypeError, "drops");
 });
 
 Deno.test("update() stores no default that changes how another field is read", () => {

@@ -29,8 +29,21 @@ export function hidesData({ stored, shown }: Origin): boolean {
 /** A schema that pads an array may also tidy its items, so those are compared in their place. */
 function hidesItem(stored: readonly unknown[], shown: readonly unknown[]): boolean {
   if (showsAllItems(stored, shown)) return false;
-  return stored.length > shown.length ||
+  return !mayShowItemsInPlace(stored, shown) ||
     stored.some((item, at) => hidesData({ stored: item, shown: shown[at] }));
+}
+
+/** False if the array is shorter, or is padded and shows padding or another item in a place. */
+export function mayShowItemsInPlace(
+  stored: readonly unknown[],
+  shown: readonly unknown[],
+): boolean {
+  if (stored.length >= shown.length) return stored.length === shown.length;
+  const storedPrints = new Set(stored.map(fingerprint));
+  return stored.every((item, at) =>
+    isSame(item, shown[at]) ||
+    !isSame(shown[at], shown.at(-1)) && !storedPrints.has(fingerprint(shown[at]))
+  );
 }
 
 /** Whether the JSON of the shown value has all that is stored, in the same spelling. */

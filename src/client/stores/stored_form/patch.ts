@@ -4,6 +4,7 @@ import {
   hiddenDataError,
   hidesData,
   hidesField,
+  mayShowItemsInPlace,
   type Origin,
   showsAllItems,
 } from "./hidden_data.ts";
@@ -46,7 +47,7 @@ export class Patcher {
       return this.#patchFields(stored, shown, next, path);
     }
     if (Array.isArray(stored) && Array.isArray(shown) && Array.isArray(next)) {
-      if (stored.length <= shown.length && !showsAllItems(stored, shown)) {
+      if (!showsAllItems(stored, shown) && mayShowItemsInPlace(stored, shown)) {
         return this.#patchItems(stored, shown, next, path);
       }
       if (isSameInOrder(shown, next)) return stored;

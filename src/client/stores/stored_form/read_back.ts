@@ -57,6 +57,8 @@ interface Reading {
 export function checkedPatch(minimal: Draft, explicitPatch: () => unknown): unknown {
   const reading = readBack(minimal);
   if (reading.changes.length === 0) return minimal.json;
+  const migrated = reading.read === REJECTED ? null : tryMigration(minimal, reading, explicitPatch);
+  if (migrated !== null) return migrated.json;
   const altered = unwrittenChanges(minimal, reading);
   if (altered.length > 0 || reading.read === REJECTED) {
     const explicit = withoutRejectedForms({ ...minimal, json: explicitPatch() });
@@ -67,22 +69,35 @@ export function checkedPatch(minimal: Draft, explicitPatch: () => unknown): unkn
       checkUpdate(explicit, other);
       return explicit.json;
     }
-  } else {
-    const exact = tryExactPatch(minimal, explicitPatch);
-    if (exact !== REJECTED) return exact;
   }
   checkUpdate(minimal, reading);
   return minimal.json;
 }
 
-/** Returns the explicit patch if it reads back as the caller's value, and otherwise `REJECTED`. */
-function tryExactPatch(minimal: Draft, explicitPatch: () => unknown): unknown {
+/**
+ * Returns the explicit patch if readers get a written part only from that: the minimal one leaves
+ * the value in an old form, whose migration overrides or converts the part.
+ */
+function tryMigration(
+  minimal: Draft,
+  reading: Reading,
+  explicitPatch: () => unknown,
+): Draft | null {
+  const written = reading.changes.filter((it) => isSame(partAt(minimal.json, it.path), it.from));
+  if (written.length === 0) return null;
   try {
-    const json = explicitPatch();
-    return isSame(tryReading(minimal, json), minimal.value) ? json : REJECTED;
+    const explicit = { ...minimal, json: explicitPatch() };
+    const other = readBack(explicit);
+    const takesEffect = ({ path, from, to }: Difference) => {
+      const part = partAt(other.read, path);
+      return isSame(part, from) || isSame(to, partAt(minimal.shown(), path)) && !isSame(part, to);
+    };
+    if (other.read === REJECTED || !written.some(takesEffect)) return null;
+    checkUpdate(explicit, other);
+    return explicit;
   } catch (error) {
-    // Only the explicit patch would lose hidden data, so the minimal one may still be right.
-    if (error instanceof TypeError) return REJECTED;
+    // The minimal patch gets its own check, and may still be right.
+    if (error instanceof TypeError) return null;
     throw error;
   }
 }
@@ -211,7 +226,11 @@ function staysUnchanged(draft: Draft, read: unknown, changes: readonly Differenc
   const readWith = (parts: readonly Difference[]) =>
     tryReading(draft, withParts(draft.json, parts));
   const again = readWith(changes);
-  if (again !== REJECTED) return isSame(again, read);
+  // The default of a part that is not stored may be the current time.
+  const isDefault = ({ path }: Difference) =>
+    partAt(draft.json, path) === undefined && partAt(draft.shown(), path) !== undefined &&
+    !changes.some((it) => isSame(it.path, path));
+  if (again !== REJECTED) return differences(again, read).every(isDefault);
   // The output of a field that is parsed or derived may not be valid as its input.
   const tidied = changes.filter((it) => keepsKind(it) && partAt(draft.json, it.path) !== undefined);
   return isSame(readWith(tidied), read);
