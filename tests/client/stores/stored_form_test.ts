@@ -172,6 +172,20 @@ Deno.test("update() changes a field that its schema adds to an old value", () =>
   assertEquals(updated(caught, {}, (it) => ({ ...it, x: 5 })), { x: 5, y: 2 });
 });
 
+Deno.test("update() completes no migration that would change an untouched field", () => {
+  let count = 0;
+  const schemaWith = (added) =>
+    z.looseObject({ price: z.number() }).transform((it) =>
+      it.version === 2 ? it : { ...it, version: 2, price: it.price / 100, ...added() }
+    );
+  const withFlag = schemaWith(() => ({ done: false }));
+  const tick = (it) => ({ ...it, done: true });
+  assertThrows(() => updated(withFlag, { price: 500 }, tick), TypeError);
+  const withId = schemaWith(() => ({ id: count++ }));
+  assertThrows(() => updated(withId, { price: 500 }, tick), TypeError);
+  assertThrows(() => updated(withFlag, { price: 500 }, ({ done: _, ...it }) => it), TypeError);
+});
+
 Deno.test("update() rebuilds an item whose array the schema tidies and pads", () => {
   const tags = z.array(lower).transform((it) => [...it, "", ""].slice(0, 2));
   const schema = z.array(z.object({ id: z.number(), tags }));

@@ -57,13 +57,13 @@ interface Reading {
 export function checkedPatch(minimal: Draft, explicitPatch: () => unknown): unknown {
   const reading = readBack(minimal);
   if (reading.changes.length === 0) return minimal.json;
-  const migrated = reading.read === REJECTED ? null : tryMigration(minimal, reading, explicitPatch);
+  const migrated = reading.read === REJECTED ? null : migrationOf(minimal, reading, explicitPatch);
   if (migrated !== null) return migrated.json;
   const altered = unwrittenChanges(minimal, reading);
   if (altered.length > 0 || reading.read === REJECTED) {
     const explicit = withoutRejectedForms({ ...minimal, json: explicitPatch() });
     const other = readBack(explicit);
-    const isBetter = other.read !== REJECTED &&
+    const isBetter = keepsRightParts(explicit, other, reading) &&
       altered.some(({ path, from }) => isSame(partAt(other.read, path), from));
     if (isBetter || reading.read === REJECTED) {
       checkUpdate(explicit, other);
@@ -77,29 +77,40 @@ export function checkedPatch(minimal: Draft, explicitPatch: () => unknown): unkn
 /**
  * Returns the explicit patch if readers get a written part only from that: the minimal one leaves
  * the value in an old form, whose migration overrides or converts the part.
+ * @throws {TypeError} if the explicit patch is needed, but fails its own checks
  */
-function tryMigration(
-  minimal: Draft,
-  reading: Reading,
-  explicitPatch: () => unknown,
-): Draft | null {
+function migrationOf(minimal: Draft, reading: Reading, explicitPatch: () => unknown): Draft | null {
   const written = reading.changes.filter((it) => isSame(partAt(minimal.json, it.path), it.from));
-  if (written.length === 0) return null;
+  const explicit = written.length > 0 ? tryPatching(minimal, explicitPatch) : null;
+  if (explicit === null) return null;
+  const other = readBack(explicit);
+  const takesEffect = ({ path, from, to }: Difference) => {
+    const part = partAt(other.read, path);
+    return isSame(part, from) || isSame(to, partAt(minimal.shown(), path)) && !isSame(part, to);
+  };
+  if (other.read === REJECTED || !written.some(takesEffect)) return null;
+  if (!keepsRightParts(explicit, other, reading)) throw conversionError();
+  checkUpdate(explicit, other);
+  return explicit;
+}
+
+function tryPatching(draft: Draft, patch: () => unknown): Draft | null {
   try {
-    const explicit = { ...minimal, json: explicitPatch() };
-    const other = readBack(explicit);
-    const takesEffect = ({ path, from, to }: Difference) => {
-      const part = partAt(other.read, path);
-      return isSame(part, from) || isSame(to, partAt(minimal.shown(), path)) && !isSame(part, to);
-    };
-    if (other.read === REJECTED || !written.some(takesEffect)) return null;
-    checkUpdate(explicit, other);
-    return explicit;
+    return { ...draft, json: patch() };
   } catch (error) {
-    // The minimal patch gets its own check, and may still be right.
+    // Only this patch could lose hidden data, so the draft may still be right.
     if (error instanceof TypeError) return null;
     throw error;
   }
+}
+
+/**
+ * Whether readers accept an explicit patch, and get each part that they get from the minimal one.
+ * Safety: a stored version number ends a migration that may have converted an untouched part.
+ */
+function keepsRightParts(explicit: Draft, own: Reading, minimal: Reading): boolean {
+  return own.read !== REJECTED &&
+    !unwrittenChanges(explicit, own).some((it) => isSame(partAt(minimal.read, it.path), it.from));
 }
 
 /** The changes of parts that the JSON does not hold as the caller has given them. */
