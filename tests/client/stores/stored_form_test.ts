@@ -183,27 +183,12 @@ Deno.test("update() completes no migration that would change an untouched field"
   assertThrows(() => updated(withFlag, { price: 500 }, tick), TypeError);
   const withId = schemaWith(() => ({ id: count++ }));
   assertThrows(() => updated(withId, { price: 500 }, tick), TypeError);
-  assertThrows(() => updated(withFlag, { price: 500 }, ({ done: _, ...it }) => it), TypeError);
-});
-
-Deno.test("update() rebuilds an item whose array the schema tidies and pads", () => {
-  const tags = z.array(lower).transform((it) => [...it, "", ""].slice(0, 2));
-  const schema = z.array(z.object({ id: z.number(), tags }));
-  const renumber = (it) => it.map(({ id, tags }) => ({ id: id + 1, tags }));
-  assertEquals(updated(schema, [{ id: 1, tags: ["A"] }], renumber), [{ id: 2, tags: ["A"] }]);
-});
-
-Deno.test("update() refuses to overwrite an item that a padded array hides", () => {
-  const slots = z.array(z.string())
-    .transform((it) => [...it.filter((text) => text[0] !== "#"), "", "", ""].slice(0, 3));
-  const rows = z.array(z.object({ id: z.number(), slots }));
-  const json = [{ id: 1, slots: ["a", "#1"] }, { id: 2, slots: ["#2", "b"] }];
-  const changes = [
-    (it) => it.with(0, { ...it[0], slots: it[0].slots.with(1, "x") }),
-    (it) => it.with(1, { ...it[1], slots: it[1].slots.with(0, "x") }),
-    (it) => [{ id: 3, slots: [...it[1].slots] }],
-  ];
-  for (const change of changes) assertThrows(() => updated(rows, json, change), TypeError, "drops");
+  const upgrade = (it) => ({ ...it, state: "new" });
+  const states = z.union([
+    z.object({ state: z.literal("new"), price: z.number() }),
+    z.object({ state: z.literal("old"), price: z.number().transform((it) => it / 100) }),
+  ]);
+  assertThrows(() => updated(states, { state: "old", price: 500 }, upgrade), TypeError);
 });
 
 Deno.test("update() stores no default that changes how another field is read", () => {

@@ -21,28 +21,8 @@ export function showsAllItems(stored: readonly unknown[], shown: readonly unknow
 export function hidesData({ stored, shown }: Origin): boolean {
   return differences(stored, shown).some(({ from, to }) =>
     Array.isArray(from) && Array.isArray(to)
-      ? hidesItem(from, to)
+      ? !showsAllItems(from, to)
       : from !== null && to === undefined
-  );
-}
-
-/** A schema that pads an array may also tidy its items, so those are compared in their place. */
-function hidesItem(stored: readonly unknown[], shown: readonly unknown[]): boolean {
-  if (showsAllItems(stored, shown)) return false;
-  return !mayShowItemsInPlace(stored, shown) ||
-    stored.some((item, at) => hidesData({ stored: item, shown: shown[at] }));
-}
-
-/** False if the array is shorter, or is padded and shows padding or another item in a place. */
-export function mayShowItemsInPlace(
-  stored: readonly unknown[],
-  shown: readonly unknown[],
-): boolean {
-  if (stored.length >= shown.length) return stored.length === shown.length;
-  const storedPrints = new Set(stored.map(fingerprint));
-  return stored.every((item, at) =>
-    isSame(item, shown[at]) ||
-    !isSame(shown[at], shown.at(-1)) && !storedPrints.has(fingerprint(shown[at]))
   );
 }
 

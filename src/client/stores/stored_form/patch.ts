@@ -4,7 +4,6 @@ import {
   hiddenDataError,
   hidesData,
   hidesField,
-  mayShowItemsInPlace,
   type Origin,
   showsAllItems,
 } from "./hidden_data.ts";
@@ -47,7 +46,7 @@ export class Patcher {
       return this.#patchFields(stored, shown, next, path);
     }
     if (Array.isArray(stored) && Array.isArray(shown) && Array.isArray(next)) {
-      if (!showsAllItems(stored, shown) && mayShowItemsInPlace(stored, shown)) {
+      if (stored.length <= shown.length && !showsAllItems(stored, shown)) {
         return this.#patchItems(stored, shown, next, path);
       }
       if (isSameInOrder(shown, next)) return stored;

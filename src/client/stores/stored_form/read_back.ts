@@ -77,29 +77,32 @@ export function checkedPatch(minimal: Draft, explicitPatch: () => unknown): unkn
 /**
  * Returns the explicit patch if readers get a written part only from that: the minimal one leaves
  * the value in an old form, whose migration overrides or converts the part.
- * @throws {TypeError} if the explicit patch is needed, but fails its own checks
+ * @throws {TypeError} if only that patch removes a field, but it would also change another
  */
 function migrationOf(minimal: Draft, reading: Reading, explicitPatch: () => unknown): Draft | null {
   const written = reading.changes.filter((it) => isSame(partAt(minimal.json, it.path), it.from));
-  const explicit = written.length > 0 ? tryPatching(minimal, explicitPatch) : null;
-  if (explicit === null) return null;
+  const json = written.length > 0 ? unlessRefused(explicitPatch) : REJECTED;
+  if (json === REJECTED) return null;
+  const explicit = { ...minimal, json };
   const other = readBack(explicit);
-  const takesEffect = ({ path, from, to }: Difference) => {
+  const effects = written.filter(({ path, from, to }) => {
     const part = partAt(other.read, path);
     return isSame(part, from) || isSame(to, partAt(minimal.shown(), path)) && !isSame(part, to);
-  };
-  if (other.read === REJECTED || !written.some(takesEffect)) return null;
-  if (!keepsRightParts(explicit, other, reading)) throw conversionError();
-  checkUpdate(explicit, other);
-  return explicit;
+  });
+  if (other.read === REJECTED || effects.length === 0) return null;
+  // Safety: the end of a migration must change no part that keeps its stored form.
+  const isSafe = unwrittenChanges(explicit, other).length === 0 &&
+    unlessRefused(() => checkUpdate(explicit, other)) !== REJECTED;
+  if (!isSafe && effects.some(({ from }) => from === undefined)) throw conversionError();
+  return isSafe ? explicit : null;
 }
 
-function tryPatching(draft: Draft, patch: () => unknown): Draft | null {
+/** A refusal of the explicit patch only fails its trial, because the minimal one may be right. */
+function unlessRefused(attempt: () => unknown): unknown {
   try {
-    return { ...draft, json: patch() };
+    return attempt();
   } catch (error) {
-    // Only this patch could lose hidden data, so the draft may still be right.
-    if (error instanceof TypeError) return null;
+    if (error instanceof TypeError) return REJECTED;
     throw error;
   }
 }
@@ -166,7 +169,14 @@ function checkUpdate(draft: Draft, { read, changes }: Reading): void {
   // A clamped number cannot be told from one whose unit is converted and rounded.
   const altersNumber = edits.some((it) => typeof it.from === "number" && keepsKind(it));
   if (altersNumber || !staysUnchanged(draft, read, changes)) throw conversionError();
+  if (changes.some((it) => losesConversion(draft, it))) throw conversionError();
   if (convertsShown(draft, changes.filter(keepsKind))) throw conversionError();
+}
+
+/** Whether an untouched part now reads as it is stored, because the edit has ended a migration. */
+function losesConversion(draft: Draft, { path, from, to }: Difference): boolean {
+  return to !== undefined && isSame(from, partAt(draft.shown(), path)) &&
+    isSame(to, partAt(draft.stored, path));
 }
 
 function readBack(draft: Draft): Reading {
