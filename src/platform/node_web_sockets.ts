@@ -1,74 +1,67 @@
 /**
  * Lets Node.js exit although a server never confirms the close of a WebSocket. Node's `WebSocket`
- * waits for that without a timeout, and reveals its TCP socket only on a diagnostics channel.
+ * waits for that without a timeout, and reveals its TCP socket only on diagnostics channels.
  */
 
 interface TcpSocket {
   readonly alpnProtocol?: unknown;
   unref(): void;
-  once(event: "close", listener: () => void): void;
 }
 
-/** A message of the channel. */
-interface SentHeaders {
-  readonly request: { readonly origin: unknown; readonly path: string; readonly upgrade: unknown };
+/** A message of the channels. Only that of sent headers has a socket. */
+interface Message {
+  readonly request: { readonly upgrade: unknown };
   readonly socket: TcpSocket;
 }
 
+interface Channels {
+  subscribe(channel: string, listener: (message: Message) => void): void;
+  unsubscribe(channel: string, listener: (message: Message) => void): void;
+}
+
 interface Globals {
-  readonly process?: {
-    getBuiltinModule?(name: string): {
-      subscribe(channel: string, listener: (message: SentHeaders) => void): void;
-    } | undefined;
-  };
+  readonly process?: { getBuiltinModule?(name: string): Channels | undefined };
 }
 
-/** This module's WebSockets to one URL. */
-interface Uses {
-  /** How many are in use. */
-  count: number;
-  /** How many have not shown a TCP socket yet. Below 0, other code has dialled the URL too. */
-  unmatchedCount: number;
-  /** The TCP sockets, also those of closed WebSockets. */
-  readonly sockets: Set<TcpSocket>;
+/** A WebSocket, and the function to call when it is no longer in use. */
+export interface ReleasableSocket {
+  readonly socket: WebSocket;
+  readonly release: () => void;
 }
 
-const usesByUrl = new Map<string, Uses>();
+const CREATED_CHANNEL = "undici:request:create";
+const SENT_CHANNEL = "undici:client:sendHeaders";
+
+/** The TCP socket of each upgrade request that `openReleasable` has seen, once it has one. */
+const tcpSockets = /* @__PURE__ */ new WeakMap<object, TcpSocket | null>();
 let isSubscribed = false;
 
 /**
- * Call it in the turn that opens a WebSocket, and call the result when that is no longer in use.
- * The channel does not say which WebSocket owns a socket, so those of one URL are released
- * together, and not at all if one of them may belong to other code.
- * @param httpUrl The WebSocket's URL, with the scheme `http` or `https`.
+ * Opens a WebSocket that keeps no process alive after its release. Node creates the upgrade request
+ * within the constructor, which tells it from those of other code. Without that, nothing happens.
  */
-export function holdProcessFor(httpUrl: string): () => void {
-  if (!globalThis.navigator?.userAgent?.startsWith("Node.js")) return () => {};
-  if (!isSubscribed) {
-    (globalThis as Globals).process?.getBuiltinModule?.("node:diagnostics_channel")
-      ?.subscribe("undici:client:sendHeaders", onSentHeaders);
-    isSubscribed = true;
+export function openReleasable(open: () => WebSocket): ReleasableSocket {
+  const channels = globalThis.navigator?.userAgent?.startsWith("Node.js")
+    ? (globalThis as Globals).process?.getBuiltinModule?.("node:diagnostics_channel")
+    : undefined;
+  if (channels === undefined) return { socket: open(), release: () => {} };
+  if (!isSubscribed) channels.subscribe(SENT_CHANNEL, onSentHeaders);
+  isSubscribed = true;
+  const requests: object[] = [];
+  function onCreated({ request }: Message): void {
+    if (request.upgrade !== "websocket") return;
+    requests.push(request);
+    tcpSockets.set(request, null);
   }
-  const uses = usesByUrl.get(httpUrl) ?? { count: 0, unmatchedCount: 0, sockets: new Set() };
-  usesByUrl.set(httpUrl, uses);
-  uses.count++;
-  uses.unmatchedCount++;
-  let isHeld = true;
-  return () => {
-    if (!isHeld) return;
-    isHeld = false;
-    if (--uses.count > 0) return;
-    usesByUrl.delete(httpUrl);
-    if (uses.unmatchedCount >= 0) { for (const socket of uses.sockets) socket.unref(); }
-  };
+  channels.subscribe(CREATED_CHANNEL, onCreated);
+  try {
+    return { socket: open(), release: () => requests.forEach((it) => tcpSockets.get(it)?.unref()) };
+  } finally {
+    channels.unsubscribe(CREATED_CHANNEL, onCreated);
+  }
 }
 
-function onSentHeaders({ request, socket }: SentHeaders): void {
+function onSentHeaders({ request, socket }: Message): void {
   // With HTTP/2, other requests share the socket.
-  if (request.upgrade !== "websocket" || socket.alpnProtocol === "h2") return;
-  const uses = usesByUrl.get(`${request.origin}${request.path}`);
-  if (uses === undefined) return;
-  uses.unmatchedCount--;
-  uses.sockets.add(socket);
-  socket.once("close", () => uses.sockets.delete(socket));
+  if (tcpSockets.has(request) && socket.alpnProtocol !== "h2") tcpSockets.set(request, socket);
 }

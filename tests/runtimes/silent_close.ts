@@ -1,6 +1,6 @@
 /**
  * Closes a client whose server has accepted its WebSocket and is silent since. It must exit.
- * With the argument `shared`, the program has its own WebSocket to the same URL, and must stay.
+ * With the argument `shared`, the program has its own WebSocket to the same URL, which must stay.
  */
 import { createHash } from "node:crypto";
 import { once } from "node:events";

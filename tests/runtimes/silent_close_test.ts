@@ -1,4 +1,4 @@
-import { assertEquals, assertMatch } from "@std/assert";
+import { assertEquals } from "@std/assert";
 import { run } from "../../tools/release/npm_package.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { bundleForAll, RUNTIMES, runtimesIgnored as ignore } from "./runtimes.ts";
@@ -9,6 +9,6 @@ Deno.test("a closed client does not wait for a silent server", { ignore }, async
   for (const [name, executable] of RUNTIMES) {
     assertEquals(await run(await executable(), [script]), "[]", name);
     if (!name.startsWith("Node")) continue;
-    assertMatch(await run(await executable(), [script, "shared"]), /TCP/, name);
+    assertEquals(await run(await executable(), [script, "shared"]), '["TCPSocketWrap"]', name);
   }
 });

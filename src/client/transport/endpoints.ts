@@ -4,7 +4,7 @@ import { type Channel, channelPair } from "../../net/channel/channel.ts";
 import * as ChannelCode from "../../proto/multiplex/channel_code.ts";
 import { WebSocketChannel, webSocketUrl } from "../../net/channel/web_socket_channel.ts";
 import { MULTIPLEX_PATH } from "../../proto/multiplex/numbers.ts";
-import { holdProcessFor } from "../../platform/node_web_sockets.ts";
+import { openReleasable } from "../../platform/node_web_sockets.ts";
 import { absoluteEndpoint, lacksPage } from "./absolute_endpoint.ts";
 import { type ConnectionStatus, describeFailure } from "./connection_status.ts";
 import { keepsAbandonedHandshakes, probedDial } from "./probed_dial.ts";
@@ -211,13 +211,13 @@ function serverAt(
   const httpUrl = url.replace(/^ws/, "http");
   const address = new URL(httpUrl).origin;
   const dial = () => {
-    const socket = webSocket?.(url) ?? new WebSocket(url);
+    const { socket, release } = openReleasable(() => webSocket?.(url) ?? new WebSocket(url));
     // The platform's WebSocket barely explains a failure to open, so the URL is probed. A custom
     // one reports its own error, and a probe would lack its TLS settings.
     socket.addEventListener("error", (event) => {
       if (status.state !== "connected") status.diagnose(address, webSocket ? event : httpUrl);
     }, { once: true });
-    return new WebSocketChannel(socket, holdProcessFor(httpUrl));
+    return new WebSocketChannel(socket, release);
   };
   const isProbed = webSocket === undefined && keepsAbandonedHandshakes();
   return { address, dial: isProbed ? probedDial(httpUrl, dial) : dial };
