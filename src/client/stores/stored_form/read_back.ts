@@ -39,6 +39,8 @@ export interface Draft {
   shown(): unknown;
 }
 
+type SchemaOnly = Pick<Draft, "schema">;
+
 /** Changes the copy of the JSON that a trial passes to the schema. */
 type Prepare = (input: unknown) => void;
 
@@ -146,7 +148,10 @@ export function checkReplacement(draft: Draft): void {
     const again = tryReading(draft, json);
     return again !== REJECTED && !differences(read, again).some(keepsKind);
   });
-  if (!staysTidy || convertsShown(draft, tidied)) throw conversionError();
+  // A new text owes nothing to the previous one, whereas a new number may be in the shown unit.
+  const mayStemFromShown = ({ path, from }: Difference) =>
+    typeof from !== "string" || from === partAt(draft.shown(), path);
+  if (!staysTidy || convertsShown(draft, tidied.filter(mayStemFromShown))) throw conversionError();
 }
 
 function checkUpdate(draft: Draft, { read, changes }: Reading): void {
@@ -194,13 +199,13 @@ function checkValid(draft: Draft, { read, changes }: Reading): void {
 }
 
 /** What a reader would get for this JSON, or a symbol if the reader would reject it. */
-export function tryReading(draft: Draft, json: unknown, prepare?: Prepare): unknown {
+export function tryReading(draft: SchemaOnly, json: unknown, prepare?: Prepare): unknown {
   const { value, issues } = validate(draft, json, prepare);
   return issues === undefined ? value : REJECTED;
 }
 
 /** An exception only fails the trial. `checkValid` reports it if it concerns the write itself. */
-function validate({ schema }: Draft, json: unknown, prepare?: Prepare): Validation<unknown> {
+function validate({ schema }: SchemaOnly, json: unknown, prepare?: Prepare): Validation<unknown> {
   try {
     const input = throughJson(json);
     prepare?.(input);
