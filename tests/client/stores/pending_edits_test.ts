@@ -112,6 +112,18 @@ Deno.test("a client and its namespaces show each other's writes, and keep their 
     }
   }));
 
+Deno.test("a view shows only its namespace's pending writes, also after its twin has left", () =>
+  withClient(async ({ client }) => {
+    const viewOf = (prefix) => loaded(writableListStore(namespaced(client, prefix), { all: true }));
+    using first = await viewOf("a/");
+    using second = await viewOf("b/");
+    using nested = await viewOf("b/c/");
+    (await viewOf("a/"))[Symbol.dispose]();
+    const writes = ["a", "a/1", "b/c/2"].map((key) => writableKeyStore(client, key).set(1));
+    assertEquals([first, second, nested].map((it) => [...it.pending]), [["1"], ["c/2"], ["2"]]);
+    await Promise.all(writes);
+  }));
+
 const DIRECT_WRITES = {
   "delete": (client) => client.delete("a"),
   "conditional transaction": (client) =>

@@ -14,6 +14,20 @@ export const STORE_MUTANTS: readonly Mutant[] = [
     caughtBy: [UPDATE, "changes no other field through its schema"],
   },
   {
+    name: "an update overwrites an item that a full array's padding hides",
+    file: "client/stores/stored_form/padding.ts",
+    search: "refillsAny(schema, root, arrays))",
+    replace: "false)",
+    caughtBy: ["client/stores/stored_form_test.ts", "padding takes the place"],
+  },
+  {
+    name: "stores: a view that leaves ends the updates of its twin",
+    file: "client/stores/writes/observers.ts",
+    search: "observers?.size === 0",
+    replace: "true",
+    caughtBy: ["client/stores/pending_edits_test.ts", "only its namespace's pending writes"],
+  },
+  {
     name: "stores: a pending value gives way at its response",
     file: "client/stores/range_view.ts",
     search: "stored.revision < revision && (hasEvent || differs)",

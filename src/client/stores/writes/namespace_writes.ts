@@ -40,23 +40,18 @@ export class NamespaceWrites {
   /** Reports the writes in progress and all later ones, until the returned function is called. */
   observe(observer: WriteObserver): () => void {
     const prefix = this.#prefix;
-    if (prefix.length === 0) return this.#writes.observe(observer);
-    function ifInside<T>(
-      fullKey: Uint8Array,
-      report: (name: string, key: Uint8Array) => T,
-    ): T | null {
-      // Every view gets every write, so this test allocates nothing.
-      for (let at = 0; at < prefix.length; at++) if (fullKey[at] !== prefix[at]) return null;
+    if (prefix.length === 0) return this.#writes.observe(prefix, observer);
+    function inside<T>(fullKey: Uint8Array, report: (name: string, key: Uint8Array) => T): T {
       const key = fullKey.slice(prefix.length);
       return report(nameOf(key), key);
     }
-    return this.#writes.observe({
+    return this.#writes.observe(prefix, {
       onWrite: (_, fullKey, event) =>
-        ifInside(fullKey, (name, key) => observer.onWrite(name, key, event)),
-      onProgress: (_, fullKey) => ifInside(fullKey, (name, key) => observer.onProgress(name, key)),
+        inside(fullKey, (name, key) => observer.onWrite(name, key, event)),
+      onProgress: (_, fullKey) => inside(fullKey, (name, key) => observer.onProgress(name, key)),
       onReceipt: (_, receipt) =>
-        ifInside(receipt.key, (name, key) => observer.onReceipt(name, { ...receipt, key })),
-      stateOf: (_, fullKey) => ifInside(fullKey, (name, key) => observer.stateOf(name, key)),
+        inside(receipt.key, (name, key) => observer.onReceipt(name, { ...receipt, key })),
+      stateOf: (_, fullKey) => inside(fullKey, (name, key) => observer.stateOf(name, key)),
       onDiscard: () => observer.onDiscard(),
     });
   }

@@ -1,5 +1,5 @@
 /** A client's optimistic writes, from the call of a store's method until the server's response. */
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { EMPTY_BYTES, equalBytes } from "../../../base/bytes.ts";
 import type { Stoppable } from "../../../base/clock.ts";
 import { retainScope, scopeOf } from "../../calls/call_scope.ts";
 import { asWholeWrite } from "../../calls/whole_write.ts";
@@ -15,6 +15,7 @@ import { ClosingWait } from "./closing_wait.ts";
 import { Departure, isLastChance, onLastChance } from "./departure.ts";
 import { overlap, replacedBy, sendAfter } from "./direct_writes.ts";
 import { type Basis, type Edit, isUpdate, newerOf, type Value } from "./edit.ts";
+import { ObserversByPrefix } from "./observers.ts";
 import { Turns } from "./turns.ts";
 import type { WriteEvent } from "./write_errors.ts";
 import { WriteLine } from "./write_line.ts";
@@ -77,7 +78,7 @@ export class PendingWrites {
   readonly #directWrites = new Set<DirectWrite>();
   readonly #turns: Turns;
   readonly #closingWait: ClosingWait;
-  readonly #observers = new Set<WriteObserver>();
+  readonly #observers = new ObserversByPrefix<WriteObserver>();
   #departure: Departure | null = null;
   #lastChance: Stoppable | null = null;
   #user = new AbortController();
@@ -108,13 +109,15 @@ export class PendingWrites {
     return line && { key, value: line.value(), overdueError: line.overdueError };
   }
 
-  /** Reports the writes in progress and all later ones, until the returned function is called. */
-  observe(observer: WriteObserver): () => void {
-    this.#observers.add(observer);
+  /** Reports a prefix's current and later writes, until the returned function is called. */
+  observe(prefix: Uint8Array, observer: WriteObserver): () => void {
+    this.#observers.add(prefix, observer);
     this.#updateListeners();
-    for (const [name, { key }] of this.#keys) observer.onProgress(name, key);
+    for (const [name, { key }] of this.#keys) {
+      if (equalBytes(key.subarray(0, prefix.length), prefix)) observer.onProgress(name, key);
+    }
     return () => {
-      this.#observers.delete(observer);
+      this.#observers.delete(prefix, observer);
       this.#updateListeners();
     };
   }
@@ -151,7 +154,7 @@ export class PendingWrites {
 
   #open(name: string, key: Uint8Array): PendingKey {
     // Safety: the views must learn nothing from the line of a user who has left.
-    const observers = () => this.#keys.get(name) === pending ? [...this.#observers] : [];
+    const observers = () => this.#keys.get(name) === pending ? [...this.#observers.of(key)] : [];
     const line: WriteLine = new WriteLine({
       client: this.#sender,
       key,
@@ -165,7 +168,7 @@ export class PendingWrites {
         if (this.#keys.get(name) !== pending) return;
         if (line.isEmpty) this.#keys.delete(name);
         if (failure !== null) this.#report(name, key, failure);
-        else for (const observer of this.#observers) observer.onProgress(name, key);
+        else for (const observer of this.#observers.of(key)) observer.onProgress(name, key);
       },
     });
     const pending: PendingKey = {
@@ -278,12 +281,12 @@ export class PendingWrites {
   }
 
   #report(name: string, key: Uint8Array, event: WriteEvent): void {
-    for (const observer of [...this.#observers]) observer.onWrite(name, key, event);
+    for (const observer of [...this.#observers.of(key)]) observer.onWrite(name, key, event);
   }
 
   /** Wrappers share their client's status, so an unused instance must leave no listener on it. */
   #updateListeners(): void {
-    const isUsed = this.#callCount > 0 || this.#observers.size > 0;
+    const isUsed = this.#callCount > 0 || !this.#observers.isEmpty;
     const update = isUsed ? "addEventListener" : "removeEventListener";
     this.#client.status[update](USER_LEAVING_EVENT, this.#discard);
     this.#client.status[update]("userchange", this.#onUserChange);
@@ -297,7 +300,7 @@ export class PendingWrites {
 
   readonly #discard = (): void => {
     this.#keys.clear();
-    for (const observer of this.#observers) observer.onDiscard();
+    for (const observer of this.#observers.all()) observer.onDiscard();
   };
 
   /** Safety: a write that still waits must not be sent as the next user. */
