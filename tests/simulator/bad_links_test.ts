@@ -72,6 +72,23 @@ Deno.test("Followers without lease reads also wait for a slow leader that still 
   });
 });
 
+Deno.test("A follower ignores a request to leave its leader long after its report", async () => {
+  const { cluster, left } = observed();
+  await cluster.runWithFaults(async () => {
+    const { leader, followers, network, network: { linkOf } } = cluster;
+    FAULTS["1 Mbit/s"](leader, cluster);
+    start(leader, 1_000_000);
+    await cluster.until(() => left.length === 2);
+    network.linkOf = linkOf;
+    await cluster.sleep(10_000);
+    const { term } = cluster;
+    const call = { type: "call", id: 0, method: "leader/leave", body: Uint8Array.of(term) };
+    for (const { id } of followers) cluster.meshes.get(leader.id)!.send(id, [call]);
+    await cluster.sleep(5_000);
+    assertEquals([cluster.term, left.length], [term, 2]);
+  });
+});
+
 Deno.test("A pause of the leader is not taken for a bad link", async () => {
   for (let seed = 1; seed <= 6; seed++) {
     const { cluster, left } = observed({}, seed);

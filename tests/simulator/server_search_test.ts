@@ -128,6 +128,22 @@ Deno.test("A client leaves a read replica whose only member is faulty", async ()
   }
 });
 
+Deno.test("A quiet watch leaves a read replica although the cluster has compacted meanwhile", () =>
+  play(async (cluster, ports) => {
+    const { leader, followers: [upstream] } = cluster;
+    const client = await ports.connectToReplicaOr(upstream, leader);
+    const writer = ports.connect(leader, [leader]);
+    const watch = client.watch("quiet");
+    await watch.opened();
+    for (let i = 0; i < 5; i++) await writer.put("other", "");
+    const { revision } = await writer.put("other", "");
+    await cluster.sleep(1_000);
+    FAULTS["cut from all"](upstream, cluster);
+    await writer.compact(revision);
+    const event = await writer.put("quiet", "");
+    assertEquals((await watch[Symbol.asyncIterator]().next()).value?.revision, event.revision);
+  }));
+
 /** Cuts the first follower from its peers, for just longer than its clients bear. */
 async function cutBriefly(cluster: DistantCluster) {
   FAULTS["cut from all"](cluster.followers[0], cluster);

@@ -116,9 +116,9 @@ Deno.test("a view shows only its namespace's pending writes, also after its twin
   withClient(async ({ client }) => {
     const viewOf = (prefix) => loaded(writableListStore(namespaced(client, prefix), { all: true }));
     using first = await viewOf("a/");
+    (await viewOf("a/"))[Symbol.dispose]();
     using second = await viewOf("b/");
     using nested = await viewOf("b/c/");
-    (await viewOf("a/"))[Symbol.dispose]();
     const writes = ["a", "a/1", "b/c/2"].map((key) => writableKeyStore(client, key).set(1));
     assertEquals([first, second, nested].map((it) => [...it.pending]), [["1"], ["c/2"], ["2"]]);
     await Promise.all(writes);

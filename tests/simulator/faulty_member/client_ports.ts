@@ -73,6 +73,16 @@ export class ClientPorts {
     return connect(replicas.map((replica) => () => replica.dial()), options);
   }
 
+  /** Creates a client that starts on a read replica of `upstream`, and also knows a member. */
+  async connectToReplicaOr(upstream: SimNode, member: SimNode): Promise<KvorumClient> {
+    const options = { clock: this.#machine.clock, prng: this.#cluster.prng.fork("replica") };
+    const dial = ({ id }: SimNode) => this.#wires.dial(this.#machine, id);
+    const replica = await ReadReplica.open({ endpoints: [() => dial(upstream)], ...options });
+    let first: number | undefined;
+    const endpoints = [0, 1].map((i) => () => (first ??= i) === i ? replica.dial() : dial(member));
+    return connect(endpoints, options);
+  }
+
   /** Creates a client with its own connection, which starts on `first`. */
   connect(first: SimNode, known = this.#cluster.nodes, options: ConnectOptions = {}): KvorumClient {
     const client = this.#open(known, known.indexOf(first), options);

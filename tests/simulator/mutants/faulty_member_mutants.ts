@@ -7,10 +7,31 @@ const SEARCH = "simulator/server_search_test.ts";
 export const FAULTY_MEMBER_MUTANTS: readonly Mutant[] = [
   {
     name: "faulty member: followers vote during a slow leader's lease",
+    file: "backend/member/links/slow_leader.ts",
+    search: "if (!this.#trips.mayHaveLease) raft.reportGone",
+    replace: "raft.reportGone",
+    caughtBy: [LINKS, "Followers without lease reads also wait"],
+  },
+  {
+    name: "faulty member: an old report still makes a follower leave its leader",
+    file: "backend/member/links/slow_leader.ts",
+    search: " && this.#context.nowMs() < this.#reported.untilMs",
+    replace: "",
+    caughtBy: [LINKS, "long after its report"],
+  },
+  {
+    name: "faulty member: a delayed read replica sends no progress",
+    file: "host/read_replica/split_watch.ts",
+    search: "this.#local?.notifyProgress?.();",
+    replace: "",
+    caughtBy: [SEARCH, "A quiet watch leaves a read replica"],
+  },
+  {
+    name: "faulty member: followers vote during the lease of a leader that seems gone",
     file: "core/raft/node.ts",
     search: 'if (this.#state.settings.readMode !== "lease") scheduleFastFailover',
     replace: "scheduleFastFailover",
-    caughtBy: [LINKS, "no follower votes before"],
+    caughtBy: ["core/raft/election_test.ts", "ignores reportGone() with lease reads"],
   },
   {
     name: "faulty member: a pause counts as a bad link",

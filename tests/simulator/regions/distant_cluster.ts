@@ -36,6 +36,8 @@ export class DistantCluster {
   leader!: SimNode;
   followers!: SimNode[];
   readonly verdict: Verdict;
+  /** The peer transport of each node's latest start. */
+  readonly meshes: Map<bigint, PeerMesh> = new Map();
   readonly #cluster: SimCluster;
 
   constructor(seed: number, sharing: Sharing, settings: ClusterSettings = {}) {
@@ -91,6 +93,7 @@ export class DistantCluster {
       admit: () => null,
       dial: (url) => dial(BigInt(url.slice("sim://".length))),
     });
+    this.meshes.set(id, mesh);
     return mesh;
   }
 
