@@ -191,39 +191,6 @@ Deno.test("update() completes no migration that would change an untouched field"
   assertThrows(() => updated(states, { state: "old", price: 500 }, upgrade), TypeError);
 });
 
-const padded = (list, blank) => list.transform((it) => [...it, blank, blank, blank].slice(0, 3));
-
-Deno.test("update() refuses an array whose padding takes the place of a dropped item", () => {
-  const without = (item, isHidden) =>
-    z.array(item).transform((it) => it.filter((x) => !isHidden(x)));
-  const texts = padded(without(z.string(), (it) => it[0] === "#"), "");
-  const row = z.object({ text: z.string() });
-  const rows = padded(without(row.loose(), (it) => it.isGone), { text: "" });
-  const cases = [
-    [texts, ["a", "#1"], (it) => it.with(1, "x")],
-    [texts, ["#1", "a"], (it) => it.with(0, "x")],
-    [texts, ["a", "b", "#1"], (it) => it.with(2, "x")],
-    [texts, ["a", "b", "#1"], (it) => it.filter(Boolean)],
-    [rows, [{ text: "", isGone: true }], (it) => it.with(0, { ...it[0], text: "x" })],
-    [z.array(texts), [["a", "b", "c"], ["a", "b", "#1"]], (it) => it.with(1, ["a", "b", "x"])],
-  ];
-  for (const [schema, json, change] of cases) {
-    assertThrows(() => updated(schema, json, change), TypeError, "pads", `${change}`);
-  }
-});
-
-Deno.test("update() edits a padded array whose items are only tidied or parsed", () => {
-  const tags = padded(z.array(lower), "");
-  assertEquals(updated(tags, ["A"], (it) => it.with(1, "b")), ["A", "b", ""]);
-  const counts = padded(z.array(z.coerce.number()), 0);
-  assertEquals(updated(counts, ["1.50", "0"], (it) => it.with(2, 6)), ["1.50", "0", 6]);
-  const days = padded(z.array(z.coerce.date().nullable()), null);
-  assertEquals(updated(days, ["2027-01-01"], (it) => it.with(1, null)), ["2027-01-01"]);
-  const renumber = (it) => it.map(({ id, tags }) => ({ id: id + 1, tags }));
-  const schema = z.array(z.object({ id: z.number(), tags }));
-  assertEquals(updated(schema, [{ id: 1, tags: ["A"] }], renumber), [{ id: 2, tags: ["A"] }]);
-});
-
 Deno.test("update() stores no default that changes how another field is read", () => {
   const schema = z.object({ price: z.number(), version: z.number().optional() })
     .transform((it) => it.version ? it : { price: 100 * it.price, version: 2 });
@@ -241,13 +208,6 @@ Deno.test("update() stores the last run of its function, which gets the value as
   const runs = [];
   const [{ id }] = updated(items, [a], ([it]) => [{ ...it, id: -runs.push(it) }]);
   assertEquals([-id, runs.at(-1)], [runs.length, { id: 1, tag: "a" }]);
-});
-
-Deno.test("update() stores an object that its function has cached, if no field is hidden", () => {
-  let cached;
-  const change = ([first, second]) => [cached ??= { ...first, id: 3 }, second];
-  assertEquals(updated(items, [a, b], change), [{ ...a, id: 3 }, b]);
-  assertEquals(cached, { id: 3, tag: "a" });
 });
 
 const pair = z.object({ x: items.element, y: items.element });
@@ -274,7 +234,7 @@ Deno.test("update() refuses a change that readers would not get, or that loses h
   const cases = [
     [pair, { x: byAnn, y: byBob }, ({ x, y }) => ({ x, y: zeroed(y) }), "stored data"],
     [board, { x: [byAnn], y: [] }, () => ({ x: [], y: [{ id: 1, tag: "a" }] }), "stored data"],
-    [items, [byAnn], ([it]) => [kept ??= { ...it, id: 2 }], "must not keep"],
+    [items, [a], ([it]) => [kept ??= { ...it, id: 2 }], "must not keep"],
     [pair, { x: byAnn, y: b }, (it) => ({ ...it, x: { id: 3, tag: "c" } }), "stored data"],
     [board, { x: [byAnn, byBob], y: [] }, ({ x }) => ({ x, y: [{ ...x[turn++] }] }), "stored data"],
     [

@@ -14,13 +14,6 @@ export const STORE_MUTANTS: readonly Mutant[] = [
     caughtBy: [UPDATE, "changes no other field through its schema"],
   },
   {
-    name: "an update overwrites an item that a full array's padding hides",
-    file: "client/stores/stored_form/padding.ts",
-    search: "refillsAny(schema, root, arrays))",
-    replace: "false)",
-    caughtBy: ["client/stores/stored_form_test.ts", "padding takes the place"],
-  },
-  {
     name: "stores: a view that leaves ends the updates of its twin",
     file: "client/stores/writes/observers.ts",
     search: "observers?.size === 0",

@@ -10,7 +10,6 @@ import { decoderOf, type ValueType } from "../../wrappers/typed_list.ts";
 import type { Transform, Value } from "../writes/edit.ts";
 import { withDefaults } from "./defaults.ts";
 import { Origins } from "./origins.ts";
-import { checkPadding } from "./padding.ts";
 import { isSame } from "./parts.ts";
 import { type Extent, Patcher } from "./patch.ts";
 import { checkedPatch, checkReplacement } from "./read_back.ts";
@@ -66,7 +65,6 @@ function updateThrough<T>(
   const stored = previous && jsonCodec().decode(previous);
   const isShownAsStored = isSame(stored, argument);
   const root = { stored, shown: isShownAsStored ? stored : decode() };
-  if (!isShownAsStored) checkPadding(schema, root);
   const runTrial = (mark: (argument: unknown) => unknown) => change(mark(decode()) as T);
   const origins = isShownAsStored ? null : new Origins(root, argument, runTrial);
   const value = change(argument);

@@ -17,11 +17,11 @@ export function showsAllItems(stored: readonly unknown[], shown: readonly unknow
   return stored.every((item) => prints.has(fingerprint(item)));
 }
 
-/** Whether the schema drops a field or an item, at any depth. `checkPadding` covers the rest. */
+/** Whether the schema drops a field or an item, at any depth. */
 export function hidesData({ stored, shown }: Origin): boolean {
   return differences(stored, shown).some(({ from, to }) =>
     Array.isArray(from) && Array.isArray(to)
-      ? from.length > to.length && !showsAllItems(from, to)
+      ? !showsAllItems(from, to)
       : from !== null && to === undefined
   );
 }

@@ -61,10 +61,8 @@ export class Origins {
   of(part: unknown, path: Path): Origin | undefined {
     const known = this.#byIdentity.get(part);
     if (known !== undefined || !isRecord(part) || this.#marked.length === 0) return known;
-    // The function has kept this object from a trial, perhaps that of another value.
-    if (MARK in part && (this.hasHiddenFields || !Reflect.deleteProperty(part, MARK))) {
-      throw new TypeError("The function of update must not keep its objects");
-    }
+    // The function has kept this object from the trial.
+    if (MARK in part) throw new TypeError("The function of update must not keep its objects");
     const twin = partAt(this.#trialResult, path);
     if (isRecord(twin)) {
       if (!(MARK in twin)) return undefined;

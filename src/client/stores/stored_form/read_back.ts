@@ -39,8 +39,6 @@ export interface Draft {
   shown(): unknown;
 }
 
-type SchemaOnly = Pick<Draft, "schema">;
-
 /** Changes the copy of the JSON that a trial passes to the schema. */
 type Prepare = (input: unknown) => void;
 
@@ -199,13 +197,13 @@ function checkValid(draft: Draft, { read, changes }: Reading): void {
 }
 
 /** What a reader would get for this JSON, or a symbol if the reader would reject it. */
-export function tryReading(draft: SchemaOnly, json: unknown, prepare?: Prepare): unknown {
+export function tryReading(draft: Draft, json: unknown, prepare?: Prepare): unknown {
   const { value, issues } = validate(draft, json, prepare);
   return issues === undefined ? value : REJECTED;
 }
 
 /** An exception only fails the trial. `checkValid` reports it if it concerns the write itself. */
-function validate({ schema }: SchemaOnly, json: unknown, prepare?: Prepare): Validation<unknown> {
+function validate({ schema }: Draft, json: unknown, prepare?: Prepare): Validation<unknown> {
   try {
     const input = throughJson(json);
     prepare?.(input);
