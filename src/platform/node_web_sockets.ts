@@ -53,9 +53,13 @@ export function openReleasable(open: () => WebSocket): ReleasableSocket {
     requests.push(request);
     tcpSockets.set(request, null);
   }
+  function release(): void {
+    // If `open` has made several WebSockets, the others may still be in use.
+    if (requests.length === 1) tcpSockets.get(requests[0])?.unref();
+  }
   channels.subscribe(CREATED_CHANNEL, onCreated);
   try {
-    return { socket: open(), release: () => requests.forEach((it) => tcpSockets.get(it)?.unref()) };
+    return { socket: open(), release };
   } finally {
     channels.unsubscribe(CREATED_CHANNEL, onCreated);
   }
