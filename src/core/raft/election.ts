@@ -113,6 +113,11 @@ export function onVote(state: RaftState, message: VoteMessage): void {
   const response = voteResponse(state, message, message.term, true);
   if (preVote) {
     state.messages.push(response);
+    // Two pre-candidates that granted each other's request would split the vote, and wait for
+    // another election timeout. The one with the lower ID continues.
+    if (state.role === "preCandidate" && from < state.id) {
+      becomeFollower(state, state.term, NO_MEMBER);
+    }
     return;
   }
   assert(

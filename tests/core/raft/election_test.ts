@@ -182,6 +182,29 @@ Deno.test("RaftNode elects the second voter in turn when the first has a stale l
   assertEquals(cluster.leader?.id, 2n);
 });
 
+Deno.test("RaftNode splits no vote when all survivors time out at once", () => {
+  for (const size of [3, 5]) {
+    const cluster = new TestCluster(size);
+    cluster.elect(size);
+    cluster.member(size).crash();
+    for (let id = 1; id < size; id++) cluster.member(id).node.campaign();
+    cluster.settle();
+    assertEquals([cluster.leader?.id, cluster.leader?.node.term], [1n, 2]);
+  }
+});
+
+Deno.test("RaftNode does not give way to a simultaneous campaign with a stale log", () => {
+  const cluster = new TestCluster(3);
+  cluster.elect(3);
+  cluster.isolate(1);
+  cluster.propose("the first does not hear of this");
+  cluster.heal();
+  cluster.member(3).crash();
+  for (const id of [1, 2]) cluster.member(id).node.campaign();
+  cluster.settle();
+  assertEquals([cluster.leader?.id, cluster.leader?.node.term], [2n, 2]);
+});
+
 Deno.test("RaftNode keeps a leader that a minority reports as gone", () => {
   const cluster = new TestCluster(3, { heartbeatTicks: 2, electionTicks: 20 });
   cluster.elect(3);

@@ -34,6 +34,13 @@ export const FAULTY_MEMBER_MUTANTS: readonly Mutant[] = [
     caughtBy: ["core/raft/election_test.ts", "ignores reportGone() with lease reads"],
   },
   {
+    name: "faulty member: simultaneous campaigns split the vote",
+    file: "core/raft/election.ts",
+    search: 'state.role === "preCandidate" && from < state.id',
+    replace: "false",
+    caughtBy: ["core/raft/election_test.ts", "splits no vote"],
+  },
+  {
     name: "faulty member: a pause counts as a bad link",
     file: "backend/member/links/leader_trips.ts",
     search: "if (this.silentMs >= this.#timeoutMs / 2) return;",
