@@ -113,11 +113,9 @@ export function onVote(state: RaftState, message: VoteMessage): void {
   const response = voteResponse(state, message, message.term, true);
   if (preVote) {
     state.messages.push(response);
-    // Two pre-candidates that granted each other's request would split the vote, and wait for
-    // another election timeout. The one with the lower ID continues.
-    if (state.role === "preCandidate" && from < state.id) {
-      becomeFollower(state, state.term, NO_MEMBER);
-    }
+    // A rival will vote for itself. If both counted on each other, they would split the vote and
+    // wait for another election timeout, so the one with the higher ID must win without the other.
+    if (state.role === "preCandidate" && from < state.id) recordVote(state, from, false);
     return;
   }
   assert(

@@ -182,15 +182,27 @@ Deno.test("RaftNode elects the second voter in turn when the first has a stale l
   assertEquals(cluster.leader?.id, 2n);
 });
 
-Deno.test("RaftNode splits no vote when all survivors time out at once", () => {
+Deno.test("RaftNode splits no vote when a bare quorum times out at once", () => {
   for (const size of [3, 5]) {
     const cluster = new TestCluster(size);
     cluster.elect(size);
-    cluster.member(size).crash();
-    for (let id = 1; id < size; id++) cluster.member(id).node.campaign();
+    const quorum = (size + 1) / 2;
+    for (let id = quorum + 1; id <= size; id++) cluster.member(id).crash();
+    for (let id = 1; id <= quorum; id++) cluster.member(id).node.campaign();
     cluster.settle();
     assertEquals([cluster.leader?.id, cluster.leader?.node.term], [1n, 2]);
   }
+});
+
+Deno.test("RaftNode wins beside a simultaneous rival that cannot store its vote", () => {
+  const cluster = new TestCluster(5);
+  cluster.elect(5);
+  cluster.member(5).crash();
+  for (const id of [3, 4]) cluster.member(id).node.reportGone(5n);
+  cluster.member(1).slowDisk = true;
+  for (const id of [1, 2]) cluster.member(id).node.campaign();
+  cluster.settle();
+  assertEquals([cluster.leader?.id, cluster.leader?.node.term], [2n, 2]);
 });
 
 Deno.test("RaftNode does not give way to a simultaneous campaign with a stale log", () => {
