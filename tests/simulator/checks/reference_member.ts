@@ -25,6 +25,8 @@ interface Outcome {
   readonly waitsForWrite?: boolean;
 }
 
+type Ballot = Pick<VoteResponse, "from" | "term" | "preVote" | "granted">;
+
 /** The campaign in progress: whether it is a pre-vote, and the votes received. */
 interface Campaign {
   readonly isPreVote: boolean;
@@ -158,7 +160,14 @@ export class ReferenceMember {
     const isBehind = message.lastTerm < lastTerm ||
       message.lastTerm === lastTerm && message.lastIndex < lastIndex;
     const isGranted = isFree && !isBehind;
-    if (preVote) return { ...same, response: response(isGranted, isGranted ? term : here.term) };
+    if (preVote) {
+      const isRival = isGranted && here.role === "preCandidate" && from < this.#raft.id;
+      const { term: _term, ...rest } = same;
+      return {
+        ...(isRival ? { ...rest, ...this.#count({ from, term, preVote, granted: false }) } : same),
+        response: response(isGranted, isGranted ? term : here.term),
+      };
+    }
     return {
       ...same,
       term,
@@ -169,8 +178,8 @@ export class ReferenceMember {
     };
   }
 
-  /** The outcome of a response to its own campaign. */
-  #count({ from, term, preVote, granted }: VoteResponse): Outcome {
+  /** The outcome of a response to its own campaign. A rival's request counts as a refusal. */
+  #count({ from, term, preVote, granted }: Ballot): Outcome {
     const { role, term: here, configuration } = this.#raft;
     const campaign = this.#campaign;
     const isForThisCampaign = role === (preVote ? "preCandidate" : "candidate") &&
