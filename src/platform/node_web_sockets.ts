@@ -16,7 +16,6 @@ interface Message {
 
 interface Channels {
   subscribe(channel: string, listener: (message: Message) => void): void;
-  unsubscribe(channel: string, listener: (message: Message) => void): void;
 }
 
 interface Globals {
@@ -29,11 +28,10 @@ export interface ReleasableSocket {
   readonly release: () => void;
 }
 
-const CREATED_CHANNEL = "undici:request:create";
-const SENT_CHANNEL = "undici:client:sendHeaders";
-
 /** The TCP socket of each upgrade request that `openReleasable` has seen, once it has one. */
 const tcpSockets = /* @__PURE__ */ new WeakMap<object, TcpSocket | null>();
+/** The upgrade requests of the running call of `openReleasable`. */
+let created: object[] | null = null;
 let isSubscribed = false;
 
 /**
@@ -41,28 +39,33 @@ let isSubscribed = false;
  * within the constructor, which tells it from those of other code. Without that, nothing happens.
  */
 export function openReleasable(open: () => WebSocket): ReleasableSocket {
-  const channels = globalThis.navigator?.userAgent?.startsWith("Node.js")
-    ? (globalThis as Globals).process?.getBuiltinModule?.("node:diagnostics_channel")
-    : undefined;
-  if (channels === undefined) return { socket: open(), release: () => {} };
-  if (!isSubscribed) channels.subscribe(SENT_CHANNEL, onSentHeaders);
-  isSubscribed = true;
-  const requests: object[] = [];
-  function onCreated({ request }: Message): void {
-    if (request.upgrade !== "websocket") return;
-    requests.push(request);
-    tcpSockets.set(request, null);
+  if (!isSubscribed && globalThis.navigator?.userAgent?.startsWith("Node.js")) {
+    subscribe("undici:request:create", onCreated);
+    subscribe("undici:client:sendHeaders", onSentHeaders);
+    isSubscribed = true;
   }
+  const requests: object[] = [];
   function release(): void {
     // If `open` has made several WebSockets, the others may still be in use.
     if (requests.length === 1) tcpSockets.get(requests[0])?.unref();
   }
-  channels.subscribe(CREATED_CHANNEL, onCreated);
+  created = requests;
   try {
     return { socket: open(), release };
   } finally {
-    channels.unsubscribe(CREATED_CHANNEL, onCreated);
+    created = null;
   }
+}
+
+function subscribe(channel: string, listener: (message: Message) => void): void {
+  (globalThis as Globals).process?.getBuiltinModule?.("node:diagnostics_channel")
+    ?.subscribe(channel, listener);
+}
+
+function onCreated({ request }: Message): void {
+  if (created === null || request.upgrade !== "websocket") return;
+  created.push(request);
+  tcpSockets.set(request, null);
 }
 
 function onSentHeaders({ request, socket }: Message): void {
