@@ -181,6 +181,18 @@ Deno.test("WatchCall with requireLeader ends after a long time without a leader"
   assertEquals(clock.timers, 0);
 });
 
+Deno.test("WatchCall with requireLeader ends on a member whose disk hangs", () => {
+  const clock = new ManualClock();
+  const member = new LocalMember(clock);
+  const service = new WatchService(member);
+  const context = { ...ANONYMOUS_CONTEXT, requireLeader: true };
+  const call = service.watch(context);
+  Object.assign(member, { isDiskHung: true });
+  clock.advance(3 * LEADER_CHECK_MS);
+  assertEquals(call.failure?.message, "etcdserver: no leader");
+  assertThrows(() => service.watch(context), RpcError, "no leader");
+});
+
 Deno.test("WatchCall sends progress notifications to watches that request them", () => {
   const clock = new ManualClock();
   const call = new WatchService(new LocalMember(clock)).watch(ANONYMOUS_CONTEXT);

@@ -145,7 +145,7 @@ export const ENDURANCE_MUTANTS: readonly Mutant[] = [
     file: "api/call_context.ts",
     search: " || isDiskHung === true",
     replace: "",
-    caughtBy: SIMULATOR,
+    caughtBy: ["api/services/watch_service_test.ts", "a member whose disk hangs"],
   },
   {
     name: "a request ends a full stream",
