@@ -16,8 +16,9 @@ function promiseFor(name: string, { burst, usesFetch }: Row): Partial<Cells> {
   // A leader whose own disk stalls hands over its office, even if the others are no faster.
   if (name in CONTROL_ROWS) return burst ? { elections: 0 } : {};
   const bounds = { failed: 0, lost10: 0, ...name.startsWith("follower") && { elections: 0 } };
-  // After a success, the reader pauses before it starts to wait for the next one.
-  const read = CALL_INTERVAL_MS + 5_000;
+  // The reader waits for nothing in two pauses: after its last success, and before the next one,
+  // when its client may already have moved.
+  const read = 2 * CALL_INTERVAL_MS + 5_000;
   return usesFetch ? bounds : { ...bounds, response: 5_000, read, event: 5_000 };
 }
 
