@@ -41,6 +41,8 @@ const SLOW_SECONDS = 20;
 const DATA_BYTES_MAX = 8_000_000;
 const LOCK_DELAY_MS_MAX = 4_000;
 const LOCK_TTL_SECONDS = 10;
+/** A lock that is requested this early in a page waits for almost all of it. */
+const EARLY_LOCK_MS = 400;
 const TXN_BYTES = 400_000;
 
 /** One run. */
@@ -106,7 +108,7 @@ export async function readOverLink(rig: Rig, linkCase: LinkCase): Promise<void> 
         const isBehind = reader === "replica" && link === LINKS.collapse && !holdsFirst;
         if (isBehind && error instanceof OutcomeUnknownError) return;
         const waitsForTwoValues = reader === "pages" && locking === "lock halfway" &&
-          2 * valueBytes / link.bytesPerSecond >= LOCK_TTL_SECONDS;
+          lockDelayMs < EARLY_LOCK_MS && 2 * valueBytes / link.bytesPerSecond >= LOCK_TTL_SECONDS;
         if (waitsForTwoValues && error instanceof SessionLostError) return;
         rig.verdict.report("liveness", `${title}: ${error}`);
       });
