@@ -2,7 +2,9 @@
  * Ports for test servers. Port 0 is unsuitable: the system also uses the ephemeral range for
  * outgoing connections, which may take the port before the server binds it.
  */
-const FIRST_PORT = 10_000;
+
+/** Why: `fetch` and `WebSocket` refuse the Fetch standard's "bad ports", which end at 10080. */
+const FIRST_PORT = 10_400;
 const LAST_PORT = 32_000;
 const BLOCK_PORTS = 400;
 /** The largest offset that one request may use. */
