@@ -1,9 +1,10 @@
 /**
  * Closes a client whose server has accepted its WebSocket and is silent since. It must exit.
  * With the argument `shared`, the program has its own WebSocket to the same URL, which must stay.
+ * With `several`, a custom dial opens that one too, so the client cannot tell which is its own.
  */
 import { createHash } from "node:crypto";
-import { once } from "node:events";
+import { on, once } from "node:events";
 import { createServer } from "node:http";
 import process from "node:process";
 import { connect } from "../../src/client/mod.ts";
@@ -11,8 +12,18 @@ import { connect } from "../../src/client/mod.ts";
 const server = createServer().listen(0, "127.0.0.1");
 await once(server, "listening");
 const host = `127.0.0.1:${server.address().port}`;
-const client = connect(`http://${host}`, { connectTimeoutMs: 600_000 });
-const [{ headers, url }, socket] = await once(server, "upgrade");
+const mode = process.argv[2];
+const upgrades = on(server, "upgrade");
+const nextUpgrade = async () => (await upgrades.next()).value;
+function dialSeveral(url) {
+  new WebSocket(`${url}?own`);
+  return new WebSocket(url);
+}
+const webSocket = mode === "several" ? dialSeveral : undefined;
+const client = connect(`http://${host}`, { connectTimeoutMs: 600_000, webSocket });
+const arrivals = [await nextUpgrade()];
+if (mode === "several") arrivals.push(await nextUpgrade());
+const [{ headers, url }, socket] = arrivals.find(([request]) => !request.url.endsWith("?own"));
 const accept = createHash("sha1")
   .update(`${headers["sec-websocket-key"]}258EAFA5-E914-47DA-95CA-C5AB0DC85B11`).digest("base64");
 socket.write(
@@ -20,11 +31,11 @@ socket.write(
     `Sec-WebSocket-Accept: ${accept}\r\n\r\n`,
 );
 await once(socket, "data");
-const sockets = [socket];
-if (process.argv[2] === "shared") {
+if (mode === "shared") {
   new WebSocket(`ws://${host}${url}`);
-  sockets.push((await once(server, "upgrade"))[1]);
+  arrivals.push(await nextUpgrade());
 }
+const sockets = arrivals.map(([, socket]) => socket);
 for (const each of [...sockets, server]) each.unref();
 await client.close();
 process.stdout.write(

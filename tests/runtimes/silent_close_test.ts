@@ -10,5 +10,7 @@ Deno.test("a closed client does not wait for a silent server", { ignore }, async
     assertEquals(await run(await executable(), [script]), "[]", name);
     if (!name.startsWith("Node")) continue;
     assertEquals(await run(await executable(), [script, "shared"]), '["TCPSocketWrap"]', name);
+    const both = '["TCPSocketWrap","TCPSocketWrap"]';
+    assertEquals(await run(await executable(), [script, "several"]), both, name);
   }
 });
