@@ -24,6 +24,8 @@ export interface Row extends ClusterSettings {
   readonly link?: GridLink;
   readonly sharing?: Sharing;
   readonly burst?: Burst;
+  /** Only this member's client writes large values, so the other links may not show the fault. */
+  readonly onlyLargeWriter?: "leader" | "follower";
   readonly hasLogins?: boolean;
   readonly usesFetch?: boolean;
 }
@@ -132,6 +134,11 @@ const VARIANT_ROWS: Readonly<Record<string, Row>> = {
   "leader: 3 Mbit/s": {
     of: "leader",
     fault: ({ id }, cluster) => throttle(cluster, 3, touching(id)),
+  },
+  "leader: drops one's large packets": {
+    ...FAULT_ROWS["leader: drops large packets"],
+    memberCount: 5,
+    onlyLargeWriter: "follower",
   },
   "leader: hung disk, Deno KV": onDenoKv({ ...FAULT_ROWS["leader: hung disk"], hasLogins: true }),
   "leader: 2 s per fsync, Deno KV": onDenoKv(FAULT_ROWS["leader: 2 s per fsync"]),

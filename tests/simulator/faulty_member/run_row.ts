@@ -39,10 +39,13 @@ export function runRow(row: Row, seed: number): Promise<Cells & { moves: number 
         await stagger(700);
       }
     }
+    const largeWriters = { leader: [leader], follower: [follower], all: nodes };
     for (const node of nodes) {
       load.writeSmall(ports.connect(node));
       load.read(ports.connect(node));
-      if (!row.burst) load.writeLarge(ports.connect(node), LARGE_BYTES_PER_SECOND / nodes.length);
+      if (!row.burst && largeWriters[row.onlyLargeWriter ?? "all"].includes(node)) {
+        load.writeLarge(ports.connect(node), LARGE_BYTES_PER_SECOND / nodes.length);
+      }
       await stagger(500);
     }
     await cluster.sleep(500);
@@ -50,7 +53,7 @@ export function runRow(row: Row, seed: number): Promise<Cells & { moves: number 
     row.fault(faulty, cluster);
     if (row.burst) {
       const { through, writerCount, valueBytes } = row.burst;
-      const targets = { leader: [leader], follower: [follower], all: nodes }[through];
+      const targets = largeWriters[through];
       for (let i = 0; i < writerCount; i++) {
         load.writeBurst(ports.connect(targets[i % targets.length]), valueBytes);
       }

@@ -34,6 +34,7 @@ export const FAULTY_MEMBER: Simulator = {
       link: [LOCAL, LINKS.regions, LINKS.ocean][prng.between(0, 3)],
       hasLogins: prng.chance(0.3),
       usesFetch: prng.chance(0.2),
+      onlyLargeWriter: ([undefined, undefined, "leader", "follower"] as const)[prng.between(0, 4)],
       ...base,
     };
     const cells = await runRow(row, seed);

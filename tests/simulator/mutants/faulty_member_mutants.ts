@@ -48,9 +48,19 @@ export const FAULTY_MEMBER_MUTANTS: readonly Mutant[] = [
     caughtBy: [LINKS, "A pause of the leader"],
   },
   {
+    name: "faulty member: a witness does not try a large packet",
+    file: "backend/member/links/slow_leader.ts",
+    search: "this.#trips.testFullPacket();",
+    replace: "",
+    caughtBy: [
+      "simulator/faulty_member_test.ts",
+      "Clients stay within their bounds (leader: drops",
+    ],
+  },
+  {
     name: "faulty member: an idle follower pings",
     file: "backend/member/links/leader_trips.ts",
-    search: "if (this.#isDataOutstanding)",
+    search: "if (this.#isDataOutstanding || this.#padsNextTrip)",
     replace: "if (true)",
     caughtBy: [LINKS, "Idle members"],
   },

@@ -6,11 +6,14 @@ import type { MemberContext } from "../context.ts";
 import type { Upload } from "../delay_meter.ts";
 import type { OpenedParts } from "../open.ts";
 import { TICKS_PER_HEARTBEAT } from "../options.ts";
+import { paddingOf } from "./padding.ts";
 
 /** Returns one byte, which is 1 if a member uses lease reads. Older releases refuse it. */
 const MODE_CALL = "leader/mode";
 /** The most round trips per election timeout. */
 const TRIPS_PER_TIMEOUT = 4;
+/** More than fits into one packet of Ethernet. */
+const FULL_PACKET_BYTES = 2_048;
 const NO_INFLOW: Inflow = { byteCount: 0, hiddenBytesMax: 0, backlogSigns: 0 };
 
 /** The bytes that a link may have carried, at most, in some time. */
@@ -46,6 +49,7 @@ export class LeaderTrips {
   #lateTrip: LinkReading | null = null;
   /** The state at the start of the latest round trip. */
   #latest = { sentMs: -Infinity, lastIndex: 0, backlogSigns: 0 };
+  #padsNextTrip = false;
   #hasHeard = false;
   #heardMs: number;
 
@@ -79,6 +83,14 @@ export class LeaderTrips {
     return this.#trip && this.#readingIfLate(this.#trip) || this.#lateTrip;
   }
 
+  /**
+   * Sends a padded round trip, because another follower finds the leader late. A link that drops
+   * large packets seems prompt until it must carry one.
+   */
+  testFullPacket(): void {
+    this.#padsNextTrip = true;
+  }
+
   /** Call when messages arrive from any peer. */
   onMessages(from: MemberId): void {
     this.#hasHeard ||= from === this.#context.raft.leader;
@@ -92,6 +104,7 @@ export class LeaderTrips {
       this.#followed = { leader, term };
       this.#trip?.cancelling.abort(new MemberError("not leader", "The leader has changed"));
       this.#trip = this.#lateTrip = null;
+      this.#padsNextTrip = false;
       this.mayHaveLease = true;
     }
     if (isLeader || leader === NO_MEMBER) return;
@@ -100,7 +113,7 @@ export class LeaderTrips {
       if (this.silentMs >= this.#timeoutMs / 2) return;
       this.#trip.blockedMs += timing.heartbeatIntervalMs / TICKS_PER_HEARTBEAT;
     } else if (nowMs() - this.#latest.sentMs >= this.#timeoutMs / TRIPS_PER_TIMEOUT) {
-      if (this.#isDataOutstanding) this.#ping(leader).catch(fail);
+      if (this.#isDataOutstanding || this.#padsNextTrip) this.#ping(leader).catch(fail);
       else this.#lateTrip = null;
     }
   }
@@ -127,11 +140,13 @@ export class LeaderTrips {
       blockedMs: 0,
     };
     this.#latest = { sentMs: trip.sentMs, lastIndex, backlogSigns };
+    const padding = this.#padsNextTrip ? paddingOf(FULL_PACKET_BYTES) : EMPTY_BYTES;
+    this.#padsNextTrip = false;
     const { signal } = trip.cancelling;
     const options = { to, signal, deadlineAtMs: Infinity, isIdempotent: true, mayBeUnknown: true };
     let mode: Uint8Array = EMPTY_BYTES;
     try {
-      mode = await calls.call(MODE_CALL, EMPTY_BYTES, options);
+      mode = await calls.call(MODE_CALL, padding, options);
     } catch (error) {
       // A refusal ends a round trip too.
       if (!(error instanceof MemberError)) throw error;

@@ -6,7 +6,6 @@ import { ByteReader, MalformedBytesError } from "../../../base/byte_reader.ts";
 import { ByteWriter } from "../../../base/byte_writer.ts";
 import { concatBytes, EMPTY_BYTES } from "../../../base/bytes.ts";
 import { type MemberId, NO_MEMBER } from "../../../base/ids.ts";
-import { SeededPrng } from "../../../base/prng.ts";
 import { votersOf } from "../../../core/raft/configuration.ts";
 import { MemberError } from "../../errors.ts";
 import type { SlowLeaderEvent } from "../../status.ts";
@@ -14,6 +13,7 @@ import type { MemberContext } from "../context.ts";
 import type { OpenedParts } from "../open.ts";
 import type { LeaderTrips, LinkReading } from "./leader_trips.ts";
 import { judgeLinks, type LinkVerdict, type Witness } from "./link_verdict.ts";
+import { paddingOf } from "./padding.ts";
 import { ReplacementLimit } from "./replacement_limit.ts";
 
 /** Returns the speed of a follower's link to the leader of a term, or 0 if that link is prompt. */
@@ -189,7 +189,10 @@ export class SlowLeader {
   #onReportCall(term: number): Uint8Array {
     if (!this.#follows(term) || !this.#mayReplace) return EMPTY_BYTES;
     const reading = this.#trips.lateReading;
-    if (reading === null) return encodeNumber(0);
+    if (reading === null) {
+      this.#trips.testFullPacket();
+      return encodeNumber(0);
+    }
     const untilMs = this.#context.nowMs() + REPORT_TIMEOUTS * this.#timeoutMs;
     this.#reported = { reading, untilMs };
     return encodeNumber(speedOf(reading));
@@ -226,12 +229,6 @@ export class SlowLeader {
 /** In bytes per millisecond. */
 function speedOf({ byteCount, durationMs }: LinkReading): number {
   return Math.ceil(byteCount / durationMs);
-}
-
-/** Bytes that a tunnel cannot compress. */
-function paddingOf(byteCount: number): Uint8Array {
-  const prng = new SeededPrng(byteCount);
-  return new Uint8Array(new Uint32Array(byteCount / 4).map(() => prng.next() * 2 ** 32).buffer);
 }
 
 function encodeNumber(value: number): Uint8Array {
