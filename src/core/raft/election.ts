@@ -113,9 +113,7 @@ export function onVote(state: RaftState, message: VoteMessage): void {
   const response = voteResponse(state, message, message.term, true);
   if (preVote) {
     state.messages.push(response);
-    // A rival will vote for itself. If both counted on each other, they would split the vote and
-    // wait for another election timeout, so the one with the higher ID must win without the other.
-    if (state.role === "preCandidate" && from < state.id) recordVote(state, from, false);
+    if (givesWayTo(state, from)) recordVote(state, from, false);
     return;
   }
   assert(
@@ -125,6 +123,16 @@ export function onVote(state: RaftState, message: VoteMessage): void {
   state.vote = from;
   resetElectionTimer(state);
   state.messagesAfterAppend.push(response);
+}
+
+/**
+ * Whether a pre-candidate must win without a rival, which will vote for itself. If both counted on
+ * each other, they would split the vote and wait for another election timeout. A rival that needs
+ * further votes may be unable to win, so nobody gives way to it.
+ */
+function givesWayTo({ id, role, configuration }: RaftState, rival: MemberId): boolean {
+  return role === "preCandidate" && rival < id &&
+    voteResult(configuration, (voter) => voter === id || voter === rival) === "won";
 }
 
 /**

@@ -182,16 +182,23 @@ Deno.test("RaftNode elects the second voter in turn when the first has a stale l
   assertEquals(cluster.leader?.id, 2n);
 });
 
-Deno.test("RaftNode splits no vote when a bare quorum times out at once", () => {
-  for (const size of [3, 5]) {
-    const cluster = new TestCluster(size);
-    cluster.elect(size);
-    const quorum = (size + 1) / 2;
-    for (let id = quorum + 1; id <= size; id++) cluster.member(id).crash();
-    for (let id = 1; id <= quorum; id++) cluster.member(id).node.campaign();
-    cluster.settle();
-    assertEquals([cluster.leader?.id, cluster.leader?.node.term], [1n, 2]);
-  }
+Deno.test("RaftNode splits no vote when two survivors time out at once", () => {
+  const cluster = new TestCluster(3);
+  cluster.elect(3);
+  cluster.member(3).crash();
+  for (const id of [1, 2]) cluster.member(id).node.campaign();
+  cluster.settle();
+  assertEquals([cluster.leader?.id, cluster.leader?.node.term], [1n, 2]);
+});
+
+Deno.test("RaftNode does not give way to a simultaneous rival that reaches no quorum", () => {
+  const cluster = new TestCluster(5);
+  cluster.elect(5);
+  for (const id of [4, 5]) cluster.member(id).crash();
+  cluster.lost = ({ from, to }) => from !== 3n && to !== 3n;
+  for (const id of [1, 2, 3]) cluster.member(id).node.campaign();
+  cluster.settle();
+  assertEquals([cluster.leader?.id, cluster.leader?.node.term], [3n, 2]);
 });
 
 Deno.test("RaftNode wins beside a simultaneous rival that cannot store its vote", () => {

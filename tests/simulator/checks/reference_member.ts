@@ -161,7 +161,9 @@ export class ReferenceMember {
       message.lastTerm === lastTerm && message.lastIndex < lastIndex;
     const isGranted = isFree && !isBehind;
     if (preVote) {
-      const isRival = isGranted && here.role === "preCandidate" && from < this.#raft.id;
+      const { id, configuration } = this.#raft;
+      const isRival = isGranted && here.role === "preCandidate" && from < id &&
+        isQuorum(configuration, (voter) => voter === id || voter === from);
       const { term: _term, ...rest } = same;
       return {
         ...(isRival ? { ...rest, ...this.#count({ from, term, preVote, granted: false }) } : same),
