@@ -38,7 +38,7 @@ let isSubscribed = false;
  * Opens a WebSocket that keeps no process alive after its release. Node creates the upgrade request
  * within the constructor, which tells it from those of other code. Without that, nothing happens.
  */
-export function openReleasable(open: () => WebSocket): ReleasableSocket {
+export function openReleasable(url: string): ReleasableSocket {
   if (!isSubscribed && globalThis.navigator?.userAgent?.startsWith("Node.js")) {
     subscribe("undici:request:create", onCreated);
     subscribe("undici:client:sendHeaders", onSentHeaders);
@@ -46,12 +46,11 @@ export function openReleasable(open: () => WebSocket): ReleasableSocket {
   }
   const requests: object[] = [];
   function release(): void {
-    // If `open` has made several WebSockets, the others may still be in use.
-    if (requests.length === 1) tcpSockets.get(requests[0])?.unref();
+    for (const request of requests) tcpSockets.get(request)?.unref();
   }
   created = requests;
   try {
-    return { socket: open(), release };
+    return { socket: new WebSocket(url), release };
   } finally {
     created = null;
   }

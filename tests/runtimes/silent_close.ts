@@ -1,7 +1,7 @@
 /**
  * Closes a client whose server has accepted its WebSocket and is silent since. It must exit.
  * With the argument `shared`, the program has its own WebSocket to the same URL, which must stay.
- * With `several`, a custom dial opens that one too, so the client cannot tell which is its own.
+ * With `custom`, the program also makes the client's WebSocket, so both must stay.
  */
 import { createHash } from "node:crypto";
 import { on, once } from "node:events";
@@ -19,10 +19,10 @@ function dialSeveral(url) {
   new WebSocket(`${url}?own`);
   return new WebSocket(url);
 }
-const webSocket = mode === "several" ? dialSeveral : undefined;
+const webSocket = mode === "custom" ? dialSeveral : undefined;
 const client = connect(`http://${host}`, { connectTimeoutMs: 600_000, webSocket });
 const arrivals = [await nextUpgrade()];
-if (mode === "several") arrivals.push(await nextUpgrade());
+if (mode === "custom") arrivals.push(await nextUpgrade());
 const [{ headers, url }, socket] = arrivals.find(([request]) => !request.url.endsWith("?own"));
 const accept = createHash("sha1")
   .update(`${headers["sec-websocket-key"]}258EAFA5-E914-47DA-95CA-C5AB0DC85B11`).digest("base64");

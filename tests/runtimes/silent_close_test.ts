@@ -11,6 +11,6 @@ Deno.test("a closed client does not wait for a silent server", { ignore }, async
     if (!name.startsWith("Node")) continue;
     assertEquals(await run(await executable(), [script, "shared"]), '["TCPSocketWrap"]', name);
     const both = '["TCPSocketWrap","TCPSocketWrap"]';
-    assertEquals(await run(await executable(), [script, "several"]), both, name);
+    assertEquals(await run(await executable(), [script, "custom"]), both, name);
   }
 });

@@ -211,7 +211,9 @@ function serverAt(
   const httpUrl = url.replace(/^ws/, "http");
   const address = new URL(httpUrl).origin;
   const dial = () => {
-    const { socket, release } = openReleasable(() => webSocket?.(url) ?? new WebSocket(url));
+    // The program may still use a socket that it has made, so that one is never released.
+    const custom = webSocket?.(url);
+    const { socket, release } = custom ? { socket: custom, release() {} } : openReleasable(url);
     // The platform's WebSocket barely explains a failure to open, so the URL is probed. A custom
     // one reports its own error, and a probe would lack its TLS settings.
     socket.addEventListener("error", (event) => {
