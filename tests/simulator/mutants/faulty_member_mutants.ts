@@ -36,7 +36,7 @@ export const FAULTY_MEMBER_MUTANTS: readonly Mutant[] = [
   {
     name: "faulty member: simultaneous campaigns split the vote",
     file: "core/raft/election.ts",
-    search: 'state.role === "preCandidate" && from < state.id',
+    search: "givesWayTo(state, from)",
     replace: "false",
     caughtBy: ["core/raft/election_test.ts", "splits no vote"],
   },
@@ -50,17 +50,14 @@ export const FAULTY_MEMBER_MUTANTS: readonly Mutant[] = [
   {
     name: "faulty member: a witness does not try a large packet",
     file: "backend/member/links/slow_leader.ts",
-    search: "this.#trips.testFullPacket();",
+    search: "this.#trips.imitate(stuckBytes);",
     replace: "",
-    caughtBy: [
-      "simulator/faulty_member_test.ts",
-      "Clients stay within their bounds (leader: drops",
-    ],
+    caughtBy: [LINKS, "only one follower forwards"],
   },
   {
     name: "faulty member: an idle follower pings",
     file: "backend/member/links/leader_trips.ts",
-    search: "if (this.#isDataOutstanding || this.#padsNextTrip)",
+    search: "if (this.#isDataOutstanding)",
     replace: "if (true)",
     caughtBy: [LINKS, "Idle members"],
   },

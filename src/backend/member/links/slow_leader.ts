@@ -38,6 +38,8 @@ const IGNORED_TIMEOUTS = 4;
 /** One check of the leader's links. */
 interface Check {
   readonly term: number;
+  /** The forwarded bytes that prompt followers should try on their own links, or 0. */
+  readonly stuckBytes: number;
   /** The round trip to each follower without padding. */
   readonly tripsMs: Map<MemberId, number>;
 }
@@ -71,7 +73,7 @@ export class SlowLeader {
     this.#trips = trips;
     this.#timeoutMs = context.timing.electionTimeoutMs;
     this.#limit = new ReplacementLimit(this.#timeoutMs);
-    context.calls.handleAnywhere(REPORT_CALL, (body) => this.#onReportCall(decodeNumber(body)));
+    context.calls.handleAnywhere(REPORT_CALL, (body) => this.#onReportCall(body));
     context.calls.handleAnywhere(LEAVE_CALL, (body) => this.#onLeaveCall(decodeNumber(body)));
   }
 
@@ -91,7 +93,8 @@ export class SlowLeader {
     if (nowMs() < this.#nextCheckMs || !this.#mayReplace) return;
     if (transport.inflowOf === undefined || !votersOf(raft.configuration).includes(id)) return;
     this.#nextCheckMs = Infinity;
-    this.#check({ term: raft.term, tripsMs: new Map() }).then((probeMs) => {
+    const stuckBytes = this.#trips.takeStuckBytes();
+    this.#check({ term: raft.term, stuckBytes, tripsMs: new Map() }).then((probeMs) => {
       this.#nextCheckMs = nowMs() + this.#timeoutMs / 4 + REST_FACTOR * probeMs;
     }, fail);
   }
@@ -140,9 +143,14 @@ export class SlowLeader {
     });
   }
 
-  async #consult(to: MemberId, { term, tripsMs }: Check, paddingBytes: number): Promise<Witness> {
+  async #consult(to: MemberId, check: Check, paddingBytes: number): Promise<Witness> {
+    const { term, stuckBytes, tripsMs } = check;
     const { nowMs } = this.#context;
-    const body = concatBytes([encodeNumber(term), paddingOf(paddingBytes)]);
+    const body = concatBytes([
+      encodeNumber(term),
+      encodeNumber(stuckBytes),
+      paddingOf(paddingBytes),
+    ]);
     const startMs = nowMs();
     const leaderBytesPerMs = await this.#call(to, REPORT_CALL, body);
     const tookMs = nowMs() - startMs;
@@ -186,11 +194,13 @@ export class SlowLeader {
       !this.ignores(raft.leader);
   }
 
-  #onReportCall(term: number): Uint8Array {
+  #onReportCall(body: Uint8Array): Uint8Array {
+    const reader = new ByteReader(body);
+    const [term, stuckBytes] = [reader.varint(), reader.varint()];
     if (!this.#follows(term) || !this.#mayReplace) return EMPTY_BYTES;
     const reading = this.#trips.lateReading;
     if (reading === null) {
-      this.#trips.testFullPacket();
+      this.#trips.imitate(stuckBytes);
       return encodeNumber(0);
     }
     const untilMs = this.#context.nowMs() + REPORT_TIMEOUTS * this.#timeoutMs;
