@@ -39,6 +39,10 @@ let isSubscribed = false;
  * within the constructor, which tells it from those of other code. Without that, nothing happens.
  */
 export function openReleasable(url: string): ReleasableSocket {
+  // The program may still use a socket that its wrapper of the class has seen.
+  if (Object.getPrototypeOf(WebSocket) !== EventTarget) {
+    return { socket: new WebSocket(url), release() {} };
+  }
   if (!isSubscribed && globalThis.navigator?.userAgent?.startsWith("Node.js")) {
     subscribe("undici:request:create", onCreated);
     subscribe("undici:client:sendHeaders", onSentHeaders);

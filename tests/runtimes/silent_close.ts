@@ -2,6 +2,7 @@
  * Closes a client whose server has accepted its WebSocket and is silent since. It must exit.
  * With the argument `shared`, the program has its own WebSocket to the same URL, which must stay.
  * With `custom`, the program also makes the client's WebSocket, so both must stay.
+ * With `wrapped`, the program replaces the global class, so the client's WebSocket must stay.
  */
 import { createHash } from "node:crypto";
 import { on, once } from "node:events";
@@ -19,6 +20,7 @@ function dialSeveral(url) {
   new WebSocket(`${url}?own`);
   return new WebSocket(url);
 }
+if (mode === "wrapped") globalThis.WebSocket = class extends WebSocket {};
 const webSocket = mode === "custom" ? dialSeveral : undefined;
 const client = connect(`http://${host}`, { connectTimeoutMs: 600_000, webSocket });
 const arrivals = [await nextUpgrade()];

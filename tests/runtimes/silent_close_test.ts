@@ -10,6 +10,7 @@ Deno.test("a closed client does not wait for a silent server", { ignore }, async
     assertEquals(await run(await executable(), [script]), "[]", name);
     if (!name.startsWith("Node")) continue;
     assertEquals(await run(await executable(), [script, "shared"]), '["TCPSocketWrap"]', name);
+    assertEquals(await run(await executable(), [script, "wrapped"]), '["TCPSocketWrap"]', name);
     const both = '["TCPSocketWrap","TCPSocketWrap"]';
     assertEquals(await run(await executable(), [script, "custom"]), both, name);
   }
