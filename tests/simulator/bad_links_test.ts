@@ -41,35 +41,6 @@ Deno.test("Idle followers replace a leader whose writes do not arrive, and it st
   }
 });
 
-Deno.test("A leader that drops large packets is replaced if only one follower forwards any", async () => {
-  for (const packetBytes of [1_400, 8_900]) {
-    const { cluster } = observed({ memberCount: 5 });
-    await cluster.runWithFaults(async () => {
-      const { leader, followers, network, term } = cluster;
-      network.drops = (_, to, byteLength) => to === leader.id && byteLength > packetBytes;
-      assertLess(await cluster.time(put(followers[0], 2 * packetBytes)), 3_500);
-      assertEquals(cluster.term, term + 1);
-    });
-  }
-});
-
-Deno.test("A follower's stalled small writes put no large packet on another's link", async () => {
-  const { cluster } = observed();
-  await cluster.runWithFaults(async () => {
-    const { followers: [stalled, other], network } = cluster;
-    let largestBytes = 0;
-    network.drops = (from, _, byteLength) => {
-      if (from === other.id) largestBytes = Math.max(largestBytes, byteLength);
-      return false;
-    };
-    throttle(cluster, 0.001, (from, to) => from === stalled.id && to !== other.id);
-    start(stalled, 200);
-    await cluster.sleep(4_000);
-    assertGreater(largestBytes, 200);
-    assertLess(largestBytes, 1_400);
-  });
-});
-
 Deno.test("With lease reads, no follower votes before a slow leader's lease has ended", async () => {
   const { cluster, left } = observed({ readMode: "lease" });
   await cluster.runWithFaults(async () => {

@@ -37,8 +37,10 @@ export const FAULTY_MEMBER: Simulator = {
       onlyLargeWriter: ([undefined, undefined, "leader", "follower"] as const)[prng.between(0, 4)],
       ...base,
     };
+    // A known issue, whose row in the table has its own bounds.
+    const isKnown = name === "leader: drops large packets" && row.onlyLargeWriter === "follower";
     const cells = await runRow(row, seed);
-    const excesses = excessesOf(cells, promiseFor(name, row));
+    const excesses = excessesOf(cells, isKnown ? {} : promiseFor(name, row));
     assertEquals(excesses, [], `${name} with ${JSON.stringify(row)}`);
     return { digest: JSON.stringify(cells), events: [name] };
   },

@@ -48,13 +48,6 @@ export const FAULTY_MEMBER_MUTANTS: readonly Mutant[] = [
     caughtBy: [LINKS, "A pause of the leader"],
   },
   {
-    name: "faulty member: a witness does not try a large packet",
-    file: "backend/member/links/slow_leader.ts",
-    search: "this.#trips.imitate(stuckBytes);",
-    replace: "",
-    caughtBy: [LINKS, "only one follower forwards"],
-  },
-  {
     name: "faulty member: an idle follower pings",
     file: "backend/member/links/leader_trips.ts",
     search: "if (this.#isDataOutstanding)",

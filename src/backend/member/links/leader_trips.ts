@@ -2,19 +2,15 @@ import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { type MemberId, NO_MEMBER } from "../../../base/ids.ts";
 import type { Inflow } from "../../../net/peer/peer_transport.ts";
 import { MemberError } from "../../errors.ts";
-import type { CallOptions } from "../peer_calls.ts";
 import type { MemberContext } from "../context.ts";
 import type { Upload } from "../delay_meter.ts";
 import type { OpenedParts } from "../open.ts";
 import { TICKS_PER_HEARTBEAT } from "../options.ts";
-import { paddingOf } from "./padding.ts";
 
 /** Returns one byte, which is 1 if a member uses lease reads. Older releases refuse it. */
 const MODE_CALL = "leader/mode";
 /** The most round trips per election timeout. */
 const TRIPS_PER_TIMEOUT = 4;
-/** More than fits into one packet, even with jumbo frames. */
-const PADDING_BYTES_MAX = 16_384;
 const NO_INFLOW: Inflow = { byteCount: 0, hiddenBytesMax: 0, backlogSigns: 0 };
 
 /** The bytes that a link may have carried, at most, in some time. */
@@ -31,8 +27,6 @@ interface Trip {
   readonly cancelling: AbortController;
   /** The part of its wait in which both members were running. */
   blockedMs: number;
-  /** Whether `takeStuckBytes` has returned its forwarded bytes. */
-  isShared: boolean;
 }
 
 /**
@@ -52,8 +46,6 @@ export class LeaderTrips {
   #lateTrip: LinkReading | null = null;
   /** The state at the start of the latest round trip. */
   #latest = { sentMs: -Infinity, lastIndex: 0, backlogSigns: 0 };
-  /** Whether padding has left since the start of the latest round trip. */
-  #hasPadded = false;
   #hasHeard = false;
   #heardMs: number;
 
@@ -85,26 +77,6 @@ export class LeaderTrips {
   /** The reading of the current round trip if that is late, or else of a late previous one. */
   get lateReading(): LinkReading | null {
     return this.#trip && this.#readingIfLate(this.#trip) || this.#lateTrip;
-  }
-
-  /** The bytes that were forwarded ahead of the current round trip. Returns them only once. */
-  takeStuckBytes(): number {
-    if (this.#trip === null || this.#trip.isShared) return 0;
-    this.#trip.isShared = true;
-    return this.#trip.forwardedBytes;
-  }
-
-  /**
-   * Sends the leader as many bytes as are stuck on another follower's link, because a link that
-   * drops large packets seems prompt until it carries one. They may block this link too, so they
-   * are never resent, and are no more than that follower's clients would bring here.
-   */
-  imitate(stuckBytes: number): void {
-    if (stuckBytes === 0) return;
-    const { raft: { leader: to }, nowMs, fail } = this.#context;
-    const options = { to, deadlineAtMs: nowMs() + this.#timeoutMs, isIdempotent: false };
-    this.#askMode(paddingOf(Math.min(stuckBytes, PADDING_BYTES_MAX)), options).catch(fail);
-    this.#hasPadded = true;
   }
 
   /** Call when messages arrive from any peer. */
@@ -139,13 +111,13 @@ export class LeaderTrips {
 
   get #isDataOutstanding(): boolean {
     const { raft, proposals, barriers } = this.#context;
-    return this.#hasPadded || proposals.inflightCount > 0 || barriers.waitingCount > 0 ||
+    return proposals.inflightCount > 0 || barriers.waitingCount > 0 ||
       raft.lastIndex !== this.#latest.lastIndex ||
       this.#inflow.backlogSigns !== this.#latest.backlogSigns;
   }
 
   async #ping(to: MemberId): Promise<void> {
-    const { raft: { lastIndex }, proposals, nowMs } = this.#context;
+    const { raft: { lastIndex }, proposals, calls, nowMs } = this.#context;
     const { byteCount, backlogSigns } = this.#inflow;
     const trip: Trip = this.#trip = {
       sentMs: nowMs(),
@@ -153,28 +125,22 @@ export class LeaderTrips {
       forwardedBytes: proposals.inflightBytes,
       cancelling: new AbortController(),
       blockedMs: 0,
-      isShared: false,
     };
-    this.#hasPadded = false;
     this.#latest = { sentMs: trip.sentMs, lastIndex, backlogSigns };
     const { signal } = trip.cancelling;
-    const options = { to, signal, deadlineAtMs: Infinity, isIdempotent: true };
-    const mode = await this.#askMode(EMPTY_BYTES, options);
+    const options = { to, signal, deadlineAtMs: Infinity, isIdempotent: true, mayBeUnknown: true };
+    let mode: Uint8Array = EMPTY_BYTES;
+    try {
+      mode = await calls.call(MODE_CALL, EMPTY_BYTES, options);
+    } catch (error) {
+      // A refusal ends a round trip too.
+      if (!(error instanceof MemberError)) throw error;
+    }
     if (signal.aborted) return;
     this.mayHaveLease = mode[0] !== 0;
     this.#lateTrip = this.#readingIfLate(trip);
     this.#trip = null;
     this.endedCount++;
-  }
-
-  /** @returns No bytes after a refusal, which ends a round trip too. */
-  async #askMode(padding: Uint8Array, options: CallOptions): Promise<Uint8Array> {
-    try {
-      return await this.#context.calls.call(MODE_CALL, padding, { ...options, mayBeUnknown: true });
-    } catch (error) {
-      if (error instanceof MemberError) return EMPTY_BYTES;
-      throw error;
-    }
   }
 
   #readingIfLate({ sentMs, receivedBytes, forwardedBytes }: Trip): LinkReading | null {

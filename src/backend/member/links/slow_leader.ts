@@ -6,6 +6,7 @@ import { ByteReader, MalformedBytesError } from "../../../base/byte_reader.ts";
 import { ByteWriter } from "../../../base/byte_writer.ts";
 import { concatBytes, EMPTY_BYTES } from "../../../base/bytes.ts";
 import { type MemberId, NO_MEMBER } from "../../../base/ids.ts";
+import { SeededPrng } from "../../../base/prng.ts";
 import { votersOf } from "../../../core/raft/configuration.ts";
 import { MemberError } from "../../errors.ts";
 import type { SlowLeaderEvent } from "../../status.ts";
@@ -13,7 +14,6 @@ import type { MemberContext } from "../context.ts";
 import type { OpenedParts } from "../open.ts";
 import type { LeaderTrips, LinkReading } from "./leader_trips.ts";
 import { judgeLinks, type LinkVerdict, type Witness } from "./link_verdict.ts";
-import { paddingOf } from "./padding.ts";
 import { ReplacementLimit } from "./replacement_limit.ts";
 
 /** Returns the speed of a follower's link to the leader of a term, or 0 if that link is prompt. */
@@ -38,8 +38,6 @@ const IGNORED_TIMEOUTS = 4;
 /** One check of the leader's links. */
 interface Check {
   readonly term: number;
-  /** The forwarded bytes that prompt followers should try on their own links, or 0. */
-  readonly stuckBytes: number;
   /** The round trip to each follower without padding. */
   readonly tripsMs: Map<MemberId, number>;
 }
@@ -73,7 +71,7 @@ export class SlowLeader {
     this.#trips = trips;
     this.#timeoutMs = context.timing.electionTimeoutMs;
     this.#limit = new ReplacementLimit(this.#timeoutMs);
-    context.calls.handleAnywhere(REPORT_CALL, (body) => this.#onReportCall(body));
+    context.calls.handleAnywhere(REPORT_CALL, (body) => this.#onReportCall(decodeNumber(body)));
     context.calls.handleAnywhere(LEAVE_CALL, (body) => this.#onLeaveCall(decodeNumber(body)));
   }
 
@@ -93,8 +91,7 @@ export class SlowLeader {
     if (nowMs() < this.#nextCheckMs || !this.#mayReplace) return;
     if (transport.inflowOf === undefined || !votersOf(raft.configuration).includes(id)) return;
     this.#nextCheckMs = Infinity;
-    const stuckBytes = this.#trips.takeStuckBytes();
-    this.#check({ term: raft.term, stuckBytes, tripsMs: new Map() }).then((probeMs) => {
+    this.#check({ term: raft.term, tripsMs: new Map() }).then((probeMs) => {
       this.#nextCheckMs = nowMs() + this.#timeoutMs / 4 + REST_FACTOR * probeMs;
     }, fail);
   }
@@ -143,14 +140,9 @@ export class SlowLeader {
     });
   }
 
-  async #consult(to: MemberId, check: Check, paddingBytes: number): Promise<Witness> {
-    const { term, stuckBytes, tripsMs } = check;
+  async #consult(to: MemberId, { term, tripsMs }: Check, paddingBytes: number): Promise<Witness> {
     const { nowMs } = this.#context;
-    const body = concatBytes([
-      encodeNumber(term),
-      encodeNumber(stuckBytes),
-      paddingOf(paddingBytes),
-    ]);
+    const body = concatBytes([encodeNumber(term), paddingOf(paddingBytes)]);
     const startMs = nowMs();
     const leaderBytesPerMs = await this.#call(to, REPORT_CALL, body);
     const tookMs = nowMs() - startMs;
@@ -194,15 +186,10 @@ export class SlowLeader {
       !this.ignores(raft.leader);
   }
 
-  #onReportCall(body: Uint8Array): Uint8Array {
-    const reader = new ByteReader(body);
-    const [term, stuckBytes] = [reader.varint(), reader.varint()];
+  #onReportCall(term: number): Uint8Array {
     if (!this.#follows(term) || !this.#mayReplace) return EMPTY_BYTES;
     const reading = this.#trips.lateReading;
-    if (reading === null) {
-      this.#trips.imitate(stuckBytes);
-      return encodeNumber(0);
-    }
+    if (reading === null) return encodeNumber(0);
     const untilMs = this.#context.nowMs() + REPORT_TIMEOUTS * this.#timeoutMs;
     this.#reported = { reading, untilMs };
     return encodeNumber(speedOf(reading));
@@ -239,6 +226,12 @@ export class SlowLeader {
 /** In bytes per millisecond. */
 function speedOf({ byteCount, durationMs }: LinkReading): number {
   return Math.ceil(byteCount / durationMs);
+}
+
+/** Bytes that a tunnel cannot compress. */
+function paddingOf(byteCount: number): Uint8Array {
+  const prng = new SeededPrng(byteCount);
+  return new Uint8Array(new Uint32Array(byteCount / 4).map(() => prng.next() * 2 ** 32).buffer);
 }
 
 function encodeNumber(value: number): Uint8Array {
