@@ -36,6 +36,11 @@ Deno.test("a feed may exceed its budget by one large record", async () => {
   assertEquals((await simulate(optionsOf(123, { ...NO_OVERRIDES, like: 104 }))).violation, null);
 });
 
+Deno.test("a member gives way to a rival in the first turn of its campaign", async () => {
+  const options = optionsOf(58_887_023, { ...NO_OVERRIDES, like: 58_887_027 });
+  assertEquals((await simulate(options)).violation, null);
+});
+
 Deno.test("simulate() is deterministic per seed and differs between seeds", async () => {
   const [a, b, c] = [await run(6), await run(6), await run(7)];
   assertEquals(a, b);

@@ -65,6 +65,8 @@ export class ReferenceMember {
   /** The index in its last acknowledgement in this term. */
   #acknowledged = 0;
   #campaign: Campaign | null = null;
+  /** Rivals since this turn's last tick. A campaign shows only at the end of its first turn. */
+  readonly #newRivals = new Set<MemberId>();
   #last: { readonly term: number; readonly leader: MemberId; readonly role: Role };
 
   constructor(raft: RaftNode, options: RaftOptions, report: (fault: string) => void) {
@@ -164,6 +166,7 @@ export class ReferenceMember {
       const { id, configuration } = this.#raft;
       const isRival = isGranted && here.role === "preCandidate" && from < id &&
         isQuorum(configuration, (voter) => voter === id || voter === from);
+      if (isRival) this.#newRivals.add(from);
       const { term: _term, ...rest } = same;
       return {
         ...(isRival ? { ...rest, ...this.#count({ from, term, preVote, granted: false }) } : same),
@@ -286,6 +289,7 @@ export class ReferenceMember {
 
   ticked(): void {
     this.#ticks++;
+    this.#newRivals.clear();
     this.observe();
     if (this.#raft.isLeader || !this.#mayCampaign) this.#waitsFromTick = this.#ticks;
     else if (this.#ticks - this.#waitsFromTick > 2 * this.#options.electionTicks) {
@@ -300,6 +304,7 @@ export class ReferenceMember {
       const response = responseIn(message);
       if (response !== null) this.#settle(response);
     }
+    this.#newRivals.clear();
     for (const { context, index } of reads) {
       this.#settle(`read ${context} at ${index}`, this.#hasLed || this.#raft.isLeader);
     }
@@ -327,7 +332,9 @@ export class ReferenceMember {
     if (preVote && silentTicks < this.#options.electionTicks) {
       this.#report(`campaigns ${silentTicks} ticks after contact with a leader`);
     }
-    this.#campaign = { isPreVote: preVote, votes: new Map([[this.#raft.id, true]]) };
+    const votes = new Map([[this.#raft.id, true]]);
+    for (const rival of preVote ? this.#newRivals : []) votes.set(rival, false);
+    this.#campaign = { isPreVote: preVote, votes };
   }
 
   written(): void {
