@@ -35,6 +35,7 @@ import { CheckedCluster } from "./cluster/checked_cluster.ts";
 import { simulate } from "./simulation.ts";
 import { Verdict } from "./verdict.ts";
 import { World } from "../../src/testing/simulator/world.ts";
+import { LeaseClocks } from "./checks/lease_clocks.ts";
 import { MaintenanceCheck } from "./checks/maintenance.ts";
 import { Commitment } from "./checks/commitment.ts";
 import { Reports } from "./checks/reports.ts";
@@ -558,6 +559,28 @@ Deno.test("LeaseClocks detects a follower's lease clock drifting in steady state
     [rule(5_000, 5_000), rule(5_000, 3_000), rule(5_000, 5_100), rule(5_000, 3_000, true)],
     [undefined, "leases", "leases", undefined],
   );
+});
+
+Deno.test("LeaseClocks accepts a successor's older reading only after its restart", () => {
+  const rule = (history: readonly string[]) => {
+    const world = new World(1);
+    const verdict = new Verdict(world, false);
+    const usual = optionsOf(1, NO_OVERRIDES);
+    const network = { ...usual.network, isLowBandwidth: false };
+    const options = { ...usual, network, faults: {}, clockDrift: 0 };
+    const clocks = new LeaseClocks(world, options, verdict, () => true);
+    const reading = (term, readingMs) => ({ type: "leaseClock", term, readingMs }) as const;
+    world.nowMs = 10_000;
+    clocks.started(2n);
+    clocks.follows(2n, 1);
+    clocks.sent(1n, reading(1, 10_000));
+    clocks.received(2n, reading(1, 10_000));
+    if (history.includes("restart")) clocks.started(2n);
+    if (history.includes("append")) clocks.follows(2n, 1);
+    clocks.sent(2n, reading(2, 5_000));
+    return verdict.violation?.rule;
+  };
+  assertEquals([[], ["restart"], ["restart", "append"]].map(rule), ["leases", undefined, "leases"]);
 });
 
 Deno.test("Reports detects events that contradict the member's state", () => {

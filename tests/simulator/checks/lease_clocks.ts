@@ -43,6 +43,8 @@ export class LeaseClocks {
   readonly #lastContactMs = new Map<MemberId, number>();
   /** The last reading that each member received, whether or not it counts yet. */
   readonly #arrived = new Map<MemberId, Arrival>();
+  /** The members that have had no reading that counts since they restarted. */
+  readonly #restarted = new Set<MemberId>();
   #last: (Arrival & { readonly from: MemberId }) | null = null;
 
   constructor(
@@ -64,11 +66,13 @@ export class LeaseClocks {
   /** A member has started. Until it acknowledges an append, it uses its log's last timestamp. */
   started(id: MemberId): void {
     this.#followed.delete(id);
+    if (this.#lastContactMs.has(id)) this.#restarted.add(id);
   }
 
   /** A member has acknowledged a leader's entries, so that leader's readings count. */
   follows(id: MemberId, term: number): void {
     this.#followed.set(id, term);
+    this.#restarted.delete(id);
     // Use the arrival time, because the acknowledgement waited for the disk.
     const arrived = this.#arrived.get(id);
     if (arrived?.term === term) this.#lastContactMs.set(id, arrived.atMs);
@@ -103,10 +107,13 @@ export class LeaseClocks {
     const atMs = this.#world.nowMs;
     const silentMs = atMs - (this.#lastContactMs.get(id) ?? 0);
     this.#lastContactMs.set(id, atMs);
+    const resumesFromLog = this.#restarted.delete(id);
     if (!this.#isTimely || atMs < SETTLED_MS || (last !== null && term < last.term)) return;
     this.#last = { from: id, term, readingMs, atMs };
     if (last === null || term === last.term) return;
     this.#verdict.count("lease clock failovers");
+    // It has forgotten the readings since its log's last stamp, which is as old as the last write.
+    if (resumesFromLog) return;
     const elapsedMs = atMs - last.atMs;
     const { network: { delayMaxMs }, timing } = this.#options;
     const { heartbeatIntervalMs, electionTimeoutMs } = timing;
