@@ -562,7 +562,7 @@ Deno.test("LeaseClocks detects a follower's lease clock drifting in steady state
 });
 
 Deno.test("LeaseClocks accepts a successor's older reading only after its restart", () => {
-  const rule = (history: readonly string[]) => {
+  const rule = (history: readonly string[], recoveredStampMs = 5_000) => {
     const world = new World(1);
     const verdict = new Verdict(world, false);
     const usual = optionsOf(1, NO_OVERRIDES);
@@ -573,14 +573,16 @@ Deno.test("LeaseClocks accepts a successor's older reading only after its restar
     world.nowMs = 10_000;
     clocks.started(2n);
     clocks.follows(2n, 1);
-    clocks.sent(1n, reading(1, 10_000));
+    clocks.sent(1n, reading(1, 10_000), 0);
     clocks.received(2n, reading(1, 10_000));
     if (history.includes("restart")) clocks.started(2n);
     if (history.includes("append")) clocks.follows(2n, 1);
-    clocks.sent(2n, reading(2, 5_000));
+    clocks.sent(2n, reading(2, 5_000), recoveredStampMs);
     return verdict.violation?.rule;
   };
-  assertEquals([[], ["restart"], ["restart", "append"]].map(rule), ["leases", undefined, "leases"]);
+  assertEquals(rule(["restart"]), undefined);
+  assertEquals(rule(["restart"], 6_000), "leases");
+  assertEquals([rule([]), rule(["restart", "append"])], ["leases", "leases"]);
 });
 
 Deno.test("Reports detects events that contradict the member's state", () => {

@@ -1,4 +1,6 @@
-import { type Entry, entryBytes } from "../../../src/core/raft/entry.ts";
+import { ByteReader } from "../../../src/base/byte_reader.ts";
+import { decodeStamp } from "../../../src/proto/command.ts";
+import { type Entry, entryBytes, EntryKind } from "../../../src/core/raft/entry.ts";
 import { EMPTY_HARD_STATE, type HardState } from "../../../src/core/raft/hard_state.ts";
 import type { SnapshotManifest } from "../../../src/core/raft/snapshot.ts";
 import type { LogBatch, RecoveredLog } from "../../../src/storage/log_store.ts";
@@ -12,6 +14,8 @@ import type { LogTree } from "./log_tree.ts";
  */
 export class DurableLog {
   hardState: HardState = EMPTY_HARD_STATE;
+  /** The lease clock's last stamp in the entries of the latest recovery, or 0 if they had none. */
+  recoveredStampMs = 0;
   readonly #memberName: string;
   readonly #verdict: Verdict;
   readonly #tree: LogTree;
@@ -79,6 +83,8 @@ export class DurableLog {
 
   /** Checks the state that storage recovered. */
   recovered({ hardState, snapshot, entries, incarnation, identity }: RecoveredLog): void {
+    const command = entries.findLast(({ kind }) => kind === EntryKind.Command);
+    this.recoveredStampMs = command ? decodeStamp(new ByteReader(command.data)) : 0;
     this.#checkHardState(hardState);
     if (incarnation <= this.#incarnation) this.#lost(`its start count: it reuses ${incarnation}`);
     this.#incarnation = incarnation;

@@ -102,7 +102,7 @@ export class LeaseClocks {
   }
 
   /** A leader sends its reading. */
-  sent(id: MemberId, { term, readingMs }: LeaseClockMessage): void {
+  sent(id: MemberId, { term, readingMs }: LeaseClockMessage, recoveredStampMs: number): void {
     const last = this.#last;
     const atMs = this.#world.nowMs;
     const silentMs = atMs - (this.#lastContactMs.get(id) ?? 0);
@@ -112,8 +112,8 @@ export class LeaseClocks {
     this.#last = { from: id, term, readingMs, atMs };
     if (last === null || term === last.term) return;
     this.#verdict.count("lease clock failovers");
-    // It has forgotten the readings since its log's last stamp, which is as old as the last write.
-    if (resumesFromLog) return;
+    // A restarted member has forgotten the readings since its log's last stamp.
+    if (resumesFromLog && readingMs >= recoveredStampMs) return;
     const elapsedMs = atMs - last.atMs;
     const { network: { delayMaxMs }, timing } = this.#options;
     const { heartbeatIntervalMs, electionTimeoutMs } = timing;
