@@ -2,6 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import { SEED } from "../support/seed.ts";
 import { scaled } from "../support/soak.ts";
 import { NO_OVERRIDES, optionsOf, replayCommand } from "./overrides.ts";
+import { simulateReconfigurations } from "./reconfigurations.ts";
 import { runSeeds } from "./run_seeds.ts";
 import { Search } from "./search.ts";
 import { simulate } from "./simulation.ts";
@@ -39,6 +40,10 @@ Deno.test("a feed may exceed its budget by one large record", async () => {
 Deno.test("a member gives way to a rival in the first turn of its campaign", async () => {
   const options = optionsOf(58_887_023, { ...NO_OVERRIDES, like: 58_887_027 });
   assertEquals((await simulate(options)).violation, null);
+});
+
+Deno.test("a member that cannot win without its rival ends a campaign in its first turn", async () => {
+  assertEquals((await simulateReconfigurations(982_659_385)).violation, null);
 });
 
 Deno.test("simulate() is deterministic per seed and differs between seeds", async () => {

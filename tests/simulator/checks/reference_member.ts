@@ -167,6 +167,9 @@ export class ReferenceMember {
       const isRival = isGranted && here.role === "preCandidate" && from < id &&
         isQuorum(configuration, (voter) => voter === id || voter === from);
       if (isRival) this.#newRivals.add(from);
+      if (isRival && this.#campaign?.isPreVote !== true) {
+        this.#campaign = { isPreVote: true, votes: new Map([[id, true]]) };
+      }
       const { term: _term, ...rest } = same;
       return {
         ...(isRival ? { ...rest, ...this.#count({ from, term, preVote, granted: false }) } : same),
