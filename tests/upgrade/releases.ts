@@ -22,6 +22,7 @@ export const RELEASES: Readonly<Record<string, string>> = {
   "0.9.0": "847a702b5bffa8679bdc6facf0991ceb709c0326",
   "0.10.0": "7d4b59a79df53ab356b101c0bef6954cd71cd947",
   "0.11.0": "6528ac13b44532b6058bc483018a0f0ae3b85068",
+  "0.12.0": "da09dce07e88722abb80df31cb2bdbe60f0dede1",
 };
 
 /** The release that can run in one cluster with this checkout. */
