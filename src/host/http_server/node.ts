@@ -1,16 +1,14 @@
-import { Buffer } from "node:buffer";
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { Socket as NetSocket } from "node:net";
 import type { Duplex } from "node:stream";
 import { setRemote } from "../../base/remote.ts";
 import { Http1Connection } from "../../net/http1/connection.ts";
-import { NodeSocket } from "../../net/sockets/node_socket.ts";
 import { isWebSocketUpgrade } from "../../net/websocket/handshake.ts";
 import { acceptWebSocket } from "../../net/websocket/upgrade.ts";
 import { canonicalAddress } from "../../net/x509/ip_address.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { offerUpgrade } from "../../net/channel/web_socket_upgrade.ts";
 import { type FetchTarget, socketLimits } from "./fetch_target.ts";
+import { headersOf, restoreConnection } from "./node_upgrade.ts";
 
 /** The interval between checks for a stalled client, until its connection is a WebSocket. */
 const CHECK_MS = 1_000;
@@ -59,7 +57,19 @@ export function nodeHandlers(target: FetchTarget): NodeHandlers {
         logError(error);
       });
     },
-    upgrade: (incoming, socket, head) => takeOver(fetchWithUpgrade, incoming, socket, head),
+    upgrade(incoming, socket, head) {
+      try {
+        takeOver(
+          incoming.readableDidRead ? refuseReadBody : fetchWithUpgrade,
+          incoming,
+          socket,
+          head,
+        );
+      } catch (error) {
+        socket.destroy();
+        logError(error);
+      }
+    },
   };
 }
 
@@ -68,12 +78,8 @@ async function respond(
   incoming: IncomingMessage,
   outgoing: ServerResponse,
 ): Promise<void> {
-  // Safety: the body would appear empty, and an empty transaction succeeds without writing.
-  if (incoming.readableDidRead) {
-    const body = JSON.stringify({ error: BODY_WAS_READ, message: BODY_WAS_READ, code: 13 });
-    return void outgoing.writeHead(500, { "content-type": "application/json" }).end(body);
-  }
   const disconnect = new AbortController();
+  const wasRead = incoming.readableDidRead;
   const request = toRequest(incoming, disconnect.signal);
   if (request === null) return void outgoing.writeHead(400).end("Bad request\n");
   const address = canonicalAddress(incoming.socket.remoteAddress ?? "");
@@ -82,11 +88,17 @@ async function respond(
     // Naming the request keeps it alive: in Node.js its signal stops working once it is collected.
     if (!outgoing.writableFinished && !request.signal.aborted) disconnect.abort();
   });
-  const { status, headers, body } = await target.fetch(request);
+  const { status, headers, body } = await (wasRead ? refuseReadBody() : target.fetch(request));
   outgoing.writeHead(status, Object.fromEntries(headers));
   if (body === null || request.method === "HEAD") await body?.cancel();
   else await writeBody(body, outgoing, disconnect.signal);
   outgoing.end();
+}
+
+/** Safety: a body that the application has read appears empty, and an empty transaction succeeds. */
+function refuseReadBody(): Promise<Response> {
+  const body = { error: BODY_WAS_READ, message: BODY_WAS_READ, code: 13 };
+  return Promise.resolve(Response.json(body, { status: 500 }));
 }
 
 /** Returns null if the method, the host or a header is not valid for a `Request`. */
@@ -103,10 +115,6 @@ function toRequest(incoming: IncomingMessage, signal: AbortSignal): Request | nu
     if (error instanceof TypeError) return null;
     throw error;
   }
-}
-
-function headersOf({ rawHeaders }: IncomingMessage): [string, string][] {
-  return rawHeaders.flatMap((name, i) => i % 2 === 0 ? [[name, rawHeaders[i + 1]]] : []);
 }
 
 /**
@@ -155,14 +163,12 @@ async function writeBody(
 function takeOver(
   handler: (request: Request) => Promise<Response>,
   incoming: IncomingMessage,
-  socket: Duplex,
+  stream: Duplex,
   head: Uint8Array,
 ): void {
-  const fields = headersOf(incoming).map(([name, value]) => `${name}: ${value}\r\n`).join("");
-  const text = `${incoming.method} ${incoming.url} HTTP/${incoming.httpVersion}\r\n${fields}\r\n`;
-  const preread = new Uint8Array(Buffer.concat([Buffer.from(text, "latin1"), head]));
+  const { socket, preread } = restoreConnection(incoming, stream, head);
   const options = { clock: PLATFORM_CLOCK, handler, onError: logError };
-  const connection = new Http1Connection(new NodeSocket(socket as NetSocket), preread, options);
+  const connection = new Http1Connection(socket, preread, options);
   // Safety: a second request on this connection would bypass the application's own routing.
   connection.leave();
   const checks = PLATFORM_CLOCK.every(CHECK_MS, () => connection.check(PLATFORM_CLOCK.nowMs()));

@@ -1,4 +1,5 @@
 import type { Socket as NetSocket } from "node:net";
+import type { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
 import type { Remote } from "../../base/remote.ts";
 import { canonicalAddress } from "../x509/ip_address.ts";
@@ -14,7 +15,7 @@ export const KEEP_ALIVE_MS = 30_000;
 export class NodeSocket implements Socket {
   readonly isSecure: boolean;
   readonly remote: Remote;
-  readonly #socket: NetSocket;
+  readonly #socket: Duplex;
   readonly #unread: Uint8Array[] = [];
   #unreadBytes = 0;
   #isPaused = false;
@@ -22,19 +23,22 @@ export class NodeSocket implements Socket {
   #hasEnded = false;
   #wakeReader: (() => void) | null = null;
 
-  /** @param certificateName The common name of the peer's verified certificate, or "". */
-  constructor(socket: NetSocket, certificateName = "") {
+  /**
+   * @param certificateName The common name of the peer's verified certificate, or "".
+   * @param stream Carries the socket's bytes, if the runtime does not hand over the socket itself.
+   */
+  constructor(socket: NetSocket, certificateName = "", stream: Duplex = socket) {
     this.remote = { address: canonicalAddress(socket.remoteAddress ?? ""), certificateName };
     this.isSecure = (socket as TLSSocket).encrypted === true;
-    this.#socket = socket;
+    this.#socket = stream;
     socket.setNoDelay(true);
     socket.setKeepAlive(true, KEEP_ALIVE_MS);
-    socket.on("data", (chunk: Uint8Array) => this.#onData(chunk));
-    socket.on("end", () => this.#onEnd(null));
-    socket.on("close", () => this.#onEnd(null));
-    socket.on("error", (error: Error) => this.#onEnd(error));
-    if (socket.destroyed || socket.readableEnded) this.#onEnd(null);
-    socket.resume();
+    stream.on("data", (chunk: Uint8Array) => this.#onData(chunk));
+    stream.on("end", () => this.#onEnd(null));
+    stream.on("close", () => this.#onEnd(null));
+    stream.on("error", (error: Error) => this.#onEnd(error));
+    if (stream.destroyed || stream.readableEnded) this.#onEnd(null);
+    stream.resume();
   }
 
   #onData(chunk: Uint8Array): void {
