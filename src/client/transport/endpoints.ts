@@ -6,8 +6,10 @@ import { WebSocketChannel, webSocketUrl } from "../../net/channel/web_socket_cha
 import { MULTIPLEX_PATH } from "../../proto/multiplex/numbers.ts";
 import { openReleasable } from "../../platform/node_web_sockets.ts";
 import { absoluteEndpoint, lacksPage } from "./absolute_endpoint.ts";
+import type { Kinship } from "./cluster_identity.ts";
 import { type ConnectionStatus, describeFailure } from "./connection_status.ts";
 import { keepsAbandonedHandshakes, probedDial } from "./probed_dial.ts";
+import { ServerChoice } from "./server_choice.ts";
 import { FAILOVER_INTERVAL_MS, REDIAL } from "../limits.ts";
 
 /** A server's URL, or a function that dials a server in this process or in a worker. */
@@ -32,22 +34,10 @@ export interface Server {
 export class Endpoints {
   /** Receives the outcome of each attempt. */
   status: ConnectionStatus;
-  #servers: readonly Server[];
-  readonly #configuredCount: number;
+  readonly #choice: ServerChoice<Server>;
   readonly #webSocket: ((url: string) => WebSocket) | undefined;
   readonly prng: Prng;
-  /** The index of the endpoint in use, or tried last. */
-  #current: number;
   #failures = 0;
-  /** Zero until a server reports it. A read replica may not know it yet. */
-  #clusterId = 0n;
-  /**
-   * The cluster that each endpoint reported last; "foreign" if it did so while ours was still
-   * running.
-   */
-  #reported: (bigint | "foreign")[] = [];
-  /** Failed connections since a server of our cluster last greeted the client. */
-  #misses = 0;
 
   /**
    * @param webSocket Creates WebSockets instead of the platform's constructor.
@@ -63,23 +53,22 @@ export class Endpoints {
       throw new TypeError("Cannot connect: the list of endpoints is empty");
     }
     this.status = status;
-    this.#servers = endpoints.map((endpoint, i) =>
+    const servers = endpoints.map((endpoint, i) =>
       typeof endpoint === "function"
         ? { address: `endpoint ${i + 1}`, dial: endpoint }
         : lacksPage(endpoint)
         ? { address: `endpoint ${i + 1}`, dial: refusePath }
         : serverAt(endpointUrl(endpoint), status, webSocket)
     );
-    this.#configuredCount = endpoints.length;
     this.#webSocket = webSocket;
     this.prng = prng;
     // A random start spreads clients over the servers.
-    this.#current = prng.between(0, endpoints.length);
+    this.#choice = new ServerChoice(servers, prng.between(0, servers.length));
   }
 
   /** The number of endpoints. */
   get count(): number {
-    return this.#servers.length;
+    return this.#choice.servers.length;
   }
 
   /** Divides the connect timeout while other endpoints remain untried. */
@@ -92,70 +81,43 @@ export class Endpoints {
    * the one in use stay.
    */
   setDiscovered(urls: readonly string[]): void {
-    const before = this.#servers;
-    const servers = before.filter((_, i) => i < this.#configuredCount || i === this.#current);
-    for (const url of urls) {
+    const known = new Map(this.#choice.servers.map((server) => [server.address, server]));
+    this.#choice.onDiscovered(urls.map((url) => {
       const server = serverAt(endpointUrl(url), this.status, this.#webSocket);
-      const isSame = ({ address }: Server) => address === server.address;
-      if (!servers.some(isSame)) servers.push(before.find(isSame) ?? server);
-    }
-    this.#reported = servers.map((server) => this.#reported[before.indexOf(server)] ?? 0n);
-    this.#current = servers.indexOf(before[this.#current]);
-    this.#servers = servers;
+      if (!known.has(server.address)) known.set(server.address, server);
+      return known.get(server.address) ?? server;
+    }));
   }
 
   /** Starts connecting to the current endpoint. */
   dial(): Channel {
-    return this.#servers[this.#current].dial();
+    return this.#choice.server.dial();
   }
 
-  /**
-   * Decides on the cluster ID that the current endpoint reports.
-   *
-   * Safety: a write that another cluster takes would be lost for this one. But a restore from a
-   * backup changes the ID. So a new ID replaces ours only when no endpoint serves ours any more,
-   * and it comes from an endpoint that did, or from a majority of the endpoints.
-   */
-  identify(clusterId: bigint): "same" | "replaced" | "foreign" {
-    const reported = this.#reported;
-    const ours = this.#clusterId ||= clusterId;
-    if (clusterId === ours) {
-      this.#misses = -1;
-      reported.forEach((id, i) => reported[i] = id === ours || id === 0n ? id : "foreign");
-      reported[this.#current] = ours;
-      return "same";
-    }
-    const before = reported[this.#current];
-    if (clusterId === 0n || before === "foreign") return "foreign";
-    if (before !== ours) reported[this.#current] = clusterId;
-    const isMajority = 2 * reported.filter((id) => id === clusterId).length > this.count;
-    if (this.#misses < this.count - 1 || before !== ours && !isMajority) return "foreign";
-    reported.length = 0;
-    this.#clusterId = reported[this.#current] = clusterId;
-    this.#misses = -1;
-    return "replaced";
+  /** Decides on the cluster ID that the current endpoint reports. */
+  identify(clusterId: bigint): Kinship {
+    return this.#choice.onClusterId(this.#choice.server, clusterId);
   }
 
   /** Records that the connection is established. */
   succeeded(): void {
-    this.status.connected(this.#servers[this.#current].address);
+    this.status.connected(this.#choice.server.address);
   }
 
   /** The endpoint that is `offset` places after the current one. */
   after(offset: number): Server {
-    return this.#servers[(this.#current + offset) % this.count];
+    return this.#choice.after(offset);
   }
 
   /** Makes an endpoint the current one, even if the membership has dropped it meanwhile. */
   moveTo(server: Server): void {
-    if (!this.#servers.includes(server)) this.#servers = [...this.#servers, server];
-    this.#current = this.#servers.indexOf(server);
+    this.#choice.onChosen(server);
     this.#failures = 0;
     this.status.disconnected(false);
   }
 
   /** Records a temporary error from a server. */
-  rejected(reason: string, { address }: Server = this.#servers[this.#current]): void {
+  rejected(reason: string, { address }: Server = this.#choice.server): void {
     this.status.recordProblem(address, describeFailure(reason));
   }
 
@@ -167,8 +129,7 @@ export class Endpoints {
   expired(reason: string): number {
     // Tokens that expire at once must not cause a loop without a backoff.
     if (this.status.connectedMs < FAILOVER_INTERVAL_MS) return this.failed(reason);
-    this.#failures = this.#misses = 0;
-    this.status.disconnected(false);
+    this.moveTo(this.#choice.server);
     return 0;
   }
 
@@ -180,8 +141,7 @@ export class Endpoints {
     // A connection that drops right after it opens does not reset the backoff.
     if (this.status.connectedMs >= FAILOVER_INTERVAL_MS) this.#failures = 0;
     this.rejected(reason);
-    this.#misses++;
-    this.#current = (this.#current + 1) % this.count;
+    this.#choice.onFailure(this.#choice.server);
     const rounds = Math.floor(++this.#failures / this.count);
     this.status.disconnected(rounds > 0);
     return rounds === 0 ? 0 : backoffMs(REDIAL, rounds, this.prng);

@@ -36,6 +36,8 @@ interface Line {
 export class JsonLineStream<A extends object> implements ClientStream<A> {
   /** Receives the server's reports, if it sends any. It may throw to fail the stream. */
   onDelay: (delay: Delay) => void = () => {};
+  /** Receives each message before the reader does. It may throw to fail the stream. */
+  onResult: (result: object) => void = () => {};
   /** Called when the stream times out. */
   onSilence: () => void = () => {};
   readonly #schema: MessageSchema<A>;
@@ -134,6 +136,7 @@ export class JsonLineStream<A extends object> implements ClientStream<A> {
 
   #message({ result, error }: Line): A {
     const mayLogIn = this.#dropToken !== null;
+    if (result) this.onResult(result);
     if (result?.cancel_reason) {
       // etcd reports an expired token by cancelling the watch.
       const reason = errorFromStatus(UNAUTHENTICATED, result.cancel_reason, mayLogIn);

@@ -20,7 +20,7 @@ export function uploadMs(byteLength: number): number {
 interface UploadOptions {
   readonly clock: Clock;
   /** The URLs of the servers. */
-  readonly bases: readonly string[];
+  readonly bases: () => readonly string[];
   /** The timeout of a small request on an idle link. */
   readonly attemptMs: number;
   readonly closing: AbortSignal;
@@ -97,7 +97,7 @@ export class Uploads {
     const poll = () => {
       if (isExtended && isLost()) return abort();
       if (!isExtended && extraMs() <= 0) return;
-      if (bases.length > 1 && this.#takeTurn(this.#probedMs, base)) this.#compareWithOthers(base);
+      if (bases().length > 1 && this.#takeTurn(this.#probedMs, base)) this.#compareWithOthers(base);
       // An early probe may be lost in the same outage, so it must not put off the next one.
       const overtakingMs = isExtended ? this.#overtakingMs : this.#earlyOvertakingMs;
       if (!this.#takeTurn(overtakingMs, base)) return;
@@ -150,7 +150,7 @@ export class Uploads {
     const { clock, bases, closing, probe } = this.#options;
     const { signal, abort, release } = linkSignals(closing);
     const own = probe(base, 0, signal);
-    const others = bases.filter((it) => it !== base).map((it) => probe(it, 0, signal));
+    const others = bases().filter((it) => it !== base).map((it) => probe(it, 0, signal));
     const isLinkFree = await waitAtMost(clock, this.#probeMs, isAnyTrue(others));
     if (isLinkFree && !await waitAtMost(clock, PROBE_MARGIN_MS, own)) {
       this.#failedMs.set(base, clock.nowMs());

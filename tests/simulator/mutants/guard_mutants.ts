@@ -124,7 +124,7 @@ export const GUARD_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "a client adopts a cluster that has served beside its own",
-    file: "client/transport/endpoints.ts",
+    file: "client/transport/cluster_identity.ts",
     search: ' || before === "foreign"',
     replace: "",
     caughtBy: [

@@ -113,4 +113,19 @@ export const TRANSPORT_MUTANTS: readonly Mutant[] = [
     replace: "spansRequests: false",
     caughtBy: ["host/cloudflare/client/ended_requests_test.ts", "ends in mid-call"],
   },
+  {
+    name: "transports: fetch sends a call to an unverified endpoint",
+    file: "client/transport/fetch_transport.ts",
+    search: "this.#choice.needsVerification && !request.isLocalRead",
+    replace: "false",
+    caughtBy: ["client/fetch_cluster_test.ts", "sends no call to an endpoint"],
+  },
+  {
+    name: "transports: fetch accepts the response of another cluster",
+    file: "client/transport/fetch_transport.ts",
+    search: "this.#requireOwnCluster(base, clusterIdOf(request.result));",
+    replace:
+      "if (!this.#choice.clusterId) this.#requireOwnCluster(base, clusterIdOf(request.result));",
+    caughtBy: ["client/fetch_cluster_test.ts", "has changed hands"],
+  },
 ];

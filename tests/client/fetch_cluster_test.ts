@@ -1,0 +1,151 @@
+/** A `FetchTransport` keeps to its cluster, and follows it through a restore. */
+import { assertEquals, assertRejects } from "@std/assert";
+import {
+  authEnable,
+  connect,
+  FetchTransport,
+  KvorumError,
+  OutcomeUnknownError,
+  Users,
+} from "../../src/client/mod.ts";
+import { createFetchHandler } from "../support/fetch_handler.ts";
+import { LocalMember } from "../support/local_member.ts";
+import { cheapHashes } from "../support/cheap_hashes.ts";
+
+const ROOT = { user: "root", password: "secret" };
+
+/** A cluster of one member, and the paths that it has served. */
+function clusterOf(clusterId: bigint) {
+  const member = new LocalMember();
+  Object.defineProperty(member, "clusterId", { value: clusterId });
+  const handle = createFetchHandler({ backend: member });
+  const paths: string[] = [];
+  const serve = (request: Request) => (paths.push(new URL(request.url).pathname), handle(request));
+  return { serve, paths, writeCount: () => member.machine.store.revision - 1 };
+}
+
+const down = () => Promise.reject(new KvorumError("UNAVAILABLE", "down", LOST));
+const LOST = { retryable: true, cause: "no connection" };
+
+/** A client with an endpoint for each entry of `hosts`, which the test may change. */
+function clientOf(hosts, login = {}) {
+  const urls = Object.keys(hosts).map((host) => `http://${host}`);
+  const fetch = (request: Request) => hosts[new URL(request.url).host](request);
+  return connect([], { transport: new FetchTransport(urls, { fetch, ...login }) });
+}
+
+async function enableAuth({ serve }, password: string) {
+  await using client = clientOf({ serve });
+  await new Users(client).add("root", password);
+  await new Users(client).grant("root", "root");
+  await authEnable(client);
+}
+
+Deno.test("FetchTransport sends no call to an endpoint of another cluster", async () => {
+  const [ours, other] = [clusterOf(1n), clusterOf(2n)];
+  const hosts = { a: ours.serve, stale: other.serve, c: ours.serve };
+  await using client = clientOf(hosts);
+  const visited: string[] = [];
+  client.status.addEventListener("moved", () => visited.push(client.status.address));
+  await client.put("k", "1");
+  hosts.a = down;
+  await client.put("k", "2");
+  await client.put("k", "3");
+  assertEquals([ours.writeCount(), other.paths], [3, ["/v3/maintenance/status"]]);
+  assertEquals(visited, ["http://c"]);
+  assertEquals(ours.paths.filter((path) => path.endsWith("status")).length, 1);
+});
+
+Deno.test("FetchTransport names the other cluster if no further endpoint responds", async () => {
+  const hosts = { a: clusterOf(1n).serve, stale: clusterOf(2n).serve };
+  await using client = clientOf(hosts);
+  await client.get("k");
+  hosts.a = down;
+  const getting = client.get("k", { deadlineMs: 500 });
+  await assertRejects(() => getting, KvorumError);
+  assertEquals(/stale failed: .* another cluster/.test(client.status.reason), true);
+});
+
+Deno.test("FetchTransport discards the response of an address that has changed hands", async () => {
+  const [ours, other] = [clusterOf(1n), clusterOf(2n)];
+  const hosts = { a: ours.serve, b: ours.serve };
+  await using client = clientOf(hosts);
+  await client.put("k", "1");
+  hosts.a = other.serve;
+  await client.put("k", "2");
+  assertEquals(ours.writeCount(), 2);
+});
+
+Deno.test("FetchTransport shows no key and no event of another cluster", async () => {
+  for (const kind of ["serializable read", "watch"]) {
+    const [ours, other] = [clusterOf(1n), clusterOf(2n)];
+    for (const [{ serve }, value] of [[ours, "ours"], [other, "theirs"]] as const) {
+      await using writer = clientOf({ serve });
+      await writer.put("k", value);
+    }
+    const hosts = { a: ours.serve, stale: other.serve, c: ours.serve };
+    await using client = clientOf(hosts);
+    await client.get("k");
+    hosts.a = down;
+    if (kind === "watch") {
+      await using watch = client.watch("k", { startRevision: 1 });
+      const { value } = await watch[Symbol.asyncIterator]().next();
+      assertEquals(value.events[0].kv.text(), "ours");
+    } else assertEquals((await client.get("k", { serializable: true }))?.text(), "ours");
+    // A cut-off read replica serves both, but not its status.
+    assertEquals(ours.paths.filter((path) => path.endsWith("status")), []);
+  }
+});
+
+Deno.test("FetchTransport does not log in at another cluster", async () => {
+  using _hashes = cheapHashes();
+  const [ours, other] = [clusterOf(1n), clusterOf(2n)];
+  await enableAuth(ours, ROOT.password);
+  await enableAuth(other, "another");
+  const hosts = { a: ours.serve, stale: other.serve, c: ours.serve };
+  await using client = clientOf(hosts, ROOT);
+  await client.put("k", "1");
+  hosts.a = down;
+  await client.put("k", "2");
+  assertEquals([ours.writeCount(), other.paths.includes("/v3/auth/authenticate")], [2, false]);
+});
+
+Deno.test("FetchTransport fails over through a gateway that forwards only calls for keys", async () => {
+  const { serve } = clusterOf(1n);
+  const b = (request) =>
+    request.url.includes("/v3/kv/") ? serve(request) : new Response("", { status: 403 });
+  const hosts = { a: serve, b };
+  await using client = clientOf(hosts);
+  await client.put("k", "1");
+  hosts.a = down;
+  assertEquals((await client.get("k"))?.text(), "1");
+});
+
+for (const names of [["a"], ["a", "b"], ["a", "b", "c"]]) {
+  Deno.test(`FetchTransport follows a restored cluster at ${names.length} URLs`, async () => {
+    using _hashes = cheapHashes();
+    for (const hasLogins of [false, true]) {
+      const [old, restored] = [clusterOf(1n), clusterOf(2n)];
+      for (const each of hasLogins ? [old, restored] : []) await enableAuth(each, ROOT.password);
+      const hosts = Object.fromEntries(names.map((name) => [name, old.serve]));
+      await using client = clientOf(hosts, hasLogins ? ROOT : {});
+      let replacedCount = 0;
+      client.status.addEventListener("replaced", () => replacedCount++);
+      await client.put("k", "1");
+      for (const name of names) hosts[name] = restored.serve;
+      await client.put("k", "2");
+      assertEquals([restored.writeCount(), replacedCount], [1, 1]);
+    }
+  });
+}
+
+Deno.test("FetchTransport does not repeat a write in doubt at a restored cluster", async () => {
+  const [old, restored] = [clusterOf(1n), clusterOf(2n)];
+  const hosts = { a: old.serve, b: old.serve };
+  await using client = clientOf(hosts);
+  await client.put("k", "1");
+  hosts.a = () => (hosts.a = hosts.b = restored.serve, down());
+  await assertRejects(() => client.put("k", "2"), OutcomeUnknownError, "restored");
+  await client.put("k", "3");
+  assertEquals(restored.writeCount(), 1);
+});
