@@ -95,7 +95,7 @@ async function respond(
   outgoing.end();
 }
 
-/** Safety: a body that the application has read appears empty, and an empty transaction succeeds. */
+/** Safety: a body that was read appears empty, and an empty transaction succeeds. */
 function refuseReadBody(): Promise<Response> {
   const body = { error: BODY_WAS_READ, message: BODY_WAS_READ, code: 13 };
   return Promise.resolve(Response.json(body, { status: 500 }));

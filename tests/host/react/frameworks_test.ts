@@ -15,7 +15,7 @@ const block = (language: string) => blocksOf("build/react.md", language)[0];
 
 const FILES = {
   "cards.jsx": block("jsx"),
-  "use_store.js": block("js"),
+  "use_store.js": blocksOf("build/react.md", "js").at(-1)!,
   "page.jsx": read("page.jsx"),
   "count_streams.ts": read("../../client/stores/count_streams.ts"),
   "compile.js": `import { compile } from "svelte/compiler";

@@ -2,6 +2,7 @@ import type { Mutant } from "./mutant_source.ts";
 
 const WRITES = "client/stores/writes_test.ts";
 const UPDATE = "client/stores/update_test.ts";
+const FALLBACKS = "client/stores/fallbacks_test.ts";
 const PAGES = ["simulator/pages_test.ts", "users who edit the same keys"] as const;
 
 /** Bugs in the optimistic writes of the stores for user interfaces. */
@@ -12,6 +13,20 @@ export const STORE_MUTANTS: readonly Mutant[] = [
     search: "origins === null ? value",
     replace: "true ? value",
     caughtBy: [UPDATE, "changes no other field through its schema"],
+  },
+  {
+    name: "an update takes a shared fallback for one row's data",
+    file: "client/stores/stored_form/origins.ts",
+    search: "stored !== undefined && !this.#byIdentity.has(argument)",
+    replace: "stored !== undefined",
+    caughtBy: [FALLBACKS, "one shared fallback"],
+  },
+  {
+    name: "an update swaps the stored values that a schema replaces",
+    file: "client/stores/stored_form/hidden_data.ts",
+    search: "!isRespelled(from, to)",
+    replace: "to === undefined",
+    caughtBy: [FALLBACKS, "refuses rebuilt rows"],
   },
   {
     name: "stores: a view that leaves ends the updates of its twin",

@@ -1,6 +1,9 @@
 /**
  * Encodes the values that stores write. With a schema, `update` writes only what its function has
  * changed into the stored JSON, and `set` writes what it is given.
+ *
+ * This folder is frozen, because it can only guess what a schema does. Fix a fault here by refusing
+ * the write, with a pointer to codecs, and never by accepting more.
  */
 import { invalidArgument } from "../../calls/arguments.ts";
 import { toBytes } from "../../data.ts";
@@ -68,6 +71,7 @@ function updateThrough<T>(
   const runTrial = (mark: (argument: unknown) => unknown) => change(mark(decode()) as T);
   const origins = isShownAsStored ? null : new Origins(root, argument, runTrial);
   const value = change(argument);
+  origins?.checkShared();
   if (previous === null && value === null) return null;
   const patch = (extent: Extent) =>
     origins === null ? value : new Patcher(origins, extent).patch(root, value);
