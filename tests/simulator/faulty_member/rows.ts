@@ -24,6 +24,8 @@ export interface Row extends ClusterSettings {
   readonly link?: GridLink;
   readonly sharing?: Sharing;
   readonly burst?: Burst;
+  /** One client of the faulty member puts this many values of 1 MB at once, and is not measured. */
+  readonly uploadCount?: number;
   /** Only this member's client writes large values, so the other links may not show the fault. */
   readonly onlyLargeWriter?: "leader" | "follower";
   readonly hasLogins?: boolean;
@@ -123,6 +125,10 @@ export const FAULT_ROWS: Readonly<Record<string, Row>> = Object.fromEntries(
 
 const SLOW_LEADER = FAULT_ROWS["leader: 1 Mbit/s"];
 
+function besideUpload(of: Row["of"]): Row {
+  return { of, uploadCount: 10, fault: ({ id }, cluster) => throttle(cluster, 10, touching(id)) };
+}
+
 const VARIANT_ROWS: Readonly<Record<string, Row>> = {
   "leader: 1 Mbit/s, 80 ms": { ...SLOW_LEADER, link: LINKS.regions },
   "leader: 1 Mbit/s, five members": { ...SLOW_LEADER, memberCount: 5 },
@@ -135,6 +141,8 @@ const VARIANT_ROWS: Readonly<Record<string, Row>> = {
     of: "leader",
     fault: ({ id }, cluster) => throttle(cluster, 3, touching(id)),
   },
+  "leader: 10 Mbit/s, one's burst": besideUpload("leader"),
+  "follower: 10 Mbit/s, one's burst": besideUpload("follower"),
   "leader: drops one's large packets": {
     ...FAULT_ROWS["leader: drops large packets"],
     memberCount: 5,

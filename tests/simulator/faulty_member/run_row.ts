@@ -39,11 +39,12 @@ export function runRow(row: Row, seed: number): Promise<Cells & { moves: number 
         await stagger(700);
       }
     }
+    const hasSteadyLoad = !row.burst && !row.uploadCount;
     const largeWriters = { leader: [leader], follower: [follower], all: nodes };
     for (const node of nodes) {
       load.writeSmall(ports.connect(node));
       load.read(ports.connect(node));
-      if (!row.burst && largeWriters[row.onlyLargeWriter ?? "all"].includes(node)) {
+      if (hasSteadyLoad && largeWriters[row.onlyLargeWriter ?? "all"].includes(node)) {
         load.writeLarge(ports.connect(node), LARGE_BYTES_PER_SECOND / nodes.length);
       }
       await stagger(500);
@@ -51,6 +52,7 @@ export function runRow(row: Row, seed: number): Promise<Cells & { moves: number 
     await cluster.sleep(500);
     await stagger(1_000);
     row.fault(faulty, cluster);
+    if (row.uploadCount) load.upload(ports.connect(faulty), row.uploadCount);
     if (row.burst) {
       const { through, writerCount, valueBytes } = row.burst;
       const targets = largeWriters[through];

@@ -75,6 +75,12 @@ export class Workload {
     this.#repeat(() => this.#measure(() => client.put("large", value)));
   }
 
+  /** Puts values of 1 MB all at once. Their own waits are no fault. */
+  upload(client: KvorumClient, count: number): void {
+    const value = new Uint8Array(1_000_000);
+    for (let i = 0; i < count; i++) this.#guard(client.put("large", value).catch(asOutage));
+  }
+
   /** Reads with a short deadline. No read may be stale. */
   read(client: KvorumClient): void {
     let succeededMs = this.#nowMs;
