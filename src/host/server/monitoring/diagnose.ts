@@ -13,6 +13,9 @@ export const SLOW_FSYNC_MS = 1_000;
  */
 const EXPIRY_WARNING_MS = 30 * 86_400_000;
 
+/** A pause or a dead connection causes one silence, whereas a wrong MTU causes one every 5 s. */
+const SILENCE_COUNT_MIN = 3;
+
 /** With less free space, the next 16 MiB log file or snapshot is about to fail. */
 const DISK_FULL_BYTES = 32 * 1_048_576;
 /** Free space is reported below a tenth of the disk, unless it is at least this much. */
@@ -31,6 +34,8 @@ export interface MemberObservation {
   readonly isVoter: boolean;
   /** Set while there is no connection to it. */
   readonly outage?: { readonly since: string; readonly error: string } | undefined;
+  /** How often in the last minute it was connected, and then fell silent. */
+  readonly silenceCount?: number | undefined;
   /**
    * Committed entries that it lacks, if it has been behind for seconds. Known only to the leader.
    */
@@ -74,6 +79,9 @@ export interface Observation {
 
 const FREE_SPACE = 'Delete unused keys, then run "kvorum compact REVISION" and ' +
   '"kvorum defrag --cluster", or raise --quota-backend-bytes.';
+
+const CHECK_MTU = "Check the MTU between the members, because their link may drop large packets. " +
+  "On Linux, net.ipv4.tcp_mtu_probing=1 works around that.";
 
 /** Every kind of problem, with its next step. docs/operate/monitoring.md has a row for each. */
 export const ADVICE = {
@@ -144,7 +152,12 @@ function checkMembers(
       `its link to ${nameOf(self)} carried at most ${bytesPerSecond / 1_000} kB/s`;
     report("member-link", "warning", peer, message);
   }
-  for (const { id, outage, lagEntries } of members) {
+  for (const { id, outage, lagEntries, silenceCount = 0 } of members) {
+    if (silenceCount >= SILENCE_COUNT_MIN) {
+      const message = `Member ${nameOf(id)} connects to ${nameOf(self)}, but their connections ` +
+        `have fallen silent ${silenceCount} times in the last minute`;
+      report("member-link", "warning", id, message, CHECK_MTU);
+    }
     if (outage !== undefined) {
       const since = outage.since.replace(/\.\d+Z$/, "Z");
       const cause = outage.error === "" ? "" : `: ${outage.error}`;

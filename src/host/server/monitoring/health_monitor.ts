@@ -23,8 +23,11 @@ const SLOW_LEADER_REPORT_MS = 600_000;
 
 interface HealthSources {
   readonly member: Member;
-  /** Lists the peers that have no connection. */
-  readonly peers: { missing(): readonly { id: string; since: string; error: string }[] };
+  readonly peers: {
+    /** Lists the peers that have no connection. */
+    missing(): readonly { id: string; since: string; error: string }[];
+    silenceCountOf(id: MemberId): number;
+  };
   readonly tls: readonly (TlsSettings | null)[];
   readonly metrics: ServerMetrics;
   /** Null for a member without a disk. */
@@ -114,6 +117,7 @@ export class HealthMonitor implements Stoppable {
         name,
         isVoter: !isLearner,
         outage: missing.find((peer) => peer.id === formatId(id)),
+        silenceCount: peers.silenceCountOf(id),
         lagEntries: index < dueIndex ? commitIndex - index : undefined,
       };
     });

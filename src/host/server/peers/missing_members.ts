@@ -2,11 +2,15 @@ import type { Clock, Stoppable } from "../../../base/clock.ts";
 import { formatId, type MemberId, NO_MEMBER } from "../../../base/ids.ts";
 import type { MemberRecord } from "../../../core/state_machine/member.ts";
 import type { MemberStatus } from "../../../backend/status.ts";
+import { CloseCode } from "../../../net/peer/close_code.ts";
 import type { TransportEvent } from "../../../net/peer/transport_event.ts";
 import type { Logger } from "../monitoring/log.ts";
 
 /** The interval at which a member checks for a leader, and logs its absence. */
 const LEADERLESS_MS = 7_000;
+
+/** Connections that have ended in silence count for this long. */
+const SILENCE_MEMORY_MS = 60_000;
 
 /** Advice for when the missing members were replaced by others. */
 const REPLACED_ADVICE =
@@ -27,6 +31,10 @@ interface Contact {
   connections: number;
   lostAtMs: number;
   error: string;
+  /** When its connections have recently ended in silence. */
+  silencesAtMs: number[];
+  /** Both connections end in one outage, so only the first after a new connection counts. */
+  hasReconnected: boolean;
 }
 
 /** Tracks which members are disconnected, since when, and why. */
@@ -44,10 +52,16 @@ export class MissingMembers {
   note(event: TransportEvent & { readonly peer: MemberId }): void {
     const contact = this.#contactOf(event.peer);
     this.#contacts.set(event.peer, contact);
-    if (event.type === "connected") contact.connections++;
-    else if (event.type === "disconnected") {
+    if (event.type === "connected") {
+      contact.connections++;
+      contact.hasReconnected = true;
+    } else if (event.type === "disconnected") {
       contact.connections--;
       contact.lostAtMs = this.#clock.nowMs();
+      if (event.code === CloseCode.Silent && contact.hasReconnected) {
+        contact.silencesAtMs = [...this.#recentSilences(contact), contact.lostAtMs];
+        contact.hasReconnected = false;
+      }
     }
     if ("reason" in event) contact.error = event.reason;
   }
@@ -63,9 +77,23 @@ export class MissingMembers {
     });
   }
 
+  /** How often in the last minute a member was connected, and then fell silent. */
+  silenceCountOf(id: MemberId): number {
+    return this.#recentSilences(this.#contactOf(id)).length;
+  }
+
+  #recentSilences({ silencesAtMs }: Contact): number[] {
+    return silencesAtMs.filter((atMs) => this.#clock.nowMs() - atMs < SILENCE_MEMORY_MS);
+  }
+
   #contactOf(id: MemberId): Contact {
-    return this.#contacts.get(id) ??
-      { connections: 0, lostAtMs: this.#startedAtMs, error: "not reached yet" };
+    return this.#contacts.get(id) ?? {
+      connections: 0,
+      lostAtMs: this.#startedAtMs,
+      error: "not reached yet",
+      silencesAtMs: [],
+      hasReconnected: false,
+    };
   }
 }
 

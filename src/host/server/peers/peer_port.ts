@@ -101,6 +101,11 @@ export class PeerPort {
     );
   }
 
+  /** How often in the last minute a member was connected, and then fell silent. */
+  silenceCountOf(id: MemberId): number {
+    return this.#missing.silenceCountOf(id);
+  }
+
   /** Adds a trusted member list to the roster, and dials its members. */
   addMembers({ members, index }: MemberList): void {
     if (this.#roster === null) return;

@@ -6,6 +6,7 @@ import { ManualClock } from "../../../support/manual_clock.ts";
 function setUp(stored: Map<bigint, number>, initialUrls: string[] = []) {
   const clock = new ManualClock();
   const pinged: bigint[] = [];
+  const silences = new Map();
   const status = { role: "leader", commitIndex: 10, quotaBytes: 1e9 };
   const all = [1n, ...stored.keys()].map((id) => ({ id, name: `m${id}`, peerUrls: [`url${id}`] }));
   const member = {
@@ -32,13 +33,13 @@ function setUp(stored: Map<bigint, number>, initialUrls: string[] = []) {
     member,
     metrics,
     initialMembers,
-    peers: { missing: () => [] },
+    peers: { missing: () => [], silenceCountOf: (id) => silences.get(id) ?? 0 },
     tls: [],
     dataDir: null,
   };
   const monitor = new HealthMonitor(sources as never, clock, { log() {} } as never);
   const messages = () => monitor.problems().map(({ message }) => message).join("; ");
-  return { clock, status, pinged, monitor, messages };
+  return { clock, silences, status, pinged, monitor, messages };
 }
 
 Deno.test("a follower lags if it lacks an entry that its leader committed 5 s ago", () => {
@@ -65,4 +66,13 @@ Deno.test("a lone member is split off only if --initial-cluster lists several ot
     false,
     false,
   ]);
+});
+
+Deno.test("a peer that keeps falling silent is a warning that names the MTU", () => {
+  const { silences, monitor } = setUp(new Map([[2n, 10], [3n, 10]]));
+  silences.set(2n, 3).set(3n, 2);
+  const problems = monitor.problems().map((
+    { kind, severity, memberId, advice },
+  ) => [kind, severity, memberId, /MTU.*tcp_mtu_probing=1/.test(advice)]);
+  assertEquals(problems, [["member-link", "warning", 2n, true]]);
 });

@@ -2,6 +2,7 @@ import { assertEquals } from "@std/assert";
 import type { MemberRecord } from "../../../../src/core/state_machine/member.ts";
 import { createLogger } from "../../../../src/host/server/monitoring/log.ts";
 import { MissingMembers, watchLeader } from "../../../../src/host/server/peers/missing_members.ts";
+import { CloseCode } from "../../../../src/net/peer/close_code.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";
 
 const MEMBERS: MemberRecord[] = [2n, 3n].map((id) => ({
@@ -32,6 +33,21 @@ Deno.test("MissingMembers reports which members are disconnected, since when and
   assertEquals(missing.among(MEMBERS.slice(0, 1)), [
     { id: "2", name: "n2", "peer-urls": ["http://h2:1"], since, error: "silent" },
   ]);
+});
+
+Deno.test("MissingMembers counts one silence per outage, for a minute", () => {
+  const clock = new ManualClock();
+  const missing = new MissingMembers(clock);
+  const counts = [CloseCode.Silent, CloseCode.Closing, CloseCode.Silent, CloseCode.Silent]
+    .map((code) => {
+      for (const type of ["connected", "disconnected"]) {
+        for (const dialled of [true, false]) missing.note({ type, peer: 2n, dialled, code });
+      }
+      clock.advance(5_000);
+      return missing.silenceCountOf(2n);
+    });
+  clock.advance(52_000);
+  assertEquals([...counts, missing.silenceCountOf(2n)], [1, 1, 2, 3, 1]);
 });
 
 Deno.test("watchLeader() logs the missing members while there is no leader, but not for brief elections", () => {
