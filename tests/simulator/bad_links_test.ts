@@ -72,6 +72,47 @@ Deno.test("Followers without lease reads also wait for a slow leader that still 
   });
 });
 
+Deno.test("Followers wait for the lease of a new leader, although the last one had none", async () => {
+  let readMode = "readIndex";
+  const { cluster, left } = observed({ readModeOf: () => readMode });
+  await cluster.runWithFaults(async () => {
+    const { leader: first, followers: [second, third], network } = cluster;
+    const handOver = (from, to) => from.clock.run(() => from.member.transferLeadership(to.id));
+    readMode = "lease";
+    third.crash("process");
+    await cluster.sleep(100);
+    third.start();
+    await cluster.sleep(5_000);
+    await Promise.all([put(second, 10), cluster.sleep(1_000)]);
+    await handOver(first, second);
+    await Promise.all([put(first, 10), cluster.sleep(1_000)]);
+    // No round trip to the new leader ends, so the followers do not learn its read mode.
+    const mesh = cluster.meshes.get(third.id)!;
+    const send = mesh.send.bind(mesh);
+    mesh.send = (to, messages) => send(to, messages.filter(({ type }) => type !== "callAnswer"));
+    network.drops = (from, _, byteLength) => from === third.id && byteLength > 1_400;
+    const moved = Promise.allSettled([handOver(second, third)]);
+    await cluster.until(() => third.member!.status().role === "leader");
+    start(third, 1_000_000);
+    const { term } = third.member!.status();
+    await Promise.all([moved, cluster.until(() => cluster.term > term)]);
+    assertGreater(cluster.world.nowMs - left[0].atMs, 900);
+  });
+});
+
+Deno.test("A follower's delay includes the committed entries that it has yet to receive", async () => {
+  const { cluster } = observed();
+  await cluster.runWithFaults(async () => {
+    const { leader, followers: [slow] } = cluster;
+    slow.crash("process");
+    for (let i = 0; i < 120; i++) await put(leader, 100_000);
+    throttle(cluster, 30, (...ends) => ends.includes(slow.id));
+    slow.start();
+    await cluster.sleep(3_000);
+    assertEquals([cluster.hasCaughtUp(slow), slow.member!.delay.currentMs], [false, 2_000]);
+  });
+});
+
 Deno.test("A follower ignores a request to leave its leader long after its report", async () => {
   const { cluster, left } = observed();
   await cluster.runWithFaults(async () => {

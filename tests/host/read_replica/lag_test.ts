@@ -194,6 +194,14 @@ for (const place of ["beside", "of the server of"]) {
     assertEquals(hasty.value.code, "DEADLINE_EXCEEDED");
   });
 
+  Deno.test(`A client ${place} a lagging replica reads its first write after a second`, async () => {
+    await using it = await setUp();
+    const client = writerOf(it, await behindBacklog(it));
+    await it.run(client.put("flag", "mine"));
+    await it.run(client.put("second", "mine"));
+    assertEquals((await it.run(client.get("flag", PATIENT))).text(), "mine");
+  });
+
   Deno.test(`A client ${place} a lagging replica takes no lock`, async () => {
     await using it = await setUp();
     const client = writerOf(it, await behindBacklog(it));

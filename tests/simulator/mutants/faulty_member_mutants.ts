@@ -41,6 +41,27 @@ export const FAULTY_MEMBER_MUTANTS: readonly Mutant[] = [
     caughtBy: ["core/raft/election_test.ts", "splits no vote"],
   },
   {
+    name: "faulty member: a new leader inherits the last one's lack of a lease",
+    file: "backend/member/links/leader_trips.ts",
+    search: "this.mayHaveLease = true;",
+    replace: "",
+    caughtBy: [LINKS, "the lease of a new leader"],
+  },
+  {
+    name: "faulty member: a member's delay ignores its leader's commit index",
+    file: "backend/member/loop.ts",
+    search: "Math.max(raft.lastIndex, this.#inbox.leaderCommit)",
+    replace: "raft.lastIndex",
+    caughtBy: [LINKS, "has yet to receive"],
+  },
+  {
+    name: "faulty member: a member's delay omits its queue",
+    file: "backend/member/loop.ts",
+    search: "oldest.queuedMs ?? ",
+    replace: "",
+    caughtBy: ["simulator/faulty_member_test.ts", "Clients stay within their bounds"],
+  },
+  {
     name: "faulty member: a pause counts as a bad link",
     file: "backend/member/links/leader_trips.ts",
     search: "if (this.silentMs >= this.#timeoutMs / 2) return;",

@@ -141,4 +141,11 @@ export const READ_REPLICA_MUTANTS: readonly Mutant[] = [
     replace: "",
     caughtBy: ["host/browser/leaving_test.ts", "pages that leave in Chromium"],
   },
+  {
+    name: "read replica: a write makes the replica forget its client's earlier keys",
+    file: "host/read_replica/missing_writes.ts",
+    search: "new KeySet(spans, earlier && [earlier.keys])",
+    replace: "new KeySet(spans)",
+    caughtBy: ["host/read_replica/lag_test.ts", "its first write after a second"],
+  },
 ];
