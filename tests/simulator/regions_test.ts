@@ -74,5 +74,6 @@ Deno.test("Members keep their leader and catch up on every link of the grid", as
 });
 
 Deno.test("No read is stale while the members change constantly", async () => {
-  for (const seed of suiteSeeds(scaled(2, 20))) await RECONFIGURATIONS.run(seed);
+  // In this seed, a delayed frame holds back a heartbeat after the network has healed.
+  for (const seed of [571490207, ...suiteSeeds(scaled(2, 20))]) await RECONFIGURATIONS.run(seed);
 });

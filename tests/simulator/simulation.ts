@@ -226,7 +226,7 @@ class Simulation {
     this.#checkCounts();
     const { hasDrills, isFlooded } = this.#options;
     // Stop background message loss, or the cluster would never be idle.
-    this.#cluster.network.heal();
+    const drainedMs = this.#cluster.network.heal();
     if (hasDrills) await this.#rest();
     const programs = [...this.#userPrograms, ...this.#administrators];
     const others = [...this.#others, ...this.#readReplicas, ...programs];
@@ -235,6 +235,10 @@ class Simulation {
     if (hasDrills) await this.#drill();
     if (isFlooded && this.#verdict.violation === null) await flood(this.#cluster);
     deadlineAtMs = this.#world.nowMs + this.#options.calmMs;
+    // Lease clocks agree only after a heartbeat that has not waited behind a delayed frame.
+    const { timing, network } = this.#options;
+    const syncedMs = drainedMs + timing.heartbeatIntervalMs + network.delayMaxMs;
+    await this.#until(deadlineAtMs, () => this.#world.nowMs >= syncedMs);
     await this.#until(deadlineAtMs, () => this.#whyNotEqual() === null);
     // Saving many small segments on a slow disk takes seconds, and the stored snapshot is old
     // meanwhile.

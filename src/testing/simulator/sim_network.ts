@@ -115,6 +115,12 @@ export class SimNetwork {
     };
   }
 
+  /** When the last frame that has been sent so far arrives. */
+  get lastArrivalMs(): number {
+    const links = [...this.#links.values()].flatMap((links) => [...links.values()]);
+    return Math.max(0, ...links.map((link) => link.lastArrivalMs));
+  }
+
   #linkOf(from: MemberId, to: MemberId): Link {
     let links = this.#links.get(from);
     if (links === undefined) this.#links.set(from, links = new Map());

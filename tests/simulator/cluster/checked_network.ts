@@ -84,11 +84,15 @@ export class CheckedNetwork extends SimNetwork implements WireNetwork, Carrier {
     };
   }
 
-  /** From now on, delivers every frame once and in order. */
-  heal(): void {
+  /**
+   * From now on, delivers every frame once and in order.
+   * @returns When the last earlier frame arrives. Later frames wait behind it.
+   */
+  heal(): number {
     const faultless = { lossRate: 0, duplicateRate: 0, corruptRate: 0, isOrdered: true };
     this.options = { ...this.options, ...faultless };
     this.#healedMs = this.world.nowMs;
+    return Math.max(this.world.nowMs, this.lastArrivalMs);
   }
 
   /** Gives every later frame the minimum latency. */
