@@ -17,6 +17,7 @@ export const PROGRAMS = {
   firefox: ["firefox-esr", "firefox"],
   flock: ["flock"],
   go: ["go"],
+  haproxy: ["haproxy"],
   initdb: ["initdb"],
   losetup: ["losetup"],
   "mkfs.ext4": ["mkfs.ext4"],

@@ -12,5 +12,5 @@ export function fetchTrusting(ca: string[]): typeof fetch {
   const options = RUNTIME === "deno"
     ? { client: Deno.createHttpClient({ caCerts: ca }) }
     : { tls: { ca } };
-  return (url, init) => fetch(url, { ...init, ...options });
+  return (url, init) => fetch(url, { ...options, ...init });
 }

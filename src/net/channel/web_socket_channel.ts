@@ -1,4 +1,5 @@
 import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { openReleasable } from "../../platform/node_web_sockets.ts";
 import { type Channel, type ChannelHandler, TEXT_PING, TEXT_PONG } from "./channel.ts";
 
 /**
@@ -107,5 +108,6 @@ export class AcceptedWebSocket extends WebSocketChannel {
  * @throws {TypeError} if the address is invalid; see {@linkcode webSocketUrl}
  */
 export function dialWebSocket(server: string, path: string, protocols: string[] = []): Channel {
-  return new WebSocketChannel(new WebSocket(webSocketUrl(server, path), protocols));
+  const { socket, release } = openReleasable(webSocketUrl(server, path), protocols);
+  return new WebSocketChannel(socket, release);
 }

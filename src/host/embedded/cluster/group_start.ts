@@ -1,3 +1,4 @@
+import { FetchConnections } from "../../../platform/fetch_connections.ts";
 import { PeerGroup } from "../../membership/peers/peer_group.ts";
 import type { GroupSettings, Wording } from "../../membership/peers/settings.ts";
 import { proxyVariable } from "./http_proxy.ts";
@@ -22,6 +23,9 @@ export function groupStart(
   settings: PeerSettings & Pick<GroupSettings, "peers" | "peerUrls" | "clusterToken" | "clusterId">,
   closing: AbortSignal,
 ): StartMode {
+  const connections = new FetchConnections(settings.clock);
+  closing.addEventListener("abort", () => connections.close());
+  const post = (url: string, request: RequestInit) => postOver(connections, url, request);
   const group = new PeerGroup({ ...settings, wording: WORDING, post, proxyVariable }, closing);
   const waiting = Promise.withResolvers<void>();
   return {
@@ -35,16 +39,28 @@ export function groupStart(
     waitsForPeers: waiting.promise,
     attach: ({ context }) => group.checkStorage(context.identity, context.roster),
     start(member, { mesh, context }) {
-      context.run(() => member.closed.then(() => group.stop()));
+      context.run(() =>
+        member.closed.then(() => {
+          group.stop();
+          connections.close();
+        })
+      );
       return group.start(member, mesh);
     },
     respond: (request, isPeer) => isPeer && request.method === "POST" ? group.serve(request) : null,
   };
 }
 
-async function post(url: string, request: RequestInit): Promise<{ status: number; text: string }> {
+async function postOver(
+  connections: FetchConnections,
+  url: string,
+  request: RequestInit,
+): Promise<{ status: number; text: string }> {
   // Peers connect by WebSocket, which follows no redirects, so this request must not follow any
   // either.
-  const response = await fetch(url, { ...request, method: "POST", redirect: "manual" });
+  const response = await connections.fetch(
+    url,
+    (route) => fetch(url, { ...request, ...route, method: "POST", redirect: "manual" }),
+  );
   return { status: response.status, text: await response.text() };
 }

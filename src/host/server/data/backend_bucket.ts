@@ -75,7 +75,7 @@ function requireFirstKeys(provider: S3Settings["credentials"]): S3Settings["cred
 }
 
 function trusting(settings: S3Settings, ca: string[] | null): S3Settings {
-  return ca === null ? settings : { ...settings, fetch: fetchTrusting(ca) };
+  return ca === null ? settings : { ...settings, fetch: fetchTrusting(ca), caCerts: ca };
 }
 
 /**

@@ -3,6 +3,7 @@ import { concatBytes, latin1 } from "../../../../base/bytes.ts";
 import { readClocks } from "../../../../base/clock_reading.ts";
 import { decodeUtf8 } from "../../../../base/utf8.ts";
 import { PLATFORM_CLOCK } from "../../../../platform/clock.ts";
+import { FetchConnections } from "../../../../platform/fetch_connections.ts";
 import { closedError, DatabaseRejectedError } from "../../errors.ts";
 import { ServerClock } from "./clock_offset.ts";
 import { codeOf, connectionError, type S3Failure } from "./s3_errors.ts";
@@ -48,6 +49,7 @@ export interface S3Response extends S3Failure {
 export class S3Connection {
   readonly #serverClock = new ServerClock(PLATFORM_CLOCK);
   readonly #settings: S3Settings;
+  readonly #connections: FetchConnections;
   /** The keys that the signer derives from the secret, one for each day. */
   readonly #signingKeys = new Map<string, ArrayBuffer>();
   /** The requests in progress, and the time until which each counts as transferring. */
@@ -59,6 +61,7 @@ export class S3Connection {
 
   constructor(settings: S3Settings) {
     this.#settings = settings;
+    this.#connections = new FetchConnections(PLATFORM_CLOCK, settings.caCerts);
   }
 
   /** The server's clock minus this machine's. */
@@ -88,6 +91,7 @@ export class S3Connection {
   close(): void {
     this.#isClosed = true;
     for (const request of this.#requests.keys()) request.abort();
+    this.#connections.close();
   }
 
   get #serverMs(): number {
@@ -134,7 +138,10 @@ export class S3Connection {
     const uploadMs = bodyBytes === 0 ? 0 : this.#uploadBytes / UPLOAD_BYTES_PER_MS;
     this.#requests.set(request, PLATFORM_CLOCK.nowMs() + uploadMs);
     try {
-      const response = await this.#settings.fetch(url, { ...init, signal: request.signal });
+      const response = await this.#connections.fetch(
+        url.href,
+        (route) => this.#settings.fetch(url, { ...init, ...route, signal: request.signal }),
+      );
       const reader = response.body?.getReader();
       const chunks: Uint8Array[] = [];
       for (let chunk; (chunk = (await reader?.read())?.value) !== undefined;) {

@@ -50,6 +50,8 @@ export interface S3Settings {
   /** The headers that the URL adds to every write. */
   readonly writeHeaders: Readonly<Record<string, string>>;
   readonly fetch: (url: URL, init: RequestInit) => Promise<Response>;
+  /** The certificate authorities that `fetch` trusts besides the runtime's own. */
+  readonly caCerts?: string[];
   /** How the user can fix a failure, where the library and the command differ. */
   readonly advice: { readonly expiredKeys: string; readonly untrustedServer: string };
 }

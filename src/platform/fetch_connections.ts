@@ -1,0 +1,93 @@
+/**
+ * Takes `fetch` off a dead HTTP/2 connection. Deno and Node.js 26 send all requests to an origin
+ * over one connection, and an aborted request does not close it. Browsers detect that themselves.
+ */
+import type { Clock } from "../base/clock.ts";
+import { http1Dispatcher } from "./node_dispatcher.ts";
+
+/** A connection counts as dead once requests have failed for this long without a success. */
+const DEAD_AFTER_MS = 2_000;
+
+interface HttpClient {
+  close(): void;
+}
+
+interface Globals {
+  readonly Deno?: { createHttpClient?(options: { readonly caCerts?: string[] }): HttpClient };
+}
+
+/** The way to one origin, from when the last was given up. */
+interface Route {
+  /** `-Infinity` for the runtime's own connection. */
+  readonly sinceMs: number;
+  /** Deno's pool for this route. */
+  readonly client?: HttpClient | undefined;
+  /** When the first request was sent that no success has followed, or `Infinity`. */
+  waitingSinceMs: number;
+}
+
+/** Chooses the connections of one owner's requests. It keeps the runtime's while those work. */
+export class FetchConnections {
+  readonly #clock: Clock;
+  readonly #caCerts: string[] | undefined;
+  /** By origin. An owner has few. */
+  readonly #routes = new Map<string, Route>();
+  #isClosed = false;
+
+  /** @param caCerts Further certificate authorities, for the pools that it creates on Deno. */
+  constructor(clock: Clock, caCerts?: string[]) {
+    this.#clock = clock;
+    this.#caCerts = caCerts;
+  }
+
+  /** @param send Calls `fetch` for `url`, with these further options if there are any. */
+  fetch(url: string, send: (init?: RequestInit) => Promise<Response>): Promise<Response> {
+    // Only TLS negotiates HTTP/2.
+    return url.startsWith("https:") ? this.#track(new URL(url).origin, send) : send();
+  }
+
+  /** Gives up the connection to `url`, because a response has stopped arriving on it. */
+  onSilence(url: string): void {
+    const { origin } = new URL(url);
+    const route = this.#routes.get(origin);
+    // The other responses on a dead connection time out after it has been replaced.
+    if (route && this.#clock.nowMs() - route.sinceMs >= DEAD_AFTER_MS) this.#replace(origin, route);
+  }
+
+  /** Closes the connections that it has made, once their requests have ended. */
+  close(): void {
+    this.#isClosed = true;
+    for (const { client } of this.#routes.values()) client?.close();
+    this.#routes.clear();
+  }
+
+  async #track(origin: string, send: (init?: RequestInit) => Promise<Response>): Promise<Response> {
+    const route = this.#routes.get(origin) ?? { sinceMs: -Infinity, waitingSinceMs: Infinity };
+    this.#routes.set(origin, route);
+    route.waitingSinceMs = Math.min(route.waitingSinceMs, this.#clock.nowMs());
+    try {
+      const response = await send(initOf(route));
+      // An error is no success: behind a load balancer, a new connection may reach another server.
+      if (response.status < 500) route.waitingSinceMs = Infinity;
+      return response;
+    } finally {
+      if (this.#clock.nowMs() - route.waitingSinceMs >= DEAD_AFTER_MS) this.#replace(origin, route);
+    }
+  }
+
+  #replace(origin: string, dead: Route): void {
+    if (this.#isClosed || this.#routes.get(origin) !== dead) return;
+    const caCerts = this.#caCerts;
+    const client = (globalThis as Globals).Deno?.createHttpClient?.(caCerts ? { caCerts } : {});
+    this.#routes.set(origin, { sinceMs: this.#clock.nowMs(), client, waitingSinceMs: Infinity });
+    dead.client?.close();
+  }
+}
+
+/** Deno gets a new pool. Node.js has one dispatcher, and so falls back to HTTP/1.1. */
+function initOf({ sinceMs, client }: Route): RequestInit | undefined {
+  if (sinceMs === -Infinity) return undefined;
+  if (client !== undefined) return { client } as RequestInit;
+  const dispatcher = http1Dispatcher();
+  return dispatcher === null ? undefined : { dispatcher } as RequestInit;
+}

@@ -1,0 +1,56 @@
+import { assertEquals, assertNotStrictEquals, assertStrictEquals } from "@std/assert";
+import { FetchConnections } from "../../src/platform/fetch_connections.ts";
+import { ManualClock } from "../support/manual_clock.ts";
+
+function rig() {
+  const clock = new ManualClock();
+  const connections = new FetchConnections(clock);
+  /** Makes a request that ends with a status, or fails. Returns Deno's pool for it, if any. */
+  async function poolOf(status: number | "aborted", durationMs = 0, url = "https://a/path") {
+    let pool;
+    const responding = connections.fetch(url, (init) => {
+      pool = init?.client;
+      clock.advance(durationMs);
+      return status === "aborted"
+        ? Promise.reject()
+        : Promise.resolve(new Response("", { status }));
+    });
+    await Promise.allSettled([responding]);
+    return pool;
+  }
+  return { clock, connections, poolOf, [Symbol.dispose]: () => connections.close() };
+}
+
+Deno.test("FetchConnections keeps the runtime's connection while that works", async () => {
+  using it = rig();
+  for (const [status, durationMs] of [[200, 60_000], ["aborted", 100], [404, 5_000], [503, 0]]) {
+    await it.poolOf(status, durationMs);
+  }
+  await it.poolOf("aborted", 5_000, "https://other");
+  await it.poolOf("aborted", 5_000, "http://a");
+  assertEquals([await it.poolOf(200), await it.poolOf(200, 0, "http://a")], [undefined, undefined]);
+});
+
+for (const failure of ["aborted", 503] as const) {
+  Deno.test(`FetchConnections leaves a connection after many short failures (${failure})`, async () => {
+    using it = rig();
+    let previous;
+    for (let round = 0; round < 2; round++) {
+      for (let i = 0; i < 4; i++) assertStrictEquals(await it.poolOf(failure, 500), previous);
+      const next = await it.poolOf(200);
+      assertNotStrictEquals(next, previous);
+      previous = next;
+    }
+  });
+}
+
+Deno.test("FetchConnections replaces a connection once for all its silent streams", async () => {
+  using it = rig();
+  await it.poolOf(200);
+  it.connections.onSilence("https://a");
+  const pool = await it.poolOf(200);
+  it.clock.advance(1_000);
+  it.connections.onSilence("https://a");
+  assertNotStrictEquals(pool, undefined);
+  assertStrictEquals(await it.poolOf(200), pool);
+});
