@@ -22,7 +22,7 @@ Deno.test("Endpoints are tried in turn, at once in the first round and then with
   const { endpoints, dialled } = two(1, clock);
   const pausesMs = [0, 40, 40, 80, 80, 160, 160, 320, 320, 640, 640, 1_280, 1_280, 2_000, 2_000];
   for (const mostMs of pausesMs) {
-    endpoints.dial();
+    endpoints.choice.server.dial();
     const pauseMs = endpoints.failed("gone");
     assert(pauseMs >= mostMs / 2 && pauseMs <= mostMs, `${pauseMs} ms instead of ${mostMs}`);
   }
@@ -39,7 +39,7 @@ Deno.test("Endpoints are tried in turn, at once in the first round and then with
 Deno.test("Endpoints randomize the first server and the backoff", () => {
   const clients = Array.from({ length: 20 }, (_, seed) => two(seed));
   const pausesMs = clients.map(({ endpoints }) => {
-    endpoints.dial();
+    endpoints.choice.server.dial();
     endpoints.failed("gone");
     return endpoints.failed("gone");
   });
@@ -52,7 +52,9 @@ Deno.test("Endpoints never adopt a cluster that has served beside their own", ()
   const status = new ConnectionStatus(new ManualClock());
   const endpoints = new Endpoints([dial, dial, dial], new SeededPrng(1), status);
   const visit = (clusterId) => {
-    const verdict = clusterId === null ? "down" : endpoints.identify(clusterId);
+    const verdict = clusterId === null
+      ? "down"
+      : endpoints.choice.onClusterId(endpoints.choice.server, clusterId);
     endpoints.failed("closed");
     return verdict;
   };

@@ -7,7 +7,7 @@ const UNAVAILABLE = 14;
 
 function afterFailure(retry, message) {
   const call = { method: { retry }, deadlineAtMs: 1_000, attemptsInDoubt: 1, failures: 0 };
-  return new RetryPolicy(new ManualClock(), 3).afterFailure(
+  return new RetryPolicy(new ManualClock()).afterFailure(
     call,
     errorFromStatus(UNAVAILABLE, message),
     true,

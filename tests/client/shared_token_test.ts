@@ -13,7 +13,7 @@ Deno.test("SharedToken backs off after rejected logins", async () => {
     return Promise.reject(new KvorumError("UNAUTHENTICATED", "wrong password"));
   };
   const source = TokenSource.of({ user: "ann" }, clock);
-  const token = new SharedToken(clock, new RetryPolicy(clock, 1), source, authenticate);
+  const token = new SharedToken(clock, new RetryPolicy(clock), source, authenticate);
   for (; clock.nowMs() < 10_000; clock.advance(500)) await token.get().catch(() => "refused");
   assertEquals(loginsMs, [0, 1_000, 3_000, 7_000]);
 });
@@ -28,7 +28,7 @@ Deno.test("SharedToken replaces a dropped token once, and keeps the next", async
     return typeof result === "string" ? Promise.resolve(result) : Promise.reject(result);
   };
   const source = TokenSource.of({ user: "ann" }, clock);
-  const token = new SharedToken(clock, new RetryPolicy(clock, 1), source, authenticate);
+  const token = new SharedToken(clock, new RetryPolicy(clock), source, authenticate);
   const next = () => token.get().catch((error) => error);
 
   const first = token.get();
@@ -57,7 +57,7 @@ Deno.test("SharedToken does not keep a failed login because an earlier one succe
   const slow = Promise.withResolvers<string>();
   const results = [() => slow.promise, () => Promise.reject(new Error("offline")), () => "third"];
   const source = TokenSource.of({ user: "ann" }, clock);
-  const token = new SharedToken(clock, new RetryPolicy(clock, 1), source, () => results.shift()());
+  const token = new SharedToken(clock, new RetryPolicy(clock), source, () => results.shift()());
   const first = token.get();
   clock.advance(10_000);
   assertEquals(await token.get().catch(({ message }) => message), "offline");

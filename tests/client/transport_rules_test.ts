@@ -25,7 +25,7 @@ const write = (fields) => (
 );
 
 Deno.test("RetryPolicy fails a write at once while offline, unless an earlier attempt was sent", () => {
-  const policy = new RetryPolicy(new ManualClock(), 2);
+  const policy = new RetryPolicy(new ManualClock());
   const offline = offlineError("no network");
   assert(policy.afterFailure(write({}), offline, true) === offline);
   assertEquals(policy.afterFailure(write({ failures: 1 }), offline, true), 40);
@@ -33,15 +33,6 @@ Deno.test("RetryPolicy fails a write at once while offline, unless an earlier at
   assert(
     policy.afterFailure(write({ deadlineAtMs: 20 }), unavailable) instanceof OutcomeUnknownError,
   );
-});
-
-Deno.test("RetryPolicy fails over at most twice a second, and never with one endpoint", () => {
-  const clock = new ManualClock();
-  const policy = new RetryPolicy(clock, 1);
-  assertEquals(policy.failsOver(unavailable), false);
-  policy.endpointCount = 2;
-  const after = (stepMs) => (clock.advance(stepMs), policy.failsOver(unavailable));
-  assertEquals([0, 499, 1, 499].map(after), [true, false, true, false]);
 });
 
 Deno.test("WriteWindow stays within 1,000 writes of the oldest unsettled one", () => {
@@ -67,7 +58,7 @@ Deno.test("only the rejected result of a token function is worth another login",
   const rejection = renewable.denialOf(invalid);
   assertEquals([rejection instanceof TokenRejectedError, rejection.retryable], [true, true]);
   assert(
-    new RetryPolicy(new ManualClock(), 2).afterFailure(
+    new RetryPolicy(new ManualClock()).afterFailure(
       write({ attemptsInDoubt: 0 }),
       rejection,
       false,

@@ -11,7 +11,7 @@ import { sleep } from "../support/sleep.ts";
 Deno.test("an expired identity leaves a write's only attempt in doubt", () => {
   const call = { method: KV.Put, deadlineAtMs: 1_000, attemptsInDoubt: 1, failures: 0 };
   const error = errorFromStatus(9, "kvorum: request identity expired");
-  const policy = new RetryPolicy(new ManualClock(), 1);
+  const policy = new RetryPolicy(new ManualClock());
   assertInstanceOf(policy.afterFailure(call, error, true), OutcomeUnknownError);
 });
 

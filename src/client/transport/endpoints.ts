@@ -6,7 +6,6 @@ import { WebSocketChannel, webSocketUrl } from "../../net/channel/web_socket_cha
 import { MULTIPLEX_PATH } from "../../proto/multiplex/numbers.ts";
 import { openReleasable } from "../../platform/node_web_sockets.ts";
 import { absoluteEndpoint, lacksPage } from "./absolute_endpoint.ts";
-import type { Kinship } from "./cluster_identity.ts";
 import { type ConnectionStatus, describeFailure } from "./connection_status.ts";
 import { keepsAbandonedHandshakes, probedDial } from "./probed_dial.ts";
 import { ServerChoice } from "./server_choice.ts";
@@ -30,14 +29,13 @@ export interface Server {
   readonly dial: () => Channel;
 }
 
-/** Chooses the endpoint to try next, and the delay before it. */
+/** The servers of a client that dials. It drives their choice, and reports to the status. */
 export class Endpoints {
   /** Receives the outcome of each attempt. */
   status: ConnectionStatus;
-  readonly #choice: ServerChoice<Server>;
+  readonly choice: ServerChoice<Server>;
   readonly #webSocket: ((url: string) => WebSocket) | undefined;
   readonly prng: Prng;
-  #failures = 0;
 
   /**
    * @param webSocket Creates WebSockets instead of the platform's constructor.
@@ -63,17 +61,12 @@ export class Endpoints {
     this.#webSocket = webSocket;
     this.prng = prng;
     // A random start spreads clients over the servers.
-    this.#choice = new ServerChoice(servers, prng.between(0, servers.length));
+    this.choice = new ServerChoice(servers, prng.between(0, servers.length));
   }
 
   /** The number of endpoints. */
   get count(): number {
-    return this.#choice.servers.length;
-  }
-
-  /** Divides the connect timeout while other endpoints remain untried. */
-  get timeoutDivisor(): number {
-    return this.#failures < this.count - 1 ? 2 : 1;
+    return this.choice.servers.length;
   }
 
   /**
@@ -81,43 +74,27 @@ export class Endpoints {
    * the one in use stay.
    */
   setDiscovered(urls: readonly string[]): void {
-    const known = new Map(this.#choice.servers.map((server) => [server.address, server]));
-    this.#choice.onDiscovered(urls.map((url) => {
+    const known = new Map(this.choice.servers.map((server) => [server.address, server]));
+    this.choice.onDiscovered(urls.map((url) => {
       const server = serverAt(endpointUrl(url), this.status, this.#webSocket);
       if (!known.has(server.address)) known.set(server.address, server);
       return known.get(server.address) ?? server;
     }));
   }
 
-  /** Starts connecting to the current endpoint. */
-  dial(): Channel {
-    return this.#choice.server.dial();
-  }
-
-  /** Decides on the cluster ID that the current endpoint reports. */
-  identify(clusterId: bigint): Kinship {
-    return this.#choice.onClusterId(this.#choice.server, clusterId);
-  }
-
   /** Records that the connection is established. */
   succeeded(): void {
-    this.status.connected(this.#choice.server.address);
-  }
-
-  /** The endpoint that is `offset` places after the current one. */
-  after(offset: number): Server {
-    return this.#choice.after(offset);
+    this.status.connected(this.choice.server.address);
   }
 
   /** Makes an endpoint the current one, even if the membership has dropped it meanwhile. */
   moveTo(server: Server): void {
-    this.#choice.onChosen(server);
-    this.#failures = 0;
+    this.choice.onChosen(server);
     this.status.disconnected(false);
   }
 
   /** Records a temporary error from a server. */
-  rejected(reason: string, { address }: Server = this.#choice.server): void {
+  rejected(reason: string, { address }: Server = this.choice.server): void {
     this.status.recordProblem(address, describeFailure(reason));
   }
 
@@ -129,7 +106,7 @@ export class Endpoints {
   expired(reason: string): number {
     // Tokens that expire at once must not cause a loop without a backoff.
     if (this.status.connectedMs < FAILOVER_INTERVAL_MS) return this.failed(reason);
-    this.moveTo(this.#choice.server);
+    this.moveTo(this.choice.server);
     return 0;
   }
 
@@ -138,11 +115,9 @@ export class Endpoints {
    * @returns the delay before dialling it, which is zero until all have been tried
    */
   failed(reason: string): number {
-    // A connection that drops right after it opens does not reset the backoff.
-    if (this.status.connectedMs >= FAILOVER_INTERVAL_MS) this.#failures = 0;
     this.rejected(reason);
-    this.#choice.onFailure(this.#choice.server);
-    const rounds = Math.floor(++this.#failures / this.count);
+    this.choice.onFailure(this.choice.server, this.status.connectedMs);
+    const rounds = this.choice.failedRounds;
     this.status.disconnected(rounds > 0);
     return rounds === 0 ? 0 : backoffMs(REDIAL, rounds, this.prng);
   }

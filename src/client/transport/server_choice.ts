@@ -1,7 +1,13 @@
 import { assert } from "../../base/assert.ts";
+import type { KvorumError } from "../errors.ts";
+import { FAILOVER_INTERVAL_MS } from "../limits.ts";
 import { ClusterIdentity, type Kinship } from "./cluster_identity.ts";
+import { isServerFault } from "./retry_policy.ts";
 
-/** The server in use, and whether it has shown, since it was chosen, that it has our cluster. */
+/**
+ * The server in use. It is "trying" from when it is chosen, and "verified" once it has reported the
+ * client's cluster. Safety: only a verified server may receive a write.
+ */
 interface Choice<S> {
   readonly is: "trying" | "verified";
   readonly server: S;
@@ -17,6 +23,9 @@ export class ServerChoice<S> {
   #servers: readonly S[];
   #choice: Choice<S>;
   readonly #identity = new ClusterIdentity<S>();
+  /** The servers that have failed in a row, since the client last had a stable one. */
+  #failureCount = 0;
+  #mayFailOverAtMs = 0;
 
   /** @param firstIndex The position of the first server to try. */
   constructor(servers: readonly S[], firstIndex: number) {
@@ -45,6 +54,16 @@ export class ServerChoice<S> {
     return this.#choice.is === "trying" && this.clusterId !== 0n && this.#servers.length > 1;
   }
 
+  /** How often all servers have failed in a row. */
+  get failedRounds(): number {
+    return Math.floor(this.#failureCount / this.#servers.length);
+  }
+
+  /** Whether the first round has further servers after the one in use. */
+  get hasUntried(): boolean {
+    return this.#failureCount < this.#servers.length - 1;
+  }
+
   /** The server that is `offset` places after `server`. */
   after(offset: number, server: S = this.server): S {
     return this.#servers[(this.#servers.indexOf(server) + offset) % this.#servers.length];
@@ -52,23 +71,42 @@ export class ServerChoice<S> {
 
   /** Decides on the cluster ID that a server reports. The caller must leave a foreign server. */
   onClusterId(server: S, clusterId: bigint): Kinship {
+    const before = this.clusterId;
     const kinship = this.#identity.identify(server, clusterId, this.#servers.length);
     if (kinship !== "foreign" && server === this.server) this.#choice = { is: "verified", server };
-    else if (kinship === "replaced" || server === this.server) this.onChosen(this.server);
+    else if (this.clusterId !== before || server === this.server) {
+      this.#choice = this.#trying(this.server);
+    }
     return kinship;
   }
 
-  /** Chooses the next server. Concurrent failures at one server cause only one step. */
-  onFailure(server: S): void {
+  /** Decides whether to leave a server that has returned an error. If so, `onFailure` follows. */
+  onError(server: S, error: KvorumError, nowMs: number): "stay" | "leave" {
+    if (server !== this.server || this.#servers.length === 1) return "stay";
+    if (!isServerFault(error) || nowMs < this.#mayFailOverAtMs) return "stay";
+    this.#mayFailOverAtMs = nowMs + FAILOVER_INTERVAL_MS;
+    return "leave";
+  }
+
+  /**
+   * Chooses the next server. Concurrent failures at one server cause only one step.
+   * @param servedMs How long it has served. One that fails right away starts no new first round.
+   */
+  onFailure(server: S, servedMs = 0): void {
     if (server !== this.server) return;
+    this.#failureCount = servedMs >= FAILOVER_INTERVAL_MS ? 1 : this.#failureCount + 1;
     if (this.#choice.is === "trying") this.#identity.onMiss();
     this.#choice = this.#trying(this.after(1));
   }
 
-  /** Starts over at a server, even if the membership has dropped it meanwhile. */
+  /**
+   * Starts over at a server that a search has found better, or at the same one for a new login. The
+   * membership may have dropped it meanwhile.
+   */
   onChosen(server: S): void {
     if (!this.#servers.includes(server)) this.#servers = [...this.#servers, server];
     this.#choice = this.#trying(server);
+    this.#failureCount = 0;
   }
 
   /** Replaces the discovered servers. The configured ones and the one in use stay. */

@@ -143,7 +143,7 @@ export class ServerSearch {
   #dial(nowMs: number): void {
     const offset = this.#pace.next(this.#endpoints.count, nowMs);
     if (offset === null) return;
-    const server = this.#endpoints.after(offset);
+    const server = this.#endpoints.choice.after(offset);
     let isLost = false;
     const onLost = () => {
       isLost = true;
