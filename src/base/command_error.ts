@@ -1,3 +1,5 @@
+import { withoutPasswords } from "./url_password.ts";
+
 /**
  * A configuration or usage error. Its one-line message names the cause and is meant for the
  * operator.
@@ -18,6 +20,11 @@
 export class CommandError extends Error {
   /** The name of the class. */
   override name = "CommandError";
+
+  /** Creates the error. The message may quote a flag's value, so passwords in URLs are hidden. */
+  constructor(message: string = "", options?: ErrorOptions) {
+    super(withoutPasswords(`${message}`), options);
+  }
 }
 
 /** Readable texts for operating system errors, by code. */

@@ -16,3 +16,12 @@ export function baseUrl(): string | undefined {
   const scope = globalThis as Scope;
   return scope.document?.baseURI ?? scope[SCRIPT_URL_GLOBAL] ?? scope.location?.href;
 }
+
+/**
+ * Parses an absolute URL.
+ * @throws {TypeError} that, unlike the runtime's, does not quote the URL, which may hold a password
+ */
+export function parseUrl(text: string): URL {
+  if (URL.canParse(text)) return new URL(text);
+  throw new TypeError("Invalid URL: expected http://host:port");
+}

@@ -5,6 +5,7 @@ import type { HostTransaction } from "../calls/host_transaction.ts";
 import { closedError, type KvorumError } from "../errors.ts";
 import { DIAGNOSIS_INTERVAL_MS } from "../limits.ts";
 import type { ClientContext, KeysFallback } from "./client_context.ts";
+import { withoutPasswords } from "../../base/url_password.ts";
 
 /** Bounds the stores whose cluster a client remembers. It forgets the oldest first. */
 const STORES_MAX = 10_000;
@@ -158,6 +159,10 @@ export class ConnectionStatus extends EventTarget {
 
   /** A readable diagnosis of the current failure: the cause at each address, and what to check. */
   get reason(): string {
+    return withoutPasswords(this.#reason);
+  }
+
+  get #reason(): string {
     if (this.failure !== null) return this.failure.message;
     const upstreamProblem = this.#context.upstreamProblem?.();
     if (upstreamProblem) return upstreamProblem;

@@ -1,6 +1,8 @@
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { openReleasable } from "../../platform/node_web_sockets.ts";
 import { type Channel, type ChannelHandler, TEXT_PING, TEXT_PONG } from "./channel.ts";
+import { withoutPasswords } from "../../base/url_password.ts";
+import { parseUrl } from "../../platform/base_url.ts";
 
 /**
  * The WebSocket URL for a path on a server: `http` becomes `ws`, and `https` becomes `wss`.
@@ -8,10 +10,12 @@ import { type Channel, type ChannelHandler, TEXT_PING, TEXT_PONG } from "./chann
  * @throws {TypeError} if it is not an absolute URL with one of these four schemes
  */
 export function webSocketUrl(server: string, path: string): string {
-  const url = new URL(server.includes("://") ? server : `http://${server}`);
+  const url = parseUrl(server.includes("://") ? server : `http://${server}`);
   const scheme = url.protocol.replace(/^http/, "ws");
   if (scheme !== "ws:" && scheme !== "wss:") {
-    throw new TypeError(`Cannot connect to ${server}: use http, https, ws or wss`);
+    throw new TypeError(
+      `Cannot connect to ${withoutPasswords(server)}: use http, https, ws or wss`,
+    );
   }
   url.protocol = scheme;
   url.pathname = url.pathname.replace(/\/$/, "") + path;

@@ -4,6 +4,7 @@ import { CommandError, reasonOf } from "../../../base/command_error.ts";
 import { RUNTIME } from "../../runtime/runtime.ts";
 import { standardInput, STDERR, STDOUT, writeAllSync } from "../../runtime/stdio.ts";
 import { promptPassword, readPipedLine } from "./password_prompt.ts";
+import { withoutPasswords } from "../../../base/url_password.ts";
 
 /** A command's standard streams and environment. Tests supply their own. */
 export interface Terminal {
@@ -61,7 +62,7 @@ export function processTerminal(signal: AbortSignal): Terminal {
       if (RUNTIME === "node") process.stderr.off("error", ignore).on("error", ignore);
       try {
         // deno-lint-ignore no-console
-        console.error(line);
+        console.error(withoutPasswords(line));
       } catch {
         // Deno throws the error that Node.js emits.
       }

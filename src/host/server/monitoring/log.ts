@@ -4,6 +4,7 @@
  * `health_monitor.ts`).
  */
 import type { LogLevel } from "../../flags/log_flags.ts";
+import { withoutPasswords } from "../../../base/url_password.ts";
 
 const ORDER: readonly LogLevel[] = ["debug", "info", "warn", "error"];
 
@@ -67,7 +68,9 @@ export function formatLine(
   ...[level, caller, msg, fields]: Parameters<Logger["log"]>
 ): string {
   const ts = new Date(wallMs).toISOString().replace("Z", "000Z");
-  return JSON.stringify({ level, ts, caller, msg, ...fields }) + "\n";
+  const hide = (_name: string, value: unknown) =>
+    typeof value === "string" ? withoutPasswords(value) : value;
+  return JSON.stringify({ level, ts, caller, msg, ...fields }, hide) + "\n";
 }
 
 /**
