@@ -7,6 +7,7 @@ import {
   checkRequest,
   checkWait,
   waitOf,
+  warnIfMisplaced,
   warnOfNames,
 } from "./calls/arguments.ts";
 import { boundWait } from "./calls/host_transaction.ts";
@@ -60,6 +61,8 @@ import type { CallOptions, ClientTransport } from "./transport/transport.ts";
 import { type CommitTxn, op, Txn } from "./kv/txn.ts";
 import { Watch, type WatchOptions } from "./watch/watch.ts";
 import { brand } from "./realms.ts";
+import { TxnStep, warnOfUncommitted } from "./kv/txn_steps.ts";
+import { warnOnce } from "../platform/warnings.ts";
 
 /** Timeout and cancellation options, accepted by every call. */
 export interface WaitOptions {
@@ -349,6 +352,9 @@ export class KvorumClient implements AsyncDisposable {
 
   /** Starts building a transaction. */
   txn(): Txn<WaitOptions> {
+    if (arguments[0] instanceof Object) {
+      warnOnce("txn() ignores its arguments: use txn().do(…).commit(), or transact");
+    }
     const commit: CommitTxn<WaitOptions> = (toRequest, toResult, options) => {
       try {
         const request = toRequest();
@@ -363,11 +369,12 @@ export class KvorumClient implements AsyncDisposable {
         return Promise.reject(error);
       }
     };
-    return new Txn(commit, [], [], []);
+    return new Txn(commit, new TxnStep(this.shutdown), [], [], []);
   }
 
   /** Watches a range for changes, starting immediately. See {@linkcode Watch.opened}. */
   watch(range: KeyRange, options: WatchOptions = {}): Watch {
+    warnIfMisplaced(arguments[2]);
     return new Watch(this.transport, this.clock, range, options);
   }
 
@@ -437,6 +444,7 @@ export class KvorumClient implements AsyncDisposable {
     const reason = closedError();
     const released = this.#isWrapper ? null : this.shutdown.begin(this.clock, reason);
     if (released !== null && this.status.state !== "lost") await released;
+    if (!this.#isWrapper) warnOfUncommitted(this.shutdown);
     await this.transport.close();
     if (this.transport.status === undefined) this.status.closed();
   }

@@ -21,6 +21,8 @@ export class Shutdown {
   tieLease?: (lease: bigint, ttlMs: number, onLost: (reason: string) => void) => Stoppable;
   /** How often all sessions were ended, at a close or at a change of user. */
   releaseCount = 0;
+  /** The transactions that were awaited instead of committed, so far. */
+  awaitedTxnCount = 0;
   readonly #closing = new AbortController();
   /** When the client began to close, and when it stops waiting. */
   #wait: { readonly startMs: number; endMs: number } | null = null;

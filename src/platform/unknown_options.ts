@@ -30,10 +30,15 @@ export function warnOfMistakes(
 ): void {
   for (const name in options) {
     if (names.includes(name)) continue;
-    const meant = names.find((known) => isMisspelling(stemOf(name), stemOf(known)));
+    const meant = meantName(name, names);
     const advice = Object.hasOwn(hints, name) ? hints[name] : meant && `did you mean ${meant}?`;
     if (advice !== undefined) warnOnce(`Unknown option ${name} is ignored: ${advice}`);
   }
+}
+
+/** The supported name that an unknown one is a misspelling of, if any. */
+export function meantName(name: string, names: readonly string[]): string | undefined {
+  return names.find((known) => isMisspelling(stemOf(name), stemOf(known)));
 }
 
 /** A name without its case, separators and unit, so that `delay` matches `delayMs`. */

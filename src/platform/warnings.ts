@@ -12,3 +12,8 @@ export function warnOnce(problem: string): void {
   // deno-lint-ignore no-console -- the call proceeds, so there is no error to carry the warning
   console.warn("kvorum: %s", problem);
 }
+
+/** Lets each warning be logged again, for tests that share a process. */
+export function forgetWarnings(): void {
+  logged.clear();
+}

@@ -1,6 +1,11 @@
 /** Databases for programs that use Deno KV: `Deno.openKv("https://…/kv/NAME")`. */
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import { DATABASES, DATABASES_PATH, type DatabaseTokenResponse } from "../../proto/database.ts";
+import { isForeign } from "../calls/arguments.ts";
+import { parseUrl } from "../../platform/base_url.ts";
+import { warnOnce } from "../../platform/warnings.ts";
+
+const TOKEN_OPTIONS = ["readOnly", "ttlSeconds"];
 
 /**
  * Returns a database's URL, for `Deno.openKv()`.
@@ -17,7 +22,7 @@ import { DATABASES, DATABASES_PATH, type DatabaseTokenResponse } from "../../pro
 export function databaseUrl(endpoint: string, name: string): string {
   const url = /^https?:/.test(endpoint) ? endpoint : `http://${endpoint}`;
   // A proxy or a Worker can serve the store below a path.
-  const path = new URL(url).pathname.replace(/\/+/g, "/").replace(/\/$/, "");
+  const path = parseUrl(url).pathname.replace(/\/+/g, "/").replace(/\/$/, "");
   return new URL(path + DATABASES_PATH + name, url).href;
 }
 
@@ -165,8 +170,11 @@ export function databaseTokenAdd(
   options: WaitOptions & { readonly readOnly?: boolean; readonly ttlSeconds?: number } = {},
 ): Promise<NewDatabaseToken> {
   const { readOnly = false, ttlSeconds = 0 } = options;
+  if (isForeign(options, TOKEN_OPTIONS) || Object(options).readOnly === "") {
+    warnOnce("A database token may write and never expires: pass { readOnly: true, ttlSeconds }");
+  }
   const toRequest = () => ({ name, readOnly, ttlSeconds });
-  return client.call(DATABASES.TokenAdd, toRequest, toToken, options, ["readOnly", "ttlSeconds"]);
+  return client.call(DATABASES.TokenAdd, toRequest, toToken, options, TOKEN_OPTIONS);
 }
 
 /**

@@ -65,7 +65,7 @@ export function issueToken(client: KvorumClient, options: IssueTokenOptions): Pr
     if (!Array.isArray(permissions)) throw invalidArgument("permissions", permissions, "an array");
     return {
       subject,
-      permissions: permissions.map(({ access, range }) => storedPermission(access, range)),
+      permissions: permissions.map(({ access, range }) => storedPermission(client, access, range)),
       ttlSeconds: ttlSeconds === undefined ? 0 : atLeast(1, ttlSeconds, "ttlSeconds"),
     };
   };

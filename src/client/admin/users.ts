@@ -6,10 +6,14 @@ import type { KvorumClient, WaitOptions } from "../client.ts";
 import { connect } from "../connect.ts";
 import type { Endpoint } from "../transport/endpoints.ts";
 import { KvorumError } from "../errors.ts";
-import { type KeyRange, toInterval } from "../kv/key_range.ts";
+import { type Interval, type KeyRange, toExactInterval, toInterval } from "../kv/key_range.ts";
 import { withSignals } from "../calls/signals.ts";
 import type { Credentials } from "../transport/login.ts";
 import { TokenSource } from "../transport/token_source.ts";
+import { toHex } from "../../base/hex.ts";
+import { warnOnce } from "../../platform/warnings.ts";
+import { sharedDeadline } from "../calls/deadline.ts";
+import { asWholeWrite } from "../calls/whole_write.ts";
 
 /** An access level. */
 export type Access = "read" | "write" | "readwrite";
@@ -34,10 +38,21 @@ export interface AuthStatus {
 const ACCESS: readonly Access[] = ["read", "write", "readwrite"];
 
 /** A permission as requests carry it. */
-export function storedPermission(access: Access, range: KeyRange): StoredPermission {
+export function storedPermission(
+  { namespace }: KvorumClient,
+  access: Access,
+  range: KeyRange,
+): StoredPermission {
   const permType = ACCESS.indexOf(access);
   if (permType < 0) throw invalidArgument("access", access, ACCESS.join(" or "));
-  return { permType, ...toInterval(range) };
+  const interval = toExactInterval(range);
+  if (namespace !== undefined && isUnbounded(interval.rangeEnd)) {
+    warnOnce(
+      "A permission's keys are absolute, also on a namespaced client, so this one covers other " +
+        "namespaces: pass { prefix } with the namespace's prefix",
+    );
+  }
+  return { permType, ...interval };
 }
 
 /**
@@ -83,8 +98,14 @@ export class Users {
   add(name: string, password: string | null, options?: WaitOptions): Promise<void> {
     const toRequest = () => {
       if (name === "") throw emptyUserName();
-      const request = { name, password: password ?? "", hashedPassword: "" };
-      return password === null ? { ...request, options: { noPassword: true } } : request;
+      const request = { name, password: "", hashedPassword: "" };
+      if (password === null) return { ...request, options: { noPassword: true } };
+      if (password === "") warnOnce("Anyone can log in as a user with an empty password: pass one");
+      if (password !== undefined) return { ...request, password };
+      warnOnce("A user with an undefined password cannot log in: pass one, or call setPassword");
+      // Safety: an empty password would admit anyone, and `noPassword` would defeat `setPassword`.
+      // deno-lint-ignore kvorum/simulated -- a client's `Prng` may be seeded, and so predictable
+      return { ...request, password: toHex(crypto.getRandomValues(new Uint8Array(32))) };
     };
     return this.#client.call(AUTH.UserAdd, toRequest, () => {}, options);
   }
@@ -101,6 +122,7 @@ export class Users {
 
   /** Changes a user's password and invalidates their logins. */
   setPassword(name: string, password: string, options?: WaitOptions): Promise<void> {
+    if (password === "") warnOnce("setPassword was given an empty password: pass the new one");
     const toRequest = () => ({ name, password, hashedPassword: "" });
     return this.#client.call(AUTH.UserChangePassword, toRequest, () => {}, options);
   }
@@ -168,17 +190,37 @@ export class Roles {
 
   /** Grants access to a range, replacing any permission on the same range. */
   grant(name: string, access: Access, range: KeyRange, options?: WaitOptions): Promise<void> {
-    const toRequest = () => ({ name, perm: storedPermission(access, range) });
+    const toRequest = () => ({ name, perm: storedPermission(this.#client, access, range) });
     return this.#client.call(AUTH.RoleGrantPermission, toRequest, () => {}, options);
   }
 
   /**
-   * Revokes the permission on a range.
+   * Revokes the permission on a range. For a prefix with a bound, it also revokes the permission on
+   * the whole prefix, which releases through 0.12.0 stored for such a range.
    * @throws {KvorumError} `FAILED_PRECONDITION` if the role has none on that range
    */
-  revoke(role: string, range: KeyRange, options?: WaitOptions): Promise<void> {
-    const toRequest = () => ({ role, ...toInterval(range) });
-    return this.#client.call(AUTH.RoleRevokePermission, toRequest, () => {}, options);
+  async revoke(role: string, range: KeyRange, options?: WaitOptions): Promise<void> {
+    const client = this.#client;
+    const revoke = (interval: Interval, wait?: WaitOptions) =>
+      client.call(AUTH.RoleRevokePermission, () => ({ role, ...interval }), () => {}, wait);
+    const exact = toInterval(range);
+    const { prefix } = Object(range);
+    const whole = prefix === undefined ? exact : toInterval({ prefix });
+    if (equalBytes(whole.key, exact.key) && equalBytes(whole.rangeEnd, exact.rangeEnd)) {
+      return await revoke(exact, options);
+    }
+    const wait = sharedDeadline(client, options);
+    const revokeBoth = async () => {
+      const absences: unknown[] = [];
+      for (const interval of [whole, exact]) {
+        await revoke(interval, wait).catch((error) => {
+          if (!(error instanceof KvorumError && error.code === "FAILED_PRECONDITION")) throw error;
+          absences.push(error);
+        });
+      }
+      if (absences.length === 2) throw absences[1];
+    };
+    await asWholeWrite(client, revokeBoth());
   }
 }
 
@@ -292,8 +334,12 @@ function toPermission({ permType, key, rangeEnd }: StoredPermission): Permission
 
 function toRange(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
   if (rangeEnd.length === 0) return key;
-  if (rangeEnd.length === 1 && rangeEnd[0] === 0) return { from: key };
+  if (isUnbounded(rangeEnd)) return { from: key };
   return equalBytes(prefixEnd(key), rangeEnd) ? { prefix: key } : { from: key, to: rangeEnd };
+}
+
+function isUnbounded(rangeEnd: Uint8Array): boolean {
+  return rangeEnd.length === 1 && rangeEnd[0] === 0;
 }
 
 /** Raised locally, because the server's identical error also means that a login has expired. */

@@ -40,7 +40,7 @@ export function checkRequest<Q extends object>(schema: MessageSchema<Q>, request
   for (const field of schema.fields) {
     const { key, kind, zero } = field;
     if (zero === 0n && typeof values[key] !== "bigint") values[key] = idOf(values[key]);
-    if (kind === "bool") values[key] = !!values[key];
+    if (kind === "bool") values[key] = isOn(values[key], key);
     const value = values[key];
     // Most fields have their default. An absent field is valid, but an explicit `undefined` came
     // from the caller and is checked.
@@ -115,6 +115,7 @@ export function waitOf({ signal, deadlineMs }: Wait): Wait {
  */
 export function checkNames(options: object | undefined, names: readonly string[]): void {
   if (hasOthers(options, names)) rejectUnknownOptions(options, ["signal", "deadlineMs", ...names]);
+  warnIfMisplaced(options, names);
 }
 
 /**
@@ -123,7 +124,68 @@ export function checkNames(options: object | undefined, names: readonly string[]
  * @param names The supported options besides `signal` and `deadlineMs`.
  */
 export function warnOfNames(options: object | undefined, names: readonly string[]): void {
-  if (hasOthers(options, names)) warnOfOptions(options, names);
+  if (!warnIfMisplaced(options, names) && hasOthers(options, names)) warnOfOptions(options, names);
+}
+
+/**
+ * Whether another kind of value stands in the place of the options, as in `put(key, value, 60)`.
+ * A falsy value means "no options", as in `isTemporary && { ttlSeconds }`.
+ */
+export function isMisplaced(options: unknown): boolean {
+  if (!options) return false;
+  return typeof options !== "object" || Array.isArray(options) || options instanceof Promise ||
+    "getTime" in options || ArrayBuffer.isView(options);
+}
+
+/**
+ * Warns once of a misplaced value, and returns whether there is one.
+ * @param names The supported options besides `signal` and `deadlineMs`.
+ */
+export function warnIfMisplaced(options: unknown, names: readonly string[] = []): boolean {
+  if (!isMisplaced(options)) return false;
+  warnOnce(
+    typeof options === "function"
+      ? "A callback in place of the options is never called: use await or for await on the result"
+      : `Options that are not a plain object are ignored: pass { ${
+        [...names, "signal"].join(", ")
+      } }`,
+  );
+  return true;
+}
+
+/**
+ * Whether an object has fields, but none of the supported options. It is then data, or the options
+ * of another library, and not a larger object that is passed for one of its fields.
+ */
+export function isForeign(options: object | undefined, names: readonly string[]): boolean {
+  if (!options || isMisplaced(options) || !hasOthers(options, names)) return false;
+  // Releases have accepted a session as the options of any call.
+  return ![...names, "signal", "deadlineMs", "lost"].some((name) => name in options);
+}
+
+/** Converts a boolean option. Warns of text such as "false", which may come from a variable. */
+export function isOn(value: unknown, argument: string): boolean {
+  if (typeof value === "string" && /^(false|0|no|off)$/i.test(value)) {
+    warnOnce(`${argument} is text, which counts as true: pass a boolean`);
+  }
+  return !!value;
+}
+
+/**
+ * Wraps the function that a recipe runs, to warn if it returns a generator. A generator's body
+ * starts only when it is iterated, which is after the recipe has ended.
+ */
+export function warningOfGenerator<A, R>(run: (argument: A) => R): (argument: A) => R {
+  return (argument) => {
+    const result = run(argument);
+    if (/Generator$/.test(Object(result)[Symbol.toStringTag])) {
+      warnOnce(
+        "A generator's body runs outside its lock or transaction, or never: " +
+          "pass an async function that iterates it",
+      );
+    }
+    return result;
+  };
 }
 
 /** Whether there is anything to report. It runs for every call, so it allocates nothing. */

@@ -2,10 +2,13 @@ import { compareBytes, EMPTY_BYTES, equalBytes, prefixEnd } from "../../base/byt
 import { invalidArgument } from "../calls/arguments.ts";
 import { type Data, toBytes } from "../data.ts";
 import { isBytes } from "../realms.ts";
+import { meantName } from "../../platform/unknown_options.ts";
+import { warnOnce } from "../../platform/warnings.ts";
 
 /**
  * Selects one key, all keys with a prefix, an interval, or all keys. In an interval, `from` is
- * inclusive and `to` is exclusive; without `to` it has no upper bound.
+ * inclusive and `to` is exclusive; without `to` it has no upper bound. Beside a prefix, `from` and
+ * `to` are whole keys that narrow it.
  *
  * @example
  * ```ts
@@ -37,32 +40,103 @@ export interface Interval {
   rangeEnd: Uint8Array;
 }
 
+const FIELDS = ["prefix", "from", "to", "all"];
+/** The names with which other libraries narrow a range. */
+const FOREIGN_BOUND =
+  /^((start|end|from|to|min|max)_?(key|at|after|before)?|range_?end|after|before|since|until|through|[gl]te?|lower|upper|suffix|match|pattern|exclude|except)$/i;
+/** Options of a read. An object that describes a range for several calls may have them too. */
+const READ_OPTION =
+  /^(key|limit|offset|cursor|reverse|sort|order(by)?|filter|where|\w+only|\w*revision)$/i;
+
 /**
- * Converts a range to an interval.
+ * Converts the range of a read or a watch to an interval. It warns of a bound that it ignores.
  * @throws {TypeError} if it is not a valid range
  */
 export function toInterval(range: KeyRange): Interval {
+  return intervalOf(range, (problem) => warnOnce(`A bound is ignored. ${problem}`));
+}
+
+/**
+ * Converts the range of a delete or a permission to an interval.
+ * @throws {TypeError} if it is not a valid range, or if the interval would lack one of its bounds
+ */
+export function toExactInterval(range: KeyRange): Interval {
+  const interval = intervalOf(range, (problem) => {
+    // Safety: without the bound, the call would delete or expose keys that the caller has excluded.
+    throw new TypeError(`Invalid range. ${problem}`);
+  });
+  if (interval.rangeEnd.length > 0) warnOfUnsetBounds(range as AnyRange, interval);
+  return interval;
+}
+
+/** @param onIgnored Called with the advice for each bound that the interval lacks. */
+function intervalOf(range: KeyRange, onIgnored: (problem: string) => void): Interval {
   if (typeof range === "string" || isBytes(range)) {
     return { key: toBytes(range), rangeEnd: EMPTY_BYTES };
   }
-  const { prefix, from, to, all }: AnyRange = Object(range);
-  if (prefix !== undefined) {
-    const key = toBytes(prefix, "prefix");
-    return { key: firstOf(key), rangeEnd: prefixEnd(key) };
-  }
-  if (from !== undefined) {
+  const fields = Object(range);
+  const { prefix, from, to, all }: AnyRange = fields;
+  let interval: Interval = { key: NO_END, rangeEnd: NO_END };
+  if (prefix !== undefined) interval = withinPrefix(toBytes(prefix, "prefix"), fields, onIgnored);
+  else if (from !== undefined && (to === undefined || isEnd(toBytes(to, "to")))) {
     const rangeEnd = to === undefined ? NO_END : toBytes(to, "to");
-    // Safety: reject a `to` that is empty or a zero byte. etcd would read the first as a single key
-    // and the second as unbounded.
-    if (to === undefined || rangeEnd.length > 1 || rangeEnd[0] > 0) {
-      return { key: firstOf(toBytes(from, "from")), rangeEnd };
+    interval = { key: firstOf(toBytes(from, "from")), rangeEnd };
+  } else if (all !== true) {
+    // Safety: an invalid range must not select all keys.
+    throw invalidArgument("range", range, "a key, { prefix }, { from } or { all: true }");
+  } else if ((to ?? null) !== null) onIgnored("Pass { from, to } without all");
+  for (const name in fields) {
+    if (FIELDS.includes(name) || (fields[name] ?? null) === null) continue;
+    if (FOREIGN_BOUND.test(name) || meantName(name, FIELDS)) {
+      onIgnored(`A range has no field ${name}: use prefix, from and to`);
+    } else if (READ_OPTION.test(name)) {
+      warnOnce(`A range ignores ${name}: use prefix, from and to, or the call's options`);
     }
   }
-  // Safety: an invalid range must not select all keys.
-  if (all !== true) {
-    throw invalidArgument("range", range, "a key, { prefix }, { from } or { all: true }");
+  return interval;
+}
+
+/** The keys with a prefix, between the bounds. A bound may equal either end of the prefix. */
+function withinPrefix(
+  prefix: Uint8Array,
+  { from, to }: AnyRange,
+  onIgnored: (problem: string) => void,
+): Interval {
+  const whole = { key: firstOf(prefix), rangeEnd: prefixEnd(prefix) };
+  const boundOf = (given: unknown) => {
+    if (typeof given !== "string" && !isBytes(given)) return null;
+    const bound = toBytes(given);
+    const isLast = isEnd(bound) && equalBytes(bound, whole.rangeEnd);
+    return isLast || contains(whole, bound) ? bound : null;
+  };
+  const key = (from ?? "").length === 0 ? whole.key : boundOf(from);
+  const end = (to ?? null) === null ? undefined : boundOf(to);
+  if (key && (end === undefined || end && isEnd(end))) {
+    return { key, rangeEnd: end ?? whole.rangeEnd };
   }
-  return { key: NO_END, rangeEnd: NO_END };
+  onIgnored("Beside a prefix, from and to must be whole keys that start with it");
+  return whole;
+}
+
+/**
+ * Whether a key can end an interval. Safety: etcd would read an empty end as a single key, and a
+ * zero byte as unbounded.
+ */
+function isEnd(key: Uint8Array): boolean {
+  return key.length > 1 || key[0] > 0;
+}
+
+/** Warns if a field that may come from an unset variable leaves the range wider. */
+function warnOfUnsetBounds(range: AnyRange, { key, rangeEnd }: Interval): void {
+  if (range.from && range.to) return;
+  for (const name of ["prefix", "from", "to"] as const) {
+    if (name in range && (range[name] ?? null) === null) {
+      warnOnce(`${name} is unset, which widens a delete or a permission: set it or omit it`);
+    }
+  }
+  if (range.all !== true && key === NO_END && !isEnd(rangeEnd)) {
+    warnOnce("An empty prefix or from deletes or grants all keys: pass { all: true } for that");
+  }
 }
 
 /** Whether an interval contains a key. */

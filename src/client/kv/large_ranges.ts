@@ -5,7 +5,7 @@ import { checkNames, waitOf } from "../calls/arguments.ts";
 import { boundWait } from "../calls/host_transaction.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import { failedWith, isTooMuchData } from "../errors.ts";
-import { type KeyRange, toInterval } from "./key_range.ts";
+import { type KeyRange, toExactInterval, toInterval } from "./key_range.ts";
 import type { KeyValue } from "./key_value.ts";
 import { PAGE_SIZE } from "../limits.ts";
 import { isInKeyOrder, type RangeOptions, rangeRequest } from "./operation.ts";
@@ -58,7 +58,7 @@ export async function* deleteInParts(
   wait: WaitOptions,
   previous = false,
 ): AsyncGenerator<DeleteResult> {
-  const { key, rangeEnd } = toInterval(range);
+  const { key, rangeEnd } = toExactInterval(range);
   if (rangeEnd.length === 0) return yield await client.delete(range, { ...wait, previous });
   const pace = new PagePace(client.clock);
   for (let from = key, limit = PART_KEYS_MAX;;) {

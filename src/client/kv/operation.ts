@@ -8,9 +8,10 @@ import {
   SortTarget,
 } from "../../proto/kv.ts";
 import type { IncrementRequest, TouchRequest } from "../../proto/keys.ts";
-import { type Id, invalidArgument, isBlankTtl, roundedTtl } from "../calls/arguments.ts";
+import { type Id, invalidArgument, isBlankTtl, isOn, roundedTtl } from "../calls/arguments.ts";
 import { type Data, toBytes } from "../data.ts";
-import { type KeyRange, toInterval } from "./key_range.ts";
+import { type KeyRange, toExactInterval, toInterval } from "./key_range.ts";
+import { warnOnce } from "../../platform/warnings.ts";
 
 /** Options of a put. */
 export interface PutOptions {
@@ -164,13 +165,17 @@ export function putRequest(key: Data, value: Data, options: PutOptions = {}): Pu
     value: toBytes(value, "value"),
     lease: (options.lease ?? 0n) as bigint,
     prevKv: !!options.previous,
-    ignoreLease: !!options.keepLease,
+    ignoreLease: isOn(options.keepLease, "keepLease"),
   });
   if (!hasTtl(options)) return request;
   if (options.lease !== undefined || options.keepLease === true) {
     throw new TypeError("Cannot combine ttlSeconds with lease or keepLease");
   }
   const ttlSeconds = roundedTtl(options.ttlSeconds);
+  // Other stores read these two values as "no expiry".
+  if (/^(0|-1)$/.test(`${options.ttlSeconds}`)) {
+    warnOnce("A ttlSeconds of 0 or -1 deletes the key within seconds: omit it for no expiry");
+  }
   const timed: TimedPutRequest = { ...request, lease: LEASE_TO_GRANT, ttlSeconds };
   return timed;
 }
@@ -208,7 +213,7 @@ function wholeSeconds(ttlSeconds: number): number {
 
 /** Builds a delete request. */
 export function deleteRequest(range: KeyRange, options: DeleteOptions = {}): DeleteRangeRequest {
-  return { ...toInterval(range), prevKv: !!options.previous };
+  return { ...toExactInterval(range), prevKv: !!options.previous };
 }
 
 /** Builds a request that reads one key. */
@@ -216,7 +221,7 @@ export function getRequest(key: Data, options: GetOptions = {}): RangeRequest {
   return create(RangeRequest, {
     key: toBytes(key),
     revision: options.revision ?? 0,
-    serializable: !!options.serializable,
+    serializable: isOn(options.serializable, "serializable"),
   });
 }
 
@@ -238,6 +243,6 @@ export function rangeRequest(range: KeyRange, options: RangeOptions = {}): Range
   const { sortBy, descending } = options;
   if (sortBy === undefined && !descending) return request as RangeRequest;
   const sortTarget = SortTarget[`${sortBy ?? "key"}`.toUpperCase() as keyof typeof SortTarget];
-  const sortOrder = descending ? SortOrder.DESCEND : SortOrder.ASCEND;
+  const sortOrder = isOn(descending, "descending") ? SortOrder.DESCEND : SortOrder.ASCEND;
   return { ...request as RangeRequest, sortTarget, sortOrder };
 }

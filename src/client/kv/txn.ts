@@ -42,6 +42,7 @@ import {
   toPutResult,
   toRangeResult,
 } from "./results.ts";
+import type { TxnStep } from "./txn_steps.ts";
 
 /** A comparison operator. */
 export type Relation = "==" | "!=" | "<" | ">";
@@ -183,7 +184,7 @@ export const op: Operations & ExtendedOperations = {
     };
   },
   get(key, options) {
-    warnOfNames(options, GET_OPTIONS);
+    warnOfNames(withoutIndex(options), GET_OPTIONS);
     return {
       wire: { requestRange: getRequest(key, options) },
       toResult: ({ responseRange }) => toOnlyKeyValue(responseRange as RangeResponse),
@@ -197,7 +198,7 @@ export const op: Operations & ExtendedOperations = {
     };
   },
   delete(range, options) {
-    warnOfNames(options, ["previous"]);
+    warnOfNames(withoutIndex(options), ["previous"]);
     return {
       wire: { requestDeleteRange: deleteRequest(range, options) },
       toResult: ({ responseDeleteRange }) => toDeleteResult(responseDeleteRange as DeleteResponse),
@@ -221,6 +222,11 @@ export const op: Operations & ExtendedOperations = {
     };
   },
 };
+
+/** `keys.map(op.get)` passes each key's index in the place of the options. */
+function withoutIndex(options: object | undefined): object | undefined {
+  return typeof options === "number" ? undefined : options;
+}
 
 /** The result types of a list of operations. */
 export type ResultsOf<T extends readonly Operation<unknown>[]> = {
@@ -257,7 +263,8 @@ export type CommitTxn<O> = <R>(
 
 /**
  * A transaction builder. If all conditions hold, the `do` operations run atomically; if not, the
- * `otherwise` operations do. Builders are immutable, so they can be reused.
+ * `otherwise` operations do. Builders are immutable: each step returns a new one, so a base can be
+ * reused.
  *
  * @example Compare and swap
  * ```ts
@@ -282,7 +289,18 @@ export class Txn<
   S extends readonly Operation<unknown>[] = readonly [],
   F extends readonly Operation<unknown>[] = readonly [],
 > {
+  static {
+    // `await` reads `then`. It stays undefined, so that an async function can return a builder.
+    Object.defineProperty(this.prototype, "then", {
+      get(this: Txn<unknown>): undefined {
+        if (#step in this && this.#hasOperations) this.#step.awaited(this);
+        return undefined;
+      },
+    });
+  }
+
   readonly #commit: CommitTxn<O>;
+  readonly #step: TxnStep;
   readonly #comparisons: readonly Comparison[];
   readonly #success: S;
   readonly #failure: F;
@@ -291,8 +309,15 @@ export class Txn<
    * Programs call `client.txn()` instead.
    * @internal
    */
-  constructor(commit: CommitTxn<O>, comparisons: readonly Comparison[], success: S, failure: F) {
+  constructor(
+    commit: CommitTxn<O>,
+    step: TxnStep,
+    comparisons: readonly Comparison[],
+    success: S,
+    failure: F,
+  ) {
     this.#commit = commit;
+    this.#step = step;
     this.#comparisons = comparisons;
     this.#success = success;
     this.#failure = failure;
@@ -301,7 +326,7 @@ export class Txn<
   /** Adds conditions, which must all hold. */
   when(...comparisons: readonly Comparison[]): Txn<O, S, F> {
     const all = [...this.#comparisons, ...comparisons];
-    return new Txn(this.#commit, all, this.#success, this.#failure);
+    return new Txn(this.#commit, this.#step.next(true), all, this.#success, this.#failure);
   }
 
   /** Adds operations to run if all conditions hold. */
@@ -309,7 +334,7 @@ export class Txn<
     ...operations: T
   ): Txn<O, readonly [...S, ...T], F> {
     const all = [...this.#success, ...operations] as const;
-    return new Txn(this.#commit, this.#comparisons, all, this.#failure);
+    return new Txn(this.#commit, this.#step.next(), this.#comparisons, all, this.#failure);
   }
 
   /** Adds operations to run if any condition fails. */
@@ -317,7 +342,7 @@ export class Txn<
     ...operations: T
   ): Txn<O, S, readonly [...F, ...T]> {
     const all = [...this.#failure, ...operations] as const;
-    return new Txn(this.#commit, this.#comparisons, this.#success, all);
+    return new Txn(this.#commit, this.#step.next(), this.#comparisons, this.#success, all);
   }
 
   /**
@@ -326,7 +351,12 @@ export class Txn<
    */
   commit(options?: O): Promise<TxnResult<S, F>> {
     const toRequest = () => txnRequest(this.#comparisons, this.#success, this.#failure);
-    return this.#commit(toRequest, (response) => this.#toResult(response), options);
+    const committing = this.#commit(toRequest, (response) => this.#toResult(response), options);
+    return this.#step.committed(committing, !this.#hasOperations);
+  }
+
+  get #hasOperations(): boolean {
+    return this.#success.length + this.#failure.length > 0;
   }
 
   #toResult({ header, succeeded, responses }: TxnResponse): TxnResult<S, F> {

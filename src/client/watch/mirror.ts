@@ -1,7 +1,7 @@
 import { backoffMs } from "../../base/backoff.ts";
 import { compareBytes, concatBytes, equalBytes } from "../../base/bytes.ts";
 import { TXN_OPERATIONS_MAX } from "../../base/limits.ts";
-import { warnOfNames } from "../calls/arguments.ts";
+import { invalidArgument, isForeign, isMisplaced, warnOfNames } from "../calls/arguments.ts";
 import type { KvorumClient } from "../client.ts";
 import { type Data, toBytes } from "../data.ts";
 import { failedWith } from "../errors.ts";
@@ -12,9 +12,14 @@ import { needsReload, openedBeforeDeadline } from "./state_watch.ts";
 import { op, type Operation } from "../kv/txn.ts";
 import { abortOnReturn } from "./abort_on_return.ts";
 import type { WatchEvent } from "./watch.ts";
+import { warnOnce } from "../../platform/warnings.ts";
 
 /** The bytes of keys and values per transaction. A single larger value gets its own. */
 const TXN_BYTES = 524_288;
+
+const OPTIONS = ["prefix", "destPrefix", "progressKey"];
+/** Fields with which a caller may have meant to choose the keys of either side. */
+const OTHER_SELECTORS = ["from", "to", "range", "select", "keyPrefix", "targetPrefix", "dest"];
 
 /** Options of {@linkcode mirror}. */
 export interface MirrorOptions {
@@ -60,7 +65,7 @@ export interface MirrorProgress {
  *
  * The mirror runs while it is iterated. No other client may write below the target's prefix.
  *
- * @throws {TypeError} if `progressKey` starts with `destPrefix`
+ * @throws {TypeError} if the options are not an object, or `progressKey` starts with `destPrefix`
  *
  * @example Keep a standby cluster
  * ```ts
@@ -83,17 +88,30 @@ export function mirror(
   target: KvorumClient,
   options: MirrorOptions = {},
 ): AsyncGenerator<MirrorProgress, void, undefined> {
-  warnOfNames(options, ["prefix", "destPrefix", "progressKey"]);
-  return abortOnReturn(options, (signal) => follow(source, target, { ...options, signal }));
+  // Safety: `mirror(a, b, "app/")` must not mirror all keys, which deletes the target's own.
+  if (isMisplaced(options)) throw invalidArgument("options", options, "an object with prefix");
+  warnOfNames(options, OPTIONS);
+  return abortOnReturn(options, (signal) => {
+    const { prefix, destPrefix, progressKey } = options;
+    const given = { prefix, destPrefix, progressKey, signal } as MirrorOptions;
+    return follow(source, new MirrorWriter(target, given, isInDoubt(options)), signal);
+  });
+}
+
+/** Whether the options seem to choose fewer keys of the target than they do. */
+function isInDoubt(options: MirrorOptions): boolean {
+  const fields = Object(options);
+  return isForeign(options, OPTIONS) || OTHER_SELECTORS.some((name) => fields[name]) ||
+    "destPrefix" in fields && !fields.destPrefix?.length ||
+    "prefix" in fields && !fields.prefix?.length && !fields.destPrefix;
 }
 
 async function* follow(
   source: KvorumClient,
-  target: KvorumClient,
-  options: MirrorOptions & { readonly signal: AbortSignal },
+  writer: MirrorWriter,
+  signal: AbortSignal,
 ): AsyncGenerator<MirrorProgress, void, undefined> {
-  const writer = new MirrorWriter(target, options);
-  const wait = { signal: options.signal };
+  const wait = { signal };
   const all = { prefix: writer.prefix };
   let revision = await writer.progress();
   let hasStarted = false;
@@ -128,7 +146,7 @@ async function* follow(
     } finally {
       await watch.close();
     }
-    if (failures > 0) await pause(source.clock, backoffMs(RETRY, failures - 1), options.signal);
+    if (failures > 0) await pause(source.clock, backoffMs(RETRY, failures - 1), signal);
   }
 }
 
@@ -139,12 +157,15 @@ class MirrorWriter {
   readonly #target: KvorumClient;
   readonly #progressKey: Uint8Array | null;
   readonly #wait: { readonly signal?: AbortSignal };
+  readonly #isInDoubt: boolean;
   #operations: Operation<unknown>[] = [];
   #byteLength = 0;
   #puts = 0;
   #deletes = 0;
 
-  constructor(target: KvorumClient, options: MirrorOptions) {
+  /** @param isInDoubt Whether to warn before the target loses a key of its own. */
+  constructor(target: KvorumClient, options: MirrorOptions, isInDoubt: boolean) {
+    this.#isInDoubt = isInDoubt;
     this.prefix = toBytes(options.prefix ?? "", "prefix");
     this.#destPrefix = toBytes(options.destPrefix ?? this.prefix, "destPrefix");
     this.#target = target;
@@ -190,6 +211,7 @@ class MirrorWriter {
       if (kv !== null && order <= 0) {
         if (order < 0 || !equalBytes(kv.value, other?.value as Uint8Array)) await this.#put(kv);
       } else if (other !== null) {
+        if (this.#isInDoubt) warnOfDeletion();
         await this.#delete(other.key);
       }
       if (order <= 0) kv = await nextOf(sourceKeys);
@@ -261,6 +283,13 @@ class MirrorWriter {
       await this.#commit(operations.slice(half));
     }
   }
+}
+
+function warnOfDeletion(): void {
+  warnOnce(
+    "mirror deletes keys of its target, and its prefix or destPrefix is unset or misnamed: " +
+      "pass { prefix, destPrefix }, or omit them to mirror all keys",
+  );
 }
 
 async function nextOf(entries: AsyncGenerator<KeyValue>): Promise<KeyValue | null> {

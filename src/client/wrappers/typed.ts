@@ -10,6 +10,7 @@ import { checkedBy, type StandardSchema } from "./standard_schema.ts";
 import { TypedEntry, type TypedKeyValue } from "./typed_entry.ts";
 import { abortOnReturn } from "../watch/abort_on_return.ts";
 import type { WatchOptions } from "../watch/watch.ts";
+import { warnOnce } from "../../platform/warnings.ts";
 
 /**
  * Converts between application values and stored bytes.
@@ -61,11 +62,22 @@ export function jsonCodec<T>(): Codec<T> {
   return {
     encode(value) {
       const json = JSON.stringify(value);
+      if (json?.includes("{}")) JSON.stringify(value, warnIfEmptied);
       if (json !== undefined) return json;
       throw new TypeError(`Cannot store ${typeof value} as JSON`);
     },
     decode: (bytes) => JSON.parse(toText(bytes)),
   };
+}
+
+/** A replacer that warns of a value whose contents JSON drops, and writes as `{}`. */
+function warnIfEmptied(_name: string, value: unknown): unknown {
+  const { size, byteLength, [Symbol.toStringTag]: type } = Object(value);
+  if (type === "Promise") warnOnce("JSON stores a promise as {}: await it first");
+  else if (/^(Map|Set|Blob|File|ArrayBuffer|URLSearchParams)$/.test(type) && (size || byteLength)) {
+    warnOnce(`JSON stores a ${type} as {}: convert it to an array or object, or use another codec`);
+  }
+  return value;
 }
 
 /**

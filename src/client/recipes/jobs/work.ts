@@ -175,6 +175,10 @@ export async function work(
   first: KvorumClient | Queue | PriorityQueue,
   ...rest: unknown[]
 ): Promise<void> {
+  // Safety: a generator function returns before its body runs, so each job would count as done.
+  if (rest.some((it) => /GeneratorFunction$/.test(Object(it)[Symbol.toStringTag]))) {
+    throw new TypeError("Invalid handler: expected an async function, got a generator function");
+  }
   if (QUEUE_CODEC in Object(first)) {
     const { client, name } = first as Queue;
     const [options, run] = optionsAndRun(rest as Arguments);

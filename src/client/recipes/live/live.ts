@@ -159,7 +159,6 @@ export class Live<T> extends EventTarget implements AsyncDisposable {
     toValue: Compute<T>,
     options: LiveOptions,
   ): Promise<Live<T>> {
-    warnOfQuery(range);
     warnOfQuery(options);
     warnOfNames(options, []);
     checkWait(options);
@@ -331,7 +330,7 @@ export class Live<T> extends EventTarget implements AsyncDisposable {
   }
 }
 
-function warnOfQuery(given: KeyRange | LiveOptions): void {
+function warnOfQuery(given: LiveOptions): void {
   for (const name of QUERY_OPTIONS) {
     if (!Object.hasOwn(Object(given), name)) continue;
     warnOnce(`A live view ignores ${name}, and loads all keys of its range; use a narrower range`);

@@ -1,4 +1,4 @@
-import { atLeast, checkNames, waitOf } from "../../calls/arguments.ts";
+import { atLeast, checkNames, waitOf, warningOfGenerator } from "../../calls/arguments.ts";
 import type { KvorumClient } from "../../client.ts";
 import { type Held, type HoldOptions, runWhileHeld } from "../sessions/hold.ts";
 import { untilAnyLeaves } from "./departures.ts";
@@ -50,5 +50,5 @@ export async function semaphore<T>(
     waits: true,
     label: checkLabel(label),
     acquire: (session, entry, signal) => untilPermitted(admission, session, entry, signal),
-  }, run);
+  }, warningOfGenerator(run));
 }

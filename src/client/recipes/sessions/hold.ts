@@ -6,7 +6,7 @@
  */
 import { warnOnce } from "../../../platform/warnings.ts";
 import { isOnWorkers } from "../../../platform/workers.ts";
-import { checkString, invalidArgument } from "../../calls/arguments.ts";
+import { checkString, invalidArgument, warningOfGenerator } from "../../calls/arguments.ts";
 import type { KvorumClient } from "../../client.ts";
 import { pause, waitAtMost } from "../../../platform/wait.ts";
 import { isIdentityExpired, KvorumError } from "../../errors.ts";
@@ -60,7 +60,9 @@ export type MaybeOptions<O, F> = [run: F] | [options: O, run: F];
  */
 export function optionsAndRun<O extends object, F>(given: MaybeOptions<O, F>): [O, F] {
   const [options, run] = given.length === 1 ? [{}, given[0]] : given;
-  if (typeof run === "function") return [options as O, run];
+  if (typeof run === "function") {
+    return [options as O, warningOfGenerator(run as () => unknown) as F];
+  }
   throw invalidArgument("last argument", run, "a function");
 }
 
@@ -213,12 +215,13 @@ async function revokeFailedGrant(client: KvorumClient, lease: bigint): Promise<v
 /**
  * Calls `run` in one session after another, until the signal aborts or the client is closed.
  * Transient failures, such as a lost session or an outage, are retried.
+ * @param run May return a time (ms) to pause for after its session has ended.
  * @throws whatever else `run` throws, or the failure of a store that has stopped
  */
 export async function runInSessions(
   client: KvorumClient,
   { ttlSeconds, signal, deadlineMs }: HoldOptions,
-  run: (session: Session, signal: AbortSignal) => Promise<void>,
+  run: (session: Session, signal: AbortSignal) => Promise<number | void>,
 ): Promise<void> {
   if (deadlineMs !== undefined) {
     warnOnce("deadlineMs is ignored by calls that run until their signal aborts");
@@ -228,6 +231,8 @@ export async function runInSessions(
     while (!over.aborted) {
       let session: Session | null = null;
       const ended = linkSignals(over);
+      // After a failure, a fixed pause is enough: the client backs off during an outage.
+      let pauseMs = SESSION_RETRY_MS;
       try {
         session = await Session.open(client, {
           ttlSeconds: ttlSeconds ?? TTL_SECONDS,
@@ -236,8 +241,7 @@ export async function runInSessions(
         const interrupted = session.retain();
         interrupted.throwIfAborted();
         interrupted.addEventListener("abort", () => ended.abort(interrupted.reason));
-        await run(session, ended.signal);
-        continue;
+        pauseMs = await run(session, ended.signal) || 0;
       } catch (error) {
         if (error instanceof HandlerFailure) throw error.cause;
         if (!isTransient(error, ended.signal)) throw error;
@@ -245,8 +249,7 @@ export async function runInSessions(
         ended.release();
         if (session !== null) await endUnlessCancelled(session, signal);
       }
-      // A fixed pause is enough: the client backs off while the cluster is unreachable.
-      await pause(clock, SESSION_RETRY_MS, over);
+      if (pauseMs > 0) await pause(clock, pauseMs, over);
     }
   });
 }

@@ -2,7 +2,7 @@ import { abortable } from "../../../platform/abortable.ts";
 import type { KvorumClient } from "../../client.ts";
 import { Turn } from "./stm_turns.ts";
 import { type RecipeOptions, withWaitLimits } from "../wait.ts";
-import { idOf, warnOfNames } from "../../calls/arguments.ts";
+import { idOf, warningOfGenerator, warnOfNames } from "../../calls/arguments.ts";
 import { type Data, toBytes } from "../../data.ts";
 import { KeyValue } from "../../kv/key_value.ts";
 import type { PutOptions } from "../../kv/operation.ts";
@@ -13,6 +13,7 @@ import { pause } from "../../../platform/wait.ts";
 import { asOperation } from "../../tracing/trace_context.ts";
 import { compare, type Comparison, op, type Operation } from "../../kv/txn.ts";
 import { asWholeWrite } from "../../calls/whole_write.ts";
+import { warnOnce } from "../../../platform/warnings.ts";
 
 /** Options of {@linkcode transact}. */
 export interface TransactOptions extends RecipeOptions {
@@ -74,9 +75,12 @@ export function transact<T>(
 ): Promise<Transacted<T>> {
   const transacting = withWaitLimits(client, options, null, async (signal) => {
     warnOfNames(options, ["isolation", "prefetch"]);
+    if (options.isolation !== undefined && !ISOLATIONS.includes(options.isolation)) {
+      warnOnce(`An unknown isolation counts as repeatable-reads: use ${ISOLATIONS.join(", ")}`);
+    }
     const turn = new Turn(client);
     try {
-      return await attemptUntilCommitted(client, apply, options, turn, signal);
+      return await attemptUntilCommitted(client, warningOfGenerator(apply), options, turn, signal);
     } finally {
       turn.end();
     }
@@ -213,6 +217,13 @@ export type Isolation =
   | "repeatable-reads"
   | "read-committed";
 
+const ISOLATIONS: readonly Isolation[] = [
+  "serializable-snapshot",
+  "serializable",
+  "repeatable-reads",
+  "read-committed",
+];
+
 /** A transaction's view of the store, including its own uncommitted writes. */
 export interface TransactionalMemory {
   /**
@@ -262,6 +273,7 @@ class StmAttempt implements TransactionalMemory {
   #revision: number;
   /** Whether that revision was compacted, so that the function must run again. */
   isOutdated = false;
+  #isSent = false;
 
   constructor(
     client: KvorumClient,
@@ -286,18 +298,31 @@ class StmAttempt implements TransactionalMemory {
   }
 
   put(key: string, value: Data, options: PutOptions = {}): void {
+    this.#warnIfLate();
     const none = { createRevision: 0, modRevision: 0, version: 0 };
     const bytes = { key: toBytes(key), value: toBytes(value, "value") };
     const kv = new KeyValue({ ...bytes, ...none, lease: idOf(options.lease ?? 0n) as bigint });
     this.#writes.set(key, { kv, operation: op.put(key, value, options) });
   }
 
-  delete(key: string): void {
+  delete(key: string, another?: unknown): void {
+    this.#warnIfLate();
+    if (typeof another === "string") warnOnce("delete in transact takes one key: call it for each");
     this.#writes.set(key, { kv: null, operation: op.delete(key) });
   }
 
-  do(operation: Operation<unknown>): void {
+  do(operation: Operation<unknown>, another?: Operation<unknown>): void {
+    this.#warnIfLate();
+    if (another?.wire) warnOnce("do in transact takes one operation: call it for each");
     this.#operations.push(operation);
+  }
+
+  #warnIfLate(): void {
+    if (!this.#isSent) return;
+    warnOnce(
+      "A write in transact came after its function had ended, and is lost: " +
+        "await every read, and use for…of instead of forEach",
+    );
   }
 
   /**
@@ -308,6 +333,7 @@ class StmAttempt implements TransactionalMemory {
     | { readonly succeeded: true; readonly revision: number }
     | { readonly succeeded: false; readonly snapshot: Snapshot }
   > {
+    this.#isSent = true;
     const keys = this.keysToReread;
     // No signal: once the commit is sent, the caller needs its outcome.
     const outcome = await this.#client.txn()

@@ -2,7 +2,7 @@
  * Jobs that are written as a record and a value instead of an item, because an item cannot carry a
  * due time or a `jobId`, or because its key cannot be chosen without reading the queue.
  */
-import { atLeast, invalidArgument, warnOfNames } from "../../../calls/arguments.ts";
+import { atLeast, invalidArgument, isForeign, warnOfNames } from "../../../calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
 import { OutcomeUnknownError } from "../../../errors.ts";
 import type { KeyValue } from "../../../kv/key_value.ts";
@@ -24,6 +24,10 @@ import {
 } from "../layout/keys.ts";
 import { freeStaleJobId } from "../layout/legacy.ts";
 import { isEmpty, nested, type NestedResult } from "../layout/nested_txn.ts";
+import { hasAdvice } from "../../../calls/option_warnings.ts";
+import { warnOnce } from "../../../../platform/warnings.ts";
+
+const OPTIONS = ["delayMs", "runAt", "jobId", "replace"];
 
 /** When a job runs. */
 export interface JobTiming {
@@ -81,13 +85,26 @@ export function jobIdOf(options: JobOptions): string | undefined {
 }
 
 /**
+ * Warns of `enqueue(name, data)`, as BullMQ spells it: the name becomes the job, and the data is
+ * taken for options. An option with advice of its own shows that options were meant.
+ */
+export function warnOfNamedJob(value: unknown, options: JobOptions): void {
+  if (typeof value !== "string" || !isForeign(options, OPTIONS)) return;
+  if (Object.keys(options).every((name) => hasAdvice(name, OPTIONS))) return;
+  warnOnce(
+    "enqueue stores only its first argument, and ignores the data in its second: " +
+      "call enqueue({ name, data }) on a queue with a codec",
+  );
+}
+
+/**
  * Validates a job's options.
  * @returns the due time, or null if the job may run now
  * @throws {TypeError} for an invalid option
  */
 export function checkJobOptions(client: KvorumClient, options: JobOptions): number | null {
   if (typeof options !== "object") throw invalidArgument("options", options, "an object");
-  warnOfNames(options, ["delayMs", "runAt", "jobId", "replace"]);
+  warnOfNames(options, OPTIONS);
   const { jobId } = options;
   if (jobId !== undefined && !isValidJobId(jobId)) {
     throw invalidArgument("jobId", jobId, `a string of 1 to ${JOB_ID_LENGTH_MAX} characters`);

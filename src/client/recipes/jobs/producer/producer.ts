@@ -18,6 +18,7 @@ import {
   type NewJob,
   newJob,
   storeOp,
+  warnOfNamedJob,
   withId,
   writeDirectJobs,
 } from "./direct_jobs.ts";
@@ -85,6 +86,7 @@ export class Producer<T> {
   enqueue(given: T, priority: string | null, options: EnqueueOptions): Promise<EnqueuedJob> {
     const client = this.#client;
     const dueMs = checkJobOptions(client, options);
+    warnOfNamedJob(given, options);
     const value = toBytes(this.#encode(given), "value");
     const [jobId, trace] = [jobIdOf(options), currentTrace()];
     const { replace: replaces = false } = options;
@@ -116,6 +118,7 @@ export class Producer<T> {
     const client = this.#client;
     const keys = this.#keys;
     const dueMs = checkJobOptions(client, options);
+    warnOfNamedJob(given, options);
     if ((options as EnqueueOptions).replace === true) {
       throw new TypeError("Cannot replace a job in a transaction: use enqueue");
     }

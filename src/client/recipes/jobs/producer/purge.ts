@@ -1,5 +1,11 @@
 /** Empties a queue, one page of jobs per transaction. */
-import { invalidArgument, waitOf, warnOfNames } from "../../../calls/arguments.ts";
+import {
+  invalidArgument,
+  isForeign,
+  isMisplaced,
+  waitOf,
+  warnOfNames,
+} from "../../../calls/arguments.ts";
 import { boundWait } from "../../../calls/host_transaction.ts";
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
 import type { Data } from "../../../data.ts";
@@ -10,6 +16,7 @@ import type { JobKeys } from "../layout/keys.ts";
 import { claimedJobsIn, type JobState, readClaimsOps } from "../layout/states.ts";
 import { nested, type NestedResult } from "../layout/nested_txn.ts";
 import { digitsAfter, keyAfter } from "../layout/queue_items.ts";
+import { warnOnce } from "../../../../platform/warnings.ts";
 
 /** Jobs per transaction. This leaves some of the server's 128 operations for nested ones. */
 const PAGE_SIZE = 100;
@@ -31,11 +38,7 @@ export async function purgeJobs(
   keys: JobKeys,
   options: PurgeOptions,
 ): Promise<number> {
-  warnOfNames(options, ["state"]);
-  const { state } = options;
-  if (state !== undefined && !STATES.includes(state)) {
-    throw invalidArgument("state", state, "waiting, delayed or dead");
-  }
+  const state = stateOf(options);
   const purge = new Purge(client, keys, boundWait(client, waitOf(options)));
   const dueEnd = keys.firstDueAfter(client.clock.wallMs());
   const { dead, ready, scheduled } = keys;
@@ -50,6 +53,37 @@ export async function purgeJobs(
   }
   if (includes("dead")) await purge.records("dead", digitsAfter(dead));
   return purge.count;
+}
+
+/**
+ * The state to purge, or undefined for all three.
+ * @throws {TypeError} if the options name a state in another way than by `state`
+ */
+function stateOf(options: PurgeOptions): PurgeOptions["state"] {
+  // Safety: `purge("dead")` and `purge({ status: "dead" })` must not remove waiting jobs.
+  const isOther = isForeign(options, ["state"]);
+  if (isMisplaced(options) || isOther && Object.entries(options).flat(2).some(isStateName)) {
+    throw invalidArgument("options", options, '{ state }, such as { state: "dead" }');
+  }
+  warnOfNames(options, ["state"]);
+  const { state } = options;
+  if (state !== undefined) {
+    if (STATES.includes(state)) return state;
+    throw invalidArgument("state", state, "waiting, delayed or dead");
+  }
+  const { status, type } = Object(options);
+  if (isOther || "state" in Object(options) || [status, type].some(isStateName)) {
+    warnOnce(
+      "purge has no state, so it also removes waiting and delayed jobs: " +
+        "pass { state }, or leave it out to remove all",
+    );
+  }
+  return undefined;
+}
+
+/** Whether a value names a state here or in BullMQ. */
+function isStateName(value: unknown): boolean {
+  return typeof value === "string" && /^(wait(ing)?|delayed|dead|failed|completed)$/i.test(value);
 }
 
 interface Interval {
