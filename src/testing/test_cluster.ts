@@ -8,6 +8,8 @@ import { MemoryDisk } from "../storage/memory/memory_disk.ts";
 import { memoryLogStore } from "../storage/memory/memory_log_store.ts";
 import type { Delivery } from "./delivery.ts";
 import { PortNetwork } from "./port_network.ts";
+import { inProcessCaller } from "../host/embedded/in_process_caller.ts";
+import { warnOfMistakes } from "../platform/unknown_options.ts";
 
 /** Short timeouts: in-process latency is negligible, and tests should not wait for elections. */
 const TIMING = { heartbeatIntervalMs: 20, electionTimeoutMs: 200 };
@@ -74,9 +76,11 @@ export class TestCluster implements AsyncDisposable {
    * Starts a cluster and waits until it is ready.
    * @throws {RangeError} if `members` is less than 1
    */
-  static async start(
-    { replicas = 3, members = replicas, onDelivery }: TestClusterOptions = {},
-  ): Promise<TestCluster> {
+  static async start(options: TestClusterOptions = {}): Promise<TestCluster> {
+    const { replicas = 3, members = replicas, onDelivery } = options;
+    warnOfMistakes(options, ["members", "replicas", "onDelivery"], {
+      rootPassword: "add the user root, and call authEnable",
+    });
     if (!Number.isInteger(members) || members < 1) {
       throw new RangeError(`Cannot start a cluster of ${members} members: use 1, 3 or 5`);
     }
@@ -104,7 +108,8 @@ export class TestCluster implements AsyncDisposable {
   /** Creates a client of all members, or of one. It is closed with the cluster. */
   connect(options: ConnectOptions = {}, member?: number): KvorumClient {
     const slots = member === undefined ? this.#slots : [this.#slot(member)];
-    const client = connect(slots.map((slot) => () => dial(slot)), options);
+    const caller = inProcessCaller(options);
+    const client = connect(slots.map((slot) => () => dial(slot, caller)), options);
     this.#clients.push(client);
     return client;
   }
@@ -199,8 +204,8 @@ export class TestCluster implements AsyncDisposable {
 }
 
 /** Connects to a member. If it is stopped, the connection closes immediately. */
-function dial({ member }: Slot): Channel {
-  if (member !== null) return member.dial();
+function dial({ member }: Slot, caller: number): Channel {
+  if (member !== null) return member.dialAs(caller);
   const [lost, other] = channelPair();
   other.close(ChannelCode.Unavailable, "the member is stopped");
   return lost;

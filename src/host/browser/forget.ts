@@ -2,7 +2,7 @@ import { heldLocks, holdLock, isStorageBlocked } from "../../platform/page.ts";
 import { StorageLockedError } from "../../storage/errors.ts";
 import { deleteDatabase, LOCK_WAIT_MS } from "./databases.ts";
 import { DEFAULT_NAME, electionOf, nameOf, ownersDatabaseOf } from "./names.ts";
-import { checkEnvironment } from "./options.ts";
+import { checkEnvironment, checkReplicaName } from "./options.ts";
 import { eraseCopies } from "./erasure.ts";
 import { deleteLearners } from "./legacy/learners.ts";
 
@@ -24,6 +24,7 @@ import { deleteLearners } from "./legacy/learners.ts";
  * ```
  */
 export async function forgetBrowserReplica(name: string = DEFAULT_NAME): Promise<void> {
+  checkReplicaName(name);
   checkEnvironment("forget a browser replica");
   try {
     if (await workersStopped(name)) return await deleteStoredData(name);

@@ -1,4 +1,4 @@
-import { atLeast } from "../../client/calls/arguments.ts";
+import { atLeast, invalidArgument } from "../../client/calls/arguments.ts";
 import { KvorumError } from "../../client/errors.ts";
 import type { KeyRange } from "../../client/kv/key_range.ts";
 import { isBytes } from "../../client/realms.ts";
@@ -6,6 +6,7 @@ import { absoluteEndpoint } from "../../client/transport/absolute_endpoint.ts";
 import type { Credentials } from "../../client/transport/login.ts";
 import { DEFAULT_NAME } from "./names.ts";
 import type { BrowserReplicaStatus } from "./status.ts";
+import { warnOfMistakes } from "../../platform/unknown_options.ts";
 
 /** Options of {@linkcode openBrowserReplica}. */
 export interface BrowserReplicaOptions extends Credentials {
@@ -47,6 +48,20 @@ export interface BrowserReplicaOptions extends Credentials {
   readonly onError?: (error: Error) => void;
 }
 
+const OPTION_NAMES: readonly (keyof BrowserReplicaOptions)[] = [
+  "worker",
+  "endpoints",
+  "select",
+  "name",
+  "userId",
+  "maxAgeMs",
+  "onStatus",
+  "onError",
+  "user",
+  "password",
+  "token",
+];
+
 /** The options with their defaults. */
 export type TabOptions =
   & Omit<BrowserReplicaOptions, "endpoints">
@@ -61,6 +76,7 @@ export type TabOptions =
  */
 export function withDefaults(options: BrowserReplicaOptions): TabOptions {
   const { endpoints, select = [], userId } = options;
+  warnOfMistakes(options, OPTION_NAMES, { prefix: "use select: { prefix }" });
   if (userId !== undefined && (typeof userId !== "string" || userId === "" || !options.token)) {
     throw new TypeError("Invalid userId: expected a non-empty string, beside the option token");
   }
@@ -73,6 +89,15 @@ export function withDefaults(options: BrowserReplicaOptions): TabOptions {
     // deno-lint-ignore no-console -- where a page's developer looks for errors
     onError: options.onError ?? ((error) => console.error("Kvorum browser replica:", error)),
   };
+}
+
+/**
+ * Rejects an object in place of a replica's name, such as `{ name }` or a click's event.
+ *
+ * Safety: the call would erase nothing, and leave the user's data for the next user.
+ */
+export function checkReplicaName(name: unknown): void {
+  if (typeof name === "object") throw invalidArgument("name", name, "a string, or no argument");
 }
 
 /** Throws an error that names the cause if browser replicas cannot work here. */

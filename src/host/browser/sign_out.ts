@@ -20,7 +20,7 @@ import { holdLock, isStorageBlocked, type LockLoss } from "../../platform/page.t
 import { completesSoon, databaseNames, deleteDatabase, eraseDatabase } from "./databases.ts";
 import { deleteStoredData, workersStopped } from "./forget.ts";
 import { databaseOf, DEFAULT_NAME, ownersDatabaseOf, sessionOf } from "./names.ts";
-import { checkEnvironment } from "./options.ts";
+import { checkEnvironment, checkReplicaName } from "./options.ts";
 import { deleteUnusedOwners, recentOwners, signInRecords } from "./recent_owners.ts";
 import { markCopies, markCopy, resumeErasure } from "./erasure.ts";
 import { announceSignOut, recordSignOut } from "./session.ts";
@@ -58,6 +58,7 @@ const running = /* @__PURE__ */ new Map<string, Promise<unknown>>();
  * ```
  */
 export async function signOutBrowserReplica(name: string = DEFAULT_NAME): Promise<void> {
+  checkReplicaName(name);
   checkEnvironment("sign out of a browser replica");
   writeSignOutNote(name);
   // A caller that does not await the sign-out may clear localStorage next, so the sign-out's note

@@ -39,6 +39,8 @@ import {
   warnOfIgnoredOptions,
 } from "./options.ts";
 import { credentialOf, PEER_REFUSAL, PeerSecret } from "../membership/peer_secret.ts";
+import { Login } from "../../proto/login.ts";
+import { inProcessCaller } from "./in_process_caller.ts";
 
 /** The position of a log entry. Two entries at the same position are identical. */
 export interface LogPosition {
@@ -129,7 +131,11 @@ export class InProcessMember implements AsyncDisposable {
     warnOfIgnoredOptions(options);
     checkOptions(options);
     const { clientUrls = [], cors = [] } = options;
-    const origins = [...cors, ...clientUrls.flatMap((url) => URL.parse(url)?.origin ?? [])];
+    // Safety: spreading the text `https://*.example` would allow the origin `*`.
+    const origins = [
+      ...typeof cors === "string" ? [cors] : cors,
+      ...clientUrls.flatMap((url) => URL.parse(url)?.origin ?? []),
+    ];
     const settings = settingsOf(options);
     const peers = peersOf(options);
     const closing = new AbortController();
@@ -178,14 +184,26 @@ export class InProcessMember implements AsyncDisposable {
     return this.#closed.promise;
   }
 
-  /** Returns an in-process client with root rights. Close it before the member. */
+  /**
+   * Returns an in-process client with the rights of its `user` or `token`, or with root rights if
+   * the options have neither. Empty credentials give it no rights. Close it before the member.
+   */
   connect(options: ConnectOptions = {}): KvorumClient {
-    return connect(() => this.dial(), options);
+    const caller = inProcessCaller(options);
+    return connect(() => this.dialAs(caller), options);
   }
 
   /** Opens an in-process connection for `connect()`. It has root rights until it logs in. */
   dial(): Channel {
-    if (this.#stack !== null) return this.#stack.sockets.connect();
+    return this.dialAs(Login.Internal);
+  }
+
+  /**
+   * Opens an in-process connection that has the rights of a login, until it logs in itself.
+   * @internal
+   */
+  dialAs(caller: number): Channel {
+    if (this.#stack !== null) return this.#stack.sockets.connect(caller);
     const [ours, theirs] = channelPair();
     refuseChannel(ours);
     return theirs;

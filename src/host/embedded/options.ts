@@ -244,12 +244,27 @@ export function checkOptions(options: EmbeddedOptions): void {
 export function warnOfIgnoredOptions(options: EmbeddedOptions): void {
   warnOfMistakes(options, OPTION_NAMES, { quotaBytes: IN_MAINTENANCE, compaction: IN_MAINTENANCE });
   warnOfMistakes(options.maintenance, ["quotaBytes", "compaction"]);
+  const guard = ignoredGuardOf(options);
+  if (guard !== undefined && options.rootPassword === undefined) {
+    warnOnce(
+      `Unknown option ${guard} is ignored, so this member is open to every client, unless ` +
+        "authentication was enabled in another way: pass rootPassword",
+    );
+  }
   if ("rootPassword" in options && options.rootPassword === undefined) {
     warnOnce(
       "The option rootPassword is undefined, so this member is open to every client, unless " +
         "authentication was enabled in another way",
     );
   }
+}
+
+/** The name of an option with which another host, or another product, requires a login. */
+function ignoredGuardOf(options: EmbeddedOptions): string | undefined {
+  const fields = Object(options);
+  if (fields.allowUnauthenticated === false) return "allowUnauthenticated";
+  return ["auth", "authentication", "requireAuth", "secure", "tokensOnly", "password", "users"]
+    .find((name) => fields[name]);
 }
 
 /** The peer URLs that the options give this member, if any. */

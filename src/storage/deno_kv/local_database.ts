@@ -13,6 +13,7 @@ import { layOutNewFile } from "./new_file.ts";
 import { removeDraft } from "./rewrite_file.ts";
 import { findWalCorruption } from "./wal_check.ts";
 import { isVisible } from "../file/file_error.ts";
+import { rejectSqliteStore } from "./sqlite_store.ts";
 
 /** The suffixes of the files that hold a database's data. */
 export const DATA_SUFFIXES: readonly string[] = ["", "-wal", `.${WATERMARK}`];
@@ -98,6 +99,7 @@ async function checkTables(path: string, purpose: Purpose): Promise<void> {
   // back.
   using database = new DatabaseSync(path, { readOnly: await sizeOf(`${path}-journal`) === 0 });
   const tables = database.prepare("SELECT name FROM sqlite_schema WHERE type = 'table'").all();
+  rejectSqliteStore(path, tables);
   const hasRow = (condition: string) =>
     database.prepare(`SELECT 1 FROM kv WHERE ${condition}`).all().length > 0;
   for (const { name } of tables) {

@@ -12,6 +12,7 @@ import { retryWhileLocked } from "../../../storage/sqlite_retry.ts";
 import type { BackendSettings } from "../../flags/backend_flags.ts";
 import { CommandError, reasonOf } from "../../../base/command_error.ts";
 import { DenoKvFile } from "./deno_kv_file.ts";
+import { rejectSqliteStore } from "../../../storage/deno_kv/sqlite_store.ts";
 
 /**
  * Connects to the database of `--backend`. Disposing `resources` closes it.
@@ -64,12 +65,23 @@ export function asCommandError(action: string, thrown: unknown): unknown {
   return isExpected ? new CommandError(error.message) : error;
 }
 
-/** Creates a missing file with a private mode, which SQLite copies to the files beside it. */
+/**
+ * Creates a missing file with a private mode, which SQLite copies to the files beside it. Rejects
+ * the file of a SQLite store.
+ */
 async function prepareFile(path: string): Promise<void> {
   checkEnvironment(path);
   try {
     await writeFile(path, "", { flag: "wx", mode: PRIVATE_FILE_MODE });
   } catch (error) {
     if (codeOf(error) !== "EEXIST") throw error;
+    await retryWhileLocked(() => checkKind(path));
   }
+}
+
+async function checkKind(path: string): Promise<void> {
+  const { DatabaseSync } = await import("node:sqlite");
+  // Not read-only, because only a writer can roll back the journal that a crash has left.
+  using database = new DatabaseSync(path);
+  rejectSqliteStore(path, database.prepare("SELECT name FROM sqlite_schema").all());
 }
