@@ -111,15 +111,25 @@ for (const { name, isAbstract, data, more } of NOTIFY_CASES) {
   );
 }
 
-/** Runs the unit's check on the sample configuration with further lines. */
+/** Whether the unit's flags accept the secrets of the sample configuration with further lines. */
 async function passesCheck(lines) {
   const read = (name) => Deno.readTextFileSync(DEPLOY + name);
-  const unit = read("kvorum.service").replaceAll("\\\n", " ");
-  const [, check] = /^ExecStartPre=\/bin\/sh -c '(.*)'$/m.exec(unit)!;
-  const path = `${tempDirectory()}/kvorum.yaml`;
-  const args = ["-c", check.replaceAll("$$", "$").replace("/etc/kvorum/kvorum.yaml", path)];
-  Deno.writeTextFileSync(path, `${read("kvorum.yaml")}${lines.join("\n")}\n`);
-  return (await new Deno.Command("sh", { args }).output()).success;
+  const [, flags] = /^ExecStart=\S+ serve (.*)$/m.exec(read("kvorum.service"))!;
+  const directory = tempDirectory();
+  const [path, secret] = [`${directory}/kvorum.yaml`, `${directory}/secret`];
+  let config = `${read("kvorum.yaml")}${lines.join("\n")}\n`.replaceAll("/etc/secret", secret);
+  if (lines.includes("secure: true")) config = config.replaceAll("http://", "https://");
+  Deno.writeTextFileSync(secret, "s".repeat(32));
+  Deno.writeTextFileSync(path, config);
+  const args = flags.split(" ").map((arg) => arg.replace("/etc/kvorum/kvorum.yaml", path));
+  try {
+    const { notes } = await parseServeOptions(args, () => undefined);
+    assert(!notes.some(({ msg }) => msg.startsWith("ignored because")));
+    return true;
+  } catch (error) {
+    if (!error.message.includes("--refuse-empty-secrets is set")) throw error;
+    return false;
+  }
 }
 
 const VALUES = ["", '""', "'' # unset", "null", "\r", "/etc/secret", ">-\n  /etc/secret"];
@@ -130,6 +140,8 @@ Deno.test("the service refuses a configuration whose password file or peer secre
       assertEquals(await passesCheck([line]), line.endsWith("/etc/secret"), line);
     }
   }
+  assert(await passesCheck([]));
+  assert(await passesCheck(['trusted-ca-file: ""']));
   assert(!await passesCheck(["peer-secret: abc", 'auth-root-password-file: ""']));
 });
 

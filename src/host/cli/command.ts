@@ -201,6 +201,11 @@ export class Invocation implements AsyncDisposable {
     return styled(text, style, this.terminal.hasColour);
   }
 
+  /** Prints warnings to standard error. */
+  warn(...problems: readonly string[]): void {
+    for (const problem of problems) this.terminal.printError(`Warning: ${problem}`);
+  }
+
   /** Prints progress to standard error, if that is a terminal. */
   progress(line: string): void {
     if (this.terminal.showsProgress && !this.isJson) this.terminal.printError(line);

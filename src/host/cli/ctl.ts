@@ -30,6 +30,7 @@ import { USER_COMMANDS } from "./access/user_commands.ts";
 import { VERIFY_COMMAND } from "./cluster/verify_command.ts";
 import { WATCH_COMMAND } from "./keys/watch_command.ts";
 import { KEY_FILE_COMMANDS } from "./keys/key_file_commands.ts";
+import { defaultServerWarnings, emptyFlagWarnings } from "./unset_flags.ts";
 
 const COMPLETION_COMMAND: Command = {
   name: "completion",
@@ -137,6 +138,10 @@ async function run(tokens: readonly string[], terminal: Terminal): Promise<numbe
     ? {}
     : await credentialsOf(line.flags, terminal, readsInput);
   await using invocation = new Invocation(line, terminal, credentials);
+  invocation.warn(
+    ...emptyFlagWarnings(command.name, line.flags),
+    ...defaultServerWarnings(command, line.flags, terminal),
+  );
   return await command.run(invocation);
 }
 

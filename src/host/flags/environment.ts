@@ -1,12 +1,11 @@
 /** The process's `ETCD_*` variables. */
 import process from "node:process";
 import { mayUseEnvironment } from "../runtime/sandbox.ts";
-import { IGNORED_LEVEL_VARIABLE } from "./level_flag.ts";
 
 /** Looks up a variable. With `names`, misspelt variables are reported. */
 export interface Environment {
   (name: string): string | undefined;
-  /** The variables that look like flags: `KVORUM_FEATURE_LEVEL`, and `ETCD_*` except `ETCD__*`. */
+  /** The variables that look like flags: `ETCD_*` except `ETCD__*`, and non-empty `KVORUM_*`. */
   readonly names?: readonly string[];
 }
 
@@ -16,9 +15,8 @@ export const NAMES_VARIABLE = "ETCD__NAMES";
 /** The environment of this process. */
 export function processEnvironment(): Environment {
   const all = mayUseEnvironment()
-    ? Object.keys(process.env)
+    ? Object.keys(process.env).filter((name) => name.startsWith("ETCD_") || process.env[name])
     : process.env[NAMES_VARIABLE]?.split("=");
-  const names =
-    all?.filter((name) => /^ETCD_(?!_)/.test(name) || name === IGNORED_LEVEL_VARIABLE) ?? [];
+  const names = all?.filter((name) => /^(ETCD_(?!_)|KVORUM_)/.test(name)) ?? [];
   return Object.assign((name: string) => process.env[name], { names });
 }

@@ -41,7 +41,12 @@ import { isHttps, isWildcard } from "./listen_url.ts";
 import { LOG_FLAGS, type LogLevel, parseLogLevel, parseLogOutputs } from "./log_flags.ts";
 import { ignoresPeers, mayMeanCluster, PEERS_IGNORED } from "./legacy_peers.ts";
 import { noteRepeatedPeers, parsePeers, requirePeerAuthentication } from "./peers_flag.ts";
-import { noteEmptyGuards } from "./empty_guards.ts";
+import {
+  emptySettings,
+  noteEmptyGuards,
+  REFUSE_EMPTY_FLAG,
+  refuseEmptySecrets,
+} from "./empty_guards.ts";
 import { noteSpaces, readRootPassword, ROOT_PASSWORD_FLAG } from "./root_password_flag.ts";
 import { parseSecure, SECURE_FLAGS, secureDefaults, type SecureSettings } from "./secure_flags.ts";
 import {
@@ -53,6 +58,7 @@ import { parseStorage, STORAGE_FLAGS, type StorageSettings } from "./storage_fla
 import { parseTls, TLS_FLAGS } from "./tls_flags.ts";
 import type { TlsSettings } from "../../net/tls/settings.ts";
 import { IGNORED_FLAGS, isObsolete, noteUnsupported, REFUSED_FLAGS } from "./unsupported_flags.ts";
+import { describeIgnored, ignoredVariables } from "./ignored_variables.ts";
 
 /** The flags of `kvorum serve`, as `--help` groups them: etcd's, and a few of its own. */
 export const SERVE_FLAG_SECTIONS: FlagSections = {
@@ -62,6 +68,7 @@ export const SERVE_FLAG_SECTIONS: FlagSections = {
     FEATURE_GATES_FLAG,
     LEVEL_FLAG,
     booleanFlag("exit-with-stdin", "Shut down when standard input closes."),
+    REFUSE_EMPTY_FLAG,
   ],
   Storage: STORAGE_FLAGS,
   Cluster: [...CLUSTER_FLAGS, ...PEER_SECRET_FLAGS],
@@ -85,6 +92,10 @@ const RAFT_FLAGS: readonly string[] = [
   ROOT_PASSWORD_FLAG.name,
   ...[...CLUSTER_FLAGS, ...PEER_SECRET_FLAGS, ...SECURE_FLAGS].map(({ name }) => name),
 ];
+
+/** The flags and variables that apply beside a configuration file. */
+const BESIDE_CONFIG_FILE =
+  /^(--?(config-file|exit-with-stdin|refuse-empty-secrets)|ETCD_(CONFIG_FILE|REFUSE_EMPTY_SECRETS))$/;
 
 /** The parsed configuration of `kvorum serve`. */
 export interface ServeOptions
@@ -165,6 +176,11 @@ export async function parseServeOptions(
     requirePeerAuthentication(shared.peerSecrets, peerTls, urls);
   }
   const rootPassword = readRootPassword(flags, featureLevel);
+  const empty = emptySettings(flags, file, environment);
+  if (secure === null && refusesEmptySecrets(flags, args, environment)) {
+    const has = { rootPassword: rootPassword !== null, peerSecret: shared.peerSecrets.length > 0 };
+    refuseEmptySecrets(empty, has);
+  }
   return {
     name,
     featureLevel,
@@ -193,7 +209,8 @@ export async function parseServeOptions(
       ...file === null
         ? noteUnknownVariables(environment, specs)
         : noteConfigFile(file, args, environment),
-      ...noteEmptyGuards(flags, file, environment),
+      ...noteKvorumVariables(given, backend !== null, environment),
+      ...noteEmptyGuards(empty),
       ...noteSpaces(rootPassword),
       ...unsupported,
       ...arePeersIgnored ? [{ msg: PEERS_IGNORED }] : [],
@@ -208,6 +225,33 @@ export async function parseServeOptions(
   };
 }
 
+/** The flag guards a configuration file, so it counts also where that replaces other settings. */
+function refusesEmptySecrets(
+  flags: FlagValues,
+  args: readonly string[],
+  environment: Environment,
+): boolean {
+  const { name } = REFUSE_EMPTY_FLAG;
+  const own = args.filter((arg) => new RegExp(`^--?${name}(=|$)`).test(arg));
+  return flags.boolean(name) || parseFlags([REFUSE_EMPTY_FLAG], own, environment).boolean(name);
+}
+
+/** Warns of `KVORUM_*` variables that look like flags. Their values are not logged. */
+function noteKvorumVariables(
+  flags: FlagValues,
+  hasBackend: boolean,
+  { names = [] }: Environment,
+): FlagNote[] {
+  const isGiven = (name: string) =>
+    name === "secure" ? parseSecure(flags) !== null : flags.isGiven(name);
+  return ignoredVariables(SERVE_FLAGS, isGiven, (name) => names.includes(name)).map((ignored) => ({
+    msg: hasBackend && ignored.flag === ROOT_PASSWORD_FLAG.name
+      ? `${ignored.variable} is ignored: unless the store has authentication already, add the ` +
+        "user root and run kvorum auth enable"
+      : describeIgnored(ignored),
+  }));
+}
+
 /** Warns of what a configuration file overrides, and of its unknown keys. */
 function noteConfigFile(
   { unknownKeys }: ConfigFile,
@@ -215,9 +259,7 @@ function noteConfigFile(
   { names = [] }: Environment,
 ): FlagNote[] {
   const flags = args.filter((arg) => /^--?[a-z]/.test(arg)).map((arg) => arg.replace(/=.*/s, ""))
-    .concat(names).filter((flag) =>
-      !/^(--?(config-file|exit-with-stdin)|ETCD_CONFIG_FILE)$/.test(flag)
-    );
+    .concat(names.filter(isServerVariable)).filter((flag) => !BESIDE_CONFIG_FILE.test(flag));
   const notes: FlagNote[] = unknownKeys.map((key) => {
     const near = nearestFlag(key.split(".").at(-1)!, SERVE_FLAGS);
     return {
@@ -232,7 +274,7 @@ function noteConfigFile(
 
 /** Warns of `ETCD_*` variables that name no flag. Their values are not logged. */
 function noteUnknownVariables({ names = [] }: Environment, specs: readonly FlagSpec[]): FlagNote[] {
-  return names.flatMap((variable): FlagNote[] => {
+  return names.filter(isServerVariable).flatMap((variable): FlagNote[] => {
     if (variable === IGNORED_LEVEL_VARIABLE) return [{ msg: LEVEL_VARIABLE_IGNORED }];
     const name = variable.slice("ETCD_".length).toLowerCase().replaceAll("_", "-");
     if (environmentName(name) === variable && specOf(name, specs) !== undefined) return [];
@@ -244,6 +286,10 @@ function noteUnknownVariables({ names = [] }: Environment, specs: readonly FlagS
       ...hint,
     }];
   });
+}
+
+function isServerVariable(name: string): boolean {
+  return name.startsWith("ETCD_") || name === IGNORED_LEVEL_VARIABLE;
 }
 
 function parseClientTls(

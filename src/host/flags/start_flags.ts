@@ -2,6 +2,7 @@ import { CommandError } from "../../base/command_error.ts";
 import { booleanFlag, type FlagSpec, numberFlag, parseFlags, textFlag } from "./flags.ts";
 import { LEVEL_FLAG, parseFeatureLevel } from "./level_flag.ts";
 import { STORAGE_FLAG, STORAGES } from "./storage_flags.ts";
+import { describeIgnored, ignoredVariables } from "./ignored_variables.ts";
 
 const MEMBERS_FLAG = numberFlag(
   "members",
@@ -54,13 +55,18 @@ export interface StartPlan {
   readonly members: readonly PlannedMember[];
   /** The directory of the members' shared certificates; null without `--secure`. */
   readonly secureDir: string | null;
+  /** Warnings about the flags and variables. */
+  readonly warnings: readonly string[];
 }
 
 /**
  * Plans a local cluster.
  * @throws {CommandError} for invalid flags
  */
-export function planStart(args: readonly string[]): StartPlan {
+export function planStart(
+  args: readonly string[],
+  environment: (name: string) => string | undefined = () => undefined,
+): StartPlan {
   const flags = parseFlags([...START_FLAGS, ...START_ALIAS_FLAGS], args);
   if (flags.isGiven("members") && flags.isGiven("replicas")) {
     throw new CommandError("--replicas is an alias of --members: give only one of them");
@@ -110,7 +116,12 @@ export function planStart(args: readonly string[]): StartPlan {
   const fixedFlags = storage === "memory"
     ? null
     : `--port ${port} --replicas ${count}${isSecure ? " --secure" : ""}`;
-  return { dataDir, fixedFlags, members, secureDir };
+  const isGiven = (name: string) => name === "secure" ? isSecure : flags.isGiven(name);
+  const warnings = [
+    ...ignoredVariables(START_FLAGS, isGiven, (name) => !!environment(name)).map(describeIgnored),
+    ...dataDir === "" ? ["--data is empty, so the data is in the root directory: give a path"] : [],
+  ];
+  return { dataDir, fixedFlags, members, secureDir, warnings };
 }
 
 /** The flag of `start` behind each flag of its members. */

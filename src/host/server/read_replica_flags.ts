@@ -10,6 +10,7 @@ import {
   booleanFlag,
   durationFlag,
   type FlagSpec,
+  type FlagValues,
   parseFlags,
   partsOf,
   textFlag,
@@ -25,6 +26,8 @@ import {
 import { parseTls, TLS_FLAGS } from "../flags/tls_flags.ts";
 import type { TlsSettings } from "../../net/tls/settings.ts";
 import { noteUnsupported } from "../flags/unsupported_flags.ts";
+import { emptySettings, noteEmptyGuards } from "../flags/empty_guards.ts";
+import { describeIgnored, ignoredVariables } from "../flags/ignored_variables.ts";
 
 const ADDRESS = "127.0.0.1:23790";
 
@@ -129,6 +132,25 @@ export async function parseReadReplicaFlags(
     audit: parseAudit(flags),
     http2: parseHttp2(flags),
     logLevel: parseLogLevel(flags),
-    notes,
+    notes: [...notes, ...noteMistakes(flags, environment)],
   };
+}
+
+/** Warns of empty flags, and of variables that only the client commands read. */
+function noteMistakes(
+  flags: FlagValues,
+  environment: (name: string) => string | undefined,
+): FlagNote[] {
+  const unread = REPLICA_FLAGS.filter(({ name }) => name !== "user" && name !== "password");
+  const ignored = ignoredVariables(
+    unread,
+    (name) => flags.isGiven(name),
+    (name) => !!environment(name),
+  );
+  const selectsAll = flags.isGiven("select") && partsOf(flags.get("select")).length === 0;
+  return [
+    ...noteEmptyGuards(emptySettings(flags).filter(({ name }) => name !== "data-dir")),
+    ...ignored.map((each) => ({ msg: describeIgnored(each) })),
+    ...selectsAll ? [{ msg: "--select is empty, so the replica copies all readable keys" }] : [],
+  ];
 }

@@ -37,7 +37,7 @@ Deno.test("kvorum put, get and del support every form of key and range", () =>
     assertEquals(await cli.succeeds("get -- -k"), "-k\n--v\n");
     assertEquals(await cli.succeeds("put k -- --w"), "OK\n");
     assertEquals(await cli.succeeds("get k --print-value-only"), "--w\n");
-    assertEquals(await cli.succeeds("del -- -k -l"), "1\n");
+    assertEquals(await cli.succeeds("del --range -- -k -l"), "1\n");
     assertEquals(await cli.succeeds("del k"), "1\n");
     assertEquals(await cli.succeeds("del a --prev-kv"), "1\na\n1\n");
     assertEquals(await cli.succeeds("del  --prefix"), "1\n");

@@ -37,7 +37,7 @@ Deno.test("kvorum del --in-parts takes every form of range, and --prev-kv", asyn
   await using served = new ServedMember(await memberWith(10_002));
   const cli = new CliRunner(served.url);
   assertEquals(await cli.succeeds("del p/1000000 --in-parts --prev-kv"), "1\np/1000000\n\n");
-  assertEquals(await cli.succeeds("del b c --in-parts"), "0\n");
+  assertEquals(await cli.succeeds("del b c --range --in-parts"), "0\n");
   const { deleted, previous } = JSON.parse(
     await cli.succeeds("del p --from-key --in-parts --prev-kv --json"),
   );

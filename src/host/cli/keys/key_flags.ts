@@ -16,6 +16,10 @@ export const RANGE_FLAGS: readonly FlagSpec[] = [
   booleanFlag("from-key", "Select every key greater than or equal to KEY."),
 ];
 
+/** The warning for a range to delete or grant whose `KEY` may be an unset variable. */
+export const EMPTY_START =
+  "KEY is empty, so the range has every key before END: give the range's first key";
+
 const SORT_BY: Readonly<Record<string, SortBy>> = {
   KEY: "key",
   VERSION: "version",
@@ -48,6 +52,7 @@ export const PUT_FLAGS: readonly FlagSpec[] = [
 export const DEL_FLAGS: readonly FlagSpec[] = [
   ...RANGE_FLAGS,
   booleanFlag("prev-kv", "Print the deleted keys and values."),
+  booleanFlag("range", "Confirm that KEY END is a range and not two keys, which avoids a warning."),
 ];
 
 /**
@@ -59,11 +64,32 @@ export function rangeOf([key, end]: readonly (string | Uint8Array)[], flags: Fla
   if (Number(isPrefix) + Number(isOpen) + Number(end !== undefined) > 1) {
     throw new CommandError("--prefix, --from-key and END are mutually exclusive");
   }
+  // As in etcdctl, these two flags select all keys on purpose if the key is empty.
+  if ((isPrefix || isOpen) && key === "") return { all: true };
   if (isPrefix) return { prefix: key };
   if (isOpen) return { from: key };
+  if (end === "" || end === "\0") {
+    throw new CommandError(
+      "END is empty: omit it for one key, or use --from-key for all later keys",
+    );
+  }
   if (end !== undefined) return { from: key, to: end };
   if (key === "") throw new CommandError("The key is empty: add --prefix to select all keys");
   return key;
+}
+
+/** The warnings for a `KEY END` that may delete more than was meant. */
+export function deletionWarnings(
+  [key, end]: readonly (string | Uint8Array)[],
+  flags: FlagValues,
+): string[] {
+  if (end === undefined) return [];
+  if (key === "") return [EMPTY_START];
+  if (flags.boolean("range")) return [];
+  return [
+    "del KEY END deletes every key from KEY up to END, not two keys: add --range to confirm " +
+    "that, or run del once for each key",
+  ];
 }
 
 /**

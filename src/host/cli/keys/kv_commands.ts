@@ -9,6 +9,7 @@ import { ttlOf } from "./counter_commands.ts";
 import { explain, type Json, keyLines, keyValueToJson } from "../io/output.ts";
 import {
   DEL_FLAGS,
+  deletionWarnings,
   GET_FLAGS,
   PUT_FLAGS,
   putOptionsOf,
@@ -56,6 +57,11 @@ export function rangeToJson({ revision, count, more, kvs }: RangeResult): Json {
 async function put(invocation: Invocation): Promise<number> {
   const { args: [key, text], flags, wait, terminal } = invocation;
   const value = text ?? await readInput(terminal.input);
+  if (text === undefined && value.length === 0) {
+    invocation.warn(
+      'Standard input is empty, so the value is too: pass "" as VALUE to confirm that',
+    );
+  }
   const lease = flags.get("lease");
   if (flags.get("ttl") !== "" && (lease !== "" || flags.boolean("ignore-lease"))) {
     throw new CommandError("--ttl cannot be combined with --lease or --ignore-lease");
@@ -78,6 +84,7 @@ async function put(invocation: Invocation): Promise<number> {
 async function del(invocation: Invocation): Promise<number> {
   const { args, flags, wait } = invocation;
   const range = rangeOf(args, flags);
+  invocation.warn(...deletionWarnings(args, flags));
   const client = invocation.client();
   const withPrevious = flags.boolean("prev-kv");
   const previous: KeyValue[] = [];

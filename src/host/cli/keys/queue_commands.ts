@@ -149,10 +149,14 @@ async function whyUnchanged(
 }
 
 async function purge(invocation: Invocation, queue: Queue): Promise<number> {
+  // Safety: an unset variable must not select the default, which removes waiting jobs.
+  if (invocation.flags.get("state").trim() === "") {
+    throw new CommandError("--state is empty: use waiting, delayed, dead or all");
+  }
   const state = invocation.flags.oneOf("state", ["waiting", "delayed", "dead", "all"]);
   const purged = await queue.purge({
     ...invocation.wait,
-    state: state === "all" ? undefined : state,
+    ...state !== "all" && { state },
   });
   return invocation.done(`${purged} purged`, { purged });
 }
@@ -193,6 +197,8 @@ async function changeDeadLetters(
 }
 
 async function adopt(invocation: Invocation, queue: Queue): Promise<number> {
+  // Safety: every key that starts with a slash would become a job, which a worker then deletes.
+  if (queue.name === "") throw new CommandError("The queue's NAME is empty");
   const adopted = await queue.adopt(invocation.wait);
   return invocation.done(`${adopted} adopted`, { adopted });
 }

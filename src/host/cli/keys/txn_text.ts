@@ -17,6 +17,7 @@ import type { FlagSpec, FlagValues } from "../../flags/flags.ts";
 import { parseId, parseNumber, splitCommandLine } from "../command_line.ts";
 import {
   DEL_FLAGS,
+  deletionWarnings,
   GET_FLAGS,
   PUT_FLAGS,
   putOptionsOf,
@@ -25,6 +26,7 @@ import {
 } from "./key_flags.ts";
 import { REQUEST_BYTES_LIMIT } from "../../../base/limits.ts";
 import { boundedInput } from "../io/bounded_input.ts";
+import { emptyFlagWarnings } from "../unset_flags.ts";
 
 /** The size of the largest request as text, if every byte is an escape such as `\xff`. */
 const TEXT_BYTES_MAX = 4 * REQUEST_BYTES_LIMIT;
@@ -108,6 +110,7 @@ function splitWords(line: string): string[] {
 export interface TxnOperation {
   readonly kind: "get" | "put" | "del";
   readonly operation: Operation<unknown>;
+  readonly warnings?: readonly string[];
 }
 
 const COMPARISON = /^(\w+)\(("(?:[^"\\]|\\.)*")\)\s*(=|==|!=|<|>)\s*("(?:[^"\\]|\\.)*")$/;
@@ -163,13 +166,15 @@ export function parseOperation(line: string): TxnOperation {
     case "put": {
       const { args, flags } = splitRequest(PUT_FLAGS, tokens);
       if (args.length !== 2) throw malformed(line);
-      return { kind, operation: op.put(args[0], args[1], putOptionsOf(flags)) };
+      const operation = op.put(args[0], args[1], putOptionsOf(flags));
+      return { kind, operation, warnings: emptyFlagWarnings(kind, flags) };
     }
     case "del": {
       const { args, flags } = splitRequest(DEL_FLAGS, tokens);
       if (args.length < 1 || args.length > 2) throw malformed(line);
       const options = { previous: flags.boolean("prev-kv") };
-      return { kind, operation: op.delete(rangeOf(args, flags), options) };
+      const operation = op.delete(rangeOf(args, flags), options);
+      return { kind, operation, warnings: deletionWarnings(args, flags) };
     }
     default:
       throw new CommandError(`Invalid request ${line}: expected get, put or del`);
