@@ -4,6 +4,7 @@ import { CLOUDFLARE_MUTANTS } from "./cloudflare_mutants.ts";
 import { EMBEDDED_MUTANTS } from "./embedded_mutants.ts";
 import { ENDURANCE_MUTANTS } from "./endurance_mutants.ts";
 import { GUARD_MUTANTS } from "./guard_mutants.ts";
+import { HABIT_MUTANTS } from "./habit_mutants.ts";
 import { JOB_MUTANTS } from "./job_mutants.ts";
 import { LOCK_QUEUE_MUTANTS } from "./lock_queue_mutants.ts";
 import { LOCK_MUTANTS } from "./lock_mutants.ts";
@@ -56,4 +57,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...LOG_HISTORY_MUTANTS,
   ...CLOUDFLARE_MUTANTS,
   ...GUARD_MUTANTS,
+  ...HABIT_MUTANTS,
 ];

@@ -1,0 +1,150 @@
+/** Habits with the command: its arguments, flags and variables. */
+import { COMMAND_GROUPS, ctl } from "../../src/host/cli/ctl.ts";
+import { SHARED_FLAGS } from "../../src/host/cli/command.ts";
+import { emptyFlagWarnings } from "../../src/host/cli/unset_flags.ts";
+import { parseFlags } from "../../src/host/flags/flags.ts";
+import { parseServeOptions, SERVE_FLAGS } from "../../src/host/flags/serve_flags.ts";
+import { planStart, START_FLAGS } from "../../src/host/flags/start_flags.ts";
+import { formatLine } from "../../src/host/server/monitoring/log.ts";
+import { parseReadReplicaFlags, REPLICA_FLAGS } from "../../src/host/server/read_replica_flags.ts";
+import { FakeTerminal } from "../host/cli/fake_terminal.ts";
+import { ServedMember } from "../support/served_member.ts";
+import { KEYS, type Row, SECRET } from "./row.ts";
+
+/** Splits at spaces. Two single quotes are an empty word. */
+const wordsOf = (line) => line.split(" ").filter(Boolean).map((word) => word.replace("''", ""));
+
+// deno-lint-ignore no-console -- the test captures the warnings of all rows there
+const report = (lines) => lines.forEach((line) => console.warn("%s", line));
+
+/** A row of a client command. `$URL` is the fixture's server, and the default endpoint. */
+function command(line, outcome, { stdin, env } = {}): Row {
+  return [`${Deno.inspect({ ...env })} kvorum ${line} < ${stdin}`, async ({ member }) => {
+    await using served = new ServedMember(member);
+    const terminal = new FakeTerminal({ stdin, env: env ?? { KVORUM_ENDPOINTS: served.url } });
+    // A command that would use the default port ends before it connects.
+    if (env !== undefined) terminal.interrupt();
+    const code = await ctl(wordsOf(line), terminal);
+    if (code !== 0 && env === undefined) throw new Error(terminal.stderr);
+    report(terminal.stderr.split("\n").filter(Boolean));
+  }, outcome];
+}
+
+const SERVERS = {
+  serve: async (args, environment) => (await parseServeOptions(args, environment)).notes,
+  replica: async (args, environment) => (await parseReadReplicaFlags(args, environment)).notes,
+  start: (args, environment) => planStart(args, environment).warnings,
+};
+
+/** A row of a server's flags and variables. */
+function server(line, env, outcome = {}): Row {
+  return [`${Deno.inspect(env)} kvorum ${line}`, async () => {
+    const [name, ...args] = wordsOf(line);
+    const environment = Object.assign((name) => env[name], { names: Object.keys(env) });
+    report((await SERVERS[name](args, environment)).map((note) => JSON.stringify(note)));
+  }, outcome];
+}
+
+const URL_WITH_PASSWORD = `redis://ann:${SECRET}@127.0.0.1:1`;
+const KUBERNETES = {
+  KVORUM_PORT: "tcp://10.0.0.1:2379",
+  KVORUM_PORT_2379_TCP_ADDR: "10.0.0.1",
+  KVORUM_SERVICE_HOST: "10.0.0.1",
+  KVORUM_PEER_SERVICE_PORT: "2380",
+};
+const OF_CLIENTS = { KVORUM_USER: "root", KVORUM_PASSWORD: SECRET, KVORUM_RUNTIME: "node" };
+
+/** The rows. */
+export const FLAG_ROWS: readonly Row[] = [
+  command("put a", { warns: "Standard input is empty" }),
+  command("put a", {}, { stdin: "text" }),
+  command("put a ''", {}),
+  command("put a 1 --lease ''", { warns: "the key has no lease" }),
+  command("put a 1 --ttl ''", { warns: "does not expire" }),
+  command("del a z", { leaves: "z", warns: "--range" }),
+  command("del a z --range", { leaves: "z" }),
+  command("del a --prev-kv true", { leaves: "z", warns: "--range" }),
+  command("del '' z", { leaves: "z", warns: "KEY is empty" }),
+  command("del a ''", { fails: "END is empty" }),
+  command("get a ''", { fails: "END is empty" }),
+  command("del ''", { fails: "The key is empty" }),
+  command("del a --prefix=", { fails: "true or false" }),
+  command("del '' --prefix", { leaves: "" }),
+  command("del '' --from-key", { leaves: "" }),
+  command("txn", { leaves: "z", warns: "--range" }, { stdin: "\ndel a z\n" }),
+  command("txn", { fails: "END is empty" }, { stdin: '\ndel a ""\n' }),
+  command("txn", { warns: "no lease" }, { stdin: '\nput a 1 --lease ""\n' }),
+  command("role grant-permission r read a ''", { fails: "END is empty" }),
+  command("queue purge q --state ''", { fails: "--state is empty" }),
+  command("queue purge q", { leaves: KEYS }),
+  command("queue adopt ''", { fails: "NAME is empty" }),
+  command("snapshot backup dir --keep ''", { fails: "whole number" }),
+  command(`get a --endpoints ${URL_WITH_PASSWORD}`, { fails: "Invalid endpoint" }),
+  command("get ''", { warns: "KVORUM_ENDPOINTS is empty" }, { env: { KVORUM_ENDPOINTS: "" } }),
+  command("get '' --endpoints ''", { warns: "--endpoints is empty" }, { env: {} }),
+  command("get ''", { warns: "pass --backend" }, { env: { KVORUM_BACKEND: SECRET } }),
+  server("serve", { KVORUM_ROOT_PASSWORD: SECRET }, { warns: "--auth-root-password-file" }),
+  server("serve --secure=false", { KVORUM_ROOT_PASSWORD: SECRET }, { warns: "is ignored" }),
+  server("serve --secure", { KVORUM_ROOT_PASSWORD: SECRET }),
+  server("serve --backend sqlite:a", { KVORUM_ROOT_PASSWORD: SECRET }, { warns: "auth enable" }),
+  server("serve", { KVORUM_DATA_DIR: SECRET }, { warns: "pass --data-dir" }),
+  server("serve", { KVORUM_BACKEND: SECRET }, { warns: "pass --backend" }),
+  server("serve --data-dir d", { KVORUM_DATA_DIR: "d" }),
+  server("serve", { ...KUBERNETES, ...OF_CLIENTS, KVORUM_ENDPOINTS: "a", KVORUM_CACERT: "a" }),
+  server("serve", { ETCD_DATA_DIR: "" }, { warns: "ETCD_DATA_DIR" }),
+  server("serve --refuse-empty-secrets", { ETCD_PEER_SECRET: "" }, { fails: "is empty" }),
+  server("serve --refuse-empty-secrets", {}),
+  ...["--listen-client-urls", "--initial-cluster", "--cors", ""].map((flag) =>
+    server(`serve ${flag} ${URL_WITH_PASSWORD}`, {}, { fails: "" })
+  ),
+  server("start", { KVORUM_ROOT_PASSWORD: SECRET }, { warns: "pass --secure" }),
+  server("start", { KVORUM_DATA_DIR: SECRET }, { warns: "pass --data" }),
+  server("start", { ...KUBERNETES, ...OF_CLIENTS }),
+  server("replica", { KVORUM_ENDPOINTS: SECRET }, { warns: "pass --endpoints" }),
+  server("replica", { ...KUBERNETES, ...OF_CLIENTS }),
+  [
+    "a URL in the log",
+    () => JSON.parse(formatLine(0, "warn", "", "", { url: URL_WITH_PASSWORD })).url,
+    {
+      gives: "redis://ann:***@127.0.0.1:1",
+    },
+  ],
+];
+
+/**
+ * The flags that may be empty without a word, because their default neither widens access nor loses
+ * data, or because the command then fails for lack of a value.
+ */
+export const HARMLESS_WHEN_EMPTY = `
+  advertise-client-urls at auth-token auto-compaction-mode auto-compaction-retention backend
+  backend-listen-url backend-name backend-pool-size by ca-dir cert cert-file cipher-suites
+  consistency cors dashboard discovery-cacert discovery-cert discovery-endpoints discovery-key
+  discovery-password discovery-user expected-cluster-id feature-gates feature-level
+  initial-advertise-peer-urls initial-cluster-state initial-cluster-token key key-file label
+  listen-addr listen-client-http-urls listen-client-urls listen-metrics-urls log-level name
+  new-user-password order password peer-cert-file peer-client-cert-file peer-client-key-file
+  peer-key-file peer-urls read-mode secure-dir snapshot sort-by storage tls-max-version
+  tls-min-version user write-out
+`.trim().split(/\s+/).concat(
+  "replica cacert",
+  "replica data-dir",
+  "verify prefix",
+  "queue list state",
+  "queue purge state",
+);
+
+/** Each flag of each command, with a function that returns the warnings for an empty value. */
+export function* everyFlag(): Generator<{ command: string; name: string; warnings(): unknown }> {
+  const servers = { serve: SERVE_FLAGS, replica: REPLICA_FLAGS, start: START_FLAGS };
+  for (const [command, specs] of Object.entries(servers)) {
+    for (const { name } of specs) {
+      yield { command, name, warnings: () => SERVERS[command]([`--${name}=`], () => undefined) };
+    }
+  }
+  for (const { name: command, flags = [] } of Object.values(COMMAND_GROUPS).flat()) {
+    for (const spec of [...flags, ...SHARED_FLAGS]) {
+      const warnings = () => emptyFlagWarnings(command, parseFlags([spec], [`--${spec.name}=`]));
+      yield { command, name: spec.name, warnings };
+    }
+  }
+}

@@ -1,0 +1,220 @@
+/** Habits with hosts and their storage. */
+import { assertEquals } from "@std/assert";
+import { bucketDatabase } from "../../src/backend/serverless/adapters/bucket/mod.ts";
+import { indexedDbDatabase } from "../../src/backend/serverless/adapters/indexeddb/mod.ts";
+import { postgresDatabase } from "../../src/backend/serverless/adapters/postgres/mod.ts";
+import { sqliteDatabase } from "../../src/backend/serverless/adapters/sqlite/mod.ts";
+import * as browser from "../../src/host/browser/mod.ts";
+import { withDefaults } from "../../src/host/browser/options.ts";
+import * as cloudflare from "../../src/host/cloudflare/client.ts";
+import { storeOptionsOf } from "../../src/host/cloudflare/options.ts";
+import * as embedded from "../../src/host/embedded/mod.ts";
+import { ReadReplica } from "../../src/host/read_replica/mod.ts";
+import { openBackendDatabase } from "../../src/host/server/data/backend_database.ts";
+import { CommandError } from "../../src/host/server/mod.ts";
+import * as serverless from "../../src/host/serverless/mod.ts";
+import { openDenoKvLogStore } from "../../src/storage/deno_kv/mod.ts";
+import { fileLogStore } from "../../src/storage/file/mod.ts";
+import { MemoryDisk } from "../../src/storage/memory/memory_disk.ts";
+import { memoryLogStore } from "../../src/storage/memory/memory_log_store.ts";
+import { TestCluster } from "../../src/testing/mod.ts";
+import { cheapHashes } from "../support/cheap_hashes.ts";
+import { tempDirectory } from "../support/temp_directory.ts";
+import { each, KEYS, readable, SECRET, secured, type Table } from "./row.ts";
+
+/** The rows of a call that creates an in-process client. */
+const loginRows = (connect) =>
+  [
+    [{ token: "" }, { gives: "" }],
+    [{ user: "", password: "" }, { gives: "" }],
+    [{ user: "", password: SECRET }, { gives: "" }],
+    [{ user: undefined, token: "" }, { gives: "" }],
+    [{ token: null }, { gives: "" }],
+    [{ token: undefined }, { gives: KEYS, warns: "root rights" }],
+    [{ password: SECRET }, { gives: KEYS, warns: "root rights" }],
+    [{ user: "root", password: SECRET, token: "" }, { gives: KEYS }],
+    [{}, { gives: KEYS }],
+  ].map(([credentials, outcome]) => [
+    `connect(${Deno.inspect(credentials)})`,
+    secured((fixture) => readable(connect(fixture, { ...credentials, deadlineMs: 1_000 }))),
+    outcome,
+  ]);
+
+const withMember = (options, run = () => {}) => async () => {
+  using _hashes = cheapHashes();
+  const storage = memoryLogStore(new MemoryDisk());
+  const timing = { heartbeatIntervalMs: 20, electionTimeoutMs: 25 };
+  await using member = await embedded.InProcessMember.open({ storage, timing, ...options });
+  return await run(member);
+};
+
+/** Opens the file of a SQLite store in another way, which must leave it as it was. */
+const onSqliteFile = (open) => async () => {
+  const path = `${tempDirectory()}/app.db`;
+  await (await serverless.openStore({ database: sqliteDatabase(path) })).close();
+  const before = Deno.readFileSync(path);
+  try {
+    await open(path);
+  } finally {
+    assertEquals(Deno.readFileSync(path), before);
+  }
+};
+
+async function openBackendFile(location) {
+  await using resources = new AsyncDisposableStack();
+  await openBackendDatabase({ kind: "file", location, name: "default" }, resources);
+}
+
+/** The rows. */
+export const HOST_ROWS: Table = {
+  InProcessMember: [
+    ...loginRows(({ member }, options) => member.connect(options)),
+    [
+      "empty credentials without authentication",
+      withMember({}, async (member) => {
+        await using client = member.connect({ token: "" });
+        await client.put("a", "1");
+      }),
+    ],
+    ...[{ auth: { password: SECRET } }, { allowUnauthenticated: false }, { tokensOnly: true }].map((
+      options,
+    ) => [Deno.inspect(options), withMember(options), { warns: "pass rootPassword" }]),
+    ["{ allowUnauthenticated: true }", withMember({ allowUnauthenticated: true, auth: false })],
+    ["{ auth, rootPassword }", withMember({ auth: true, rootPassword: SECRET })],
+    [
+      "cors as text",
+      withMember(
+        { cors: "https://*.example" },
+        (member) =>
+          ["https://a.example", "https://a.test"].map((origin) =>
+            member.mayConnect(new Request("https://kv.internal", { headers: { origin } }))
+          ),
+      ),
+      { gives: "true,false" },
+    ],
+  ],
+  EmbeddedReplica: "It is the former name of InProcessMember.",
+  TestCluster: [
+    ...loginRows(({ cluster }, options) => cluster.connect(options)),
+    [
+      "{ rootPassword }",
+      async () => (await TestCluster.start({ members: 1, rootPassword: SECRET })).close(),
+      {
+        warns: "authEnable",
+      },
+    ],
+  ],
+  ...each("createCluster forceNewCluster readLastEntry", (name) => [
+    ["a path for the storage", () => embedded[name]({ storage: "data" }), { fails: "LogStore" }],
+  ]),
+  restoreMember: [
+    ["a path for the storage", () => embedded.restoreMember("", { storage: "data" }), {
+      fails: "LogStore",
+    }],
+  ],
+  ...each("openStore openLocalStore salvageStore", (name) => [
+    ["{ auth }", () => serverless[name]({ auth: true }), { fails: "Unknown option auth" }],
+    ["an empty rootPassword", () => serverless[name]({ rootPassword: "" }), { fails: "non-empty" }],
+    ["a URL for the database", () => serverless[name]({ database: `postgres://a:${SECRET}@h` }), {
+      fails: "postgresDatabase(url)",
+    }],
+  ]),
+  restoreStore: [["no database", () => serverless.restoreStore("", {}), { fails: "exactly one" }]],
+  sqliteDatabase: [
+    ["a URL of --backend", () => sqliteDatabase("sqlite:app.db"), { warns: "pass only the path" }],
+    ["a path", () => sqliteDatabase("./sqlite:app.db")],
+    ["an empty path", () => sqliteDatabase(""), { fails: "must name a file" }],
+    ["--backend file: on its file", onSqliteFile(openBackendFile), { fails: "--backend sqlite:" }],
+    ["--backend file: on a Deno KV file", async () => {
+      const path = `${tempDirectory()}/app.db`;
+      for (let count = 0; count < 2; count++) await openBackendFile(path);
+    }],
+  ],
+  postgresDatabase: ["mysql://a:%@h/db", "postgres://a:%@h:x/db"].map((url) => [
+    `a password in ${url}`,
+    () => postgresDatabase(url.replace("%", SECRET)),
+    { fails: "" },
+  ]),
+  bucketDatabase: [["keys in the URL", () => bucketDatabase(`s3://a:${SECRET}@b/c`), {
+    fails: "",
+  }]],
+  indexedDbDatabase: [["a name as text", () => indexedDbDatabase("app"), { fails: "{ name:" }]],
+  openDenoKvLogStore: [
+    ["the file of a SQLite store", onSqliteFile(openDenoKvLogStore), { fails: "a SQLite store" }],
+  ],
+  fileLogStore: [["an undefined directory", () => fileLogStore(undefined), {
+    warns: "pass a path",
+  }]],
+  ReadReplica: [
+    [
+      "select { prefix, to }",
+      secured(async ({ cluster, member }) => {
+        const select = { prefix: "log/", to: "log/2" };
+        await using replica = await ReadReplica.open({ endpoints: () => member.dial(), select });
+        await cluster.stop(0);
+        const local = { serializable: true, deadlineMs: 100 };
+        const read = (key) => replica.client.get(key, local).then(() => key, () => "none");
+        return [await read("log/1"), await read("log/2")];
+      }),
+      { gives: "log/1,none" },
+    ],
+    ["{ prefix }", () => ReadReplica.open({ endpoints: "a:1", prefix: "a" }), {
+      fails: "Unknown option",
+    }],
+  ],
+  openBrowserReplica: [
+    ["{ userID }", () => withDefaults({ endpoints: [], userID: "ann" }), { warns: "userId" }],
+    ["{ prefix }", () => withDefaults({ endpoints: [], prefix: "a" }), { warns: "select" }],
+  ],
+  ...each("signOutBrowserReplica forgetBrowserReplica", (name) => [
+    ["{ name }", () => browser[name]({ name: "app" }), { fails: "Invalid name" }],
+    ["a click's event", () => browser[name](new Event("click")), { fails: "Invalid name" }],
+  ]),
+  KvorumObject: [
+    ["{ auth }", () => storeOptionsOf({ auth: true }), { fails: "Unknown option auth" }],
+    ["tokensOnly as text", () => storeOptionsOf({ tokensOnly: "false" }), { fails: "boolean" }],
+  ],
+  connectObject: [
+    ["{ token }", () => cloudflare.connectObject(() => {}, { token: "" }), {
+      fails: "Unknown option",
+    }],
+  ],
+  deleteObject: [["a name for the stub", () => cloudflare.deleteObject("app"), { fails: "" }]],
+  restoreObject: [["a name for the stub", () => cloudflare.restoreObject("app", Uint8Array.of()), {
+    fails: "",
+  }]],
+  CommandError: [
+    [
+      "a password in a URL",
+      () => new CommandError(`"ann:${SECRET}@a:1", http://a:1, npm:a@1`).message,
+      {
+        gives: '"ann:***@a:1", http://a:1, npm:a@1',
+      },
+    ],
+  ],
+  ...each("serve start", "The rows of their flags are in flag_rows.ts."),
+  ...each(
+    `CompactedError DatabaseRejectedError HistoryChangedError JoinError KvorumError LockBusyError
+    LogFullError NonRetryableError OutcomeUnknownError SessionLostError SimulationError
+    StorageCorruptedError StorageDamagedError StorageError StorageFailedError StorageLockedError
+    StorageTakenError StorageVersionError StoreDataError`,
+    "It is a class of errors.",
+  ),
+  ...each(
+    "BrowserReplica ConnectionStatus HeldLock KeyValue VERSION connectionStore useConnection",
+    "It reports a state, and takes no range, option or credential.",
+  ),
+  ...each(
+    `ClusterPicture FlightBatch History Playhead unheard useLiveScene PortNetwork simulate
+    logStoreSuite sharedDatabaseSuite`,
+    "It draws or tests a cluster, and holds no user's data.",
+  ),
+  ...each(
+    "portChannel nodeHandlers bunHandlers JournalLogStore readFrames",
+    "It adapts one object, and leaves access and data to its host.",
+  ),
+  ...each(
+    "denoKvLogStore indexedDbLogStore opfsLogStore",
+    "Any name or prefix opens a storage of its own, and the same one on each start.",
+  ),
+};

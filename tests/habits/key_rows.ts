@@ -1,0 +1,347 @@
+/** Habits with keys, ranges, transactions and watches. */
+import * as K from "../../mod.ts";
+import { withClient } from "../client/recipes/fixture.ts";
+import { each, KEYS, namesIn, type Row, SECRET, type Table } from "./row.ts";
+
+const { compare, op } = K;
+const NOT_OPTIONS = { warns: "not a plain object" };
+const CALLBACK = { warns: "for await" };
+
+/** Ranges that select what was meant, with their keys. */
+const EXACT = [
+  [{ prefix: "log/", to: "log/3" }, "log/1,log/2"],
+  [{ prefix: "log/", from: "log/2" }, "log/2,log/3"],
+  [{ prefix: "log/", from: "log/2", to: "log/3" }, "log/2"],
+  [{ prefix: "log/", from: "log/", to: "log0" }, "log/1,log/2,log/3"],
+  [{ prefix: "log/", from: "", to: "log/2" }, "log/1"],
+  [{ prefix: "log/", to: "log/" }, ""],
+  [{ prefix: "log/", from: "log0" }, ""],
+  [{ prefix: "", to: "b" }, "a"],
+  [{ prefix: undefined, from: "a", to: "b" }, "a"],
+  [{ prefix: "log/", label: "Logs", endpoints: ["a"] }, "log/1,log/2,log/3"],
+  [{ all: true, from: "z" }, "z"],
+];
+
+/** Ranges with a bound that cannot be applied, and the keys that they select without it. */
+export const MISTAKEN = [
+  [{ prefix: "log/", to: "2" }, "log/1,log/2,log/3"],
+  [{ prefix: "log/", to: "m" }, "log/1,log/2,log/3"],
+  [{ prefix: "log/", to: "" }, "log/1,log/2,log/3"],
+  [{ prefix: "log/", to: 2 }, "log/1,log/2,log/3"],
+  [{ prefix: "log/", from: "a" }, "log/1,log/2,log/3"],
+  [{ prefix: "log/", start: "log/2" }, "log/1,log/2,log/3"],
+  [{ prefix: "log/", form: "log/2" }, "log/1,log/2,log/3"],
+  [{ prefix: "log/", lt: "log/2" }, "log/1,log/2,log/3"],
+  [{ prefix: "log/", match: SECRET }, "log/1,log/2,log/3"],
+  [{ prefix: "", to: "\0" }, KEYS],
+  [{ from: "log/3", end: "m" }, "log/3,z"],
+  [{ from: "log/3", rangeEnd: "m" }, "log/3,z"],
+  [{ all: true, to: "b" }, KEYS],
+  [{ all: true, from: "log/", to: "" }, KEYS],
+];
+
+const without = (names) => KEYS.split(",").filter((key) => !names.split(",").includes(key)).join();
+
+/** The rows of a call that deletes a range. */
+function deleteRows(name, remove) {
+  const row = (range, outcome) => [
+    `${name} ${Deno.inspect(range)}`,
+    ({ client }) => remove(client, range),
+    outcome,
+  ];
+  return [
+    ...EXACT.map(([range, names]) => row(range, { leaves: without(names) })),
+    ...MISTAKEN.map(([range]) => row(range, { fails: "Invalid range" })),
+    row({ prefix: "log/", to: undefined }, { leaves: "a,z", warns: "to is unset" }),
+    row({ from: "log/", to: undefined }, { leaves: "a", warns: "to is unset" }),
+    row({ all: true, prefix: undefined }, { leaves: "", warns: "prefix is unset" }),
+    row({ prefix: "" }, { leaves: "", warns: "{ all: true }" }),
+    row({ prefix: "log/", limit: 1 }, { leaves: "a,z", warns: "ignores limit" }),
+    row({ all: true }, { leaves: "" }),
+    row({ key: "a" }, { fails: "Invalid range" }),
+    row({ start: "a", end: "b" }, { fails: "Invalid range" }),
+    row(["a", "z"], { fails: "Invalid range" }),
+    row(undefined, { fails: "Invalid range" }),
+  ];
+}
+
+/** The rows of a call that reads a range, and returns the names of its keys. */
+export function readRows(
+  name: string,
+  read: (client: K.KvorumClient, range: K.KeyRange) => unknown,
+): Row[] {
+  const row = (range, outcome) => [
+    `${name} ${Deno.inspect(range)}`,
+    ({ client }) => read(client, range),
+    outcome,
+  ];
+  return [
+    row(EXACT[0][0], { gives: EXACT[0][1] }),
+    row({ from: "log/3", end: "m" }, { gives: "log/3,z", warns: "no field end" }),
+    row({ prefix: "log/", from: null }, { gives: "log/1,log/2,log/3" }),
+  ];
+}
+
+const namesOf = async (kvs) => (await Array.fromAsync(kvs, ({ name }) => name)).join();
+
+async function watchedNames(client, range) {
+  await using watch = client.watch(range, { startRevision: 1 });
+  for await (const { events } of watch) return events.map(({ kv }) => kv.name).join();
+}
+
+/** Runs a mirror's first comparison, from a store with `log/9` into the fixture's. */
+const mirrored = (options) => async ({ client }) => {
+  await withClient(async ({ client: source }) => {
+    await source.put("log/9", "new");
+    for await (const _base of K.mirror(source, client, options)) break;
+  });
+};
+
+const put = (key) => op.put(key, "new");
+const valueOfA = async (client) => (await client.get("a")).text();
+const DROPPED = "Each step returns a new builder";
+
+/** The rows. */
+export const KEY_ROWS: Table = {
+  KvorumClient: [
+    ...deleteRows("delete", (client, range) => client.delete(range)),
+    ...[...EXACT, ...MISTAKEN].map(([range, gives], at) => [
+      `range ${Deno.inspect(range)}`,
+      ({ client }) => namesIn(client, range),
+      at < EXACT.length ? { gives } : { gives, warns: "A bound is ignored" },
+    ]),
+    ...readRows("entries", (client, range) => namesOf(client.entries(range, { pageSize: 1 }))),
+    ["range { prefix: '' }", ({ client }) => namesIn(client, { prefix: "" }), { gives: KEYS }],
+    ["delete(key, key)", ({ client }) => client.delete("a", "z"), { fails: "Unknown option" }],
+    ["put(key, value, 60)", ({ client }) => client.put("a", "1", 60), { warns: "ttlSeconds" }],
+    ["put(key, value, date)", ({ client }) => client.put("a", "1", new Date()), NOT_OPTIONS],
+    [
+      "put(key, value, promise)",
+      ({ client }) => client.put("a", "1", Promise.resolve()),
+      NOT_OPTIONS,
+    ],
+    ["put(key, value, false)", ({ client }) => client.put("a", "1", false)],
+    ["put { EX }", ({ client }) => client.put("a", "1", { EX: 60 }), { fails: "Unknown option" }],
+    ["put { ttlSeconds: 0 }", ({ client }) => client.put("a", "1", { ttlSeconds: 0 }), {
+      warns: "omit it for no expiry",
+    }],
+    ["put { ttlSeconds: null }", ({ client }) => client.put("a", "1", { ttlSeconds: null })],
+    ["put of half a character", ({ client }) => client.put("\ud83d", "1"), { warns: "surrogate" }],
+    ["put of a whole character", ({ client }) => client.put("é\u{1f600}", "1")],
+    ["put of undefined", ({ client }) => client.put("a", undefined), { fails: "Invalid value" }],
+    ["get(key, callback)", ({ client }) => client.get("a", () => {}), CALLBACK],
+    ["get { serializable: 'false' }", ({ client }) => client.get("a", { serializable: "false" }), {
+      warns: "pass a boolean",
+    }],
+    ["range { keysOnly: '0' }", ({ client }) => client.range("a", { keysOnly: "0" }), {
+      warns: "pass a boolean",
+    }],
+    ["increment(key, 5)", ({ client }) => client.increment("n", 5), {
+      fails: "with by",
+      ...NOT_OPTIONS,
+    }],
+    ["touch(key, 60)", ({ client }) => client.touch("a", 60), {
+      fails: "ttlSeconds",
+      ...NOT_OPTIONS,
+    }],
+    ["txn(function)", async ({ client }) => void await client.txn(() => {}), { warns: "transact" }],
+  ],
+  deleteAll: deleteRows("deleteAll", K.deleteAll),
+  streamRange: readRows("streamRange", (client, range) => namesOf(K.streamRange(client, range))),
+  op: [
+    ...deleteRows("op.delete", (client, range) => client.txn().do(op.delete(range)).commit()),
+    ["op.delete(key, key)", () => op.delete("a", "z"), NOT_OPTIONS],
+    ["op.put(key, value, 60)", () => op.put("a", "1", 60), { warns: "ttlSeconds" }],
+    ["op.put { expireIn }", () => op.put("a", "1", { expireIn: 5 }), { warns: "use ttlSeconds" }],
+    ["op.put { NX }", () => op.put("a", "1", { NX: true }), { warns: "compare.missing" }],
+    ["keys.map(op.get)", () => [["a", "b"].map(op.get), ["a", "b"].map(op.delete)]],
+  ],
+  compare: [
+    [
+      "an undefined revision",
+      ({ client }) =>
+        client.txn().when(compare.modRevision("b", "==", undefined)).do(put("b")).commit(),
+      {
+        fails: "Invalid modRevision",
+      },
+    ],
+    [
+      "the relation =",
+      ({ client }) => client.txn().when(compare.value("a", "=", "x")).do(put("b")).commit(),
+      {
+        fails: "Invalid relation",
+      },
+    ],
+  ],
+  Txn: [
+    ["do in a loop", async ({ client }) => {
+      const txn = client.txn();
+      for (const key of ["b", "c"]) txn.do(put(key));
+      await txn.commit();
+    }, { leaves: KEYS, warns: DROPPED }],
+    ["a dropped when", async ({ client }) => {
+      const txn = client.txn();
+      txn.when(compare.missing("a"));
+      await txn.do(put("a")).commit();
+      return await valueOfA(client);
+    }, { gives: "new", warns: "without an earlier when" }],
+    ["a dropped last step", async ({ client }) => {
+      const txn = client.txn().do(put("a"));
+      txn.do(put("b")).do(put("c"));
+      await txn.commit();
+    }, { leaves: KEYS, warns: DROPPED }],
+    ["a reused base", async ({ client }) => {
+      const base = client.txn().when(compare.exists("a"));
+      await base.do(put("b")).commit();
+      await base.do(put("c")).commit();
+      await base.commit();
+      base.do(put("unused"));
+      await base.do(put("d")).commit();
+    }],
+    ...[[0, 1, 2], [2, 1, 0]].map((
+      order,
+    ) => [`builders that commit in the order ${order}`, async ({ client }) => {
+      const base = client.txn().do(put("a"));
+      const builders = [base.do(put("b")), base.do(put("c")), base];
+      for (const at of order) await builders[at].commit();
+    }]),
+    ["builders that commit together", async ({ client }) => {
+      const base = client.txn().do(put("a"));
+      const builders = [base.when(compare.exists("a")), base.when(compare.missing("a"))];
+      await Promise.all(builders.toReversed().map((txn) => txn.commit()));
+    }],
+    ["await without commit", async ({ connect }) => {
+      await using client = connect();
+      await client.txn().do(put("b"));
+    }, { leaves: KEYS, warns: "call commit()" }],
+    ["a builder from an async helper", async ({ connect }) => {
+      await using client = connect();
+      const build = async () => client.txn().do(put(await valueOfA(client)));
+      const [first, second] = [await build(), await build()];
+      await first.commit();
+      await second.do(put("b")).commit();
+    }],
+    ["commit(operation)", ({ client }) => client.txn().commit(put("b")), { warns: "do()" }],
+    ["when(false)", ({ client }) => client.txn().when(false).do(put("b")).commit(), {
+      fails: "Invalid compare",
+    }],
+  ],
+  transact: [
+    ["a write after the function", async ({ client }) => {
+      let late;
+      await K.transact(client, (memory) => {
+        late = memory.get("a").then(() => memory.delete("a"));
+      });
+      await late;
+    }, { leaves: KEYS, warns: "is lost" }],
+    ["a write after a failure", async ({ client }) => {
+      let late;
+      await K.transact(client, (memory) => {
+        late = memory.get("a").then(() => memory.delete("a"));
+        throw new Error("stop");
+      }).finally(() => late);
+    }, { fails: "stop" }],
+    ["a generator", ({ client }) => K.transact(client, function* () {}), { warns: "generator" }],
+    ["do(a, b)", ({ client }) => K.transact(client, (memory) => memory.do(put("b"), put("c"))), {
+      warns: "call it for each",
+    }],
+    ["delete(a, b)", ({ client }) => K.transact(client, (memory) => memory.delete("a", "z")), {
+      warns: "call it for each",
+    }],
+    [
+      "forEach with a bound method",
+      ({ client }) => K.transact(client, (memory) => ["a", "z"].forEach(memory.delete, memory)),
+      {
+        leaves: "log/1,log/2,log/3",
+      },
+    ],
+    [
+      "an unknown isolation",
+      ({ client }) => K.transact(client, () => {}, { isolation: "snapshot" }),
+      {
+        warns: "serializable-snapshot",
+      },
+    ],
+  ],
+  Watch: [
+    ...readRows("watch", watchedNames),
+    ["watch(key, callback)", ({ client }) => client.watch("a", () => {}).close(), CALLBACK],
+    ["watch(key, {}, callback)", ({ client }) => client.watch("a", {}, () => {}).close(), CALLBACK],
+    [
+      "watch { prefix, startRevision }",
+      ({ client }) => client.watch({ prefix: "a", startRevision: 1 }).close(),
+      { warns: "the call's options" },
+    ],
+  ],
+  ...each("watchState observeLeader observeEndpoints", (name) => [
+    ["a callback", ({ client }) => K[name](client, "a", () => {}).return(), CALLBACK],
+  ]),
+  Leases: [
+    ["grant(undefined)", ({ client }) => client.leases.grant(undefined), { fails: "ttlSeconds" }],
+    ["grant('')", ({ client }) => client.leases.grant(""), { warns: "expires within seconds" }],
+  ],
+  mirror: [
+    ["a prefix as text", mirrored("log/"), { fails: "an object with prefix" }],
+    ["a list of prefixes", mirrored(["log/"]), { fails: "an object with prefix" }],
+    ...[{ prefix: undefined }, { prefix: "" }, { path: "log/" }].map((options) => [
+      Deno.inspect(options),
+      mirrored(options),
+      { leaves: "log/9", warns: "mirror deletes keys" },
+    ]),
+    ["{ prefix, destPrefix: '' }", mirrored({ prefix: "log/", destPrefix: "" }), {
+      leaves: "9",
+      warns: "mirror deletes keys",
+    }],
+    ["{ prefix }", mirrored({ prefix: "log/" }), { leaves: "a,log/9,z" }],
+    ["{ prefix: '', destPrefix }", mirrored({ prefix: "", destPrefix: "z" }), {
+      leaves: "a,log/1,log/2,log/3,zlog/9",
+    }],
+    ["no options", mirrored(), { leaves: "log/9" }],
+  ],
+  namespaced: [
+    ["an undefined prefix", ({ client }) => K.namespaced(client), { fails: "Invalid prefix" }],
+    ["a prefix from undefined", ({ client }) => K.namespaced(client, `t/${undefined}/`), {
+      warns: "each tenant's ID",
+    }],
+    ["t1 beside t12", ({ client }) => ["t12", "t1"].map((it) => K.namespaced(client, it)), {
+      warns: "separator",
+    }],
+    [
+      "prefixes that do not collide",
+      ({ client }) =>
+        ["t1", "t1", "t2", "t1/a", "u1/", "u12/"].map((it) => K.namespaced(client, it)),
+    ],
+    ...readRows("range", async (client, range) => {
+      const inner = K.namespaced(client, "n/");
+      for (const key of KEYS.split(",")) await inner.put(key, "");
+      return await namesIn(inner, range);
+    }),
+  ],
+  leasing: [["a TTL as a number", ({ client }) => K.leasing(client, "c/", 5).close(), NOT_OPTIONS]],
+  typed: [
+    ...readRows(
+      "range",
+      async (client, range) => namesOf(await K.typed(client, K.bytesCodec).range(range)),
+    ),
+    ["put of a Map", ({ client }) => K.typed(client).put("a", { m: new Map([[SECRET, 1]]) }), {
+      warns: "stores a Map as {}",
+    }],
+    [
+      "watch(key, callback)",
+      ({ client }) => K.typed(client).watch("a", () => {}).return(),
+      CALLBACK,
+    ],
+  ],
+  jsonCodec: [
+    ["a promise", () => K.jsonCodec().encode(Promise.resolve(1)), { warns: "await it" }],
+    ["empty objects", () => K.jsonCodec().encode([{}, "{}", null, { size: 1 }])],
+  ],
+  bytesCodec: [
+    ["an object", ({ client }) => K.typed(client, K.bytesCodec).put("a", {}), { fails: "Invalid" }],
+  ],
+  latestWriter: [
+    ["a key for the function", ({ client }) => K.latestWriter(client, "a"), {
+      fails: "a function",
+    }],
+  ],
+};

@@ -1,0 +1,291 @@
+/** Habits with locks, elections, live views and the extras. */
+import * as K from "../../mod.ts";
+import * as kv from "../../src/client/deno_kv/mod.ts";
+import * as stores from "../../src/client/stores/mod.ts";
+import { until } from "../client/recipes/fixture.ts";
+import { readRows } from "./key_rows.ts";
+import { each, SECRET, type Table } from "./row.ts";
+
+const NOT_OPTIONS = { warns: "not a plain object" };
+const GENERATOR = { warns: "pass an async function that iterates it" };
+const generator = async function* () {};
+
+/** Counts the terms of a lone candidate in two seconds. */
+const termsOf = (run) => async ({ client, pass }) => {
+  const stop = new AbortController();
+  let count = 0;
+  const leading = K.lead(client, "l", { signal: stop.signal }, (held) => {
+    if (++count === 100) stop.abort();
+    return run(count, held, client);
+  });
+  await until(() => count > 0);
+  await pass(2_000);
+  stop.abort();
+  await pass(300);
+  await leading;
+  return count > 1 && count <= 12 ? "few" : count;
+};
+
+/** The value of a setting whose key has this text. */
+const setting = (key, text, fallback, prefix = "web/") => async ({ client }) => {
+  await client.put(key, text);
+  await using live = await K.liveConfiguration(client, prefix, { on: fallback });
+  return JSON.stringify(live.value.on);
+};
+
+/** The number of waiting jobs that a purge leaves, of one. A refusal must leave it too. */
+const purged = (options) => async ({ client }) => {
+  const queue = new K.Queue(client, "q");
+  await queue.enqueue("job");
+  const outcome = await queue.purge(options).then(() => "purged", ({ name }) => name);
+  return `${outcome} ${(await queue.counts()).waiting}`;
+};
+
+const enqueued = (...args) => ({ client }) => new K.Queue(client, "q").enqueue(...args);
+
+async function loaded(store) {
+  const unsubscribe = store.subscribe(() => {});
+  await until(() => !store.getSnapshot().isLoading);
+  const { value } = store.getSnapshot();
+  unsubscribe();
+  return value.map(({ name }) => name).join();
+}
+
+/** The rows. */
+export const RECIPE_ROWS: Table = {
+  ...each("lock tryLock", (name) => [
+    ["a generator", ({ client }) => K[name](client, "l", generator), GENERATOR],
+    [
+      "a function that returns one",
+      ({ client }) => K[name](client, "l", () => generator()),
+      GENERATOR,
+    ],
+    [
+      "an iterator as the result of work",
+      ({ client }) => K[name](client, "l", async () => client.entries((await client.get("a")).key)),
+    ],
+    ["a TTL as a number", ({ client }) => K[name](client, "l", 5_000, () => {}), NOT_OPTIONS],
+    ["no function", ({ client }) => K[name](client, "l"), { fails: "a function" }],
+    ["options last", ({ client }) => K[name](client, "l", () => {}, {}), { fails: "a function" }],
+    ["{ ifAvailable }", ({ client }) => K[name](client, "l", { ifAvailable: true }, () => {}), {
+      fails: "Unknown option",
+    }],
+    ["an undefined name", ({ client }) => K[name](client, undefined, () => {}), { fails: "name" }],
+  ]),
+  semaphore: [
+    ["a generator", ({ client }) => K.semaphore(client, "s", { permits: 1 }, generator), GENERATOR],
+    ["permits as text", ({ client }) => K.semaphore(client, "s", { permits: "2" }, () => {}), {
+      fails: "permits",
+    }],
+  ],
+  ...each("Lock ReadLock WriteLock", (name) => [
+    ["a callback", async ({ sessions }) => K[name].acquire(...await sessions(1), "l", () => {}), {
+      warns: "never called",
+    }],
+  ]),
+  queryLock: [["permits as a number", ({ client }) => K.queryLock(client, "s", 2), NOT_OPTIONS]],
+  Session: [
+    [
+      "a TTL as a number",
+      async ({ client }) => (await K.Session.open(client, 5)).close(),
+      NOT_OPTIONS,
+    ],
+  ],
+  lead: [
+    ["a function that returns at once", termsOf(() => {}), {
+      gives: "few",
+      warns: "await its work",
+    }],
+    [
+      "a few handovers",
+      termsOf((count, { signal }) =>
+        count > 3 && new Promise((resolve) => signal.addEventListener("abort", resolve))
+      ),
+      {
+        gives: "few",
+      },
+    ],
+    [
+      "terms that take a while",
+      termsOf((_count, _held, { clock }) => new Promise((resolve) => clock.after(200, resolve))),
+      { gives: "few" },
+    ],
+  ],
+  Leadership: [
+    [
+      "a callback",
+      async ({ sessions }) => K.Leadership.campaign(...await sessions(1), "l", "", () => {}),
+      { warns: "never called" },
+    ],
+  ],
+  leaderOf: [["an undefined name", ({ client }) => K.leaderOf(client), { fails: "name" }]],
+  Barrier: [[
+    "a lease as the options",
+    ({ client }) => K.Barrier.hold(client, "b", 7n),
+    NOT_OPTIONS,
+  ]],
+  passBarrier: [[
+    "a timeout as a number",
+    ({ client }) => K.passBarrier(client, "b", 5),
+    NOT_OPTIONS,
+  ]],
+  DoubleBarrier: [
+    ["no count", ({ client }) => K.DoubleBarrier.enter(client, "b"), { fails: "Invalid count" }],
+  ],
+  Live: readRows("follow", async (client, range) => {
+    await using live = await K.Live.follow(client, range, (keys) => [...keys.keys()]);
+    return live.value;
+  }),
+  liveList: readRows("liveList", async (client, range) => {
+    await using live = await K.liveList(client, range, K.bytesCodec);
+    return live.value.map(({ name }) => name);
+  }),
+  liveConfiguration: [
+    ...["False", "off", "0", SECRET].map((text) => [
+      `the setting ${text}`,
+      setting("web/on", text, true),
+      { gives: "true", warns: "store true or false" },
+    ]),
+    ["the setting false", setting("web/on", "false\n", true), { gives: "false" }],
+    ["a number for a list", setting("web/on", "5", []), { gives: "[]", warns: "a JSON array" }],
+    ["a missing setting", setting("web/other", "5", 1), { gives: "1" }],
+    ["a prefix without its slash", setting("web/on", "5", 1, "web"), {
+      gives: "1",
+      warns: "slash",
+    }],
+    ["nested keys", setting("web/on/port", "5", { port: 1 }), { warns: "one JSON object" }],
+  ],
+  Presence: [
+    [
+      "a TTL as a number",
+      async ({ client }) => (await K.Presence.join(client, "p", {}, 5)).close(),
+      NOT_OPTIONS,
+    ],
+  ],
+  Registration: [
+    [
+      "metadata as the options",
+      async ({ sessions }) =>
+        K.Registration.register(...await sessions(1), "web", "a:1", { zone: "b" }),
+      {
+        fails: "Unknown option zone",
+      },
+    ],
+  ],
+  endpointsOf: [["an undefined name", ({ client }) => K.endpointsOf(client), { fails: "service" }]],
+  ItemQueue: [
+    ...["dead", ["dead"], { status: "dead" }, { type: "failed" }, { dead: true }, 5].map((
+      options,
+    ) => [
+      `purge(${Deno.inspect(options)})`,
+      purged(options),
+      { gives: "TypeError 1" },
+    ]),
+    ...[{ state: undefined }, { olderThan: 5 }, { status: "dead", deadlineMs: 500 }].map((
+      options,
+    ) => [
+      `purge(${Deno.inspect(options)})`,
+      purged(options),
+      { gives: "purged 0", warns: "pass { state }" },
+    ]),
+    ["purge({ state })", purged({ state: "dead" }), { gives: "purged 1" }],
+    ["purge()", purged(), { gives: "purged 0" }],
+    ["purge of a larger object", purged({ signal: undefined, type: "cleanup" }), {
+      gives: "purged 0",
+    }],
+  ],
+  Queue: [
+    ["enqueue(name, data)", enqueued("mail", { to: SECRET }), { warns: "{ name, data }" }],
+    ["enqueue(name, list)", enqueued("mail", [SECRET]), NOT_OPTIONS],
+    ["enqueue(name, text)", enqueued("mail", SECRET), { fails: "Invalid options" }],
+    ["enqueue { delay }", enqueued("mail", { delay: 5 }), { warns: "delayMs" }],
+    ["enqueue with a Request", enqueued("mail", new Request("http://localhost"))],
+    ["enqueue with a larger object", enqueued("mail", { user: "ann", signal: undefined })],
+    ["enqueue with no option", enqueued("mail", {})],
+  ],
+  PriorityQueue: [
+    ["enqueue(name, data)", ({ client }) => new K.PriorityQueue(client, "q").enqueue("mail", {}), {
+      fails: "priority",
+    }],
+  ],
+  DeadLetters: [
+    ["delete()", ({ client }) => new K.Queue(client, "q").deadLetters.delete(), { fails: "id" }],
+  ],
+  work: [
+    ["a generator", ({ client }) => K.work(client, "q", { untilEmpty: true }, generator), {
+      fails: "generator function",
+    }],
+    ["options last", ({ client }) => K.work(client, "q", () => {}, {}), { fails: "a function" }],
+  ],
+  schedule: [
+    ["a generator", async ({ client, pass }) => {
+      const stop = new AbortController();
+      const running = K.schedule(client, "s", { everySeconds: 1, signal: stop.signal }, () => {
+        stop.abort();
+        return generator();
+      });
+      await until(() => pass(100).then(() => stop.signal.aborted));
+      await running;
+    }, GENERATOR],
+  ],
+  rateLimit: [
+    [
+      "{ peek: 'false' }",
+      ({ client }) => K.rateLimit(client, "r", { count: 1, perSeconds: 1, peek: "false" }),
+      {
+        warns: "pass a boolean",
+      },
+    ],
+    ["an undefined count", ({ client }) => K.rateLimit(client, "r", { perSeconds: 1 }), {
+      fails: "Invalid count",
+    }],
+  ],
+  ...each(
+    "listStore writableListStore",
+    (name) => readRows(name, (client, range) => loaded(stores[name](client, range, K.bytesCodec))),
+  ),
+  keyStore: [["a range", ({ client }) => stores.keyStore(client, { prefix: "a" }), {
+    fails: "key",
+  }]],
+  writableKeyStore: [
+    [
+      "a lock as the options",
+      ({ client }) => stores.writableKeyStore(client, "a").remove({ token: 1 }),
+      {
+        fails: "Unknown option",
+      },
+    ],
+  ],
+  ...each("lockStore presenceStore", "It passes its arguments to lock or to Presence.join."),
+  ...each(
+    "useKey useList useWritableKey useWritableList useLock usePresence useClient useBrowserReplica",
+    "It passes its arguments to the store, client or replica that it is named for.",
+  ),
+  Kv: [
+    [
+      "set(key, value, 60)",
+      async ({ client }) => void (await kv.openKv(client)).atomic().set(["a"], 1, 60),
+      {
+        warns: "{ expireIn }",
+      },
+    ],
+    [
+      "set { ttlSeconds }",
+      async ({ client }) =>
+        void (await kv.openKv(client)).atomic().set(["a"], 1, { ttlSeconds: 5 }),
+      { warns: "use expireIn" },
+    ],
+    [
+      "list { prefix, to }",
+      async ({ client }) => (await kv.openKv(client)).list({ prefix: ["a"], to: ["a", 1] }),
+      { warns: "use end" },
+    ],
+    ["await without commit", async ({ client }) => await (await kv.openKv(client)).atomic(), {
+      fails: "call commit()",
+    }],
+  ],
+  ...each("openKv installDenoKv", (name) => [
+    ["a path for the client", () => kv[name]("app.db"), { fails: "pass a Kvorum client" }],
+  ]),
+  KvU64: [["a number", () => new kv.KvU64(1), { fails: "bigint" }]],
+};

@@ -1,0 +1,23 @@
+// deno-lint-ignore-file no-console -- it captures what is logged
+import { format } from "node:util";
+import { forgetWarnings } from "../../src/platform/warnings.ts";
+
+/** Collects the library's warnings until it is disposed, also those that were logged before. */
+export function captureWarnings(): Disposable & { readonly lines: string[] } {
+  const { warn } = console;
+  const lines: string[] = [];
+  forgetWarnings();
+  console.warn = (...values) => lines.push(format(...values));
+  return {
+    lines,
+    [Symbol.dispose]() {
+      console.warn = warn;
+      forgetWarnings();
+    },
+  };
+}
+
+/** The lines of a program's output that are warnings of the library or of the command. */
+export function warningsIn(output: string): string[] {
+  return output.match(/^(kvorum|Warning): .*/gm) ?? [];
+}
