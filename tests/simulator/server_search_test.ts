@@ -39,7 +39,7 @@ Deno.test("Clients stay, and dial rarely, while no member has a quorum", () =>
     assertLess(ports.dialCount, 25);
   }));
 
-Deno.test("A client with one URL keeps its connection, late events and serializable reads", () =>
+Deno.test("A client with one member keeps its connection, late events and serializable reads", () =>
   play(async (cluster, ports) => {
     const { leader, followers: [slow] } = cluster;
     const client = ports.connect(slow, [slow]);
@@ -156,24 +156,57 @@ function tokenOf(client, name: string) {
   return client.call(AUTH.Authenticate, () => request, (it) => it.token);
 }
 
-Deno.test("A client moves only to a member that has accepted its login", async () => {
+/** Makes the other members refuse a token, as they would once it has expired. */
+function refuseToken(ports: ClientPorts, nodes, refused: string) {
+  for (const node of nodes) {
+    const { logins } = ports.servicesOf(node);
+    const callerOf = logins.callerOf.bind(logins);
+    logins.callerOf = (it) => callerOf(it.token === refused ? { ...it, token: "expired" } : it);
+  }
+}
+
+function tokenLogin(token) {
+  return { user: "", password: "", token };
+}
+
+Deno.test("A client moves with its accepted token, and does not call its token function", () =>
+  play(async (cluster, ports) => {
+    await ports.requireLogins();
+    const valid = await tokenOf(ports.connect(cluster.leader), "root");
+    let callCount = 0;
+    const token = () => callCount++ === 0 ? valid : new Promise<string>(() => {});
+    const client = ports.connect(cluster.followers[0], cluster.nodes, tokenLogin(token));
+    await lock(client, "name", async ({ signal }) => {
+      FAULTS["cut from all"](cluster.followers[0], cluster);
+      assertLess(await cluster.time(client.put("k", "")), 3_000);
+      await cluster.sleep(12_000);
+      assertEquals([ports.moveCount, callCount, signal.aborted], [1, 1, false]);
+    });
+  }));
+
+Deno.test("A client whose token is refused moves only with a new one that is accepted", async () => {
   for (const later of ["works", "hangs", "fails", "is wrong"]) {
     await play(async (cluster, ports) => {
       await ports.requireLogins();
-      const valid = await tokenOf(ports.connect(cluster.leader), "root");
+      const { leader, followers: [own, other] } = cluster;
+      const first = await tokenOf(ports.connect(leader), "root");
+      await cluster.sleep(1_000);
+      const second = await tokenOf(ports.connect(leader), "root");
       let callCount = 0;
       const token = () => {
-        if (callCount++ === 0 || later === "works") return valid;
+        if (callCount++ === 0) return first;
+        if (later === "works") return second;
         if (later === "fails") throw new Error("no token");
         return later === "hangs" ? new Promise<string>(() => {}) : "wrong";
       };
-      const login = { user: "", password: "", token };
-      const client = ports.connect(cluster.followers[0], cluster.nodes, login);
+      const client = ports.connect(own, cluster.nodes, tokenLogin(token));
       await client.get("k");
+      refuseToken(ports, [leader, other], first);
+      ports.dialCount = 0;
       await cutBriefly(cluster);
       await client.put("k", "", { deadlineMs: 1_000 });
       assertEquals(ports.moveCount, later === "works" ? 1 : 0, later);
-      if (later === "works") assertEquals(callCount, 2);
+      if (later === "works") assertEquals([callCount, ports.dialCount], [2, 1]);
     });
   }
 });
@@ -184,17 +217,30 @@ Deno.test("A move does not bring back the user that a renewed login has replaced
     const admin = ports.connect(cluster.leader);
     await new Users(admin).add("guest", "password");
     const [root, guest] = [await tokenOf(admin, "root"), await tokenOf(admin, "guest")];
-    let callCount = 0;
-    // The second call is that of the search.
-    const token = () => ++callCount <= 2 ? root : guest;
-    const login = { user: "", password: "", token };
-    const client = ports.connect(cluster.followers[0], cluster.nodes, login);
+    const client = ports.connect(cluster.followers[0], cluster.nodes, tokenLogin(() => root));
     await client.get("k");
     FAULTS["cut from all"](cluster.followers[0], cluster);
-    await cluster.until(() => callCount === 2);
+    ports.dialCount = 0;
+    await cluster.until(() => ports.dialCount === 1);
+    // The search has logged in as root by now, and waits for its proof.
+    await cluster.sleep(300);
     await client.transport.renewLogin(guest);
-    await cluster.until(() => client.status.connectionCount === 2);
+    await cluster.until(() => ports.moveCount === 1);
     await assertRejects(() => client.get("k"), Error, "permission denied");
+  }));
+
+Deno.test("A token login that hangs at a delayed server goes on at another", () =>
+  play(async (cluster, ports) => {
+    await ports.requireLogins();
+    const [own] = cluster.followers;
+    const valid = await tokenOf(ports.connect(cluster.leader), "root");
+    FAULTS["cut from all"](own, cluster);
+    // As at a read replica, which forwards every login.
+    ports.servicesOf(own).logins.callerOf = () => new Promise(() => {});
+    let callCount = 0;
+    const client = ports.connect(own, cluster.nodes, tokenLogin(() => (callCount++, valid)));
+    assertLess(await cluster.time(client.put("k", "")), 4_000);
+    assertEquals(callCount, 1);
   }));
 
 Deno.test("A client does not restart a slow upload for a short delay of its member", () =>
@@ -241,4 +287,72 @@ Deno.test("A client waits for a slow handshake of its only other member", () =>
     });
     await cluster.sleep(6_000);
     assertEquals([ports.dialCount, ports.moveCount], [2, 1]);
+  }));
+
+Deno.test("A client keeps a slow handshake while it dials the next member", () =>
+  play(async (cluster, ports) => {
+    const { leader, followers: [own, other] } = cluster;
+    const client = ports.connect(own);
+    await client.get("k");
+    FAULTS["cut from all"](own, cluster);
+    for (const { member } of [leader, other]) {
+      Object.defineProperties(member, {
+        isReady: { value: false },
+        ready: { get: () => cluster.sleep(3_500).then(() => true) },
+      });
+    }
+    await cluster.sleep(7_000);
+    assertEquals([ports.dialCount, ports.moveCount], [3, 1]);
+  }));
+
+Deno.test("A client with one URL leaves a cut-off read replica behind it", () =>
+  play(async (cluster, ports) => {
+    const client = await ports.connectToReplicasAtOneUrl(cluster.followers);
+    await client.get("k");
+    FAULTS["cut from all"](cluster.followers[0], cluster);
+    assertLess(await cluster.time(client.put("k", "")), 4_000);
+  }));
+
+Deno.test("Idle clients never redial a sole server, and watching ones ever more rarely", async () => {
+  for (const isWatching of [false, true]) {
+    await play(async (cluster, ports) => {
+      const [upstream] = cluster.followers;
+      const client = await ports.connectToReplicasAtOneUrl([upstream]);
+      await client.get("k");
+      if (isWatching) await client.watch("k").opened();
+      FAULTS["cut from all"](upstream, cluster);
+      const dialCounts = [];
+      for (const durationMs of [30_000, 200_000]) {
+        ports.dialCount = 0;
+        await cluster.sleep(durationMs);
+        dialCounts.push(ports.dialCount);
+      }
+      const limits = isWatching ? [8, 4] : [0, 0];
+      assertEquals(dialCounts.map((count, i) => Math.max(count, limits[i])), limits);
+      assertEquals(client.status.connectionCount, 1);
+    });
+  }
+});
+
+Deno.test("A client does not redial a sole server that reports no delay", () =>
+  play(async (cluster, ports) => {
+    const [own] = cluster.followers;
+    Object.defineProperty(own.member, "delay", {});
+    ports.balancesTo = () => true;
+    const client = ports.connect(own, [own]);
+    await Session.open(client, { ttlSeconds: 4 });
+    FAULTS["cut from all"](own, cluster);
+    await Promise.allSettled([client.get("k", { deadlineMs: 2_000 }), cluster.sleep(20_000)]);
+    assertEquals(ports.dialCount, 1);
+  }));
+
+Deno.test("A client with a short lease does not repeat a slow download at its sole server", () =>
+  play(async (cluster, ports) => {
+    ports.balancesTo = () => true;
+    const client = ports.connect(cluster.leader, [cluster.leader]);
+    await client.put("k", new Uint8Array(70_000));
+    ports.bytesPerSecond = 12_500;
+    await Session.open(client, { ttlSeconds: 4 });
+    assertEquals((await client.get("k"))?.value.length, 70_000);
+    assertEquals(client.status.connectionCount, 1);
   }));

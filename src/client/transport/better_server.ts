@@ -17,6 +17,8 @@ export const USUAL_TOLERANCE: Tolerance = { delayMs: 2_000, proofMs: 500 };
 export const SHORT_LEASE_TOLERANCE: Tolerance = { delayMs: LEAVING_DELAY_MS_MIN, proofMs: 250 };
 /** The pause between searches, by the number of rounds that have found no better server. */
 export const SEARCH_PAUSE = { minMs: 250, maxMs: 8_000 };
+/** The same while a sole URL leads only to the client's own server, which dials would burden. */
+export const SOLE_SERVER_PAUSE = { minMs: SEARCH_PAUSE.minMs, maxMs: 240_000 };
 /** Those rounds are forgotten after this long without a search. */
 export const SEARCH_MEMORY_MS: number = 2 * SEARCH_PAUSE.maxMs;
 

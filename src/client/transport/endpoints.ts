@@ -26,6 +26,8 @@ export function endpointUrl(endpoint: string | URL): string {
 export interface Server {
   /** Its name in messages: the URL's origin, which omits secrets, or its position in the list. */
   readonly address: string;
+  /** Whether it is a URL, behind which there may be several servers. */
+  readonly isUrl: boolean;
   readonly dial: () => Channel;
 }
 
@@ -53,9 +55,9 @@ export class Endpoints {
     this.status = status;
     const servers = endpoints.map((endpoint, i) =>
       typeof endpoint === "function"
-        ? { address: `endpoint ${i + 1}`, dial: endpoint }
+        ? { address: `endpoint ${i + 1}`, isUrl: false, dial: endpoint }
         : lacksPage(endpoint)
-        ? { address: `endpoint ${i + 1}`, dial: refusePath }
+        ? { address: `endpoint ${i + 1}`, isUrl: false, dial: refusePath }
         : serverAt(endpointUrl(endpoint), status, webSocket)
     );
     this.#webSocket = webSocket;
@@ -157,5 +159,5 @@ function serverAt(
     return new WebSocketChannel(socket, release);
   };
   const isProbed = webSocket === undefined && keepsAbandonedHandshakes();
-  return { address, dial: isProbed ? probedDial(httpUrl, dial) : dial };
+  return { address, isUrl: true, dial: isProbed ? probedDial(httpUrl, dial) : dial };
 }

@@ -1,6 +1,6 @@
 import { backoffMs } from "../../base/backoff.ts";
 import type { Prng } from "../../base/prng.ts";
-import { SEARCH_MEMORY_MS, SEARCH_PAUSE } from "./better_server.ts";
+import { SEARCH_MEMORY_MS, SEARCH_PAUSE, SOLE_SERVER_PAUSE } from "./better_server.ts";
 
 /** Chooses the endpoints that a search for a better server tries, and pauses after each round. */
 export class SearchPace {
@@ -9,20 +9,25 @@ export class SearchPace {
   /** A random start spreads the clients of a failed server over the others. */
   #start = 0;
   #nextAtMs = -Infinity;
+  #hasReachedOther = false;
 
   constructor(prng: Prng) {
     this.#prng = prng;
   }
 
-  /** Returns how many places after the current endpoint the next one is, or null in a pause. */
+  /**
+   * Returns how many places after the current endpoint the next one is, or null in a pause. A sole
+   * endpoint follows itself.
+   */
   next(endpointCount: number, nowMs: number): number | null {
     if (nowMs < this.#nextAtMs) return null;
     if (nowMs - this.#nextAtMs > SEARCH_MEMORY_MS) {
       this.#triedCount = 0;
-      this.#start = this.#prng.between(0, endpointCount - 1);
+      this.#hasReachedOther = false;
+      this.#start = this.#prng.between(0, roundOf(endpointCount));
     }
     this.#nextAtMs = Infinity;
-    return 1 + (this.#start + this.#triedCount) % (endpointCount - 1);
+    return 1 + (this.#start + this.#triedCount) % roundOf(endpointCount);
   }
 
   /** Whether the current attempt leaves endpoints that the search has never tried. */
@@ -30,10 +35,16 @@ export class SearchPace {
     return this.#triedCount < endpointCount - 2;
   }
 
+  /** Records that an attempt has reached another server than the client's own. */
+  reachedOther(): void {
+    this.#hasReachedOther = true;
+  }
+
   /** Records the end of the attempt that `next` has allowed. */
   ended(endpointCount: number, nowMs: number): void {
-    const rounds = ++this.#triedCount / (endpointCount - 1);
-    const pauseMs = Number.isInteger(rounds) ? backoffMs(SEARCH_PAUSE, rounds - 1, this.#prng) : 0;
+    const rounds = ++this.#triedCount / roundOf(endpointCount);
+    const pause = endpointCount > 1 || this.#hasReachedOther ? SEARCH_PAUSE : SOLE_SERVER_PAUSE;
+    const pauseMs = Number.isInteger(rounds) ? backoffMs(pause, rounds - 1, this.#prng) : 0;
     this.#nextAtMs = nowMs + pauseMs;
   }
 
@@ -41,4 +52,9 @@ export class SearchPace {
   succeeded(): void {
     this.#nextAtMs = -Infinity;
   }
+}
+
+/** The number of attempts in a round. */
+function roundOf(endpointCount: number): number {
+  return Math.max(1, endpointCount - 1);
 }

@@ -1,3 +1,4 @@
+import { assert } from "../../base/assert.ts";
 import { OUTAGE_DELAY_MS } from "../../base/delay.ts";
 import { messageOf } from "../../base/error_message.ts";
 import type { HeldLeases } from "../../proto/multiplex/held_leases.ts";
@@ -28,35 +29,60 @@ export interface Candidate {
   login: "none" | "pending" | { readonly token: string };
 }
 
-/** Logs in on a candidate's connection. See `logInAhead`. */
-type LogIn = (connection: Connection) => Promise<string>;
+/** What the search needs to know about the client's work. */
+export interface SearchingClient {
+  /** Logs in on a candidate's connection. See `logInAhead`. */
+  logIn(connection: Connection): Promise<string>;
+  /** Whether it could resume all its calls and streams elsewhere. */
+  mayMove(): boolean;
+  /** Whether it has a call or a stream, or has had one just now. */
+  isInUse(): boolean;
+}
 
 /**
  * Looks for a better server while the client's own is delayed. The client keeps its connection
  * until another has proved better, and has accepted its login.
+ *
+ * A sole URL may be a load balancer's, so the search dials that URL again.
  */
 export class ServerSearch {
   readonly #endpoints: Endpoints;
   readonly #options: ConnectionOptions;
   readonly #leases: HeldLeases;
   readonly #pace: SearchPace;
-  readonly #logIn: LogIn;
+  readonly #client: SearchingClient;
+  /** The candidate whose turn it is. */
   #candidate: Candidate | null = null;
+  /** An earlier candidate whose handshake has outlasted its turn, as many do in a crowd. */
+  #overdue: Candidate | null = null;
   #failingUntilMs = -Infinity;
   /** When the client last left a server for its silence. */
   #leftSilentMs = -Infinity;
 
-  constructor(endpoints: Endpoints, options: ConnectionOptions, leases: HeldLeases, logIn: LogIn) {
-    this.#logIn = logIn;
+  constructor(
+    endpoints: Endpoints,
+    options: ConnectionOptions,
+    leases: HeldLeases,
+    client: SearchingClient,
+  ) {
+    this.#client = client;
     this.#endpoints = endpoints;
     this.#options = options;
     this.#leases = leases;
     this.#pace = new SearchPace(endpoints.prng);
   }
 
-  /** Whether a second connection is open. */
+  /** Whether a further connection is open. */
   get isActive(): boolean {
-    return this.#candidate !== null;
+    return this.#candidate !== null || this.#overdue !== null;
+  }
+
+  /**
+   * Whether a client with this connection can have an alternative. A sole server that reports no
+   * delay, such as a Durable Object, has none.
+   */
+  appliesTo({ hello }: Connection): boolean {
+    return !this.#isSole || this.#endpoints.choice.server.isUrl && hello?.delay !== undefined;
   }
 
   /** Records that the server was unable to serve a call whose caller had stopped waiting. */
@@ -66,10 +92,9 @@ export class ServerSearch {
 
   /**
    * Advances the search. Called periodically.
-   * @param mayMove Whether the client could resume all its calls and streams elsewhere.
    * @returns the candidate to move to, which the caller then owns, or null
    */
-  check(own: Connection, inFlightBytes: number, mayMove: () => boolean): Candidate | null {
+  check(own: Connection, inFlightBytes: number): Candidate | null {
     const nowMs = this.#options.clock.nowMs();
     const hasShortLease = this.#leases.shortestSeconds <= SHORT_LEASE_SECONDS_MAX;
     const tolerance = hasShortLease ? SHORT_LEASE_TOLERANCE : USUAL_TOLERANCE;
@@ -79,23 +104,53 @@ export class ServerSearch {
       nowMs < this.#failingUntilMs ? OUTAGE_DELAY_MS : 0,
       isSilent ? SILENT_DELAY_MS : 0,
     );
-    const candidate = this.#candidate;
-    if (ownMs < tolerance.delayMs || !mayMove()) candidate?.connection.close("it is not needed");
-    else if (candidate === null) this.#dial(nowMs);
+    if (ownMs < tolerance.delayMs || !this.#client.mayMove()) {
+      this.#closeCandidates();
+      return null;
+    }
+    const hasTurn = this.#candidate !== null;
     // A move repeats the uploads in flight, so the proof must also last as long as those took.
-    else if (this.#isProven(candidate, own, ownMs, tolerance.proofMs + own.uploadMs)) {
+    const proofMs = tolerance.proofMs + own.uploadMs;
+    for (const candidate of [this.#overdue, this.#candidate]) {
+      if (candidate === null || !this.#isProven(candidate, own, ownMs, proofMs)) continue;
       if (isSilent) this.#leftSilentMs = nowMs;
-      this.#candidate = null;
+      this.#forget(candidate);
+      this.#closeCandidates();
       this.#pace.succeeded();
       return candidate;
     }
+    if (!hasTurn && this.#needsCandidate()) this.#dial(nowMs);
     return null;
   }
 
   /** Ends the search, because the client's connection or its checks have ended. */
   stop(): void {
     this.#failingUntilMs = -Infinity;
+    this.#closeCandidates();
+  }
+
+  get #isSole(): boolean {
+    return this.#endpoints.count === 1;
+  }
+
+  /** At a sole URL, most dials reach the delayed server itself, so an idle client makes none. */
+  #needsCandidate(): boolean {
+    if (this.#isSole) return this.#client.isInUse() || this.#leases.shortestSeconds < Infinity;
+    return (this.#overdue?.betterSinceMs ?? Infinity) === Infinity;
+  }
+
+  #closeCandidates(): void {
     this.#candidate?.connection.close("it is not needed");
+    this.#overdue?.connection.close("it is not needed");
+    assert(!this.isActive, "A closed connection is no candidate");
+  }
+
+  /** Removes a candidate. If it had the turn, that ends. */
+  #forget(candidate: Candidate): void {
+    if (candidate === this.#overdue) this.#overdue = null;
+    if (candidate !== this.#candidate) return;
+    this.#candidate = null;
+    this.#pace.ended(this.#endpoints.count, this.#options.clock.nowMs());
   }
 
   /**
@@ -110,30 +165,51 @@ export class ServerSearch {
     return own.pingWaitMs >= Math.max(bearableMs, 2 * own.responseMs);
   }
 
-  /** Whether a candidate has logged in and been better for `proofMs`. Closes it at its timeout. */
+  /** Whether a candidate has logged in and been better for `proofMs`. Ends it at its timeout. */
   #isProven(candidate: Candidate, own: Connection, ownMs: number, proofMs: number): boolean {
-    const { connection, dialledMs } = candidate;
+    const { connection, connection: { hello } } = candidate;
     const { clock, connectTimeoutMs } = this.#options;
     const nowMs = clock.nowMs();
+    const ageMs = nowMs - candidate.dialledMs;
+    if (hello === null) {
+      this.#awaitHandshake(candidate, ageMs);
+      return false;
+    }
+    // Read replicas and instances share member IDs, so the same ID still counts if its report is
+    // better. It shows nothing against silence, which the client's own link may cause.
+    const seemsOwn = this.#isSole && hello.memberId === own.hello?.memberId;
+    if (!seemsOwn) this.#pace.reachedOther();
+    const rivalMs = seemsOwn ? own.followDelay()?.currentMs ?? 0 : ownMs;
     // Safety: a write that another cluster takes would be lost for this one.
-    const isSameCluster = connection.hello?.clusterId === own.hello?.clusterId;
-    const isBetterNow = isSameCluster && isBetter(connection.followDelay(), ownMs);
+    const isSameCluster = hello.clusterId === own.hello?.clusterId;
+    const isBetterNow = isSameCluster && rivalMs > 0 && isBetter(connection.followDelay(), rivalMs);
     candidate.betterSinceMs = isBetterNow ? Math.min(candidate.betterSinceMs, nowMs) : Infinity;
     if (isBetterNow && candidate.login === "none") this.#startLogin(candidate);
     if (typeof candidate.login === "object" && nowMs - candidate.betterSinceMs >= proofMs) {
       return true;
     }
-    // A slow link or a crowd delays every handshake, and another dial would only start it again.
-    const isPatient = connection.hello === null && !this.#pace.hasUntried(this.#endpoints.count);
-    const timeoutMs = isBetterNow ? LOGIN_TIMEOUT_MS : connectTimeoutMs / (isPatient ? 1 : 2);
-    if (nowMs - dialledMs > timeoutMs) connection.close("it is no better");
+    const timeoutMs = isBetterNow ? LOGIN_TIMEOUT_MS : seemsOwn ? 0 : connectTimeoutMs / 2;
+    if (ageMs > timeoutMs) connection.close("it is no better");
     return false;
+  }
+
+  /** A slow link or a crowd delays every handshake, and another dial would only start it again. */
+  #awaitHandshake(candidate: Candidate, ageMs: number): void {
+    const { connectTimeoutMs } = this.#options;
+    const isOverdue = candidate === this.#overdue;
+    const givesWay = !isOverdue && this.#pace.hasUntried(this.#endpoints.count);
+    const timeoutMs = connectTimeoutMs * (isOverdue ? 2 : givesWay ? 0.5 : 1);
+    if (ageMs <= timeoutMs) return;
+    if (givesWay && this.#overdue === null) {
+      this.#forget(candidate);
+      this.#overdue = candidate;
+    } else candidate.connection.close("no hello");
   }
 
   async #startLogin(candidate: Candidate): Promise<void> {
     candidate.login = "pending";
     try {
-      candidate.login = { token: await this.#logIn(candidate.connection) };
+      candidate.login = { token: await this.#client.logIn(candidate.connection) };
     } catch (error) {
       this.#endpoints.rejected(messageOf(error), candidate.server);
       candidate.connection.close("the login has failed");
@@ -141,27 +217,22 @@ export class ServerSearch {
   }
 
   #dial(nowMs: number): void {
+    assert(this.#candidate === null, "One candidate has the turn");
     const offset = this.#pace.next(this.#endpoints.count, nowMs);
     if (offset === null) return;
     const server = this.#endpoints.choice.after(offset);
+    let candidate: Candidate | null = null;
     let isLost = false;
     const onLost = () => {
       isLost = true;
-      this.#candidate = null;
-      this.#pace.ended(this.#endpoints.count, this.#options.clock.nowMs());
+      if (candidate !== null) this.#forget(candidate);
+      else this.#pace.ended(this.#endpoints.count, nowMs);
     };
     const listener = { onReady() {}, onItem() {}, onPart() {}, onFrameEnd() {}, onLost };
     try {
       const connection = new Connection(server.dial(), this.#options, this.#leases, listener);
-      if (!isLost) {
-        this.#candidate = {
-          server,
-          connection,
-          dialledMs: nowMs,
-          betterSinceMs: Infinity,
-          login: "none",
-        };
-      }
+      candidate = { server, connection, dialledMs: nowMs, betterSinceMs: Infinity, login: "none" };
+      if (!isLost) this.#candidate = candidate;
     } catch (error) {
       this.#endpoints.rejected(String(error), server);
       onLost();

@@ -1,3 +1,4 @@
+import { assert } from "../../base/assert.ts";
 import { backoffMs } from "../../base/backoff.ts";
 import type { Clock } from "../../base/clock.ts";
 import { abortable } from "../../platform/abortable.ts";
@@ -24,6 +25,10 @@ export class TokenSource {
   /** The callers that get the next result of any running request. */
   readonly #waiting = new Set<(token: string) => void>();
   #reserved: Promise<string> | null = null;
+  /** The request of the latest login, which may still wait for its token. */
+  #latest: Promise<AuthenticateRequest> | null = null;
+  /** The token of that login, once the cluster has accepted it. */
+  #accepted: string | null = null;
   /** The running token request of `preview`. */
   #previewing: Promise<string> | null = null;
   /** How long the last token request took. */
@@ -73,14 +78,23 @@ export class TokenSource {
     });
   }
 
-  /** Whether the client logs in with a token, whose user can change. */
-  get usesToken(): boolean {
-    return this.#credentials.token !== "";
+  /** Returns the request of the client's latest login, for a second connection. */
+  latest(): Promise<AuthenticateRequest> {
+    assert(this.#latest !== null, "A search begins after a login has");
+    return this.#latest;
   }
 
-  /**
-   * Returns the request of a login on a second connection. It does not change the client's user.
-   */
+  /** Whether a second connection that has sent this token, or "", has the client's user. */
+  isCurrent(token: string): boolean {
+    return this.#credentials.token === "" || token === this.#accepted;
+  }
+
+  /** Whether the token function may have a successor for a token that was valid once. */
+  mayRenew(token: string): boolean {
+    return typeof this.#credentials.token === "function" && token === this.#accepted;
+  }
+
+  /** Returns a request with a new token, for a second connection. The client's user stays. */
   async preview(): Promise<AuthenticateRequest> {
     const { user: name, password } = this.#credentials;
     this.#previewing = this.request().finally(() => this.#previewing = null);
@@ -102,7 +116,12 @@ export class TokenSource {
    * @param signal Ends the login. A token that arrives later is not used for it.
    * @param isUrgent Whether a lease's renewal waits for the login.
    */
-  async next(signal: AbortSignal, isUrgent: () => boolean): Promise<AuthenticateRequest> {
+  next(signal: AbortSignal, isUrgent: () => boolean): Promise<AuthenticateRequest> {
+    this.#accepted = null;
+    return this.#latest = this.#prepare(signal, isUrgent);
+  }
+
+  async #prepare(signal: AbortSignal, isUrgent: () => boolean): Promise<AuthenticateRequest> {
     const { user: name, password, token } = this.#credentials;
     this.#isRenewable = false;
     const pauseMs = this.#retryAtMs - this.#clock.nowMs();
@@ -158,6 +177,7 @@ export class TokenSource {
   accept(token: string, status: EventTarget): string | undefined {
     const bearer = bearerIdOf(token);
     const previous = this.#user;
+    this.#accepted = token;
     this.#user = this.#userOf(token);
     if (previous !== null && previous !== this.#user) {
       status.dispatchEvent(new Event(OTHER_USER_EVENT));

@@ -28,11 +28,11 @@ export class HttpWires {
     this.#network = network;
   }
 
-  /** A simulated `fetch`. The URL's port selects the member. */
-  async fetch(from: MemberId, request: Request): Promise<Response> {
+  /** A simulated `fetch`. Without `to`, the URL's port selects the member. */
+  async fetch(from: MemberId, request: Request, to?: SimNode): Promise<Response> {
     const { nodes, oracle } = this.#cluster;
     const members = nodes.filter(({ id }) => oracle.isMember(id));
-    const node = members[Number(new URL(request.url).port) % members.length];
+    const node = to ?? members[Number(new URL(request.url).port) % members.length];
     request.signal.throwIfAborted();
     const gone = new AbortController();
     request.signal.addEventListener("abort", () => {

@@ -30,6 +30,8 @@ export interface Row extends ClusterSettings {
   readonly onlyLargeWriter?: "leader" | "follower";
   readonly hasLogins?: boolean;
   readonly usesFetch?: boolean;
+  /** Clients have one URL, whose balancer avoids the faulty member this long after its fault. */
+  readonly balancerLagMs?: number;
 }
 
 /** Longer than any run. */
@@ -154,6 +156,16 @@ const VARIANT_ROWS: Readonly<Record<string, Row>> = {
   "follower: 1 Mbit/s, fetch": { ...FAULT_ROWS["follower: 1 Mbit/s"], usesFetch: true },
 };
 
+/** How long the readiness probe of deploy/statefulset.yaml takes to fail for a frozen member. */
+const PROBE_LAG_MS = 15_000;
+
+const ONE_URL_ROWS: Readonly<Record<string, Row>> = Object.fromEntries([
+  ...["leader: frozen", "leader: cut from all", "follower: hung disk", "follower: 1 Mbit/s"]
+    .map((name) => [`${name}, one URL`, { ...FAULT_ROWS[name], balancerLagMs: 0 }]),
+  ...["follower: frozen", "follower: cut from all"]
+    .map((name) => [`${name}, late URL`, { ...FAULT_ROWS[name], balancerLagMs: PROBE_LAG_MS }]),
+]);
+
 function allLinks(megabitsPerSecond: number, burst: Partial<Burst> = {}): Row {
   return {
     link: LINKS.regions,
@@ -210,5 +222,6 @@ export const CONTROL_ROWS: Readonly<Record<string, Row>> = {
 export const ROWS: Readonly<Record<string, Row>> = {
   ...FAULT_ROWS,
   ...VARIANT_ROWS,
+  ...ONE_URL_ROWS,
   ...CONTROL_ROWS,
 };

@@ -27,6 +27,10 @@ export function runRow(row: Row, seed: number): Promise<Cells & { moves: number 
     const load = new Workload(cluster);
     const stagger = (maxMs: number) => cluster.sleep(prng.next() * maxMs);
     cluster.network.linkOf = () => row.link ?? LOCAL;
+    let avoidedFromMs = Infinity;
+    if (row.balancerLagMs !== undefined) {
+      ports.balancesTo = (node) => node !== faulty || cluster.world.nowMs < avoidedFromMs;
+    }
     if (row.hasLogins) await ports.requireLogins();
     const rival = ports.connect(leader);
     for (const node of nodes) {
@@ -52,6 +56,7 @@ export function runRow(row: Row, seed: number): Promise<Cells & { moves: number 
     await cluster.sleep(500);
     await stagger(1_000);
     row.fault(faulty, cluster);
+    if (row.of !== undefined) avoidedFromMs = cluster.world.nowMs + (row.balancerLagMs ?? 0);
     if (row.uploadCount) load.upload(ports.connect(faulty), row.uploadCount);
     if (row.burst) {
       const { through, writerCount, valueBytes } = row.burst;

@@ -35,6 +35,7 @@ export const FAULTY_MEMBER: Simulator = {
       hasLogins: prng.chance(0.3),
       usesFetch: prng.chance(0.2),
       onlyLargeWriter: ([undefined, undefined, "leader", "follower"] as const)[prng.between(0, 4)],
+      balancerLagMs: prng.chance(0.3) ? 0 : undefined,
       ...base,
     };
     // A known issue, whose row in the table has its own bounds.
