@@ -1,7 +1,8 @@
 /** Tabs of the simulated browser that a test drives step by step. */
 import { suiteSeeds } from "../../../sweep/simulator.ts";
 import type { Scripts } from "./browser.ts";
-import { OPTIONS, scriptsOf, type Site, USERS, withSite } from "./site.ts";
+import { scriptsOf } from "./scripts.ts";
+import { OPTIONS, type Site, USERS, withSite } from "./site.ts";
 
 /** A token function whose request fails. */
 export const failing = (): Promise<string> => Promise.reject(new Error("No token"));

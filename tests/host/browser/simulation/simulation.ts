@@ -12,7 +12,8 @@ import { Findings } from "../../../chaos/environment.ts";
 import { outcomeOf, type Simulator } from "../../../sweep/simulator.ts";
 import { AppTab, TOKEN_FAULTS, type Visit } from "./app_tab.ts";
 import type { Scripts } from "./browser.ts";
-import { scriptsOf, type Site, USERS, withSite } from "./site.ts";
+import { scriptsOf } from "./scripts.ts";
+import { type Site, USERS, withSite } from "./site.ts";
 
 const STEP_COUNT = 30;
 const TABS_MAX = 4;

@@ -1,11 +1,9 @@
 /** A site in virtual time: its store, the tokens that it issues, and one visitor's browser. */
 import { createHash } from "node:crypto";
-import { fileURLToPath } from "node:url";
 import { authEnable, connect, issueToken, type KvorumClient, Users } from "../../../../mod.ts";
 import type { Channel } from "../../../../src/net/channel/channel.ts";
 import { Deployment } from "../../../backend/serverless/deployment.ts";
-import { bundleWith, cachedRelease, RELEASES, ROOT } from "../../../upgrade/releases.ts";
-import { Browser, type Scripts } from "./browser.ts";
+import { Browser } from "./browser.ts";
 import { Network } from "./channels.ts";
 
 /** The users who may read `NAME/secret` and `team/`. Any other may read no selected key. */
@@ -34,13 +32,6 @@ export interface Site {
     user: string,
     options?: { hasExtra?: boolean; hasSubject?: boolean; ttlSeconds?: number },
   ): Promise<string>;
-}
-
-/** Bundles the scripts of a release, by default of the checkout. */
-export async function scriptsOf(version?: string): Promise<Scripts> {
-  const root = version === undefined ? ROOT : (await cachedRelease(RELEASES[version])).root;
-  const bundle = (name: string) => bundleWith(root, fileURLToPath(import.meta.resolve(name)));
-  return { page: await bundle("./page_script.ts"), worker: await bundle("./worker_script.ts") };
 }
 
 /** Runs virtual time until `scenario` ends. */
