@@ -227,7 +227,8 @@ Deno.test("Machine.apply() authorizes every operation of a transaction, at any d
       assertEquals(isRefused, !isPermitted, JSON.stringify([grants, compared, success, failure]));
     },
   );
-  fc.assert(property, { numRuns: sized(40, 400), seed: 17 });
+  // Forty runs would miss a put that returns a value which its user may not read.
+  fc.assert(property, { numRuns: 400, seed: 17 });
 });
 
 function text(bytes: Uint8Array): string {
