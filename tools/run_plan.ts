@@ -17,6 +17,8 @@ import { type Job, runsAlone, runsInBackground } from "./test_plan.ts";
 export interface PlanOptions {
   /** Whether to print every test and its output. */
   readonly isVerbose?: boolean;
+  /** Whether to run one job at a time, in the given order. */
+  readonly isSerial?: boolean;
   /** No job starts after this time. Running jobs finish. */
   readonly limitMs?: number;
   /** Receives each job that has passed. */
@@ -42,7 +44,7 @@ function failureReporter(job: string): (text: string) => void {
  * server or a page. Long simulations fill the remaining gaps.
  */
 export async function runAll(jobs: readonly Job[], options: PlanOptions): Promise<Run[]> {
-  const { isVerbose = false, limitMs = Infinity, onPass } = options;
+  const { isVerbose = false, isSerial = false, limitMs = Infinity, onPass } = options;
   await installBundler();
   let endMs = performance.now() + limitMs;
   const stop = () => endMs = 0;
@@ -63,11 +65,14 @@ export async function runAll(jobs: readonly Job[], options: PlanOptions): Promis
   };
   const pool = (waiting: Iterable<Job>) =>
     Promise.all(Array.from({ length: navigator.hardwareConcurrency + 1 }, () => worker(waiting)));
-  const simulations = jobs.filter(runsInBackground).values();
-  const background = worker(simulations, true);
-  await worker(jobs.filter(runsAlone));
-  await pool(jobs.filter((job) => !runsAlone(job) && !runsInBackground(job)).values());
-  await Promise.all([pool(simulations), background]);
+  if (isSerial) await worker(jobs);
+  else {
+    const simulations = jobs.filter(runsInBackground).values();
+    const background = worker(simulations, true);
+    await worker(jobs.filter(runsAlone));
+    await pool(jobs.filter((job) => !runsAlone(job) && !runsInBackground(job)).values());
+    await Promise.all([pool(simulations), background]);
+  }
   Deno.removeSignalListener("SIGTERM", stop);
   if (runs.length > SLOWEST_COUNT) {
     const slowest = runs.toSorted((a, b) => b.seconds - a.seconds).slice(0, SLOWEST_COUNT);

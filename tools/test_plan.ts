@@ -33,6 +33,7 @@ export const SMOKE_TESTS: Readonly<Record<string, string>> = {
 
 /** Paths that start first within a tier, so that no long job runs alone at the end. */
 const SLOWEST = [
+  "endurance",
   "chaos/contract",
   "backend/serverless/simulation",
   "differential",
@@ -183,16 +184,26 @@ export function slowestFirst(jobs: readonly Job[]): Job[] {
   return jobs.toSorted((a, b) => rank(a) - rank(b));
 }
 
-/** Splits the job of the contract suite into one per host. */
-function byContractRun(job: Job): Job[] {
-  if (job.files[0] !== CONTRACT_TEST) return [job];
-  return Object.keys(CONTRACT_RUNS).map((run) => (
-    { ...job, name: `contract on ${run} (slow)`, flags: [`--filter=/^${run} keeps/`] }
-  ));
+/** The flag that selects the tests whose titles contain one of `texts`. */
+export function filterFor(texts: readonly string[]): string {
+  const patterns = texts.map((text) => text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&"));
+  return `--filter=/${[...new Set(patterns)].join("|")}/`;
+}
+
+/** The job of one run of the contract suite. */
+export function contractJob(run: string): Job {
+  const flags = [`--filter=/^${run} keeps/`];
+  return { name: `contract on ${run}`, files: [CONTRACT_TEST], flags, env: PACKED };
+}
+
+/** The job of a file's short form, on the packed package. */
+export function shortJob(file: string, flags: readonly string[]): Job {
+  const job = { name: file, files: [file], flags, env: PACKED };
+  return runsInBackground(job) ? withLargeHeap(job, 64) : job;
 }
 
 /** One job for the unit tests of each folder. */
-export function unitJobsOf(files: readonly string[]): Job[] {
+function unitJobsOf(files: readonly string[]): Job[] {
   return [...byFolder(files.filter(isUnitTest))]
     .map(([name, files]) => ({ name, files, flags: [], env: {} }));
 }
@@ -212,7 +223,9 @@ function unorderedJobsOf(tier: Tier): Job[] {
         .map(([file, name]) => job(file, { KVORUM_TEST_SOURCE: "1" }, [`--filter=${name}`]));
     case "slow":
       return files.filter((file) => !isUnitTest(file) && !hasLongForm(file))
-        .map((file) => job(file, PACKED)).flatMap(byContractRun);
+        .flatMap((file) =>
+          file === CONTRACT_TEST ? CONTRACT_RUNS.map(contractJob) : job(file, PACKED)
+        );
     case "soak":
       return files.filter(hasLongForm).map((file) => job(file, { ...PACKED, KVORUM_SOAK: "1" }))
         .map((it) => runsInBackground(it) ? withLargeHeap(it, 64) : it);

@@ -31,10 +31,10 @@ jobs:
           node-version: 24
       - run: npx -y deno@2.9.6 task test
 
-  # The gate for each change, and the full run each night.
+  # The gate for each change, also `changed` for a pull request, and the full run each night.
   ci:
     runs-on: ubuntu-latest
-    timeout-minutes: ${{ github.event_name == 'schedule' && 360 || 90 }}
+    timeout-minutes: ${{ github.event_name == 'push' && 60 || 360 }}
     container:
       # .ci/install needs root on Debian. Some tests mount a disk, and count on orphans being reaped.
       image: golang:1.26-bookworm
@@ -53,6 +53,8 @@ jobs:
           init-shell: none
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: bash .ci/run ${{ github.event_name == 'schedule' && 'full --minutes 330' || '' }}
+      - if: github.event_name == 'pull_request'
+        run: bash .ci/run changed ${{ github.event.pull_request.base.sha }} --minutes 300
 
   sweep:
     if: github.event_name == 'schedule'

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { contractTables } from "./contract_table.ts";
 import { HOSTS } from "./hosts/mod.ts";
 import { WORKLOADS } from "./workload_list.ts";
-import { CONTRACT_RUNS, gateFaultsOf } from "../../tools/contract_runs.ts";
+import { CONTRACT_RUNS } from "../../tools/contract_runs.ts";
 import { FAULTS } from "./host.ts";
 
 const PAGE = new URL("../../docs/reference/contract.md", import.meta.url);
@@ -22,11 +22,10 @@ Deno.test("a host omits only workloads that exist", () => {
   assertEquals(omitted.filter((name) => !WORKLOADS.some((it) => it.name === name)), []);
 });
 
-Deno.test("the gate runs every host, and injects every fault on a host that has it", () => {
-  const runs = Object.keys(CONTRACT_RUNS);
-  assertEquals(runs.filter((run) => !run.includes(" ")), HOSTS.map(({ name }) => name));
-  const injected = HOSTS.flatMap(({ name, faults }) =>
-    gateFaultsOf(name).filter((fault) => typeof faults[fault] === "function")
+Deno.test("CI runs every host, and some host has each fault", () => {
+  assertEquals(CONTRACT_RUNS.filter((run) => !run.includes(" ")), HOSTS.map(({ name }) => name));
+  const injected = HOSTS.flatMap(({ faults }) =>
+    Object.keys(faults).filter((fault) => typeof faults[fault] === "function")
   );
   assertEquals(new Set(injected), new Set(Object.keys(FAULTS)));
 });

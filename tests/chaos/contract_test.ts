@@ -1,7 +1,7 @@
 /** Every workload on every host, under every fault that applies. See `contract.ts`. */
 import { assert } from "@std/assert";
 import { fileURLToPath } from "node:url";
-import { CONTRACT_RUNS, gateFaultsOf } from "../../tools/contract_runs.ts";
+import { CONTRACT_RUNS } from "../../tools/contract_runs.ts";
 import { IS_GATE } from "../support/gate.ts";
 import { lacks } from "../support/programs.ts";
 import { SEED } from "../support/seed.ts";
@@ -14,14 +14,14 @@ const ROUNDS = Number(Deno.env.get("KVORUM_CONTRACT_ROUNDS") ?? 1);
 /** Each host has a process of its own, so that one's work does not delay another's clients. */
 async function assertKeepsContract(name: string): Promise<void> {
   const flags = [...`--host=${name}`.split(" "), `--seed=${SEED}`, `--rounds=${ROUNDS}`];
-  if (IS_GATE) flags.push(`--faults=${gateFaultsOf(name)}`);
+  if (IS_GATE) flags.push("--faults=kill", "--workloads=keys");
   const { success, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
     args: ["run", "--quiet", "-A", PROGRAM, ...flags],
   }).output();
   assert(success, [stdout, stderr].map((bytes) => new TextDecoder().decode(bytes)).join(""));
 }
 
-for (const run of Object.keys(CONTRACT_RUNS)) {
+for (const run of CONTRACT_RUNS) {
   const { needs = [] } = HOSTS.find(({ name }) => name === run.split(" ")[0])!;
   Deno.test({
     name: `${run} keeps the contract`,

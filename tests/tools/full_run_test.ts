@@ -5,19 +5,19 @@ import { tempDirectory } from "../support/temp_directory.ts";
 import { FixtureTree } from "./fixture_tree.ts";
 
 const MAIN = fileURLToPath(new URL("../../tools/ci/main.ts", import.meta.url));
+const TESTS = {
+  "tests/simulator/a_test.ts": `Deno.test("a", () => {});`,
+  "tests/simulator/b_test.ts": `Deno.test("b", () => { if (Deno.env.has("BREAK")) throw 1; });`,
+};
 
-Deno.test("the full run resumes on the same tree, and passes only when no job remains", async () => {
-  await using tree = new FixtureTree({
-    "tests/simulator/a_test.ts": `Deno.test("a", () => {});`,
-    "tests/simulator/b_test.ts": `Deno.test("b", () => { if (Deno.env.has("BREAK")) throw 1; });`,
-  });
-  const cwd = tree.root;
+/** Commits a tree with two tests. `ci` returns the exit code and the last line of a run in it. */
+async function repositoryIn({ root: cwd }) {
   const git = (...args) =>
     run("git", ["-c", "user.name=test", "-c", "user.email=test@example.com", ...args], { cwd });
   const { denoDir } = JSON.parse(await run(Deno.execPath(), ["info", "--json"]));
   const caches = { XDG_CACHE_HOME: tempDirectory(), DENO_DIR: denoDir };
-  const full = async (env = {}, ...flags) => {
-    const args = ["run", "-A", MAIN, "full", "tests/simulator", ...flags];
+  const ci = async (words, env = {}) => {
+    const args = ["run", "-A", MAIN, ...words];
     const command = new Deno.Command(Deno.execPath(), { args, cwd, env: { ...caches, ...env } });
     const { code, stdout } = await command.output();
     return [code, new TextDecoder().decode(stdout).trimEnd().split("\n").at(-1)];
@@ -25,6 +25,29 @@ Deno.test("the full run resumes on the same tree, and passes only when no job re
   await git("init");
   await git("add", ".");
   await git("commit", "--message=first");
+  return { cwd, git, ci };
+}
+
+Deno.test("changed runs the jobs of committed and new files, and refuses an unknown base", async () => {
+  await using tree = new FixtureTree(TESTS);
+  const { cwd, git, ci } = await repositoryIn(tree);
+  assertEquals(await ci(["changed", "HEAD"]), [0, "0 passed, 0 failed"]);
+  Deno.writeTextFileSync(`${cwd}/tests/simulator/c_test.ts`, `Deno.test("c", () => {});`);
+  assertEquals(await ci(["changed", "HEAD"]), [0, "1 passed, 0 failed"]);
+
+  Deno.mkdirSync(`${cwd}/src/testing`, { recursive: true });
+  Deno.writeTextFileSync(`${cwd}/src/testing/a.ts`, "");
+  await git("add", ".");
+  await git("commit", "--message=second");
+  assertEquals(await ci(["changed", "HEAD~"], { BREAK: "1" }), [1, "2 passed, 1 failed"]);
+  assertEquals((await ci(["changed", "no-such-commit"]))[0], 2);
+  assertEquals((await ci(["changed"]))[0], 2);
+});
+
+Deno.test("the full run resumes on the same tree, and passes only when no job remains", async () => {
+  await using tree = new FixtureTree(TESTS);
+  const { cwd, git, ci } = await repositoryIn(tree);
+  const full = (env = {}, ...flags) => ci(["full", "tests/simulator", ...flags], env);
   assertEquals(await full({}, "--minutes", "0"), [3, "0 passed, 0 failed"]);
   assertEquals(await full({ BREAK: "1" }), [1, "1 passed, 1 failed"]);
 

@@ -1,22 +1,22 @@
 /**
  * Runs CI's jobs, and ends with the line `N passed, M failed`.
  *
- *     .ci/run [WORD...]        the gate, or its jobs whose names contain a word
- *     .ci/run full [WORD...]   the full run, without the jobs that have passed on this tree
- *     --minutes N              start no job after N minutes; the exit code is 3 if any remain
- *     --list                   print the jobs instead of running them
+ *     .ci/run [WORD...]                the gate, or its jobs whose names contain a word
+ *     .ci/run full [WORD...]           the full run, without the jobs that have passed on this tree
+ *     .ci/run changed BASE [WORD...]   the part of the full run for the files changed since BASE
+ *     .ci/run measure [WORD...]        the gate, one job at a time; rewrites cpu_seconds.json
+ *     --minutes N                      start no job after N minutes; exit with 3 if any remain
+ *     --list                           print the jobs instead of running them
  */
-import { checkArguments, flag } from "../program.ts";
+import { checkArguments, flag, refuse } from "../program.ts";
 import { conclude, runAll } from "../run_plan.ts";
 import { say } from "../say.ts";
 import type { Job } from "../test_plan.ts";
-import { isCheckedOut, passesOn, recordPass, treeHash } from "./pass_record.ts";
+import { jobsForChanges } from "./changed.ts";
+import { measure } from "./cpu_seconds.ts";
+import { changedSince, isCheckedOut, treeHash } from "./git.ts";
+import { passesOn, recordPass } from "./pass_record.ts";
 import { fullJobs, gateJobs } from "./plans.ts";
-
-function refuse(message: string): never {
-  say(message);
-  Deno.exit(2);
-}
 
 function named(jobs: readonly Job[], words: readonly string[]): readonly Job[] {
   const unknown = words.find((word) => !jobs.some(({ name }) => name.includes(word)));
@@ -39,9 +39,11 @@ async function run(jobs: readonly Job[], onPass: (job: Job) => void = () => {}):
   return conclude(runs) || (runs.length < jobs.length ? 3 : 0);
 }
 
-function runFull(words: readonly string[]): Promise<number> {
+/** Runs the full run, or with `base` only its jobs for the files changed since that commit. */
+function runFull(words: readonly string[], base?: string): Promise<number> {
   const tree = treeHash();
-  const jobs = named(fullJobs(parseInt(tree.slice(0, 7), 16)), words);
+  const all = named(fullJobs(parseInt(tree.slice(0, 7), 16)), words);
+  const jobs = base === undefined ? all : jobsForChanges(all, changedSince(base));
   if (!isCheckedOut(tree)) {
     say("The checkout has uncommitted changes, so this run skips no job and records no pass");
     return run(jobs);
@@ -52,8 +54,22 @@ function runFull(words: readonly string[]): Promise<number> {
   return run(remaining, ({ name }) => recordPass(tree, name));
 }
 
+function main(words: readonly string[]): Promise<number> {
+  const [mode, ...rest] = words;
+  switch (mode) {
+    case "full":
+      return runFull(rest);
+    case "changed":
+      return runFull(rest.slice(1), rest[0] ?? refuse("Name a commit: .ci/run changed BASE"));
+    case "measure":
+      return (Deno.args.includes("--list") ? run : measure)(named(gateJobs(), rest));
+    default:
+      return run(named(gateJobs(), words));
+  }
+}
+
 checkArguments(import.meta.url);
 const words = Deno.args.filter((arg, i) =>
   !arg.startsWith("-") && Deno.args[i - 1] !== "--minutes"
 );
-Deno.exit(await (words[0] === "full" ? runFull(words.slice(1)) : run(named(gateJobs(), words))));
+Deno.exit(await main(words));

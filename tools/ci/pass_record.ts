@@ -1,23 +1,9 @@
 /** Remembers which jobs of the full run have passed on one tree. */
-import { execFileSync } from "node:child_process";
 import { appendFileSync, existsSync, mkdirSync, readFileSync } from "node:fs";
 import { CACHE } from "../../tests/runtimes/npm_program.ts";
+import { isCheckedOut } from "./git.ts";
 
 const DIRECTORY = `${CACHE}/passes`;
-
-function git(...args: string[]): string {
-  return execFileSync("git", args, { encoding: "utf8" }).trim();
-}
-
-/** The hash of the committed files. Unlike a commit's hash, it does not depend on the message. */
-export function treeHash(): string {
-  return git("rev-parse", "HEAD^{tree}");
-}
-
-/** Whether the checkout has exactly the files of a tree. */
-export function isCheckedOut(tree: string): boolean {
-  return git("status", "--porcelain") === "" && treeHash() === tree;
-}
 
 /** The names of the jobs that have passed on a tree. */
 export function passesOn(tree: string): Set<string> {

@@ -1,10 +1,6 @@
 /** The jobs of the gate and of the full run. */
-import { isUnitTest, type Job, jobsOf, slowestFirst, unitJobsOf } from "../test_plan.ts";
-import { isDeferred } from "./deferred.ts";
-
-/** The server tests that the gate repeats on Node.js and Bun. */
-const ON_OTHER_RUNTIMES = ["e2e/calls", "runtimes/tls", "runtimes/lock_command"]
-  .map((name) => `tests/${name}_test.ts`);
+import { type Job, jobsOf, slowestFirst } from "../test_plan.ts";
+import { gateTestJobs } from "./gate.ts";
 
 /** The sweep and the mutants are split into jobs of a few minutes, so that a run can resume. */
 const SWEEP_JOB_COUNT = 5;
@@ -15,26 +11,20 @@ function commandJob(name: string, line: string): Job {
   return { name, command: line.split(" "), files: [], flags: [], env: {} };
 }
 
-const SHARED_JOBS: readonly Job[] = [
+/** Builds the package and the command, which most other jobs need. */
+export const BUILD: Job = commandJob("build", "deno run -A --no-check tools/ci/build.ts");
+
+/** The jobs that the gate and the full run have in common. */
+export const SHARED_JOBS: readonly Job[] = [
   commandJob("fresh", "bash .ci/fresh npx -y deno@2.9.6 task test"),
   commandJob("checks", "deno task ok checks"),
+  BUILD,
   commandJob("test files", "deno run -A --no-check tools/load_tests.ts"),
 ];
 
-/** The gate: every file that is not deferred, in its short form. */
+/** The gate: the README's command, the checks, and the tests of `gate.ts`. */
 export function gateJobs(): Job[] {
-  const shortForms = jobsOf("soak").filter(({ files }) => !isUnitTest(files[0])).map((job) => {
-    const { KVORUM_SOAK: _long, ...env } = job.env;
-    return { ...job, name: `${job.files[0]} (short)`, env };
-  });
-  const onOtherRuntimes = [...jobsOf("node"), ...jobsOf("bun")]
-    .filter(({ files }) => ON_OTHER_RUNTIMES.includes(files[0]));
-  const single = [...shortForms, ...jobsOf("slow"), ...onOtherRuntimes]
-    .filter(({ files }) => !isDeferred(files[0]));
-  const sized = jobsOf("sized").flatMap(({ files }) => files).filter((file) => !isDeferred(file));
-  const tests = slowestFirst([...single, ...unitJobsOf(sized)])
-    .map((job) => ({ ...job, env: { ...job.env, KVORUM_GATE: "1" } }));
-  return [...SHARED_JOBS, ...tests];
+  return [...SHARED_JOBS, ...slowestFirst(gateTestJobs())];
 }
 
 /** The full run: every file in its long form, a sweep from `firstSeed`, and the mutants. */

@@ -1,14 +1,16 @@
 /**
  * Injects known bugs, one at a time, into a copy of the source, and checks that each one's test
- * fails. The exit code is 1 if a bug goes undetected or a test fails without its bug.
+ * fails. The exit code is 1 if a bug goes undetected or a test fails without its bug. Each test has
+ * the size at which the gate runs it.
  *
  *     deno task sim:mutants [WORD...]   only mutants whose name or file contains a word
  *     --part K/N                        only the Kth of N equal parts of those
  *     --simulate N                      look for each bug in simulator seeds 1 to N instead
  */
+import { hasGateJob } from "../../../tools/ci/gate.ts";
 import { checkArguments, flag } from "../../../tools/program.ts";
 import { say } from "../../../tools/say.ts";
-import { isUnitTest } from "../../../tools/test_plan.ts";
+import { filterFor, isUnitTest } from "../../../tools/test_plan.ts";
 import { copyTree, type Mutant, mutate, sourceOf } from "./mutant_source.ts";
 import { MUTANTS } from "./mutants.ts";
 
@@ -17,8 +19,6 @@ const UNIT_TEST_SECONDS = 60;
 const PROGRAM_TEST_SECONDS = 300;
 /** A process that hangs outside a test has not caught its mutant. */
 const PROCESS_MS_MAX = 900_000;
-/** The gate must catch every mutant, without the repetitions that only the full run has. */
-const AS_IN_GATE = { KVORUM_GATE: "1" };
 const PRELOADS = ["seed", "time_limit"].map((name) => `--preload=tests/support/${name}.ts`);
 const TEST = ["test", "-A", "--unstable-kv", "--no-check", ...PRELOADS];
 
@@ -38,17 +38,22 @@ async function deno(
     cwd: folder,
     ...options,
     // A bundle of the command per mutant would be wasted.
-    env: { CI: "1", NO_COLOR: "1", KVORUM_TEST_SOURCE: "1", ...AS_IN_GATE, ...options.env },
+    env: { CI: "1", NO_COLOR: "1", KVORUM_TEST_SOURCE: "1", ...options.env },
   }).output();
   const output = [stdout, stderr].map((bytes) => new TextDecoder().decode(bytes)).join("");
   return { code: killedBy === null ? code : null, output };
 }
 
+/** A unit test without a job of its own in the gate runs only in the README's command. */
+function sizeInGate(path: string): Record<string, string> {
+  return isUnitTest(path) && !hasGateJob(path) ? { KVORUM_QUICK: "1" } : { KVORUM_GATE: "1" };
+}
+
 function runTests(folder: string, file: string, titles: readonly string[]): Promise<Run> {
-  const pattern = titles.map((title) => title.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")).join("|");
-  const args = [...TEST, "--fail-fast", `--filter=/${pattern}/`, `tests/${file}`];
-  const seconds = isUnitTest(`tests/${file}`) ? UNIT_TEST_SECONDS : PROGRAM_TEST_SECONDS;
-  const env = { KVORUM_TEST_SECONDS: `${seconds}` };
+  const path = `tests/${file}`;
+  const args = [...TEST, "--fail-fast", filterFor(titles), path];
+  const seconds = isUnitTest(path) ? UNIT_TEST_SECONDS : PROGRAM_TEST_SECONDS;
+  const env = { ...sizeInGate(path), KVORUM_TEST_SECONDS: `${seconds}` };
   return deno(folder, args, { env, signal: AbortSignal.timeout(PROCESS_MS_MAX) });
 }
 

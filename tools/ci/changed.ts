@@ -1,0 +1,66 @@
+/** Selects the jobs of the full run that a change calls for. */
+import { posix } from "node:path";
+import { type Job, withHelpers } from "../test_plan.ts";
+
+/**
+ * Each row has paths, and the jobs to run when a file below one of them changes. A job is named by
+ * the start of its name, or of its file's path below `tests/`.
+ */
+export const ROWS: readonly (readonly [paths: readonly string[], jobs: readonly string[]])[] = [
+  [["src/base/", "src/platform/"], ["base/", "runtimes/", "simulator/"]],
+  [["src/proto/"], ["proto/", "conformance/", "differential/", "upgrade/"]],
+  [["src/core/"], ["core/", "simulator/", "endurance/", "differential/", "upgrade/", "sweep"]],
+  [["src/storage/"], ["storage/", "torture/", "e2e/", "upgrade/", "windows/", "contract on raft"]],
+  [["src/net/"], ["net/", "fuzz/", "runtimes/", "e2e/", "clients/", "simulator/"]],
+  [["src/backend/"], ["backend/", "contract", "upgrade/", "sweep"]],
+  [["src/backend/member/"], ["simulator/", "chaos/chaos", "e2e/"]],
+  [["src/api/"], ["api/", "conformance/", "differential/", "fuzz/", "clients/", "etcd"]],
+  [["src/client/"], ["client/", "habits/", "costs/", "chaos/chaos", "upgrade/programs", "sweep"]],
+  [["src/client/transport/"], ["simulator/", "runtimes/", "contract"]],
+  [["src/client/stores/", "src/host/react/"], ["host/react/", "simulator/pages", "demo/"]],
+  [["src/host/browser/"], ["host/browser/", "contract on replica", "upgrade/mixed_tabs"]],
+  [["src/host/cloudflare/"], ["host/cloudflare/", "contract on durable-object", "deploy/workerd"]],
+  [["src/host/embedded/"], ["host/embedded/", "contract on embedded"]],
+  [["src/host/read_replica/"], ["host/read_replica/", "contract on read-replica"]],
+  [["src/host/serverless/"], ["host/serverless/", "backend/serverless/", "contract"]],
+  [["src/host/membership/"], ["host/membership/", "simulator/peers", "e2e/", "upgrade/peers"]],
+  [["src/host/cli/", "src/host/verify/"], ["host/cli/", "host/verify/", "e2e/", "runtimes/lock"]],
+  [["src/host/server/", "src/host/flags/"], ["host/server/", "host/flags/", "e2e/", "upgrade/"]],
+  [["src/host/runtime/", "src/host/http_server/"], ["host/runtime/", "runtimes/", "windows/"]],
+  [
+    ["src/server/", "src/version.ts", "src/host/etcd.ts", "src/host/help.ts"],
+    ["package/", "host/server/", "docs/"],
+  ],
+  [["src/host/installation.ts", "src/host/kvorum.ts"], ["package/", "runtimes/", "windows/"]],
+  [["src/testing/"], ["testing/", "simulator/"]],
+  [["src/dashboard/"], ["dashboard/"]],
+  [["demo/"], ["demo/"]],
+  [["deploy/"], ["deploy/"]],
+  [["docs/", "README.md"], ["docs/", "chaos/contract_table"]],
+  [["deno.", "package.json", "mod.ts", "std/", "tools/release/"], ["package/", "upgrade/exports"]],
+  [["tools/", "bench/", ".ci/"], ["tools/"]],
+  [["tests/simulator/mutants/"], ["mutants"]],
+];
+
+/** Whether a row's text names a job. */
+export function namesJob(text: string, { name, files }: Job): boolean {
+  return name.startsWith(text) || files.some((file) => file.startsWith(`tests/${text}`));
+}
+
+/** Whether a test imports a path, or may start it: a program of a test stays in its folder. */
+function uses(test: string, path: string): boolean {
+  const isBeside = !path.endsWith("_test.ts") && posix.dirname(path) === posix.dirname(test);
+  return isBeside || withHelpers(test).includes(path);
+}
+
+/** The jobs that a row assigns to the changed paths, and those whose own tests have changed. */
+export function jobsForChanges(jobs: readonly Job[], changed: readonly string[]): Job[] {
+  const texts = ROWS
+    .filter(([paths]) => paths.some((start) => changed.some((path) => path.startsWith(start))))
+    .flatMap(([, texts]) => texts);
+  const ofTests = changed.filter((path) => path.startsWith("tests/"));
+  return jobs.filter((job) =>
+    texts.some((text) => namesJob(text, job)) ||
+    job.files.some((test) => ofTests.some((path) => uses(test, path)))
+  );
+}
