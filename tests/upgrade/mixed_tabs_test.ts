@@ -9,12 +9,12 @@ import {
 } from "../backend/serverless/indexeddb/site.ts";
 import { bundleProgram } from "../support/bundle_program.ts";
 import { ChromiumPage } from "../support/chromium.ts";
+import { ENGINES } from "../support/engines.ts";
 import { Firefox } from "../support/firefox.ts";
 import { LocalCluster } from "../support/local_cluster.ts";
 import { lacks } from "../support/programs.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { until } from "../support/until.ts";
-import { WebKit } from "../support/webkit.ts";
 import { bundleWith, cachedRelease, hasHistory, RELEASES, ROOT } from "./releases.ts";
 
 const ROUNDS = 10;
@@ -126,35 +126,6 @@ Deno.test(
     });
   },
 );
-
-/** Each starts a browser in `resources`, and returns a function that opens a tab. */
-const ENGINES = {
-  Chromium: {
-    needs: ["chromium"],
-    async start(resources) {
-      const { page } = resources.use(await ChromiumPage.open(tempDirectory(), "about:blank"));
-      return async (url) => {
-        const tab = await page.context().newPage();
-        await tab.goto(url);
-        return tab;
-      };
-    },
-  },
-  Firefox: {
-    needs: ["firefox"],
-    async start(resources) {
-      const firefox = resources.use(await Firefox.start());
-      return (url) => firefox.open(url);
-    },
-  },
-  WebKit: {
-    needs: ["webkit", "xvfb"],
-    async start(resources) {
-      const webKit = resources.use(await WebKit.start());
-      return (url) => webKit.openWindow(url);
-    },
-  },
-} as const;
 
 /**
  * Serves the page and the worker of a release in `/old/`, and those of this checkout in

@@ -1,6 +1,6 @@
 import type { Stoppable } from "../../base/clock.ts";
 import type { LeaseId } from "../../base/ids.ts";
-import type { LogTail, SharedDatabase } from "./database.ts";
+import type { LogTail, LogTip, SharedDatabase } from "./database.ts";
 
 /** What a database can do if its instances are the tabs and workers of one browser. */
 export interface Tabs {
@@ -24,4 +24,10 @@ export interface TracksTabs extends SharedDatabase {
 export interface TabsTail extends LogTail {
   /** The tied leases whose tab was gone before the read. */
   readonly abandonedLeases?: readonly LeaseId[];
+}
+
+/** Its notification of a new tip. Releases before 0.13 ignore the entry, and read it instead. */
+export interface TabsTip extends LogTip {
+  /** The tip's entry, if that is small. Its transaction has committed. */
+  readonly entry?: { readonly previousId: string; readonly bytes: Uint8Array };
 }

@@ -16,6 +16,8 @@ export class MemoryDatabase implements db.SharedDatabase {
   isExclusive = false;
   keepsReplacedSnapshots = true;
   isReadOnly = false;
+  /** Whether notifications carry their entries, as those of IndexedDB do. */
+  announcesEntries = false;
   readonly #subscribers = new Set<(tip: db.LogTip) => void>();
   readonly #nowMs: (() => number) | undefined;
 
@@ -45,7 +47,8 @@ export class MemoryDatabase implements db.SharedDatabase {
     const time = this.#nowMs && { timeMs: Math.floor(this.#nowMs()) };
     this.entries.set(tip.index, { index: tip.index, bytes, ...time });
     for (const { id } of takenMail) this.mail.delete(id);
-    for (const onTip of this.#subscribers) onTip(tip);
+    const entry = this.announcesEntries && !time && { entry: { previousId: after.entryId, bytes } };
+    for (const onTip of this.#subscribers) onTip({ ...tip, ...entry });
     return Promise.resolve({ tip, ...time });
   }
 

@@ -260,7 +260,9 @@ export function sharedLogs(form: Form): Record<string, Simulator> {
     requiredEvents: [...EXPECTED, ...PROBED],
     async run(seed) {
       const plan = planOf(form, seed);
-      return outcomeOf(await new Kind(seed, hasClock).run((it) => simulate(it, hasClock, plan)));
+      const deployment = new Kind(seed, hasClock);
+      deployment.database.announcesEntries = seed % 2 === 1;
+      return outcomeOf(await deployment.run((it) => simulate(it, hasClock, plan)));
     },
   });
   return {

@@ -558,4 +558,11 @@ export const SERVERLESS_MUTANTS: readonly Mutant[] = [
       "notices a rollback although its last pages were stored before",
     ],
   },
+  {
+    name: "a tab takes an announced entry of another store for its own",
+    file: "backend/serverless/log/change_poller.ts",
+    search: "previousId !== state.entryId || ",
+    replace: "",
+    caughtBy: ["backend/serverless/notifications_test.ts", "no announced entry of another store"],
+  },
 ];

@@ -1,6 +1,6 @@
 import { backoffMs } from "../../../base/backoff.ts";
 import type { Stoppable } from "../../../base/clock.ts";
-import type { LogTip } from "../database.ts";
+import type { TabsTip } from "../tabs.ts";
 import type { LogContext } from "./context.ts";
 import type { LogReader } from "./log_reader.ts";
 import type { LogWriter } from "./log_writer.ts";
@@ -20,9 +20,9 @@ interface PollerContext extends LogContext {
 }
 
 /**
- * Decides when to read the log for watchers. Notifications only trigger a read, and polling covers
- * those that never arrive: a local Deno KV file notifies one process only, and a transaction pooler
- * none.
+ * Decides when to read the log for watchers. A notification triggers a read unless it carries the
+ * next entry. Polling covers those that never arrive: a local Deno KV file notifies one process
+ * only, and a transaction pooler none.
  */
 export class ChangePoller {
   readonly #context: PollerContext;
@@ -77,12 +77,28 @@ export class ChangePoller {
     return Math.min(pollIntervalMs, (nowMs - this.#changedMs) * QUIET_FRACTION);
   }
 
-  #onTip({ index, entryId }: LogTip): void {
+  #onTip({ index, entryId, entry }: TabsTip): void {
     const { state, reader, writer } = this.#context;
     this.#failures = 0;
     if (writer.isOwn(entryId) && this.#announcedIndex >= 0) return;
     this.#announcedIndex = index;
-    if (index > state.index && !writer.isOwn(entryId)) reader.refresh();
+    if (index <= state.index || writer.isOwn(entryId)) return;
+    const hadLeases = state.machine.leases.size > 0;
+    if (entry !== undefined) this.#applyIfNext(index, entry);
+    // Only a read finds the tabs that hold leases, and so notices when one of them closes.
+    if (index > state.index || hadLeases || state.machine.leases.size > 0) reader.refresh();
+  }
+
+  /** Leaves the tip unknown, so that this instance reads the mailbox before its next append. */
+  #applyIfNext(index: number, { previousId, bytes }: NonNullable<TabsTip["entry"]>): void {
+    const { state, database, fail } = this.#context;
+    // Safety: ids are unique, also across stores, so only an entry of this very log is applied.
+    if (previousId !== state.entryId || database.stopped !== null) return;
+    try {
+      state.apply({ index, bytes });
+    } catch (error) {
+      fail(error);
+    }
   }
 
   #onEnd(error: unknown): void {

@@ -2,7 +2,7 @@ import type { Stoppable } from "../../../../base/clock.ts";
 import { PLATFORM_CLOCK } from "../../../../platform/clock.ts";
 import { openChannel, type TabChannel } from "../../../../platform/page.ts";
 import { isHidden, listen } from "../../../../platform/page_events.ts";
-import type { LogTip } from "../../database.ts";
+import type { TabsTip } from "../../tabs.ts";
 
 /**
  * Opening a channel takes a fifth of the time of a write, so the channel is kept this long for
@@ -25,7 +25,7 @@ export class Announcer {
     this.#name = name;
   }
 
-  announce(tip: LogTip): void {
+  announce(tip: TabsTip): void {
     if (this.#channel === null) {
       this.#channel = openChannel(this.#name);
       const close = () => this.close();

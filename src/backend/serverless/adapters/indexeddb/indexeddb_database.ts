@@ -13,6 +13,8 @@ import { recordedTip, type StoredTip, withTip } from "./tip.ts";
 
 const ENTRIES_PER_READ_MAX = 1_000;
 const MAIL_PER_READ_MAX = 64;
+/** Every watching tab gets a copy of an announcement, and a frozen one queues them all. */
+const ANNOUNCED_BYTES_MAX = 16_384;
 
 /** Options of {@linkcode indexedDbDatabase}. */
 export interface IndexedDbOptions {
@@ -50,8 +52,8 @@ export function indexedDbDatabase(options: IndexedDbOptions = {}): db.SharedData
 }
 
 /**
- * A `BroadcastChannel` announces each new tip. Bytes are copied before they are stored, because
- * IndexedDB would store the whole buffer behind a view.
+ * A `BroadcastChannel` announces each new tip, and a small entry with it. Bytes are copied before
+ * they are stored or sent, because both would take the whole buffer behind a view.
  */
 class IndexedDbDatabase implements TracksTabs {
   readonly kind = "IndexedDB";
@@ -118,7 +120,11 @@ class IndexedDbDatabase implements TracksTabs {
     this.#quietTail = null;
     const tip = await appendEntry(this.#connection, append);
     if (tip === null) return null;
-    this.#announcer.announce(tip);
+    const { after: { entryId: previousId }, bytes } = append;
+    const isSmall = bytes.length <= ANNOUNCED_BYTES_MAX;
+    this.#announcer.announce(
+      isSmall ? { ...tip, entry: { previousId, bytes: bytes.slice() } } : tip,
+    );
     return { tip };
   }
 
