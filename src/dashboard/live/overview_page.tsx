@@ -33,7 +33,6 @@ export function OverviewPage({ cluster, scene, tab }: PageProps): VNode {
     <main class="live">
       <Figures report={report} />
       <MemberTable members={report.members} unpolled={report.unpolled} selected={selected} />
-      <Plots samples={report.samples} />
       {isComplete
         ? (
           <>
@@ -48,6 +47,7 @@ export function OverviewPage({ cluster, scene, tab }: PageProps): VNode {
           </>
         )
         : <TabReplicaPanel tab={tab} />}
+      <Plots samples={report.samples} />
     </main>
   );
 }
