@@ -369,7 +369,7 @@ export class KvorumClient implements AsyncDisposable {
         return Promise.reject(error);
       }
     };
-    return new Txn(commit, new TxnStep(this.shutdown), [], [], []);
+    return new Txn(commit, [], [], [], new TxnStep(this.shutdown));
   }
 
   /** Watches a range for changes, starting immediately. See {@linkcode Watch.opened}. */

@@ -42,7 +42,7 @@ import {
   toPutResult,
   toRangeResult,
 } from "./results.ts";
-import type { TxnStep } from "./txn_steps.ts";
+import { TxnStep } from "./txn_steps.ts";
 
 /** A comparison operator. */
 export type Relation = "==" | "!=" | "<" | ">";
@@ -311,10 +311,10 @@ export class Txn<
    */
   constructor(
     commit: CommitTxn<O>,
-    step: TxnStep,
     comparisons: readonly Comparison[],
     success: S,
     failure: F,
+    step: TxnStep = new TxnStep({ awaitedTxnCount: 0 }),
   ) {
     this.#commit = commit;
     this.#step = step;
@@ -326,7 +326,7 @@ export class Txn<
   /** Adds conditions, which must all hold. */
   when(...comparisons: readonly Comparison[]): Txn<O, S, F> {
     const all = [...this.#comparisons, ...comparisons];
-    return new Txn(this.#commit, this.#step.next(true), all, this.#success, this.#failure);
+    return new Txn(this.#commit, all, this.#success, this.#failure, this.#step.next(true));
   }
 
   /** Adds operations to run if all conditions hold. */
@@ -334,7 +334,7 @@ export class Txn<
     ...operations: T
   ): Txn<O, readonly [...S, ...T], F> {
     const all = [...this.#success, ...operations] as const;
-    return new Txn(this.#commit, this.#step.next(), this.#comparisons, all, this.#failure);
+    return new Txn(this.#commit, this.#comparisons, all, this.#failure, this.#step.next());
   }
 
   /** Adds operations to run if any condition fails. */
@@ -342,7 +342,7 @@ export class Txn<
     ...operations: T
   ): Txn<O, S, readonly [...F, ...T]> {
     const all = [...this.#failure, ...operations] as const;
-    return new Txn(this.#commit, this.#step.next(), this.#comparisons, this.#success, all);
+    return new Txn(this.#commit, this.#comparisons, this.#success, all, this.#step.next());
   }
 
   /**
