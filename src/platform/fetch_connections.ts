@@ -12,8 +12,8 @@ interface HttpClient {
   close(): void;
 }
 
-interface Globals {
-  readonly Deno?: { createHttpClient?(options: { readonly caCerts?: string[] }): HttpClient };
+interface DenoGlobal {
+  createHttpClient?(options: { readonly caCerts?: string[] }): HttpClient;
 }
 
 /** The way to one origin, from when the last was given up. */
@@ -78,7 +78,8 @@ export class FetchConnections {
   #replace(origin: string, dead: Route): void {
     if (this.#isClosed || this.#routes.get(origin) !== dead) return;
     const caCerts = this.#caCerts;
-    const client = (globalThis as Globals).Deno?.createHttpClient?.(caCerts ? { caCerts } : {});
+    const deno: DenoGlobal | undefined = Reflect.get(globalThis, "Deno");
+    const client = deno?.createHttpClient?.(caCerts ? { caCerts } : {});
     this.#routes.set(origin, { sinceMs: this.#clock.nowMs(), client, waitingSinceMs: Infinity });
     dead.client?.close();
   }

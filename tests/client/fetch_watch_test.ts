@@ -1,10 +1,16 @@
 /** A watch over `fetch` notices a connection that has fallen silent. */
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertThrows } from "@std/assert";
 import { createFetchHandler } from "../support/fetch_handler.ts";
-import { connect, FetchTransport } from "../../src/client/mod.ts";
+import { connect, FetchTransport, KvorumError } from "../../src/client/mod.ts";
+import { encodeUtf8 } from "../../src/base/utf8.ts";
+import { create } from "../../src/proto/codec.ts";
+import { WATCH, WatchCreateRequest, WatchRequest } from "../../src/proto/watch.ts";
 import { LocalMember } from "../support/local_member.ts";
 import { TurningClock } from "../support/manual_clock.ts";
 import { turn, until, watched } from "./recipes/fixture.ts";
+
+const watchOf = (key) =>
+  create(WatchRequest, { createRequest: create(WatchCreateRequest, { key: encodeUtf8(key) }) });
 
 /** A client and a member on one manual clock, with a proxy between them that can get stuck. */
 function behindProxy({ hasHeartbeats = true } = {}) {
@@ -45,6 +51,19 @@ Deno.test("a watch over fetch resumes after its connection and the next one fall
   assertEquals(proxy.watchCount, 3);
   await until(() => delivery.isSettled);
   assertEquals((await next).value.revision, revision);
+});
+
+Deno.test("a stream over fetch sends further messages only before its first read", async () => {
+  await using client = behindProxy().client;
+  const stream = client.transport.open(WATCH.Watch, watchOf("a"));
+  stream.send(watchOf("b"));
+  const responses = [await stream.next(), await stream.next()];
+  assertEquals(responses.map(({ created, watchId }) => [created, Number(watchId)]), [[true, 0], [
+    true,
+    1,
+  ]]);
+  assertThrows(() => stream.send(watchOf("c")), KvorumError, "once it has begun");
+  stream.cancel();
 });
 
 for (const hasHeartbeats of [true, false]) {

@@ -9,7 +9,7 @@ Deno.test("LeaderSearch searches once for each change of leader, also for one th
   let leader = 3n;
   const call = (_: unknown, _request: unknown, toResult: (response: object) => unknown) =>
     Promise.resolve(toResult({ leader }));
-  const search = new LeaderSearch(3, clock, { call } as unknown as ClientTransport);
+  const search = new LeaderSearch({ count: 3 }, clock, { call } as unknown as ClientTransport);
   /** Whether a client connected to this member starts a search. */
   const searches = async (memberId: bigint): Promise<boolean> => {
     let isMoved = false;
@@ -35,8 +35,8 @@ Deno.test("LeaderSearch checks the leader periodically, and never with a single 
   };
   const transport = { call } as unknown as ClientTransport;
   const follower = { memberId: 1n, isLeader: false } as ServerHello;
-  const alone = new LeaderSearch(1, clock, transport);
-  const search = new LeaderSearch(3, clock, transport);
+  const alone = new LeaderSearch({ count: 1 }, clock, transport);
+  const search = new LeaderSearch({ count: 3 }, clock, transport);
   const pass = async (seconds: number) => {
     for (const endMs = clock.nowMs() + seconds * 1_000; clock.nowMs() < endMs;) {
       clock.advance(50);

@@ -1,6 +1,5 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { connect } from "../../src/client/mod.ts";
-import { usableUrls } from "../../src/host/server/endpoint_sync.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { KVORUM, LocalCluster, type Program, ServerProcess } from "../support/local_cluster.ts";
 
@@ -28,6 +27,7 @@ Deno.test("kvorum grpc-proxy fails over to members that it learned by auto-sync"
   const text = async (path: string) => await (await fetch(proxy.clientUrl + path)).text();
   assertEquals(await text("/proxy/health"), '{"health":"true","reason":""}');
   assertStringIncludes(await text("/proxy/metrics"), "kvorum_replica_live 1");
+  await proxy.line(cluster.members.map(({ clientUrl }) => clientUrl).sort().join());
   await first.end("SIGKILL");
   await client.put("a", "2");
   assertEquals((await client.get("a"))?.text(), "2");
@@ -35,16 +35,4 @@ Deno.test("kvorum grpc-proxy fails over to members that it learned by auto-sync"
   const gateway = startProxy(stack, "gateway", ["--endpoints", proxy.clientUrl]);
   await gateway.line("ready to proxy client requests");
   assertEquals((await stack.use(connect(gateway.clientUrl)).get("a"))?.text(), "2");
-});
-
-Deno.test("usableUrls() skips learners and unreachable URLs, and never drops TLS", () => {
-  const member = (isLearner: boolean, ...clientUrls: string[]) => (
-    { id: 1n, name: "", peerUrls: [], clientUrls, isLearner }
-  );
-  const members = [
-    member(false, "http://a:1", "https://a:2", "unix://socket", "http://0.0.0.0:3", "http://:"),
-    member(true, "https://learner:1"),
-  ];
-  assertEquals(usableUrls(members, ["a:1"]), ["http://a:1", "https://a:2"]);
-  assertEquals(usableUrls(members, ["https://b:2"]), ["https://a:2"]);
 });

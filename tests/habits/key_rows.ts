@@ -298,6 +298,18 @@ export const KEY_ROWS: Table = {
     }],
     ["no options", mirrored(), { leaves: "log/9" }],
   ],
+  syncEndpoints: [
+    ["an interval as a number", ({ client }) => K.syncEndpoints(client, 5_000), {
+      fails: "intervalMs",
+    }],
+    ["etcd's option", ({ client }) => K.syncEndpoints(client, { autoSyncInterval: 5 }), {
+      fails: "autoSyncInterval",
+    }],
+    ["an interval of 0", ({ client }) => K.syncEndpoints(client, { intervalMs: 0 }), {
+      fails: "intervalMs",
+    }],
+    ["URLs for the client", () => K.syncEndpoints(["http://a"]), { fails: "connect()" }],
+  ],
   namespaced: [
     ["an undefined prefix", ({ client }) => K.namespaced(client), { fails: "Invalid prefix" }],
     ["a prefix from undefined", ({ client }) => K.namespaced(client, `t/${undefined}/`), {

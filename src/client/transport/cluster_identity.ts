@@ -1,5 +1,8 @@
 import { assert } from "../../base/assert.ts";
 
+/** Why a client leaves a server whose cluster is "foreign". */
+export const FOREIGN = "the endpoint belongs to another cluster";
+
 /** How the cluster of a server relates to the client's. */
 export type Kinship = "same" | "replaced" | "foreign";
 

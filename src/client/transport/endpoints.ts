@@ -71,17 +71,9 @@ export class Endpoints {
     return this.choice.servers.length;
   }
 
-  /**
-   * Replaces the endpoints that were learned from the cluster's membership. The configured ones and
-   * the one in use stay.
-   */
-  setDiscovered(urls: readonly string[]): void {
-    const known = new Map(this.choice.servers.map((server) => [server.address, server]));
-    this.choice.onDiscovered(urls.map((url) => {
-      const server = serverAt(endpointUrl(url), this.status, this.#webSocket);
-      if (!known.has(server.address)) known.set(server.address, server);
-      return known.get(server.address) ?? server;
-    }));
+  /** Returns a server that is not among the endpoints. */
+  at(url: string): Server {
+    return serverAt(endpointUrl(url), this.status, this.#webSocket);
   }
 
   /** Records that the connection is established. */

@@ -33,7 +33,7 @@ interface Line {
  * A stream of newline-delimited JSON in a response body. It reads on demand, which gives
  * backpressure.
  */
-export class JsonLineStream<A extends object> implements ClientStream<A> {
+export class JsonLineStream<A extends object, Q = never> implements ClientStream<A, Q> {
   /** Receives the server's reports, if it sends any. It may throw to fail the stream. */
   onDelay: (delay: Delay) => void = () => {};
   /** Receives each message before the reader does. It may throw to fail the stream. */
@@ -44,7 +44,9 @@ export class JsonLineStream<A extends object> implements ClientStream<A> {
   readonly #clock: Clock;
   readonly #dropToken: (() => void) | null;
   readonly #cancelling = new AbortController();
-  readonly #request: (signal: AbortSignal) => Promise<Response>;
+  readonly #request: (signal: AbortSignal, further: readonly Q[]) => Promise<Response>;
+  /** The messages that follow the first in the request's body. Null once that has been sent. */
+  #further: Q[] | null = [];
   /**
    * Kept while its body is read. Why: Deno cannot abort a body whose response was
    * garbage-collected, and the read would never end.
@@ -61,7 +63,7 @@ export class JsonLineStream<A extends object> implements ClientStream<A> {
     schema: MessageSchema<A>,
     clock: Clock,
     dropToken: (() => void) | null,
-    request: (signal: AbortSignal) => Promise<Response>,
+    request: (signal: AbortSignal, further: readonly Q[]) => Promise<Response>,
     limits: SilenceLimits = { openMs: SILENCE_MS, heartbeatMs: SILENCE_MS },
   ) {
     this.#limits = limits;
@@ -104,8 +106,11 @@ export class JsonLineStream<A extends object> implements ClientStream<A> {
     return this.#lines.shift() as string;
   }
 
-  send(): never {
-    throw new KvorumError("UNIMPLEMENTED", "a stream over fetch can send only one message");
+  send(request: Q): void {
+    if (this.#further === null) {
+      throw new KvorumError("UNIMPLEMENTED", "a stream over fetch cannot send once it has begun");
+    }
+    this.#further.push(request);
   }
 
   cancel(): void {
@@ -127,7 +132,9 @@ export class JsonLineStream<A extends object> implements ClientStream<A> {
   }
 
   async #start(): Promise<ReadableStreamDefaultReader<string>> {
-    const response = this.#response = await this.#request(this.#cancelling.signal);
+    const further = this.#further ?? [];
+    this.#further = null;
+    const response = this.#response = await this.#request(this.#cancelling.signal, further);
     if (response.body === null) throw new Error("the response has no body");
     // The signal ends the read even if the `fetch` function does not pass the abort on to the body.
     const { signal } = this.#cancelling;

@@ -18,7 +18,7 @@ const LEADER_STATUS = unary(40, "/v3/maintenance/status", "always", Empty, Leade
  * accepted while there is no leader, or if the leader is not among the endpoints.
  */
 export class LeaderSearch {
-  readonly #count: number;
+  readonly #endpoints: { readonly count: number };
   readonly #clock: Clock;
   readonly #transport: ClientTransport;
   /** The number of servers skipped since the last one that was kept. */
@@ -28,9 +28,8 @@ export class LeaderSearch {
   #soughtMs = 0;
   #checkedMs = -Infinity;
 
-  /** @param count The number of endpoints. */
-  constructor(count: number, clock: Clock, transport: ClientTransport) {
-    this.#count = count;
+  constructor(endpoints: { readonly count: number }, clock: Clock, transport: ClientTransport) {
+    this.#endpoints = endpoints;
     this.#clock = clock;
     this.#transport = transport;
   }
@@ -39,7 +38,7 @@ export class LeaderSearch {
   shouldSkip({ isLeader }: ServerHello): boolean {
     this.#checkedMs = this.#clock.nowMs();
     // After a full round without the leader, any server will do: it forwards requests.
-    if (!isLeader && ++this.#skipped < this.#count) return true;
+    if (!isLeader && ++this.#skipped < this.#endpoints.count) return true;
     this.#skipped = 0;
     return false;
   }
@@ -49,13 +48,13 @@ export class LeaderSearch {
     this.#sought = memberId;
     this.#soughtMs = this.#clock.nowMs();
     // The next server has been chosen already, so it must not be skipped.
-    this.#skipped = this.#count;
+    this.#skipped = this.#endpoints.count;
   }
 
   /** Periodically asks the current server who leads, and calls `onMoved` if another member does. */
   check(hello: ServerHello, onMoved: () => void): void {
     const nowMs = this.#clock.nowMs();
-    if (this.#count === 1 || nowMs - this.#checkedMs < LEADER_CHECK_MS) return;
+    if (this.#endpoints.count === 1 || nowMs - this.#checkedMs < LEADER_CHECK_MS) return;
     this.#checkedMs = nowMs;
     const onLeader = (leader: bigint) => {
       const isHere = leader === hello.memberId;

@@ -110,12 +110,3 @@ export class PendingCall {
     }
   }
 }
-
-/** Whether any of the calls matches. */
-export function hasCall(
-  calls: ReadonlyMap<number, PendingCall>,
-  predicate: (call: PendingCall) => boolean,
-): boolean {
-  for (const call of calls.values()) if (predicate(call)) return true;
-  return false;
-}

@@ -18,7 +18,7 @@ interface Choice<S> {
  * events, and sends its calls to `server`. An event may concern a server that is no longer in use.
  */
 export class ServerChoice<S> {
-  readonly #configured: readonly S[];
+  readonly configured: readonly S[];
   /** Invariant: it starts with the configured servers, and contains the one in use. */
   #servers: readonly S[];
   #choice: Choice<S>;
@@ -30,7 +30,7 @@ export class ServerChoice<S> {
   /** @param firstIndex The position of the first server to try. */
   constructor(servers: readonly S[], firstIndex: number) {
     assert(new Set(servers).size === servers.length, "A client's servers are distinct");
-    this.#configured = this.#servers = servers;
+    this.configured = this.#servers = servers;
     this.#choice = this.#trying(servers[firstIndex]);
   }
 
@@ -111,7 +111,7 @@ export class ServerChoice<S> {
 
   /** Replaces the discovered servers. The configured ones and the one in use stay. */
   onDiscovered(discovered: readonly S[]): void {
-    const servers = new Set([...this.#configured, this.server, ...discovered]);
+    const servers = new Set([...this.configured, this.server, ...discovered]);
     for (const server of this.#servers) if (!servers.has(server)) this.#identity.forget(server);
     this.#servers = [...servers];
   }

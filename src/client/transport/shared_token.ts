@@ -13,6 +13,11 @@ export interface AcceptedToken {
   readonly bearer: string | undefined;
 }
 
+/** The headers of a request with this token. */
+export function headersOf(token: AcceptedToken | null): Record<string, string> {
+  return token?.authorization ? { authorization: token.authorization } : {};
+}
+
 /** A login in progress, or its outcome. */
 interface SharedLogin {
   /** When the next request starts another: after its timeout, or the backoff after a denial. */

@@ -1,14 +1,15 @@
 import { once } from "node:events";
 import { Audit } from "../../api/audit.ts";
 import { auditedBackend } from "../../api/audited_backend.ts";
+import { messageOf } from "../../base/error_message.ts";
 import { KvorumError } from "../../client/errors.ts";
+import { startEndpointSync } from "../../client/transport/endpoint_sync.ts";
 import { connectionsMetric, readReplicaBackend } from "../read_replica/read_replica_server.ts";
 import { CachedReplicator, type ReadReplicaOptions } from "../read_replica/cached_replicator.ts";
 import { VERSION } from "../../version.ts";
 import { RUNTIME_TITLE } from "../runtime/runtime.ts";
 import { openStorage } from "./data/data_directory.ts";
 import { hostsOf } from "../flags/listen_url.ts";
-import { syncEndpoints } from "./endpoint_sync.ts";
 import { loadHeapWatch } from "./memory_limits.ts";
 import { AuditLog } from "./monitoring/audit_log.ts";
 import { createLogger, type Logger } from "./monitoring/log.ts";
@@ -52,10 +53,14 @@ export async function replica(
   const onLoading = loadHeapWatch(logger, outputs.startWriting);
   const cached = await openReplicator(options, logger, signal, onLoading);
   if (cached === null) return 0;
-  const sync = options.syncIntervalMs === 0
-    ? null
-    : syncEndpoints(cached.cluster, options.endpoints, options.syncIntervalMs, (error) =>
-      logger.log("warn", SOURCE, "cannot refresh the endpoints", { error }));
+  if (options.syncIntervalMs > 0) {
+    const onError = (error: unknown) =>
+      logger.log("warn", SOURCE, "cannot refresh the endpoints", { error: messageOf(error) });
+    const onChange = (urls: readonly string[]) =>
+      logger.log("info", SOURCE, "learned the members' URLs", { urls: urls.join() });
+    const sync = { intervalMs: options.syncIntervalMs, signal, onError };
+    startEndpointSync(cached.cluster, sync, onChange);
+  }
   try {
     const { replicator, cluster } = cached;
     const backend = readReplicaBackend(replicator, cluster.transport, internalErrorLog(logger));
@@ -71,7 +76,6 @@ export async function replica(
     if (!signal.aborted) await once(signal, "abort");
     logger.log("info", SOURCE, "stopping");
   } finally {
-    sync?.stop();
     await ports.close();
     await cached.close();
   }

@@ -123,9 +123,9 @@ export const TRANSPORT_MUTANTS: readonly Mutant[] = [
   {
     name: "transports: fetch accepts the response of another cluster",
     file: "client/transport/fetch_transport.ts",
-    search: "this.#requireOwnCluster(base, clusterIdOf(request.result));",
+    search: "this.#endpoints.requireOwnCluster(base, clusterIdOf(request.result));",
     replace:
-      "if (!this.#choice.clusterId) this.#requireOwnCluster(base, clusterIdOf(request.result));",
+      "if (!this.#choice.clusterId) this.#endpoints.requireOwnCluster(base, clusterIdOf(request.result));",
     caughtBy: ["client/fetch_cluster_test.ts", "has changed hands"],
   },
 ];

@@ -21,8 +21,8 @@ export const WRITE_ORDER_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "write order: a socket's aborted write is not in doubt",
-    file: "client/transport/multiplex_transport.ts",
-    search: "mayArrive = isInDoubt(call)",
+    file: "client/transport/call_table.ts",
+    search: "mayArrive: boolean = isInDoubt(call)",
     replace: "mayArrive = false",
     caughtBy: [WINDOW, "skips the cluster's window"],
   },

@@ -219,6 +219,10 @@ export class Programs {
       restore.defer(() => Object.defineProperty(globalThis, name, real));
       Object.defineProperty(globalThis, name, { value, configurable: true });
     }
+    // The simulated `fetch` has no connections, and a crashed program would not close a pool.
+    const { createHttpClient } = Deno;
+    restore.defer(() => Deno.createHttpClient = createHttpClient);
+    Deno.createHttpClient = () => ({ close() {} });
     let isOver = false;
     const result = scenario(this);
     result.then(() => isOver = true, () => isOver = true);
