@@ -222,7 +222,7 @@ export class Programs {
     // The simulated `fetch` has no connections, and a crashed program would not close a pool.
     const { createHttpClient } = Deno;
     restore.defer(() => Deno.createHttpClient = createHttpClient);
-    Deno.createHttpClient = () => ({ close() {} });
+    Deno.createHttpClient = () => undefined;
     let isOver = false;
     const result = scenario(this);
     result.then(() => isOver = true, () => isOver = true);
