@@ -197,6 +197,15 @@ function hasOthers(options: object | undefined, names: readonly string[]): boole
 }
 
 /**
+ * Rejects a store, a replica, a cluster or a session in the place of its client.
+ * @throws {TypeError} with the property to pass
+ */
+export function checkClient(client: object): void {
+  if (!("client" in Object(client)) || "get" in client) return;
+  throw new TypeError("Invalid client: pass the client of this object, as in store.client");
+}
+
+/**
  * Validates a name that becomes part of a key, such as a lock's.
  * @throws {TypeError} if it is not a
  * string

@@ -1,6 +1,6 @@
 import { backoffMs } from "../../../base/backoff.ts";
 import { warnOnce } from "../../../platform/warnings.ts";
-import { checkWait, warnOfNames } from "../../calls/arguments.ts";
+import { checkClient, checkWait, warnOfNames } from "../../calls/arguments.ts";
 import type { KvorumClient } from "../../client.ts";
 import { pause } from "../../../platform/wait.ts";
 import type { KeyRange } from "../../kv/key_range.ts";
@@ -159,6 +159,7 @@ export class Live<T> extends EventTarget implements AsyncDisposable {
     toValue: Compute<T>,
     options: LiveOptions,
   ): Promise<Live<T>> {
+    checkClient(client);
     warnOfQuery(options);
     warnOfNames(options, []);
     checkWait(options);

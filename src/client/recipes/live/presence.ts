@@ -1,11 +1,9 @@
-import { checkNames, checkString, checkWait } from "../../calls/arguments.ts";
-import { pause } from "../../../platform/wait.ts";
+import { checkClient, checkNames, checkString, checkWait } from "../../calls/arguments.ts";
 import type { KvorumClient } from "../../client.ts";
-import { SESSION_RETRY_MS } from "../../limits.ts";
-import { isTransient, runInSessions } from "../sessions/hold.ts";
-import type { Session } from "../sessions/session.ts";
+import { runInSessions } from "../sessions/hold.ts";
 import { Live, untilStarted } from "./live.ts";
-import { endpointsIn, Registration, type ServiceEndpoint } from "./services.ts";
+import { Registrar } from "./registrar.ts";
+import { endpointsIn, type ServiceEndpoint } from "./services.ts";
 import { uniqueName } from "../wait.ts";
 
 /** Options of {@linkcode Presence.join}. */
@@ -31,7 +29,7 @@ export interface PresenceOptions {
  * data is in its `metadata`. A participant rejoins automatically after a disconnection, or if its
  * key is deleted. `T` is the type of that data, which is not validated.
  *
- * It uses the keys of {@linkcode Registration}, so it also lists the servers of a service.
+ * It uses the keys of `registerService`, so it also lists the servers of a service.
  *
  * @example List the users in a room
  * ```ts
@@ -51,12 +49,7 @@ export interface PresenceOptions {
 export class Presence<T = unknown> extends Live<readonly ServiceEndpoint<T>[]> {
   /** This participant's `address` in the list. */
   readonly id: string;
-  readonly #client: KvorumClient;
-  #data: T;
-  #registration: Registration | null = null;
-  #publishing: Promise<void> | null = null;
-  /** The next write, shared by all updates made while the current one is in flight. */
-  #next: Promise<void> | null = null;
+  readonly #registrar: Registrar<T>;
 
   private constructor(
     client: KvorumClient,
@@ -73,12 +66,11 @@ export class Presence<T = unknown> extends Live<readonly ServiceEndpoint<T>[]> {
         runInSessions(
           client,
           { ...options, signal },
-          (session, signal) => this.#stay(session, group, signal),
+          (session, signal) => this.#registrar.stay(session, this, () => this.#isListed, signal),
         ),
     );
     this.id = id;
-    this.#client = client;
-    this.#data = data;
+    this.#registrar = new Registrar(client, group, id, data);
   }
 
   /**
@@ -93,6 +85,7 @@ export class Presence<T = unknown> extends Live<readonly ServiceEndpoint<T>[]> {
     data: NoInfer<T> = null as T,
     options: PresenceOptions = {},
   ): Promise<Presence<T>> {
+    checkClient(client);
     checkNames(options, ["ttlSeconds"]);
     checkWait(options);
     const { signal, deadlineMs = client.deadlineMs, ...lease } = options;
@@ -109,52 +102,10 @@ export class Presence<T = unknown> extends Live<readonly ServiceEndpoint<T>[]> {
 
   /** Replaces this participant's data, at once or after reconnecting. */
   update(data: T): Promise<void> {
-    this.#data = data;
-    return this.#next ??= this.#publishNext();
-  }
-
-  /**
-   * Writes this participant's key, and rewrites it after each deletion, until the signal aborts.
-   */
-  async #stay(session: Session, group: string, signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
-      const metadata = this.#data;
-      this.#registration = await Registration.register(session, group, this.id, {
-        metadata,
-        signal,
-      });
-      const { revision } = this.#registration;
-      // Publish an update that was made during the registration.
-      if (this.#data !== metadata) await this.update(this.#data);
-      await this.until(() => this.revision >= revision && !this.#isListed, { signal });
-      // Without a pause, a client that keeps deleting the key would cause a tight loop of writes.
-      await pause(this.#client.clock, SESSION_RETRY_MS, signal);
-    }
+    return this.#registrar.update(data);
   }
 
   get #isListed(): boolean {
     return this.value.some(({ address }) => address === this.id);
-  }
-
-  /** Writes one update at a time: of two in flight, the older could be applied last. */
-  async #publishNext(): Promise<void> {
-    // The caller of that update gets its error.
-    await this.#publishing?.catch(() => {});
-    this.#next = null;
-    await (this.#publishing = this.#publish());
-  }
-
-  async #publish(): Promise<void> {
-    const registration = this.#registration;
-    if (this.#client.status.failure !== null) throw this.#client.status.failure;
-    if (registration === null || registration.lost.aborted) return;
-    try {
-      await registration.update(this.#data, { signal: registration.lost, deadlineMs: Infinity });
-    } catch (error) {
-      // The next registration publishes the data. This one may have ended before its session
-      // noticed.
-      const hasEnded = Object(error).code === "FAILED_PRECONDITION";
-      if (!hasEnded && !isTransient(error, registration.lost)) throw error;
-    }
   }
 }

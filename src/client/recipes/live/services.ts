@@ -38,6 +38,8 @@ export interface RegisterOptions extends WaitOptions {
  * crashes, the address is removed within the session's TTL. The keys are those of etcd's
  * `naming/endpoints`, so gRPC's etcd resolver finds it too.
  *
+ * Prefer `registerService`, which registers again after a lost session.
+ *
  * @example Register a server
  * ```ts
  * import { endpointsOf, Registration, Session } from "@kvorum/kvorum";

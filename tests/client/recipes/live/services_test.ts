@@ -3,11 +3,12 @@ import {
   endpointsOf,
   KvorumError,
   observeEndpoints,
+  registerService,
   Registration,
   Session,
   SessionLostError,
 } from "../../../../src/client/mod.ts";
-import { countBelow, testOnBoth, withClient } from "../fixture.ts";
+import { countBelow, testOnBoth, until, withClient } from "../fixture.ts";
 
 testOnBoth("Registration stores an address as etcd's naming does", async (fixture) => {
   const { client, sessions } = fixture;
@@ -100,4 +101,41 @@ Deno.test("Registration.register() rejects if the session was lost before the re
       return result;
     };
     await assertRejects(() => Registration.register(session, "web", "a:1"), SessionLostError);
+  }));
+
+const listed = async (client) =>
+  (await endpointsOf(client, "web")).map(({ address, metadata }) => `${address} ${metadata}`);
+
+Deno.test("registerService() registers again after a freeze or a deletion, until it is closed", () =>
+  withClient(async ({ client, member, pass, sleep }) => {
+    const service = await registerService(client, "web", "a:1", { metadata: "old" });
+    assertEquals([service.key, await listed(client)], ["web/a:1", ["a:1 old"]]);
+    const { lease } = (await client.get(service.key))!;
+    sleep(12_000);
+    member.state.nowMs += 12_000;
+    await client.leases.revoke(lease);
+    await service.update("new");
+    await pass(2_000);
+    await until(async () => (await listed(client)).join() === "a:1 new");
+    await client.delete(service.key);
+    await pass(2_000);
+    await until(async () => (await listed(client)).join() === "a:1 new");
+    assert(!service.ended.aborted);
+    await service.close();
+    await pass(2_000);
+    assertEquals([await listed(client), service.ended.aborted], [[], true]);
+  }));
+
+Deno.test("registerService() leaves its address to a successor, and returns after that", () =>
+  withClient(async ({ client, pass }) => {
+    await using _first = await registerService(client, "web", "a:1", { metadata: "first" });
+    const second = await registerService(client, "web", "a:1", { metadata: "second" });
+    await pass(3_000);
+    assertEquals([await listed(client), (await client.get("web/a:1"))!.version], [
+      ["a:1 second"],
+      2,
+    ]);
+    await second.close();
+    await pass(2_000);
+    await until(async () => (await listed(client)).join() === "a:1 first");
   }));

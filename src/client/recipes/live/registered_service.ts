@@ -1,0 +1,89 @@
+import {
+  checkClient,
+  checkNames,
+  checkString,
+  checkWait,
+  invalidArgument,
+} from "../../calls/arguments.ts";
+import type { KvorumClient } from "../../client.ts";
+import { runInSessions } from "../sessions/hold.ts";
+import { Live, untilStarted } from "./live.ts";
+import type { PresenceOptions } from "./presence.ts";
+import { Registrar } from "./registrar.ts";
+import type { RegisterOptions } from "./services.ts";
+
+/** An address that {@linkcode registerService} keeps registered. */
+export interface RegisteredService extends AsyncDisposable {
+  /** The key of the registration. */
+  readonly key: string;
+  /**
+   * Aborts with the cause when the registration has ended for good: after `close`, when its client
+   * closes, or when the store refuses it. An outage does not end it.
+   */
+  readonly ended: AbortSignal;
+  /** Replaces the metadata, at once or after reconnecting. */
+  update(metadata: unknown): Promise<void>;
+  /** Removes the address, unless another process has registered it since. */
+  close(): Promise<void>;
+}
+
+/**
+ * Registers an address for service discovery until `close`. After a freeze or an outage that has
+ * outlasted `ttlSeconds`, or if its key is deleted, it registers again. If another process
+ * registers the same address, that process keeps the key for as long as it runs.
+ *
+ * `signal` and `deadlineMs` apply only to the first registration.
+ *
+ * @throws {KvorumError} if the server rejects the first registration, or is unreachable until the
+ * deadline
+ *
+ * @example Register a server
+ * ```ts
+ * import { endpointsOf, registerService } from "@kvorum/kvorum";
+ * import { TestCluster } from "@kvorum/kvorum/testing";
+ *
+ * await using cluster = await TestCluster.start({ members: 1 });
+ * await using service = await registerService(cluster.client, "web", "10.0.0.7:8080", {
+ *   metadata: { zone: "b" },
+ * });
+ * await service.update({ zone: "b", busy: true });
+ * console.log((await endpointsOf(cluster.client, "web"))[0].metadata);
+ * ```
+ */
+export async function registerService(
+  client: KvorumClient,
+  service: string,
+  address: string,
+  options: RegisterOptions & Pick<PresenceOptions, "ttlSeconds"> = {},
+): Promise<RegisteredService> {
+  checkClient(client);
+  checkNames(options, ["metadata", "ttlSeconds"]);
+  checkWait(options);
+  const key = `${checkPart(service, "service")}/${checkPart(address, "address")}`;
+  const { metadata, signal, deadlineMs = client.deadlineMs, ...lease } = options;
+  signal?.throwIfAborted();
+  const registrar = new Registrar(client, service, address, metadata);
+  // The view's value is the key's lease. It follows no other address of the service.
+  const view: Live<bigint | undefined> = new Live(
+    client,
+    key,
+    (keys) => [...keys.values()][0]?.lease,
+    (signal) =>
+      runInSessions(
+        client,
+        { ...lease, signal },
+        (session, signal) => registrar.stay(session, view, (it) => it !== undefined, signal),
+      ),
+  );
+  // A crashed process may have left the key, on its own lease.
+  const isOwn = (lease: bigint | undefined) => lease === registrar.lease;
+  await untilStarted(client, view, { ...signal && { signal }, deadlineMs }, isOwn);
+  const close = () => view.close();
+  const update = (metadata: unknown) => registrar.update(metadata);
+  return { key, ended: view.ended, update, close, [Symbol.asyncDispose]: close };
+}
+
+function checkPart(text: string, argument: string): string {
+  if (checkString(text, argument) !== "") return text;
+  throw invalidArgument(argument, text, "a string that is not empty");
+}

@@ -1,0 +1,82 @@
+import { pause } from "../../../platform/wait.ts";
+import type { KvorumClient } from "../../client.ts";
+import { SESSION_RETRY_MS } from "../../limits.ts";
+import { isTransient } from "../sessions/hold.ts";
+import type { Session } from "../sessions/session.ts";
+import type { Live } from "./live.ts";
+import { Registration } from "./services.ts";
+
+/** Keeps one address registered with its latest metadata, in one session after another. */
+export class Registrar<T> {
+  /** The lease of the current session, or null before the first. */
+  lease: bigint | null = null;
+  readonly #client: KvorumClient;
+  readonly #service: string;
+  readonly #address: string;
+  #data: T;
+  #registration: Registration | null = null;
+  #publishing: Promise<void> | null = null;
+  /** The next write, shared by all updates made while the current one is in flight. */
+  #next: Promise<void> | null = null;
+
+  constructor(client: KvorumClient, service: string, address: string, data: T) {
+    this.#client = client;
+    this.#service = service;
+    this.#address = address;
+    this.#data = data;
+  }
+
+  /**
+   * Writes the key, and rewrites it after each deletion, until the signal aborts.
+   * @param isListed Whether a value of `view` includes the key.
+   */
+  async stay<V>(
+    session: Session,
+    view: Live<V>,
+    isListed: (value: V) => boolean,
+    signal: AbortSignal,
+  ): Promise<void> {
+    this.lease = session.lease;
+    while (!signal.aborted) {
+      const metadata = this.#data;
+      this.#registration = await Registration.register(session, this.#service, this.#address, {
+        metadata,
+        signal,
+      });
+      const { revision } = this.#registration;
+      // Publish an update that was made during the registration.
+      if (this.#data !== metadata) await this.update(this.#data);
+      await view.until((value) => view.revision >= revision && !isListed(value), { signal });
+      // Without a pause, a client that keeps deleting the key would cause a tight loop of writes.
+      await pause(this.#client.clock, SESSION_RETRY_MS, signal);
+    }
+  }
+
+  /** Replaces the metadata, at once or after reconnecting. */
+  update(data: T): Promise<void> {
+    this.#data = data;
+    return this.#next ??= this.#publishNext();
+  }
+
+  /** Writes one update at a time: of two in flight, the older could be applied last. */
+  async #publishNext(): Promise<void> {
+    // The caller of that update gets its error.
+    await this.#publishing?.catch(() => {});
+    this.#next = null;
+    await (this.#publishing = this.#publish());
+  }
+
+  async #publish(): Promise<void> {
+    const registration = this.#registration;
+    if (this.#client.status.failure !== null) throw this.#client.status.failure;
+    if (registration === null || registration.lost.aborted) return;
+    try {
+      await registration.update(this.#data, { signal: registration.lost, deadlineMs: Infinity });
+    } catch (error) {
+      // The next registration publishes the data. This one may have ended before its session
+      // noticed.
+      const hasEnded = Object(error).code === "FAILED_PRECONDITION";
+      if (!hasEnded && !isTransient(error, registration.lost)) throw error;
+    }
+  }
+}
