@@ -4,7 +4,6 @@ import * as fc from "fast-check";
 import { EMPTY_BYTES, latin1 } from "../../src/base/bytes.ts";
 import { compactJson, indentJson, jsonSyntaxError } from "../../src/client/admin/json_syntax.ts";
 import {
-  CompactedError,
   connect,
   Lock,
   op,
@@ -17,8 +16,7 @@ import {
 } from "../../src/client/mod.ts";
 import { Txn } from "../../src/client/kv/txn.ts";
 import { findQueues } from "../../src/dashboard/jobs/find_queues.ts";
-import { changesOf } from "../../src/dashboard/keys/key_history.ts";
-import { listFolder, searchKeys } from "../../src/dashboard/keys/key_listing.ts";
+import { folderPage, searchKeys } from "../../src/dashboard/keys/key_listing.ts";
 import {
   moveKeys,
   NamesTakenError,
@@ -101,7 +99,7 @@ Deno.test("jsonSyntaxError() and indentJson() agree with the platform's JSON", (
   );
 });
 
-Deno.test("listFolder() pages through keys and folders, and reads few keys of a large folder", async () => {
+Deno.test("folderPage() pages through keys and folders, and reads few keys of a large folder", async () => {
   await using fixture = open();
   const { client, putAll } = fixture;
   const numbered = (prefix: string, count: number) =>
@@ -130,7 +128,7 @@ Deno.test("listFolder() pages through keys and folders, and reads few keys of a 
   };
   const rows = [];
   for (let from = EMPTY_BYTES; from !== null;) {
-    const page = await listFolder(client, ALL, EMPTY_BYTES, SLASH, from);
+    const page = await folderPage(client, ALL, EMPTY_BYTES, SLASH, from);
     rows.push(...page.rows.map(({ key, count }) => [latin1(key), count]));
     from = page.next;
   }
@@ -157,26 +155,6 @@ Deno.test("searchKeys() continues where a full page ended", async () => {
   assertEquals(await search("k/15999"), ["K/15999"]);
   await client.put("K/12345", "a Needle");
   assertEquals([await search("needle"), await search("needle", true)], [[], ["K/12345"]]);
-});
-
-Deno.test("changesOf() reads across deletions, back to the compacted revision", async () => {
-  await using fixture = open();
-  const { client } = fixture;
-  for (const value of ["a", "b", null, "c", null]) {
-    await (value === null ? client.delete("k") : client.put("k", value));
-  }
-  const seen: string[] = [];
-  const read = async (key = "k") => {
-    for await (const { revision, kv } of changesOf(client, textToKey(key))) {
-      seen.push(`${revision}${kv ?? "-"}`);
-    }
-  };
-  await read("never written");
-  await read();
-  assertEquals(seen.splice(0), ["6-", "5c", "4-", "3b", "2a"]);
-  await client.compact(3);
-  await assertRejects(read, CompactedError);
-  assertEquals(seen, ["6-", "5c", "4-", "3b"]);
 });
 
 Deno.test("moveKeys() neither loses nor overwrites what another client writes meanwhile", async () => {

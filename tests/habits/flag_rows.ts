@@ -129,6 +129,7 @@ export const HARMLESS_WHEN_EMPTY = `
   "replica cacert",
   "replica data-dir",
   "verify prefix",
+  "ls separator",
   "queue list state",
   "queue purge state",
 );

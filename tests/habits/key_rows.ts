@@ -147,6 +147,17 @@ export const KEY_ROWS: Table = {
     ["txn(function)", async ({ client }) => void await client.txn(() => {}), { warns: "transact" }],
   ],
   deleteAll: deleteRows("deleteAll", K.deleteAll),
+  keyHistory: [
+    ["a prefix", ({ client }) => K.keyHistory(client, { prefix: "a" }), { fails: "key" }],
+    ["a limit as a number", ({ client }) => K.keyHistory(client, "a", 5), NOT_OPTIONS],
+  ],
+  listFolder: [
+    ["a range", ({ client }) => K.listFolder(client, { prefix: "a" }), { fails: "prefix" }],
+    ["an unset prefix", ({ client }) => K.listFolder(client), { fails: "prefix" }],
+    ["S3's delimiter", ({ client }) => K.listFolder(client, "", { delimiter: ":" }), {
+      fails: "Unknown option delimiter",
+    }],
+  ],
   streamRange: readRows("streamRange", (client, range) => namesOf(K.streamRange(client, range))),
   op: [
     ...deleteRows("op.delete", (client, range) => client.txn().do(op.delete(range)).commit()),

@@ -8,6 +8,7 @@ import { each, SECRET, type Table } from "./row.ts";
 
 const NOT_OPTIONS = { warns: "not a plain object" };
 const GENERATOR = { warns: "pass an async function that iterates it" };
+const OWNER = { fails: "store.client" };
 const generator = async function* () {};
 
 /** Counts the terms of a lone candidate in two seconds. */
@@ -66,6 +67,7 @@ export const RECIPE_ROWS: Table = {
     ],
     ["a TTL as a number", ({ client }) => K[name](client, "l", 5_000, () => {}), NOT_OPTIONS],
     ["no function", ({ client }) => K[name](client, "l"), { fails: "a function" }],
+    ["a store", ({ client }) => K[name]({ client }, "l", () => {}), OWNER],
     ["options last", ({ client }) => K[name](client, "l", () => {}, {}), { fails: "a function" }],
     ["{ ifAvailable }", ({ client }) => K[name](client, "l", { ifAvailable: true }, () => {}), {
       fails: "Unknown option",
@@ -160,6 +162,22 @@ export const RECIPE_ROWS: Table = {
       "a TTL as a number",
       async ({ client }) => (await K.Presence.join(client, "p", {}, 5)).close(),
       NOT_OPTIONS,
+    ],
+  ],
+  registerService: [
+    ["an unset address", ({ client }) => K.registerService(client, "web"), { fails: "address" }],
+    ["an empty address", ({ client }) => K.registerService(client, "web", ""), { fails: "empty" }],
+    [
+      "metadata as the options",
+      ({ client }) => K.registerService(client, "web", "a", { zone: 1 }),
+      {
+        fails: "Unknown option zone",
+      },
+    ],
+    [
+      "a session",
+      async ({ sessions }) => K.registerService(...await sessions(1), "web", "a"),
+      OWNER,
     ],
   ],
   Registration: [

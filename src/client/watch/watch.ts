@@ -264,7 +264,8 @@ const INVALID_ARGUMENT = 3;
 const PERMISSION_DENIED = 7;
 const FILTERS = { puts: WatchFilter.NOPUT, deletes: WatchFilter.NODELETE };
 
-function cancellationError({ compactRevision, cancelReason }: WatchResponse): KvorumError {
+/** The error for a response that cancels a watch. */
+export function cancellationError({ compactRevision, cancelReason }: WatchResponse): KvorumError {
   if (compactRevision > 0) return new CompactedError(compactRevision);
   // etcd sends only a text, which does not always include a code.
   const code = reportsCondition(cancelReason, "watch denied")

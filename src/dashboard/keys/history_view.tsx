@@ -1,18 +1,21 @@
 import type { VNode } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { changesOf, type KeyChange } from "../../client/browse/key_history.ts";
 import { CompactedError, type KeyValue } from "../../client/mod.ts";
 import { Diff } from "../editor/editor.tsx";
 import { useAttempt } from "../ui/hooks.ts";
 import { Problem } from "../ui/problem.tsx";
 import type { KeyContext } from "./key_context.ts";
-import { type Change, changesOf } from "./key_history.ts";
+import { LOCAL } from "./key_listing.ts";
 import { keyToText } from "./key_text.ts";
 import { saveKey } from "./key_writes.ts";
 import { previewOf } from "./value_format.ts";
 
 /** Versions are read with their values, which can be large. */
 const PAGE_CHANGES = 10;
+/** The search for deletions replays the store's whole history. */
+const HISTORY_READS = { ...LOCAL, deadlineMs: 30_000 };
 
 interface HistoryViewProps {
   readonly context: KeyContext;
@@ -26,17 +29,17 @@ export function HistoryView({ context, target, current, mayEdit }: HistoryViewPr
   const { client, onChanged } = context;
   // The diff and the revert both use the version that was current when the list was read.
   const [{ newest, edition }, setRead] = useState({ newest: current, edition: 0 });
-  const source = useMemo(() => changesOf(client, target), [client, edition]);
-  const [changes, setChanges] = useState<readonly Change[]>([]);
+  const source = useMemo(() => changesOf(client, target, HISTORY_READS), [client, edition]);
+  const [changes, setChanges] = useState<readonly KeyChange[]>([]);
   const [end, setEnd] = useState<"start" | "compacted" | null>(null);
-  const [chosen, setChosen] = useState<Change | null>(null);
+  const [chosen, setChosen] = useState<KeyChange | null>(null);
   const reading = useAttempt();
   const writing = useAttempt();
   const reload = (kv: KeyValue | null) => {
     setRead({ newest: kv, edition: edition + 1 });
     setChosen(null);
   };
-  const readMore = (known: readonly Change[]) =>
+  const readMore = (known: readonly KeyChange[]) =>
     reading.attempt(async () => {
       const list = [...known];
       setEnd(null);
@@ -63,7 +66,7 @@ export function HistoryView({ context, target, current, mayEdit }: HistoryViewPr
       onChanged(`Reverted ${keyToText(target)} to its value at revision ${modRevision}.`);
     });
   const isStale = current?.modRevision !== newest?.modRevision;
-  const details = (change: Change, kv: KeyValue, older: Change | undefined) => {
+  const details = (change: KeyChange, kv: KeyValue, older: KeyChange | undefined) => {
     const isNewest = change.revision === newest?.modRevision;
     const before = (isNewest ? older?.kv : newest)?.value ?? EMPTY_BYTES;
     return (

@@ -1,6 +1,7 @@
 /** Lists and searches keys page by page, without values, inside the ranges that a user may read. */
-import { concatBytes, equalBytes, latin1 } from "../../base/bytes.ts";
+import { equalBytes } from "../../base/bytes.ts";
 import { decodeUtf8 } from "../../base/utf8.ts";
+import { childrenOf, type FolderChild } from "../../client/browse/list_folder.ts";
 import { keyAfter } from "../../client/recipes/jobs/layout/queue_items.ts";
 import type { KeyValue, KvorumClient } from "../../client/mod.ts";
 import { clip, endOfPrefix, type Span } from "../session/permitted_ranges.ts";
@@ -92,42 +93,22 @@ export function startsWith(key: Uint8Array, prefix: Uint8Array): boolean {
   return equalBytes(key.subarray(0, prefix.length), prefix);
 }
 
-/** The folder directly under `prefix` that contains a key, or null if the key itself lies there. */
-export function folderOf(
-  key: Uint8Array,
-  prefix: Uint8Array,
-  separator: Uint8Array,
-): Uint8Array | null {
-  const at = separator.length === 0 ? -1 : latin1(key).indexOf(latin1(separator), prefix.length);
-  return at < 0 ? null : concatBytes([key.subarray(0, at), separator]);
-}
-
 /**
  * Lists the keys and folders directly under `prefix`, from the key `from` on. It skips over each
  * folder, so its cost depends on the rows of the page and not on the keys inside them.
  * @param spans The readable keys under `prefix`.
  */
-export async function listFolder(
+export async function folderPage(
   client: KvorumClient,
   spans: readonly Span[],
   prefix: Uint8Array,
   separator: Uint8Array,
   from: Uint8Array = prefix,
 ): Promise<FolderPage> {
-  const found: { key: Uint8Array; isFolder: boolean }[] = [];
-  let cursor: Uint8Array | undefined = from;
-  while (cursor !== undefined && found.length <= PAGE_ROWS) {
-    const limit = PAGE_ROWS + 1;
-    const kvs = await readKeys(client, spans, cursor, limit);
-    let lastFolder = "";
-    for (const kv of kvs) {
-      const folder = folderOf(kv.key, prefix, separator);
-      cursor = folder === null ? keyAfter(kv) : endOfPrefix(folder);
-      if (folder !== null && latin1(folder) === lastFolder) continue;
-      lastFolder = folder === null ? "" : latin1(folder);
-      found.push({ key: folder ?? kv.key, isFolder: folder !== null });
-    }
-    if (kvs.length < limit) break;
+  const found: FolderChild[] = [];
+  const read = (cursor: Uint8Array, limit: number) => readKeys(client, spans, cursor, limit);
+  for await (const child of childrenOf(prefix, separator, from, read)) {
+    if (found.push(child) > PAGE_ROWS) break;
   }
   const rows = found.slice(0, PAGE_ROWS).map(async ({ key, isFolder }) => ({
     key,
