@@ -1,9 +1,9 @@
 import type { Stoppable } from "../base/clock.ts";
 import type { Prng } from "../base/prng.ts";
-import { PLATFORM_CLOCK } from "../platform/clock.ts";
 import { PortChannel } from "../net/channel/port_channel.ts";
 import { DelayLine } from "./delay_line.ts";
 import { type Delivery, hasMessages, readMessages } from "./delivery.ts";
+import { TEST_CLOCK } from "./test_clock.ts";
 
 /** The delay before two members are reconnected after one closes the connection. */
 const RECONNECT_MS = 250;
@@ -70,7 +70,7 @@ class Cable {
   }
 
   #carry(from: PortChannel, to: PortChannel, scheduler: Scheduler, onEnd: () => void): void {
-    const line = new DelayLine(PLATFORM_CLOCK);
+    const line = new DelayLine(TEST_CLOCK);
     this.#lines.push(line);
     const pass = (message: Uint8Array | null, deliver: () => void) => {
       const arrivesMs = this.#isClosed ? null : scheduler(message, line);
@@ -173,12 +173,12 @@ export class PortLink {
 
   #reconnectLater(): void {
     this.#cable = null;
-    this.#reconnecting = PLATFORM_CLOCK.after(RECONNECT_MS, () => this.connect());
+    this.#reconnecting = TEST_CLOCK.after(RECONNECT_MS, () => this.connect());
   }
 
   #schedule(message: Uint8Array | null, line: DelayLine, direction: Direction): number | null {
     const { prng, delayMs, lossRate, onDelivery } = this.#host;
-    const sentMs = PLATFORM_CLOCK.nowMs();
+    const sentMs = TEST_CLOCK.nowMs();
     const arrivesMs = line.arrivalMs(this.delayMs ?? delayMs);
     const frame = message !== null && hasMessages(message) ? message : null;
     const isLost = direction.isCut || this.#host.member(direction.to) === undefined ||

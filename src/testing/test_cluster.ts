@@ -8,6 +8,7 @@ import { MemoryDisk } from "../storage/memory/memory_disk.ts";
 import { memoryLogStore } from "../storage/memory/memory_log_store.ts";
 import type { Delivery } from "./delivery.ts";
 import { PortNetwork } from "./port_network.ts";
+import { TEST_CLOCK } from "./test_clock.ts";
 import { inProcessCaller } from "../host/embedded/in_process_caller.ts";
 import { warnOfMistakes } from "../platform/unknown_options.ts";
 
@@ -109,7 +110,8 @@ export class TestCluster implements AsyncDisposable {
   connect(options: ConnectOptions = {}, member?: number): KvorumClient {
     const slots = member === undefined ? this.#slots : [this.#slot(member)];
     const caller = inProcessCaller(options);
-    const client = connect(slots.map((slot) => () => dial(slot, caller)), options);
+    const timed = { ...options, clock: options.clock ?? TEST_CLOCK };
+    const client = connect(slots.map((slot) => () => dial(slot, caller)), timed);
     this.#clients.push(client);
     return client;
   }
@@ -152,6 +154,7 @@ export class TestCluster implements AsyncDisposable {
       storage: memoryLogStore(slot.disk),
       name: slot.name,
       members: this.#slots.map(({ name }) => ({ name })),
+      clock: TEST_CLOCK,
       timing: this.size === 1 ? TIMING_ALONE : TIMING,
     });
     this.network.join(slot.name, member);

@@ -1,0 +1,60 @@
+/** The packed package's `TestCluster` under the fake timers of the real Vitest. */
+import { assert, assertMatch } from "@std/assert";
+import { npmPackage } from "../runtimes/npm_program.ts";
+import { newestNode, runtimesIgnored as ignore } from "../runtimes/runtimes.ts";
+import { installedPackage } from "../support/bundle_program.ts";
+
+const CASES = `
+import { afterEach, expect, test, vi } from "vitest";
+afterEach(() => vi.useRealTimers());
+
+async function check(cluster) {
+  const { client } = cluster;
+  await client.put("session", "", { ttlSeconds: 3600 });
+  expect(await client.get("session")).not.toBeNull();
+  const watch = client.watch("session");
+  await watch.opened();
+  vi.advanceTimersByTime(3_700_000);
+  for await (const _ of watch) break;
+  expect(await client.get("session")).toBeNull();
+  if (cluster.size > 1) await cluster.stop(cluster.leader);
+  vi.useRealTimers();
+  await client.put("later", "");
+  await cluster.close();
+}
+
+for (const members of [1, 3]) {
+  for (const options of [{}, { shouldAdvanceTime: true }]) {
+    test("fake timers before the start", async () => {
+      vi.useFakeTimers(options);
+      await check(await TestCluster.start({ members }));
+    });
+    test("fake timers after the start", async () => {
+      const cluster = await TestCluster.start({ members });
+      vi.useFakeTimers(options);
+      await check(cluster);
+    });
+  }
+}`;
+
+const FILES = {
+  "imported.test.js": `import { TestCluster } from "@kvorum/kvorum/testing";${CASES}`,
+  "faked_first.test.js": `vi.useFakeTimers();
+    const { TestCluster } = await import("@kvorum/kvorum/testing");
+    vi.useRealTimers();${CASES}`,
+};
+
+Deno.test("TestCluster runs under vi.useFakeTimers()", { ignore }, async () => {
+  const cwd = await installedPackage();
+  const vitest = await npmPackage("vitest", "4.1.12");
+  await Deno.symlink(vitest, `${cwd}/node_modules/vitest`);
+  for (const [name, text] of Object.entries(FILES)) {
+    await Deno.writeTextFile(`${cwd}/${name}`, text);
+  }
+  const args = [`${vitest}/vitest.mjs`, "run", "--testTimeout=60000"];
+  const options = { args, cwd, env: { NO_COLOR: "1" }, stdin: "null" } as const;
+  const { success, stdout, stderr } = await new Deno.Command(await newestNode(), options).output();
+  const output = [stdout, stderr].map((bytes) => new TextDecoder().decode(bytes)).join("");
+  assert(success, output);
+  assertMatch(output, /Tests +16 passed \(16\)/);
+});
