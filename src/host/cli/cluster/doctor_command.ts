@@ -13,7 +13,7 @@ import { httpsRequest } from "../../../net/tls/https_request.ts";
 import { reportsCondition } from "../../../proto/conditions.ts";
 import type { Command, Invocation } from "../command.ts";
 import { endpointOf, httpUrlOf, tlsOf } from "../connection/endpoint.ts";
-import type { Json } from "../io/output.ts";
+import { type Json, printable } from "../io/output.ts";
 
 const PROBE_MS = 2_500;
 
@@ -85,8 +85,14 @@ async function reportWithListing(invocation: Invocation, url: string): Promise<M
   return { ...report, listedAs: `${self.name} (${self.clientUrls.join()})` };
 }
 
+/** The reports of a cluster's members, and the members for which there is none. */
+interface ClusterReport {
+  readonly reports: readonly MemberReport[];
+  readonly unchecked: readonly Member[];
+}
+
 /** Requests the status of the given endpoints, and of every other member that they list. */
-async function reportCluster(invocation: Invocation): Promise<MemberReport[]> {
+async function reportCluster(invocation: Invocation): Promise<ClusterReport> {
   const [members, ...given] = await Promise.all([
     listedMembers(invocation, invocation.endpoints),
     ...invocation.endpoints.map((url) => reportWithListing(invocation, url)),
@@ -97,13 +103,27 @@ async function reportCluster(invocation: Invocation): Promise<MemberReport[]> {
     );
     return { ...report, memberId: report.memberId || (member?.id ?? 0n) };
   });
-  const others = members.filter(({ id, clientUrls }) =>
-    clientUrls.length > 0 && !reports.some(({ memberId }) => memberId === id)
-  ).map(async ({ id, clientUrls }) => {
-    const all = await Promise.all(clientUrls.map((url) => reportOf(invocation, url, id)));
-    return all.find(({ status }) => status !== null) ?? all[0];
-  });
-  return [...reports, ...await Promise.all(others)];
+  const isMissingFrom = (found: readonly MemberReport[]) => ({ id }: Member) =>
+    !found.some(({ memberId }) => memberId === id);
+  const others = members.filter(isMissingFrom(reports)).map((it) => reportMember(invocation, it));
+  const all = [...reports, ...(await Promise.all(others)).flatMap((report) => report ?? [])];
+  return { reports: all, unchecked: members.filter(isMissingFrom(all)) };
+}
+
+/**
+ * An embedded member may list no client URL, but serve clients at its peer URL. That URL may also
+ * be private, so a failure there is no problem of the cluster, and the result is null.
+ */
+async function reportMember(
+  invocation: Invocation,
+  { id, name, clientUrls, peerUrls }: Member,
+): Promise<MemberReport | null> {
+  // A member without a name has never started.
+  const urls = clientUrls.length > 0 || name === "" ? clientUrls : peerUrls;
+  const all = await Promise.all(urls.map((url) => reportOf(invocation, url, id)));
+  const reached = all.filter(({ status }) => status !== null);
+  if (clientUrls.length > 0) return reached[0] ?? all[0];
+  return reached.find(({ memberId }) => memberId === id) ?? null;
 }
 
 /** An endpoint may omit the scheme. */
@@ -126,11 +146,17 @@ export function suggestJobsLevel(
 }
 
 async function doctor(invocation: Invocation): Promise<number> {
-  const reports = await reportCluster(invocation);
+  const { reports, unchecked } = await reportCluster(invocation);
   const problems = diagnoseCluster(reports);
   const count = new Set(reports.map(({ memberId }) => memberId)).size;
   if (invocation.isJson) {
-    invocation.printJson({ healthy: problems.length === 0, problems: problems.map(problemToJson) });
+    invocation.printJson({
+      healthy: problems.length === 0,
+      problems: problems.map(problemToJson),
+      ...unchecked.length > 0 && { unchecked: unchecked.map(({ id }) => formatId(id)) },
+    });
+  } else if (problems.length === 0 && unchecked.length > 0) {
+    invocation.print(`Checked ${count} of ${count + unchecked.length} members, found no problems`);
   } else if (problems.length === 0) {
     const members = `${count} ${count === 1 ? "member" : "members"}`;
     invocation.print(
@@ -141,6 +167,12 @@ async function doctor(invocation: Invocation): Promise<number> {
       invocation.print(`${invocation.styled(severity.toUpperCase(), "red")} [${kind}] ${message}`);
       invocation.print(`  Next step: ${advice}`);
     }
+  }
+  for (const { id, name } of invocation.isJson ? [] : unchecked) {
+    invocation.print(
+      `Could not check ${printable(name) || formatId(id)}: it lists no client URL, and responds ` +
+        "at no peer URL. If it is running, add it to --endpoints",
+    );
   }
   suggestJobsLevel(invocation, reports.map(({ status }) => status));
   return problems.length === 0 ? 0 : 1;
