@@ -22,3 +22,11 @@ Deno.test("diagnoseConnection() explains the innermost error, without its URL", 
   for (const [error, advice] of cases) assertStringIncludes(await explain(error), advice);
   assertEquals(await explain(new Error("error for url (/?token=secret): odd")), "failed: odd");
 });
+
+Deno.test("diagnoseConnection() names basePath if a server below a path cannot upgrade", async () => {
+  const refuse = () => new Response(null, { status: 426 });
+  await using server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, refuse);
+  const namesOption = async (path) =>
+    (await explain(`http://127.0.0.1:${server.addr.port}${path}/kvorum/v1`)).includes("basePath");
+  assertEquals([await namesOption("/kv"), await namesOption("")], [true, false]);
+});

@@ -6,6 +6,7 @@
  * chunk.
  */
 import type { Clock } from "../../base/clock.ts";
+import { MULTIPLEX_PATH } from "../../proto/multiplex/numbers.ts";
 
 /** The timeout of the probe. */
 const PROBE_TIMEOUT_MS = 5_000;
@@ -74,10 +75,13 @@ export async function diagnoseConnection(
 
 /** A policy that allows a server's HTTP origin does not allow its WebSockets. */
 function webSocketAdvice(url: string): string {
-  if (!("SecurityPolicyViolationEvent" in globalThis)) {
-    return "check that the proxy forwards upgrades";
-  }
+  // A router that removes a prefix copies the request, and the copy cannot be upgraded.
+  const advice = "check that the proxy forwards upgrades" +
+    (new URL(url).pathname === MULTIPLEX_PATH
+      ? ""
+      : ", and that the server uses the option basePath instead of removing the path's prefix");
+  if (!("SecurityPolicyViolationEvent" in globalThis)) return advice;
   const source = new URL(url).origin.replace(/^http/, "ws");
   return `add ${source} to connect-src if the page has a Content-Security-Policy, and otherwise ` +
-    "check that the proxy forwards upgrades";
+    advice;
 }

@@ -1,3 +1,4 @@
+import { checkClient } from "../calls/arguments.ts";
 import { concatBytes, EMPTY_BYTES } from "../../base/bytes.ts";
 import { KvorumClient } from "../client.ts";
 import type { ConnectionStatus } from "../transport/connection_status.ts";
@@ -35,6 +36,7 @@ import { warnOnce } from "../../platform/warnings.ts";
  * ```
  */
 export function namespaced(client: KvorumClient, prefix: Data): KvorumClient {
+  checkClient(client);
   const bytes = toBytes(prefix, "prefix");
   if (bytes.length === 0) throw new TypeError("Cannot create a namespace: the prefix is empty");
   const wrapper = new KvorumClient(new NamespaceTransport(client, new KeySpace(bytes)), client);

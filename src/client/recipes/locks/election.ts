@@ -1,4 +1,4 @@
-import { checkString } from "../../calls/arguments.ts";
+import { checkClient, checkString } from "../../calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../../client.ts";
 import type { Data } from "../../data.ts";
 import { KvorumError } from "../../errors.ts";
@@ -123,6 +123,7 @@ export async function leaderOf(
   name: string,
   options: WaitOptions = {},
 ): Promise<KeyValue | null> {
+  checkClient(client);
   return (await leaderNow(client, name, options)).leader;
 }
 

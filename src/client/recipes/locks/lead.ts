@@ -1,4 +1,4 @@
-import { checkNames } from "../../calls/arguments.ts";
+import { checkClient, checkNames } from "../../calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../../client.ts";
 import type { Data } from "../../data.ts";
 import { KvorumError } from "../../errors.ts";
@@ -69,6 +69,7 @@ export async function lead(
   name: string,
   ...rest: MaybeOptions<LeadOptions, (leading: Leading) => void | Promise<void>>
 ): Promise<void> {
+  checkClient(client);
   const [options, run] = optionsAndRun(rest);
   checkNames(options, ["ttlSeconds", "value"]);
   let shortTermCount = 0;

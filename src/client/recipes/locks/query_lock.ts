@@ -1,4 +1,4 @@
-import { atLeast, checkNames, checkString, waitOf } from "../../calls/arguments.ts";
+import { atLeast, checkClient, checkNames, checkString, waitOf } from "../../calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../../client.ts";
 import { withHexIds } from "../../hex_ids.ts";
 import type { LockMode } from "./lock_call.ts";
@@ -68,6 +68,7 @@ export async function queryLock(
   name: string,
   options: QueryLockOptions = {},
 ): Promise<LockState> {
+  checkClient(client);
   checkNames(options, ["permits", "limit"]);
   const { permits = 1, limit = LIMIT_DEFAULT } = options;
   atLeast(1, permits, "permits");

@@ -1,4 +1,10 @@
-import { atLeast, checkNames, waitOf, warningOfGenerator } from "../../calls/arguments.ts";
+import {
+  atLeast,
+  checkClient,
+  checkNames,
+  waitOf,
+  warningOfGenerator,
+} from "../../calls/arguments.ts";
 import type { KvorumClient } from "../../client.ts";
 import { type Held, type HoldOptions, runWhileHeld } from "../sessions/hold.ts";
 import { untilAnyLeaves } from "./departures.ts";
@@ -39,6 +45,7 @@ export async function semaphore<T>(
   options: SemaphoreOptions,
   run: (held: Held) => T | Promise<T>,
 ): Promise<T> {
+  checkClient(client);
   checkNames(options, ["permits", "places", "ttlSeconds", "label"]);
   const { places, permits = places, label, ttlSeconds } = options;
   if (places !== undefined && !Object.is(places, permits)) {

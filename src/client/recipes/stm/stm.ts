@@ -2,7 +2,7 @@ import { abortable } from "../../../platform/abortable.ts";
 import type { KvorumClient } from "../../client.ts";
 import { Turn } from "./stm_turns.ts";
 import { type RecipeOptions, withWaitLimits } from "../wait.ts";
-import { idOf, warningOfGenerator, warnOfNames } from "../../calls/arguments.ts";
+import { checkClient, idOf, warningOfGenerator, warnOfNames } from "../../calls/arguments.ts";
 import { type Data, toBytes } from "../../data.ts";
 import { KeyValue } from "../../kv/key_value.ts";
 import type { PutOptions } from "../../kv/operation.ts";
@@ -73,6 +73,7 @@ export function transact<T>(
   apply: (memory: TransactionalMemory) => T | Promise<T>,
   options: TransactOptions = {},
 ): Promise<Transacted<T>> {
+  checkClient(client);
   const transacting = withWaitLimits(client, options, null, async (signal) => {
     warnOfNames(options, ["isolation", "prefetch"]);
     if (options.isolation !== undefined && !ISOLATIONS.includes(options.isolation)) {
