@@ -1,7 +1,6 @@
 /** `kvorum help`, and the help pages of the commands that run a server. */
 import { VERSION } from "../version.ts";
-import { COMMAND_GROUPS, helpOf } from "./cli/ctl.ts";
-import { CommandError } from "../base/command_error.ts";
+import { COMMAND_GROUPS, helpOf, unknownCommand } from "./cli/ctl.ts";
 import { type CommandHelp, type FlagSections, formatHelp, formatList } from "./flags/help_page.ts";
 import { SERVE_FLAG_SECTIONS } from "./flags/serve_flags.ts";
 import { START_FLAGS } from "./flags/start_flags.ts";
@@ -98,7 +97,7 @@ export function helpFor(words: readonly string[]): string {
     known.name.split(" ")[0] === name
   );
   const page = command === undefined ? helpOf(words) : formatHelp(command, command.sections);
-  if (page === null) throw new CommandError(`Unknown command "${words[0]}": see kvorum help`);
+  if (page === null) throw unknownCommand(words[0]);
   return page;
 }
 

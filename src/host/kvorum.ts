@@ -51,8 +51,8 @@ export async function kvorum(args: readonly string[]): Promise<number> {
     case "-h":
       return await printHelp(rest.filter((arg) => !arg.startsWith("-")));
   }
-  const { ctl, isCtl } = await import("./cli/ctl.ts");
-  if (!isCtl(args)) throw new CommandError(`Unknown command "${command}": see kvorum help`);
+  const { ctl, isCtl, unknownCommand } = await import("./cli/ctl.ts");
+  if (!isCtl(args)) throw unknownCommand(command);
   const { processTerminal } = await import("./cli/io/terminal.ts");
   const { code, terminal } = await untilSignal(async (signal) => {
     const terminal = processTerminal(signal);

@@ -69,6 +69,8 @@ Deno.test("kvorum start runs three members, prints curl commands, and keeps the 
   });
   assertMatch(output, /n\d is the leader, term \d+/);
   assertMatch(output, new RegExp(`^Dashboard: http://127.0.0.1:${port}/$`, "m"));
+  assertEquals(output.match(/^ {2}n\d .* process \d+$/gm)?.length, 3);
+  assertMatch(output, /kvorum put greeting hello --endpoints [^]*curl/);
   const curls = output.split("\n").filter((line) => line.trim().startsWith("curl"));
   assertEquals(curls.length, 3);
   assertStringIncludes(curls[0], `http://127.0.0.1:${port}/v3/kv/put`);

@@ -1,5 +1,6 @@
 import { CommandError } from "../../base/command_error.ts";
 import { type FlagSpec, type FlagValues, parseFlags } from "../flags/flags.ts";
+import { parseDurationMs } from "../flags/values.ts";
 
 /** A parsed command line. */
 export interface CommandLine {
@@ -78,6 +79,27 @@ export function parseId(what: string, text: string): bigint {
  * @throws {CommandError}
  */
 export function parseNumber(what: string, text: string): number {
-  if (/^\d{1,15}$/.test(text)) return Number(text);
+  const number = parseDecimal(text);
+  if (number !== null) return number;
   throw new CommandError(`The ${what} must be a whole number: it is "${text}"`);
+}
+
+/**
+ * Reads a TTL in seconds, or as a duration such as `5m`, which is rounded up to whole seconds.
+ * @param parseSeconds Reads a number without a unit, or returns null.
+ * @throws {CommandError}
+ */
+export function parseTtl(
+  text: string,
+  parseSeconds: (text: string) => number | null = parseDecimal,
+): number {
+  const seconds = parseSeconds(text) ?? Math.ceil((parseDurationMs(text) ?? NaN) / 1_000);
+  if (seconds >= 0 && Number.isSafeInteger(seconds)) return seconds;
+  throw new CommandError(
+    `The TTL must be a whole number of seconds, or a duration such as 5m: it is "${text}"`,
+  );
+}
+
+function parseDecimal(text: string): number | null {
+  return /^\d{1,15}$/.test(text) ? Number(text) : null;
 }

@@ -10,6 +10,8 @@ import { type Command, Invocation, PLAIN_FLAGS, SHARED_FLAGS } from "./command.t
 import { AUTH_COMMANDS } from "./access/auth_commands.ts";
 import { splitCommandLine, takesNext } from "./command_line.ts";
 import { completionPointsOf, SHELLS } from "./completion.ts";
+import { BROWSE_COMMANDS } from "./keys/browse_commands.ts";
+import { nearestCommand } from "./nearest_command.ts";
 import { COUNTER_COMMANDS } from "./keys/counter_commands.ts";
 import { DATABASE_COMMANDS } from "./keys/database_commands.ts";
 import { credentialsOf } from "./connection/credentials.ts";
@@ -43,7 +45,14 @@ const COMPLETION_COMMAND: Command = {
 
 /** All commands, as `kvorum help` groups them. */
 export const COMMAND_GROUPS: Readonly<Record<string, readonly Command[]>> = {
-  Keys: [...KV_COMMANDS, ...COUNTER_COMMANDS, TXN_COMMAND, WATCH_COMMAND, ...KEY_FILE_COMMANDS],
+  Keys: [
+    ...KV_COMMANDS,
+    ...BROWSE_COMMANDS,
+    ...COUNTER_COMMANDS,
+    TXN_COMMAND,
+    WATCH_COMMAND,
+    ...KEY_FILE_COMMANDS,
+  ],
   "Leases, locks and elections": [...LEASE_COMMANDS, ...LOCK_COMMANDS],
   "Job queues": QUEUE_COMMANDS,
   Membership: [...MEMBER_COMMANDS, INVITE_COMMAND],
@@ -82,6 +91,14 @@ ${formatList(group.map(({ name, help }) => [name, help]))}
 
 Run "kvorum ${words[0]} COMMAND --help" for a command's flags and examples.
 `;
+}
+
+/** The error for a word that names no command, with the command that it probably means. */
+export function unknownCommand(word: string): CommandError {
+  const names = [...COMMANDS.map(({ name }) => name.split(" ")[0]), ...SERVER_COMMAND_NAMES];
+  const near = nearestCommand(word, names);
+  const hint = near === undefined ? "see" : `did you mean "${near}"? See`;
+  return new CommandError(`Unknown command "${word}": ${hint} kvorum help`);
 }
 
 /** Whether a command line names one of these commands. */

@@ -40,8 +40,8 @@ export function readRootPassword(
   } catch (error) {
     throw new CommandError(`Cannot read --${NAME} ${path}: ${reasonOf(error)}`);
   }
-  // Editors add line ends. The decoder has dropped any byte order mark.
-  const password = /^([^\r\n]*)[\r\n]*$/.exec(text)?.[1] ?? "";
+  // Editors add line ends, and indent the next line. The decoder has dropped any byte order mark.
+  const password = /^([^\r\n]*)(?:[\r\n]\s*)?$/.exec(text)?.[1] ?? "";
   const lengthMin = Math.max(1, flags.number("min-password-length"));
   if ([...password].length < lengthMin || /[\0\uFFFD]/.test(password)) {
     throw new CommandError(

@@ -32,6 +32,11 @@ export class MemberProcess {
     this.ended = this.#follow(listener);
   }
 
+  /** Its process ID, unless it could not be spawned. */
+  get pid(): number | undefined {
+    return this.#child.pid;
+  }
+
   /**
    * Requests a graceful shutdown.
    *

@@ -15,6 +15,7 @@ import {
 } from "../../client/mod.ts";
 import { CORRUPTED } from "../../storage/journal/object_record.ts";
 import type { ExitStatus } from "../runtime/child_process.ts";
+import { typedCommand } from "../installation.ts";
 import { prepareRuntime } from "./program.ts";
 import { reasonOf } from "../../base/command_error.ts";
 import { DATA_GONE } from "./data/data_directory.ts";
@@ -143,7 +144,7 @@ class LocalCluster {
         this.#ready.add(plan);
         // It may need to be replaced again: with memory storage, after every restart.
         this.#replaced.delete(plan);
-        if (this.#lost.delete(plan)) print(`${plan.name} is back`);
+        if (this.#lost.delete(plan)) print(`${plan.name} is back, as process ${this.#pidOf(plan)}`);
         if (!this.#announced && this.#ready.size === this.#plans.length) this.#announce();
         return;
       case "became leader":
@@ -249,18 +250,26 @@ class LocalCluster {
 
   async #announce(): Promise<void> {
     this.#announced = true;
-    for (const { name, clientUrl, peerUrl } of this.#plans) {
-      print(`  ${name}  clients ${clientUrl}  peers ${peerUrl}`);
+    for (const plan of this.#plans) {
+      const { name, clientUrl, peerUrl } = plan;
+      print(`  ${name}  clients ${clientUrl}  peers ${peerUrl}  process ${this.#pidOf(plan)}`);
     }
     const [first] = this.#plans;
     const last = this.#plans[this.#plans.length - 1];
     if (this.#folder !== null) return await this.#announceSecure(this.#folder);
     print(`Dashboard: ${first.clientUrl}/`);
-    print(`Ready. The JSON API encodes keys and values in base64: Zm9v is foo, YmFy is bar. Try:
+    print(`Ready. Try:
+  ${typedCommand()} put greeting hello --endpoints ${first.clientUrl}
+  ${typedCommand()} get greeting --endpoints ${last.clientUrl}
+The JSON API encodes keys and values in base64: Zm9v is foo, YmFy is bar.
   curl -s ${first.clientUrl}/v3/kv/put -d '{"key":"Zm9v","value":"YmFy"}'
   curl -s ${last.clientUrl}/v3/kv/range -d '{"key":"Zm9v"}'
   curl -sN ${first.clientUrl}/v3/watch -d '{"create_request":{"key":"Zm9v"}}'
-Ctrl-C stops the cluster. Kill a member to see failover.`);
+Ctrl-C stops the cluster. Kill a member's process to see failover.`);
+  }
+
+  #pidOf(plan: MemberPlan): number | undefined {
+    return this.#running.get(plan)?.pid;
   }
 
   async #announceSecure(folder: SecureFolder): Promise<void> {

@@ -16,3 +16,11 @@ Deno.test("a password file may have a million blank lines only after the passwor
     await assertRejects(() => passwordIn(text), Error, "must hold one line");
   }
 });
+
+Deno.test("a password file may end with a line of spaces", async () => {
+  for (const end of ["\n  ", "\r\n\t\r\n", "\n \n \n"]) {
+    assertEquals(await passwordIn(`a password${end}`), "a password");
+  }
+  assertEquals(await passwordIn("a password \n "), "a password ");
+  await assertRejects(() => passwordIn("a password\n more"), Error, "must hold one line");
+});

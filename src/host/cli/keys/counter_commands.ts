@@ -1,7 +1,7 @@
 import { CommandError } from "../../../base/command_error.ts";
 import { textFlag } from "../../flags/flags.ts";
 import type { Command, Invocation } from "../command.ts";
-import { parseNumber } from "../command_line.ts";
+import { parseTtl } from "../command_line.ts";
 
 /**
  * The option that the flag `--ttl` selects.
@@ -12,7 +12,7 @@ export function ttlOf({ flags }: Invocation): { readonly ttlSeconds?: number } {
 }
 
 function parseSeconds(text: string): number {
-  const seconds = parseNumber("TTL", text);
+  const seconds = parseTtl(text);
   if (seconds === 0) throw new CommandError("The TTL must be at least 1 second");
   return seconds;
 }
@@ -51,7 +51,7 @@ export const COUNTER_COMMANDS: readonly Command[] = [
     ]],
     flags: [
       textFlag("by", "The integer to add, which may be negative.", "1"),
-      textFlag("ttl", "If this creates the key, delete it after this many seconds."),
+      textFlag("ttl", "If this creates the key, delete it after this time, such as 60 or 5m."),
     ],
     run: increment,
   },

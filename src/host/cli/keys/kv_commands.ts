@@ -158,7 +158,7 @@ export const KV_COMMANDS: readonly Command[] = [
       "Write a key that expires with a lease",
       "kvorum put workers/1 up --lease 694d77aa9e38260f",
     ]],
-    flags: [...PUT_FLAGS, textFlag("ttl", "Delete the key after this many seconds.")],
+    flags: [...PUT_FLAGS, textFlag("ttl", "Delete the key after this time, such as 60 or 5m.")],
     readsInput: ({ args }) => args.length === 1,
     run: put,
   },

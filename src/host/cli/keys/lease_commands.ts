@@ -7,14 +7,14 @@ import { PLATFORM_CLOCK } from "../../../platform/clock.ts";
 import { CommandError } from "../../../base/command_error.ts";
 import { booleanFlag } from "../../flags/flags.ts";
 import type { Command, Invocation } from "../command.ts";
-import { parseId, parseNumber } from "../command_line.ts";
+import { parseId, parseTtl } from "../command_line.ts";
 import { bytesToJson } from "../io/output.ts";
 
 /** Leases that `list` reads at once. Requests that wait in a queue would use up their timeout. */
 const LIST_REQUESTS_MAX = 256;
 
 async function grant(invocation: Invocation): Promise<number> {
-  const ttl = parseNumber("TTL in seconds", invocation.args[0]);
+  const ttl = parseTtl(invocation.args[0]);
   const { id, ttlSeconds } = await invocation.client().leases.grant(ttl, invocation.wait);
   return invocation.done(`lease ${formatId(id)} granted with TTL(${ttlSeconds}s)`, {
     id: formatId(id),
@@ -104,7 +104,7 @@ export const LEASE_COMMANDS: readonly Command[] = [
   {
     name: "lease grant",
     usage: "TTL",
-    help: "Create a lease with a TTL in seconds",
+    help: "Create a lease with a TTL, such as 60 or 5m",
     description: 'Keys attached with "put --lease" are deleted when the lease expires.',
     examples: [["Create a 60-second lease", "kvorum lease grant 60"]],
     run: grant,

@@ -15,18 +15,25 @@ import { CommandError } from "../../../base/command_error.ts";
 import { formatId } from "../../../base/ids.ts";
 import { checkLabel } from "../../../client/recipes/locks/labels.ts";
 import { STORE_FLAGS } from "../../flags/backend_flags.ts";
-import { booleanFlag, numberFlag, textFlag } from "../../flags/flags.ts";
+import { booleanFlag, type FlagValues, textFlag } from "../../flags/flags.ts";
 import type { Command, Invocation } from "../command.ts";
 import { explain, keyLines, keyValueToJson, printable } from "../io/output.ts";
 import { runProgram } from "../programs/program.ts";
+import { parseInteger } from "../../flags/values.ts";
+import { parseTtl } from "../command_line.ts";
 import { withClientOfAnyStore } from "../connection/store_client.ts";
 import { LeaseCountdown } from "./lease_countdown.ts";
 
-const TTL_FLAG = numberFlag(
+const TTL_FLAG = textFlag(
   "ttl",
-  "Session TTL (seconds): if this process crashes, the next in line waits up to this long.",
-  60,
+  "Session TTL, such as 60 or 5m: if this process crashes, the next in line waits up to this long.",
+  "60",
 );
+
+/** A number has the syntax of etcdctl's flag. */
+function sessionTtlOf(flags: FlagValues): number {
+  return parseTtl(flags.get("ttl"), parseInteger);
+}
 
 function hasProgram({ args, rest }: Pick<Invocation, "args" | "rest">): boolean {
   return args.length + rest.length > 1;
@@ -66,14 +73,14 @@ async function lock(invocation: Invocation, client: KvorumClient): Promise<numbe
   const { signal } = terminal;
   const program = rest.length > 0 ? rest : words;
   const label = labelOf(invocation);
-  const session = await Session.open(client, { ttlSeconds: flags.number("ttl") });
+  const session = await Session.open(client, { ttlSeconds: sessionTtlOf(flags) });
   try {
     invocation.progress(`Waiting for ${name} …`);
     const held = await Lock.acquire(session, name, { signal, label });
     const loss = `The lock ${name} was lost: its lease was revoked or could not be renewed`;
     if (program.length > 0) {
       const env = { ETCD_LOCK_KEY: held.key, ETCD_LOCK_REV: String(held.token) };
-      using countdown = new LeaseCountdown(session, flags.number("ttl"));
+      using countdown = new LeaseCountdown(session, sessionTtlOf(flags));
       const code = await runProgram(program, env, terminal, countdown);
       if (!countdown.stop.aborted) return code;
       if (held.lost.aborted) throw new CommandError(loss);
@@ -103,7 +110,7 @@ async function elect(invocation: Invocation, client: KvorumClient): Promise<numb
       }
     });
   }
-  const session = await Session.open(client, { ttlSeconds: flags.number("ttl") });
+  const session = await Session.open(client, { ttlSeconds: sessionTtlOf(flags) });
   try {
     invocation.progress(`Waiting to lead ${name} …`);
     const leadership = await Leadership.campaign(session, name, value, { signal });
