@@ -1,4 +1,5 @@
 /** Keeps a `TestCluster` running while a test framework has replaced the global timers. */
+// deno-lint-ignore-file kvorum/simulated -- this is a real clock, which no simulator uses
 import type { Clock } from "../base/clock.ts";
 import { TIMER_MS_MAX } from "../base/limits.ts";
 import { PLATFORM_CLOCK } from "../platform/clock.ts";
