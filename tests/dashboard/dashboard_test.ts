@@ -15,6 +15,7 @@ import {
 } from "./page_checks.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { lacks } from "../support/programs.ts";
+import "../support/no_warnings.ts";
 
 const BROWSER_TOOLBARS_PX = 88;
 const WRITE_PAUSE_MS = 100;

@@ -8,6 +8,7 @@ import { lacks } from "../support/programs.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { until } from "../support/until.ts";
 import { axeViolations, isTooWide, LAPTOP, PHONE, picture } from "./page_checks.ts";
+import "../support/no_warnings.ts";
 
 const MARKUP = '<img src=x onerror="document.title=1">';
 const SETTINGS = '{"currency":"EUR","id":12345678901234567890,"features":{"newCart":true}}';

@@ -13,6 +13,7 @@ import { lacks } from "../support/programs.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { until } from "../support/until.ts";
 import { axeViolations, isTooWide, LAPTOP, PHONE, picture } from "./page_checks.ts";
+import "../support/no_warnings.ts";
 
 const GUIDE = new URL("../../docs/operate/reverse_proxy.md", import.meta.url);
 

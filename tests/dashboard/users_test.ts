@@ -21,6 +21,7 @@ import {
   picture,
 } from "./page_checks.ts";
 import { lacks } from "../support/programs.ts";
+import "../support/no_warnings.ts";
 
 const PASSWORDS = { root: "open sesame", ann: "her own" } as const;
 

@@ -17,6 +17,7 @@ import { tempDirectory } from "../support/temp_directory.ts";
 import { until } from "../support/until.ts";
 import { WebKit } from "../support/webkit.ts";
 import { webProject } from "./web_project.ts";
+import { expectNoWarnings } from "../support/no_warnings.ts";
 
 const DEMO = `${ROOT}/demo/board`;
 const TITLE = 'document.querySelector("li input").value';
@@ -41,10 +42,12 @@ async function startInstance(
     args: ["run", "-A", "--quiet", "--unstable-kv", `${project}/server.js`],
     env: { PORT: `${port}`, ROOT_PASSWORD: "long and secret" },
     cwd,
+    stderr: "piped",
   }).spawn();
+  const logged = expectNoWarnings(child.stderr);
   resources.defer(async () => {
     child.kill("SIGKILL");
-    await child.status;
+    await Promise.all([child.status, logged]);
   });
   await until(() =>
     fetch(`http://127.0.0.1:${port}`).then((it) => it.text()).then(Boolean, () => false)

@@ -9,6 +9,7 @@ import { tempDirectory } from "../support/temp_directory.ts";
 import { until } from "../support/until.ts";
 import { lacks } from "../support/programs.ts";
 import { axeViolations, LAPTOP, PHONE, picture } from "../dashboard/page_checks.ts";
+import { expectNoWarnings } from "../support/no_warnings.ts";
 
 const ignore = lacks("chromium");
 const MAIN = fileURLToPath(new URL("../../demo/cart/main.ts", import.meta.url));
@@ -69,8 +70,12 @@ for (const backend of ["a cluster", "the serverless store"]) {
         args: ["run", "-A", "--quiet", MAIN, ...endpoints],
         env: { PORT: `${port}`, KVORUM_USER: "root:long and secret" },
         stdout: "null",
+        stderr: "piped",
       }).spawn();
-      servers.defer(async () => (app.kill("SIGKILL"), void await app.status));
+      const logged = expectNoWarnings(app.stderr);
+      servers.defer(
+        async () => (app.kill("SIGKILL"), void await Promise.all([app.status, logged])),
+      );
       await until(() => fetch(url).then(async (r) => (await r.text(), r.ok), () => false));
       const { page } = stack.use(await ChromiumPage.open(tempDirectory(), url));
       const other = await page.context().newPage();

@@ -15,6 +15,7 @@ import { startLoad } from "../support/lock_load.ts";
 import { lacks } from "../support/programs.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { until } from "../support/until.ts";
+import "../support/no_warnings.ts";
 
 const PASSWORD = "only-a-demo";
 const LONG_WAIT = { deadlineMs: 60_000 };

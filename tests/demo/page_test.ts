@@ -10,6 +10,7 @@ import {
 } from "../dashboard/page_checks.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { lacks } from "../support/programs.ts";
+import "../support/no_warnings.ts";
 
 const ignore = lacks("chromium");
 

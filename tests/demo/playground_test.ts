@@ -7,6 +7,7 @@ import { ChromiumPage } from "../support/chromium.ts";
 import { DemoSite } from "../dashboard/demo_site.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { lacks } from "../support/programs.ts";
+import "../support/no_warnings.ts";
 
 const ignore = lacks("chromium");
 /** Long enough for several rounds of an election. */

@@ -8,8 +8,10 @@ import { TestCluster } from "../../src/testing/mod.ts";
 import { LocalMember } from "../support/local_member.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { until } from "../support/until.ts";
+import { captureWarnings } from "../support/warnings.ts";
 
 Deno.test("The playground's client code runs against a cluster", async () => {
+  using warnings = captureWarnings();
   await using cluster = await TestCluster.start();
   const clients = [0, 1, 2].map((index) => cluster.connect({}, index));
   await clients[0].put("ready", "");
@@ -53,6 +55,7 @@ Deno.test("The playground's client code runs against a cluster", async () => {
   await until(async () => (await kvorum.status(client)).leader === heir.id);
   await client.close();
   await watched;
+  assertEquals(warnings.lines, []);
 });
 
 Deno.test("The program in the playground's guide runs", async () => {

@@ -4,11 +4,12 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { Site, WORKER } from "../host/browser/site.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { KVORUM, LocalCluster } from "../support/local_cluster.ts";
-import { ChromiumPage } from "../support/chromium.ts";
+import { ChromiumPage, pageWarnings } from "../support/chromium.ts";
 import { until } from "../support/until.ts";
 import { type Example, examplesOf, isShown } from "./examples.ts";
 import { lacks } from "../support/programs.ts";
 import { IS_WINDOWS } from "../support/system.ts";
+import { warningsIn } from "../support/warnings.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const LIMIT_MS = 60_000;
@@ -88,7 +89,9 @@ export async function runPage(
     const { ok, output } = example.onlyIn === "Browser"
       ? await runInBrowser(example, worker, shell.directory)
       : await shell.run(example, runtime);
-    if (ok && isShown(example.output, output)) continue;
+    // `…` in a page must not stand for a warning.
+    const hidesWarning = warningsIn(output).length > warningsIn(example.output).length;
+    if (ok && !hidesWarning && isShown(example.output, output)) continue;
     problems.push(
       `${example.name} ${ok ? "printed something else" : "failed"} in ${runtime.name}\n` +
         (example.kind === "command" ? `$ ${example.text}\n` : "") +
@@ -238,7 +241,7 @@ async function runInBrowser(
   } catch (error) {
     return { ok: false, output: `${output}${error}\n` };
   }
-  const outcome = { ok, output };
+  const outcome = { ok, output: [output, ...pageWarnings.splice(0)].join("\n") };
   await chromium.page.close();
   await evaluated;
   return outcome;

@@ -28,6 +28,9 @@ const STARTS_MAX = 3;
  */
 const ACTION_TIMEOUT_MS = 60_000;
 
+/** The library's warnings in all pages, until a test takes them. */
+export const pageWarnings: string[] = [];
+
 interface Started {
   readonly process: Deno.ChildProcess;
   /** Resolves when stderr closes. The helper processes inherit it, so they have all exited then. */
@@ -63,6 +66,10 @@ export class ChromiumPage implements AsyncDisposable {
     const started = await startBrowser(profile, flags, hidesTabs);
     const [context] = started.browser.contexts();
     context.setDefaultTimeout(ACTION_TIMEOUT_MS);
+    context.on("console", (message) => {
+      const text = message.text();
+      if (message.type() === "warning" && text.startsWith("kvorum: ")) pageWarnings.push(text);
+    });
     const page = await context.newPage();
     await page.goto(url);
     return new ChromiumPage(started, page);

@@ -16,6 +16,7 @@ import { lacks } from "../support/programs.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { until } from "../support/until.ts";
 import { bundleWith, cachedRelease, hasHistory, RELEASES, ROOT } from "./releases.ts";
+import "../support/no_warnings.ts";
 
 const ROUNDS = 10;
 

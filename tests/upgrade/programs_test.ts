@@ -2,6 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { cpSync, existsSync } from "node:fs";
 import { deno } from "../../tools/release/npm_package.ts";
+import { runDeno } from "../../tools/run_deno.ts";
 import { type Example, examplesIn, pagesOf } from "../docs/examples.ts";
 import { DENO, runPage } from "../docs/run_page.ts";
 import { lacks } from "../support/programs.ts";
@@ -105,7 +106,14 @@ Deno.test("loose calls that 0.3.0 accepted type-check and run", { ignore }, asyn
   cpSync(`${ROOT}/${LOOSE_USAGE}`, `${root}/${LOOSE_USAGE}`);
   // The first test of this file checks its types against this checkout.
   for (const [tree, check] of [[root, "--check"], [ROOT, "--no-check"]]) {
-    const output = await deno(tree, "run", "-qA", check, "--config=deno.json", LOOSE_USAGE);
+    // The output includes standard error, and so any warning.
+    const { output } = await runDeno(tree, [
+      "run",
+      "-qA",
+      check,
+      "--config=deno.json",
+      LOOSE_USAGE,
+    ]);
     assertEquals(output, "2 stored,ann true\n", tree);
   }
 });

@@ -1,6 +1,6 @@
 /** The data that each release wrote on each serverless host. */
 import { assert, assertEquals } from "@std/assert";
-import { deno } from "../../tools/release/npm_package.ts";
+import { runDeno } from "../../tools/run_deno.ts";
 import { postgresIgnored, PostgresServer } from "../backend/serverless/postgres_server.ts";
 import { Workerd } from "../host/cloudflare/workerd.ts";
 import { runtimesIgnored } from "../runtimes/runtimes.ts";
@@ -8,6 +8,8 @@ import { ChromiumPage } from "../support/chromium.ts";
 import { lacks } from "../support/programs.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { bundleWith, cachedRelease, hasHistory, PREVIOUS, RELEASES, ROOT } from "./releases.ts";
+import "../support/no_warnings.ts";
+import { warningsIn } from "../support/warnings.ts";
 
 const PROGRAMS = `${ROOT}/tests/upgrade/programs`;
 
@@ -20,7 +22,14 @@ interface Host extends AsyncDisposable {
 function inDeno(kind: string, location: string, server?: AsyncDisposable): Host {
   const program = ["run", "-qA", "--config=deno.json", `${PROGRAMS}/deno_store.ts`, kind, location];
   return {
-    run: (root, ...args) => deno(root, ...program, ...args),
+    async run(root, ...args) {
+      const { ok, stdout, output } = await runDeno(root, [...program, ...args], {
+        limitMs: 600_000,
+      });
+      assert(ok, output);
+      if (root === ROOT) assertEquals(warningsIn(output), []);
+      return stdout;
+    },
     [Symbol.asyncDispose]: async () => await server?.[Symbol.asyncDispose](),
   };
 }

@@ -9,6 +9,7 @@ import { RUNTIMES, runtimesIgnored } from "../../runtimes/runtimes.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 import { postgresIgnored, PostgresServer } from "./postgres_server.ts";
 import { startRemoteKv } from "./remote_kv.ts";
+import { warningsIn } from "../../support/warnings.ts";
 
 async function run(program: string, ...args: string[]): Promise<string> {
   const { success, stdout, stderr } = await new Deno.Command(program, { args }).output();
@@ -110,6 +111,7 @@ Deno.test("the demo runs on Deno 2.5 with only the KV flag, and without the Post
       ),
     );
     assertEquals(tickets.map(({ number }) => number).sort(), [1, 2, 3, 4, 5, 6]);
+    assertEquals(instances.flatMap(({ lines }) => warningsIn(lines.join("\n"))), []);
     let text = "";
     for await (const part of events.body!.pipeThrough(new TextDecoderStream())) {
       if ((text += part).includes('"number":6')) break;
