@@ -293,15 +293,16 @@ export const KEY_ROWS: Table = {
   ],
   mirror: [
     ["a prefix as text", mirrored("log/"), { fails: "an object with prefix" }],
+    ["an empty prefix as text", mirrored(""), { fails: "an object with prefix" }],
     ["a list of prefixes", mirrored(["log/"]), { fails: "an object with prefix" }],
     ...[{ prefix: undefined }, { prefix: "" }, { path: "log/" }].map((options) => [
       Deno.inspect(options),
       mirrored(options),
-      { leaves: "log/9", warns: "mirror deletes keys" },
+      { leaves: "log/9", warns: "mirror deletes" },
     ]),
     ["{ prefix, destPrefix: '' }", mirrored({ prefix: "log/", destPrefix: "" }), {
       leaves: "9",
-      warns: "mirror deletes keys",
+      warns: "mirror deletes",
     }],
     ["{ prefix }", mirrored({ prefix: "log/" }), { leaves: "a,log/9,z" }],
     ["{ prefix: '', destPrefix }", mirrored({ prefix: "", destPrefix: "z" }), {

@@ -192,7 +192,7 @@ export const RECIPE_ROWS: Table = {
   ],
   endpointsOf: [["an undefined name", ({ client }) => K.endpointsOf(client), { fails: "service" }]],
   ItemQueue: [
-    ...["dead", ["dead"], { status: "dead" }, { type: "failed" }, { dead: true }, 5].map((
+    ...["dead", "", ["dead"], { status: "dead" }, { type: "failed" }, { dead: true }, 5].map((
       options,
     ) => [
       `purge(${Deno.inspect(options)})`,
@@ -216,6 +216,7 @@ export const RECIPE_ROWS: Table = {
     ["enqueue(name, data)", enqueued("mail", { to: SECRET }), { warns: "{ name, data }" }],
     ["enqueue(name, list)", enqueued("mail", [SECRET]), NOT_OPTIONS],
     ["enqueue(name, text)", enqueued("mail", SECRET), { fails: "Invalid options" }],
+    ["enqueue { priority }", enqueued("mail", { priority: 1 }), { warns: "PriorityQueue" }],
     ["enqueue { delay }", enqueued("mail", { delay: 5 }), { warns: "delayMs" }],
     ["enqueue with a Request", enqueued("mail", new Request("http://localhost"))],
     ["enqueue with a larger object", enqueued("mail", { user: "ann", signal: undefined })],

@@ -89,7 +89,9 @@ export function mirror(
   options: MirrorOptions = {},
 ): AsyncGenerator<MirrorProgress, void, undefined> {
   // Safety: `mirror(a, b, "app/")` must not mirror all keys, which deletes the target's own.
-  if (isMisplaced(options)) throw invalidArgument("options", options, "an object with prefix");
+  if (typeof options === "string" || isMisplaced(options)) {
+    throw invalidArgument("options", options, "an object with prefix");
+  }
   warnOfNames(options, OPTIONS);
   return abortOnReturn(options, (signal) => {
     const { prefix, destPrefix, progressKey } = options;
@@ -103,7 +105,7 @@ function isInDoubt(options: MirrorOptions): boolean {
   const fields = Object(options);
   return isForeign(options, OPTIONS) || OTHER_SELECTORS.some((name) => fields[name]) ||
     "destPrefix" in fields && !fields.destPrefix?.length ||
-    "prefix" in fields && !fields.prefix?.length && !fields.destPrefix;
+    "prefix" in fields && !fields.prefix?.length && (fields.prefix !== "" || !fields.destPrefix);
 }
 
 async function* follow(
@@ -209,9 +211,11 @@ class MirrorWriter {
         ? -1
         : compareBytes(this.#destKey(kv.key), other.key);
       if (kv !== null && order <= 0) {
-        if (order < 0 || !equalBytes(kv.value, other?.value as Uint8Array)) await this.#put(kv);
+        const overwrites = order === 0 && !equalBytes(kv.value, other?.value as Uint8Array);
+        if (overwrites) this.#warnIfInDoubt();
+        if (order < 0 || overwrites) await this.#put(kv);
       } else if (other !== null) {
-        if (this.#isInDoubt) warnOfDeletion();
+        this.#warnIfInDoubt();
         await this.#delete(other.key);
       }
       if (order <= 0) kv = await nextOf(sourceKeys);
@@ -230,6 +234,14 @@ class MirrorWriter {
       else await this.#delete(this.#destKey(kv.key));
     }
     return await this.#finish(revision);
+  }
+
+  #warnIfInDoubt(): void {
+    if (!this.#isInDoubt) return;
+    warnOnce(
+      "mirror deletes or replaces keys of its target, and its prefix or destPrefix is unset or " +
+        "misnamed: pass { prefix, destPrefix }, or omit them to mirror all keys",
+    );
   }
 
   #destKey(key: Uint8Array): Uint8Array {
@@ -283,13 +295,6 @@ class MirrorWriter {
       await this.#commit(operations.slice(half));
     }
   }
-}
-
-function warnOfDeletion(): void {
-  warnOnce(
-    "mirror deletes keys of its target, and its prefix or destPrefix is unset or misnamed: " +
-      "pass { prefix, destPrefix }, or omit them to mirror all keys",
-  );
 }
 
 async function nextOf(entries: AsyncGenerator<KeyValue>): Promise<KeyValue | null> {

@@ -193,7 +193,10 @@ export class InProcessMember implements AsyncDisposable {
     return connect(() => this.dialAs(caller), options);
   }
 
-  /** Opens an in-process connection for `connect()`. It has root rights until it logs in. */
+  /**
+   * Opens an in-process connection for `connect()`. It has root rights until it logs in, and empty
+   * credentials cause no login: pass those of a visitor to {@linkcode InProcessMember.connect}.
+   */
   dial(): Channel {
     return this.dialAs(Login.Internal);
   }

@@ -101,15 +101,15 @@ export const HABIT_MUTANTS: readonly Mutant[] = [
   {
     name: "mirror takes a prefix for its options",
     file: "client/watch/mirror.ts",
-    search: "if (isMisplaced(options)) throw",
-    replace: "if (false) throw",
+    search: 'typeof options === "string" || isMisplaced(options)',
+    replace: "false",
     caughtBy: rowsOf("keys"),
   },
   {
     name: "mirror without a prefix deletes silently",
     file: "client/watch/mirror.ts",
-    search: "if (this.#isInDoubt) warnOfDeletion();",
-    replace: "",
+    search: "if (!this.#isInDoubt) return;",
+    replace: "return;",
     caughtBy: rowsOf("keys"),
   },
   {

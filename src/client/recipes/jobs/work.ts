@@ -175,10 +175,7 @@ export async function work(
   first: KvorumClient | Queue | PriorityQueue,
   ...rest: unknown[]
 ): Promise<void> {
-  // Safety: a generator function returns before its body runs, so each job would count as done.
-  if (rest.some((it) => /GeneratorFunction$/.test(Object(it)[Symbol.toStringTag]))) {
-    throw new TypeError("Invalid handler: expected an async function, got a generator function");
-  }
+  checkHandler(rest.at(-1));
   if (QUEUE_CODEC in Object(first)) {
     const { client, name } = first as Queue;
     const [options, run] = optionsAndRun(rest as Arguments);
@@ -215,6 +212,16 @@ export function checkWorkOptions(options: WorkOptions): WorkSettings {
     gracePeriodMs: atLeast(0, gracePeriodMs ?? 0, "gracePeriodMs"),
     untilEmpty,
   };
+}
+
+/**
+ * Rejects a generator function. Safety: it returns before its body runs, so each job would count as
+ * done.
+ * @throws {TypeError}
+ */
+export function checkHandler(run: unknown): void {
+  if (!/GeneratorFunction$/.test(Object(run)[Symbol.toStringTag])) return;
+  throw new TypeError("Invalid handler: expected an async function, got a generator function");
 }
 
 /** The result of {@linkcode checkWorkOptions}. */

@@ -6,7 +6,12 @@ import type { ClaimedJob } from "../../../client/recipes/jobs/worker/handler.ts"
 import { JobKeys } from "../../../client/recipes/jobs/layout/keys.ts";
 import { nextDueMs } from "../../../client/recipes/jobs/worker/due.ts";
 import { isItemId } from "../../../client/recipes/jobs/layout/queue_items.ts";
-import { checkWorkOptions, work, type WorkOptions } from "../../../client/recipes/jobs/work.ts";
+import {
+  checkHandler,
+  checkWorkOptions,
+  work,
+  type WorkOptions,
+} from "../../../client/recipes/jobs/work.ts";
 import { create } from "../../../proto/codec.ts";
 import { type Event, EventType } from "../../../proto/kv.ts";
 import { WatchCreateRequest } from "../../../proto/watch.ts";
@@ -40,6 +45,7 @@ export class QueueTask implements DeclaredTask {
     handler: (job: ClaimedJob) => void | Promise<void>,
   ) {
     checkWorkOptions(options);
+    checkHandler(handler);
     this.#keys = new JobKeys(queue);
     this.name = queueTaskName(queue);
     this.#queue = queue;

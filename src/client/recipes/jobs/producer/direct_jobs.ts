@@ -2,7 +2,13 @@
  * Jobs that are written as a record and a value instead of an item, because an item cannot carry a
  * due time or a `jobId`, or because its key cannot be chosen without reading the queue.
  */
-import { atLeast, invalidArgument, isForeign, warnOfNames } from "../../../calls/arguments.ts";
+import {
+  atLeast,
+  invalidArgument,
+  isForeign,
+  isMisplaced,
+  warnOfNames,
+} from "../../../calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
 import { OutcomeUnknownError } from "../../../errors.ts";
 import type { KeyValue } from "../../../kv/key_value.ts";
@@ -24,10 +30,21 @@ import {
 } from "../layout/keys.ts";
 import { freeStaleJobId } from "../layout/legacy.ts";
 import { isEmpty, nested, type NestedResult } from "../layout/nested_txn.ts";
-import { hasAdvice } from "../../../calls/option_warnings.ts";
+import { meantName, warnOfMistakes } from "../../../../platform/unknown_options.ts";
 import { warnOnce } from "../../../../platform/warnings.ts";
 
 const OPTIONS = ["delayMs", "runAt", "jobId", "replace"];
+/** Advice for the options of other job queues. */
+const HINTS = {
+  attempts: "pass it to work",
+  backoff: "pass it to work",
+  maxAttempts: "pass attempts to work",
+  priority: "use a PriorityQueue",
+  repeat: "use schedule",
+  startAfter: "use delayMs or runAt",
+  jobKey: "use jobId",
+  singletonKey: "use jobId",
+};
 
 /** When a job runs. */
 export interface JobTiming {
@@ -90,7 +107,7 @@ export function jobIdOf(options: JobOptions): string | undefined {
  */
 export function warnOfNamedJob(value: unknown, options: JobOptions): void {
   if (typeof value !== "string" || !isForeign(options, OPTIONS)) return;
-  if (Object.keys(options).every((name) => hasAdvice(name, OPTIONS))) return;
+  if (Object.keys(options).every((name) => name in HINTS || meantName(name, OPTIONS))) return;
   warnOnce(
     "enqueue stores only its first argument, and ignores the data in its second: " +
       "call enqueue({ name, data }) on a queue with a codec",
@@ -105,6 +122,7 @@ export function warnOfNamedJob(value: unknown, options: JobOptions): void {
 export function checkJobOptions(client: KvorumClient, options: JobOptions): number | null {
   if (typeof options !== "object") throw invalidArgument("options", options, "an object");
   warnOfNames(options, OPTIONS);
+  if (!isMisplaced(options)) warnOfMistakes(options, [], HINTS);
   const { jobId } = options;
   if (jobId !== undefined && !isValidJobId(jobId)) {
     throw invalidArgument("jobId", jobId, `a string of 1 to ${JOB_ID_LENGTH_MAX} characters`);

@@ -62,7 +62,10 @@ export async function purgeJobs(
 function stateOf(options: PurgeOptions): PurgeOptions["state"] {
   // Safety: `purge("dead")` and `purge({ status: "dead" })` must not remove waiting jobs.
   const isOther = isForeign(options, ["state"]);
-  if (isMisplaced(options) || isOther && Object.entries(options).flat(2).some(isStateName)) {
+  const isText = typeof options === "string";
+  if (
+    isText || isMisplaced(options) || isOther && Object.entries(options).flat(2).some(isStateName)
+  ) {
     throw invalidArgument("options", options, '{ state }, such as { state: "dead" }');
   }
   warnOfNames(options, ["state"]);
