@@ -40,8 +40,8 @@ export interface CallContext {
   /** The time left to a client in this program. It replaces a read replica's own timeouts. */
   readonly deadlineMs?: number;
   /**
-   * The time that a remote client had left when it sent the call, or 0 if it has no deadline. It
-   * only shortens a read replica's waits, whose timeouts make the client fail over.
+   * The time that a remote client had left when it sent the call, or 0 if it has no deadline. Only
+   * a read replica uses it, to end a wait before the client gives up.
    */
   readonly remoteDeadlineMs?: number;
   /** The ID of the client, if its protocol identifies reads too. It outlasts a reconnect. */

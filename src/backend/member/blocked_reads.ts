@@ -9,8 +9,9 @@ const COMMIT_TIMEOUTS = 0.5;
 const MEMORY_TIMEOUTS = 5;
 
 /**
- * Notices a leader whose disk holds up the reads of all members. On Deno KV, the ownership check
- * that confirms a read waits behind the write in progress, so no client can avoid that disk.
+ * Notices a leader whose disk holds up the reads of all members. That happens on Deno KV, where the
+ * ownership check that confirms a read waits behind the write in progress. Moving to another member
+ * would not help a client.
  */
 export class BlockedReads {
   readonly #timeoutMs: number;

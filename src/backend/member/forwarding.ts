@@ -17,13 +17,14 @@ import type { InflightBatch, Proposals } from "./proposals.ts";
  */
 const RESEND_MS = 1_000;
 /**
- * A large batch is resent only after this many round trips behind the data, so that it cannot be in
- * transit: the one in progress, and one each behind the batch, its entry and the acknowledgement.
+ * A large batch is resent only after this many round trips, by when it cannot be in transit any
+ * more. One trip was already in progress; the others wait behind the batch, its entry and the
+ * acknowledgement.
  */
 const RESEND_TRIPS = 4;
 /**
- * While a lost connection is redialled, batches take the peer's other one. Round trips on the new
- * connection can overtake them, so such a batch also waits this long.
+ * A batch that was sent during a redial also waits this long before it is resent. It took the
+ * peer's other connection, so round trips on the new one can overtake it.
  */
 const DETOUR_RESEND_MS = 5_000;
 /** After the first two round trips, the batch has reached the leader. */

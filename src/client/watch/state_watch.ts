@@ -149,8 +149,9 @@ async function startOf(
 }
 
 /**
- * Runs a read through a lagging replica, and aborts it if the replica loses its feed. A timeout
- * cannot tell that, because the response waits behind the backlog. A new watch reports it at once.
+ * Runs a read through a lagging replica, and aborts it if the replica loses its feed. A new watch
+ * reports that loss at once. A timeout could not tell it from a response that waits behind the
+ * backlog.
  */
 async function whileOnline<T>(
   client: KvorumClient,

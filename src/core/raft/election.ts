@@ -126,9 +126,9 @@ export function onVote(state: RaftState, message: VoteMessage): void {
 }
 
 /**
- * Whether a pre-candidate must win without a rival, which will vote for itself. If both counted on
- * each other, they would split the vote and wait for another election timeout. A rival that needs
- * further votes may be unable to win, so nobody gives way to it.
+ * Whether a pre-candidate must leave out a rival's pre-vote, because that rival will vote for
+ * itself. If both counted on each other, they would split the vote and wait for another election
+ * timeout. This does not apply to a rival that needs further votes, and so may be unable to win.
  */
 function givesWayTo({ id, role, configuration }: RaftState, rival: MemberId): boolean {
   return role === "preCandidate" && rival < id &&

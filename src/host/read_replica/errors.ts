@@ -32,8 +32,9 @@ export function toForwardedError(error: unknown): unknown {
 }
 
 /**
- * The error of a write that has no known outcome at its deadline. `UNAVAILABLE` makes a client fail
- * over, so it is not the response to a deadline that a healthy cluster can miss too.
+ * The error of a write that has no known outcome at its deadline. A short deadline gets
+ * `DEADLINE_EXCEEDED`, because a healthy cluster can miss it too. A longer one gets `UNAVAILABLE`,
+ * which makes the client fail over.
  */
 export function writeTimeoutError(cause: Error, { remoteDeadlineMs }: CallContext): RpcError {
   const isShort = (remoteDeadlineMs || Infinity) < OUTAGE_DELAY_MS;

@@ -222,8 +222,8 @@ export class Replicator {
   }
 
   /**
-   * Whether the copy has a write. A later confirmation shows that too, which matters after a
-   * restore, because the restored cluster may never reach the revision.
+   * Whether the copy has reached a write's revision, or has been confirmed since the write. A
+   * restored cluster may never reach that revision, so the confirmation counts too.
    */
   has({ revision, confirmId }: WriteMark): boolean {
     if (this.#copy === null) return false;

@@ -292,8 +292,9 @@ export class PeerMesh implements PeerTransport, ConnectionOwner {
   }
 
   /**
-   * Avoids a connection that stays open only because its silence is excused: it may be dead. If it
-   * merely shares one queue with the other, that one is no slower.
+   * Prefers the dialled connection while only the accepted one is silent. The silent one may be
+   * dead, although a busy link excuses it. If the two share one queue, the dialled one is no
+   * slower.
    */
   #chooseRoute(id: MemberId): PeerConnection | null {
     const peer = this.#peers.get(id);

@@ -9,8 +9,8 @@ const SIGN_INTERVAL_MS = 50;
  * behind it. Kernels and proxies hold seconds of data, which no later message can overtake, so a
  * large write on a slow link would otherwise depose the leader.
  *
- * A receiver sees only whole parts. So a sender that has been quiet puts a sign ahead of its data,
- * or the time of the first part would add to that silence.
+ * A sender that has been quiet puts a sign ahead of its data. A receiver sees only whole parts, so
+ * the time of the first part would otherwise add to that silence.
  *
  * Safety: a sign says less than an earlier message of its sender, and Raft tolerates duplicates. It
  * repeats that message's term, but carries no commit index and confirms no read round or lease.

@@ -6,9 +6,9 @@ const PROBATION_TIMEOUTS = 10;
 const PROBATION_TIMEOUTS_MAX = 300;
 
 /**
- * Ends a series of replacements that does not help. Behind a traffic shaper with a large burst
- * allowance, idle followers always seem better connected than their leader. At most a minority is
- * faulty, so once that many leaders have been replaced in a row, the next one stays.
+ * Keeps a slow leader once as many leaders have been replaced in a row as may be faulty, which is a
+ * minority. Further replacements would not help: behind a traffic shaper with a large burst
+ * allowance, idle followers always seem better connected than their leader.
  */
 export class ReplacementLimit {
   readonly #timeoutMs: number;

@@ -22,8 +22,8 @@ const REPORT_CALL = "leader/report";
 const LEAVE_CALL = "leader/leave";
 
 /**
- * The paddings that measure the links between followers. The small one spares a slow link the large
- * one, which exceeds the burst allowance of most traffic shapers.
+ * Followers measure their links with the small padding first, and send the large one only if the
+ * leader still seems slow. The large one exceeds the burst allowance of most traffic shapers.
  */
 const PROBE_BYTES = [32_768, 524_288];
 /** After a failed check, a follower rests this many times as long as its padding took. */

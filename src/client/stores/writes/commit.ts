@@ -55,7 +55,8 @@ export async function commit(
 }
 
 /**
- * Tells a user who may only write from a form that was loaded before its user got access.
+ * Refuses a write from a form that could not load its key, if the key has a value that the user may
+ * read by now. A user who may only write passes.
  * @throws {KvorumError} if the key has a value that the user may read by now
  */
 export async function checkBlindWrite(

@@ -55,8 +55,8 @@ interface PendingKey extends Interval {
 /** A put, delete or transaction that had to wait for edits. */
 interface DirectWrite {
   /**
-   * Whether a leaving page may send it at once, because it replaces the edits before it, or they
-   * belong to other namespaces. Otherwise the page would never send it.
+   * Whether a leaving page may send it at once. That requires that it replaces the edits before it,
+   * or that they belong to other namespaces. A write that waits is never sent.
    */
   readonly mayOvertake: boolean;
   readonly ranges: readonly Interval[];

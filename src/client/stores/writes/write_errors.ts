@@ -24,8 +24,8 @@ interface FailedKey {
 }
 
 /**
- * The errors of a view's keys. A key's next write clears its error, with one exception: an update
- * does not restore a lost edit, so that error stays until the user pauses between two updates.
+ * The errors of a view's keys. A key's next write clears its error. The error of a lost edit stays
+ * until the user pauses between two updates, because an update does not restore that edit.
  */
 export class WriteErrors {
   readonly #clock: Clock;

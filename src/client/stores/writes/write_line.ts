@@ -17,7 +17,10 @@ import type { WriteFailure } from "./write_errors.ts";
 const RETRY = { minMs: 10, maxMs: 100 };
 /** How long an edit may outlast its deadline. Other users do not expect a much older edit. */
 const OVERDUE_MS_MAX = 120_000;
-/** Bounds a line with overdue edits, because all of them run again when their key changes. */
+/**
+ * Overdue edits fail once a key has more pending edits than this. Each remote change reruns them
+ * all.
+ */
 const KEPT_EDITS_MAX = 1_000;
 
 /** What a line needs from its client. */
