@@ -40,7 +40,7 @@ export function checkRequest<Q extends object>(schema: MessageSchema<Q>, request
   for (const field of schema.fields) {
     const { key, kind, zero } = field;
     if (zero === 0n && typeof values[key] !== "bigint") values[key] = idOf(values[key]);
-    if (kind === "bool") values[key] = isOn(values[key], key);
+    if (kind === "bool" && typeof values[key] !== "boolean") values[key] = isOn(values[key], key);
     const value = values[key];
     // Most fields have their default. An absent field is valid, but an explicit `undefined` came
     // from the caller and is checked.
