@@ -22,7 +22,7 @@ function command(line, outcome, { stdin, env } = {}): Row {
   return [`${Deno.inspect({ ...env })} kvorum ${line} < ${stdin}`, async ({ member }) => {
     await using served = new ServedMember(member);
     const terminal = new FakeTerminal({ stdin, env: env ?? { KVORUM_ENDPOINTS: served.url } });
-    // A command that would use the default port ends before it connects.
+    // Such a row fails on its empty key before it connects. The interrupt hides that error.
     if (env !== undefined) terminal.interrupt();
     const code = await ctl(wordsOf(line), terminal);
     if (code !== 0 && env === undefined) throw new Error(terminal.stderr);
@@ -80,6 +80,21 @@ export const FLAG_ROWS: readonly Row[] = [
   command("queue adopt ''", { fails: "NAME is empty" }),
   command("snapshot backup dir --keep ''", { fails: "whole number" }),
   command(`get a --endpoints ${URL_WITH_PASSWORD}`, { fails: "Invalid endpoint" }),
+  ...["status", "status --json", "doctor", "defrag --json"].map((line) => [
+    `a password in the output of ${line}`,
+    async ({ member }) => {
+      const served = new ServedMember(member);
+      await served[Symbol.asyncDispose]();
+      const url = served.url.replace("//", `//ann:${SECRET}@`);
+      const terminal = new FakeTerminal();
+      await ctl(wordsOf(`${line} --endpoints ${url} --command-timeout 50ms`), terminal);
+      return [
+        terminal.text.includes("ann:***@"),
+        (terminal.text + terminal.stderr).includes(SECRET),
+      ];
+    },
+    { gives: "true,false" },
+  ]),
   command("get ''", { warns: "KVORUM_ENDPOINTS is empty" }, { env: { KVORUM_ENDPOINTS: "" } }),
   command("get '' --endpoints ''", { warns: "--endpoints is empty" }, { env: {} }),
   command("get ''", { warns: "pass --backend" }, { env: { KVORUM_BACKEND: SECRET } }),

@@ -14,6 +14,7 @@ import { reportsCondition } from "../../../proto/conditions.ts";
 import type { Command, Invocation } from "../command.ts";
 import { endpointOf, httpUrlOf, tlsOf } from "../connection/endpoint.ts";
 import { type Json, printable } from "../io/output.ts";
+import { withoutPasswords } from "../../../base/url_password.ts";
 
 const PROBE_MS = 2_500;
 
@@ -34,6 +35,11 @@ export async function reportOf(
       : false;
     return { url, memberId, status: null, error: isLeaderless ? "no leader" : reason };
   }
+}
+
+/** A report whose URL shows no password. */
+export function printableReport(report: MemberReport): MemberReport {
+  return { ...report, url: withoutPasswords(report.url) };
 }
 
 /**
@@ -147,7 +153,7 @@ export function suggestJobsLevel(
 
 async function doctor(invocation: Invocation): Promise<number> {
   const { reports, unchecked } = await reportCluster(invocation);
-  const problems = diagnoseCluster(reports);
+  const problems = diagnoseCluster(reports.map(printableReport));
   const count = new Set(reports.map(({ memberId }) => memberId)).size;
   if (invocation.isJson) {
     invocation.printJson({

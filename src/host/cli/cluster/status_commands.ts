@@ -17,8 +17,9 @@ import { CommandError } from "../../../base/command_error.ts";
 import { booleanFlag } from "../../flags/flags.ts";
 import type { Command, Invocation } from "../command.ts";
 import { parseId, parseNumber } from "../command_line.ts";
-import { DOCTOR_COMMAND, problemToJson, reportOf } from "./doctor_command.ts";
+import { DOCTOR_COMMAND, printableReport, problemToJson, reportOf } from "./doctor_command.ts";
 import { type Cell, explain, type Json } from "../io/output.ts";
+import { withoutPasswords } from "../../../base/url_password.ts";
 
 const CLUSTER_FLAG = booleanFlag(
   "cluster",
@@ -26,7 +27,7 @@ const CLUSTER_FLAG = booleanFlag(
 );
 
 async function showStatus(invocation: Invocation): Promise<number> {
-  const reports = await reportAll(invocation, await targetsOf(invocation));
+  const reports = (await reportAll(invocation, await targetsOf(invocation))).map(printableReport);
   if (invocation.isJson) invocation.printJson(reports.map(reportToJson));
   else {
     invocation.printTable(
@@ -150,11 +151,12 @@ async function defrag(invocation: Invocation): Promise<number> {
   const endpoints = await targetsOf(invocation);
   const outcomes: Json[] = [];
   let failed = 0;
-  for (const [i, endpoint] of endpoints.entries()) {
+  for (const [i, url] of endpoints.entries()) {
+    const endpoint = withoutPasswords(url);
     invocation.progress(`Defragmenting ${endpoint} (${i + 1} of ${endpoints.length}) …`);
     let problem = "";
     try {
-      await defragment(invocation.client([endpoint]), invocation.wait);
+      await defragment(invocation.client([url]), invocation.wait);
     } catch (error) {
       if (!(error instanceof KvorumError)) throw error;
       problem = explain(error);
