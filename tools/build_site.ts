@@ -12,6 +12,7 @@ import { installBundler } from "./bundler.ts";
 import { runDeno } from "./run_deno.ts";
 import { checkArguments } from "./program.ts";
 import { say } from "./say.ts";
+import { withStamp } from "./site_stamp.ts";
 
 /** The pages, each with its script. */
 const PAGES: Readonly<Record<string, string>> = {
@@ -94,6 +95,8 @@ if (import.meta.main) {
   // `deno task start` runs this beside the starting cluster, which gets priority.
   setPriority(constants.priority.PRIORITY_LOW);
   const directory = Deno.args[0] ?? "dist/site";
-  await withStatusPage(directory, () => buildSite(Deno.cwd(), directory));
+  const root = Deno.cwd();
+  const build = () => withStamp(root, directory, () => buildSite(root, directory));
+  await withStatusPage(directory, build);
   say(`Built the pages in ${directory}/`);
 }

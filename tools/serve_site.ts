@@ -1,5 +1,5 @@
 /**
- * Builds the playground and serves it on this machine.
+ * Serves the playground on this machine. Builds it first, unless the built pages are current.
  *
  *     deno task demo [--port N]    default: 8080
  */
@@ -9,13 +9,18 @@ import { withDashboard } from "../src/host/server/ports/dashboard.ts";
 import { buildSite } from "./build_site.ts";
 import { checkArguments } from "./program.ts";
 import { say } from "./say.ts";
+import { isCurrent, withStamp } from "./site_stamp.ts";
 
 checkArguments(import.meta.url);
 
 const DIRECTORY = "dist/site";
 
 const { values } = parseArgs({ options: { port: { type: "string", default: "8080" } } });
-await buildSite(Deno.cwd(), DIRECTORY);
+const root = Deno.cwd();
+if (!isCurrent(root, DIRECTORY)) {
+  say(`Building the pages in ${DIRECTORY}/, which takes up to a minute…`);
+  await withStamp(root, DIRECTORY, () => buildSite(root, DIRECTORY));
+}
 const files = withDashboard(({ url }) => Promise.resolve(notFound(url)), DIRECTORY);
 /**
  * A member serves the dashboard at its root. There is no cluster here, so redirect to the
