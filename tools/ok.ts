@@ -7,6 +7,7 @@
  *     deno task ok lint layers   the named steps
  */
 import { messageOf } from "../src/base/error_message.ts";
+import { staticImports } from "../tests/support/packages/static_imports.ts";
 import { installBundler } from "./bundler.ts";
 import { checkBundle } from "./check_bundle.ts";
 import { checkExamples, WORKERS_ONLY } from "./check_examples.ts";
@@ -46,7 +47,8 @@ function command(
 /** Type-checks everything but the tests, which need no type annotations. */
 async function checkTypes(root: string): Promise<string[]> {
   const files = sourceFiles(root, ".").filter((file) => !/^(?:tests|std)\//.test(file));
-  const args = ["check", "--quiet", "--frozen", ...files];
+  using imports = staticImports(root);
+  const args = ["check", "--quiet", ...imports.flags, ...files];
   const { ok, output } = await runDeno(root, args, { limitMs: 600_000 });
   return ok ? [] : [output.trim()];
 }

@@ -65,6 +65,8 @@ const PACKED = { KVORUM_PACKED: "1" } as const;
 const SCALED_MODULE = "tests/support/soak.ts";
 const SIZED_MODULE = "tests/support/size.ts";
 const STARTS_PROGRAM = /\bDeno\.Command\b|"node:child_process"|\blacks\(/;
+/** This helper starts Deno only once per machine, to install packages. */
+const PACKAGE_LOADER = "tests/support/packages/require_package.ts";
 const LONG_SIMULATION =
   /^tests\/(?:simulator|chaos)\/(?!mutants\/)|\/(?:ordered_|job_)?simulation_test\.ts$/;
 /** Other files that simulate many runs, or a large store, and so would slow the unit tier. */
@@ -113,7 +115,9 @@ export function withHelpers(file: string): string[] {
 }
 
 function startsProgram(file: string): boolean {
-  return withHelpers(file).some((each) => STARTS_PROGRAM.test(textOf(each)));
+  return withHelpers(file).some((each) =>
+    each !== PACKAGE_LOADER && STARTS_PROGRAM.test(textOf(each))
+  );
 }
 
 /** Whether a test file starts no program and is not a long simulation. */

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import * as fc from "fast-check";
+import fc from "../support/packages/fast_check.ts";
 import { equalBytes } from "../../src/base/bytes.ts";
 import { decodeUtf8, encodeUtf8 } from "../../src/base/utf8.ts";
 

@@ -5,7 +5,7 @@
  * own.
  */
 import { runInNewContext } from "node:vm";
-import { z } from "zod";
+import { z } from "../support/packages/zod.ts";
 import {
   disarm,
   KvorumError,

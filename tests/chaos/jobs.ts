@@ -1,5 +1,5 @@
 // deno-lint-ignore-file explicit-module-boundary-types -- test helpers
-import { z } from "zod";
+import { z } from "../support/packages/zod.ts";
 import {
   compare,
   KvorumError,

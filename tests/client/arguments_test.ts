@@ -1,6 +1,6 @@
 /** An invalid argument fails its own call, and neither the client nor the process. */
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import * as fc from "fast-check";
+import fc from "../support/packages/fast_check.ts";
 import { MultiplexServer } from "../support/multiplex_server.ts";
 import * as kvorum from "../../src/client/mod.ts";
 import type { Connected } from "./connected_client.ts";

@@ -1,5 +1,5 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import fc from "fast-check";
+import fc from "../support/packages/fast_check.ts";
 import { MultiplexServer } from "../support/multiplex_server.ts";
 import {
   connect,

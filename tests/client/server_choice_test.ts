@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertLessOrEqual } from "@std/assert";
-import * as fc from "fast-check";
+import fc from "../support/packages/fast_check.ts";
 import { KvorumError } from "../../src/client/errors.ts";
 import { ServerChoice } from "../../src/client/transport/server_choice.ts";
 

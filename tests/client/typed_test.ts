@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import * as v from "valibot";
-import { z } from "zod";
+import * as v from "../support/packages/valibot.ts";
+import { z } from "../support/packages/zod.ts";
 import { MultiplexServer } from "../support/multiplex_server.ts";
 import { bytesCodec, connect, type KvorumClient, op, typed } from "../../src/client/mod.ts";
 import { LocalMember } from "../support/local_member.ts";

@@ -1,6 +1,6 @@
 /** The logic of the Keys and Jobs pages, without a browser. */
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
-import * as fc from "fast-check";
+import fc from "../support/packages/fast_check.ts";
 import { EMPTY_BYTES, latin1 } from "../../src/base/bytes.ts";
 import { compactJson, indentJson, jsonSyntaxError } from "../../src/client/admin/json_syntax.ts";
 import {

@@ -4,7 +4,7 @@
  * a hole since the installed release, the newer rule applies (`newer_access_rules.ts`).
  */
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../support/packages/fast_check.ts";
 import { lacks } from "../support/programs.ts";
 import { SEED } from "../support/seed.ts";
 import { base64, FROM_KEY } from "./keys.ts";

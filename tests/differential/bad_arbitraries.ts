@@ -1,5 +1,5 @@
 /** Invalid input: valid requests with corrupted syntax or a value of the wrong type. */
-import fc from "fast-check";
+import fc from "../support/packages/fast_check.ts";
 import { kvCall } from "./kv_arbitraries.ts";
 import { leaseCall } from "./lease_arbitraries.ts";
 import { type Call, rawCall } from "./sequence.ts";

@@ -4,7 +4,7 @@
  */
 import { SERVER_RUNTIME } from "../support/server_runtime.ts";
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../support/packages/fast_check.ts";
 import { lacks } from "../support/programs.ts";
 import { SEED } from "../support/seed.ts";
 import { etcdctl } from "../etcdctl/etcdctl.ts";

@@ -1,5 +1,5 @@
 /** Arbitraries for request sequences. */
-import fc from "fast-check";
+import fc from "../support/packages/fast_check.ts";
 import { badCall } from "./bad_arbitraries.ts";
 import { compactionCall, kvCall } from "./kv_arbitraries.ts";
 import { leaseCall } from "./lease_arbitraries.ts";

@@ -1,5 +1,5 @@
 /** Arbitraries for well-formed KV requests, including semantically invalid ones. */
-import fc from "fast-check";
+import fc from "../support/packages/fast_check.ts";
 import { base64, FROM_KEY, KEYS, SENTINEL_KEY } from "./keys.ts";
 import { type Call, call, rawCall, revision } from "./sequence.ts";
 

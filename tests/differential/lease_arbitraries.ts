@@ -2,7 +2,7 @@
  * Arbitraries for Lease requests. TTLs are long, because the servers would not expire leases in
  * step.
  */
-import fc from "fast-check";
+import fc from "../support/packages/fast_check.ts";
 import { LEASES } from "./kv_arbitraries.ts";
 import { type Call, call, rawCall } from "./sequence.ts";
 

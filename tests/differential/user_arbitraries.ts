@@ -1,5 +1,5 @@
 /** Arbitraries for auth and admin requests from arbitrary users. */
-import fc from "fast-check";
+import fc from "../support/packages/fast_check.ts";
 import { FROM_KEY, KEYS } from "./keys.ts";
 import { key, kvCall, LEASES, rangeEnd } from "./kv_arbitraries.ts";
 import { leaseCall } from "./lease_arbitraries.ts";

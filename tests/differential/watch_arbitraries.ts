@@ -3,7 +3,7 @@
  * cancels. Negative revisions are excluded: etcd rejects them since 3.5, and 3.4 treats them as
  * compacted.
  */
-import fc from "fast-check";
+import fc from "../support/packages/fast_check.ts";
 import { key, positiveRevision, rangeEnd } from "./kv_arbitraries.ts";
 import { FROM_KEY } from "./keys.ts";
 import { type Watch, watch } from "./sequence.ts";

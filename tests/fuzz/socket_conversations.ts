@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import fc from "../support/packages/fast_check.ts";
 import { ByteWriter } from "../../src/base/byte_writer.ts";
 import { concatBytes } from "../../src/base/bytes.ts";
 import { crc32 } from "../../src/base/crc32.ts";

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import * as fc from "fast-check";
+import fc from "../support/packages/fast_check.ts";
 import { MalformedBytesError } from "../../src/base/byte_reader.ts";
 import { SeededPrng } from "../../src/base/prng.ts";
 import { decode, encodeToBytes } from "../../src/proto/codec.ts";

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import * as fc from "fast-check";
+import fc from "../support/packages/fast_check.ts";
 import { SeededPrng } from "../../src/base/prng.ts";
 import { create, encodeToBytes } from "../../src/proto/codec.ts";
 import { JsonPieces, toJson } from "../../src/proto/json.ts";

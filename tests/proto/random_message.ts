@@ -1,4 +1,4 @@
-import * as fc from "fast-check";
+import fc from "../support/packages/fast_check.ts";
 import { create, isZero } from "../../src/proto/codec.ts";
 import type { Field, MessageSchema } from "../../src/proto/schema.ts";
 import type { SeededPrng } from "../../src/base/prng.ts";

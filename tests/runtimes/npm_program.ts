@@ -1,10 +1,5 @@
 import { assert } from "@std/assert";
-
-/** The directory that caches installed programs between runs. */
-export const CACHE = `${
-  Deno.env.get("XDG_CACHE_HOME") ??
-    `${Deno.env.get("HOME") ?? Deno.env.get("USERPROFILE") ?? "/tmp"}/.cache`
-}/kvorum-tests`;
+import { CACHE } from "../support/cache.ts";
 
 /**
  * Installs an npm package into the cache if necessary, and returns its directory.

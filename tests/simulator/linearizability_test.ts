@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../support/packages/fast_check.ts";
 import type { RegisterAction, RegisterOperation } from "./linearizability/register.ts";
 import { step } from "./linearizability/register.ts";
 import { linearizability } from "./linearizability/search.ts";

@@ -3,7 +3,8 @@ import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { isFile, sourceFiles } from "../../tools/source_files.ts";
-import { CACHE, exclusively } from "../runtimes/npm_program.ts";
+import { exclusively } from "../runtimes/npm_program.ts";
+import { CACHE } from "./cache.ts";
 
 /** The checkout. */
 export const ROOT: string = fileURLToPath(new URL("../..", import.meta.url)).slice(0, -1);

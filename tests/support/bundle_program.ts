@@ -10,6 +10,7 @@ import { run } from "../../tools/release/npm_package.ts";
 import { installedTarball } from "../package/installed.ts";
 import { npmProgram } from "../runtimes/npm_program.ts";
 import { bundledOnce, ROOT } from "./built_once.ts";
+import { staticImports } from "./packages/static_imports.ts";
 import { IS_PACKED } from "./packed.ts";
 import { tempDirectory } from "./temp_directory.ts";
 
@@ -31,17 +32,19 @@ export async function installedPackage(): Promise<string> {
   return project;
 }
 
-function fromSource(entry: URL, external = EXTERNAL): Promise<string> {
+async function fromSource(entry: URL, external = EXTERNAL): Promise<string> {
+  using imports = staticImports(ROOT);
   const flags = external.map((name) => `--external=${name}`);
   const args = [
     "bundle",
     "--quiet",
     "--config=deno.json",
     "--platform=browser",
+    ...imports.flags,
     ...flags,
     entry.href,
   ];
-  return run(Deno.execPath(), args, { cwd: ROOT });
+  return await run(Deno.execPath(), args, { cwd: ROOT });
 }
 
 /** All processes share the bundles of the checkout's programs, for each build of the package. */

@@ -1,4 +1,4 @@
-import type { Browser, CDPSession, Page } from "npm:playwright-core@1.65.1";
+import type { Browser, CDPSession, Page } from "./packages/playwright_core.ts";
 import { programPath } from "./programs.ts";
 
 const ARGUMENTS = [
@@ -157,7 +157,7 @@ async function startBrowser(
   noDefaults: boolean,
 ): Promise<Started> {
   // Loading it takes over a second, and many processes import this file without starting a browser.
-  const { chromium: playwright } = await import("npm:playwright-core@1.65.1");
+  const { chromium: playwright } = await import("./packages/playwright_core.ts");
   for (let start = 1;; start++) {
     const process = new Deno.Command(programPath("chromium"), {
       args: [...ARGUMENTS, ...flags, `--user-data-dir=${profile}`, "about:blank"],

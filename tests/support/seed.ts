@@ -3,7 +3,7 @@
  * `KVORUM_SEED=N` selects another, and `deno task sweep` searches new ones. `deno task test`
  * preloads this file.
  */
-import * as fc from "fast-check";
+import fc from "./packages/fast_check.ts";
 
 const FIXED_SEED = 20_261_223;
 

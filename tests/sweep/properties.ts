@@ -17,7 +17,7 @@ import type { Simulator } from "./simulator.ts";
 function isPropertyTest(file: string): boolean {
   const modules = withHelpers(file);
   if (!isUnitTest(file) || modules.includes("tests/sweep/simulator.ts")) return false;
-  return /"fast-check"|\/seed\.ts"/.test(Deno.readTextFileSync(file));
+  return /\/(?:fast_check|seed)\.ts"/.test(Deno.readTextFileSync(file));
 }
 
 const FILES = testFiles("tests").filter(isPropertyTest);

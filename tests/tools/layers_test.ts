@@ -76,7 +76,7 @@ Deno.test("checkLayers() reports a package that the module may not use", async (
   await assertProblems(
     {
       "src/core/raft/a.ts": `import "node:fs";`,
-      "src/client/a.ts": `import "npm:fast-check@4.10.2";`,
+      "src/client/a.ts": `import "npm:yaml@2.9.1";`,
       "src/host/flags/a.ts": `import "yaml/parse";`,
       "deno.json": JSON.stringify({
         exports: "./mod.ts",
@@ -85,7 +85,7 @@ Deno.test("checkLayers() reports a package that the module may not use", async (
       "parse.ts": value,
     },
     "src/core/raft/a.ts:1 imports node:fs: src/core/raft may use no package",
-    "src/client/a.ts:1 imports npm:fast-check@4.10.2: src/client may use ",
+    "src/client/a.ts:1 imports npm:yaml@2.9.1: src/client may use ",
   );
 });
 

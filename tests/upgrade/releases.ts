@@ -2,7 +2,8 @@ import { existsSync } from "node:fs";
 import { basename } from "node:path";
 import { fileURLToPath } from "node:url";
 import { deno, run } from "../../tools/release/npm_package.ts";
-import { CACHE, exclusively } from "../runtimes/npm_program.ts";
+import { exclusively } from "../runtimes/npm_program.ts";
+import { CACHE } from "../support/cache.ts";
 import { bundledOnce } from "../support/built_once.ts";
 import type { Program } from "../support/local_cluster.ts";
 

@@ -1,6 +1,6 @@
 /** Remembers which jobs of the full run have passed on one tree. */
 import { appendFileSync, existsSync, mkdirSync, readFileSync } from "node:fs";
-import { CACHE } from "../../tests/runtimes/npm_program.ts";
+import { CACHE } from "../../tests/support/cache.ts";
 import { isCheckedOut } from "./git.ts";
 
 const DIRECTORY = `${CACHE}/passes`;

@@ -1,6 +1,6 @@
 /** Property tests: the gateway rejects malformed input cleanly and without side effects. */
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { createFetchHandler } from "../../support/fetch_handler.ts";
 import { LocalMember } from "../../support/local_member.ts";
 import { sized } from "../../support/size.ts";

@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { JsonScanner, JsonSyntaxError } from "../../../src/api/gateway/json_scanner.ts";
 import { sized } from "../../support/size.ts";
 

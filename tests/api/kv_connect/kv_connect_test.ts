@@ -1,6 +1,6 @@
 /** Runs Deno's KV client against Kvorum, with a local database as the reference. */
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { concatBytes } from "../../../src/base/bytes.ts";
 import { encodeUtf8 } from "../../../src/base/utf8.ts";
 import {

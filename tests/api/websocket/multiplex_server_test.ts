@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import type { MultiplexLimits } from "../../../src/api/websocket/limits.ts";
 import { type MultiplexOptions, MultiplexServer } from "../../support/multiplex_server.ts";
 import type { Served } from "../../../src/api/contract.ts";

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { LeaseClock } from "../../../src/backend/member/leases/lease_clock.ts";
 import { LogHistory } from "./log_history.ts";
 import { sized } from "../../support/size.ts";

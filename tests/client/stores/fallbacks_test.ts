@@ -1,6 +1,6 @@
 /** Writes through a schema that replaces stored data, or that renames a field. */
 import { assertEquals, assertThrows } from "@std/assert";
-import { z } from "zod";
+import { z } from "../../support/packages/zod.ts";
 import { toBytes, toText } from "../../../src/client/data.ts";
 import { storeEncoder, transformOf } from "../../../src/client/stores/stored_form/encoders.ts";
 import { blocksOf } from "../../host/cloudflare/guide.ts";

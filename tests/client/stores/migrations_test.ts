@@ -1,6 +1,6 @@
 /** Updates of a value that its schema still migrates, with every combination of other features. */
 import { assertEquals, assertInstanceOf } from "@std/assert";
-import { z } from "zod";
+import { z } from "../../support/packages/zod.ts";
 import { toBytes, toText } from "../../../src/client/data.ts";
 import { transformOf } from "../../../src/client/stores/stored_form/encoders.ts";
 

@@ -1,7 +1,7 @@
 /** The JSON that `update` and `set` store through a schema. */
 import { assertEquals, assertNotEquals, assertThrows } from "@std/assert";
-import * as v from "valibot";
-import { z } from "zod";
+import * as v from "../../support/packages/valibot.ts";
+import { z } from "../../support/packages/zod.ts";
 import { SeededPrng } from "../../../src/base/prng.ts";
 import { toBytes, toText } from "../../../src/client/data.ts";
 import { storeEncoder, transformOf } from "../../../src/client/stores/stored_form/encoders.ts";

@@ -7,7 +7,7 @@ import {
   assertThrows,
 } from "@std/assert";
 import { getEventListeners } from "node:events";
-import { z } from "zod";
+import { z } from "../../support/packages/zod.ts";
 import { MultiplexServer } from "../../support/multiplex_server.ts";
 import { MemberError } from "../../../src/backend/errors.ts";
 import {

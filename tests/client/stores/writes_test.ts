@@ -1,7 +1,7 @@
 /** The optimistic writes of the key and list stores. */
 import { assertEquals, assertInstanceOf, assertThrows } from "@std/assert";
 import { getEventListeners } from "node:events";
-import { z } from "zod";
+import { z } from "../../support/packages/zod.ts";
 import { SeededPrng } from "../../../src/base/prng.ts";
 import { lock, namespaced, SessionLostError } from "../../../src/client/mod.ts";
 import { USER_LEAVING_EVENT } from "../../../src/client/recipes/live/live.ts";

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { DeadlineHeap } from "../../../src/core/lease/deadline_heap.ts";
 import { ExpiryQueue, LEASE_END_RETRY_MS } from "../../../src/core/lease/expiry_queue.ts";
 import { LeaseTable } from "../../../src/core/lease/lease_table.ts";

@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { InvariantError } from "../../../src/base/assert.ts";
 import { ByteReader, MalformedBytesError } from "../../../src/base/byte_reader.ts";
 import { ByteWriter } from "../../../src/base/byte_writer.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { bytesOf } from "../../simulator/model/kv_model.ts";
 import type {
   Compare,

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertStrictEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import type { FeedCursor } from "../../../src/core/mvcc/feed/feed_cursor.ts";
 import { FeedHub } from "../../../src/core/mvcc/feed/feed_hub.ts";
 import { FeedPosition, StepCache } from "../../../src/core/mvcc/feed/feed_steps.ts";

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { SeededPrng } from "../../../src/base/prng.ts";
 import { type HashPass, KeptHashes, type KvHash } from "../../../src/core/mvcc/hash_kv.ts";
 import type { HashedStore } from "../../../src/core/mvcc/hashed_store.ts";

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { compareBytes } from "../../../src/base/bytes.ts";
 import { IntervalTree } from "../../../src/core/mvcc/watch/interval_tree.ts";
 import { type KeyInterval, keyInterval } from "../../../src/core/mvcc/key_interval.ts";

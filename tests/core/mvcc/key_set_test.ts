@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { compareBytes } from "../../../src/base/bytes.ts";
 import { KeySet } from "../../../src/core/mvcc/key_set.ts";
 import { bytesOf, text } from "../../simulator/model/kv_model.ts";

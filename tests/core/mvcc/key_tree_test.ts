@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { EMPTY_BYTES } from "../../../src/base/bytes.ts";
 import { SeededPrng } from "../../../src/base/prng.ts";
 import { keyInterval } from "../../../src/core/mvcc/key_interval.ts";

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { MergeSort } from "../../../src/core/mvcc/merge_sort.ts";
 
 type Pair = [key: number, place: number];

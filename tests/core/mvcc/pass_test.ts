@@ -3,7 +3,7 @@
  * with the model's result at the moment when it began.
  */
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { checkTxnRequest } from "../../../src/core/mvcc/check_request.ts";
 import { keyInterval } from "../../../src/core/mvcc/key_interval.ts";
 import type { Pass } from "../../../src/core/mvcc/pass.ts";

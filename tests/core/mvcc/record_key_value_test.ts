@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { EMPTY_BYTES } from "../../../src/base/bytes.ts";
 import { RecordKeyValue } from "../../../src/core/mvcc/record_key_value.ts";
 import { RevisionLog } from "../../../src/core/mvcc/revision_log.ts";

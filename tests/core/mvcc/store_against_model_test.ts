@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { HashedStore } from "../../../src/core/mvcc/hashed_store.ts";
 import { checkTxnRequest } from "../../../src/core/mvcc/check_request.ts";
 import { executeDeleteRange, executePut, executeTxn } from "../../../src/core/mvcc/txn.ts";

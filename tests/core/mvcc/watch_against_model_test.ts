@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { checkTxnRequest } from "../../../src/core/mvcc/check_request.ts";
 import type { Event } from "../../../src/core/mvcc/results.ts";
 import { MvccStore } from "../../../src/core/mvcc/store.ts";

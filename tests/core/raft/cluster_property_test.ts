@@ -6,7 +6,7 @@
  * compared with a reference implementation too.
  */
 import { assert, assertEquals, assertGreaterOrEqual } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { EMPTY_BYTES } from "../../../src/base/bytes.ts";
 import { membersOf } from "../../../src/core/raft/configuration.ts";
 import type { MemberChange, Transition } from "../../../src/core/raft/configuration_change.ts";

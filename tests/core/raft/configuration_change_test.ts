@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { MalformedBytesError } from "../../../src/base/byte_reader.ts";
 import { type Configuration, configurationOf } from "../../../src/core/raft/configuration.ts";
 import {

@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { InvariantError } from "../../../src/base/assert.ts";
 import { configurationOf } from "../../../src/core/raft/configuration.ts";
 import { type Entry, EntryKind } from "../../../src/core/raft/entry.ts";

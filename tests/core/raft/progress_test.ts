@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { Inflights } from "../../../src/core/raft/inflights.ts";
 import { Progress } from "../../../src/core/raft/progress.ts";
 

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { type Configuration, configurationOf } from "../../../src/core/raft/configuration.ts";
 import { committedIndex, type VoteResult, voteResult } from "../../../src/core/raft/quorum.ts";
 

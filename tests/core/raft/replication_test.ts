@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertLess } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { SeededPrng } from "../../../src/base/prng.ts";
 import type { Message } from "../../../src/core/raft/message.ts";
 import {

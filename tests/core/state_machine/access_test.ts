@@ -1,6 +1,6 @@
 /** Compares the state machine's authorization with a naive check of every key. */
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { encodeUtf8 } from "../../../src/base/utf8.ts";
 import { Machine } from "../../../src/core/state_machine/machine.ts";
 import { recordKey } from "../../../src/core/state_machine/databases/layout.ts";

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { concatBytes, EMPTY_BYTES } from "../../../src/base/bytes.ts";
 import { DATABASES_LEVEL } from "../../../src/base/level.ts";
 import {

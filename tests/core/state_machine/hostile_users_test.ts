@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { Machine } from "../../../src/core/state_machine/machine.ts";
 import { AuthCommand } from "../../../src/proto/auth_command.ts";
 import { encodeToBytes } from "../../../src/proto/codec.ts";

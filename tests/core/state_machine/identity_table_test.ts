@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { IdentityTable } from "../../../src/core/state_machine/identity_table.ts";
 import type { StoredResult } from "../../../src/core/state_machine/stored_result.ts";
 import { IDENTITY_WINDOW } from "../../../src/core/state_machine/client_results.ts";

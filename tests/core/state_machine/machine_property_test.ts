@@ -3,7 +3,7 @@
  * reordered batches, and those results agree with the reference models.
  */
 import { assertEquals, assertInstanceOf } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { MalformedBytesError } from "../../../src/base/byte_reader.ts";
 import type { Machine } from "../../../src/core/state_machine/machine.ts";
 import type { CommandResult } from "../../../src/core/state_machine/result.ts";

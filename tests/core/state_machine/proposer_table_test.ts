@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { PROPOSER_WINDOW, ProposerTable } from "../../../src/core/state_machine/proposer_table.ts";
 import { restoredFrom, snapshotOf } from "./round_trip.ts";
 

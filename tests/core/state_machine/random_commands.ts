@@ -1,5 +1,5 @@
 /** Random commands over so few keys, leases and clients that they often collide. */
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { EMPTY_BYTES } from "../../../src/base/bytes.ts";
 import { DATABASES_LEVEL } from "../../../src/base/level.ts";
 import { entriesPrefix, recordKey } from "../../../src/core/state_machine/databases/layout.ts";

@@ -1,7 +1,7 @@
 // Property tests: for any input, the connection responds with frames or closes, and never throws.
 import { UNKNOWN_REMOTE } from "../../../src/base/remote.ts";
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { ByteBudget } from "../../../src/base/byte_budget.ts";
 import { concatBytes } from "../../../src/base/bytes.ts";
 import { Http2Connection } from "../../../src/net/http2/connection.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import type { Configuration } from "../../../src/core/raft/configuration.ts";
 import type { Message } from "../../../src/core/raft/message.ts";
 import type { PeerMessage } from "../../../src/net/peer/peer_message.ts";

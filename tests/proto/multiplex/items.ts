@@ -1,5 +1,5 @@
 /** Encodes items as a frame of the multiplex protocol. */
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { ByteWriter } from "../../../src/base/byte_writer.ts";
 import {
   type RequestItem,

@@ -1,5 +1,5 @@
 import { assertEquals, fail } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../support/packages/fast_check.ts";
 import { SeededPrng } from "../../../src/base/prng.ts";
 import type { LogStore, RecoveredLog } from "../../../src/storage/log_store.ts";
 import { MemoryDisk } from "../../../src/storage/memory/memory_disk.ts";

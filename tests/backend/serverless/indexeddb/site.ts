@@ -1,4 +1,4 @@
-import type { Page } from "npm:playwright-core@1.65.1";
+import type { Page } from "../../../support/packages/playwright_core.ts";
 import { bundleProgram } from "../../../support/bundle_program.ts";
 
 /**

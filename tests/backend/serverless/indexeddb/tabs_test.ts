@@ -1,6 +1,6 @@
 /** Tabs that freeze, reload, close or lose their data. */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import type { Page } from "npm:playwright-core@1.65.1";
+import type { Page } from "../../../support/packages/playwright_core.ts";
 import { ChromiumPage } from "../../../support/chromium.ts";
 import { lacks } from "../../../support/programs.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";

@@ -1,6 +1,6 @@
 /** What a producer can say about a job: order, delay, deduplication, transactions and types. */
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
-import { z } from "zod";
+import { z } from "../../../support/packages/zod.ts";
 import {
   compare,
   NonRetryableError,

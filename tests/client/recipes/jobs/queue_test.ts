@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../../support/packages/fast_check.ts";
 import { KvorumError, PriorityQueue, Queue } from "../../../../src/client/mod.ts";
 import type { LocalMember } from "../../../support/local_member.ts";
 import { countBelow, testOnBoth, turn, until, watched, withClient } from "../fixture.ts";

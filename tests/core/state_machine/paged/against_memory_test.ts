@@ -4,7 +4,7 @@
  * backups.
  */
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../../support/packages/fast_check.ts";
 import { ByteWriter } from "../../../../src/base/byte_writer.ts";
 import { latin1 } from "../../../../src/base/bytes.ts";
 import { SeededPrng } from "../../../../src/base/prng.ts";

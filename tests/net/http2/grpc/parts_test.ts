@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../../support/packages/fast_check.ts";
 import { concatBytes } from "../../../../src/base/bytes.ts";
 import { RpcError } from "../../../../src/base/rpc_error.ts";
 import { MessageAssembler } from "../../../../src/net/http2/grpc/message_assembler.ts";

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import fc from "../../../support/packages/fast_check.ts";
 import { ConnectionError, ErrorCode } from "../../../../src/net/http2/error_code.ts";
 import { HpackDecoder } from "../../../../src/net/http2/hpack/decoder.ts";
 import { HpackEncoder } from "../../../../src/net/http2/hpack/encoder.ts";

@@ -1,0 +1,3 @@
+import { requirePackage } from "./require_package.ts";
+
+export default requirePackage("fast-check");

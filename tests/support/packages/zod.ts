@@ -1,0 +1,3 @@
+import { requirePackage } from "./require_package.ts";
+
+export const { z } = requirePackage("zod");
