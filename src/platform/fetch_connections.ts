@@ -1,6 +1,8 @@
 /**
  * Takes `fetch` off a dead HTTP/2 connection. Deno and Node.js 26 send all requests to an origin
  * over one connection, and an aborted request does not close it. Browsers detect that themselves.
+ *
+ * Behind a load balancer, a connection that brings only errors is as good as dead.
  */
 import type { Clock } from "../base/clock.ts";
 import { http1Dispatcher } from "./node_dispatcher.ts";
@@ -41,9 +43,22 @@ export class FetchConnections {
   }
 
   /** @param send Calls `fetch` for `url`, with these further options if there are any. */
-  fetch(url: string, send: (init?: RequestInit) => Promise<Response>): Promise<Response> {
-    // Only TLS negotiates HTTP/2.
-    return url.startsWith("https:") ? this.#track(new URL(url).origin, send) : send();
+  async fetch(url: string, send: (init?: RequestInit) => Promise<Response>): Promise<Response> {
+    const { origin, protocol } = new URL(url);
+    const route = this.#routes.get(origin) ?? { sinceMs: -Infinity, waitingSinceMs: Infinity };
+    this.#routes.set(origin, route);
+    route.waitingSinceMs = Math.min(route.waitingSinceMs, this.#clock.nowMs());
+    // Only TLS negotiates HTTP/2. Otherwise a request without a response closes its connection.
+    let isReused = protocol === "https:";
+    try {
+      const response = await send(initOf(route));
+      isReused = true;
+      if (response.status < 500) route.waitingSinceMs = Infinity;
+      return response;
+    } finally {
+      const waitedMs = this.#clock.nowMs() - route.waitingSinceMs;
+      if (isReused && waitedMs >= DEAD_AFTER_MS) this.#replace(origin, route);
+    }
   }
 
   /** Gives up the connection to `url`, because a response has stopped arriving on it. */
@@ -59,20 +74,6 @@ export class FetchConnections {
     this.#isClosed = true;
     for (const { client } of this.#routes.values()) client?.close();
     this.#routes.clear();
-  }
-
-  async #track(origin: string, send: (init?: RequestInit) => Promise<Response>): Promise<Response> {
-    const route = this.#routes.get(origin) ?? { sinceMs: -Infinity, waitingSinceMs: Infinity };
-    this.#routes.set(origin, route);
-    route.waitingSinceMs = Math.min(route.waitingSinceMs, this.#clock.nowMs());
-    try {
-      const response = await send(initOf(route));
-      // An error is no success: behind a load balancer, a new connection may reach another server.
-      if (response.status < 500) route.waitingSinceMs = Infinity;
-      return response;
-    } finally {
-      if (this.#clock.nowMs() - route.waitingSinceMs >= DEAD_AFTER_MS) this.#replace(origin, route);
-    }
   }
 
   #replace(origin: string, dead: Route): void {

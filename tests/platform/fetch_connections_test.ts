@@ -31,13 +31,13 @@ Deno.test("FetchConnections keeps the runtime's connection while that works", as
   assertEquals([await it.poolOf(200), await it.poolOf(200, 0, "http://a")], [undefined, undefined]);
 });
 
-for (const failure of ["aborted", 503] as const) {
-  Deno.test(`FetchConnections leaves a connection after many short failures (${failure})`, async () => {
+for (const [failure, url] of [["aborted", "https://a"], [503, "https://a"], [503, "http://a"]]) {
+  Deno.test(`FetchConnections leaves a connection after many short failures (${failure} at ${url})`, async () => {
     using it = rig();
     let previous;
     for (let round = 0; round < 2; round++) {
-      for (let i = 0; i < 4; i++) assertStrictEquals(await it.poolOf(failure, 500), previous);
-      const next = await it.poolOf(200);
+      for (let i = 0; i < 4; i++) assertStrictEquals(await it.poolOf(failure, 500, url), previous);
+      const next = await it.poolOf(200, 0, url);
       assertNotStrictEquals(next, previous);
       previous = next;
     }
