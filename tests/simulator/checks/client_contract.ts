@@ -127,7 +127,9 @@ export class ClientContract {
   dialling(channel: Channel): Channel {
     const nowMs = this.#clock.nowMs();
     const open = this.#channels.filter(({ isOver }) => !isOver);
-    if (open.length > 1) this.#report("has three connections");
+    // Beside its own connection, a search may keep one handshake while it begins the next.
+    const hasHandshake = open.length === 2 && open[1].server === null;
+    if (open.length > 1 && !hasHandshake) this.#report("has three connections");
     if (open[0]?.isSuspect === false) this.#report("has two connections");
     // An idle client may notice a lost connection much later.
     const wasHealthy = this.#last !== null && nowMs - this.#last.receivedMs <= 2 * PING_MS;
