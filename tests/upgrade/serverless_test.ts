@@ -27,7 +27,9 @@ function inDeno(kind: string, location: string, server?: AsyncDisposable): Host 
         limitMs: 600_000,
       });
       assert(ok, output);
-      if (root === ROOT) assertEquals(warningsIn(output), []);
+      // A step changes root's password on purpose, which the store reports.
+      const warnings = warningsIn(output).filter((it) => !it.includes("rootPassword has a new"));
+      if (root === ROOT) assertEquals(warnings, []);
       return stdout;
     },
     [Symbol.asyncDispose]: async () => await server?.[Symbol.asyncDispose](),
