@@ -27,6 +27,8 @@ const GATE_TESTS: Readonly<Record<string, readonly string[]>> = {
 
   // Runtimes
   "package/runtimes": WHOLE,
+  "runtimes/dead_connections": WHOLE,
+  "runtimes/one_url": WHOLE,
   "runtimes/upgrade_offer": WHOLE,
 
   // Mutants
