@@ -354,7 +354,8 @@ export const SERVERLESS_MUTANTS: readonly Mutant[] = [
   {
     name: "a notification triggers no read",
     file: "backend/serverless/log/change_poller.ts",
-    search: "if (index > state.index && !writer.isOwn(entryId)) reader.refresh();",
+    search:
+      "if (index > state.index || hadLeases || state.machine.leases.size > 0) reader.refresh();",
     replace: "",
     caughtBy: [
       "backend/serverless/notifications_test.ts",
