@@ -6,8 +6,8 @@ import { LocalCluster, type Program } from "../support/local_cluster.ts";
 
 const ROOT = resolve(dirname(fileURLToPath(import.meta.url)), "../..");
 
-Deno.test("the permissions in docs/reference/security.md let a member start and serve", async () => {
-  const page = Deno.readTextFileSync(`${ROOT}/docs/reference/security.md`);
+Deno.test("the permissions in docs/operate/security.md let a member start and serve", async () => {
+  const page = Deno.readTextFileSync(`${ROOT}/docs/operate/security.md`);
   const command = /^deno (run --no-prompt [^]*?)src\/server\/main\.ts serve/m.exec(page);
   assert(command !== null);
   const flags = command[1].replaceAll("/var/lib/kvorum", tmpdir()).split(/[\s\\"]+/).filter(

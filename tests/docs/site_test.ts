@@ -52,6 +52,13 @@ Deno.test("the manual's site", { ignore: lacks("chromium") }, async (t) => {
 
   await t.step("has no broken link", () => assertEquals(brokenLinksIn(site), []));
 
+  await t.step("lists the internals in its navigation", () => {
+    const html = Deno.readTextFileSync(`${site}/start/install.html`);
+    for (const path of ["internals/raft.html", "repository/CONTRIBUTING.html"]) {
+      assertStringIncludes(html, `href="${BASE}${path}"`);
+    }
+  });
+
   await t.step("has the generated commands, flags, metrics and limits", () => {
     for (
       const [page, text] of [

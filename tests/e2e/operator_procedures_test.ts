@@ -185,7 +185,7 @@ Deno.test("authentication.md: JWT tokens, and reset a lost root password", {
   const [n1] = all;
   const secureUrl = n1.url.replace("http:", "https:");
   useOwnPorts(n1);
-  await runOn(all, shellBlock("reference/authentication.md", "JWT tokens"));
+  await runOn(all, shellBlock("operate/authentication.md", "JWT tokens"));
   await n1.run("kvorum user add root --new-user-password lost\nkvorum auth enable");
   const { token } = await n1.server.call("/v3/auth/authenticate", {
     name: "root",
@@ -212,7 +212,7 @@ Deno.test("security.md: a member with narrow permissions", async () => {
     ETCD_LISTEN_PEER_URLS: n1.peerUrl,
     ETCD_LOG_LEVEL: "debug",
   });
-  const block = shellBlock("reference/security.md", "File and process permissions");
+  const block = shellBlock("operate/security.md", "File and process permissions");
   await runOn(all, block.replace(/src\/server|dist\/site/g, (path) => ROOT + path));
   await n1.put("a");
   assertEquals(await n1.keys(), ["a"]);

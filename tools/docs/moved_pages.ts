@@ -9,6 +9,8 @@ export const MOVED_PAGES: readonly string[] = [
   "docs/troubleshooting.md",
   "docs/internals/release.md",
   "docs/internals/simulator.md",
+  "docs/reference/authentication.md",
   "docs/reference/embedded_clusters.md",
+  "docs/reference/security.md",
   "docs/reference/server.md",
 ];

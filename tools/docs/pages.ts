@@ -5,7 +5,7 @@
 import { posix } from "node:path";
 import { sourceFiles } from "../source_files.ts";
 import { clientParts, inIndexOrder, listedPages, withPageLinks } from "./api_index.ts";
-import { type ApiPage, apiPages } from "./api_reference.ts";
+import { apiPages } from "./api_reference.ts";
 import { readEntryPoints } from "./exports.ts";
 import { MOVED_PAGES } from "./moved_pages.ts";
 import { commandSections, limitTable } from "./server_reference.ts";
@@ -27,6 +27,7 @@ export interface SiteSource {
 
 /** The manual's index, which also defines the navigation. */
 const INDEX = "docs/README.md";
+const INTERNALS_INDEX = "docs/internals/README.md";
 const API_INDEX = "reference/api.md";
 /** A code block, which stays as it is, or the target of a link within the repository. */
 const LINK = /^ *```[^]*?^ *```$|\]\((?!\w+:|#)([^)#\s]+)/gm;
@@ -73,7 +74,14 @@ export async function readSiteSource(root: string): Promise<SiteSource> {
   }
   pages.set(API_INDEX, withPageLinks(pages.get(API_INDEX)!, api));
   const index = await Deno.readTextFile(`${root}/${INDEX}`);
-  return { pages, sidebar: sidebarOf(index, listedPages(apiIndex, api)) };
+  const internals = await Deno.readTextFile(`${root}/${INTERNALS_INDEX}`);
+  const apiItems = listedPages(apiIndex, api)
+    .map(({ title, file }) => ({ text: title, link: `/reference/api/${file}` }));
+  const children = new Map([
+    [`/${API_INDEX}`, apiItems],
+    [`/${sitePathOf(INTERNALS_INDEX)}`, listedLinks(INTERNALS_INDEX, internals)],
+  ]);
+  return { pages, sidebar: sidebarOf(index, children) };
 }
 
 /** The path in the site of a file of the repository. */
@@ -93,16 +101,28 @@ function sourcePage(file: string, text: string): string {
   }\n${text}${fence}\n`;
 }
 
-/** One group for each section of the index, with the links of its list. */
-function sidebarOf(index: string, api: readonly ApiPage[]): NavigationItem[] {
-  const apiItems = api.map(({ title, file }) => ({ text: title, link: `/reference/api/${file}` }));
+/** The links of the lists in `markdown`, which is part of `file`. */
+function listedLinks(file: string, markdown: string): { text: string; link: string }[] {
+  return [...markdown.matchAll(/^- \[(.*)\]\((.*)\)/gm)].map(([, text, target]) => ({
+    text,
+    link: `/${sitePathOf(posix.join(posix.dirname(file), target))}`,
+  }));
+}
+
+/**
+ * One group for each section of the index, with the links of its list.
+ * @param children The entries that go below a link, by that link.
+ */
+function sidebarOf(
+  index: string,
+  children: ReadonlyMap<string, readonly NavigationItem[]>,
+): NavigationItem[] {
   return index.split(/^## /m).slice(1).map((section, at) => ({
     text: section.split(/\r?\n/)[0],
     collapsed: at > 0,
-    items: [...section.matchAll(/^- \[(.*)\]\((.*)\)/gm)].map(([, text, target]) => {
-      const path = sitePathOf(posix.join("docs", target));
-      const children = path === API_INDEX ? { collapsed: true, items: apiItems } : {};
-      return { text, link: `/${path}`, ...children };
+    items: listedLinks(INDEX, section).map((item) => {
+      const items = children.get(item.link);
+      return items === undefined ? item : { ...item, collapsed: true, items };
     }),
   }));
 }

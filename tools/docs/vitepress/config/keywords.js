@@ -75,6 +75,8 @@ export const KEYWORDS = {
   "operate/cluster#membership-changes": "add remove node member running cluster scale learner",
   "operate/cluster#containers": "docker compose podman image",
   "operate/security#security-and-tls": "https ssl encrypt mtls enable",
+  "operate/security#browser-origins": "cors allowed origin 403",
+  "operate/security#audit-log": "who accessed changed key record",
   "operate/authentication#users-and-roles": "auth password rbac permissions login",
   "operate/authentication#create-a-role-and-a-user":
     "give grant restrict service app read only access own keys prefix",
