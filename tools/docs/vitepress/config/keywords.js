@@ -22,6 +22,8 @@ export const KEYWORDS = {
   "build/keys#typed-values": "json object schema validate zod type",
   "build/keys#namespaces": "tenant isolate separate apps environments prefix",
   "build/keys#timeouts-and-retries": "deadline abort safe retry write twice idempotent",
+  "build/keys#synchronous-and-asynchronous-writes":
+    "sync async fsync flush batch bulk pipeline fire forget hiqlite",
   "build/locks#locks-and-leader-election":
     "distributed mutex critical section holder holding process crashes dies released stuck",
   "build/locks#try-a-lock-or-set-a-timeout": "trylock without waiting non blocking busy taken",
