@@ -46,7 +46,7 @@ const FOREIGN_BOUND =
   /^((start|end|from|to|min|max)_?(key|at|after|before)?|range_?end|after|before|since|until|through|[gl]te?|lower|upper|suffix|match|pattern|exclude|except)$/i;
 /** Options of a read. An object that describes a range for several calls may have them too. */
 const READ_OPTION =
-  /^(key|limit|offset|cursor|reverse|sort|order(by)?|filter|where|\w+only|\w*revision)$/i;
+  /^(key|limit|offset|cursor|reverse|sort|order(by)?|filter|where|(keys|count)only|\w*revision)$/i;
 
 /**
  * Converts the range of a read or a watch to an interval. It warns of a bound that it ignores.
@@ -87,9 +87,12 @@ function intervalOf(range: KeyRange, onIgnored: (problem: string) => void): Inte
   } else if ((to ?? null) !== null) onIgnored("Pass { from, to } without all");
   for (const name in fields) {
     if (FIELDS.includes(name) || (fields[name] ?? null) === null) continue;
-    if (FOREIGN_BOUND.test(name) || meantName(name, FIELDS)) {
-      onIgnored(`A range has no field ${name}: use prefix, from and to`);
-    } else if (READ_OPTION.test(name)) {
+    const isBound = FOREIGN_BOUND.test(name) || meantName(name, FIELDS);
+    // A larger object may have a method of that name, or a size such as `max: 500`.
+    const type = typeof fields[name];
+    const mayBeOther = type === "function" || type === "number" && /^m(in|ax)$/.test(name);
+    if (isBound && !mayBeOther) onIgnored(`A range has no field ${name}: use prefix, from and to`);
+    else if (isBound || READ_OPTION.test(name)) {
       warnOnce(`A range ignores ${name}: use prefix, from and to, or the call's options`);
     }
   }
