@@ -73,6 +73,14 @@ Deno.test("update() accepts rebuilt rows if the schema only normalises a value",
   }
 });
 
+Deno.test("update() replaces a row by one that lacks the value that its schema has replaced", () => {
+  const schema = rowsOf(z.enum(["open", "done"]).catch("open"));
+  const rows = rowsWith("archived", "done");
+  const keepTwo = (f) => (all) => [...all, { id: 2, place: 2, f }].slice(-2);
+  assertEquals(updated(schema, rows, keepTwo("done")), keepTwo("done")(rows));
+  assertThrows(() => updated(schema, rows, keepTwo("open")), TypeError, "codec");
+});
+
 Deno.test("update() refuses to overwrite an item that the schema hides behind padding", () => {
   const twoNames = z.array(z.string())
     .transform((all) => [...all.filter((it) => it !== "admin"), "", ""].slice(0, 2));

@@ -5,6 +5,7 @@ import {
   hidesData,
   hidesField,
   type Origin,
+  printsWithin,
   showsAllItems,
 } from "./hidden_data.ts";
 import type { Origins } from "./origins.ts";
@@ -125,6 +126,13 @@ function completeOrigins(
     origin ?? take(byValue.get(fingerprint(items[at]))?.shift())
   );
   // Safety: an item that is built field by field may be a new one, or an edit of any unused one.
-  if (origins.includes(undefined) && [...unused].some(hidesData)) throw hiddenDataError();
+  // It cannot have kept a replaced value that it does not contain.
+  const built = items.filter((_, at) => origins[at] === undefined);
+  const prints = printsWithin(unused.size > 0 ? built : []);
+  const isPadded = candidates.some(({ stored }) => stored === undefined);
+  const mayBeKept = (shown: unknown) => isPadded || prints.has(fingerprint(shown));
+  if (built.length > 0 && [...unused].some((it) => hidesData(it, mayBeKept))) {
+    throw hiddenDataError();
+  }
   return origins.map((origin, at) => origin ?? take(candidates[at]) ?? NEW);
 }
