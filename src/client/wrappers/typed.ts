@@ -62,7 +62,7 @@ export function jsonCodec<T>(): Codec<T> {
   return {
     encode(value) {
       const json = JSON.stringify(value);
-      if (json?.includes("{}")) JSON.stringify(value, warnIfEmptied);
+      if (json?.includes("{}")) warnIfEmptied(value);
       if (json !== undefined) return json;
       throw new TypeError(`Cannot store ${typeof value} as JSON`);
     },
@@ -70,14 +70,16 @@ export function jsonCodec<T>(): Codec<T> {
   };
 }
 
-/** A replacer that warns of a value whose contents JSON drops, and writes as `{}`. */
-function warnIfEmptied(_name: string, value: unknown): unknown {
-  const { size, byteLength, [Symbol.toStringTag]: type } = Object(value);
-  if (type === "Promise") warnOnce("JSON stores a promise as {}: await it first");
+/** Warns of each part whose contents JSON drops, and writes as `{}`. The value has no cycle. */
+function warnIfEmptied(value: unknown): void {
+  if (typeof value !== "object" || value === null || "toJSON" in value) return;
+  if (Array.isArray(value)) return value.forEach(warnIfEmptied);
+  const { size, byteLength, [Symbol.toStringTag]: type } = value as Record<PropertyKey, string>;
+  if (type === undefined) Object.values(value).forEach(warnIfEmptied);
+  else if (type === "Promise") warnOnce("JSON stores a promise as {}: await it first");
   else if (/^(Map|Set|Blob|File|ArrayBuffer|URLSearchParams)$/.test(type) && (size || byteLength)) {
     warnOnce(`JSON stores a ${type} as {}: convert it to an array or object, or use another codec`);
   }
-  return value;
 }
 
 /**
