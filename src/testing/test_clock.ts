@@ -3,6 +3,13 @@
 import type { Clock } from "../base/clock.ts";
 import { TIMER_MS_MAX } from "../base/limits.ts";
 import { PLATFORM_CLOCK } from "../platform/clock.ts";
+import { isHidden } from "../platform/page_events.ts";
+
+/**
+ * Real time replaces at most this much of a later advance of fake time. A fake clock that advances
+ * by itself does so in smaller steps, which therefore do not count twice.
+ */
+const FAKE_LAG_MS_MAX = 100;
 
 /** A global as it is without fake timers. Those of Vitest and Jest keep the ones they replace. */
 function original<K extends keyof typeof globalThis>(name: K): typeof globalThis[K] {
@@ -22,7 +29,9 @@ function timeWithSkips(): () => number {
     if (now === realNow) return realMs + skippedMs;
     if (now !== fake.now) fake = { now, startMs: realMs + skippedMs };
     skippedMs = Math.max(skippedMs, fake.startMs + performance.now() - realMs);
-    return realMs + skippedMs;
+    const nowMs = realMs + skippedMs;
+    fake.startMs = Math.max(fake.startMs, nowMs - performance.now() - FAKE_LAG_MS_MAX);
+    return nowMs;
   };
 }
 
@@ -33,7 +42,9 @@ function testClock(): Clock {
     ...PLATFORM_CLOCK,
     nowMs: timeWithSkips(),
     after(delayMs, fn) {
-      if (setTimeout === setReal) return PLATFORM_CLOCK.after(delayMs, fn);
+      const isFaked = setTimeout !== setReal;
+      // The platform's clock has a faster way to yield in a hidden page.
+      if (!isFaked && isHidden()) return PLATFORM_CLOCK.after(delayMs, fn);
       const clearFake = clearTimeout;
       const stop = () => {
         clearReal(real);
@@ -44,12 +55,26 @@ function testClock(): Clock {
         fn();
       };
       const cappedMs = Math.min(delayMs, TIMER_MS_MAX);
-      const [real, fake] = [setReal(run, cappedMs), setTimeout(run, cappedMs)];
+      const real = setReal(run, cappedMs);
+      const fake = isFaked ? setTimeout(run, cappedMs) : undefined;
       return { stop };
     },
     every(periodMs, fn) {
-      const timer = repeat(fn, Math.min(periodMs, TIMER_MS_MAX));
-      return { stop: () => stopRepeating(timer) };
+      const clearFake = clearInterval;
+      const cappedMs = Math.min(periodMs, TIMER_MS_MAX);
+      // The real interval only stands in for the fake one, so that periods do not count twice.
+      let hasFakeRun = false;
+      const fake = setInterval === repeat ? undefined : setInterval(() => {
+        hasFakeRun = true;
+        fn();
+      }, cappedMs);
+      const real = repeat(() => hasFakeRun ? hasFakeRun = false : fn(), cappedMs);
+      return {
+        stop() {
+          stopRepeating(real);
+          clearFake(fake);
+        },
+      };
     },
   };
 }

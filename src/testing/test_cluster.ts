@@ -110,8 +110,7 @@ export class TestCluster implements AsyncDisposable {
   connect(options: ConnectOptions = {}, member?: number): KvorumClient {
     const slots = member === undefined ? this.#slots : [this.#slot(member)];
     const caller = inProcessCaller(options);
-    const timed = { ...options, clock: options.clock ?? TEST_CLOCK };
-    const client = connect(slots.map((slot) => () => dial(slot, caller)), timed);
+    const client = connect(slots.map((slot) => () => dial(slot, caller)), withTestClock(options));
     this.#clients.push(client);
     return client;
   }
@@ -204,6 +203,13 @@ export class TestCluster implements AsyncDisposable {
     }
     return slot;
   }
+}
+
+/** Safety: a copy would lack inherited credentials, and its client would be root. */
+function withTestClock(options: ConnectOptions): ConnectOptions {
+  return new Proxy(options, {
+    get: (_, name) => name === "clock" ? options.clock ?? TEST_CLOCK : Reflect.get(options, name),
+  });
 }
 
 /** Connects to a member. If it is stopped, the connection closes immediately. */

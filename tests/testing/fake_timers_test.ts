@@ -10,11 +10,11 @@ afterEach(() => vi.useRealTimers());
 
 async function check(cluster) {
   const { client } = cluster;
-  await client.put("session", "", { ttlSeconds: 3600 });
+  await client.put("session", "", { ttlSeconds: 120 });
   expect(await client.get("session")).not.toBeNull();
   const watch = client.watch("session");
   await watch.opened();
-  vi.advanceTimersByTime(3_700_000);
+  vi.advanceTimersByTime(125_000);
   for await (const _ of watch) break;
   expect(await client.get("session")).toBeNull();
   if (cluster.size > 1) await cluster.stop(cluster.leader);
@@ -22,6 +22,26 @@ async function check(cluster) {
   await client.put("later", "");
   await cluster.close();
 }
+
+test("a key has expired as soon as fake time has passed", async () => {
+  vi.useFakeTimers({ shouldAdvanceTime: true });
+  const cluster = await TestCluster.start({ members: 1 });
+  await cluster.client.put("session", "", { ttlSeconds: 10 });
+  await vi.advanceTimersByTimeAsync(15_000);
+  expect(await cluster.client.get("session")).toBeNull();
+  await cluster.close();
+});
+
+const setReal = setTimeout;
+test("real time does not replace a later advance", async () => {
+  vi.useFakeTimers();
+  const cluster = await TestCluster.start({ members: 1 });
+  await new Promise((resolve) => setReal(resolve, 600));
+  const before = cluster.client.clock.nowMs();
+  vi.advanceTimersByTime(2_000);
+  expect(cluster.client.clock.nowMs() - before).toBeGreaterThan(1_800);
+  await cluster.close();
+});
 
 for (const members of [1, 3]) {
   for (const options of [{}, { shouldAdvanceTime: true }]) {
@@ -56,5 +76,5 @@ Deno.test("TestCluster runs under vi.useFakeTimers()", { ignore }, async () => {
   const { success, stdout, stderr } = await new Deno.Command(await newestNode(), options).output();
   const output = [stdout, stderr].map((bytes) => new TextDecoder().decode(bytes)).join("");
   assert(success, output);
-  assertMatch(output, /Tests +16 passed \(16\)/);
+  assertMatch(output, /Tests +20 passed \(20\)/);
 });

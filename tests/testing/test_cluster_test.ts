@@ -134,3 +134,9 @@ Deno.test("TestCluster keeps its deprecated names working", async () => {
   cluster.network.mend();
   await cluster.client.put("a", "1");
 });
+
+Deno.test("TestCluster.connect() keeps inherited options", async () => {
+  await using cluster = await TestCluster.start({ members: 1 });
+  const client = cluster.connect(Object.create({ deadlineMs: 61_000 }));
+  assertEquals(client.deadlineMs, 61_000);
+});
