@@ -1,10 +1,20 @@
 /** A key's history and the children of a folder, on every transport. */
 import { assertEquals, assertLessOrEqual, assertRejects, assertThrows } from "@std/assert";
-import { keyHistory, KvorumError, listFolder, namespaced, op } from "../../src/client/mod.ts";
+import {
+  connect,
+  FetchTransport,
+  keyHistory,
+  KvorumError,
+  listFolder,
+  namespaced,
+  op,
+} from "../../src/client/mod.ts";
 import { TestCluster } from "../../src/testing/mod.ts";
 import { authEnable, Roles, Users } from "../../src/client/admin/mod.ts";
 import { cheapHashes } from "../support/cheap_hashes.ts";
+import { EtcdProcess } from "../support/etcd_process.ts";
 import { LocalMember } from "../support/local_member.ts";
+import { lacks } from "../support/programs.ts";
 import { everyTransport } from "./every_transport.ts";
 import { withClient } from "./recipes/fixture.ts";
 
@@ -101,3 +111,18 @@ Deno.test("keyHistory() and listFolder() show a user only permitted keys", async
     assertEquals((await assertRejects(read, KvorumError)).code, "PERMISSION_DENIED");
   }
 });
+
+Deno.test(
+  "keyHistory() returns no partial history from etcd",
+  { ignore: lacks("etcd") },
+  async () => {
+    await using etcd = await EtcdProcess.start([]);
+    const transport = new FetchTransport([etcd.clientUrl]);
+    await using client = connect([], { transport, deadlineMs: 60_000 });
+    await client.put("k", "a");
+    await client.delete("k");
+    await client.put("k", "b");
+    const error = await assertRejects(() => keyHistory(client, "k"), KvorumError);
+    assertEquals(error.code, "UNIMPLEMENTED");
+  },
+);

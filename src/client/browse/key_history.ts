@@ -2,6 +2,7 @@
 import { sleep } from "../../base/sleep.ts";
 import { create } from "../../proto/codec.ts";
 import { WATCH, WatchCreateRequest, WatchFilter } from "../../proto/watch.ts";
+import { status } from "../admin/maintenance.ts";
 import { atLeast, checkClient, checkNames, checkWait, waitOf } from "../calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import { type Data, toBytes } from "../data.ts";
@@ -56,7 +57,8 @@ export interface KeyHistoryOptions extends WaitOptions {
  * Reads the changes of a key, including its deletions and the versions before them. It makes one
  * request for each change.
  *
- * @throws {KvorumError} `PERMISSION_DENIED` if the user may not read the key
+ * @throws {KvorumError} `PERMISSION_DENIED` if the user may not read the key, and `UNIMPLEMENTED`
+ * if etcd would have to report its deletions
  *
  * @example Find an overwritten value
  * ```ts
@@ -144,6 +146,10 @@ async function deletionsOf(
   const { clock } = client;
   const deadlineAtMs = clock.nowMs() + deadlineMs;
   const isOver = () => signal?.aborted === true || clock.nowMs() >= deadlineAtMs;
+  // Safety: some releases of etcd report progress before a watch has caught up.
+  if ((await status(client, { signal, deadlineMs })).release === "") {
+    throw new KvorumError("UNIMPLEMENTED", "the history of a key needs a Kvorum server");
+  }
   for (let compactRevision = 0; !isOver();) {
     try {
       const revisions = await replay(client, key, compactRevision || 1, through, isOver);
