@@ -1,3 +1,4 @@
+import { warnOnce } from "../../../platform/warnings.ts";
 import {
   checkClient,
   checkNames,
@@ -78,8 +79,20 @@ export async function registerService(
   // A crashed process may have left the key, on its own lease.
   const isOwn = (lease: bigint | undefined) => lease === registrar.lease;
   await untilStarted(client, view, { ...signal && { signal }, deadlineMs }, isOwn);
-  const close = () => view.close();
-  const update = (metadata: unknown) => registrar.update(metadata);
+  const warn = () => {
+    if (client.status.ended.aborted) return;
+    warnOnce(`The store has refused the registration of a service: ${view.ended.reason}`);
+  };
+  view.ended.addEventListener("abort", warn);
+  const close = () => {
+    view.ended.removeEventListener("abort", warn);
+    return view.close();
+  };
+  const update = async (metadata: unknown) => {
+    // Metadata that JSON rejects must not be kept, or the next registration would fail too.
+    JSON.stringify(metadata);
+    await registrar.update(metadata);
+  };
   return { key, ended: view.ended, update, close, [Symbol.asyncDispose]: close };
 }
 

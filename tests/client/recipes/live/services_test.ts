@@ -8,6 +8,7 @@ import {
   Session,
   SessionLostError,
 } from "../../../../src/client/mod.ts";
+import { captureWarnings } from "../../../support/warnings.ts";
 import { countBelow, testOnBoth, until, withClient } from "../fixture.ts";
 
 testOnBoth("Registration stores an address as etcd's naming does", async (fixture) => {
@@ -117,6 +118,7 @@ Deno.test("registerService() registers again after a freeze or a deletion, until
     await service.update("new");
     await pass(2_000);
     await until(async () => (await listed(client)).join() === "a:1 new");
+    await assertRejects(() => service.update({ load: 1n }), TypeError);
     await client.delete(service.key);
     await pass(2_000);
     await until(async () => (await listed(client)).join() === "a:1 new");
@@ -138,4 +140,17 @@ Deno.test("registerService() leaves its address to a successor, and returns afte
     await second.close();
     await pass(2_000);
     await until(async () => (await listed(client)).join() === "a:1 first");
+  }));
+
+Deno.test("registerService() warns when the store refuses it, but not when it is closed", () =>
+  withClient(async ({ client, pass }) => {
+    using warnings = captureWarnings();
+    await (await registerService(client, "web", "a:1")).close();
+    assertEquals(warnings.lines, []);
+    const service = await registerService(client, "web", "a:1");
+    await assertRejects(() => service.update("x".repeat(2 ** 21)), KvorumError);
+    await client.delete(service.key);
+    await pass(2_000);
+    await until(() => service.ended.aborted);
+    assertEquals(warnings.lines.length, 1);
   }));
