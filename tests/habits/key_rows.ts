@@ -304,8 +304,9 @@ export const KEY_ROWS: Table = {
       mirrored(options),
       { leaves: "log/9", warns: "mirror deletes" },
     ]),
-    ["{ prefix, destPrefix: '' }", mirrored({ prefix: "log/", destPrefix: "" }), {
-      leaves: "9",
+    ["{ prefix, destPrefix: '' }", mirrored({ prefix: "log/", destPrefix: "" }), { leaves: "9" }],
+    ["{ destPrefix: '' }", mirrored({ destPrefix: "" }), {
+      leaves: "log/9",
       warns: "mirror deletes",
     }],
     ["{ prefix }", mirrored({ prefix: "log/" }), { leaves: "a,log/9,z" }],

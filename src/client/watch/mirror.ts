@@ -103,8 +103,9 @@ export function mirror(
 /** Whether the options seem to choose fewer keys of the target than they do. */
 function isInDoubt(options: MirrorOptions): boolean {
   const fields = Object(options);
+  const isStripping = fields.destPrefix?.length === 0 && fields.prefix?.length > 0;
   return isForeign(options, OPTIONS) || OTHER_SELECTORS.some((name) => fields[name]) ||
-    "destPrefix" in fields && !fields.destPrefix?.length ||
+    "destPrefix" in fields && !fields.destPrefix?.length && !isStripping ||
     "prefix" in fields && !fields.prefix?.length && (fields.prefix !== "" || !fields.destPrefix);
 }
 
