@@ -146,9 +146,7 @@ export function warnIfMisplaced(options: unknown, names: readonly string[] = [])
   warnOnce(
     typeof options === "function"
       ? "A callback in place of the options is never called: use await or for await on the result"
-      : `Options that are not a plain object are ignored: pass { ${
-        [...names, "signal"].join(", ")
-      } }`,
+      : `The options are not a plain object: pass { ${[...names, "signal"].join(", ")} }`,
   );
   return true;
 }
