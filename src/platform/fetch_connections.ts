@@ -42,7 +42,10 @@ export class FetchConnections {
     this.#caCerts = caCerts;
   }
 
-  /** @param send Calls `fetch` for `url`, with these further options if there are any. */
+  /**
+   * @param send Calls `fetch` for `url`, with these further options if there are any. If it aborts
+   * the request, the reason must not be a `TypeError`, which is how `fetch` reports a network error.
+   */
   async fetch(url: string, send: (init?: RequestInit) => Promise<Response>): Promise<Response> {
     const { origin, protocol } = new URL(url);
     const route = this.#routes.get(origin) ?? { sinceMs: -Infinity, waitingSinceMs: Infinity };
@@ -55,6 +58,11 @@ export class FetchConnections {
       isReused = true;
       if (response.status < 500) route.waitingSinceMs = Infinity;
       return response;
+    } catch (error) {
+      // The runtime does not reuse a connection that it has seen fail. A replacement may also fail
+      // because it lacks a certificate or a protocol of the runtime's own route.
+      if (error instanceof TypeError) this.#forget(origin, route);
+      throw error;
     } finally {
       const waitedMs = this.#clock.nowMs() - route.waitingSinceMs;
       if (isReused && waitedMs >= DEAD_AFTER_MS) this.#replace(origin, route);
@@ -74,6 +82,13 @@ export class FetchConnections {
     this.#isClosed = true;
     for (const { client } of this.#routes.values()) client?.close();
     this.#routes.clear();
+  }
+
+  /** Returns to the runtime's own connections. */
+  #forget(origin: string, route: Route): void {
+    if (this.#routes.get(origin) !== route) return;
+    this.#routes.delete(origin);
+    route.client?.close();
   }
 
   #replace(origin: string, dead: Route): void {

@@ -6,11 +6,16 @@ function rig() {
   const clock = new ManualClock();
   const connections = new FetchConnections(clock);
   /** Makes a request that ends with a status, or fails. Returns Deno's pool for it, if any. */
-  async function poolOf(status: number | "aborted", durationMs = 0, url = "https://a/path") {
+  async function poolOf(
+    status: number | "aborted" | "refused",
+    durationMs = 0,
+    url = "https://a/path",
+  ) {
     let pool;
     const responding = connections.fetch(url, (init) => {
       pool = init?.client;
       clock.advance(durationMs);
+      if (status === "refused") return Promise.reject(new TypeError("fetch failed"));
       return status === "aborted"
         ? Promise.reject()
         : Promise.resolve(new Response("", { status }));
@@ -53,4 +58,17 @@ Deno.test("FetchConnections replaces a connection once for all its silent stream
   it.connections.onSilence("https://a");
   assertNotStrictEquals(pool, undefined);
   assertStrictEquals(await it.poolOf(200), pool);
+});
+
+Deno.test("FetchConnections keeps the runtime's route through refused connections", async () => {
+  using it = rig();
+  for (let i = 0; i < 10; i++) assertEquals(await it.poolOf("refused", 500), undefined);
+  assertEquals(await it.poolOf(200), undefined);
+});
+
+Deno.test("FetchConnections gives up a replacement that cannot connect", async () => {
+  using it = rig();
+  await it.poolOf("aborted", 3_000);
+  assertNotStrictEquals(await it.poolOf("refused"), undefined);
+  assertEquals(await it.poolOf(200), undefined);
 });
