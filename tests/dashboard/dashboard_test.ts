@@ -88,9 +88,9 @@ Deno.test("The overview shows the cluster and survives the loss of the member th
     });
 
     await t.step(
-      "shows health, members, traffic and quota on a laptop's first screen",
+      "shows health, members and quota on a laptop's first screen, and then the cluster's picture",
       async () => {
-        const parts = [".health", ".members", ".plot", ".figures meter"];
+        const parts = [".health", ".members", ".figures meter"];
         // A warning about a member that responds late pushes the other parts down.
         const bottoms = await page.waitForFunction(
           (parts) =>
@@ -103,6 +103,9 @@ Deno.test("The overview shows the cluster and survives the loss of the member th
         for (const [part, bottom] of await bottoms.jsonValue()) {
           assert(bottom <= LAPTOP.height - BROWSER_TOOLBARS_PX, `${part} ends at ${bottom}`);
         }
+        const topOf = async (part) => (await page.locator(part).first().boundingBox())!.y;
+        const top = await topOf(".picture");
+        assert(top < await topOf(".plot") && top < LAPTOP.height - BROWSER_TOOLBARS_PX, `${top}`);
         await picture(page, "dashboard");
       },
     );
