@@ -64,13 +64,22 @@ function testClock(): Clock {
       const cappedMs = Math.min(periodMs, TIMER_MS_MAX);
       // The real interval only stands in for the fake one, so that periods do not count twice.
       let hasFakeRun = false;
-      const fake = setInterval === repeat ? undefined : setInterval(() => {
-        hasFakeRun = true;
-        fn();
-      }, cappedMs);
+      let isDue = false;
+      // A synchronous advance counts as one period. Members exchange no messages during it, so a
+      // burst of ticks would depose their leader, whose successor restarts every TTL.
+      const onFakePeriod = () => {
+        hasFakeRun = isDue = true;
+        Promise.resolve().then(() => {
+          if (!isDue) return;
+          isDue = false;
+          fn();
+        });
+      };
+      const fake = setInterval === repeat ? undefined : setInterval(onFakePeriod, cappedMs);
       const real = repeat(() => hasFakeRun ? hasFakeRun = false : fn(), cappedMs);
       return {
         stop() {
+          isDue = false;
           stopRepeating(real);
           clearFake(fake);
         },
