@@ -44,7 +44,7 @@ export class FetchConnections {
 
   /**
    * @param send Calls `fetch` for `url`, with these further options if there are any. If it aborts
-   * the request, the reason must not be a `TypeError`, which is how `fetch` reports a network error.
+   * the request, the reason must not be a `TypeError`, which means a network error.
    */
   async fetch(url: string, send: (init?: RequestInit) => Promise<Response>): Promise<Response> {
     const { origin, protocol } = new URL(url);
