@@ -31,7 +31,7 @@ interface Fixture {
 }
 
 async function withFixture(run: (fixture: Fixture) => Promise<void>): Promise<void> {
-  const member = new LocalMember();
+  using member = new LocalMember();
   using server = new MultiplexServer({ backend: member });
   await using stack = new AsyncDisposableStack();
   const connected = (clock: Clock = PLATFORM_CLOCK) =>

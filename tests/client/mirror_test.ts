@@ -16,8 +16,10 @@ import { sized } from "../support/size.ts";
 async function withTwo(
   run: (source: KvorumClient, target: KvorumClient) => Promise<void>,
 ): Promise<void> {
-  using first = new MultiplexServer({ backend: new LocalMember() });
-  using second = new MultiplexServer({ backend: new LocalMember() });
+  using sourceMember = new LocalMember();
+  using targetMember = new LocalMember();
+  using first = new MultiplexServer({ backend: sourceMember });
+  using second = new MultiplexServer({ backend: targetMember });
   await using source = connect(() => first.connect());
   await using target = connect(() => second.connect());
   await run(source, target);
