@@ -63,7 +63,7 @@ export const Compare: MessageSchema<Compare> = new MessageSchema<Compare>({
   value: oneof(TARGET_UNION, bytes(7)),
   lease: oneof(TARGET_UNION, int64Id(8)),
   rangeEnd: bytes(64),
-}, { zero: zeroCompare, merge: mergeCompare });
+}, { zero: zeroCompare });
 
 /** The sort order of a range response. */
 export const SortOrder = { NONE: 0, ASCEND: 1, DESCEND: 2 } as const;
@@ -115,7 +115,7 @@ export const RangeRequest: MessageSchema<RangeRequest> = new MessageSchema<Range
   sample: message(100, () => RangeSample),
   queue: message(101, () => QueueRead),
   page: message(102, () => RangePage),
-}, { zero: zeroRange, merge: mergeRange, write: writeRange });
+}, { zero: zeroRange, write: writeRange });
 
 /** The response to {@linkcode RangeRequest}. */
 export interface RangeResponse {
@@ -167,7 +167,7 @@ export const PutRequest: MessageSchema<PutRequest> = new MessageSchema<PutReques
   prevKv: bool(4),
   ignoreValue: bool(5),
   ignoreLease: bool(6),
-}, { zero: zeroPut, merge: mergePut, write: writePut });
+}, { zero: zeroPut, write: writePut });
 
 /** The response to {@linkcode PutRequest}. */
 export interface PutResponse {
@@ -219,7 +219,7 @@ export const RequestOp: MessageSchema<RequestOp> = new MessageSchema<RequestOp>(
   requestPut: oneof(REQUEST, message(2, () => PutRequest)),
   requestDeleteRange: oneof(REQUEST, message(3, () => DeleteRangeRequest)),
   requestTxn: oneof(REQUEST, message(4, () => TxnRequest)),
-}, { merge: mergeRequestOp });
+});
 
 /** The response to one operation: at most one property is present. */
 export interface ResponseOp {
@@ -246,7 +246,7 @@ export const TxnRequest: MessageSchema<TxnRequest> = new MessageSchema<TxnReques
   compare: repeated(message(1, () => Compare)),
   success: repeated(message(2, () => RequestOp)),
   failure: repeated(message(3, () => RequestOp)),
-}, { zero: zeroTxn, merge: mergeTxn });
+}, { zero: zeroTxn });
 
 /** The response to {@linkcode TxnRequest}. */
 export interface TxnResponse {
@@ -294,16 +294,6 @@ function zeroCompare(): Compare {
   };
 }
 
-function mergeCompare(compare: Compare, reader: WireReader): void {
-  while (reader.hasMore) {
-    const tag = reader.tag();
-    if (tag === 0x08) compare.result = reader.enum();
-    else if (tag === 0x10) compare.target = reader.enum();
-    else if (tag === 0x1a) compare.key = reader.bytes();
-    else mergeField(Compare, compare, tag, reader);
-  }
-}
-
 function zeroRange(): RangeRequest {
   return {
     key: EMPTY_BYTES,
@@ -320,17 +310,6 @@ function zeroRange(): RangeRequest {
     minCreateRevision: 0,
     maxCreateRevision: 0,
   };
-}
-
-function mergeRange(range: RangeRequest, reader: WireReader): void {
-  while (reader.hasMore) {
-    const tag = reader.tag();
-    if (tag === 0x0a) range.key = reader.bytes();
-    else if (tag === 0x12) range.rangeEnd = reader.bytes();
-    else if (tag === 0x18) range.limit = reader.int64Clamped();
-    else if (tag === 0x20) range.revision = reader.int64Clamped();
-    else mergeField(RangeRequest, range, tag, reader);
-  }
 }
 
 function writeRange(range: RangeRequest, writer: ByteWriter): void {
@@ -375,16 +354,6 @@ function zeroPut(): PutRequest {
   };
 }
 
-function mergePut(put: PutRequest, reader: WireReader): void {
-  while (reader.hasMore) {
-    const tag = reader.tag();
-    if (tag === 0x0a) put.key = reader.bytes();
-    else if (tag === 0x12) put.value = reader.bytes();
-    else if (tag === 0x18) put.lease = reader.int64Id();
-    else mergeField(PutRequest, put, tag, reader);
-  }
-}
-
 function writePut(put: PutRequest, writer: ByteWriter): void {
   writeBytes(0x0a, put.key, writer);
   writeBytes(0x12, put.value, writer);
@@ -394,32 +363,8 @@ function writePut(put: PutRequest, writer: ByteWriter): void {
   writeNumber(0x30, put.ignoreLease ? 1 : 0, writer);
 }
 
-function mergeRequestOp(op: RequestOp, reader: WireReader): void {
-  // The fast path handles the single operation of a normal message. A second one replaces or
-  // extends the first, which the generic code implements.
-  let isFirst = Object.keys(op).length === 0;
-  while (reader.hasMore) {
-    const tag = reader.tag();
-    if (!isFirst) mergeField(RequestOp, op, tag, reader);
-    else if (tag === 0x0a) op.requestRange = readMessage(RangeRequest, reader);
-    else if (tag === 0x12) op.requestPut = readMessage(PutRequest, reader);
-    else mergeField(RequestOp, op, tag, reader);
-    isFirst = false;
-  }
-}
-
 function zeroTxn(): TxnRequest {
   return { compare: [], success: [], failure: [] };
-}
-
-function mergeTxn(txn: TxnRequest, reader: WireReader): void {
-  while (reader.hasMore) {
-    const tag = reader.tag();
-    if (tag === 0x0a) txn.compare.push(readMessage(Compare, reader));
-    else if (tag === 0x12) txn.success.push(readMessage(RequestOp, reader));
-    else if (tag === 0x1a) txn.failure.push(readMessage(RequestOp, reader));
-    else mergeField(TxnRequest, txn, tag, reader);
-  }
 }
 
 function zeroTxnResponse(): TxnResponse {

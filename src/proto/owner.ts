@@ -36,8 +36,15 @@ export const ChargeResponse = /* @__PURE__ */ defineMessage(() => ({
 }));
 export type ChargeResponse = MessageOf<typeof ChargeResponse>;
 
+const describePuts = () => ({
+  Replace: unary(200, "replace", "identified", ReplaceRequest, PutResponse),
+});
+
+/** The part of {@linkcode OWNER} that every client needs. */
+export const OWNER_PUTS = /* @__PURE__ */ service("kvorum.Owner", "", describePuts);
+
 /** The calls. An object of release 0.4 responds to them with `UNIMPLEMENTED`. */
 export const OWNER = /* @__PURE__ */ service("kvorum.Owner", "", () => ({
-  Replace: unary(200, "replace", "identified", ReplaceRequest, PutResponse),
+  ...describePuts(),
   Charge: unary(201, "charge", "identified", ChargeRequest, ChargeResponse),
 }));

@@ -13,8 +13,10 @@ import { fullNameOf } from "../../src/proto/names.ts";
 import * as rpc from "../../src/proto/rpc.ts";
 import { type FieldSpec, type FieldSpecs, MessageSchema } from "../../src/proto/schema.ts";
 import * as watch from "../../src/proto/watch.ts";
+import { useRequestDecoders } from "../../src/proto/request_decoders.ts";
 import { useResponseEncoders } from "../../src/proto/response_encoders.ts";
 
+useRequestDecoders();
 useResponseEncoders();
 
 const MODULES: readonly Record<string, unknown>[] = [

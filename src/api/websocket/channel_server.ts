@@ -10,6 +10,7 @@ import { Login } from "../../proto/login.ts";
 import * as ChannelCode from "../../proto/multiplex/channel_code.ts";
 import type { ServerHello } from "../../proto/multiplex/hello.ts";
 import { PROTOCOL_VERSION } from "../../proto/multiplex/numbers.ts";
+import { useRequestDecoders } from "../../proto/request_decoders.ts";
 import { useResponseEncoders } from "../../proto/response_encoders.ts";
 import type { Host } from "../../backend/backend.ts";
 import type { ServiceSet } from "../served_api.ts";
@@ -39,6 +40,7 @@ export class ChannelServer implements Disposable {
   #isClosed = false;
 
   constructor(services: Omit<ServiceSet, "close">, overrides: Partial<MultiplexLimits> = {}) {
+    useRequestDecoders();
     useResponseEncoders();
     const { host, served, logins, onInternalError } = services;
     const limits = { ...MULTIPLEX_LIMITS, ...overrides };

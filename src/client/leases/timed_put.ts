@@ -12,7 +12,7 @@ import {
   type TxnResponse,
 } from "../../proto/kv.ts";
 import { LEASE } from "../../proto/lease.ts";
-import { OWNER } from "../../proto/owner.ts";
+import { OWNER_PUTS } from "../../proto/owner.ts";
 import { checkRequest, type Wait, warnOfNames } from "../calls/arguments.ts";
 import { sharedDeadline } from "../calls/deadline.ts";
 import { KvorumError } from "../errors.ts";
@@ -54,7 +54,7 @@ export async function timedPut(
       if (client.transport.reachesOwner === true) {
         const request = { put: { ...leased, prevKv: put.prevKv }, name: put.key };
         try {
-          return await client.call(OWNER.Replace, () => request, (response) => response, wait);
+          return await client.call(OWNER_PUTS.Replace, () => request, (it) => it, wait);
         } catch (error) {
           if (!isRejected(error) || error.code !== "UNIMPLEMENTED") throw error;
         }

@@ -12,6 +12,7 @@ import {
 } from "../../proto/command.ts";
 import { Login } from "../../proto/login.ts";
 import { isLeaseOfKey } from "../lease/key_leases.ts";
+import { useRequestDecoders } from "../../proto/request_decoders.ts";
 import { useResponseEncoders } from "../../proto/response_encoders.ts";
 import { applyCommand, decodeResponse, encodeResponse } from "./apply_command.ts";
 import type { UserRights } from "./auth/user_rights.ts";
@@ -32,6 +33,7 @@ export class CommandRunner {
   readonly #leftLeases: LeaseId[] = [];
 
   constructor(state: MachineState, identities: IdentityTable) {
+    useRequestDecoders();
     useResponseEncoders();
     this.#state = state;
     this.#identities = identities;
