@@ -9,6 +9,11 @@ import { http1Dispatcher } from "./node_dispatcher.ts";
 
 /** A connection counts as dead once requests have failed for this long without a success. */
 const DEAD_AFTER_MS = 2_000;
+/**
+ * How long Node.js stays on HTTP/1.1, which needs a connection for each request. By then it has
+ * closed the dead connection, which it does 4 s after the last request there has ended.
+ */
+const FALLBACK_MS = 30_000;
 
 interface HttpClient {
   close(): void;
@@ -48,8 +53,7 @@ export class FetchConnections {
    */
   async fetch(url: string, send: (init?: RequestInit) => Promise<Response>): Promise<Response> {
     const { origin, protocol } = new URL(url);
-    const route = this.#routes.get(origin) ?? { sinceMs: -Infinity, waitingSinceMs: Infinity };
-    this.#routes.set(origin, route);
+    const route = this.#routeTo(origin);
     route.waitingSinceMs = Math.min(route.waitingSinceMs, this.#clock.nowMs());
     // Only TLS negotiates HTTP/2. Otherwise a request without a response closes its connection.
     let isReused = protocol === "https:";
@@ -82,6 +86,17 @@ export class FetchConnections {
     this.#isClosed = true;
     for (const { client } of this.#routes.values()) client?.close();
     this.#routes.clear();
+  }
+
+  #routeTo(origin: string): Route {
+    const known = this.#routes.get(origin);
+    const isOwn = known?.sinceMs === -Infinity;
+    if (known && (isOwn || known.client || this.#clock.nowMs() < known.sinceMs + FALLBACK_MS)) {
+      return known;
+    }
+    const own = { sinceMs: -Infinity, waitingSinceMs: Infinity };
+    this.#routes.set(origin, own);
+    return own;
   }
 
   /** Returns to the runtime's own connections. */

@@ -1,7 +1,15 @@
 /** Keeps a request of Node.js off HTTP/2, whose one connection it would reuse even when dead. */
 
+interface Handler {
+  onResponseError(response: { readonly rawHeaders?: unknown } | null, error: Failure): void;
+}
+
+interface Failure extends Error {
+  readonly code?: string;
+}
+
 interface Dispatcher {
-  dispatch(options: object, handler: object): boolean;
+  dispatch(options: object, handler: Handler): boolean;
 }
 
 interface Globals {
@@ -10,6 +18,8 @@ interface Globals {
 
 /** Node.js 26 has the first release of undici that negotiates HTTP/2 by default. */
 const HTTP2_UNDICI = 8;
+/** How a server that speaks only HTTP/2 fails a request: it closes, or sends frames or an alert. */
+const REFUSAL = /SocketError|Parser|RESET|PROTOCOL/;
 
 /**
  * Returns a value for the option `dispatcher` of `fetch` and `WebSocket` that allows only HTTP/1.1.
@@ -17,8 +27,11 @@ const HTTP2_UNDICI = 8;
  * globals, or `Request`, because Node.js loads undici on demand.
  *
  * It wraps the process's dispatcher, which may hold the program's proxy or certificates.
+ *
+ * @param onRefused For a request that is safe to repeat, called if the server may lack HTTP/1.1.
+ * It must call `repeat`, which sends the request again and allows HTTP/2.
  */
-export function http1Dispatcher(): object | null {
+export function http1Dispatcher(onRefused?: (repeat: () => void) => void): object | null {
   const version = (globalThis as Globals).process?.versions?.undici ?? "0";
   const isNode = globalThis.navigator?.userAgent?.startsWith("Node.js");
   if (!isNode || parseInt(version) < HTTP2_UNDICI) return null;
@@ -27,8 +40,15 @@ export function http1Dispatcher(): object | null {
     Symbol.for("undici.globalDispatcher.2"),
   );
   if (current === undefined) return null;
-  const dispatch = (options: object, handler: object) =>
-    current.dispatch({ ...options, allowH2: false }, handler);
+  const dispatch = (options: object, handler: Handler) => {
+    const first: Handler = Object.create(handler);
+    first.onResponseError = (response, error) => {
+      if (onRefused && !response?.rawHeaders && REFUSAL.test(error.name + error.code)) {
+        onRefused(() => current.dispatch(options, handler));
+      } else handler.onResponseError.call(first, response, error);
+    };
+    return current.dispatch({ ...options, allowH2: false }, first);
+  };
   return new Proxy(current, {
     get: (_, name) => name === "dispatch" ? dispatch : Reflect.get(current, name),
   });

@@ -73,15 +73,18 @@ export function openReleasable(url: string, protocols?: string[]): ReleasableSoc
       socket.setTimeout(LINGER_MS, () => socket.destroy());
     }
   }
-  const dispatcher = url.startsWith("wss:") ? http1Dispatcher() : null;
+  function track<T>(request: () => T): T {
+    created = requests;
+    try {
+      return request();
+    } finally {
+      created = null;
+    }
+  }
+  const dispatcher = url.startsWith("wss:") ? http1Dispatcher(track) : null;
   // Only Node.js gets the object, which it accepts in place of the protocols.
   const init = dispatcher === null ? protocols : { protocols, dispatcher } as unknown as string[];
-  created = requests;
-  try {
-    return { socket: new WebSocket(url, init), release };
-  } finally {
-    created = null;
-  }
+  return { socket: track(() => new WebSocket(url, init)), release };
 }
 
 /** Ends a WebSocket of Bun once it has sent nothing for a while. */

@@ -7,6 +7,8 @@ import { once } from "node:events";
 import process from "node:process";
 import { connect, FetchTransport } from "../../src/client/mod.ts";
 import { dialWebSocket } from "../../src/net/channel/web_socket_channel.ts";
+import { FetchConnections } from "../../src/platform/fetch_connections.ts";
+import { ManualClock } from "../support/manual_clock.ts";
 import { MULTIPLEX_PATH } from "../../src/proto/multiplex/numbers.ts";
 
 const [use, url] = process.argv.slice(2);
@@ -40,6 +42,27 @@ const USES = {
   fetch: () => putTwice(overFetch()),
   /** More than the kernel buffers, so that the dead connection keeps an unfinished write. */
   upload: () => putTwice(connect(url, { deadlineMs, silenceTimeoutMs: 1_000 }), 1_000_000),
+  /** Reports the version of HTTP before, during and after the fallback. */
+  async versions() {
+    const clock = new ManualClock();
+    const connections = new FetchConnections(clock);
+    const version = async () => {
+      const response = await connections.fetch(url, (init) => fetch(`${url}/version`, init));
+      await response.text();
+      return response.headers.get("x-version");
+    };
+    const versions = [await version()];
+    connections.onSilence(url);
+    versions.push(await version());
+    clock.advance(30_000);
+    process.stdout.write(`${[...versions, await version()]}\n`);
+  },
+  /** The connections stay alive. */
+  async put() {
+    const client = connect(url, { deadlineMs });
+    await client.put("k", "");
+    await client.close();
+  },
   /** As a member dials its peers. The program's own dispatcher must see both requests. */
   async peer() {
     const name = Symbol.for("undici.globalDispatcher.2");

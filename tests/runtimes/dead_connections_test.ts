@@ -7,7 +7,7 @@ import { LocalMember } from "../support/local_member.ts";
 import { lacks } from "../support/programs.ts";
 import { ServedMember } from "../support/served_member.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
-import { bundleForAll, RUNTIMES, runtimesIgnored } from "./runtimes.ts";
+import { bundleForAll, newestNode, RUNTIMES, runtimesIgnored } from "./runtimes.ts";
 
 const ignore = runtimesIgnored || lacks("haproxy");
 /** A program that is stuck for good is killed after this time. */
@@ -77,3 +77,20 @@ for (const use of ["socket", "fetch", "upload", "peer"]) {
     },
   );
 }
+
+Deno.test("Node.js 26 uses HTTP/2 where it must, and returns to it", { ignore }, async () => {
+  const script = `${tempDirectory()}/program.mjs`;
+  await bundleForAll(new URL("dead_connections.ts", import.meta.url).href, script);
+  await using server = new ServedMember(new LocalMember());
+  await using proxy = await startHaproxy([
+    "http-response set-header x-version %[fc_http_major]",
+    `server a 127.0.0.1:${server.port}`,
+  ]);
+  const outputOf = async (use: string, port: number) => {
+    const options = { args: [script, use, `https://127.0.0.1:${port}`], env: proxy.trust };
+    const { stdout, stderr } = await new Deno.Command(await newestNode(), options).output();
+    return new TextDecoder().decode(stdout.length > 0 ? stdout : stderr);
+  };
+  assertEquals(await outputOf("versions", proxy.ports.https), "2,1,2\ndone\n");
+  assertEquals(await outputOf("put", proxy.ports.http2), "done\n");
+});

@@ -5,9 +5,9 @@ import { programPath } from "./programs.ts";
 import { tempDirectory } from "./temp_directory.ts";
 import { until } from "./until.ts";
 
-/** A load balancer with a plain port, and one with TLS that offers HTTP/2. */
+/** A load balancer with a plain port, one with TLS that offers HTTP/2, and one that requires it. */
 export interface Haproxy extends AsyncDisposable {
-  readonly ports: { readonly http: number; readonly https: number };
+  readonly ports: { readonly http: number; readonly https: number; readonly http2: number };
   /** The environment variables with which a runtime trusts its certificate. */
   readonly trust: Record<string, string>;
 }
@@ -17,7 +17,7 @@ export async function startHaproxy(backend: readonly string[]): Promise<Haproxy>
   const directory = tempDirectory();
   const authority = await Authority.create("proxy");
   const { cert, key } = await authority.issue();
-  const [http, https] = freePorts(2);
+  const [http, https, http2] = freePorts(3);
   const caFile = `${directory}/ca.pem`;
   const config = [
     "defaults",
@@ -28,6 +28,7 @@ export async function startHaproxy(backend: readonly string[]): Promise<Haproxy>
     "listen store",
     `bind 127.0.0.1:${http}`,
     `bind 127.0.0.1:${https} ssl crt own.pem alpn h2,http/1.1`,
+    `bind 127.0.0.1:${http2} ssl crt own.pem alpn h2 proto h2`,
     ...backend,
   ];
   await Deno.writeTextFile(caFile, authority.certificate.cert);
@@ -45,7 +46,7 @@ export async function startHaproxy(backend: readonly string[]): Promise<Haproxy>
     )
   );
   return {
-    ports: { http, https },
+    ports: { http, https, http2 },
     trust: { NODE_EXTRA_CA_CERTS: caFile, DENO_CERT: caFile },
     async [Symbol.asyncDispose]() {
       child.kill("SIGKILL");
