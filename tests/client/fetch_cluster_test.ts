@@ -121,6 +121,51 @@ Deno.test("FetchTransport fails over through a gateway that forwards only calls 
   assertEquals((await client.get("k"))?.text(), "1");
 });
 
+const onlyPuts = ({ serve }) => (request) =>
+  request.url.endsWith("/v3/kv/put") ? serve(request) : new Response("", { status: 404 });
+
+/** Takes `a` down, and lets the client move on to `b`. No write is then in doubt. */
+async function leaveFirst(client, hosts) {
+  const { b } = hosts;
+  const arrived = new AbortController();
+  hosts.a = down;
+  hosts.b = (request) => (arrived.abort(), b(request));
+  await assertRejects(() => client.get("k", { signal: arrived.signal }));
+  hosts.b = b;
+}
+
+Deno.test("FetchTransport fails over to a gateway that forwards only puts", async () => {
+  const ours = clusterOf(1n);
+  const hosts = { a: onlyPuts(ours), b: onlyPuts(ours) };
+  await using client = clientOf(hosts);
+  await client.put("k", "1");
+  await leaveFirst(client, hosts);
+  await client.put("k", "2");
+  assertEquals(ours.writeCount(), 2);
+});
+
+Deno.test("FetchTransport prefers an endpoint that shows its cluster", async () => {
+  const [ours, other] = [clusterOf(1n), clusterOf(2n)];
+  const hosts = { a: ours.serve, b: onlyPuts(other), c: ours.serve };
+  await using client = clientOf(hosts);
+  for (let round = 0; round < 2; round++) {
+    await client.put("k", "1");
+    hosts.c = ours.serve;
+    await leaveFirst(client, hosts);
+    await client.put("k", "2");
+    Object.assign(hosts, { a: ours.serve, c: down });
+  }
+  assertEquals([ours.writeCount(), other.paths], [4, []]);
+});
+
+Deno.test("FetchTransport acknowledges no put through another cluster's gateway", async () => {
+  const hosts = { a: clusterOf(1n).serve, b: onlyPuts(clusterOf(2n)) };
+  await using client = clientOf(hosts);
+  await client.put("k", "1");
+  await leaveFirst(client, hosts);
+  await assertRejects(() => client.put("k", "2", { deadlineMs: 300 }), KvorumError);
+});
+
 for (const names of [["a"], ["a", "b"], ["a", "b", "c"]]) {
   Deno.test(`FetchTransport follows a restored cluster at ${names.length} URLs`, async () => {
     using _hashes = cheapHashes();

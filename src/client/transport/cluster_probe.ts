@@ -1,7 +1,7 @@
 /** Finds out over the JSON API which cluster a server belongs to. */
 import { ResponseHeader } from "../../proto/header.ts";
 import { fromJson } from "../../proto/json.ts";
-import { errorOf, type HttpResult, resultOf } from "./json_response.ts";
+import { errorOf, type HttpResult, isFromStore, resultOf } from "./json_response.ts";
 
 /** A request that changes nothing, and whose response has a header. */
 export interface ClusterProbe {
@@ -10,6 +10,9 @@ export interface ClusterProbe {
   /** Whether to send it without a token, which the server might reject. */
   readonly isAnonymous?: boolean;
 }
+
+/** The result of {@linkcode requestClusterId}. */
+export type ProbeOutcome = bigint | "hidden" | HttpResult;
 
 /** No single request is open to every caller on every server, so the client tries them in turn. */
 const PROBES: readonly ClusterProbe[] = [
@@ -23,18 +26,22 @@ const PROBES: readonly ClusterProbe[] = [
   { path: "/v3/kv/range", body: '{"key":"AA==","serializable":true,"count_only":true}' },
 ];
 
+/** The statuses with which a gateway refuses a path that it does not forward. */
+const NOT_FORWARDED = [403, 404, 405];
+
 /** The cluster ID in a JSON response, or zero if it has none. */
 export function clusterIdOf({ header }: { readonly header?: object }): bigint {
   return header ? fromJson(ResponseHeader, header).clusterId : 0n;
 }
 
 /**
- * Returns a server's cluster ID, or its first response if none has an ID.
+ * Returns a server's cluster ID, or "hidden" if a gateway forwards none of the requests for it, or
+ * else the server's first response.
  * @throws {KvorumError} if the server is unavailable
  */
 export async function requestClusterId(
   send: (probe: ClusterProbe) => Promise<HttpResult>,
-): Promise<bigint | HttpResult> {
+): Promise<ProbeOutcome> {
   const responses: HttpResult[] = [];
   for (const probe of PROBES) {
     const response = await send(probe);
@@ -47,5 +54,9 @@ export async function requestClusterId(
       if (error.retryable) throw error;
     }
   }
-  return responses[0];
+  return responses.every(isNotForwarded) ? "hidden" : responses[0];
+}
+
+function isNotForwarded(response: HttpResult): boolean {
+  return NOT_FORWARDED.includes(response.status) && !isFromStore(errorOf(response, false));
 }

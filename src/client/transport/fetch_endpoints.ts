@@ -9,7 +9,7 @@ import { linkSignals, withSignals } from "../calls/signals.ts";
 import { KvorumError } from "../errors.ts";
 import { absoluteEndpoint } from "./absolute_endpoint.ts";
 import { FOREIGN } from "./cluster_identity.ts";
-import { type ClusterProbe, requestClusterId } from "./cluster_probe.ts";
+import { type ClusterProbe, type ProbeOutcome, requestClusterId } from "./cluster_probe.ts";
 import { ConnectionStatus, describeFailure } from "./connection_status.ts";
 import { errorOf, type HttpResult, isFromStore, readResponse } from "./json_response.ts";
 import { isRenewal } from "./pending_call.ts";
@@ -174,7 +174,8 @@ export class FetchEndpoints {
   failOver(base: string, error: unknown): void {
     const nowMs = this.#clock.nowMs();
     if (isFromStore(error) && this.choice.onError(base, error, nowMs) === "stay") return;
-    this.choice.onFailure(base);
+    // The failure of a server that has shown its cluster starts a new round.
+    this.choice.onFailure(base, this.choice.needsVerification ? 0 : Infinity);
   }
 
   /**
@@ -199,7 +200,7 @@ export class FetchEndpoints {
     token: AcceptedToken | null,
     timeoutMs: number,
     ended?: AbortSignal,
-  ): Promise<bigint | HttpResult> {
+  ): Promise<ProbeOutcome> {
     const send = ({ path, body, isAnonymous }: ClusterProbe, signal: AbortSignal) =>
       this.post(base, path, body, headersOf(isAnonymous ? null : token), signal);
     return requestClusterId((probe) =>

@@ -6,7 +6,8 @@ import { isServerFault } from "./retry_policy.ts";
 
 /**
  * The server in use. It is "trying" from when it is chosen, and "verified" once it has reported the
- * client's cluster. Safety: only a verified server may receive a write.
+ * client's cluster. Safety: only a verified server may acknowledge a write, and no other gets one
+ * unless a gateway hides its cluster.
  */
 interface Choice<S> {
   readonly is: "trying" | "verified";

@@ -121,6 +121,20 @@ export const TRANSPORT_MUTANTS: readonly Mutant[] = [
     caughtBy: ["client/fetch_cluster_test.ts", "sends no call to an endpoint"],
   },
   {
+    name: "transports: fetch tries a gateway that hides its cluster before other endpoints",
+    file: "client/transport/fetch_transport.ts",
+    search: " && !this.#choice.hasUntried) return;",
+    replace: ") return;",
+    caughtBy: ["client/fetch_cluster_test.ts", "prefers an endpoint that shows its cluster"],
+  },
+  {
+    name: "transports: fetch keeps a replacement that cannot connect",
+    file: "platform/fetch_connections.ts",
+    search: "if (error instanceof TypeError) this.#forget(origin, route);",
+    replace: "",
+    caughtBy: ["platform/fetch_connections_test.ts", "gives up a replacement"],
+  },
+  {
     name: "transports: fetch accepts the response of another cluster",
     file: "client/transport/fetch_transport.ts",
     search: "this.#endpoints.requireOwnCluster(base, clusterIdOf(request.result));",
