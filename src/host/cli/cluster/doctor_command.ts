@@ -17,6 +17,8 @@ import { type Json, printable } from "../io/output.ts";
 import { withoutPasswords } from "../../../base/url_password.ts";
 
 const PROBE_MS = 2_500;
+/** The part of the command's timeout for which it waits at a peer URL, which may be firewalled. */
+const PEER_PROBE_SHARE = 0.2;
 
 /** Requests one endpoint's status. A failure is part of the report. */
 export async function reportOf(
@@ -46,17 +48,27 @@ export function printableReport(report: MemberReport): MemberReport {
  * Without a leader a member cannot check a password or finish starting, but it serves its probes.
  */
 async function lacksLeader(invocation: Invocation, endpoint: string): Promise<boolean> {
+  const text = await probe(invocation, endpoint, "/readyz/linearizable_read", PROBE_MS);
+  return reportsCondition(text, "no leader");
+}
+
+/** Returns the body of a response that needs no login, or "" if there is none. */
+async function probe(
+  invocation: Invocation,
+  endpoint: string,
+  path: string,
+  timeoutMs: number,
+): Promise<string> {
   const tls = tlsOf(invocation.flags);
-  const url = new URL("/readyz/linearizable_read", httpUrlOf(endpointOf(endpoint, tls !== null)));
-  const signal = AbortSignal.any([invocation.terminal.signal, AbortSignal.timeout(PROBE_MS)]);
+  const url = new URL(path, httpUrlOf(endpointOf(endpoint, tls !== null)));
+  const signal = AbortSignal.any([invocation.terminal.signal, AbortSignal.timeout(timeoutMs)]);
   try {
-    const text = tls !== null && url.protocol === "https:"
+    return tls !== null && url.protocol === "https:"
       ? (await httpsRequest(url, tls, signal)).text
       : await (await fetch(url, { signal })).text();
-    return reportsCondition(text, "no leader");
   } catch {
-    // If the probe fails too, the status request's error is the one to report.
-    return false;
+    // The callers report the status request's error, or that they could not check the member.
+    return "";
   }
 }
 
@@ -125,11 +137,20 @@ async function reportMember(
   { id, name, clientUrls, peerUrls }: Member,
 ): Promise<MemberReport | null> {
   // A member without a name has never started.
-  const urls = clientUrls.length > 0 || name === "" ? clientUrls : peerUrls;
+  const urls = clientUrls.length > 0 || name === ""
+    ? clientUrls
+    : await servingClients(invocation, peerUrls);
   const all = await Promise.all(urls.map((url) => reportOf(invocation, url, id)));
   const reached = all.filter(({ status }) => status !== null);
   if (clientUrls.length > 0) return reached[0] ?? all[0];
   return reached.find(({ memberId }) => memberId === id) ?? null;
+}
+
+/** The URLs that serve a client's probe. At the others, a client would wait for its deadline. */
+async function servingClients(invocation: Invocation, urls: readonly string[]): Promise<string[]> {
+  const timeoutMs = Math.ceil(invocation.wait.deadlineMs! * PEER_PROBE_SHARE);
+  const texts = await Promise.all(urls.map((url) => probe(invocation, url, "/version", timeoutMs)));
+  return urls.filter((_, at) => texts[at].includes("etcdserver"));
 }
 
 /** An endpoint may omit the scheme. */
