@@ -70,14 +70,23 @@ export function jsonCodec<T>(): Codec<T> {
   };
 }
 
+const EMPTIED_TYPE = /^(Map|Set|Blob|File|ArrayBuffer|URLSearchParams)$/;
+
 /** Warns of each part whose contents JSON drops, and writes as `{}`. The value has no cycle. */
 function warnIfEmptied(value: unknown): void {
-  if (typeof value !== "object" || value === null || "toJSON" in value) return;
-  if (Array.isArray(value)) return value.forEach(warnIfEmptied);
-  const { size, byteLength, [Symbol.toStringTag]: type } = value as Record<PropertyKey, string>;
-  if (type === undefined) Object.values(value).forEach(warnIfEmptied);
-  else if (type === "Promise") warnOnce("JSON stores a promise as {}: await it first");
-  else if (/^(Map|Set|Blob|File|ArrayBuffer|URLSearchParams)$/.test(type) && (size || byteLength)) {
+  if (typeof value !== "object" || value === null) return;
+  const fields = value as Record<PropertyKey, string>;
+  if (fields.toJSON) return;
+  const type = fields[Symbol.toStringTag];
+  if (Array.isArray(value)) {
+    for (let at = 0; at < value.length; at++) warnIfEmptied(value[at]);
+  } else if (type === undefined) {
+    for (const name in fields) {
+      const field: unknown = fields[name];
+      if (typeof field === "object" && Object.hasOwn(fields, name)) warnIfEmptied(field);
+    }
+  } else if (type === "Promise") warnOnce("JSON stores a promise as {}: await it first");
+  else if (EMPTIED_TYPE.test(type) && (fields.size || fields.byteLength)) {
     warnOnce(`JSON stores a ${type} as {}: convert it to an array or object, or use another codec`);
   }
 }
