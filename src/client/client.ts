@@ -6,6 +6,7 @@ import {
   checkNames,
   checkRequest,
   checkWait,
+  isMapped,
   waitOf,
   warnIfMisplaced,
   warnOfNames,
@@ -220,6 +221,7 @@ export class KvorumClient implements AsyncDisposable {
    * @throws {CompactedError} if the requested revision has been compacted
    */
   get(key: Data, options?: GetOptions & WaitOptions): Promise<KeyValue | null> {
+    if (isMapped(arguments)) options = undefined;
     const toRequest = () => {
       checkNames(options, GET_OPTIONS);
       return getRequest(key, options);
@@ -296,6 +298,7 @@ export class KvorumClient implements AsyncDisposable {
 
   /** Deletes the keys in a range. An empty range is not an error. */
   delete(range: KeyRange, options?: DeleteOptions & WaitOptions): Promise<DeleteResult> {
+    if (isMapped(arguments)) options = undefined;
     const toRequest = () => {
       checkNames(options, ["previous"]);
       return deleteRequest(range, options);
@@ -338,7 +341,8 @@ export class KvorumClient implements AsyncDisposable {
     }
     atLeast(1, pageSize, "pageSize");
     atLeast(0, limit, "limit");
-    const pages = new RangePages(rangeRequest(range, rest), pageSize, limit, this);
+    const first = rangeRequest(range, limit > 0 ? { ...rest, limit } : rest);
+    const pages = new RangePages(first, pageSize, limit, this);
     const read = (leftMs?: number) => {
       const wait = leftMs === undefined ? options : { ...options, deadlineMs: leftMs };
       return pages.read((it) => this.call(KV.Range, () => it, toRangeResult, wait, PAGE_OPTIONS));
@@ -369,7 +373,7 @@ export class KvorumClient implements AsyncDisposable {
         return Promise.reject(error);
       }
     };
-    return new Txn(commit, [], [], [], new TxnStep(this.shutdown));
+    return new Txn(commit, [], [], [], new TxnStep(this.shutdown.txnDoubts));
   }
 
   /** Watches a range for changes, starting immediately. See {@linkcode Watch.opened}. */
@@ -444,7 +448,7 @@ export class KvorumClient implements AsyncDisposable {
     const reason = closedError();
     const released = this.#isWrapper ? null : this.shutdown.begin(this.clock, reason);
     if (released !== null && this.status.state !== "lost") await released;
-    if (!this.#isWrapper) warnOfUncommitted(this.shutdown);
+    if (!this.#isWrapper) warnOfUncommitted(this.shutdown.txnDoubts);
     await this.transport.close();
     if (this.transport.status === undefined) this.status.closed();
   }

@@ -105,6 +105,11 @@ export const ACCESS_ROWS: Table = {
       ({ client }) => new K.Roles(client).grant("r", "read", range),
       { fails: "Invalid range" },
     ]),
+    [
+      "grant of a record with its last day",
+      afterChanges((roles) => roles.grant("r", "read", { ...BOUNDED, until: "2028-01-01" })),
+      { gives: "log/2,log/3", warns: "ignores since and until" },
+    ],
     ["revoke { prefix, from }", revoked([BOUNDED, "a"], BOUNDED), { gives: "a" }],
     ["revoke of the whole prefix that 0.12.0 stored", revoked([{ prefix: "log/" }], BOUNDED), {
       gives: "",

@@ -20,6 +20,7 @@ const EXACT = [
   [{ prefix: undefined, from: "a", to: "b" }, "a"],
   [{ prefix: "log/", label: "Logs", endpoints: ["a"] }, "log/1,log/2,log/3"],
   [{ all: true, from: "z" }, "z"],
+  [{ prefix: "log/", key: (id) => id, from: (row) => row, to: (it) => it }, "log/1,log/2,log/3"],
 ];
 
 /** Ranges with a bound that cannot be applied, and the keys that they select without it. */
@@ -28,6 +29,9 @@ export const MISTAKEN = [
   [{ prefix: "log/", to: "m" }, "log/1,log/2,log/3"],
   [{ prefix: "log/", to: "" }, "log/1,log/2,log/3"],
   [{ prefix: "log/", to: 2 }, "log/1,log/2,log/3"],
+  [{ prefix: "log/", to: () => "log/2" }, "log/1,log/2,log/3"],
+  [{ prefix: "log/", until: "log/2" }, "log/1,log/2,log/3"],
+  [{ from: "log/3", until: "2026-01-01" }, "log/3,z"],
   [{ prefix: "log/", from: "a" }, "log/1,log/2,log/3"],
   [{ prefix: "log/", start: "log/2" }, "log/1,log/2,log/3"],
   [{ prefix: "log/", form: "log/2" }, "log/1,log/2,log/3"],
@@ -60,6 +64,8 @@ function deleteRows(name, remove) {
     row({ prefix: "log/", limit: 1 }, { leaves: "a,z", warns: "ignores limit" }),
     row({ prefix: "log/", max: 500 }, { leaves: "a,z", warns: "ignores max" }),
     row({ prefix: "log/", match() {} }, { leaves: "a,z", warns: "ignores match" }),
+    row({ prefix: "log/", filter: (key) => key }, { leaves: "a,z", warns: "ignores filter" }),
+    row({ prefix: "log/", until: "2026-01-01" }, { fails: "Invalid range" }),
     row({ prefix: "log/", readOnly: false }, { leaves: "a,z" }),
     row({ all: true }, { leaves: "" }),
     row({ key: "a" }, { fails: "Invalid range" }),
@@ -116,6 +122,19 @@ export const KEY_ROWS: Table = {
     ]),
     ...readRows("entries", (client, range) => namesOf(client.entries(range, { pageSize: 1 }))),
     ["range { prefix: '' }", ({ client }) => namesIn(client, { prefix: "" }), { gives: KEYS }],
+    ["a query whose limit is passed too", async ({ client }) => {
+      const query = { prefix: "log/", limit: 2, revision: 1 };
+      await client.range(query, { limit: query.limit });
+      await client.watch(query, { startRevision: query.revision + 1 }).close();
+      return await namesOf(client.entries(query, { limit: query.limit }));
+    }, { gives: "log/1,log/2" }],
+    ["keys.map with a method", async ({ client }) => {
+      await Promise.all(["a", "z"].map(client.get, client));
+      await Promise.all(["a", "z"].map(client.delete, client));
+      const grants = await Promise.all([60, 60].map((ttl) => client.leases.grant(ttl)));
+      await Promise.all(grants.map(({ id }) => id).map(client.leases.revoke, client.leases));
+    }, { leaves: "log/1,log/2,log/3" }],
+    ["get(key, revision)", ({ client }) => client.get("a", 2), NOT_OPTIONS],
     ["delete(key, key)", ({ client }) => client.delete("a", "z"), { fails: "Unknown option" }],
     ["put(key, value, 60)", ({ client }) => client.put("a", "1", 60), { warns: "ttlSeconds" }],
     ["put(key, value, date)", ({ client }) => client.put("a", "1", new Date()), NOT_OPTIONS],
@@ -205,6 +224,25 @@ export const KEY_ROWS: Table = {
       txn.do(put("b")).do(put("c"));
       await txn.commit();
     }, { leaves: KEYS, warns: DROPPED }],
+    ["a dropped step before another", async ({ connect }) => {
+      await using client = connect();
+      const txn = client.txn();
+      txn.do(put("b"));
+      await txn.do(put("a")).commit();
+    }, { leaves: KEYS, warns: DROPPED }],
+    ["a clean-up that is built first", async ({ connect }) => {
+      await using client = connect();
+      const base = client.txn().when(compare.exists("a"));
+      const finish = base.do(op.delete("busy"));
+      await base.do(put("busy")).commit();
+      await client.get("a");
+      await finish.commit();
+    }, { leaves: KEYS }],
+    ["a check before the write", async ({ client }) => {
+      const guard = client.txn().when(compare.exists("a"));
+      const write = guard.do(put("a"));
+      if ((await guard.commit()).succeeded) await write.commit();
+    }],
     ["a reused base", async ({ client }) => {
       const base = client.txn().when(compare.exists("a"));
       await base.do(put("b")).commit();
@@ -269,6 +307,11 @@ export const KEY_ROWS: Table = {
       {
         leaves: "log/1,log/2,log/3",
       },
+    ],
+    [
+      "forEach of a Set",
+      ({ client }) => K.transact(client, (memory) => new Set("az").forEach(memory.delete, memory)),
+      { leaves: "log/1,log/2,log/3" },
     ],
     [
       "an unknown isolation",

@@ -37,6 +37,33 @@ export interface AuthStatus {
 /** Indexed by the protocol's permission type. */
 const ACCESS: readonly Access[] = ["read", "write", "readwrite"];
 
+/**
+ * A record of a grant may have the dates between which its program applies it. Beside a prefix,
+ * they are no bounds of the keys.
+ */
+function withoutValidity(range: KeyRange): KeyRange {
+  const fields = Object(range);
+  const names = ["since", "until"].filter((name) => isTime(fields[name]));
+  const { prefix, from, to } = fields;
+  if (names.length === 0 || prefix === undefined) return range;
+  const isKey = (name: string) => `${fields[name]}`.startsWith(`${prefix}`);
+  if (names.some(isKey)) return range;
+  const rest = {
+    ...fields,
+    prefix,
+    ...from !== undefined && { from },
+    ...to !== undefined && { to },
+  };
+  for (const name of names) delete rest[name];
+  warnOnce("A permission ignores since and until: revoke it, or set a token's ttlSeconds");
+  return rest;
+}
+
+function isTime(value: unknown): boolean {
+  if (typeof value === "string") return /^\d{4}-\d\d-\d\d/.test(value);
+  return typeof value === "number" || "toISOString" in Object(value);
+}
+
 /** A permission as requests carry it. */
 export function storedPermission(
   { namespace }: KvorumClient,
@@ -45,7 +72,7 @@ export function storedPermission(
 ): StoredPermission {
   const permType = ACCESS.indexOf(access);
   if (permType < 0) throw invalidArgument("access", access, ACCESS.join(" or "));
-  const interval = toExactInterval(range);
+  const interval = toExactInterval(withoutValidity(range));
   if (namespace !== undefined && isUnbounded(interval.rangeEnd)) {
     warnOnce(
       "A permission's keys are absolute, also on a namespaced client, so this one covers other " +
@@ -203,7 +230,7 @@ export class Roles {
     const client = this.#client;
     const revoke = (interval: Interval, wait?: WaitOptions) =>
       client.call(AUTH.RoleRevokePermission, () => ({ role, ...interval }), () => {}, wait);
-    const exact = toInterval(range);
+    const exact = toInterval(withoutValidity(range));
     const { prefix } = Object(range);
     const whole = prefix === undefined ? exact : toInterval({ prefix });
     if (equalBytes(whole.key, exact.key) && equalBytes(whole.rangeEnd, exact.rangeEnd)) {

@@ -134,7 +134,12 @@ export function warnOfNames(options: object | undefined, names: readonly string[
 export function isMisplaced(options: unknown): boolean {
   if (!options) return false;
   return typeof options !== "object" || Array.isArray(options) || options instanceof Promise ||
-    "getTime" in options || ArrayBuffer.isView(options);
+    "toISOString" in options || ArrayBuffer.isView(options);
+}
+
+/** Whether these are the arguments of `keys.map(client.get, client)`, which have no options. */
+export function isMapped(given: IArguments): boolean {
+  return Array.isArray(given[2]) && typeof given[1] === "number";
 }
 
 /**

@@ -47,13 +47,16 @@ const FOREIGN_BOUND =
 /** Options of a read. An object that describes a range for several calls may have them too. */
 const READ_OPTION =
   /^(key|limit|offset|cursor|reverse|sort|order(by)?|filter|where|(keys|count)only|\w*revision)$/i;
+/** The names under which a function would select keys. */
+const PREDICATE = /^(match|ex|filter|where)/;
 
 /**
  * Converts the range of a read or a watch to an interval. It warns of a bound that it ignores.
+ * @param options The call's options, which a program may have taken from the same object.
  * @throws {TypeError} if it is not a valid range
  */
-export function toInterval(range: KeyRange): Interval {
-  return intervalOf(range, (problem) => warnOnce(`A bound is ignored. ${problem}`));
+export function toInterval(range: KeyRange, options?: object): Interval {
+  return intervalOf(range, (problem) => warnOnce(`A bound is ignored. ${problem}`), options);
 }
 
 /**
@@ -70,7 +73,11 @@ export function toExactInterval(range: KeyRange): Interval {
 }
 
 /** @param onIgnored Called with the advice for each bound that the interval lacks. */
-function intervalOf(range: KeyRange, onIgnored: (problem: string) => void): Interval {
+function intervalOf(
+  range: KeyRange,
+  onIgnored: (problem: string) => void,
+  options?: object,
+): Interval {
   if (typeof range === "string" || isBytes(range)) {
     return { key: toBytes(range), rangeEnd: EMPTY_BYTES };
   }
@@ -86,17 +93,27 @@ function intervalOf(range: KeyRange, onIgnored: (problem: string) => void): Inte
     throw invalidArgument("range", range, "a key, { prefix }, { from } or { all: true }");
   } else if ((to ?? null) !== null) onIgnored("Pass { from, to } without all");
   for (const name in fields) {
-    if (FIELDS.includes(name) || (fields[name] ?? null) === null) continue;
+    const value = PREDICATE.test(name) ? fields[name] : dataOf(fields[name]);
+    if (FIELDS.includes(name) || (value ?? null) === null) continue;
     const isBound = FOREIGN_BOUND.test(name) || meantName(name, FIELDS);
     // A larger object may have a method of that name, or a size such as `max: 500`.
-    const type = typeof fields[name];
+    const type = typeof value;
     const mayBeOther = type === "function" || type === "number" && /^m(in|ax)$/.test(name);
     if (isBound && !mayBeOther) onIgnored(`A range has no field ${name}: use prefix, from and to`);
-    else if (isBound || READ_OPTION.test(name)) {
+    else if (isBound || isReadOption(name) && !Object.keys(options ?? {}).some(isReadOption)) {
       warnOnce(`A range ignores ${name}: use prefix, from and to, or the call's options`);
     }
   }
   return interval;
+}
+
+function isReadOption(name: string): boolean {
+  return READ_OPTION.test(name);
+}
+
+/** Hides a method of a larger object. A function without parameters may be an uncalled getter. */
+function dataOf<T>(field: T): T | undefined {
+  return typeof field === "function" && field.length > 0 ? undefined : field;
 }
 
 /** The keys with a prefix, between the bounds. A bound may equal either end of the prefix. */
@@ -112,8 +129,8 @@ function withinPrefix(
     const isLast = isEnd(bound) && equalBytes(bound, whole.rangeEnd);
     return isLast || contains(whole, bound) ? bound : null;
   };
-  const key = (from ?? "").length === 0 ? whole.key : boundOf(from);
-  const end = (to ?? null) === null ? undefined : boundOf(to);
+  const key = (dataOf(from) ?? "").length === 0 ? whole.key : boundOf(from);
+  const end = (dataOf(to) ?? null) === null ? undefined : boundOf(to);
   if (key && (end === undefined || end && isEnd(end))) {
     return { key, rangeEnd: end ?? whole.rangeEnd };
   }

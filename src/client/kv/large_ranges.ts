@@ -1,5 +1,5 @@
 /** Reads and deletes of ranges that may exceed a server's limit for one request. */
-import { concatBytes, equalBytes } from "../../base/bytes.ts";
+import { equalBytes, keyAfter } from "../../base/bytes.ts";
 import { KV } from "../../proto/kv.ts";
 import { checkNames, waitOf } from "../calls/arguments.ts";
 import { boundWait } from "../calls/host_transaction.ts";
@@ -110,7 +110,7 @@ export async function wholeRange(
   const { revision, count } = page;
   const kvs = page.kvs.filter(keep);
   for (let left = options.limit || Infinity; page.more && (left -= page.kvs.length) > 0;) {
-    page = await client.range(spanOf(after(page.kvs), toInterval(range).rangeEnd), {
+    page = await client.range(spanOf(after(page.kvs), toInterval(range, options).rangeEnd), {
       ...options,
       ...waitOf(options),
       revision: options.revision || revision,
@@ -123,7 +123,7 @@ export async function wholeRange(
 
 /** The first key after a page. */
 function after(kvs: readonly KeyValue[]): Uint8Array {
-  return concatBytes([kvs[kvs.length - 1].key, ZERO]);
+  return keyAfter(kvs[kvs.length - 1].key);
 }
 
 function spanOf(from: Uint8Array, rangeEnd: Uint8Array): KeyRange {

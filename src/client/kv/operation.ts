@@ -235,7 +235,7 @@ export function isInKeyOrder({ sortBy = "key", descending }: RangeOptions): bool
 
 /** Builds a range request. */
 export function rangeRequest(range: KeyRange, options: RangeOptions = {}): RangeRequest {
-  const request: object = create(RangeRequest, toInterval(range));
+  const request: object = create(RangeRequest, toInterval(range, options));
   for (const name of PLAIN_NAMES) {
     const value = Reflect.get(options, name);
     if (value !== undefined) Reflect.set(request, name, value);

@@ -314,7 +314,7 @@ export class Txn<
     comparisons: readonly Comparison[],
     success: S,
     failure: F,
-    step: TxnStep = new TxnStep({ awaitedTxnCount: 0 }),
+    step: TxnStep = new TxnStep({}),
   ) {
     this.#commit = commit;
     this.#step = step;
@@ -352,7 +352,7 @@ export class Txn<
   commit(options?: O): Promise<TxnResult<S, F>> {
     const toRequest = () => txnRequest(this.#comparisons, this.#success, this.#failure);
     const committing = this.#commit(toRequest, (response) => this.#toResult(response), options);
-    return this.#step.committed(committing, !this.#hasOperations);
+    return this.#step.committed(committing);
   }
 
   get #hasOperations(): boolean {

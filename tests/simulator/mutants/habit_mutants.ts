@@ -59,8 +59,8 @@ export const HABIT_MUTANTS: readonly Mutant[] = [
   {
     name: "a permission checks its range like a read",
     file: "client/admin/users.ts",
-    search: "= toExactInterval(range)",
-    replace: "= toInterval(range)",
+    search: "= toExactInterval(withoutValidity(range))",
+    replace: "= toInterval(withoutValidity(range))",
     caughtBy: rowsOf("access"),
   },
   {

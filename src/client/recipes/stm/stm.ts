@@ -308,7 +308,10 @@ class StmAttempt implements TransactionalMemory {
 
   delete(key: string, another?: unknown): void {
     this.#warnIfLate();
-    if (typeof another === "string") warnOnce("delete in transact takes one key: call it for each");
+    // `Set.forEach` passes each key twice.
+    if (typeof another === "string" && another !== key) {
+      warnOnce("delete in transact takes one key: call it for each");
+    }
     this.#writes.set(key, { kv: null, operation: op.delete(key) });
   }
 
