@@ -26,7 +26,7 @@ export interface OwnerOptions extends Credentials {
  * @throws {TypeError} if one is not a key range
  */
 export function selectionOf({ select = [] }: Pick<OwnerOptions, "select">): KeySpan[] {
-  return (Array.isArray(select) ? select : [select]).map(toInterval);
+  return (Array.isArray(select) ? select : [select]).map((range) => toInterval(range));
 }
 
 /** Returns the first part of an owner. The order of endpoints and of ranges does not matter. */
