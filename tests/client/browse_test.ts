@@ -55,6 +55,31 @@ for (const [name, connect] of Object.entries(everyTransport)) {
   });
 }
 
+Deno.test("keyHistory() retries if the server of its watch is behind the read", () =>
+  withClient(async ({ client, pass }) => {
+    await client.put("k", "a");
+    await client.delete("k");
+    await client.put("k", "b");
+    // The first watch reaches a member that has not applied the deletion yet.
+    const { transport } = client;
+    const { open } = transport;
+    const responses = [true, false].map((created) => ({
+      header: { revision: 2 },
+      created,
+      events: [],
+    }));
+    const left = Promise.withResolvers<void>();
+    transport.open = () => {
+      transport.open = open;
+      const next = () => Promise.resolve(responses.shift() ?? null);
+      return { next, send() {}, cancel: () => left.resolve() };
+    };
+    const reading = historyOf(client, "k");
+    await left.promise;
+    await pass(300);
+    assertEquals(await reading, ["4b 3- 2a", false, 0]);
+  }));
+
 Deno.test("listFolder() yields keys and folders in key order", () =>
   withClient(async ({ client }) => {
     await putAll(client, ["a", "a/", "a//x", "a/b", "a/b/c", "a/b/d", "a0", "ab:c", "/r"]);

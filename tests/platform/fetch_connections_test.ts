@@ -60,6 +60,18 @@ Deno.test("FetchConnections replaces a connection once for all its silent stream
   assertStrictEquals(await it.poolOf(200), pool);
 });
 
+Deno.test("FetchConnections keeps a replacement when an older request times out", async () => {
+  using it = rig();
+  const older = Promise.withResolvers<Response>();
+  const responding = it.connections.fetch("https://a/path", () => older.promise);
+  await it.poolOf("aborted", 3_000);
+  const pool = await it.poolOf(200);
+  older.reject();
+  await Promise.allSettled([responding]);
+  assertNotStrictEquals(pool, undefined);
+  assertStrictEquals(await it.poolOf(200), pool);
+});
+
 Deno.test("FetchConnections keeps the runtime's route through refused connections", async () => {
   using it = rig();
   for (let i = 0; i < 10; i++) assertEquals(await it.poolOf("refused", 500), undefined);
