@@ -28,7 +28,7 @@ export const KeyValue: MessageSchema<KeyValue> = new MessageSchema<KeyValue>({
   version: int64(4),
   value: bytes(5),
   lease: int64Id(6),
-}, { zero: zeroKeyValue, merge: mergeKeyValue, write: writeKeyValueFields });
+}, { zero: zeroKeyValue, merge: mergeKeyValue });
 
 /** What happened to a key. */
 export const EventType = { PUT: 0, DELETE: 1 } as const;
@@ -82,7 +82,8 @@ export function readKeyValue(reader: WireReader): KeyValue {
   return kv;
 }
 
-function writeKeyValueFields(kv: KeyValue, writer: ByteWriter): void {
+/** Appends the fields of a key. */
+export function writeKeyValueFields(kv: KeyValue, writer: ByteWriter): void {
   if (isStored(kv)) return kv.writeFields(writer);
   writeBytes(0x0a, kv.key, writer);
   writeNumber(0x10, kv.createRevision, writer);

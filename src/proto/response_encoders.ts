@@ -6,7 +6,7 @@ import type { ByteWriter } from "../base/byte_writer.ts";
 import { writeField, writeFields } from "./codec.ts";
 import { writeMessage, writeNumber } from "./fast_codecs.ts";
 import { writeHeader } from "./header.ts";
-import { Event, writeKeyValue } from "./key_value.ts";
+import { Event, KeyValue, writeKeyValue, writeKeyValueFields } from "./key_value.ts";
 import { DeleteRangeResponse, PutResponse, RangeResponse, ResponseOp, TxnResponse } from "./kv.ts";
 import { isStored } from "./stored_message.ts";
 import { WatchResponse } from "./watch.ts";
@@ -14,6 +14,7 @@ import { WatchResponse } from "./watch.ts";
 /** Replaces the generic code, which writes the same bytes. State machines and servers call it. */
 export function useResponseEncoders(): void {
   WatchResponse.codec.write = writeWatchResponse;
+  KeyValue.codec.write = writeKeyValueFields;
   Event.codec.write = writeEvent;
   RangeResponse.codec.write = writeRangeResponse;
   PutResponse.codec.write = writePutResponse;
