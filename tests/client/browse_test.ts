@@ -55,6 +55,13 @@ for (const [name, connect] of Object.entries(everyTransport)) {
   });
 }
 
+Deno.test("keyHistory() shows a deletion in the revision of a put", () =>
+  withClient(async ({ client }) => {
+    await client.put("k", "a");
+    await client.txn().do(op.delete({ from: "a" }), op.put("k", "b")).commit();
+    assertEquals(await historyOf(client, "k"), ["3b 3- 2a", false, 0]);
+  }));
+
 Deno.test("keyHistory() retries if the server of its watch is behind the read", () =>
   withClient(async ({ client, pass }) => {
     await client.put("k", "a");

@@ -117,7 +117,9 @@ export async function* changesOf(
       if (kv !== null) yield { revision: before = kv.modRevision, kv };
       if (kv === null || kv.version === 1) {
         deletions ??= await deletionsOf(client, key, through, options);
-        const revision = deletions.revisions.findLast((each) => each < before);
+        // One transaction can delete a key and then put it.
+        const newest = kv === null ? before - 1 : before;
+        const revision = deletions.revisions.findLast((each) => each <= newest);
         if (revision === undefined) return deletions.compactRevision;
         yield { revision: before = revision, kv: null };
       }
