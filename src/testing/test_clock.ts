@@ -38,8 +38,10 @@ function timeWithSkips(): () => number {
 function testClock(): Clock {
   const [setReal, clearReal] = [original("setTimeout"), original("clearTimeout")];
   const [repeat, stopRepeating] = [original("setInterval"), original("clearInterval")];
+  const defer = original("queueMicrotask");
   return {
     ...PLATFORM_CLOCK,
+    defer: (fn) => defer(fn),
     nowMs: timeWithSkips(),
     after(delayMs, fn) {
       const isFaked = setTimeout !== setReal;

@@ -43,8 +43,10 @@ test("real time does not replace a later advance", async () => {
   await cluster.close();
 });
 
+// Jest fakes microtasks by default.
+const toFake = ["setTimeout", "clearTimeout", "setInterval", "clearInterval", "performance", "queueMicrotask"];
 for (const members of [1, 3]) {
-  for (const options of [{}, { shouldAdvanceTime: true }]) {
+  for (const options of [{}, { shouldAdvanceTime: true }, { toFake }]) {
     test("fake timers before the start", async () => {
       vi.useFakeTimers(options);
       await check(await TestCluster.start({ members }));
@@ -76,5 +78,5 @@ Deno.test("TestCluster runs under vi.useFakeTimers()", { ignore }, async () => {
   const { success, stdout, stderr } = await new Deno.Command(await newestNode(), options).output();
   const output = [stdout, stderr].map((bytes) => new TextDecoder().decode(bytes)).join("");
   assert(success, output);
-  assertMatch(output, /Tests +20 passed \(20\)/);
+  assertMatch(output, /Tests +28 passed \(28\)/);
 });
