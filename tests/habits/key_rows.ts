@@ -184,6 +184,12 @@ export const KEY_ROWS: Table = {
   streamRange: readRows("streamRange", (client, range) => namesOf(K.streamRange(client, range))),
   op: [
     ...deleteRows("op.delete", (client, range) => client.txn().do(op.delete(range)).commit()),
+    ...["limit", "maxModRevision"].map((name) => [
+      `op.delete { ${name} }`,
+      () => op.delete({ prefix: "log/" }, { [name]: 1 }),
+      { fails: `Unknown option ${name}` },
+    ]),
+    ["op.delete with a read's options", () => op.delete("a", { keysOnly: true, limit: 0 })],
     ["op.delete(key, key)", () => op.delete("a", "z"), NOT_OPTIONS],
     ["op.put(key, value, 60)", () => op.put("a", "1", 60), { warns: "ttlSeconds" }],
     ["op.put { expireIn }", () => op.put("a", "1", { expireIn: 5 }), { warns: "use ttlSeconds" }],

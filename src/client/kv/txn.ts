@@ -198,6 +198,10 @@ export const op: Operations & ExtendedOperations = {
     };
   },
   delete(range, options) {
+    // Safety: a delete has no limit and no filter, and so would remove more keys than meant.
+    for (const name in options) {
+      if (NARROWING.test(name) && Reflect.get(options, name)) checkNames(options, ["previous"]);
+    }
     warnOfNames(withoutIndex(options), ["previous"]);
     return {
       wire: { requestDeleteRange: deleteRequest(range, options) },
@@ -222,6 +226,9 @@ export const op: Operations & ExtendedOperations = {
     };
   },
 };
+
+/** The options with which a read selects only some keys of its range. */
+const NARROWING = /^(limit|m(in|ax)\w+Revision)$/;
 
 /** `keys.map(op.get)` passes each key's index in the place of the options. */
 function withoutIndex(options: object | undefined): object | undefined {
