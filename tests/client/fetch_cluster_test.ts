@@ -121,8 +121,8 @@ Deno.test("FetchTransport fails over through a gateway that forwards only calls 
   assertEquals((await client.get("k"))?.text(), "1");
 });
 
-const onlyPuts = ({ serve }) => (request) =>
-  request.url.endsWith("/v3/kv/put") ? serve(request) : new Response("", { status: 404 });
+const onlyPuts = ({ serve }, status = 404, text = "") => (request) =>
+  request.url.endsWith("/v3/kv/put") ? serve(request) : new Response(text, { status });
 
 /** Takes `a` down, and lets the client move on to `b`. No write is then in doubt. */
 async function leaveFirst(client, hosts) {
@@ -135,13 +135,15 @@ async function leaveFirst(client, hosts) {
 }
 
 Deno.test("FetchTransport fails over to a gateway that forwards only puts", async () => {
-  const ours = clusterOf(1n);
-  const hosts = { a: onlyPuts(ours), b: onlyPuts(ours) };
-  await using client = clientOf(hosts);
-  await client.put("k", "1");
-  await leaveFirst(client, hosts);
-  await client.put("k", "2");
-  assertEquals(ours.writeCount(), 2);
+  for (const refusal of [[400], [401], [403], [404, '{"code":5,"message":"Not Found"}']]) {
+    const ours = clusterOf(1n);
+    const hosts = { a: onlyPuts(ours, ...refusal), b: onlyPuts(ours, ...refusal) };
+    await using client = clientOf(hosts);
+    await client.put("k", "1");
+    await leaveFirst(client, hosts);
+    await client.put("k", "2");
+    assertEquals(ours.writeCount(), 2);
+  }
 });
 
 Deno.test("FetchTransport prefers an endpoint that shows its cluster", async () => {

@@ -27,7 +27,7 @@ const PROBES: readonly ClusterProbe[] = [
 ];
 
 /** The statuses with which a gateway refuses a path that it does not forward. */
-const NOT_FORWARDED = [403, 404, 405];
+const NOT_FORWARDED = [400, 401, 403, 404, 405];
 
 /** The cluster ID in a JSON response, or zero if it has none. */
 export function clusterIdOf({ header }: { readonly header?: object }): bigint {
@@ -58,5 +58,7 @@ export async function requestClusterId(
 }
 
 function isNotForwarded(response: HttpResult): boolean {
-  return NOT_FORWARDED.includes(response.status) && !isFromStore(errorOf(response, false));
+  if (!NOT_FORWARDED.includes(response.status)) return false;
+  const error = errorOf(response, false);
+  return !isFromStore(error) || error.code === "UNIMPLEMENTED";
 }
