@@ -110,6 +110,11 @@ export const ACCESS_ROWS: Table = {
       afterChanges((roles) => roles.grant("r", "read", { ...BOUNDED, until: "2028-01-01" })),
       { gives: "log/2,log/3", warns: "ignores since and until" },
     ],
+    [
+      "grant of an interval with a Date",
+      afterChanges((roles) => roles.grant("r", "read", { from: "a", to: "b", until: new Date() })),
+      { gives: "a", warns: "ignores since and until" },
+    ],
     ["revoke { prefix, from }", revoked([BOUNDED, "a"], BOUNDED), { gives: "a" }],
     ["revoke of the whole prefix that 0.12.0 stored", revoked([{ prefix: "log/" }], BOUNDED), {
       gives: "",

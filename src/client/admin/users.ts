@@ -37,31 +37,22 @@ export interface AuthStatus {
 /** Indexed by the protocol's permission type. */
 const ACCESS: readonly Access[] = ["read", "write", "readwrite"];
 
-/**
- * A record of a grant may have the dates between which its program applies it. Beside a prefix,
- * they are no bounds of the keys.
- */
+/** A record of a grant may have the dates between which its program applies it. */
 function withoutValidity(range: KeyRange): KeyRange {
   const fields = Object(range);
-  const names = ["since", "until"].filter((name) => isTime(fields[name]));
-  const { prefix, from, to } = fields;
-  if (names.length === 0 || prefix === undefined) return range;
-  const isKey = (name: string) => `${fields[name]}`.startsWith(`${prefix}`);
-  if (names.some(isKey)) return range;
-  const rest = {
-    ...fields,
-    prefix,
-    ...from !== undefined && { from },
-    ...to !== undefined && { to },
-  };
+  const names = ["since", "until"].filter((name) => isTime(fields[name], fields.prefix));
+  if (names.length === 0) return range;
+  const rest = { ...fields };
+  for (const name of ["prefix", "from", "to", "all"]) if (name in fields) rest[name] = fields[name];
   for (const name of names) delete rest[name];
   warnOnce("A permission ignores since and until: revoke it, or set a token's ttlSeconds");
   return rest;
 }
 
-function isTime(value: unknown): boolean {
-  if (typeof value === "string") return /^\d{4}-\d\d-\d\d/.test(value);
-  return typeof value === "number" || "toISOString" in Object(value);
+/** Safety: keys may be dates too, so text counts as a time only if it lies outside a prefix. */
+function isTime(value: unknown, prefix: unknown): boolean {
+  if (typeof value !== "string") return typeof value === "number" || "toISOString" in Object(value);
+  return typeof prefix === "string" && !value.startsWith(prefix) && /^\d{4}-\d\d-\d\d/.test(value);
 }
 
 /** A permission as requests carry it. */
