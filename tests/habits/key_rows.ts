@@ -412,6 +412,10 @@ export const KEY_ROWS: Table = {
   ],
   jsonCodec: [
     ["a promise", () => K.jsonCodec().encode(Promise.resolve(1)), { warns: "await it" }],
+    ["a proxy that rejects symbols", () => {
+      const get = (target, name) => target[`${name}`];
+      return K.jsonCodec().encode(new Proxy({ a: {} }, { get }));
+    }, { gives: '{"a":{}}' }],
     ["empty objects", () => K.jsonCodec().encode([{}, "{}", null, { size: 1 }])],
   ],
   bytesCodec: [

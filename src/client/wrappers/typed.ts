@@ -77,7 +77,7 @@ function warnIfEmptied(value: unknown): void {
   if (typeof value !== "object" || value === null) return;
   const fields = value as Record<PropertyKey, string>;
   if (fields.toJSON) return;
-  const type = fields[Symbol.toStringTag];
+  const type = Symbol.toStringTag in value ? fields[Symbol.toStringTag] : undefined;
   if (Array.isArray(value)) {
     for (let at = 0; at < value.length; at++) warnIfEmptied(value[at]);
   } else if (type === undefined) {
