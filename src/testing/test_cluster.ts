@@ -207,7 +207,8 @@ export class TestCluster implements AsyncDisposable {
 
 /** Safety: a copy would lack inherited credentials, and its client would be root. */
 function withTestClock(options: ConnectOptions): ConnectOptions {
-  return new Proxy(options, {
+  // A proxy must report a frozen target's own values, so its target is a copy.
+  return new Proxy(Object.setPrototypeOf({ ...options }, options), {
     get: (_, name) => name === "clock" ? options.clock ?? TEST_CLOCK : Reflect.get(options, name),
   });
 }

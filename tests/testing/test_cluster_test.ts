@@ -139,4 +139,6 @@ Deno.test("TestCluster.connect() keeps inherited options", async () => {
   await using cluster = await TestCluster.start({ members: 1 });
   const client = cluster.connect(Object.create({ deadlineMs: 61_000 }));
   assertEquals(client.deadlineMs, 61_000);
+  const frozen = Object.freeze({ deadlineMs: 62_000, clock: undefined });
+  assertEquals(cluster.connect(frozen).deadlineMs, 62_000);
 });
