@@ -1,8 +1,10 @@
 /** `demo/tabs/` in three real tabs of every engine. */
 import { assertEquals } from "@std/assert";
+import { bundleForAll } from "../runtimes/runtimes.ts";
 import { bundleProgram } from "../support/bundle_program.ts";
 import { ENGINES } from "../support/engines.ts";
 import { lacks } from "../support/programs.ts";
+import { tempDirectory } from "../support/temp_directory.ts";
 import { until } from "../support/until.ts";
 
 const DEMO = new URL("../../demo/tabs/", import.meta.url);
@@ -35,9 +37,12 @@ for (const [name, { needs, start }] of Object.entries(ENGINES)) {
   Deno.test(`A cluster of tabs survives a reload and the end of its leader in ${name}`, {
     ignore: lacks(...needs),
   }, async () => {
+    // Only the worker imports the package.
+    const page = `${tempDirectory()}/page.js`;
+    await bundleForAll(new URL("page.ts", DEMO).href, page);
     const files = {
       "/": await Deno.readTextFile(new URL("index.html", DEMO)),
-      "/page.js": await bundleProgram(new URL("page.ts", DEMO)),
+      "/page.js": await Deno.readTextFile(page),
       "/worker.js": await bundleProgram(new URL("worker.ts", DEMO)),
       "/gone": '<script src="empty.js"></script>',
     };
