@@ -32,9 +32,7 @@ Deno.test(
         ),
       ]),
     );
-    const urls = Object.entries(proxy.ports).map(([scheme, port]) =>
-      `${scheme}://127.0.0.1:${port}`
-    );
+    const urls = ["http", "https"].map((scheme) => `${scheme}://127.0.0.1:${proxy.ports[scheme]}`);
     const commands = new Map([["Deno", [Deno.execPath(), "run", "-A"]]]);
     for (const [name, executable] of RUNTIMES) commands.set(name, [await executable()]);
     const programs = [...commands].map(([name, [command, ...flags]]) => {
