@@ -1,6 +1,9 @@
 // deno-lint-ignore-file no-console -- it captures what is logged
-import { format } from "node:util";
 import { forgetWarnings } from "../../src/platform/warnings.ts";
+
+/** Some tests also run in a browser, which has no `node:util`. */
+const format = globalThis.process?.getBuiltinModule("node:util").format ??
+  ((...values) => values.join(" "));
 
 /** Collects the library's warnings until it is disposed, also those that were logged before. */
 export function captureWarnings(): Disposable & { readonly lines: string[] } {
