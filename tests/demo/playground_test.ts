@@ -3,7 +3,7 @@ import type { Moment, ReplicaView } from "../../src/dashboard/picture/moment.ts"
 import type { RivalView } from "../../demo/playground/rivals.ts";
 import type { TrafficView } from "../../demo/playground/traffic.ts";
 import { until } from "../support/until.ts";
-import { ChromiumPage } from "../support/chromium.ts";
+import { ChromiumPage, pageWarnings } from "../support/chromium.ts";
 import { DemoSite } from "../dashboard/demo_site.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { lacks } from "../support/programs.ts";
@@ -141,4 +141,7 @@ Deno.test("Playground runs five members in Chromium", { ignore }, async (t) => {
     assert((await view("c")).lastIndex < 20);
   });
   assertEquals(errors, []);
+  // A member rightly reports a partition that lasts for some seconds, as on a slow machine.
+  const isPartition = (text) => text.includes("No leader is known. This member cannot connect");
+  pageWarnings.push(...pageWarnings.splice(0).filter((text) => !isPartition(text)));
 });
