@@ -105,7 +105,7 @@ Deno.test("an expiring put is not sent again after a Durable Object may have app
     let error = outcomeUnknown(errorOf("UNIMPLEMENTED"));
     intercept(
       client,
-      (method, _, send) => method === OWNER.Replace ? Promise.reject(error) : send(),
+      (method, _, send) => method.number === OWNER.Replace.number ? Promise.reject(error) : send(),
     );
     await assertRejects(() => client.put("a", "", TTL), KvorumError);
     assertEquals(await client.get("a"), null);
