@@ -24,6 +24,7 @@ export const RELEASES: Readonly<Record<string, string>> = {
   "0.10.0": "7d4b59a79df53ab356b101c0bef6954cd71cd947",
   "0.11.0": "6528ac13b44532b6058bc483018a0f0ae3b85068",
   "0.12.0": "da09dce07e88722abb80df31cb2bdbe60f0dede1",
+  "0.13.0": "686309cadbb857b107c40f8c0f659b43b126f522",
 };
 
 /** The release that can run in one cluster with this checkout. */

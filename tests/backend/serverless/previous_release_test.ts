@@ -46,9 +46,10 @@ Deno.test("instances of 0.3.0 run beside new ones, also after row security is en
   assertEquals(store.events.filter((event) => !event.startsWith("snapshot")), []);
 });
 
-const PAIRS = sampleOfReleases(["0.7.0", "0.8.0", "0.9.0", "0.10.0", "0.11.0", "0.12.0"]).flatMap((
-  release,
-) => [[release, "PostgreSQL"], [release, "SQLite"]]);
+const PAIRS = sampleOfReleases(["0.7.0", "0.8.0", "0.9.0", "0.10.0", "0.11.0", "0.12.0", "0.13.0"])
+  .flatMap((
+    release,
+  ) => [[release, "PostgreSQL"], [release, "SQLite"]]);
 for (const [release, kind] of PAIRS) {
   Deno.test(`instances of ${release} share a large store with new ones on ${kind}`, {
     ignore: postgresIgnored || !hasHistory,
