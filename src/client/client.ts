@@ -6,9 +6,7 @@ import {
   checkNames,
   checkRequest,
   checkWait,
-  isMapped,
   waitOf,
-  warnIfMisplaced,
   warnOfNames,
 } from "./calls/arguments.ts";
 import { boundWait } from "./calls/host_transaction.ts";
@@ -62,7 +60,6 @@ import type { CallOptions, ClientTransport } from "./transport/transport.ts";
 import { type CommitTxn, op, Txn } from "./kv/txn.ts";
 import { Watch, type WatchOptions } from "./watch/watch.ts";
 import { brand } from "./realms.ts";
-import { TxnStep, warnOfUncommitted } from "./kv/txn_steps.ts";
 import { warnOnce } from "../platform/warnings.ts";
 
 /** Timeout and cancellation options, accepted by every call. */
@@ -221,7 +218,6 @@ export class KvorumClient implements AsyncDisposable {
    * @throws {CompactedError} if the requested revision has been compacted
    */
   get(key: Data, options?: GetOptions & WaitOptions): Promise<KeyValue | null> {
-    if (isMapped(arguments)) options = undefined;
     const toRequest = () => {
       checkNames(options, GET_OPTIONS);
       return getRequest(key, options);
@@ -298,7 +294,6 @@ export class KvorumClient implements AsyncDisposable {
 
   /** Deletes the keys in a range. An empty range is not an error. */
   delete(range: KeyRange, options?: DeleteOptions & WaitOptions): Promise<DeleteResult> {
-    if (isMapped(arguments)) options = undefined;
     const toRequest = () => {
       checkNames(options, ["previous"]);
       return deleteRequest(range, options);
@@ -341,8 +336,7 @@ export class KvorumClient implements AsyncDisposable {
     }
     atLeast(1, pageSize, "pageSize");
     atLeast(0, limit, "limit");
-    const first = rangeRequest(range, limit > 0 ? { ...rest, limit } : rest);
-    const pages = new RangePages(first, pageSize, limit, this);
+    const pages = new RangePages(rangeRequest(range, rest), pageSize, limit, this);
     const read = (leftMs?: number) => {
       const wait = leftMs === undefined ? options : { ...options, deadlineMs: leftMs };
       return pages.read((it) => this.call(KV.Range, () => it, toRangeResult, wait, PAGE_OPTIONS));
@@ -373,12 +367,11 @@ export class KvorumClient implements AsyncDisposable {
         return Promise.reject(error);
       }
     };
-    return new Txn(commit, [], [], [], new TxnStep(this.shutdown.txnDoubts));
+    return new Txn(commit, [], [], []);
   }
 
   /** Watches a range for changes, starting immediately. See {@linkcode Watch.opened}. */
   watch(range: KeyRange, options: WatchOptions = {}): Watch {
-    warnIfMisplaced(arguments[2]);
     return new Watch(this.transport, this.clock, range, options);
   }
 
@@ -448,7 +441,6 @@ export class KvorumClient implements AsyncDisposable {
     const reason = closedError();
     const released = this.#isWrapper ? null : this.shutdown.begin(this.clock, reason);
     if (released !== null && this.status.state !== "lost") await released;
-    if (!this.#isWrapper) warnOfUncommitted(this.shutdown.txnDoubts);
     await this.transport.close();
     if (this.transport.status === undefined) this.status.closed();
   }

@@ -3,7 +3,6 @@
 import { encodeUtf8 } from "../base/utf8.ts";
 import { invalidArgument } from "./calls/arguments.ts";
 import { isBytes } from "./realms.ts";
-import { warnOnce } from "../platform/warnings.ts";
 
 /** A key or a value. Strings are encoded as UTF-8. */
 export type Data = string | Uint8Array;
@@ -18,16 +17,7 @@ const decoder = new TextDecoder();
  * @throws {TypeError} if it is neither a string nor bytes
  */
 export function toBytes(data: Data, name = "key"): Uint8Array {
-  if (typeof data === "string") {
-    const bytes = encodeUtf8(data);
-    // UTF-8 encodes every lone surrogate as U+FFFD. Text in ASCII needs no search.
-    if (bytes.length > data.length && name === "key" && /\p{Cs}/u.test(data)) {
-      warnOnce(
-        "Keys with a lone surrogate can overwrite each other: pass whole characters or bytes",
-      );
-    }
-    return bytes;
-  }
+  if (typeof data === "string") return encodeUtf8(data);
   if (isBytes(data)) return new Uint8Array(data);
   throw invalidArgument(name, data, "a string or bytes");
 }

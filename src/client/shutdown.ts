@@ -1,4 +1,3 @@
-import type { TxnDoubts } from "./kv/txn_steps.ts";
 import type { Clock, Stoppable } from "../base/clock.ts";
 import { waitAtMost } from "../platform/wait.ts";
 
@@ -22,8 +21,6 @@ export class Shutdown {
   tieLease?: (lease: bigint, ttlMs: number, onLost: (reason: string) => void) => Stoppable;
   /** How often all sessions were ended, at a close or at a change of user. */
   releaseCount = 0;
-  /** The transactions that seem to have lost a step, so far. */
-  readonly txnDoubts: TxnDoubts = {};
   readonly #closing = new AbortController();
   /** When the client began to close, and when it stops waiting. */
   #wait: { readonly startMs: number; endMs: number } | null = null;

@@ -79,9 +79,7 @@ export class TestCluster implements AsyncDisposable {
    */
   static async start(options: TestClusterOptions = {}): Promise<TestCluster> {
     const { replicas = 3, members = replicas, onDelivery } = options;
-    warnOfMistakes(options, ["members", "replicas", "onDelivery"], {
-      rootPassword: "add the user root, and call authEnable",
-    });
+    warnOfMistakes(options, [], { rootPassword: "add the user root, and call authEnable" });
     if (!Number.isInteger(members) || members < 1) {
       throw new RangeError(`Cannot start a cluster of ${members} members: use 1, 3 or 5`);
     }

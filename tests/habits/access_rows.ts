@@ -78,7 +78,7 @@ export const ACCESS_ROWS: Table = {
         await fixture.users.setPassword("ann", SECRET);
         return [...before, await logsIn(fixture, SECRET)];
       }),
-      { gives: "false,false,true", warns: "setPassword" },
+      { gives: "false,false,true" },
     ],
     ["add(name, '')", secured(({ users }) => users.add("ann", "")), { warns: "empty password" }],
     ["add(name, null)", secured(({ users }) => users.add("ann", null))],
@@ -89,9 +89,15 @@ export const ACCESS_ROWS: Table = {
         fails: "Invalid password",
       },
     ],
-    ["setPassword(name, '')", secured(({ users }) => users.setPassword("root", "")), {
-      warns: "empty password",
-    }],
+    [
+      "setPassword(name, '')",
+      secured(async (fixture) => {
+        await fixture.users.add("ann", SECRET);
+        await fixture.users.setPassword("ann", "");
+        return await logsIn(fixture, "");
+      }),
+      { gives: "false" },
+    ],
     ["setPassword(name)", ({ client }) => new K.Users(client).setPassword("ann"), {
       fails: "Invalid password",
     }],
@@ -108,12 +114,17 @@ export const ACCESS_ROWS: Table = {
     [
       "grant of a record with its last day",
       afterChanges((roles) => roles.grant("r", "read", { ...BOUNDED, until: "2028-01-01" })),
-      { gives: "log/2,log/3", warns: "ignores since and until" },
+      { gives: "log/2,log/3", warns: "outlasts its until" },
     ],
     [
       "grant of an interval with a Date",
       afterChanges((roles) => roles.grant("r", "read", { from: "a", to: "b", until: new Date() })),
-      { gives: "a", warns: "ignores since and until" },
+      { gives: "a", warns: "outlasts its until" },
+    ],
+    [
+      "grant of a record with its first day",
+      afterChanges((roles) => roles.grant("r", "read", { ...BOUNDED, since: "2026-01-01" })),
+      { gives: "log/2,log/3" },
     ],
     ["revoke { prefix, from }", revoked([BOUNDED, "a"], BOUNDED), { gives: "a" }],
     ["revoke of the whole prefix that 0.12.0 stored", revoked([{ prefix: "log/" }], BOUNDED), {
@@ -123,7 +134,6 @@ export const ACCESS_ROWS: Table = {
     ["revoke of neither", revoked([], BOUNDED), { fails: "not granted" }],
     ["revoke { from, end }", revoked([{ from: "a" }], { from: "a", end: "b" }), {
       gives: "",
-      warns: "no field end",
     }],
   ],
   issueToken: [
@@ -144,7 +154,7 @@ export const ACCESS_ROWS: Table = {
       fails: "user name is empty",
     }],
   ],
-  databaseTokenAdd: [["read", "not a plain"], [{ access: "read" }, "readOnly"], [
+  databaseTokenAdd: [["read", "readOnly"], [{ access: "read" }, "readOnly"], [
     { readOnly: "" },
     "readOnly",
   ]]
@@ -156,12 +166,9 @@ export const ACCESS_ROWS: Table = {
       }),
       { warns },
     ]),
-  memberAdd: [[{ isLearner: true }, "use learner"], [{ learner: "false" }, "pass a boolean"]]
-    .map(([options, warns]) => [
-      Deno.inspect(options),
-      ({ client }) => K.memberAdd(client, [undefined], options),
-      { warns, fails: "Invalid peerUrls" },
-    ]),
+  memberAdd: [["an undefined URL", ({ client }) => K.memberAdd(client, [undefined]), {
+    fails: "Invalid peerUrls",
+  }]],
   ...each(
     "databaseCreate databaseDrop databaseTokenRemove memberRemove memberPromote moveLeader",
     (name) => [["an undefined name or ID", ({ client }) => K[name](client), { fails: "Invalid" }]],
@@ -172,11 +179,7 @@ export const ACCESS_ROWS: Table = {
   disarm: [["a type for the alarm", ({ client }) => K.disarm(client, "NOSPACE"), {
     fails: "Invalid",
   }]],
-  authDisable: [
-    ["a flag as the options", secured(({ client }) => K.authDisable(client, true)), {
-      warns: "not a plain object",
-    }],
-  ],
+  authDisable: "It takes only the options of a wait.",
   ...each(
     "alarms authEnable authStatus databaseList defragment hashKv memberList snapshot status",
     "It takes no range, name or credential, and removes nothing.",

@@ -59,8 +59,8 @@ export const FLAG_ROWS: readonly Row[] = [
   command("put a", { warns: "Standard input is empty" }),
   command("put a", {}, { stdin: "text" }),
   command("put a ''", {}),
-  command("put a 1 --lease ''", { warns: "the key has no lease" }),
-  command("put a 1 --ttl ''", { warns: "does not expire" }),
+  command("put a 1 --lease ''", {}),
+  command("put a 1 --ttl ''", {}),
   command("del a z", { leaves: "z", warns: "--range" }),
   command("del a z --range", { leaves: "z" }),
   command("del a --prev-kv true", { leaves: "z", warns: "--range" }),
@@ -73,7 +73,7 @@ export const FLAG_ROWS: readonly Row[] = [
   command("del '' --from-key", { leaves: "" }),
   command("txn", { leaves: "z", warns: "--range" }, { stdin: "\ndel a z\n" }),
   command("txn", { fails: "END is empty" }, { stdin: '\ndel a ""\n' }),
-  command("txn", { warns: "no lease" }, { stdin: '\nput a 1 --lease ""\n' }),
+  command("txn", {}, { stdin: '\nput a 1 --lease ""\n' }),
   command("role grant-permission r read a ''", { fails: "END is empty" }),
   command("queue purge q --state ''", { fails: "--state is empty" }),
   command("queue purge q", { leaves: KEYS }),
@@ -106,6 +106,7 @@ export const FLAG_ROWS: readonly Row[] = [
   server("serve", { KVORUM_BACKEND: SECRET }, { warns: "pass --backend" }),
   server("serve --data-dir d", { KVORUM_DATA_DIR: "d" }),
   server("serve", { ...KUBERNETES, ...OF_CLIENTS, KVORUM_ENDPOINTS: "a", KVORUM_CACERT: "a" }),
+  server("serve", { KVORUM_LOG_LEVEL: "debug", KVORUM_NAME: "a" }),
   server("serve", { ETCD_DATA_DIR: "" }, { warns: "ETCD_DATA_DIR" }),
   server("serve --refuse-empty-secrets", { ETCD_PEER_SECRET: "" }, { fails: "is empty" }),
   server("serve --refuse-empty-secrets", {}),
@@ -115,7 +116,7 @@ export const FLAG_ROWS: readonly Row[] = [
   server("start", { KVORUM_ROOT_PASSWORD: SECRET }, { warns: "pass --secure" }),
   server("start", { KVORUM_DATA_DIR: SECRET }, { warns: "pass --data" }),
   server("start", { ...KUBERNETES, ...OF_CLIENTS }),
-  server("replica", { KVORUM_ENDPOINTS: SECRET }, { warns: "pass --endpoints" }),
+  server("replica", { KVORUM_TRUSTED_CA_FILE: SECRET }, { warns: "pass --trusted-ca-file" }),
   server("replica", { ...KUBERNETES, ...OF_CLIENTS }),
   [
     "a URL in the log",
@@ -139,10 +140,13 @@ export const HARMLESS_WHEN_EMPTY = `
   listen-addr listen-client-http-urls listen-client-urls listen-metrics-urls log-level name
   new-user-password order password peer-cert-file peer-client-cert-file peer-client-key-file
   peer-key-file peer-urls read-mode secure-dir snapshot sort-by storage tls-max-version
-  tls-min-version user write-out
+  tls-min-version user write-out audit-log-path expire lease select ttl
 `.trim().split(/\s+/).concat(
   "replica cacert",
   "replica data-dir",
+  "snapshot restore config-file",
+  "snapshot restore data-dir",
+  "snapshot restore initial-cluster",
   "verify prefix",
   "ls separator",
   "queue list state",

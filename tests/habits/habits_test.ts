@@ -1,6 +1,7 @@
 /**
- * Calls that are written from habit, or with an unset variable. Each must do what was meant, fail
- * before any change, or warn. A new export needs a row. Ask of each call and flag:
+ * Calls that are written from habit, or with an unset variable. One that would lose data or widen
+ * access must do what was meant, fail before any change, or warn. A call without that risk must not
+ * warn. A new export needs a row. Ask of each call and flag:
  *
  * - How would a user of Deno KV, Redis, etcd, BullMQ or Web Locks spell it?
  * - What if two fields are given, or a value is `undefined`, "" or "false"?

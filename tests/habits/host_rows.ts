@@ -121,8 +121,6 @@ export const HOST_ROWS: Table = {
   ]),
   restoreStore: [["no database", () => serverless.restoreStore("", {}), { fails: "exactly one" }]],
   sqliteDatabase: [
-    ["a URL of --backend", () => sqliteDatabase("sqlite:app.db"), { warns: "pass only the path" }],
-    ["a path", () => sqliteDatabase("./sqlite:app.db")],
     ["an empty path", () => sqliteDatabase(""), { fails: "must name a file" }],
     ["--backend file: on its file", onSqliteFile(openBackendFile), { fails: "--backend sqlite:" }],
     ["--backend file: on a Deno KV file", async () => {
@@ -163,8 +161,9 @@ export const HOST_ROWS: Table = {
     }],
   ],
   openBrowserReplica: [
-    ["{ userID }", () => withDefaults({ endpoints: [], userID: "ann" }), { warns: "userId" }],
-    ["{ prefix }", () => withDefaults({ endpoints: [], prefix: "a" }), { warns: "select" }],
+    ["an empty userId", () => withDefaults({ endpoints: [], userId: "", token: SECRET }), {
+      fails: "Invalid userId",
+    }],
   ],
   ...each("signOutBrowserReplica forgetBrowserReplica", (name) => [
     ["{ name }", () => browser[name]({ name: "app" }), { fails: "Invalid name" }],

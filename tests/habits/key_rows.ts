@@ -4,8 +4,6 @@ import { withClient } from "../client/recipes/fixture.ts";
 import { each, KEYS, namesIn, type Row, SECRET, type Table } from "./row.ts";
 
 const { compare, op } = K;
-const NOT_OPTIONS = { warns: "not a plain object" };
-const CALLBACK = { warns: "for await" };
 
 /** Ranges that select what was meant, with their keys. */
 const EXACT = [
@@ -66,6 +64,7 @@ function deleteRows(name, remove) {
     row({ prefix: "log/", match() {} }, { leaves: "a,z", warns: "ignores match" }),
     row({ prefix: "log/", filter: (key) => key }, { leaves: "a,z", warns: "ignores filter" }),
     row({ prefix: "log/", until: "2026-01-01" }, { fails: "Invalid range" }),
+    row({ key: "logs", prefix: "log/", sort: "title" }, { leaves: "a,z" }),
     row({ prefix: "log/", readOnly: false }, { leaves: "a,z" }),
     row({ all: true }, { leaves: "" }),
     row({ key: "a" }, { fails: "Invalid range" }),
@@ -87,7 +86,7 @@ export function readRows(
   ];
   return [
     row(EXACT[0][0], { gives: EXACT[0][1] }),
-    row({ from: "log/3", end: "m" }, { gives: "log/3,z", warns: "no field end" }),
+    row({ from: "log/3", end: "m" }, { gives: "log/3,z" }),
     row({ prefix: "log/", from: null }, { gives: "log/1,log/2,log/3" }),
   ];
 }
@@ -115,10 +114,10 @@ const DROPPED = "Each step returns a new builder";
 export const KEY_ROWS: Table = {
   KvorumClient: [
     ...deleteRows("delete", (client, range) => client.delete(range)),
-    ...[...EXACT, ...MISTAKEN].map(([range, gives], at) => [
+    ...[...EXACT, ...MISTAKEN].map(([range, gives]) => [
       `range ${Deno.inspect(range)}`,
       ({ client }) => namesIn(client, range),
-      at < EXACT.length ? { gives } : { gives, warns: "A bound is ignored" },
+      { gives },
     ]),
     ...readRows("entries", (client, range) => namesOf(client.entries(range, { pageSize: 1 }))),
     ["range { prefix: '' }", ({ client }) => namesIn(client, { prefix: "" }), { gives: KEYS }],
@@ -134,45 +133,26 @@ export const KEY_ROWS: Table = {
       const grants = await Promise.all([60, 60].map((ttl) => client.leases.grant(ttl)));
       await Promise.all(grants.map(({ id }) => id).map(client.leases.revoke, client.leases));
     }, { leaves: "log/1,log/2,log/3" }],
-    ["get(key, revision)", ({ client }) => client.get("a", 2), NOT_OPTIONS],
     ["delete(key, key)", ({ client }) => client.delete("a", "z"), { fails: "Unknown option" }],
-    ["put(key, value, 60)", ({ client }) => client.put("a", "1", 60), { warns: "ttlSeconds" }],
-    ["put(key, value, date)", ({ client }) => client.put("a", "1", new Date()), NOT_OPTIONS],
-    [
-      "put(key, value, promise)",
-      ({ client }) => client.put("a", "1", Promise.resolve()),
-      NOT_OPTIONS,
-    ],
+    ["put(key, value, 60)", ({ client }) => client.put("a", "1", 60)],
     ["put(key, value, false)", ({ client }) => client.put("a", "1", false)],
     ["put { EX }", ({ client }) => client.put("a", "1", { EX: 60 }), { fails: "Unknown option" }],
     ["put { ttlSeconds: 0 }", ({ client }) => client.put("a", "1", { ttlSeconds: 0 }), {
       warns: "omit it for no expiry",
     }],
     ["put { ttlSeconds: null }", ({ client }) => client.put("a", "1", { ttlSeconds: null })],
-    ["put of half a character", ({ client }) => client.put("\ud83d", "1"), { warns: "surrogate" }],
-    ["put of a whole character", ({ client }) => client.put("é\u{1f600}", "1")],
     ["put of undefined", ({ client }) => client.put("a", undefined), { fails: "Invalid value" }],
-    ["get(key, callback)", ({ client }) => client.get("a", () => {}), CALLBACK],
-    ["get { serializable: 'false' }", ({ client }) => client.get("a", { serializable: "false" }), {
-      warns: "pass a boolean",
-    }],
-    ["range { keysOnly: '0' }", ({ client }) => client.range("a", { keysOnly: "0" }), {
-      warns: "pass a boolean",
-    }],
     ["increment(key, 5)", ({ client }) => client.increment("n", 5), {
       fails: "with by",
-      ...NOT_OPTIONS,
     }],
     ["touch(key, 60)", ({ client }) => client.touch("a", 60), {
       fails: "ttlSeconds",
-      ...NOT_OPTIONS,
     }],
     ["txn(function)", async ({ client }) => void await client.txn(() => {}), { warns: "transact" }],
   ],
   deleteAll: deleteRows("deleteAll", K.deleteAll),
   keyHistory: [
     ["a prefix", ({ client }) => K.keyHistory(client, { prefix: "a" }), { fails: "key" }],
-    ["a limit as a number", ({ client }) => K.keyHistory(client, "a", 5), NOT_OPTIONS],
   ],
   listFolder: [
     ["a range", ({ client }) => K.listFolder(client, { prefix: "a" }), { fails: "prefix" }],
@@ -190,8 +170,6 @@ export const KEY_ROWS: Table = {
       { fails: `Unknown option ${name}` },
     ]),
     ["op.delete with a read's options", () => op.delete("a", { keysOnly: true, limit: 0 })],
-    ["op.delete(key, key)", () => op.delete("a", "z"), NOT_OPTIONS],
-    ["op.put(key, value, 60)", () => op.put("a", "1", 60), { warns: "ttlSeconds" }],
     ["op.put { expireIn }", () => op.put("a", "1", { expireIn: 5 }), { warns: "use ttlSeconds" }],
     ["op.put { NX }", () => op.put("a", "1", { NX: true }), { warns: "compare.missing" }],
     ["keys.map(op.get)", () => [["a", "b"].map(op.get), ["a", "b"].map(op.delete)]],
@@ -230,12 +208,12 @@ export const KEY_ROWS: Table = {
       txn.do(put("b")).do(put("c"));
       await txn.commit();
     }, { leaves: KEYS, warns: DROPPED }],
-    ["a dropped step before another", async ({ connect }) => {
+    ["one of two alternatives", async ({ connect }) => {
       await using client = connect();
-      const txn = client.txn();
-      txn.do(put("b"));
-      await txn.do(put("a")).commit();
-    }, { leaves: KEYS, warns: DROPPED }],
+      const base = client.txn().when(compare.exists("a"));
+      const [_unused, chosen] = [base.do(put("b")), base.do(put("a"))];
+      await chosen.commit();
+    }, { leaves: KEYS }],
     ["a clean-up that is built first", async ({ connect }) => {
       await using client = connect();
       const base = client.txn().when(compare.exists("a"));
@@ -269,10 +247,10 @@ export const KEY_ROWS: Table = {
       const builders = [base.when(compare.exists("a")), base.when(compare.missing("a"))];
       await Promise.all(builders.toReversed().map((txn) => txn.commit()));
     }],
-    ["await without commit", async ({ connect }) => {
+    ["a plan that a dry run skips", async ({ connect }) => {
       await using client = connect();
-      await client.txn().do(put("b"));
-    }, { leaves: KEYS, warns: "call commit()" }],
+      await Promise.resolve(client.txn().do(put("b")));
+    }, { leaves: KEYS }],
     ["a builder from an async helper", async ({ connect }) => {
       await using client = connect();
       const build = async () => client.txn().do(put(await valueOfA(client)));
@@ -300,25 +278,9 @@ export const KEY_ROWS: Table = {
         throw new Error("stop");
       }).finally(() => late);
     }, { fails: "stop" }],
-    ["a generator", ({ client }) => K.transact(client, function* () {}), { warns: "generator" }],
     ["do(a, b)", ({ client }) => K.transact(client, (memory) => memory.do(put("b"), put("c"))), {
       warns: "call it for each",
     }],
-    ["delete(a, b)", ({ client }) => K.transact(client, (memory) => memory.delete("a", "z")), {
-      warns: "call it for each",
-    }],
-    [
-      "forEach with a bound method",
-      ({ client }) => K.transact(client, (memory) => ["a", "z"].forEach(memory.delete, memory)),
-      {
-        leaves: "log/1,log/2,log/3",
-      },
-    ],
-    [
-      "forEach of a Set",
-      ({ client }) => K.transact(client, (memory) => new Set("az").forEach(memory.delete, memory)),
-      { leaves: "log/1,log/2,log/3" },
-    ],
     [
       "an unknown isolation",
       ({ client }) => K.transact(client, () => {}, { isolation: "snapshot" }),
@@ -327,19 +289,8 @@ export const KEY_ROWS: Table = {
       },
     ],
   ],
-  Watch: [
-    ...readRows("watch", watchedNames),
-    ["watch(key, callback)", ({ client }) => client.watch("a", () => {}).close(), CALLBACK],
-    ["watch(key, {}, callback)", ({ client }) => client.watch("a", {}, () => {}).close(), CALLBACK],
-    [
-      "watch { prefix, startRevision }",
-      ({ client }) => client.watch({ prefix: "a", startRevision: 1 }).close(),
-      { warns: "the call's options" },
-    ],
-  ],
-  ...each("watchState observeLeader observeEndpoints", (name) => [
-    ["a callback", ({ client }) => K[name](client, "a", () => {}).return(), CALLBACK],
-  ]),
+  Watch: readRows("watch", watchedNames),
+  ...each("watchState observeLeader observeEndpoints", "It only reads."),
   Leases: [
     ["grant(undefined)", ({ client }) => client.leases.grant(undefined), { fails: "ttlSeconds" }],
     ["grant('')", ({ client }) => client.leases.grant(""), { warns: "expires within seconds" }],
@@ -381,21 +332,14 @@ export const KEY_ROWS: Table = {
     ["a prefix from undefined", ({ client }) => K.namespaced(client, `t/${undefined}/`), {
       warns: "each tenant's ID",
     }],
-    ["t1 beside t12", ({ client }) => ["t12", "t1"].map((it) => K.namespaced(client, it)), {
-      warns: "separator",
-    }],
-    [
-      "prefixes that do not collide",
-      ({ client }) =>
-        ["t1", "t1", "t2", "t1/a", "u1/", "u12/"].map((it) => K.namespaced(client, it)),
-    ],
+    ["t1 beside t12", ({ client }) => ["t12", "t1"].map((it) => K.namespaced(client, it))],
     ...readRows("range", async (client, range) => {
       const inner = K.namespaced(client, "n/");
       for (const key of KEYS.split(",")) await inner.put(key, "");
       return await namesIn(inner, range);
     }),
   ],
-  leasing: [["a TTL as a number", ({ client }) => K.leasing(client, "c/", 5).close(), NOT_OPTIONS]],
+  leasing: [["a TTL as a number", ({ client }) => K.leasing(client, "c/", 5).close()]],
   typed: [
     ...readRows(
       "range",
@@ -404,13 +348,12 @@ export const KEY_ROWS: Table = {
     ["put of a Map", ({ client }) => K.typed(client).put("a", { m: new Map([[SECRET, 1]]) }), {
       warns: "stores a Map as {}",
     }],
-    [
-      "watch(key, callback)",
-      ({ client }) => K.typed(client).watch("a", () => {}).return(),
-      CALLBACK,
-    ],
   ],
   jsonCodec: [
+    [
+      "a Map that toJSON omits",
+      () => K.jsonCodec().encode({ m: new Map([[1, 1]]), toJSON: () => ({}) }),
+    ],
     ["a promise", () => K.jsonCodec().encode(Promise.resolve(1)), { warns: "await it" }],
     ["a proxy that rejects symbols", () => {
       const get = (target, name) => target[`${name}`];

@@ -6,8 +6,6 @@ import { until } from "../client/recipes/fixture.ts";
 import { readRows } from "./key_rows.ts";
 import { each, SECRET, type Table } from "./row.ts";
 
-const NOT_OPTIONS = { warns: "not a plain object" };
-const GENERATOR = { warns: "pass an async function that iterates it" };
 const OWNER = { fails: "store.client" };
 const generator = async function* () {};
 
@@ -28,9 +26,9 @@ const termsOf = (run) => async ({ client, pass }) => {
 };
 
 /** The value of a setting whose key has this text. */
-const setting = (key, text, fallback, prefix = "web/") => async ({ client }) => {
+const setting = (key, text, fallback) => async ({ client }) => {
   await client.put(key, text);
-  await using live = await K.liveConfiguration(client, prefix, { on: fallback });
+  await using live = await K.liveConfiguration(client, "web/", { on: fallback });
   return JSON.stringify(live.value.on);
 };
 
@@ -55,17 +53,6 @@ async function loaded(store) {
 /** The rows. */
 export const RECIPE_ROWS: Table = {
   ...each("lock tryLock", (name) => [
-    ["a generator", ({ client }) => K[name](client, "l", generator), GENERATOR],
-    [
-      "a function that returns one",
-      ({ client }) => K[name](client, "l", () => generator()),
-      GENERATOR,
-    ],
-    [
-      "an iterator as the result of work",
-      ({ client }) => K[name](client, "l", async () => client.entries((await client.get("a")).key)),
-    ],
-    ["a TTL as a number", ({ client }) => K[name](client, "l", 5_000, () => {}), NOT_OPTIONS],
     ["no function", ({ client }) => K[name](client, "l"), { fails: "a function" }],
     ["a store", ({ client }) => K[name]({ client }, "l", () => {}), OWNER],
     ["options last", ({ client }) => K[name](client, "l", () => {}, {}), { fails: "a function" }],
@@ -75,28 +62,18 @@ export const RECIPE_ROWS: Table = {
     ["an undefined name", ({ client }) => K[name](client, undefined, () => {}), { fails: "name" }],
   ]),
   semaphore: [
-    ["a generator", ({ client }) => K.semaphore(client, "s", { permits: 1 }, generator), GENERATOR],
     ["permits as text", ({ client }) => K.semaphore(client, "s", { permits: "2" }, () => {}), {
       fails: "permits",
     }],
   ],
-  ...each("Lock ReadLock WriteLock", (name) => [
-    ["a callback", async ({ sessions }) => K[name].acquire(...await sessions(1), "l", () => {}), {
-      warns: "never called",
-    }],
-  ]),
-  queryLock: [["permits as a number", ({ client }) => K.queryLock(client, "s", 2), NOT_OPTIONS]],
-  Session: [
-    [
-      "a TTL as a number",
-      async ({ client }) => (await K.Session.open(client, 5)).close(),
-      NOT_OPTIONS,
-    ],
-  ],
+  ...each(
+    "Lock ReadLock WriteLock Leadership Session Barrier Presence schedule",
+    "An option that it ignores loses no data and opens no access.",
+  ),
+  ...each("queryLock passBarrier", "It only reads."),
   lead: [
     ["a function that returns at once", termsOf(() => {}), {
       gives: "few",
-      warns: "await its work",
     }],
     [
       "a few handovers",
@@ -113,24 +90,7 @@ export const RECIPE_ROWS: Table = {
       { gives: "few" },
     ],
   ],
-  Leadership: [
-    [
-      "a callback",
-      async ({ sessions }) => K.Leadership.campaign(...await sessions(1), "l", "", () => {}),
-      { warns: "never called" },
-    ],
-  ],
   leaderOf: [["an undefined name", ({ client }) => K.leaderOf(client), { fails: "name" }]],
-  Barrier: [[
-    "a lease as the options",
-    ({ client }) => K.Barrier.hold(client, "b", 7n),
-    NOT_OPTIONS,
-  ]],
-  passBarrier: [[
-    "a timeout as a number",
-    ({ client }) => K.passBarrier(client, "b", 5),
-    NOT_OPTIONS,
-  ]],
   DoubleBarrier: [
     ["no count", ({ client }) => K.DoubleBarrier.enter(client, "b"), { fails: "Invalid count" }],
   ],
@@ -146,23 +106,11 @@ export const RECIPE_ROWS: Table = {
     ...["False", "off", "0", SECRET].map((text) => [
       `the setting ${text}`,
       setting("web/on", text, true),
-      { gives: "true", warns: "store true or false" },
+      { gives: "true" },
     ]),
     ["the setting false", setting("web/on", "false\n", true), { gives: "false" }],
-    ["a number for a list", setting("web/on", "5", []), { gives: "[]", warns: "a JSON array" }],
+    ["a number for a list", setting("web/on", "5", []), { gives: "[]" }],
     ["a missing setting", setting("web/other", "5", 1), { gives: "1" }],
-    ["a prefix without its slash", setting("web/on", "5", 1, "web"), {
-      gives: "1",
-      warns: "slash",
-    }],
-    ["nested keys", setting("web/on/port", "5", { port: 1 }), { warns: "one JSON object" }],
-  ],
-  Presence: [
-    [
-      "a TTL as a number",
-      async ({ client }) => (await K.Presence.join(client, "p", {}, 5)).close(),
-      NOT_OPTIONS,
-    ],
   ],
   registerService: [
     ["an unset address", ({ client }) => K.registerService(client, "web"), { fails: "address" }],
@@ -214,7 +162,7 @@ export const RECIPE_ROWS: Table = {
   ],
   Queue: [
     ["enqueue(name, data)", enqueued("mail", { to: SECRET }), { warns: "{ name, data }" }],
-    ["enqueue(name, list)", enqueued("mail", [SECRET]), NOT_OPTIONS],
+    ["enqueue(name, list)", enqueued("mail", [SECRET]), { warns: "{ name, data }" }],
     ["enqueue(name, text)", enqueued("mail", SECRET), { fails: "Invalid options" }],
     ["enqueue { priority }", enqueued("mail", { priority: 1 }), { warns: "PriorityQueue" }],
     ["enqueue { delay }", enqueued("mail", { delay: 5 }), { warns: "delayMs" }],
@@ -236,25 +184,7 @@ export const RECIPE_ROWS: Table = {
     }],
     ["options last", ({ client }) => K.work(client, "q", () => {}, {}), { fails: "a function" }],
   ],
-  schedule: [
-    ["a generator", async ({ client, pass }) => {
-      const stop = new AbortController();
-      const running = K.schedule(client, "s", { everySeconds: 1, signal: stop.signal }, () => {
-        stop.abort();
-        return generator();
-      });
-      await until(() => pass(100).then(() => stop.signal.aborted));
-      await running;
-    }, GENERATOR],
-  ],
   rateLimit: [
-    [
-      "{ peek: 'false' }",
-      ({ client }) => K.rateLimit(client, "r", { count: 1, perSeconds: 1, peek: "false" }),
-      {
-        warns: "pass a boolean",
-      },
-    ],
     ["an undefined count", ({ client }) => K.rateLimit(client, "r", { perSeconds: 1 }), {
       fails: "Invalid count",
     }],
@@ -281,24 +211,6 @@ export const RECIPE_ROWS: Table = {
     "It passes its arguments to the store, client or replica that it is named for.",
   ),
   Kv: [
-    [
-      "set(key, value, 60)",
-      async ({ client }) => void (await kv.openKv(client)).atomic().set(["a"], 1, 60),
-      {
-        warns: "{ expireIn }",
-      },
-    ],
-    [
-      "set { ttlSeconds }",
-      async ({ client }) =>
-        void (await kv.openKv(client)).atomic().set(["a"], 1, { ttlSeconds: 5 }),
-      { warns: "use expireIn" },
-    ],
-    [
-      "list { prefix, to }",
-      async ({ client }) => (await kv.openKv(client)).list({ prefix: ["a"], to: ["a", 1] }),
-      { warns: "use end" },
-    ],
     ["await without commit", async ({ client }) => await (await kv.openKv(client)).atomic(), {
       fails: "call commit()",
     }],

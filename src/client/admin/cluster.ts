@@ -2,12 +2,11 @@
  * Membership: lists, adds, removes, updates and promotes members. The files in this folder wrap the
  * administrative RPCs as functions that take a client, so a bundle includes only those it uses.
  */
-import { type Id, isOn } from "../calls/arguments.ts";
+import type { Id } from "../calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import { CLUSTER } from "../../proto/cluster.ts";
 import { KvorumError } from "../errors.ts";
 import { withHexIds } from "../hex_ids.ts";
-import { warnOfMistakes } from "../../platform/unknown_options.ts";
 
 /** A member of a cluster. */
 export interface Member {
@@ -69,11 +68,7 @@ export function memberAdd(
   peerUrls: readonly string[],
   options: WaitOptions & { readonly learner?: boolean } = {},
 ): Promise<Member> {
-  warnOfMistakes(options, [], { isLearner: "use learner" });
-  const toRequest = () => ({
-    peerUrls: [...peerUrls],
-    isLearner: isOn(options.learner, "learner"),
-  });
+  const toRequest = () => ({ peerUrls: [...peerUrls], isLearner: !!options.learner });
   return client.call(
     CLUSTER.MemberAdd,
     toRequest,

@@ -1,7 +1,7 @@
 /** Databases for programs that use Deno KV: `Deno.openKv("https://…/kv/NAME")`. */
 import type { KvorumClient, WaitOptions } from "../client.ts";
 import { DATABASES, DATABASES_PATH, type DatabaseTokenResponse } from "../../proto/database.ts";
-import { isForeign } from "../calls/arguments.ts";
+import { isForeign, isMisplaced } from "../calls/arguments.ts";
 import { parseUrl } from "../../platform/base_url.ts";
 import { warnOnce } from "../../platform/warnings.ts";
 
@@ -170,8 +170,10 @@ export function databaseTokenAdd(
   options: WaitOptions & { readonly readOnly?: boolean; readonly ttlSeconds?: number } = {},
 ): Promise<NewDatabaseToken> {
   const { readOnly = false, ttlSeconds = 0 } = options;
-  if (isForeign(options, TOKEN_OPTIONS) || Object(options).readOnly === "") {
-    warnOnce("A database token may write and never expires: pass { readOnly: true, ttlSeconds }");
+  if (
+    isMisplaced(options) || isForeign(options, TOKEN_OPTIONS) || Object(options).readOnly === ""
+  ) {
+    warnOnce("A database token may write and never expires: pass { readOnly, ttlSeconds }");
   }
   const toRequest = () => ({ name, readOnly, ttlSeconds });
   return client.call(DATABASES.TokenAdd, toRequest, toToken, options, TOKEN_OPTIONS);

@@ -45,7 +45,9 @@ function withoutValidity(range: KeyRange): KeyRange {
   const rest = { ...fields };
   for (const name of ["prefix", "from", "to", "all"]) if (name in fields) rest[name] = fields[name];
   for (const name of names) delete rest[name];
-  warnOnce("A permission ignores since and until: revoke it, or set a token's ttlSeconds");
+  if (names.includes("until")) {
+    warnOnce("A permission outlasts its until: omit that, and revoke it or set ttlSeconds");
+  }
   return rest;
 }
 
@@ -67,7 +69,7 @@ export function storedPermission(
   if (namespace !== undefined && isUnbounded(interval.rangeEnd)) {
     warnOnce(
       "A permission's keys are absolute, also on a namespaced client, so this one covers other " +
-        "namespaces: pass { prefix } with the namespace's prefix",
+        "namespaces: pass the namespace's { prefix }, or use a client without a namespace",
     );
   }
   return { permType, ...interval };
@@ -118,9 +120,8 @@ export class Users {
       if (name === "") throw emptyUserName();
       const request = { name, password: "", hashedPassword: "" };
       if (password === null) return { ...request, options: { noPassword: true } };
-      if (password === "") warnOnce("Anyone can log in as a user with an empty password: pass one");
+      if (password === "") warnOnce("An empty password admits anyone: pass one, or null for none");
       if (password !== undefined) return { ...request, password };
-      warnOnce("A user with an undefined password cannot log in: pass one, or call setPassword");
       // Safety: an empty password would admit anyone, and `noPassword` would defeat `setPassword`.
       // deno-lint-ignore kvorum/simulated -- a client's `Prng` may be seeded, and so predictable
       return { ...request, password: toHex(crypto.getRandomValues(new Uint8Array(32))) };
@@ -140,7 +141,6 @@ export class Users {
 
   /** Changes a user's password and invalidates their logins. */
   setPassword(name: string, password: string, options?: WaitOptions): Promise<void> {
-    if (password === "") warnOnce("setPassword was given an empty password: pass the new one");
     const toRequest = () => ({ name, password, hashedPassword: "" });
     return this.#client.call(AUTH.UserChangePassword, toRequest, () => {}, options);
   }
@@ -221,7 +221,7 @@ export class Roles {
     const client = this.#client;
     const revoke = (interval: Interval, wait?: WaitOptions) =>
       client.call(AUTH.RoleRevokePermission, () => ({ role, ...interval }), () => {}, wait);
-    const exact = toInterval(withoutValidity(range));
+    const exact = toInterval(range);
     const { prefix } = Object(range);
     const whole = prefix === undefined ? exact : toInterval({ prefix });
     if (equalBytes(whole.key, exact.key) && equalBytes(whole.rangeEnd, exact.rangeEnd)) {

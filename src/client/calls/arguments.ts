@@ -40,7 +40,7 @@ export function checkRequest<Q extends object>(schema: MessageSchema<Q>, request
   for (const field of schema.fields) {
     const { key, kind, zero } = field;
     if (zero === 0n && typeof values[key] !== "bigint") values[key] = idOf(values[key]);
-    if (kind === "bool" && typeof values[key] !== "boolean") values[key] = isOn(values[key], key);
+    if (kind === "bool") values[key] = !!values[key];
     const value = values[key];
     // Most fields have their default. An absent field is valid, but an explicit `undefined` came
     // from the caller and is checked.
@@ -115,7 +115,6 @@ export function waitOf({ signal, deadlineMs }: Wait): Wait {
  */
 export function checkNames(options: object | undefined, names: readonly string[]): void {
   if (hasOthers(options, names)) rejectUnknownOptions(options, ["signal", "deadlineMs", ...names]);
-  warnIfMisplaced(options, names);
 }
 
 /**
@@ -124,36 +123,17 @@ export function checkNames(options: object | undefined, names: readonly string[]
  * @param names The supported options besides `signal` and `deadlineMs`.
  */
 export function warnOfNames(options: object | undefined, names: readonly string[]): void {
-  if (!warnIfMisplaced(options, names) && hasOthers(options, names)) warnOfOptions(options, names);
+  if (hasOthers(options, names)) warnOfOptions(options, names);
 }
 
 /**
- * Whether another kind of value stands in the place of the options, as in `put(key, value, 60)`.
+ * Whether another kind of value stands in the place of the options, as in `purge(["dead"])`.
  * A falsy value means "no options", as in `isTemporary && { ttlSeconds }`.
  */
 export function isMisplaced(options: unknown): boolean {
   if (!options) return false;
   return typeof options !== "object" || Array.isArray(options) || options instanceof Promise ||
     "toISOString" in options || ArrayBuffer.isView(options);
-}
-
-/** Whether these are the arguments of `keys.map(client.get, client)`, which have no options. */
-export function isMapped(given: IArguments): boolean {
-  return Array.isArray(given[2]) && typeof given[1] === "number";
-}
-
-/**
- * Warns once of a misplaced value, and returns whether there is one.
- * @param names The supported options besides `signal` and `deadlineMs`.
- */
-export function warnIfMisplaced(options: unknown, names: readonly string[] = []): boolean {
-  if (!isMisplaced(options)) return false;
-  warnOnce(
-    typeof options === "function"
-      ? "A callback in place of the options is never called: use await or for await on the result"
-      : `The options are not a plain object: pass { ${[...names, "signal"].join(", ")} }`,
-  );
-  return true;
 }
 
 /**
@@ -164,31 +144,6 @@ export function isForeign(options: object | undefined, names: readonly string[])
   if (!options || isMisplaced(options) || !hasOthers(options, names)) return false;
   // Releases have accepted a session as the options of any call.
   return ![...names, "signal", "deadlineMs", "lost"].some((name) => name in options);
-}
-
-/** Converts a boolean option. Warns of text such as "false", which may come from a variable. */
-export function isOn(value: unknown, argument: string): boolean {
-  if (typeof value === "string" && /^(false|0|no|off)$/i.test(value)) {
-    warnOnce(`${argument} is text, which counts as true: pass a boolean`);
-  }
-  return !!value;
-}
-
-/**
- * Wraps the function that a recipe runs, to warn if it returns a generator. A generator's body
- * starts only when it is iterated, which is after the recipe has ended.
- */
-export function warningOfGenerator<A, R>(run: (argument: A) => R): (argument: A) => R {
-  return (argument) => {
-    const result = run(argument);
-    if (/Generator$/.test(Object(result)[Symbol.toStringTag])) {
-      warnOnce(
-        "A generator's body runs outside its lock or transaction, or never: " +
-          "pass an async function that iterates it",
-      );
-    }
-    return result;
-  };
 }
 
 /** Whether there is anything to report. It runs for every call, so it allocates nothing. */

@@ -5,9 +5,6 @@ import { encodeKey } from "./keys.ts";
 import type { AtomicCheck, KvCommitError, KvCommitResult, KvKey, KvMutation } from "./types.ts";
 import { KvU64 } from "./u64.ts";
 import { encodeValue, VALUE_BYTES_MAX } from "./values.ts";
-import { warnOfMistakes } from "../../platform/unknown_options.ts";
-import { warnOnce } from "../../platform/warnings.ts";
-import { isMisplaced } from "../calls/arguments.ts";
 
 /** As the last part of a key that is set, it stands for the versionstamp of the write. */
 export const COMMIT_VERSIONSTAMP: unique symbol = Symbol.for("kvorum.commitVersionstamp");
@@ -17,8 +14,6 @@ const CHECKS_MAX = 100;
 const MUTATIONS_MAX = 1_000;
 const WRITE_BYTES_MAX = 819_200;
 const WRITTEN_KEY_BYTES_MAX = 81_920;
-
-const USE_EXPIRE_IN = "use expireIn, in milliseconds";
 
 const TYPES: ReadonlyMap<string, number> = new Map([
   ["set", MutationType.SET],
@@ -92,9 +87,6 @@ export class AtomicOperation {
 
   /** Sets an entry. With `expireIn`, it is deleted after that many milliseconds. */
   set(key: KvKey, value: unknown, options?: { expireIn?: number }): this {
-    if (isMisplaced(options)) {
-      warnOnce("Options that are not an object are ignored: pass { expireIn }");
-    } else warnOfMistakes(options, ["expireIn"], { ttl: USE_EXPIRE_IN, ttlSeconds: USE_EXPIRE_IN });
     return this.mutate({ type: "set", key, value, expireIn: options?.expireIn as number });
   }
 

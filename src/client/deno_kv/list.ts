@@ -6,7 +6,6 @@ import { isTooMuchData } from "../errors.ts";
 import { type Database, toEntry } from "./database.ts";
 import { encodeKey } from "./keys.ts";
 import type { KvEntry, KvKey, KvListOptions, KvListSelector } from "./types.ts";
-import { warnOfMistakes } from "../../platform/unknown_options.ts";
 
 // Deno's defaults.
 const BATCH_ENTRIES = 100;
@@ -48,7 +47,6 @@ export class KvListIterator<T> implements AsyncIterableIterator<KvEntry<T>> {
 
   /** @internal */
   constructor(database: Database, selector: KvListSelector, options: KvListOptions) {
-    warnOfMistakes(selector, ["prefix", "start", "end"], { from: "use start", to: "use end" });
     // Deno accepts null as a batchSize, but not as a limit.
     const counts = { limit: options.limit, batchSize: options.batchSize ?? undefined };
     for (const [name, value] of Object.entries(counts)) {

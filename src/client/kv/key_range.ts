@@ -44,19 +44,17 @@ const FIELDS = ["prefix", "from", "to", "all"];
 /** The names with which other libraries narrow a range. */
 const FOREIGN_BOUND =
   /^((start|end|from|to|min|max)_?(key|at|after|before)?|range_?end|after|before|since|until|through|[gl]te?|lower|upper|suffix|match|pattern|exclude|except)$/i;
-/** Options of a read. An object that describes a range for several calls may have them too. */
-const READ_OPTION =
-  /^(key|limit|offset|cursor|reverse|sort|order(by)?|filter|where|(keys|count)only|\w*revision)$/i;
+/** The options with which a read selects only some keys of its range. */
+const READ_FILTER = /^(limit|offset|cursor|filter|where|\w*revision)$/i;
 /** The names under which a function would select keys. */
 const PREDICATE = /^(match|ex|filter|where)/;
 
 /**
- * Converts the range of a read or a watch to an interval. It warns of a bound that it ignores.
- * @param options The call's options, which a program may have taken from the same object.
+ * Converts the range of a read or a watch to an interval. It ignores a bound that it cannot apply.
  * @throws {TypeError} if it is not a valid range
  */
-export function toInterval(range: KeyRange, options?: object): Interval {
-  return intervalOf(range, (problem) => warnOnce(`A bound is ignored. ${problem}`), options);
+export function toInterval(range: KeyRange): Interval {
+  return intervalOf(range, () => {});
 }
 
 /**
@@ -64,34 +62,40 @@ export function toInterval(range: KeyRange, options?: object): Interval {
  * @throws {TypeError} if it is not a valid range, or if the interval would lack one of its bounds
  */
 export function toExactInterval(range: KeyRange): Interval {
-  const interval = intervalOf(range, (problem) => {
-    // Safety: without the bound, the call would delete or expose keys that the caller has excluded.
-    throw new TypeError(`Invalid range. ${problem}`);
-  });
-  if (interval.rangeEnd.length > 0) warnOfUnsetBounds(range as AnyRange, interval);
+  const interval = intervalOf(range, rejectRange);
+  if (interval.rangeEnd.length === 0) return interval;
+  checkOtherFields(Object(range));
+  warnOfUnsetBounds(range as AnyRange, interval);
   return interval;
 }
 
+/** Safety: without a bound, the call would delete or expose keys that the caller has excluded. */
+function rejectRange(problem: string): never {
+  throw new TypeError(`Invalid range. ${problem}`);
+}
+
 /** @param onIgnored Called with the advice for each bound that the interval lacks. */
-function intervalOf(
-  range: KeyRange,
-  onIgnored: (problem: string) => void,
-  options?: object,
-): Interval {
+function intervalOf(range: KeyRange, onIgnored: (problem: string) => void): Interval {
   if (typeof range === "string" || isBytes(range)) {
     return { key: toBytes(range), rangeEnd: EMPTY_BYTES };
   }
   const fields = Object(range);
   const { prefix, from, to, all }: AnyRange = fields;
-  let interval: Interval = { key: NO_END, rangeEnd: NO_END };
-  if (prefix !== undefined) interval = withinPrefix(toBytes(prefix, "prefix"), fields, onIgnored);
-  else if (from !== undefined && (to === undefined || isEnd(toBytes(to, "to")))) {
+  if (prefix !== undefined) return withinPrefix(toBytes(prefix, "prefix"), fields, onIgnored);
+  if (from !== undefined && (to === undefined || isEnd(toBytes(to, "to")))) {
     const rangeEnd = to === undefined ? NO_END : toBytes(to, "to");
-    interval = { key: firstOf(toBytes(from, "from")), rangeEnd };
-  } else if (all !== true) {
-    // Safety: an invalid range must not select all keys.
+    return { key: firstOf(toBytes(from, "from")), rangeEnd };
+  }
+  // Safety: an invalid range must not select all keys.
+  if (all !== true) {
     throw invalidArgument("range", range, "a key, { prefix }, { from } or { all: true }");
-  } else if ((to ?? null) !== null) onIgnored("Pass { from, to } without all");
+  }
+  if ((to ?? null) !== null) onIgnored("Pass { from, to } without all");
+  return { key: NO_END, rangeEnd: NO_END };
+}
+
+/** Rejects a bound with another name, and warns of other fields that seem to narrow the range. */
+function checkOtherFields(fields: Readonly<Record<string, unknown>>): void {
   for (const name in fields) {
     const value = PREDICATE.test(name) ? fields[name] : dataOf(fields[name]);
     if (FIELDS.includes(name) || (value ?? null) === null) continue;
@@ -99,16 +103,13 @@ function intervalOf(
     // A larger object may have a method of that name, or a size such as `max: 500`.
     const type = typeof value;
     const mayBeOther = type === "function" || type === "number" && /^m(in|ax)$/.test(name);
-    if (isBound && !mayBeOther) onIgnored(`A range has no field ${name}: use prefix, from and to`);
-    else if (isBound || isReadOption(name) && !Object.keys(options ?? {}).some(isReadOption)) {
-      warnOnce(`A range ignores ${name}: use prefix, from and to, or the call's options`);
+    if (isBound && !mayBeOther) {
+      rejectRange(`A range has no field ${name}: use prefix, from and to`);
+    }
+    if (isBound || READ_FILTER.test(name)) {
+      warnOnce(`A delete or a permission ignores ${name}: pass only prefix, from and to`);
     }
   }
-  return interval;
-}
-
-function isReadOption(name: string): boolean {
-  return READ_OPTION.test(name);
 }
 
 /** Hides a method of a larger object. A function without parameters may be an uncalled getter. */

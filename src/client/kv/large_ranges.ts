@@ -110,7 +110,7 @@ export async function wholeRange(
   const { revision, count } = page;
   const kvs = page.kvs.filter(keep);
   for (let left = options.limit || Infinity; page.more && (left -= page.kvs.length) > 0;) {
-    page = await client.range(spanOf(after(page.kvs), toInterval(range, options).rangeEnd), {
+    page = await client.range(spanOf(after(page.kvs), toInterval(range).rangeEnd), {
       ...options,
       ...waitOf(options),
       revision: options.revision || revision,

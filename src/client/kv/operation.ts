@@ -8,7 +8,7 @@ import {
   SortTarget,
 } from "../../proto/kv.ts";
 import type { IncrementRequest, TouchRequest } from "../../proto/keys.ts";
-import { type Id, invalidArgument, isBlankTtl, isOn, roundedTtl } from "../calls/arguments.ts";
+import { type Id, invalidArgument, isBlankTtl, roundedTtl } from "../calls/arguments.ts";
 import { type Data, toBytes } from "../data.ts";
 import { type KeyRange, toExactInterval, toInterval } from "./key_range.ts";
 import { warnOnce } from "../../platform/warnings.ts";
@@ -165,7 +165,7 @@ export function putRequest(key: Data, value: Data, options: PutOptions = {}): Pu
     value: toBytes(value, "value"),
     lease: (options.lease ?? 0n) as bigint,
     prevKv: !!options.previous,
-    ignoreLease: isOn(options.keepLease, "keepLease"),
+    ignoreLease: !!options.keepLease,
   });
   if (!hasTtl(options)) return request;
   if (options.lease !== undefined || options.keepLease === true) {
@@ -174,7 +174,7 @@ export function putRequest(key: Data, value: Data, options: PutOptions = {}): Pu
   const ttlSeconds = roundedTtl(options.ttlSeconds);
   // Other stores read these two values as "no expiry".
   if (/^(0|-1)$/.test(`${options.ttlSeconds}`)) {
-    warnOnce("A ttlSeconds of 0 or -1 deletes the key within seconds: omit it for no expiry");
+    warnOnce("A ttlSeconds of 0 or -1 expires within seconds: omit it for no expiry, or pass 1");
   }
   const timed: TimedPutRequest = { ...request, lease: LEASE_TO_GRANT, ttlSeconds };
   return timed;
@@ -221,7 +221,7 @@ export function getRequest(key: Data, options: GetOptions = {}): RangeRequest {
   return create(RangeRequest, {
     key: toBytes(key),
     revision: options.revision ?? 0,
-    serializable: isOn(options.serializable, "serializable"),
+    serializable: !!options.serializable,
   });
 }
 
@@ -235,7 +235,7 @@ export function isInKeyOrder({ sortBy = "key", descending }: RangeOptions): bool
 
 /** Builds a range request. */
 export function rangeRequest(range: KeyRange, options: RangeOptions = {}): RangeRequest {
-  const request: object = create(RangeRequest, toInterval(range, options));
+  const request: object = create(RangeRequest, toInterval(range));
   for (const name of PLAIN_NAMES) {
     const value = Reflect.get(options, name);
     if (value !== undefined) Reflect.set(request, name, value);
@@ -243,6 +243,6 @@ export function rangeRequest(range: KeyRange, options: RangeOptions = {}): Range
   const { sortBy, descending } = options;
   if (sortBy === undefined && !descending) return request as RangeRequest;
   const sortTarget = SortTarget[`${sortBy ?? "key"}`.toUpperCase() as keyof typeof SortTarget];
-  const sortOrder = isOn(descending, "descending") ? SortOrder.DESCEND : SortOrder.ASCEND;
+  const sortOrder = descending ? SortOrder.DESCEND : SortOrder.ASCEND;
   return { ...request as RangeRequest, sortTarget, sortOrder };
 }

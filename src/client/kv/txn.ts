@@ -184,7 +184,7 @@ export const op: Operations & ExtendedOperations = {
     };
   },
   get(key, options) {
-    warnOfNames(withoutIndex(options), GET_OPTIONS);
+    warnOfNames(options, GET_OPTIONS);
     return {
       wire: { requestRange: getRequest(key, options) },
       toResult: ({ responseRange }) => toOnlyKeyValue(responseRange as RangeResponse),
@@ -202,7 +202,7 @@ export const op: Operations & ExtendedOperations = {
     for (const name in options) {
       if (NARROWING.test(name) && Reflect.get(options, name)) checkNames(options, ["previous"]);
     }
-    warnOfNames(withoutIndex(options), ["previous"]);
+    warnOfNames(options, ["previous"]);
     return {
       wire: { requestDeleteRange: deleteRequest(range, options) },
       toResult: ({ responseDeleteRange }) => toDeleteResult(responseDeleteRange as DeleteResponse),
@@ -229,11 +229,6 @@ export const op: Operations & ExtendedOperations = {
 
 /** The options with which a read selects only some keys of its range. */
 const NARROWING = /^(limit|m(in|ax)\w+Revision)$/;
-
-/** `keys.map(op.get)` passes each key's index in the place of the options. */
-function withoutIndex(options: object | undefined): object | undefined {
-  return typeof options === "number" ? undefined : options;
-}
 
 /** The result types of a list of operations. */
 export type ResultsOf<T extends readonly Operation<unknown>[]> = {
@@ -296,16 +291,6 @@ export class Txn<
   S extends readonly Operation<unknown>[] = readonly [],
   F extends readonly Operation<unknown>[] = readonly [],
 > {
-  static {
-    // `await` reads `then`. It stays undefined, so that an async function can return a builder.
-    Object.defineProperty(this.prototype, "then", {
-      get(this: Txn<unknown>): undefined {
-        if (#step in this && this.#hasOperations) this.#step.awaited(this);
-        return undefined;
-      },
-    });
-  }
-
   readonly #commit: CommitTxn<O>;
   readonly #step: TxnStep;
   readonly #comparisons: readonly Comparison[];
@@ -321,7 +306,7 @@ export class Txn<
     comparisons: readonly Comparison[],
     success: S,
     failure: F,
-    step: TxnStep = new TxnStep({}),
+    step: TxnStep = new TxnStep(),
   ) {
     this.#commit = commit;
     this.#step = step;
@@ -360,10 +345,6 @@ export class Txn<
     const toRequest = () => txnRequest(this.#comparisons, this.#success, this.#failure);
     const committing = this.#commit(toRequest, (response) => this.#toResult(response), options);
     return this.#step.committed(committing);
-  }
-
-  get #hasOperations(): boolean {
-    return this.#success.length + this.#failure.length > 0;
   }
 
   #toResult({ header, succeeded, responses }: TxnResponse): TxnResult<S, F> {

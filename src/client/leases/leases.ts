@@ -1,5 +1,5 @@
 import type { Prng } from "../../base/prng.ts";
-import { type Id, isMapped, roundedTtl } from "../calls/arguments.ts";
+import { type Id, roundedTtl } from "../calls/arguments.ts";
 import { withHexIds } from "../hex_ids.ts";
 import { LEASE } from "../../proto/lease.ts";
 import type { Rpc } from "../../proto/rpc.ts";
@@ -87,7 +87,6 @@ export class Leases<O> {
    * @throws {KvorumError} `NOT_FOUND` if the lease does not exist
    */
   revoke(id: Id, options?: O): Promise<void> {
-    if (isMapped(arguments)) options = undefined;
     return this.#client.call(LEASE.LeaseRevoke, () => ({ id: id as bigint }), () => {}, options);
   }
 

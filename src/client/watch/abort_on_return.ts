@@ -1,5 +1,4 @@
 import { linkSignals } from "../calls/signals.ts";
-import { warnIfMisplaced } from "../calls/arguments.ts";
 
 /**
  * Wraps a generator so that `return()` interrupts its wait. Why: a plain generator ends only after
@@ -9,11 +8,9 @@ import { warnIfMisplaced } from "../calls/arguments.ts";
  * `return()`, and tells it that a value it has already taken has no consumer.
  */
 export function abortOnReturn<T>(
-  options: { readonly signal?: AbortSignal | undefined },
+  { signal }: { readonly signal?: AbortSignal | undefined },
   generate: (signal: AbortSignal, returned: AbortSignal) => AsyncGenerator<T, void, undefined>,
 ): AsyncGenerator<T, void, undefined> {
-  warnIfMisplaced(options);
-  const { signal } = options;
   const returned = new AbortController();
   const values = (async function* () {
     const linked = linkSignals(returned.signal, signal);

@@ -241,7 +241,7 @@ class MirrorWriter {
     if (!this.#isInDoubt) return;
     warnOnce(
       "mirror deletes or replaces keys of its target, and its prefix or destPrefix is unset or " +
-        "misnamed: pass { prefix, destPrefix }, or omit them to mirror all keys",
+        "misnamed: pass only { prefix, destPrefix }, or omit them to mirror all keys",
     );
   }
 

@@ -120,7 +120,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
     const { startRevision = 0, previous, without, signal } = options;
     this.#nextRevision = startRevision;
     this.#request = create(WatchCreateRequest, {
-      ...toInterval(range, options),
+      ...toInterval(range),
       startRevision,
       prevKv: !!previous,
       filters: without === undefined ? [] : [FILTERS[without]],

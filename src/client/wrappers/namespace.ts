@@ -42,31 +42,10 @@ export function namespaced(client: KvorumClient, prefix: Data): KvorumClient {
   const wrapper = new KvorumClient(new NamespaceTransport(client, new KeySpace(bytes)), client);
   const outer = client.namespace ?? { root: client, prefix: EMPTY_BYTES };
   wrapper.namespace = { root: outer.root, prefix: concatBytes([outer.prefix, bytes]) };
-  if (typeof prefix === "string") warnOfSharedKeys(client, prefix);
-  return wrapper;
-}
-
-/** The prefixes of each client's namespaces that end without a separator. */
-const openPrefixes = /* @__PURE__ */ new WeakMap<KvorumClient, Set<string>>();
-/** Bounds each set, and the time to search it: a server may create a namespace per request. */
-const OPEN_PREFIXES_MAX = 64;
-
-/** Warns of a prefix that gives two tenants the same keys. */
-function warnOfSharedKeys(client: KvorumClient, prefix: string): void {
-  if (/(^|[/:])undefined([/:]|$)|\[object \w+]/.test(prefix)) {
+  if (typeof prefix === "string" && /(^|[/:])undefined([/:]|$)|\[object \w+]/.test(prefix)) {
     warnOnce("A namespace's prefix was built from undefined or an object: pass each tenant's ID");
   }
-  if (!/[a-z\d]$/i.test(prefix)) return;
-  const known = openPrefixes.get(client) ?? new Set();
-  if (known.has(prefix)) return;
-  const continues = (long: string, short: string) =>
-    long.startsWith(short) && /[a-z\d]/i.test(long[short.length]);
-  if ([...known].some((other) => continues(prefix, other) || continues(other, prefix))) {
-    warnOnce(
-      "One namespace contains the keys of another: end each prefix with a separator, as app/",
-    );
-  }
-  if (known.size < OPEN_PREFIXES_MAX) openPrefixes.set(client, known.add(prefix));
+  return wrapper;
 }
 
 /**

@@ -87,7 +87,7 @@ function warnIfEmptied(value: unknown): void {
     }
   } else if (type === "Promise") warnOnce("JSON stores a promise as {}: await it first");
   else if (EMPTIED_TYPE.test(type) && (fields.size || fields.byteLength)) {
-    warnOnce(`JSON stores a ${type} as {}: convert it to an array or object, or use another codec`);
+    warnOnce(`JSON stores a ${type} as {}: convert it, omit it with toJSON, or use another codec`);
   }
 }
 

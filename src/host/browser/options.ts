@@ -6,7 +6,6 @@ import { absoluteEndpoint } from "../../client/transport/absolute_endpoint.ts";
 import type { Credentials } from "../../client/transport/login.ts";
 import { DEFAULT_NAME } from "./names.ts";
 import type { BrowserReplicaStatus } from "./status.ts";
-import { warnOfMistakes } from "../../platform/unknown_options.ts";
 
 /** Options of {@linkcode openBrowserReplica}. */
 export interface BrowserReplicaOptions extends Credentials {
@@ -48,20 +47,6 @@ export interface BrowserReplicaOptions extends Credentials {
   readonly onError?: (error: Error) => void;
 }
 
-const OPTION_NAMES: readonly (keyof BrowserReplicaOptions)[] = [
-  "worker",
-  "endpoints",
-  "select",
-  "name",
-  "userId",
-  "maxAgeMs",
-  "onStatus",
-  "onError",
-  "user",
-  "password",
-  "token",
-];
-
 /** The options with their defaults. */
 export type TabOptions =
   & Omit<BrowserReplicaOptions, "endpoints">
@@ -76,7 +61,6 @@ export type TabOptions =
  */
 export function withDefaults(options: BrowserReplicaOptions): TabOptions {
   const { endpoints, select = [], userId } = options;
-  warnOfMistakes(options, OPTION_NAMES, { prefix: "use select: { prefix }" });
   if (userId !== undefined && (typeof userId !== "string" || userId === "" || !options.token)) {
     throw new TypeError("Invalid userId: expected a non-empty string, beside the option token");
   }

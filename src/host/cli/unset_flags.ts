@@ -5,18 +5,15 @@ import type { Terminal } from "./io/terminal.ts";
 
 const DEFAULT_SERVER = "the command uses the server on this machine";
 
-/** What it means that each flag is empty. A command's name limits an entry to that command. */
+/**
+ * The flags whose empty value lets a command change other data or drop TLS, and what it means. A
+ * command's name limits an entry to that command.
+ */
 const EFFECTS: Readonly<Record<string, string>> = {
   "endpoints": DEFAULT_SERVER,
   "endpoint": "--endpoints or its default selects the server",
-  "lease": "the key has no lease",
-  "ttl": "the key does not expire",
-  "expire": "entries without a known expiry time never expire",
   "backend-schema": "the store is in the database's default schema",
   "cacert": "it neither enables TLS nor limits the trusted certificates",
-  "config-file": "no file is read",
-  "data-dir": "the data directory is NAME.kvorum in the working directory",
-  "initial-cluster": "the member forms a cluster of its own",
   "import prefix": "the keys keep the exported prefix",
 };
 
@@ -26,7 +23,7 @@ const IGNORED_VARIABLES: Readonly<Record<string, string>> = {
   KVORUM_BACKEND: "pass --backend to a command that has that flag",
 };
 
-/** The warnings for the flags of a command, or of a line of a transaction. */
+/** The warnings for the flags of a command. */
 export function emptyFlagWarnings(command: string, flags: FlagValues): string[] {
   return Object.entries(EFFECTS).flatMap(([key, effect]) => {
     const name = key.replace(`${command} `, "");

@@ -40,8 +40,10 @@ const EFFECTS: Readonly<Record<string, string>> = {
     "an empty member forms a cluster of its own, unless another setting names peers",
   "discovery-token":
     "an empty member forms a cluster of its own, unless another setting names peers",
-  "audit-log-path": "no audit log is written",
 };
+
+/** The flags that guard access or locate the data. */
+export const GUARD_FLAGS: readonly string[] = Object.keys(EFFECTS);
 
 /** The flag that turns two of the warnings into errors. */
 export const REFUSE_EMPTY_FLAG: FlagSpec = booleanFlag(
@@ -67,7 +69,7 @@ export function emptySettings(
     if (file !== null) return file.emptyFlags.includes(name) ? name : null;
     return environment(environmentName(name)) === "" ? environmentName(name) : null;
   };
-  return Object.keys(EFFECTS).flatMap((name) => {
+  return GUARD_FLAGS.flatMap((name) => {
     const setting = settingOf(name);
     return setting === null ? [] : [{ name, setting }];
   });

@@ -3,7 +3,7 @@
  * are not applied, because that would change the data directory or the password of a running store.
  */
 import { environmentName, type FlagSpec } from "./flags.ts";
-import { LEVEL_FLAG } from "./level_flag.ts";
+import { GUARD_FLAGS } from "./empty_guards.ts";
 
 const PASSWORD_FLAG = "auth-root-password-file";
 
@@ -16,8 +16,8 @@ const ALIASES: Readonly<Record<string, readonly string[]>> = {
   "data": ["data-dir", "data-path"],
 };
 
-/** Kubernetes sets `KVORUM_PORT` for a service named kvorum. Another warning covers the level. */
-const UNREPORTED = ["port", LEVEL_FLAG.name];
+/** The flags without which a server may be open, or keep its data in another place. */
+const REPORTED = [...GUARD_FLAGS, "data", "peers", "expected-cluster-id", "cors"];
 
 /** A variable that is set in vain, and the flag that has its intended effect. */
 export interface IgnoredVariable {
@@ -26,7 +26,7 @@ export interface IgnoredVariable {
 }
 
 /**
- * Finds the variables that name one of a command's flags. A script may pass a variable on to its
+ * Finds the variables that name such a flag of a command. A script may pass a variable on to its
  * flag, so a flag that is given explains its variable.
  *
  * @param isSet Whether a variable has a value.
@@ -36,7 +36,7 @@ export function ignoredVariables(
   isGiven: (flag: string) => boolean,
   isSet: (variable: string) => boolean,
 ): IgnoredVariable[] {
-  const candidates = specs.filter(({ name }) => !UNREPORTED.includes(name))
+  const candidates = specs.filter(({ name }) => REPORTED.includes(name))
     .flatMap(({ name: flag }) =>
       [flag, ...ALIASES[flag] ?? []].map((name) => ({ flag, variable: kvorumVariable(name) }))
     );

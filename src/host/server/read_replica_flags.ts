@@ -136,21 +136,19 @@ export async function parseReadReplicaFlags(
   };
 }
 
-/** Warns of empty flags, and of variables that only the client commands read. */
+/** Warns of guards that are empty or set in vain. A replica's data directory holds only a copy. */
 function noteMistakes(
   flags: FlagValues,
   environment: (name: string) => string | undefined,
 ): FlagNote[] {
-  const unread = REPLICA_FLAGS.filter(({ name }) => name !== "user" && name !== "password");
+  const unread = REPLICA_FLAGS.filter(({ name }) => name !== "data-dir");
   const ignored = ignoredVariables(
     unread,
     (name) => flags.isGiven(name),
     (name) => !!environment(name),
   );
-  const selectsAll = flags.isGiven("select") && partsOf(flags.get("select")).length === 0;
   return [
     ...noteEmptyGuards(emptySettings(flags).filter(({ name }) => name !== "data-dir")),
     ...ignored.map((each) => ({ msg: describeIgnored(each) })),
-    ...selectsAll ? [{ msg: "--select is empty, so the replica copies all readable keys" }] : [],
   ];
 }

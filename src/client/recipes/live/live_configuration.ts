@@ -1,14 +1,12 @@
 import { checkString } from "../../calls/arguments.ts";
 import type { KvorumClient } from "../../client.ts";
 import type { KeyValue } from "../../kv/key_value.ts";
-import { type KeysByName, Live, type LiveOptions } from "./live.ts";
-import { warnOnce } from "../../../platform/warnings.ts";
+import { Live, type LiveOptions } from "./live.ts";
 
 /**
  * Returns a live view of settings, one key each: with the prefix `web/`, `{ port: 80 }` reads
  * `web/port`. Strings are stored as plain text and all other types as JSON. A setting that is
- * missing, is invalid JSON or has another type than its default gets the default. The last
- * two cases log a warning.
+ * missing, is invalid JSON or has another type than its default gets the default.
  *
  * @param prefix The common prefix of the keys, such as `web/`.
  *
@@ -37,38 +35,21 @@ export function liveConfiguration<T extends object>(
   return Live.follow(client, { prefix }, (keys) => {
     const settings = Object.entries(defaults).map(([name, fallback]) => {
       const kv = keys.get(prefix + name);
-      if (kv === undefined) warnOfUnreadKeys(keys, prefix, name, fallback);
-      return [name, kv === undefined ? fallback : settingOf(kv, name, fallback)];
+      return [name, kv === undefined ? fallback : settingOf(kv, fallback)];
     });
     return Object.freeze(Object.fromEntries(settings)) as Readonly<T>;
   }, options);
 }
 
 /** Parses a setting as the type of its default. Returns the default if that fails. */
-function settingOf(kv: KeyValue, name: string, fallback: unknown): unknown {
+function settingOf(kv: KeyValue, fallback: unknown): unknown {
   if (typeof fallback === "string") return kv.text();
   try {
     const value = kv.json();
-    if (kindOf(value) === kindOf(fallback)) return value;
+    return kindOf(value) === kindOf(fallback) ? value : fallback;
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
-  }
-  const expected = typeof fallback === "boolean" ? "true or false" : `a JSON ${kindOf(fallback)}`;
-  const advice = /^(bigint|function|undefined)$/.test(typeof fallback)
-    ? "give it a default that JSON can express"
-    : `store ${expected}`;
-  warnOnce(`liveConfiguration ignores the stored setting ${name}, and uses its default: ${advice}`);
-  return fallback;
-}
-
-/** Warns of a key that was probably meant for a missing setting. */
-function warnOfUnreadKeys(keys: KeysByName, prefix: string, name: string, fallback: unknown): void {
-  if (keys.has(`${prefix}/${name}`)) {
-    warnOnce(`liveConfiguration does not find the setting ${name}: end the prefix with a slash`);
-  }
-  if (kindOf(fallback) !== "object") return;
-  if (Object.keys(fallback as object).some((field) => keys.has(`${prefix}${name}/${field}`))) {
-    warnOnce(`liveConfiguration ignores the keys below ${name}: store it as one JSON object`);
+    return fallback;
   }
 }
 

@@ -11,13 +11,10 @@ import {
   optionsAndRun,
   runInSessions,
 } from "../sessions/hold.ts";
-import { warnOnce } from "../../../platform/warnings.ts";
 
 /** A shorter term is followed by a pause, so that elections cannot run in a tight loop. */
 const SHORT_TERM_MS = 100;
 const SHORT_TERM_PAUSE_MS = 250;
-/** A function may hand over now and then. This many short terms in a row suggest a mistake. */
-const SHORT_TERMS_MAX = 5;
 
 /** Options of {@linkcode lead}. */
 export interface LeadOptions extends Omit<HoldOptions, "deadlineMs"> {
@@ -72,23 +69,13 @@ export async function lead(
   checkClient(client);
   const [options, run] = optionsAndRun(rest);
   checkNames(options, ["ttlSeconds", "value"]);
-  let shortTermCount = 0;
   await runInSessions(client, options, async (session, signal) => {
     const leadership = await Leadership.campaign(session, name, options.value ?? "", { signal });
     const { token, key } = leadership;
     const proclaim = (value: Data, wait?: WaitOptions) => leadership.proclaim(value, wait);
     const startMs = client.clock.nowMs();
-    const earlierCount = shortTermCount;
-    shortTermCount = 0;
     await callHandler(session, signal, () => run({ signal, token, key, proclaim }), isRetryable);
     if (signal.aborted || client.clock.nowMs() - startMs >= SHORT_TERM_MS) return;
-    shortTermCount = earlierCount + 1;
-    if (shortTermCount === SHORT_TERMS_MAX) {
-      warnOnce(
-        "The function of lead keeps returning at once, which ends its leadership: " +
-          "await its work, until its signal aborts",
-      );
-    }
     return SHORT_TERM_PAUSE_MS;
   });
 }

@@ -1,10 +1,4 @@
-import {
-  atLeast,
-  checkClient,
-  checkNames,
-  waitOf,
-  warningOfGenerator,
-} from "../../calls/arguments.ts";
+import { atLeast, checkClient, checkNames, waitOf } from "../../calls/arguments.ts";
 import type { KvorumClient } from "../../client.ts";
 import { type Held, type HoldOptions, runWhileHeld } from "../sessions/hold.ts";
 import { untilAnyLeaves } from "./departures.ts";
@@ -57,5 +51,5 @@ export async function semaphore<T>(
     waits: true,
     label: checkLabel(label),
     acquire: (session, entry, signal) => untilPermitted(admission, session, entry, signal),
-  }, warningOfGenerator(run));
+  }, run);
 }

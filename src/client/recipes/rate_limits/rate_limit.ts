@@ -3,7 +3,7 @@ import { sleep } from "../../../base/sleep.ts";
 import { KV, type TxnRequest, type TxnResponse } from "../../../proto/kv.ts";
 import { LEASE } from "../../../proto/lease.ts";
 import { OWNER } from "../../../proto/owner.ts";
-import { atLeast, checkNames, checkString, invalidArgument, isOn } from "../../calls/arguments.ts";
+import { atLeast, checkNames, checkString, invalidArgument } from "../../calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../../client.ts";
 import { toBytes } from "../../data.ts";
 import { type SharedDeadline, sharedDeadline } from "../../calls/deadline.ts";
@@ -113,8 +113,7 @@ export async function rateLimit(
   options: RateOptions,
 ): Promise<TimedPermit> {
   checkNames(options, ["count", "perSeconds", "cost", "peek"]);
-  const { count: givenCount, perSeconds, cost = 1, signal, deadlineMs } = options;
-  const peek = isOn(options.peek, "peek");
+  const { count: givenCount, perSeconds, cost = 1, peek = false, signal, deadlineMs } = options;
   const wait = { signal, deadlineMs };
   const count = Math.floor(atLeast(0, givenCount, "count"));
   atLeast(1, perSeconds, "perSeconds");

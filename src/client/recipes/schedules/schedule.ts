@@ -1,6 +1,6 @@
 import type { Clock } from "../../../base/clock.ts";
 import { msSince, readClocks } from "../../../base/clock_reading.ts";
-import { checkWait, warningOfGenerator } from "../../calls/arguments.ts";
+import { checkWait } from "../../calls/arguments.ts";
 import type { KvorumClient } from "../../client.ts";
 import { RENEWALS_PER_TTL, SESSION_RETRY_MS, TTL_SECONDS } from "../../limits.ts";
 import { pause } from "../../../platform/wait.ts";
@@ -118,7 +118,7 @@ export async function schedule(
           callHandler(
             session,
             signal,
-            () => runAsHolder(client, name, warnOfOwnLock, () => warningOfGenerator(run)(due)),
+            () => runAsHolder(client, name, warnOfOwnLock, () => run(due)),
           );
         for (;;) {
           const waitMs = await timetable.runNext(session, { signal, key, token }, handle);

@@ -6,7 +6,7 @@
  */
 import { warnOnce } from "../../../platform/warnings.ts";
 import { isOnWorkers } from "../../../platform/workers.ts";
-import { checkString, invalidArgument, warningOfGenerator } from "../../calls/arguments.ts";
+import { checkString, invalidArgument } from "../../calls/arguments.ts";
 import type { KvorumClient } from "../../client.ts";
 import { pause, waitAtMost } from "../../../platform/wait.ts";
 import { isIdentityExpired, KvorumError } from "../../errors.ts";
@@ -60,9 +60,7 @@ export type MaybeOptions<O, F> = [run: F] | [options: O, run: F];
  */
 export function optionsAndRun<O extends object, F>(given: MaybeOptions<O, F>): [O, F] {
   const [options, run] = given.length === 1 ? [{}, given[0]] : given;
-  if (typeof run === "function") {
-    return [options as O, warningOfGenerator(run as () => unknown) as F];
-  }
+  if (typeof run === "function") return [options as O, run];
   throw invalidArgument("last argument", run, "a function");
 }
 

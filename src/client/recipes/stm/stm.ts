@@ -2,7 +2,7 @@ import { abortable } from "../../../platform/abortable.ts";
 import type { KvorumClient } from "../../client.ts";
 import { Turn } from "./stm_turns.ts";
 import { type RecipeOptions, withWaitLimits } from "../wait.ts";
-import { checkClient, idOf, warningOfGenerator, warnOfNames } from "../../calls/arguments.ts";
+import { checkClient, idOf, warnOfNames } from "../../calls/arguments.ts";
 import { type Data, toBytes } from "../../data.ts";
 import { KeyValue } from "../../kv/key_value.ts";
 import type { PutOptions } from "../../kv/operation.ts";
@@ -81,7 +81,7 @@ export function transact<T>(
     }
     const turn = new Turn(client);
     try {
-      return await attemptUntilCommitted(client, warningOfGenerator(apply), options, turn, signal);
+      return await attemptUntilCommitted(client, apply, options, turn, signal);
     } finally {
       turn.end();
     }
@@ -306,12 +306,8 @@ class StmAttempt implements TransactionalMemory {
     this.#writes.set(key, { kv, operation: op.put(key, value, options) });
   }
 
-  delete(key: string, another?: unknown): void {
+  delete(key: string): void {
     this.#warnIfLate();
-    // `Set.forEach` passes each key twice.
-    if (typeof another === "string" && another !== key) {
-      warnOnce("delete in transact takes one key: call it for each");
-    }
     this.#writes.set(key, { kv: null, operation: op.delete(key) });
   }
 

@@ -26,7 +26,6 @@ import {
 } from "./key_flags.ts";
 import { REQUEST_BYTES_LIMIT } from "../../../base/limits.ts";
 import { boundedInput } from "../io/bounded_input.ts";
-import { emptyFlagWarnings } from "../unset_flags.ts";
 
 /** The size of the largest request as text, if every byte is an escape such as `\xff`. */
 const TEXT_BYTES_MAX = 4 * REQUEST_BYTES_LIMIT;
@@ -166,8 +165,7 @@ export function parseOperation(line: string): TxnOperation {
     case "put": {
       const { args, flags } = splitRequest(PUT_FLAGS, tokens);
       if (args.length !== 2) throw malformed(line);
-      const operation = op.put(args[0], args[1], putOptionsOf(flags));
-      return { kind, operation, warnings: emptyFlagWarnings(kind, flags) };
+      return { kind, operation: op.put(args[0], args[1], putOptionsOf(flags)) };
     }
     case "del": {
       const { args, flags } = splitRequest(DEL_FLAGS, tokens);

@@ -10,7 +10,6 @@ import { type SharedDatabase, storeNameOf } from "../../database.ts";
 import { checkCacheBytes } from "../../paged/page_storage.ts";
 import { FileDriver } from "./file_driver.ts";
 import { SqlDatabase } from "../sql_database.ts";
-import { warnOnce } from "../../../../platform/warnings.ts";
 
 export * from "../common_exports.ts";
 
@@ -73,12 +72,6 @@ export function sqliteDatabase(path: string | URL, options: SqliteOptions = {}):
 
 function fileOf(path: string | URL): string {
   let file = path;
-  if (/^sqlite3?:/i.test(`${path}`)) {
-    warnOnce(
-      'sqliteDatabase takes "sqlite:" as part of the file\'s name, so --backend opens another ' +
-        "file: pass only the path, and rename the file if it holds data",
-    );
-  }
   if (path instanceof URL || /^file:/.test(path)) {
     const url = `${path}`;
     if (url.includes("?")) {

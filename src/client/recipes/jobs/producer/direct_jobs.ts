@@ -2,13 +2,7 @@
  * Jobs that are written as a record and a value instead of an item, because an item cannot carry a
  * due time or a `jobId`, or because its key cannot be chosen without reading the queue.
  */
-import {
-  atLeast,
-  invalidArgument,
-  isForeign,
-  isMisplaced,
-  warnOfNames,
-} from "../../../calls/arguments.ts";
+import { atLeast, invalidArgument, isForeign, warnOfNames } from "../../../calls/arguments.ts";
 import type { KvorumClient, WaitOptions } from "../../../client.ts";
 import { OutcomeUnknownError } from "../../../errors.ts";
 import type { KeyValue } from "../../../kv/key_value.ts";
@@ -106,11 +100,11 @@ export function jobIdOf(options: JobOptions): string | undefined {
  * taken for options. An option with advice of its own shows that options were meant.
  */
 export function warnOfNamedJob(value: unknown, options: JobOptions): void {
-  if (typeof value !== "string" || !isForeign(options, OPTIONS)) return;
+  if (typeof value !== "string" || !Array.isArray(options) && !isForeign(options, OPTIONS)) return;
   if (Object.keys(options).every((name) => name in HINTS || meantName(name, OPTIONS))) return;
   warnOnce(
     "enqueue stores only its first argument, and ignores the data in its second: " +
-      "call enqueue({ name, data }) on a queue with a codec",
+      "call enqueue({ name, data }) on a queue with a codec, or omit the second",
   );
 }
 
@@ -122,7 +116,7 @@ export function warnOfNamedJob(value: unknown, options: JobOptions): void {
 export function checkJobOptions(client: KvorumClient, options: JobOptions): number | null {
   if (typeof options !== "object") throw invalidArgument("options", options, "an object");
   warnOfNames(options, OPTIONS);
-  if (!isMisplaced(options)) warnOfMistakes(options, [], HINTS);
+  warnOfMistakes(options, [], HINTS);
   const { jobId } = options;
   if (jobId !== undefined && !isValidJobId(jobId)) {
     throw invalidArgument("jobId", jobId, `a string of 1 to ${JOB_ID_LENGTH_MAX} characters`);
