@@ -364,6 +364,9 @@ export const KEY_ROWS: Table = {
   bytesCodec: [
     ["an object", ({ client }) => K.typed(client, K.bytesCodec).put("a", {}), { fails: "Invalid" }],
   ],
+  setWarningHandler: [
+    ["a logger for its method", () => K.setWarningHandler(console), { fails: "a function" }],
+  ],
   latestWriter: [
     ["a key for the function", ({ client }) => K.latestWriter(client, "a"), {
       fails: "a function",

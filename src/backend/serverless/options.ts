@@ -6,6 +6,7 @@ import type { Prng } from "../../base/prng.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { PLATFORM_PRNG } from "../../platform/prng.ts";
 import { rejectUnknownOptions } from "../../platform/unknown_options.ts";
+import { warn } from "../../platform/warnings.ts";
 import type { MemoryBudget } from "../member/maintenance/memory_guard.ts";
 import type { SharedDatabase } from "./database.ts";
 import { DenoKvDatabase, type KvHandle } from "./adapters/deno_kv_database.ts";
@@ -227,7 +228,11 @@ function integerIn(min: number, max: number): [string, (value: unknown) => boole
   ];
 }
 
-function logFailure(event: StoreEvent): void {
+/** Logs an event that has an error. The program's warning handler gets a `databaseWarning`. */
+export function logFailure(event: StoreEvent): void {
+  if (!("error" in event)) return;
   // deno-lint-ignore no-console -- a serverless host has no other log, and the cause must not be lost
-  if ("error" in event) console.error(`kvorum: ${event.type}: ${messageOf(event.error)}`);
+  const log = (problem: string) => console.error(`kvorum: ${event.type}: ${problem}`);
+  if (event.type === "databaseWarning") warn(messageOf(event.error), log);
+  else log(messageOf(event.error));
 }

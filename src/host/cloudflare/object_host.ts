@@ -4,6 +4,7 @@ import type { KvorumClient } from "../../client/client.ts";
 import { KvorumError } from "../../client/errors.ts";
 import { PagedMachine } from "../../core/state_machine/paged/paged_machine.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
+import { logFailure } from "../../backend/serverless/options.ts";
 import { warnOnce } from "../../platform/warnings.ts";
 import { type Salvage, salvageOf, salvageStore } from "../serverless/salvage.ts";
 import { type DeclaredTask, ObjectTasks } from "./alarm/object_tasks.ts";
@@ -343,9 +344,8 @@ export class ObjectHost {
 
   #warn(error: unknown): void {
     const { onEvent } = this.#context.options;
-    if (typeof onEvent === "function") onEvent({ type: "databaseWarning", error });
-    // deno-lint-ignore no-console -- there is no caller to report it to
-    else console.error(`kvorum: databaseWarning: ${messageOf(error)}`);
+    const report = typeof onEvent === "function" ? onEvent : logFailure;
+    report({ type: "databaseWarning", error });
   }
 }
 

@@ -39,6 +39,7 @@ import {
   warnOfIgnoredOptions,
 } from "./options.ts";
 import { credentialOf, PEER_REFUSAL, PeerSecret } from "../membership/peer_secret.ts";
+import { warn } from "../../platform/warnings.ts";
 import { Login } from "../../proto/login.ts";
 import { inProcessCaller } from "./in_process_caller.ts";
 
@@ -401,7 +402,7 @@ function settingsOf(options: EmbeddedOptions): PeerSettings {
     clock,
     prng,
     secret: peerSecret === undefined ? null : new PeerSecret([peerSecret].flat()),
-    report: withoutRepeats(clock, onError ? (problem) => onError(new Error(problem)) : logReport),
+    report: withoutRepeats(clock, onError ? (problem) => onError(new Error(problem)) : warn),
     onEvent(event) {
       // A program that passes `onError` keeps its own log.
       if (onError === undefined) logEvent(event);
@@ -421,7 +422,7 @@ function isSecure({ url }: Request): boolean {
 function logEvent(event: MemberEvent): void {
   if (event.type === "slowLeader") {
     const { name, peer, waitedMs, bytesPerSecond } = event;
-    logReport(
+    warn(
       `replacing the badly connected leader ${name || formatId(peer)}: a round trip has taken ` +
         `${waitedMs} ms, at no more than ${bytesPerSecond / 1_000} kB/s. Check that member's ` +
         "bandwidth, packet loss and MTU",
@@ -429,16 +430,10 @@ function logEvent(event: MemberEvent): void {
   }
   if (event.type !== "clusterFormed") return;
   const id = formatId(event.clusterId);
-  logReport(
+  warn(
     `formed a new, empty cluster with the ID ${id}. In production, set the option ` +
       `clusterId to "${id}", so that the members never form another`,
   );
-}
-
-/** A report describes the cluster, so a stack trace would add nothing. */
-function logReport(text: string): void {
-  // deno-lint-ignore no-console -- the caller passed no handler, and reports must be visible
-  console.warn(`kvorum: ${text}`);
 }
 
 function logError(error: Error): void {

@@ -15,6 +15,7 @@ import { reasonOf } from "../../../base/command_error.ts";
 import { PLATFORM_CLOCK as clock } from "../../../platform/clock.ts";
 import { PLATFORM_PRNG as prng } from "../../../platform/prng.ts";
 import { fetchTrusting } from "../../runtime/trusting_fetch.ts";
+import { warn } from "../../../platform/warnings.ts";
 
 const ADVICE = {
   expiredKeys:
@@ -42,7 +43,9 @@ async function profileSettings(location: string): Promise<S3Settings> {
   const { loadAwsProfile } = await import("./aws_profile.ts");
   const { region, endpoint, caBundle, ignoredNames, providerFor } = await loadAwsProfile();
   if (ignoredNames.length > 0) {
-    warn(`Ignoring ${ignoredNames.join(", ")} in the AWS profile: write the names in lower case`);
+    warnOfSetting(
+      `Ignoring ${ignoredNames.join(", ")} in the AWS profile: write the names in lower case`,
+    );
   }
   const ca = await readAuthorities(caBundle);
   const credentials = requireFirstKeys(providerFor(ca));
@@ -90,11 +93,11 @@ async function readAuthorities(profilePath?: string): Promise<string[] | null> {
     return [...tls.getCACertificates?.("default") ?? tls.rootCertificates, bundle];
   } catch (error) {
     const setting = path === profilePath ? "ca_bundle" : "AWS_CA_BUNDLE";
-    warn(`Ignoring ${setting} ${path}: ${reasonOf(error)}`);
+    warnOfSetting(`Ignoring ${setting} ${path}: ${reasonOf(error)}`);
     return null;
   }
 }
 
-function warn(problem: string): void {
-  process.stderr.write(`kvorum: ${problem}\n`);
+function warnOfSetting(problem: string): void {
+  warn(problem, () => process.stderr.write(`kvorum: ${problem}\n`));
 }
