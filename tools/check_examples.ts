@@ -28,7 +28,7 @@ function examplesBelow(root: string): [place: string, code: string][] {
   });
 }
 
-/** Reports the examples below `root` that have a type error, throw, or leak a resource. */
+/** Reports the examples below `root` that have a type error, throw, warn, or leak a resource. */
 export async function checkExamples(root: string): Promise<string[]> {
   const folder = await Deno.makeTempDir({ prefix: "kvorum_examples_" });
   try {
@@ -38,7 +38,12 @@ export async function checkExamples(root: string): Promise<string[]> {
       Deno.writeTextFileSync(`${folder}/${name}.mts`, code);
       // Deno gives each entry an isolate of its own.
       const entry = `${folder}/${PATCHES_GLOBALS.test(code) ? name : "shared"}_test.ts`;
-      const test = `Deno.test("${place}", async () => { await import("./${name}.mts"); });\n`;
+      const test = `Deno.test("${place}", async () => {
+        const warnings: unknown[] = [];
+        console.warn = (...parts) => warnings.push(...parts);
+        await import("./${name}.mts");
+        if (warnings.length > 0) throw new Error("It warns: " + warnings.join(" "));
+      });\n`;
       Deno.writeTextFileSync(entry, test, { append: true });
       entries.add(entry);
     }

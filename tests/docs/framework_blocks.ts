@@ -1,4 +1,4 @@
-/** The code blocks of the frameworks guide. */
+/** The code blocks of the guides to frameworks and rate limits. */
 import { pathToFileURL } from "node:url";
 import { blocksOf } from "../host/cloudflare/guide.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
@@ -9,12 +9,15 @@ export const [AUTH_STORAGE, AUTH_WORKER, UNSTORAGE, EXPRESS] = blocksOf(
   "js",
 );
 
-/** Imports a block, which finds `express-session` in a global. */
+export const [HONO_LIMIT, EXPRESS_LIMIT] = blocksOf("build/rate_limits.md", "js");
+
+/** Imports a block, which finds `express-session` and `express-rate-limit` in globals. */
 export async function importBlock(code: string): ReturnType<typeof loadPackage> {
   const path = `${tempDirectory()}/adapter.js`;
   const resolved = code
     .replace('"@kvorum/kvorum"', JSON.stringify(import.meta.resolve("../../mod.ts")))
-    .replace('import session from "express-session"', "const { session } = globalThis");
+    .replace('import session from "express-session"', "const { session } = globalThis")
+    .replace(/import \{ rateLimit as limiter .*/, "const { limiter } = globalThis;");
   await Deno.writeTextFile(path, resolved);
   return await import(pathToFileURL(path).href);
 }

@@ -9,6 +9,7 @@ import { npmPackage, npmProgram } from "../runtimes/npm_program.ts";
 import { runtimesIgnored as ignore } from "../runtimes/runtimes.ts";
 import { bundleProgram } from "../support/bundle_program.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
+import { forbidWarnings, warningsIn } from "../support/warnings.ts";
 import { AUTH_STORAGE, AUTH_WORKER, EXPRESS, importBlock, UNSTORAGE } from "./framework_blocks.ts";
 import { loadPackage } from "./load_package.ts";
 
@@ -84,9 +85,11 @@ Deno.test("frameworks.md: better-auth runs in a Worker", { ignore }, async (t) =
     assertEquals(statuses.sort(), [...Array(20).fill(200), ...Array(30).fill(429)]);
     assertEquals(await statusFor("192.0.2.3"), 200);
   });
+  assertEquals(warningsIn(workerd.log), []);
 });
 
 Deno.test("frameworks.md: better-auth's tokens are used once, and its keys expire", async () => {
+  using _warnings = forbidWarnings();
   await using cluster = await TestCluster.start({ members: 1 });
   const { client } = cluster;
   const storage = (await importBlock(AUTH_STORAGE)).authStorage(client);
@@ -103,6 +106,7 @@ Deno.test("frameworks.md: better-auth's tokens are used once, and its keys expir
 });
 
 Deno.test("frameworks.md: the driver works in unstorage", { ignore }, async () => {
+  using _warnings = forbidWarnings();
   await using cluster = await TestCluster.start({ members: 1 });
   const { client } = cluster;
   const { createStorage } = await loadPackage("unstorage", "1.17.6");
@@ -128,6 +132,7 @@ Deno.test("frameworks.md: the driver works in unstorage", { ignore }, async () =
 });
 
 Deno.test("frameworks.md: the store works in express-session", { ignore }, async () => {
+  using _warnings = forbidWarnings();
   await using cluster = await TestCluster.start({ members: 1 });
   const { client } = cluster;
   const express = await loadPackage("express", "5.3.0");

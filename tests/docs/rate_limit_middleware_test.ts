@@ -1,27 +1,11 @@
 /** The rate limit guide's middleware, in the frameworks that it is written for. */
 import { assertEquals, assertMatch } from "@std/assert";
 import { once } from "node:events";
-import { pathToFileURL } from "node:url";
 import { TestCluster } from "../../src/testing/mod.ts";
-import { blocksOf } from "../host/cloudflare/guide.ts";
 import { runtimesIgnored as ignore } from "../runtimes/runtimes.ts";
-import { tempDirectory } from "../support/temp_directory.ts";
+import { forbidWarnings } from "../support/warnings.ts";
+import { EXPRESS_LIMIT, HONO_LIMIT, importBlock } from "./framework_blocks.ts";
 import { loadPackage } from "./load_package.ts";
-
-const [HONO, EXPRESS] = blocksOf("build/rate_limits.md", "js");
-
-/** Imports a block, which finds `express-rate-limit` in a global. */
-async function importBlock(code: string) {
-  const path = `${tempDirectory()}/middleware.js`;
-  const resolved = code
-    .replace('"@kvorum/kvorum"', JSON.stringify(import.meta.resolve("../../mod.ts")))
-    .replace(
-      'import { rateLimit as limiter } from "express-rate-limit"',
-      "const { limiter } = globalThis",
-    );
-  await Deno.writeTextFile(path, resolved);
-  return await import(pathToFileURL(path).href);
-}
 
 /** Checks three requests against a limit of two in 600 s. */
 async function checkResponses(request: () => Promise<Response>): Promise<void> {
@@ -36,9 +20,10 @@ async function checkResponses(request: () => Promise<Response>): Promise<void> {
 }
 
 Deno.test("rate_limits.md: the Hono middleware sets the standard headers", { ignore }, async () => {
+  using _warnings = forbidWarnings();
   await using cluster = await TestCluster.start({ members: 1 });
   const { Hono } = await loadPackage("hono", "5.0.6");
-  const { limit } = await importBlock(HONO);
+  const { limit } = await importBlock(HONO_LIMIT);
   const limitOf = (name, count) =>
     limit(() => cluster.client, (c) => c.req.query("user"), { name, count, perSeconds: 600 });
   const app = new Hono()
@@ -49,10 +34,11 @@ Deno.test("rate_limits.md: the Hono middleware sets the standard headers", { ign
 });
 
 Deno.test("rate_limits.md: the store works in express-rate-limit", { ignore }, async () => {
+  using _warnings = forbidWarnings();
   await using cluster = await TestCluster.start({ members: 1 });
   const express = await loadPackage("express", "5.3.0");
   globalThis.limiter = (await loadPackage("express-rate-limit", "8.7.6")).rateLimit;
-  const { limit } = await importBlock(EXPRESS);
+  const { limit } = await importBlock(EXPRESS_LIMIT);
   const pages = limit(cluster.client, { name: "pages", count: 100, perSeconds: 600 });
   const middleware = limit(cluster.client, {
     name: "login",

@@ -20,6 +20,19 @@ export function captureWarnings(): Disposable & { readonly lines: string[] } {
   };
 }
 
+/** Throws when it is disposed, if the library has warned meanwhile. */
+export function forbidWarnings(): Disposable {
+  const warnings = captureWarnings();
+  return {
+    [Symbol.dispose]() {
+      warnings[Symbol.dispose]();
+      if (warnings.lines.length > 0) {
+        throw new Error(`A false warning: ${warnings.lines.join("\n")}`);
+      }
+    },
+  };
+}
+
 /** The lines of a program's output that are warnings of the library or of the command. */
 export function warningsIn(output: string): string[] {
   return output.match(/^(kvorum|Warning): .*/gm) ?? [];
