@@ -34,6 +34,9 @@ const NO_END = 0;
 /**
  * Adds a namespace's prefix to the keys of requests, and strips it from those of responses.
  *
+ * Safety: a call that is not listed here passes unchanged. `key_space_test.ts` requires a reason
+ * for each such call.
+ *
  * Invariant: messages are copied and never modified, since callers may hold them.
  */
 export class KeySpace {
