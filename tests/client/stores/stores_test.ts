@@ -95,14 +95,14 @@ Deno.test("listStore() and liveList() equal the range after any changes", () =>
     }
   }));
 
-Deno.test("a view warns of an option that would narrow it", () =>
+Deno.test("a view warns of an option that would narrow it, but not of a record as its range", () =>
   withClient(async ({ client }) => {
     const [warnings, { warn }] = [[], console];
     console.warn = (_format, text) => warnings.push(text);
     try {
-      using list = mount(listStore(client, { prefix: "n/", limit: 20 }));
+      using list = mount(listStore(client, { prefix: "n/", sort: "title" }));
       await until(() => !list.isLoading);
-      await using _live = await liveList(client, "a", undefined, { reverse: true });
+      await using _live = await liveList(client, "a", undefined, { limit: 20, reverse: true });
     } finally {
       console.warn = warn;
     }
