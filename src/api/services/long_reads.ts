@@ -24,7 +24,7 @@ export interface ReadLimits {
   readonly keysMax: number;
   /** Keys in all responses that have not been sent yet. */
   readonly keysTotalMax: number;
-  /** Units of work for one read. */
+  /** Units of work for one read. It may spend as many again on counting keys from history. */
   readonly unitsMax: number;
   /** The keys and values in one response, in bytes. All unfinished reads may hold twice as much. */
   readonly bytesMax: number;
@@ -131,7 +131,10 @@ export class LongReads {
       const result = pass.step(budget);
       unitsLeft += budget.units;
       if (bytesOf(pass) > bytesMax) throw rangeTooLarge(bytesMax);
-      const isTooLarge = pass.keyCount > keysMax || unitsLeft < 0;
+      // A scan can follow a count from history and still visit every key. The count has a budget
+      // of its own, so that choosing it never fails a read that a scan alone would complete.
+      const historyUnits = Math.min(pass.historyUnits ?? 0, unitsMax);
+      const isTooLarge = pass.keyCount > keysMax || unitsLeft + historyUnits < 0;
       if (result === null && isTooLarge) throw rpcError("read too large");
       return result;
     };

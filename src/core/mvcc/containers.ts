@@ -111,8 +111,8 @@ export interface Containers {
 export interface ReadBounds {
   /** Visiting this many bytes of records costs one budget unit. */
   readonly unitBytes: number;
-  /** Up to this limit, a sorted or filtered range drops keys that cannot be among its results. */
-  readonly prunedLimitMax: number;
+  /** A range that prunes does so at the latest when it has taken this many further bytes. */
+  readonly surplusBytesMax: number;
   /** A read-only transaction with more keys runs in steps. */
   readonly shortTxnKeysMax: number;
   /** The keys that one search for expired keys visits, and the bytes that it reads. */

@@ -2,12 +2,13 @@ import { type ScrubState, scrubStep } from "./compaction.ts";
 import type { Containers, ReadBounds } from "./containers.ts";
 import type { KeyTable } from "./index/key_table.ts";
 import type { KeyTree } from "./index/key_tree.ts";
+import type { KeyInterval } from "./key_interval.ts";
 import type { RevisionLog } from "./revision_log.ts";
 
 /** Results refer to the store's own records, so their size costs a read nothing. */
 const BOUNDS: ReadBounds = {
   unitBytes: Infinity,
-  prunedLimitMax: 0,
+  surplusBytesMax: Infinity,
   shortTxnKeysMax: Infinity,
   searchedKeysMax: Infinity,
   searchedBytesMax: Infinity,
@@ -61,8 +62,11 @@ export class MemoryContainers implements Containers {
     return 1;
   }
 
-  isHistoryCheaper(): boolean {
-    return false;
+  isHistoryCheaper(revision: number, interval: KeyInterval): boolean {
+    // Counting in a restored tree would first finish its sorting, in one turn of the event loop.
+    if (!this.tree.isOrdered) return false;
+    const keyCount = this.tree.countAlive(interval);
+    return this.log.countFrom(revision + 1, keyCount) < keyCount;
   }
 
   findReplaced(): null {

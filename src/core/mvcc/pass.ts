@@ -11,6 +11,8 @@ export interface Pass<T> {
   readonly keyCount: number;
   /** The encoded size of the keys and values held for the result. */
   readonly byteCount: number;
+  /** The budget units that the pass has spent on counting keys from history. Default: 0. */
+  readonly historyUnits?: number;
   /** Whether compaction has passed the moment, so the pass cannot continue. */
   readonly isCompacted: boolean;
   /** Runs one step. Returns the result, or null if more steps are needed. */

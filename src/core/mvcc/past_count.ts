@@ -1,5 +1,5 @@
 import { compareBytes } from "../../base/bytes.ts";
-import { type StepBudget, UNIT_BYTES } from "../../base/step_budget.ts";
+import type { StepBudget } from "../../base/step_budget.ts";
 import type { KeyInterval } from "./key_interval.ts";
 import type { Moment } from "./pass.ts";
 import type { RecordReader } from "./record_log.ts";
@@ -9,11 +9,14 @@ import type { StoreView } from "./store_view.ts";
  * Counts the keys of an interval at an older revision, in steps: it takes the current count, and
  * undoes the creations and deletions since.
  *
- * Why: a scan reads a page for each key, and every part of a listing counts all remaining keys.
+ * Why: every page of a listing counts all remaining keys, so counting by a scan would make the
+ * listing quadratic.
  */
 export class PastCount {
   /** The count, once `step` has returned true. */
   count: number;
+  /** The budget units of all steps so far. */
+  spentUnits = 0;
   readonly #store: StoreView;
   readonly #interval: KeyInterval;
   readonly #revision: number;
@@ -43,6 +46,7 @@ export class PastCount {
     if (reader === null) return true;
     const { start, end } = this.#interval;
     const { revision, subBefore } = this.#now;
+    const { unitBytes } = this.#store.parts.bounds;
     while (reader.next()) {
       const { segment, offset } = reader;
       const main = segment.main(offset);
@@ -54,7 +58,9 @@ export class PastCount {
           (end === null || compareBytes(key, end) < 0);
         if (isInside) this.count += segment.isTombstone(offset) ? 1 : -1;
       }
-      budget.units -= 1 + Math.floor(segment.recordBytes(offset) / UNIT_BYTES);
+      const units = 1 + Math.floor(segment.recordBytes(offset) / unitBytes);
+      this.spentUnits += units;
+      budget.units -= units;
       if (budget.units <= 0) return false;
     }
     this.#reader = null;

@@ -3,6 +3,13 @@ import { KeyScan, type VisitRecord } from "./index/key_scan.ts";
 import { MergeSort, type Order } from "./merge_sort.ts";
 import { type Moment, type Pass, SHORT_KEYS_MAX } from "./pass.ts";
 import { PastCount } from "./past_count.ts";
+import {
+  fetchLimit,
+  isAscendingPage,
+  planRange,
+  type RangeFacts,
+  type RangePlan,
+} from "./range_plan.ts";
 import { RecordKeyValue, RecordMetadata } from "./record_key_value.ts";
 import type { MvccReason, RangeResult } from "./results.ts";
 import type { Segment } from "./segment.ts";
@@ -14,8 +21,6 @@ import { assert } from "../../base/assert.ts";
 
 /** A range that prunes does so whenever it holds this many keys beyond its limit. */
 const SURPLUS_KEYS_MAX = 256;
-/** Or this many bytes more than after the last time. */
-const SURPLUS_BYTES_MAX = 1_048_576;
 
 /** What a key counts against a byte limit beyond its own bytes and its value. */
 const KEY_OVERHEAD_BYTES = 32;
@@ -37,21 +42,33 @@ export type RecordFilter = (segment: Segment, offset: number) => boolean;
  */
 export class RangePass implements Pass<RangeResult> {
   readonly #request: RangeRequest;
+  readonly #store: StoreView;
+  /** The moment whose keys the range returns. */
+  readonly #readAt: Moment;
   readonly #result: RangeResult;
-  readonly #scan: KeyScan;
-  #fetchMax: number;
+  /** Null unless the count comes from history. */
+  readonly #pastCount: PastCount | null;
+  /** The parts of the interval that a scan from the end has not begun. Null for other scans. */
+  readonly #earlierParts: Iterator<KeyInterval, null> | null = null;
+  #scan: KeyScan;
+  /** The most keys that the scan must fetch for the result, or `Infinity` if that is not known. */
+  readonly #fetchMax: number;
+  /** The scan takes no further key once it holds this many. */
+  #heldMax: number;
   #pageBytesMax = Infinity;
   #filter: RecordFilter | null = null;
-  /** Whether the count needs no scan: it is in the result, or `#pastCount` will find it. */
-  readonly #countIsKnown: boolean;
-  readonly #pastCount: PastCount | null;
+  /** How the pass finds its keys and its count. */
+  readonly plan: RangePlan;
   /** Whether the pass is cheap enough to run immediately. */
   readonly isShort: boolean;
   /** The encoded size of the keys and values held for the result. */
   byteCount = 0;
-  /** The `byteCount` at which to drop surplus keys; `Infinity` if the range keeps them. */
+  /** The `byteCount` at which a range that prunes does so next. */
   #pruneAtBytes: number;
+  /** The keys that the current scan has taken. */
   #kvs: RecordKeyValue[] = [];
+  /** The keys of the parts that a scan from the end has completed. They follow `#kvs`. */
+  #laterKvs: RecordKeyValue[] = [];
   #sort: MergeSort<RecordKeyValue> | null = null;
 
   /**
@@ -60,35 +77,45 @@ export class RangePass implements Pass<RangeResult> {
    * @param moment The moment to read if the request has no revision. Default: the current revision.
    */
   constructor(store: StoreView, request: RangeRequest, moment: Moment = newest(store)) {
-    const { parts } = store;
-    const isNow = request.revision <= 0 || request.revision === moment.revision;
     const interval = keyInterval(request.key, request.rangeEnd);
-    // The tree's live counts describe the visible revision, including the open transaction's writes
-    // so far.
-    const isMomentNewest = moment.revision === store.visibleRevision;
-    const isNewest = isNow && isMomentNewest;
-    const count = isNewest && interval !== null ? store.tree.countAlive(interval) : 0;
-    const revision = isNow ? moment.revision : request.revision;
-    this.#pastCount = isNewest || interval === null || !parts.isHistoryCheaper(revision, interval)
-      ? null
-      : new PastCount(store, interval, revision, isMomentNewest ? moment : newest(store));
-    this.#countIsKnown = isNewest || this.#pastCount !== null;
-    const needsNoScan = this.#countIsKnown && request.countOnly || isNewest && count === 0;
+    const readAt = momentOf(request, moment);
+    const facts = factsOf(store, interval, readAt.revision);
+    const plan = planRange(request, facts);
     this.#request = request;
-    this.#result = { revision: moment.revision, kvs: [], more: false, count };
-    const isFromEnd = isNewest && wantsLast(request) && count > request.limit;
-    this.#fetchMax = request.countOnly ? 0 : isFromEnd ? request.limit + 1 : fetchLimit(request);
-    const prunes = request.limit > 0 && request.limit <= parts.bounds.prunedLimitMax;
-    this.#pruneAtBytes = prunes && this.#fetchMax === Infinity ? SURPLUS_BYTES_MAX : Infinity;
-    const scanned = needsNoScan || interval === null
-      ? null
-      : isFromEnd
-      ? lastOf(store, interval, count, this.#fetchMax)
-      : interval;
-    this.#scan = new KeyScan(store, scanned, isNow ? moment : { revision, subBefore: Infinity });
-    const keyCount = Math.min(count, this.#fetchMax);
-    this.isShort = isNewest && request.sortTarget !== SortTarget.VALUE &&
-      (scanned === null || weighed(store, scanned, keyCount, SHORT_KEYS_MAX) <= SHORT_KEYS_MAX);
+    this.#store = store;
+    this.#readAt = readAt;
+    this.plan = plan;
+    this.#result = {
+      revision: moment.revision,
+      kvs: [],
+      more: false,
+      count: facts.knownCount ?? 0,
+    };
+    this.#fetchMax = fetchMaxOf(request, plan);
+    this.#heldMax = heldMaxOf(request, plan);
+    this.#pruneAtBytes = store.parts.bounds.surplusBytesMax;
+
+    // Only the caller's moment can say how much of an open transaction the index has counted.
+    const now = moment.revision === store.visibleRevision ? moment : newest(store);
+    this.#pastCount = plan.count === "from history"
+      ? new PastCount(store, interval!, readAt.revision, now)
+      : null;
+
+    let scanned = plan.scan === "none" ? null : interval;
+    if (plan.scan === "from end") {
+      this.#earlierParts = partsFromEnd(store, interval!, request.limit + 1);
+      scanned = this.#earlierParts.next().value;
+    }
+    this.#scan = new KeyScan(store, scanned, readAt);
+    this.isShort = plan.count === "known" && this.#readsLittleOf(scanned);
+  }
+
+  /** Whether a range with a known count takes little time to scan and sort these keys. */
+  #readsLittleOf(scanned: KeyInterval | null): boolean {
+    if (this.#request.sortTarget === SortTarget.VALUE) return false;
+    if (scanned === null) return true;
+    const keyCount = Math.min(this.#result.count, this.#fetchMax);
+    return weighed(this.#store, scanned, keyCount, SHORT_KEYS_MAX) <= SHORT_KEYS_MAX;
   }
 
   /**
@@ -97,15 +124,13 @@ export class RangePass implements Pass<RangeResult> {
    * key.
    */
   shortenTo(bytesMax: number): this {
-    const { limit, sortTarget, sortOrder } = this.#request;
-    const isPage = limit > 0 && sortTarget === SortTarget.KEY && sortOrder !== SortOrder.DESCEND;
-    if (isPage) this.#pageBytesMax = Math.min(this.#pageBytesMax, bytesMax);
+    if (isAscendingPage(this.#request)) this.#pageBytesMax = Math.min(this.#pageBytesMax, bytesMax);
     return this;
   }
 
   /**
-   * Filters the records before the limit applies. It has no effect on a pass that stops scanning at
-   * its limit.
+   * Filters the records before the limit applies. It has no effect on a pass that fetches a fixed
+   * number of keys.
    */
   filterBy(filter: RecordFilter): this {
     if (this.#fetchMax === Infinity) this.#filter = filter;
@@ -114,7 +139,12 @@ export class RangePass implements Pass<RangeResult> {
 
   /** The number of keys held for the result. */
   get keyCount(): number {
-    return this.#kvs.length;
+    return this.#kvs.length + this.#laterKvs.length;
+  }
+
+  /** The budget units that the pass has spent on counting keys from history. */
+  get historyUnits(): number {
+    return this.#pastCount?.spentUnits ?? 0;
   }
 
   /** Whether compaction has passed the moment being read. */
@@ -131,7 +161,9 @@ export class RangePass implements Pass<RangeResult> {
       if (!this.#pastCount.step(budget)) return null;
       this.#result.count = this.#pastCount.count;
     }
-    if (!this.#scan.step(budget, this.#take, this.#fetchMax)) return null;
+    do {
+      if (!this.#scan.step(budget, this.#take, this.#fetchMax)) return null;
+    } while (this.#beginEarlierPart());
     if (!this.#isSorted(budget)) return null;
     const { limit } = this.#request;
     const result = this.#result;
@@ -143,13 +175,31 @@ export class RangePass implements Pass<RangeResult> {
     return result;
   }
 
+  /**
+   * Continues a scan from the end that has too few keys, and returns true. Otherwise it leaves all
+   * keys in `#kvs`.
+   */
+  #beginEarlierPart(): boolean {
+    if (this.#earlierParts === null) return false;
+    const kvs = this.#kvs.concat(this.#laterKvs);
+    const part = kvs.length > this.#request.limit ? null : this.#earlierParts.next().value;
+    if (!part) {
+      [this.#kvs, this.#laterKvs] = [kvs, []];
+      return false;
+    }
+    [this.#kvs, this.#laterKvs] = [[], kvs];
+    this.#scan = new KeyScan(this.#store, part, this.#readAt);
+    return true;
+  }
+
   readonly #take: VisitRecord = (segment, offset) => {
-    if (!this.#countIsKnown) this.#result.count++;
-    if (this.#kvs.length < this.#fetchMax && (this.#filter?.(segment, offset) ?? true)) {
+    const counts = this.plan.count === "from scan";
+    if (counts) this.#result.count++;
+    if (this.#kvs.length < this.#heldMax && (this.#filter?.(segment, offset) ?? true)) {
       const kv = selectRecord(this.#request, segment, offset);
       if (kv !== null) this.#hold(kv);
     }
-    return !this.#countIsKnown || this.#kvs.length < this.#fetchMax;
+    return counts || this.#kvs.length < this.#heldMax;
   };
 
   #hold(kv: RecordKeyValue): void {
@@ -157,14 +207,14 @@ export class RangePass implements Pass<RangeResult> {
     if (
       length > 0 && sizeOfKeys(length + 1, this.byteCount + kv.fieldsBytes) > this.#pageBytesMax
     ) {
-      this.#fetchMax = length;
+      this.#heldMax = length;
       this.#result.more = true;
       return;
     }
     this.#kvs.push(kv);
     this.byteCount += this.#bytesOf(kv);
-    if (this.#pruneAtBytes === Infinity) return;
-    const surplus = this.#kvs.length - (this.#request.limit + 1);
+    if (!this.plan.prunes) return;
+    const surplus = this.keyCount - (this.#request.limit + 1);
     const isDue = surplus >= SURPLUS_KEYS_MAX || this.byteCount >= this.#pruneAtBytes;
     if (surplus > 0 && isDue) this.#prune(surplus);
   }
@@ -187,7 +237,7 @@ export class RangePass implements Pass<RangeResult> {
     for (const kv of kvs.splice(keepsLast ? 0 : -surplus, surplus)) {
       this.byteCount -= this.#bytesOf(kv);
     }
-    this.#pruneAtBytes = this.byteCount + SURPLUS_BYTES_MAX;
+    this.#pruneAtBytes = this.byteCount + this.#store.parts.bounds.surplusBytesMax;
   }
 
   #isSorted(budget: StepBudget): boolean {
@@ -204,38 +254,59 @@ export class RangePass implements Pass<RangeResult> {
   }
 }
 
+/** The moment that a request reads: its own revision if it has one, and otherwise `moment`. */
+function momentOf({ revision }: RangeRequest, moment: Moment): Moment {
+  return revision <= 0 || revision === moment.revision ? moment : { revision, subBefore: Infinity };
+}
+
+/** What the store knows about an interval at a revision, without reading its keys. */
+function factsOf(store: StoreView, interval: KeyInterval | null, revision: number): RangeFacts {
+  const { parts, tree } = store;
+  const budgetsBytes = parts.bounds.unitBytes < Infinity;
+  if (interval === null) return { knownCount: 0, isHistoryCheaper: false, budgetsBytes };
+  // The tree's live counts describe the visible revision, including the open transaction's writes
+  // so far.
+  const isNewest = revision === store.visibleRevision;
+  return {
+    knownCount: isNewest ? tree.countAlive(interval) : null,
+    isHistoryCheaper: !isNewest && parts.isHistoryCheaper(revision, interval),
+    budgetsBytes,
+  };
+}
+
+function fetchMaxOf(request: RangeRequest, { scan, count }: RangePlan): number {
+  if (request.countOnly) return 0;
+  // In the newest state, the index finds exactly the last keys.
+  return scan === "from end" && count === "known" ? request.limit + 1 : fetchLimit(request);
+}
+
+function heldMaxOf({ countOnly, limit }: RangeRequest, { scan }: RangePlan): number {
+  if (countOnly) return 0;
+  return scan === "from start" ? limit + 1 : Infinity;
+}
+
 /**
- * The number of keys to fetch: the limit plus one, to determine `more`, or all keys if sorting or
- * filtering precedes the limit.
+ * Divides an interval into parts, and yields the last one first. That part has `keyCount` live
+ * keys, and each further part twice as many as the one before.
  *
- * As in etcd, a sort target without a sort order sorts only the keys fetched.
+ * Why: the index ranks only the keys that are live now, so a part may have fewer at an older
+ * revision.
  */
-function fetchLimit(request: RangeRequest): number {
-  const sortsFirst = request.sortOrder !== SortOrder.NONE &&
-    !(request.sortTarget === SortTarget.KEY && request.sortOrder === SortOrder.ASCEND);
-  const filters = request.minModRevision !== 0 || request.maxModRevision !== 0 ||
-    request.minCreateRevision !== 0 || request.maxCreateRevision !== 0;
-  return request.limit <= 0 || sortsFirst || filters ? Infinity : request.limit + 1;
-}
-
-/**
- * Whether a range requests the last keys of its interval: descending by key, with a limit and no
- * filters.
- */
-function wantsLast(request: RangeRequest): boolean {
-  const backwards = { ...request, sortOrder: SortOrder.ASCEND };
-  return request.sortTarget === SortTarget.KEY && request.sortOrder === SortOrder.DESCEND &&
-    fetchLimit(backwards) !== Infinity;
-}
-
-/** The suffix of an interval that holds the last `wanted` of its `count` live keys. */
-function lastOf(
-  { tree }: StoreView,
+function* partsFromEnd(
+  store: StoreView,
   { start, end }: KeyInterval,
-  count: number,
-  wanted: number,
-): KeyInterval {
-  return { start: tree.keyAtRank(tree.rank(start) + count - wanted), end };
+  keyCount: number,
+): Generator<KeyInterval, null> {
+  for (;; keyCount *= 2) {
+    const { tree } = store;
+    const earlierCount = tree.countAlive({ start, end }) - keyCount;
+    if (earlierCount < 0) break;
+    const partStart = tree.keyAtRank(tree.rank(start) + earlierCount);
+    yield { start: partStart, end };
+    end = partStart;
+  }
+  yield { start, end };
+  return null;
 }
 
 /**

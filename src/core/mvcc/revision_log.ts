@@ -148,6 +148,15 @@ export class RevisionLog extends RecordLog {
     return partitionPoint(order.length, (i) => hasBegun(order[i])) - 1;
   }
 
+  /** The number of records from a revision on. A result of `countMax` or more may be too low. */
+  countFrom(main: number, countMax: number): number {
+    const order = this.#order;
+    const first = Math.max(0, this.ordinalOf(main, 0));
+    let count = order[first].count - order[first].ordinalFrom(main, 0);
+    for (let at = first + 1; at < order.length && count < countMax; at++) count += order[at].count;
+    return count;
+  }
+
   /**
    * Finds the record with exactly this revision. If it exists, sets `segment` and `offset` and
    * returns true.

@@ -384,6 +384,11 @@ export class ReadTxnPass implements Pass<TxnResult | MvccReason> {
     return this.#ranges?.reduce((sum, { byteCount }) => sum + byteCount, 0) ?? 0;
   }
 
+  /** The budget units that the ranges have spent on counting keys from history. */
+  get historyUnits(): number {
+    return this.#ranges?.reduce((sum, { historyUnits }) => sum + historyUnits, 0) ?? 0;
+  }
+
   /** Whether the store has been compacted past the revision. */
   get isCompacted(): boolean {
     if (this.#ranges === null) return this.#compares.isCompacted;

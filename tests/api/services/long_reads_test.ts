@@ -190,6 +190,20 @@ Deno.test("LongReads rejects reads that cost too much, and suggests an alternati
   assertEquals((later as { more: boolean }).more, true);
 });
 
+Deno.test("LongReads completes a read at an older revision whose scan alone fits its budget", async () => {
+  const busy = new Busy(KEYS, { unitsMax: 1.1 * KEYS });
+  const { store, reads } = busy;
+  const matchesNothing = range({ revision: store.revision, limit: 1, maxModRevision: 1 });
+  for (let i = 0; i < 0.9 * KEYS; i++) busy.harness.put("key 0");
+  const alone = await busy.until(reads.read(() => store.beginRange(matchesNothing)));
+  const request = { compare: [], success: [{ requestRange: matchesNothing }], failure: [] };
+  const txn = await busy.until(reads.read(() => new ReadTxnPass(store, request)));
+  assertEquals({ alone: alone.count, inTxn: txn.responses[0].range.count }, {
+    alone: KEYS,
+    inTxn: KEYS,
+  });
+});
+
 Deno.test("LongReads counts the keys of large responses until they are garbage collected", async () => {
   const limits = { keysMax: KEYS, keysTotalMax: 2 * KEYS + 10_000, unitsMax: Infinity };
   const busy = new Busy(KEYS, limits);

@@ -16,6 +16,7 @@ import { ORDERED_APPEND_MUTANTS } from "./ordered_append_mutants.ts";
 import { PEERS_MUTANTS } from "./peers_mutants.ts";
 import { PEERS_SEARCH_MUTANTS } from "./peers_search_mutants.ts";
 import { RAFT_MUTANTS } from "./raft_mutants.ts";
+import { RANGE_MUTANTS } from "./range_mutants.ts";
 import { READ_REPLICA_MUTANTS } from "./read_replica_mutants.ts";
 import { FAULTY_MEMBER_MUTANTS } from "./faulty_member_mutants.ts";
 import { REGION_MUTANTS } from "./region_mutants.ts";
@@ -39,6 +40,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...PEERS_MUTANTS,
   ...PEERS_SEARCH_MUTANTS,
   ...MACHINE_MUTANTS,
+  ...RANGE_MUTANTS,
   ...ENDURANCE_MUTANTS,
   ...WATCH_MUTANTS,
   ...AUTH_MUTANTS,

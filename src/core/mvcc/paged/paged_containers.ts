@@ -17,7 +17,7 @@ const KEY_READ_BYTES = 4_096;
 /** Every record that a read visits is loaded from a page, and its result holds copies. */
 export const PAGED_BOUNDS: ReadBounds = {
   unitBytes: UNIT_BYTES,
-  prunedLimitMax: 1_024,
+  surplusBytesMax: 1_048_576,
   // Each key may read a page as large as a request.
   shortTxnKeysMax: 4,
   // Either takes about 0.1 s.
