@@ -1,7 +1,8 @@
 /** Keeps a request of Node.js off HTTP/2, whose one connection it would reuse even when dead. */
 
 interface Handler {
-  onResponseError(response: { readonly rawHeaders?: unknown } | null, error: Failure): void;
+  /** Absent if the request comes from undici 6 or 7, whose classes a program may have installed. */
+  onResponseError?(response: { readonly rawHeaders?: unknown } | null, error: Failure): void;
 }
 
 interface Failure extends Error {
@@ -35,21 +36,27 @@ export function http1Dispatcher(onRefused?: (repeat: () => void) => void): objec
   const version = (globalThis as Globals).process?.versions?.undici ?? "0";
   const isNode = globalThis.navigator?.userAgent?.startsWith("Node.js");
   if (!isNode || parseInt(version) < HTTP2_UNDICI) return null;
-  const current: Dispatcher | undefined = Reflect.get(
-    globalThis,
-    Symbol.for("undici.globalDispatcher.2"),
-  );
+  const current = globalDispatcher(2);
   if (current === undefined) return null;
   const dispatch = (options: object, handler: Handler) => {
+    // Only the first interface accepts such a handler. Node.js keeps that one on HTTP/1.1.
+    if (!handler.onResponseError) {
+      return (globalDispatcher(1) ?? current).dispatch(options, handler);
+    }
     const first: Handler = Object.create(handler);
     first.onResponseError = (response, error) => {
       if (onRefused && !response?.rawHeaders && REFUSAL.test(error.name + error.code)) {
         onRefused(() => current.dispatch(options, handler));
-      } else handler.onResponseError.call(first, response, error);
+      } else handler.onResponseError?.call(first, response, error);
     };
     return current.dispatch({ ...options, allowH2: false }, first);
   };
   return new Proxy(current, {
     get: (_, name) => name === "dispatch" ? dispatch : Reflect.get(current, name),
   });
+}
+
+/** The process's dispatcher for a version of undici's interface. */
+function globalDispatcher(version: 1 | 2): Dispatcher | undefined {
+  return Reflect.get(globalThis, Symbol.for(`undici.globalDispatcher.${version}`));
 }

@@ -7,6 +7,7 @@ import { LocalMember } from "../support/local_member.ts";
 import { lacks } from "../support/programs.ts";
 import { ServedMember } from "../support/served_member.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
+import { npmProgram } from "./npm_program.ts";
 import { bundleForAll, newestNode, RUNTIMES, runtimesIgnored } from "./runtimes.ts";
 
 const ignore = runtimesIgnored || lacks("haproxy");
@@ -94,3 +95,30 @@ Deno.test("Node.js 26 uses HTTP/2 where it must, and returns to it", { ignore },
   assertEquals(await outputOf("versions", proxy.ports.https), "2,1,2\ndone\n");
   assertEquals(await outputOf("put", proxy.ports.http2), "done\n");
 });
+
+Deno.test(
+  "Node.js 26 connects over TLS with the WebSocket of an older undici",
+  { ignore },
+  async () => {
+    const directory = tempDirectory();
+    const script = `${directory}/program.mjs`;
+    await bundleForAll(new URL("dead_connections.ts", import.meta.url).href, script);
+    await using server = new ServedMember(new LocalMember());
+    await using proxy = await startHaproxy([`server a 127.0.0.1:${server.port}`]);
+    for (const version of ["6.29.2", "7.30.5"]) {
+      const undici = JSON.stringify(await npmProgram("undici", version, "index.js"));
+      // `Headers` loads the runtime's own undici first.
+      const preload = `new Headers(); globalThis.WebSocket = require(${undici}).WebSocket;`;
+      await Deno.writeTextFile(`${directory}/preload.cjs`, preload);
+      const url = `https://127.0.0.1:${proxy.ports.https}`;
+      const args = ["--require", `${directory}/preload.cjs`, script, "put", url];
+      const command = new Deno.Command(await newestNode(), { args, env: proxy.trust });
+      const { stdout, stderr } = await command.output();
+      assertEquals(
+        new TextDecoder().decode(stdout.length > 0 ? stdout : stderr),
+        "done\n",
+        version,
+      );
+    }
+  },
+);
