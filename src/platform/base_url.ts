@@ -22,6 +22,17 @@ export function baseUrl(): string | undefined {
  * @throws {TypeError} that, unlike the runtime's, does not quote the URL, which may hold a password
  */
 export function parseUrl(text: string): URL {
-  if (URL.canParse(text)) return new URL(text);
-  throw new TypeError("Invalid URL: expected http://host:port");
+  const url = tryParseUrl(text);
+  if (url === null) throw new TypeError("Invalid URL: expected http://host:port");
+  return url;
+}
+
+/** Like `URL.parse`. Some hosts, such as Jest 29's jsdom, lack both that and `URL.canParse`. */
+export function tryParseUrl(text: string): URL | null {
+  try {
+    return new URL(text);
+  } catch {
+    // The error says only that the URL is invalid.
+    return null;
+  }
 }

@@ -13,8 +13,8 @@ import { track } from "../support/virtual_time.ts";
 import { captureWarnings } from "../support/warnings.ts";
 import { turn } from "./recipes/fixture.ts";
 
-/** A client of `url`. Hosts that `hosts` does not map to a cluster are silent. */
-function rigOf(via: string, url: string) {
+/** A client of `urls`. Hosts that `hosts` does not map to a cluster are silent. */
+function rigOf(via: string, ...urls: string[]) {
   const clock = new TurningClock();
   const stack = new AsyncDisposableStack();
   const [ours, other] = [1n, 2n].map((clusterId) => {
@@ -39,8 +39,8 @@ function rigOf(via: string, url: string) {
   };
   const fetch = (request: Request) =>
     reach(request.url)?.serve(request) ?? abortable(new Promise(() => {}), request.signal);
-  const transport = via === "fetch" ? new FetchTransport([url], { clock, fetch }) : undefined;
-  const client = stack.use(connect(url, { clock, prng: new SeededPrng(1), webSocket, transport }));
+  const transport = via === "fetch" ? new FetchTransport(urls, { clock, fetch }) : undefined;
+  const client = stack.use(connect(urls, { clock, prng: new SeededPrng(1), webSocket, transport }));
   async function pass(durationMs: number) {
     for (let passedMs = 0; passedMs < durationMs; passedMs += 100) await turn(), clock.advance(100);
     await turn();
@@ -111,6 +111,26 @@ for (const via of ["a WebSocket", "fetch"]) {
     syncEndpoints(it.client);
     await it.pass(4_000);
     assertEquals([...it.dialled], ["https://given", "https://b"]);
+  });
+
+  Deno.test(`syncEndpoints() over ${via} dials no plain URL if any given URL has TLS`, async () => {
+    await using it = rigOf(via, "http://given", "https://given");
+    it.advertise("http://a", "https://b");
+    syncEndpoints(it.client);
+    await it.pass(4_000);
+    assertEquals([...it.dialled].filter((url) => !url.endsWith("given")), ["https://b"]);
+  });
+
+  Deno.test(`connect() and syncEndpoints() over ${via} need no URL.canParse`, async () => {
+    const statics = Object.getOwnPropertyDescriptors(URL);
+    using _ = { [Symbol.dispose]: () => void Object.defineProperties(URL, statics) };
+    Object.assign(URL, { canParse: undefined, parse: undefined });
+    await using it = rigOf(via, "http://given");
+    it.hosts.b = it.ours;
+    it.advertise("http://b", "http://:");
+    syncEndpoints(it.client);
+    await it.pass(500);
+    assertEquals((await it.failOverTo("b")).at(-1), "http://b");
   });
 }
 

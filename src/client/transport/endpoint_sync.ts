@@ -1,5 +1,6 @@
 /** Keeps a client's endpoints in step with the membership. Ref: etcd's `AutoSyncInterval`. */
 import { messageOf } from "../../base/error_message.ts";
+import { tryParseUrl } from "../../platform/base_url.ts";
 import { pause } from "../../platform/wait.ts";
 import { warnOnce } from "../../platform/warnings.ts";
 import { CLUSTER, type Member, type MemberListResponse } from "../../proto/cluster.ts";
@@ -147,7 +148,7 @@ function usableUrls(members: readonly Member[], allowsPlainText: boolean): strin
   const form = allowsPlainText ? /^https?:\/\/[^/?#@]+\/?$/ : /^https:\/\/[^/?#@]+\/?$/;
   return members.filter(({ isLearner }) => !isLearner)
     .flatMap(({ clientUrls }) => clientUrls)
-    .filter((url) => form.test(url) && URL.canParse(url))
+    .filter((url) => form.test(url) && tryParseUrl(url) !== null)
     .filter((url) => !WILDCARD_HOSTS.includes(new URL(url).hostname))
     .sort();
 }
