@@ -65,6 +65,7 @@ const GATE_TESTS: Readonly<Record<string, readonly string[]>> = {
   "simulator/peers_search": ONLY_MUTANTS,
   "simulator/regions": ONLY_MUTANTS,
   "simulator/server_search": ONLY_MUTANTS,
+  "simulator/sole_url": ONLY_MUTANTS,
   "storage/lost_writes": ONLY_MUTANTS,
 
   // The rules of the gate

@@ -19,6 +19,8 @@ export const SHORT_LEASE_TOLERANCE: Tolerance = { delayMs: LEAVING_DELAY_MS_MIN,
 export const SEARCH_PAUSE = { minMs: 250, maxMs: 8_000 };
 /** The same while a sole URL leads only to the client's own server, which dials would burden. */
 export const SOLE_SERVER_PAUSE = { minMs: SEARCH_PAUSE.minMs, maxMs: 240_000 };
+/** The longest pause between the dials of a sole URL while a caller waits for a response. */
+export const WAITING_PAUSE_MS_MAX = 4_000;
 /** Those rounds are forgotten after this long without a search. */
 export const SEARCH_MEMORY_MS: number = 2 * SEARCH_PAUSE.maxMs;
 

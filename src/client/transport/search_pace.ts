@@ -1,6 +1,11 @@
 import { backoffMs } from "../../base/backoff.ts";
 import type { Prng } from "../../base/prng.ts";
-import { SEARCH_MEMORY_MS, SEARCH_PAUSE, SOLE_SERVER_PAUSE } from "./better_server.ts";
+import {
+  SEARCH_MEMORY_MS,
+  SEARCH_PAUSE,
+  SOLE_SERVER_PAUSE,
+  WAITING_PAUSE_MS_MAX,
+} from "./better_server.ts";
 
 /** Chooses the endpoints that a search for a better server tries, and pauses after each round. */
 export class SearchPace {
@@ -8,7 +13,9 @@ export class SearchPace {
   #triedCount = 0;
   /** A random start spreads the clients of a failed server over the others. */
   #start = 0;
+  /** `Infinity` during an attempt that `next` has allowed. */
   #nextAtMs = -Infinity;
+  #endedMs = -Infinity;
   #hasReachedOther = false;
 
   constructor(prng: Prng) {
@@ -30,6 +37,14 @@ export class SearchPace {
     return 1 + (this.#start + this.#triedCount) % roundOf(endpointCount);
   }
 
+  /**
+   * Whether a pause has lasted too long for a waiting caller. A further attempt then leaves the
+   * pauses as they are, so it delays no attempt after that caller has given up.
+   */
+  allowsExtra(nowMs: number): boolean {
+    return nowMs - this.#endedMs >= WAITING_PAUSE_MS_MAX;
+  }
+
   /** Whether the current attempt leaves endpoints that the search has never tried. */
   hasUntried(endpointCount: number): boolean {
     return this.#triedCount < endpointCount - 2;
@@ -40,8 +55,10 @@ export class SearchPace {
     this.#hasReachedOther = true;
   }
 
-  /** Records the end of the attempt that `next` has allowed. */
+  /** Records the end of the attempt that `next` or `allowsExtra` has allowed. */
   ended(endpointCount: number, nowMs: number): void {
+    this.#endedMs = nowMs;
+    if (this.#nextAtMs !== Infinity) return;
     const rounds = ++this.#triedCount / roundOf(endpointCount);
     const pause = endpointCount > 1 || this.#hasReachedOther ? SEARCH_PAUSE : SOLE_SERVER_PAUSE;
     const pauseMs = Number.isInteger(rounds) ? backoffMs(pause, rounds - 1, this.#prng) : 0;

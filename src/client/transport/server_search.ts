@@ -22,6 +22,8 @@ const IDLE_LINK_BYTES_MAX = 16_384;
 export interface Candidate {
   readonly server: Server;
   readonly connection: Connection;
+  /** Whether it leads to the client's own URL again, instead of another endpoint. */
+  readonly isRedial: boolean;
   readonly dialledMs: number;
   /** Since when it has been better without interruption, or `Infinity` if it is not. */
   betterSinceMs: number;
@@ -37,24 +39,30 @@ export interface SearchingClient {
   mayMove(): boolean;
   /** Whether it has a call or a stream, or has had one just now. */
   isInUse(): boolean;
+  /** Whether a call waits, other than a renewal or a wait for an event. */
+  isWaiting(): boolean;
 }
 
 /**
  * Looks for a better server while the client's own is delayed. The client keeps its connection
  * until another has proved better, and has accepted its login.
  *
- * A sole URL may be a load balancer's, so the search dials that URL again.
+ * If the user gave only one URL, that may be a load balancer's, so the search dials it again. These
+ * redials run beside the attempts at learned endpoints, so that neither can delay the other.
  */
 export class ServerSearch {
   readonly #endpoints: Endpoints;
   readonly #options: ConnectionOptions;
   readonly #leases: HeldLeases;
   readonly #pace: SearchPace;
+  readonly #redialPace: SearchPace;
   readonly #client: SearchingClient;
-  /** The candidate whose turn it is. */
+  /** The candidate at another endpoint whose turn it is. */
   #candidate: Candidate | null = null;
   /** An earlier candidate whose handshake has outlasted its turn, as many do in a crowd. */
   #overdue: Candidate | null = null;
+  /** The candidate at the client's own URL. */
+  #redial: Candidate | null = null;
   #failingUntilMs = -Infinity;
   /** When the client last left a server for its silence. */
   #leftSilentMs = -Infinity;
@@ -70,19 +78,17 @@ export class ServerSearch {
     this.#options = options;
     this.#leases = leases;
     this.#pace = new SearchPace(endpoints.prng);
+    this.#redialPace = new SearchPace(endpoints.prng);
   }
 
   /** Whether a further connection is open. */
   get isActive(): boolean {
-    return this.#candidate !== null || this.#overdue !== null;
+    return this.#candidate !== null || this.#overdue !== null || this.#redial !== null;
   }
 
-  /**
-   * Whether a client with this connection can have an alternative. A sole server that reports no
-   * delay, such as a Durable Object, has none.
-   */
-  appliesTo({ hello }: Connection): boolean {
-    return !this.#isSole || this.#endpoints.choice.server.isUrl && hello?.delay !== undefined;
+  /** Whether a client with this connection can have an alternative. */
+  appliesTo(own: Connection): boolean {
+    return this.#endpoints.count > 1 || this.#mayBeBalanced(own);
   }
 
   /** Records that the server was unable to serve a call whose caller had stopped waiting. */
@@ -109,17 +115,20 @@ export class ServerSearch {
       return null;
     }
     const hasTurn = this.#candidate !== null;
+    const hasRedial = this.#redial !== null;
     // A move repeats the uploads in flight, so the proof must also last as long as those took.
     const proofMs = tolerance.proofMs + own.uploadMs;
-    for (const candidate of [this.#overdue, this.#candidate]) {
+    for (const candidate of [this.#redial, this.#overdue, this.#candidate]) {
       if (candidate === null || !this.#isProven(candidate, own, ownMs, proofMs)) continue;
       if (isSilent) this.#leftSilentMs = nowMs;
       this.#forget(candidate);
       this.#closeCandidates();
       this.#pace.succeeded();
+      this.#redialPace.succeeded();
       return candidate;
     }
-    if (!hasTurn && this.#needsCandidate()) this.#dial(nowMs);
+    if (!hasRedial && this.#mayBeBalanced(own)) this.#dialOwnUrl(nowMs);
+    if (!hasTurn && this.#endpoints.count > 1) this.#dialNextEndpoint(nowMs);
     return null;
   }
 
@@ -129,17 +138,33 @@ export class ServerSearch {
     this.#closeCandidates();
   }
 
-  get #isSole(): boolean {
-    return this.#endpoints.count === 1;
+  /**
+   * Whether the client uses the only URL that it was given, and another server may be behind that.
+   * A server that reports no delay, such as a Durable Object, has no alternative.
+   */
+  #mayBeBalanced({ hello }: Connection): boolean {
+    const { configured, server } = this.#endpoints.choice;
+    return configured.length === 1 && server === configured[0] && server.isUrl &&
+      hello?.delay !== undefined;
   }
 
-  /** At a sole URL, most dials reach the delayed server itself, so an idle client makes none. */
-  #needsCandidate(): boolean {
-    if (this.#isSole) return this.#client.isInUse() || this.#leases.shortestSeconds < Infinity;
-    return (this.#overdue?.betterSinceMs ?? Infinity) === Infinity;
+  /** Most redials reach the delayed server itself, so an idle client makes none. */
+  #dialOwnUrl(nowMs: number): void {
+    if (!this.#client.isInUse() && this.#leases.shortestSeconds === Infinity) return;
+    const isDue = this.#redialPace.next(1, nowMs) !== null ||
+      this.#redialPace.allowsExtra(nowMs) && this.#client.isWaiting();
+    if (isDue) this.#dial(this.#endpoints.choice.server, true, nowMs);
+  }
+
+  #dialNextEndpoint(nowMs: number): void {
+    assert(this.#candidate === null, "One candidate has the turn");
+    if (this.#overdue !== null && this.#overdue.betterSinceMs < Infinity) return;
+    const offset = this.#pace.next(this.#endpoints.count, nowMs);
+    if (offset !== null) this.#dial(this.#endpoints.choice.after(offset), false, nowMs);
   }
 
   #closeCandidates(): void {
+    this.#redial?.connection.close("it is not needed");
     this.#candidate?.connection.close("it is not needed");
     this.#overdue?.connection.close("it is not needed");
     assert(!this.isActive, "A closed connection is no candidate");
@@ -148,9 +173,20 @@ export class ServerSearch {
   /** Removes a candidate. If it had the turn, that ends. */
   #forget(candidate: Candidate): void {
     if (candidate === this.#overdue) this.#overdue = null;
-    if (candidate !== this.#candidate) return;
-    this.#candidate = null;
-    this.#pace.ended(this.#endpoints.count, this.#options.clock.nowMs());
+    if (candidate === this.#redial || candidate === this.#candidate) {
+      this.#endTurn(candidate.isRedial);
+    }
+  }
+
+  #endTurn(isRedial: boolean): void {
+    const nowMs = this.#options.clock.nowMs();
+    if (isRedial) {
+      this.#redial = null;
+      this.#redialPace.ended(1, nowMs);
+    } else {
+      this.#candidate = null;
+      this.#pace.ended(this.#endpoints.count, nowMs);
+    }
   }
 
   /**
@@ -177,8 +213,8 @@ export class ServerSearch {
     }
     // Read replicas and instances share member IDs, so the same ID still counts if its report is
     // better. It shows nothing against silence, which the client's own link may cause.
-    const seemsOwn = this.#isSole && hello.memberId === own.hello?.memberId;
-    if (!seemsOwn) this.#pace.reachedOther();
+    const seemsOwn = candidate.isRedial && hello.memberId === own.hello?.memberId;
+    if (candidate.isRedial && !seemsOwn) this.#redialPace.reachedOther();
     const rivalMs = seemsOwn ? own.followDelay()?.currentMs ?? 0 : ownMs;
     // Safety: a write that another cluster takes would be lost for this one.
     const isSameCluster = hello.clusterId === own.hello?.clusterId;
@@ -197,7 +233,7 @@ export class ServerSearch {
   #awaitHandshake(candidate: Candidate, ageMs: number): void {
     const { connectTimeoutMs } = this.#options;
     const isOverdue = candidate === this.#overdue;
-    const givesWay = !isOverdue && this.#pace.hasUntried(this.#endpoints.count);
+    const givesWay = candidate === this.#candidate && this.#pace.hasUntried(this.#endpoints.count);
     const timeoutMs = connectTimeoutMs * (isOverdue ? 2 : givesWay ? 0.5 : 1);
     if (ageMs <= timeoutMs) return;
     if (givesWay && this.#overdue === null) {
@@ -216,23 +252,28 @@ export class ServerSearch {
     }
   }
 
-  #dial(nowMs: number): void {
-    assert(this.#candidate === null, "One candidate has the turn");
-    const offset = this.#pace.next(this.#endpoints.count, nowMs);
-    if (offset === null) return;
-    const server = this.#endpoints.choice.after(offset);
+  #dial(server: Server, isRedial: boolean, dialledMs: number): void {
     let candidate: Candidate | null = null;
     let isLost = false;
     const onLost = () => {
       isLost = true;
       if (candidate !== null) this.#forget(candidate);
-      else this.#pace.ended(this.#endpoints.count, nowMs);
+      else this.#endTurn(isRedial);
     };
     const listener = { onReady() {}, onItem() {}, onPart() {}, onFrameEnd() {}, onLost };
     try {
       const connection = new Connection(server.dial(), this.#options, this.#leases, listener);
-      candidate = { server, connection, dialledMs: nowMs, betterSinceMs: Infinity, login: "none" };
-      if (!isLost) this.#candidate = candidate;
+      candidate = {
+        server,
+        connection,
+        isRedial,
+        dialledMs,
+        betterSinceMs: Infinity,
+        login: "none",
+      };
+      if (isLost) return;
+      if (isRedial) this.#redial = candidate;
+      else this.#candidate = candidate;
     } catch (error) {
       this.#endpoints.rejected(String(error), server);
       onLost();

@@ -134,7 +134,7 @@ export const FAULTY_MEMBER_MUTANTS: readonly Mutant[] = [
   {
     name: "faulty member: a client never redials its sole URL",
     file: "client/transport/server_search.ts",
-    search: "this.#endpoints.choice.server.isUrl",
+    search: "server.isUrl",
     replace: "false",
     caughtBy: [SEARCH, "leaves a cut-off read replica behind it"],
   },
@@ -165,5 +165,26 @@ export const FAULTY_MEMBER_MUTANTS: readonly Mutant[] = [
     search: "givesWay && this.#overdue === null",
     replace: "false",
     caughtBy: [SEARCH, "keeps a slow handshake"],
+  },
+  {
+    name: "faulty member: redials become rare although they reach other members",
+    file: "client/transport/server_search.ts",
+    search: "this.#redialPace.reachedOther();",
+    replace: ";",
+    caughtBy: ["simulator/sole_url_test.ts", "keeps its pauses short"],
+  },
+  {
+    name: "faulty member: a learned URL ends the redials of a load balancer",
+    file: "client/transport/server_search.ts",
+    search: "configured.length === 1",
+    replace: "this.#endpoints.count === 1",
+    caughtBy: ["simulator/sole_url_test.ts", "although it has learned"],
+  },
+  {
+    name: "faulty member: a waiting call sits out the long pause",
+    file: "client/transport/server_search.ts",
+    search: "this.#client.isWaiting()",
+    replace: "false",
+    caughtBy: ["simulator/sole_url_test.ts", "ends the long pause"],
   },
 ];
