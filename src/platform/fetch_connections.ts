@@ -29,8 +29,8 @@ interface Route {
   readonly sinceMs: number;
   /** Deno's pool for this route. */
   readonly client?: HttpClient | undefined;
-  /** When the first request was sent that no success has followed, or `Infinity`. */
-  waitingSinceMs: number;
+  /** For each kind of request, when the first was sent that no success has followed. */
+  readonly waitingSinceMs: { localRead: number; other: number };
 }
 
 /** Chooses the connections of one owner's requests. It keeps the runtime's while those work. */
@@ -50,17 +50,25 @@ export class FetchConnections {
   /**
    * @param send Calls `fetch` for `url`, with these further options if there are any. If it aborts
    * the request, the reason must not be a `TypeError`, which means a network error.
+   * @param isLocalRead Whether a server that is cut off from its cluster can serve the request. Its
+   * success then does not keep a connection on which other requests fail.
    */
-  async fetch(url: string, send: (init?: RequestInit) => Promise<Response>): Promise<Response> {
+  async fetch(
+    url: string,
+    send: (init?: RequestInit) => Promise<Response>,
+    isLocalRead = false,
+  ): Promise<Response> {
     const { origin, protocol } = new URL(url);
     const route = this.#routeTo(origin);
-    route.waitingSinceMs = Math.min(route.waitingSinceMs, this.#clock.nowMs());
+    const { waitingSinceMs } = route;
+    const kind = isLocalRead ? "localRead" : "other";
+    waitingSinceMs[kind] = Math.min(waitingSinceMs[kind], this.#clock.nowMs());
     // Only TLS negotiates HTTP/2. Otherwise a request without a response closes its connection.
     let isReused = protocol === "https:";
     try {
       const response = await send(initOf(route));
       isReused = true;
-      if (response.status < 500) route.waitingSinceMs = Infinity;
+      if (response.status < 500) waitingSinceMs[kind] = waitingSinceMs.localRead = Infinity;
       return response;
     } catch (error) {
       // The runtime does not reuse a connection that it has seen fail. A replacement may also fail
@@ -68,7 +76,7 @@ export class FetchConnections {
       if (error instanceof TypeError) this.#forget(origin, route);
       throw error;
     } finally {
-      const waitedMs = this.#clock.nowMs() - route.waitingSinceMs;
+      const waitedMs = this.#clock.nowMs() - waitingSinceMs[kind];
       if (isReused && waitedMs >= DEAD_AFTER_MS) this.#replace(origin, route);
     }
   }
@@ -94,7 +102,7 @@ export class FetchConnections {
     if (known && (isOwn || known.client || this.#clock.nowMs() < known.sinceMs + FALLBACK_MS)) {
       return known;
     }
-    const own = { sinceMs: -Infinity, waitingSinceMs: Infinity };
+    const own = newRoute(-Infinity);
     this.#routes.set(origin, own);
     return own;
   }
@@ -111,9 +119,13 @@ export class FetchConnections {
     const caCerts = this.#caCerts;
     const deno: DenoGlobal | undefined = Reflect.get(globalThis, "Deno");
     const client = deno?.createHttpClient?.(caCerts ? { caCerts } : {});
-    this.#routes.set(origin, { sinceMs: this.#clock.nowMs(), client, waitingSinceMs: Infinity });
+    this.#routes.set(origin, newRoute(this.#clock.nowMs(), client));
     dead.client?.close();
   }
+}
+
+function newRoute(sinceMs: number, client?: HttpClient): Route {
+  return { sinceMs, client, waitingSinceMs: { localRead: Infinity, other: Infinity } };
 }
 
 /** Deno gets a new pool. Node.js has one dispatcher, and so falls back to HTTP/1.1. */

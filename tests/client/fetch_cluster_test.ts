@@ -1,15 +1,20 @@
 /** A `FetchTransport` keeps to its cluster, and follows it through a restore. */
-import { assertEquals, assertRejects } from "@std/assert";
+import { assertEquals, assertLessOrEqual, assertRejects } from "@std/assert";
 import {
   authEnable,
   connect,
   FetchTransport,
   KvorumError,
   OutcomeUnknownError,
+  Roles,
   Users,
 } from "../../src/client/mod.ts";
 import { createFetchHandler } from "../support/fetch_handler.ts";
 import { LocalMember } from "../support/local_member.ts";
+import { TurningClock } from "../support/manual_clock.ts";
+import { track } from "../support/virtual_time.ts";
+import { turn } from "./recipes/fixture.ts";
+import { abortable } from "../../src/platform/abortable.ts";
 import { cheapHashes } from "../support/cheap_hashes.ts";
 
 const ROOT = { user: "root", password: "secret" };
@@ -122,7 +127,7 @@ Deno.test("FetchTransport fails over through a gateway that forwards only calls 
 });
 
 const onlyPuts = ({ serve }, status = 404, text = "") => (request) =>
-  request.url.endsWith("/v3/kv/put") ? serve(request) : new Response(text, { status });
+  request.url.includes("/v3/kv/put") ? serve(request) : new Response(text, { status });
 
 /** Takes `a` down, and lets the client move on to `b`. No write is then in doubt. */
 async function leaveFirst(client, hosts) {
@@ -161,11 +166,117 @@ Deno.test("FetchTransport prefers an endpoint that shows its cluster", async () 
 });
 
 Deno.test("FetchTransport acknowledges no put through another cluster's gateway", async () => {
-  const hosts = { a: clusterOf(1n).serve, b: onlyPuts(clusterOf(2n)) };
+  // A server of 0.13 ignores the cluster that a write names.
+  const { serve } = clusterOf(2n);
+  const released = { serve: (request) => serve(new Request(request.url.split("?")[0], request)) };
+  const hosts = { a: clusterOf(1n).serve, b: onlyPuts(released) };
   await using client = clientOf(hosts);
   await client.put("k", "1");
   await leaveFirst(client, hosts);
-  await assertRejects(() => client.put("k", "2", { deadlineMs: 300 }), KvorumError);
+  await assertRejects(() => client.put("k", "2", { deadlineMs: 300 }), OutcomeUnknownError);
+});
+
+Deno.test("FetchTransport changes nothing through another cluster's gateway", async () => {
+  const [ours, other] = [clusterOf(1n), clusterOf(2n)];
+  const hosts = { a: ours.serve, b: onlyPuts(other) };
+  await using client = clientOf(hosts);
+  await client.put("k", "1");
+  await leaveFirst(client, hosts);
+  hosts.b = (request) => {
+    if (other.paths.length > 0) hosts.a = ours.serve;
+    return onlyPuts(other)(request);
+  };
+  await client.put("k", "2");
+  assertEquals({ ours: ours.writeCount(), other: other.writeCount() }, { ours: 2, other: 0 });
+});
+
+Deno.test("FetchTransport names its cluster only with a write to a server that hides its own", async () => {
+  const { serve } = clusterOf(7n);
+  const queries: string[] = [];
+  const noting = {
+    serve: (request) => (queries.push(new URL(request.url).search), serve(request)),
+  };
+  const hosts = { a: onlyPuts(noting), b: onlyPuts(noting) };
+  await using client = clientOf(hosts);
+  await client.put("k", "1");
+  await leaveFirst(client, hosts);
+  await client.put("k", "2");
+  await client.put("k", "3");
+  assertEquals(queries, ["", "?kvorum-cluster-id=7", ""]);
+});
+
+Deno.test("FetchTransport follows a restored cluster through gateways that hide it", async () => {
+  const [old, restored] = [clusterOf(1n), clusterOf(2n)];
+  const hosts = { a: onlyPuts(old), b: onlyPuts(old) };
+  await using client = clientOf(hosts);
+  await client.put("k", "1");
+  await leaveFirst(client, hosts);
+  hosts.a = hosts.b = onlyPuts(restored);
+  // A refused attempt that counted as executed would leave this write in doubt.
+  await client.put("k", "2");
+  assertEquals(restored.writeCount(), 1);
+});
+
+Deno.test("FetchTransport adopts no cluster for concurrent responses from one address", async () => {
+  for (const names of [["a", "b"], ["a", "b", "c"]]) {
+    const [ours, other] = [clusterOf(1n), clusterOf(2n)];
+    const hosts = Object.fromEntries(names.map((name) => [name, ours.serve]));
+    await using client = clientOf(hosts);
+    let replacedCount = 0;
+    client.status.addEventListener("replaced", () => replacedCount++);
+    await client.put("k", "1");
+    hosts.a = other.serve;
+    await Promise.all(["x", "y", "z"].map((key) => client.put(key, "2")));
+    assertEquals({ writes: ours.writeCount(), replacedCount }, { writes: 4, replacedCount: 0 });
+  }
+});
+
+for (const status of [200, 403, 503]) {
+  Deno.test(`FetchTransport fails over to a gateway whose other paths get a ${status} page`, async () => {
+    using _hashes = cheapHashes();
+    // Without a role, a user may not read the key of the last probe.
+    for (const login of [{}, { user: "ada", password: "secret" }]) {
+      const ours = clusterOf(1n);
+      if (login.user) {
+        await enableAuth(ours, ROOT.password);
+        await using root = clientOf({ a: ours.serve }, ROOT);
+        await new Roles(root).add("writer");
+        await new Roles(root).grant("writer", "readwrite", "k");
+        await new Users(root).add(login.user, login.password);
+        await new Users(root).grant(login.user, "writer");
+      }
+      const b = (request) =>
+        /\/v3\/kv\/|authenticate/.test(request.url)
+          ? ours.serve(request)
+          : new Response("<html>", { status });
+      const hosts = { a: b, b };
+      await using client = clientOf(hosts, login);
+      await client.put("k", "1");
+      hosts.a = down;
+      await client.put("k", "2");
+      assertEquals(ours.writeCount(), 2);
+    }
+  });
+}
+
+Deno.test("FetchTransport sends no write to a gateway that reports an outage, and leaves it after one timeout", async () => {
+  const clock = new TurningClock();
+  const { serve } = clusterOf(1n);
+  const paths: string[] = [];
+  const slow503 = (request) => {
+    paths.push(new URL(request.url).pathname);
+    const sent = new Promise((resolve) => clock.after(2_000, resolve));
+    return abortable(sent.then(() => new Response("<html>", { status: 503 })), request.signal);
+  };
+  const hosts = { a: serve, b: slow503, c: serve };
+  await using client = clientOf(hosts, { clock });
+  await client.put("k", "1");
+  hosts.a = down;
+  const put = track(client.put("k", "2"));
+  const startMs = clock.nowMs();
+  while (put.state === "pending") await turn(), clock.advance(50);
+  assertEquals([put.state, paths.includes("/v3/kv/put")], ["resolved", false]);
+  assertLessOrEqual(clock.nowMs() - startMs, 4_000);
 });
 
 for (const names of [["a"], ["a", "b"], ["a", "b", "c"]]) {

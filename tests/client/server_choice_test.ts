@@ -1,4 +1,4 @@
-import { assert, assertEquals, assertLessOrEqual } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import fc from "../support/packages/fast_check.ts";
 import { KvorumError } from "../../src/client/errors.ts";
 import { ServerChoice } from "../../src/client/transport/server_choice.ts";
@@ -62,13 +62,14 @@ Deno.test("ServerChoice verifies a server only by its own report of the client's
 
 Deno.test("ServerChoice changes its cluster only after it has missed it at all other servers", () => {
   forAnyEvents(({ choice, event, about, result, before, memory }) => {
-    if (event.is === "failure" && about === before.server) memory.failureCount++;
+    if (event.is === "failure" && about === before.server) (memory.failed ??= new Set()).add(about);
     assertEquals(
       result === "replaced",
       before.clusterId !== 0n && choice.clusterId !== before.clusterId,
     );
-    if (result === "replaced") assertLessOrEqual(choice.servers.length - 1, memory.failureCount);
-    if (result === "replaced" || result === "same") memory.failureCount = 0;
+    const untried = choice.servers.filter((it) => it !== about && !memory.failed?.has(it));
+    if (result === "replaced") assertEquals(untried, []);
+    if (result === "replaced" || result === "same") memory.failed?.clear();
   });
 });
 

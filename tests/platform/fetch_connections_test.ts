@@ -10,6 +10,7 @@ function rig() {
     status: number | "aborted" | "refused",
     durationMs = 0,
     url = "https://a/path",
+    isLocalRead = false,
   ) {
     let pool;
     const responding = connections.fetch(url, (init) => {
@@ -19,7 +20,7 @@ function rig() {
       return status === "aborted"
         ? Promise.reject()
         : Promise.resolve(new Response("", { status }));
-    });
+    }, isLocalRead);
     await Promise.allSettled([responding]);
     return pool;
   }
@@ -83,4 +84,22 @@ Deno.test("FetchConnections gives up a replacement that cannot connect", async (
   await it.poolOf("aborted", 3_000);
   assertNotStrictEquals(await it.poolOf("refused"), undefined);
   assertEquals(await it.poolOf(200), undefined);
+});
+
+Deno.test("FetchConnections leaves a connection on which only local reads succeed", async () => {
+  using it = rig();
+  for (let i = 0; i < 4; i++) {
+    assertEquals(await it.poolOf(200, 0, "https://a", true), undefined);
+    await it.poolOf(503, 500);
+  }
+  assertNotStrictEquals(await it.poolOf(200), undefined);
+});
+
+Deno.test("FetchConnections keeps a connection for local reads until they fail", async () => {
+  using it = rig();
+  await it.poolOf(503);
+  for (const status of [200, 200, "aborted"]) {
+    assertEquals(await it.poolOf(status, 3_000, "https://a", true), undefined);
+  }
+  assertNotStrictEquals(await it.poolOf(200), undefined);
 });

@@ -17,20 +17,23 @@ export class ClusterIdentity<S> {
   #clusterId = 0n;
   /** The cluster that each server reported last; "foreign" if ours was still running then. */
   readonly #reported = new Map<S, bigint | "foreign">();
-  /** The failed attempts to reach our cluster since it last responded. */
-  #misses = 0;
+  /**
+   * The servers at which an attempt has missed our cluster since it last responded.
+   * Safety: not a count, because concurrent requests can miss it at one server many times.
+   */
+  readonly #missed = new Set<S>();
 
   /** Zero until a server reports it. A read replica may not know it yet. */
   get clusterId(): bigint {
     return this.#clusterId;
   }
 
-  /** Decides on the cluster ID that one of `serverCount` servers reports. */
-  identify(server: S, clusterId: bigint, serverCount: number): Kinship {
+  /** Decides on the cluster ID that one of `servers` reports. */
+  identify(server: S, clusterId: bigint, servers: readonly S[]): Kinship {
     const reported = this.#reported;
     const ours = this.#clusterId ||= clusterId;
     if (clusterId === ours) {
-      this.#misses = 0;
+      this.#missed.clear();
       for (const [other, id] of reported) if (id !== ours) reported.set(other, "foreign");
       if (ours !== 0n) reported.set(server, ours);
       return "same";
@@ -40,21 +43,23 @@ export class ClusterIdentity<S> {
     if (clusterId === 0n || before === "foreign") return "foreign";
     if (before !== ours) reported.set(server, clusterId);
     const isMajority = 2 * [...reported.values()].filter((id) => id === clusterId).length >
-      serverCount;
-    if (this.#misses < serverCount - 1 || before !== ours && !isMajority) return "foreign";
+      servers.length;
+    const isGone = servers.every((other) => other === server || this.#missed.has(other));
+    if (!isGone || before !== ours && !isMajority) return "foreign";
     reported.clear();
     reported.set(server, this.#clusterId = clusterId);
-    this.#misses = 0;
+    this.#missed.clear();
     return "replaced";
   }
 
-  /** Records an attempt that has not reached our cluster. */
-  onMiss(): void {
-    this.#misses++;
+  /** Records an attempt that has not reached our cluster at a server. */
+  onMiss(server: S): void {
+    this.#missed.add(server);
   }
 
   /** Forgets a server that is no longer an endpoint. */
   forget(server: S): void {
     this.#reported.delete(server);
+    this.#missed.delete(server);
   }
 }

@@ -1,7 +1,8 @@
 /** Finds out over the JSON API which cluster a server belongs to. */
 import { ResponseHeader } from "../../proto/header.ts";
 import { fromJson } from "../../proto/json.ts";
-import { errorOf, type HttpResult, isFromStore, resultOf } from "./json_response.ts";
+import type { KvorumError } from "../errors.ts";
+import { errorOf, type HttpResult, isFromStore, tryResultOf } from "./json_response.ts";
 
 /** A request that changes nothing, and whose response has a header. */
 export interface ClusterProbe {
@@ -26,8 +27,8 @@ const PROBES: readonly ClusterProbe[] = [
   { path: "/v3/kv/range", body: '{"key":"AA==","serializable":true,"count_only":true}' },
 ];
 
-/** The statuses with which a gateway refuses a path that it does not forward. */
-const NOT_FORWARDED = [400, 401, 403, 404, 405];
+/** The statuses with which a gateway refuses a path, or serves its own page there. */
+const NOT_FORWARDED = [200, 400, 401, 403, 404, 405];
 
 /** The cluster ID in a JSON response, or zero if it has none. */
 export function clusterIdOf({ header }: { readonly header?: object }): bigint {
@@ -35,30 +36,39 @@ export function clusterIdOf({ header }: { readonly header?: object }): bigint {
 }
 
 /**
- * Returns a server's cluster ID, or "hidden" if a gateway forwards none of the requests for it, or
- * else the server's first response.
+ * Returns a server's cluster ID, or "hidden" if a gateway forwards no request for it that the client
+ * may make, or else the response that best explains the failure.
+ * @param send Its second argument says that a gateway has reported an outage for an earlier probe.
  * @throws {KvorumError} if the server is unavailable
  */
 export async function requestClusterId(
-  send: (probe: ClusterProbe) => Promise<HttpResult>,
+  send: (probe: ClusterProbe, mayBeDown: boolean) => Promise<HttpResult>,
 ): Promise<ProbeOutcome> {
-  const responses: HttpResult[] = [];
+  let storeResponse: HttpResult | undefined;
+  let gatewayResponse: HttpResult | undefined;
+  let outage: KvorumError | undefined;
+  let hasReachedStore = false;
   for (const probe of PROBES) {
-    const response = await send(probe);
-    responses.push(response);
-    if (response.status === 200) {
-      const clusterId = clusterIdOf(resultOf(response, probe.path, false));
+    const response = await send(probe, outage !== undefined);
+    const { status } = response;
+    const result = tryResultOf(response, probe.path);
+    if (result !== null) {
+      const clusterId = clusterIdOf(result);
       if (clusterId !== 0n) return clusterId;
-    } else if (response.status >= 500) {
-      const error = errorOf(response, false);
-      if (error.retryable) throw error;
+      storeResponse ??= response;
+      continue;
     }
+    const error = errorOf(response, false);
+    const isOutage = status >= 500 && error.retryable;
+    if (isFromStore(error)) {
+      if (isOutage) throw error;
+      if (error.code === "PERMISSION_DENIED") hasReachedStore = true;
+      else if (error.code !== "UNIMPLEMENTED") storeResponse ??= response;
+    } else if (isOutage) {
+      // HAProxy also sends 503 for a path without a backend, so a later probe may succeed.
+      outage ??= error;
+    } else if (!NOT_FORWARDED.includes(status)) gatewayResponse ??= response;
   }
-  return responses.every(isNotForwarded) ? "hidden" : responses[0];
-}
-
-function isNotForwarded(response: HttpResult): boolean {
-  if (!NOT_FORWARDED.includes(response.status)) return false;
-  const error = errorOf(response, false);
-  return !isFromStore(error) || error.code === "UNIMPLEMENTED";
+  if (storeResponse === undefined && outage !== undefined && !hasReachedStore) throw outage;
+  return storeResponse ?? gatewayResponse ?? "hidden";
 }

@@ -55,7 +55,7 @@ export class FetchEndpoints {
   /** Whether this is a browser in which streams may have taken all connections to a server. */
   mayLackConnections = false;
   readonly #options: FetchEndpointsOptions;
-  readonly #fetch: (request: Request) => Promise<Response>;
+  readonly #fetch: (request: Request, isLocalRead: boolean) => Promise<Response>;
   readonly #clock: Clock;
   readonly #attemptMs: number;
   readonly #closing: AbortSignal;
@@ -75,8 +75,10 @@ export class FetchEndpoints {
     this.#closing = closing;
     this.choice = new ServerChoice([...new Set(endpoints.map(toBase))], 0);
     this.connections = new FetchConnections(clock);
-    this.#fetch = options.fetch ??
-      ((request) => this.connections.fetch(request.url, (init) => fetch(request, init)));
+    this.#fetch = (request, isLocalRead) =>
+      options.fetch
+        ? options.fetch(request)
+        : this.connections.fetch(request.url, (init) => fetch(request, init), isLocalRead);
     this.status = new ConnectionStatus(clock, {
       hasFewStreams: true,
       scopes: scopesByRequest(clock),
@@ -103,6 +105,7 @@ export class FetchEndpoints {
     body: string,
     headers: HeadersInit,
     signal: AbortSignal,
+    isLocalRead = false,
   ): Promise<Response> {
     const request = new Request(base + path, {
       method: "POST",
@@ -111,7 +114,7 @@ export class FetchEndpoints {
       signal,
     });
     this.#requests.set(signal, request);
-    return this.#fetch(request);
+    return this.#fetch(request, isLocalRead);
   }
 
   /**
@@ -203,9 +206,12 @@ export class FetchEndpoints {
   ): Promise<ProbeOutcome> {
     const send = ({ path, body, isAnonymous }: ClusterProbe, signal: AbortSignal) =>
       this.post(base, path, body, headersOf(isAnonymous ? null : token), signal);
-    return requestClusterId((probe) =>
-      this.exchange(base, (signal) => send(probe, signal), timeoutMs, ended)
-    );
+    const endMs = this.#clock.nowMs() + timeoutMs;
+    return requestClusterId((probe, mayBeDown) => {
+      // A gateway may take seconds for each 503, and must delay a failover no more than silence.
+      const probeMs = mayBeDown ? Math.max(0, endMs - this.#clock.nowMs()) : timeoutMs;
+      return this.exchange(base, (signal) => send(probe, signal), probeMs, ended);
+    });
   }
 
   /** Returns a server's cluster ID, if it reports one. It leaves the client's status alone. */

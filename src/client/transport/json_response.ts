@@ -1,4 +1,5 @@
 /** Reads the JSON API's responses, and tells them from those of a gateway or proxy. */
+import { OWN_CLUSTER_FIELD } from "../../proto/request_identity.ts";
 import { errorFromStatus, KvorumError } from "../errors.ts";
 
 /** Identifies the errors of etcd 3.6, which does not repeat the message in the field `error`. */
@@ -46,11 +47,17 @@ export function isFromStore(error: unknown): error is KvorumError {
  * @throws {KvorumError} for any other response
  */
 export function resultOf(response: HttpResult, path: string, mayLogIn: boolean): object {
+  const result = tryResultOf(response, path);
+  if (result === null) throw errorOf(response, mayLogIn);
+  return result;
+}
+
+/** Like {@linkcode resultOf}, but returns null for any other response. */
+export function tryResultOf(response: HttpResult, path: string): object | null {
   const body = response.status === 200 ? parse(response.text) : null;
   const result = Object(body?.result ?? body);
   // Safety: a gateway's own success must not acknowledge a write, or show a key as missing.
-  if (body !== null && isResult(result, path)) return result;
-  throw errorOf(response, mayLogIn);
+  return body !== null && isResult(result, path) ? result : null;
 }
 
 function isResult(result: { readonly header?: object }, path: string): boolean {
@@ -92,6 +99,12 @@ export function errorOf({ status, text }: HttpResult, mayLogIn: boolean): Kvorum
     `${detail}; a proxy may have sent it (HTTP status ${status})`,
     { retryable: !isFinal, cause: body ?? status },
   );
+}
+
+/** Returns the ID of a server that has refused a request for another cluster, or else zero. */
+export function refusingClusterId({ status, text }: HttpResult): bigint {
+  const id = status === 200 ? undefined : parse(text)?.[OWN_CLUSTER_FIELD];
+  return typeof id === "string" && /^\d+$/.test(id) ? BigInt(id) : 0n;
 }
 
 function parse(text: string): Record<string, unknown> | null {

@@ -7,7 +7,7 @@ import { isServerFault } from "./retry_policy.ts";
 /**
  * The server in use. It is "trying" from when it is chosen, and "verified" once it has reported the
  * client's cluster. Safety: only a verified server may acknowledge a write, and no other gets one
- * unless a gateway hides its cluster.
+ * unless a gateway hides its cluster. Such a write names the cluster that may execute it.
  */
 interface Choice<S> {
   readonly is: "trying" | "verified";
@@ -73,7 +73,7 @@ export class ServerChoice<S> {
   /** Decides on the cluster ID that a server reports. The caller must leave a foreign server. */
   onClusterId(server: S, clusterId: bigint): Kinship {
     const before = this.clusterId;
-    const kinship = this.#identity.identify(server, clusterId, this.#servers.length);
+    const kinship = this.#identity.identify(server, clusterId, this.#servers);
     if (kinship !== "foreign" && server === this.server) this.#choice = { is: "verified", server };
     else if (this.clusterId !== before || server === this.server) {
       this.#choice = this.#trying(this.server);
@@ -96,7 +96,7 @@ export class ServerChoice<S> {
   onFailure(server: S, servedMs = 0): void {
     if (server !== this.server) return;
     this.#failureCount = servedMs >= FAILOVER_INTERVAL_MS ? 1 : this.#failureCount + 1;
-    if (this.#choice.is === "trying") this.#identity.onMiss();
+    if (this.#choice.is === "trying") this.#identity.onMiss(server);
     this.#choice = this.#trying(this.after(1));
   }
 

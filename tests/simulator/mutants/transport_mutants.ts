@@ -123,8 +123,8 @@ export const TRANSPORT_MUTANTS: readonly Mutant[] = [
   {
     name: "transports: fetch tries a gateway that hides its cluster before other endpoints",
     file: "client/transport/fetch_transport.ts",
-    search: " && !this.#choice.hasUntried) return;",
-    replace: ") return;",
+    search: " && !this.#choice.hasUntried) return outcome;",
+    replace: ") return outcome;",
     caughtBy: ["client/fetch_cluster_test.ts", "prefers an endpoint that shows its cluster"],
   },
   {
@@ -141,5 +141,33 @@ export const TRANSPORT_MUTANTS: readonly Mutant[] = [
     replace:
       "if (!this.#choice.clusterId) this.#endpoints.requireOwnCluster(base, clusterIdOf(request.result));",
     caughtBy: ["client/fetch_cluster_test.ts", "has changed hands"],
+  },
+  {
+    name: "transports: fetch learns a plain URL although a given one has TLS",
+    file: "client/transport/fetch_endpoints.ts",
+    search: "configured.every(",
+    replace: "configured.some(",
+    caughtBy: ["client/endpoint_sync_test.ts", "dials no plain URL if any given URL"],
+  },
+  {
+    name: "transports: misses at one server count for the others",
+    file: "client/transport/cluster_identity.ts",
+    search: "this.#missed.has(other)",
+    replace: "this.#missed.size > 0",
+    caughtBy: ["client/fetch_cluster_test.ts", "concurrent responses from one address"],
+  },
+  {
+    name: "transports: a write to a gateway that hides its cluster names none",
+    file: "client/transport/fetch_transport.ts",
+    search: 'isHidden && call.method.retry !== "always"',
+    replace: "false",
+    caughtBy: ["client/fetch_cluster_test.ts", "changes nothing through another cluster"],
+  },
+  {
+    name: "transports: a read replica refuses writes by its old copy",
+    file: "host/read_replica/read_replica_server.ts",
+    search: "transport.status?.servingClusterId() ?? 0n",
+    replace: "0n",
+    caughtBy: ["api/gateway/named_cluster_test.ts", "through a hidden read replica"],
   },
 ];
