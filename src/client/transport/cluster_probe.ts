@@ -36,8 +36,8 @@ export function clusterIdOf({ header }: { readonly header?: object }): bigint {
 }
 
 /**
- * Returns a server's cluster ID, or "hidden" if a gateway forwards no request for it that the client
- * may make, or else the response that best explains the failure.
+ * Returns a server's cluster ID, or "hidden" if a gateway forwards no request for it that the
+ * client may make, or else the response that best explains the failure.
  * @param send Its second argument says that a gateway has reported an outage for an earlier probe.
  * @throws {KvorumError} if the server is unavailable
  */

@@ -1,4 +1,4 @@
-/** Each server refuses a JSON request that names another cluster. `object_test.ts` has workerd's. */
+/** Each server refuses a JSON request that names another cluster. */
 import { assertEquals } from "@std/assert";
 import { createServices } from "../../../src/api/services/services.ts";
 import { sqliteDatabase } from "../../../src/backend/serverless/adapters/sqlite/mod.ts";
