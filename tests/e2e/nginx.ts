@@ -8,14 +8,20 @@ export async function startNginx(
   locations: string,
   [port, h2Port] = freePorts(2),
 ): Promise<AsyncDisposable & { url: string; h2Url: string }> {
+  const listen = `listen 127.0.0.1:${port}; listen 127.0.0.1:${h2Port} http2;`;
+  const nginx = await runNginx(`server { ${listen} ${locations} }`);
+  return { ...nginx, url: `http://127.0.0.1:${port}`, h2Url: `http://127.0.0.1:${h2Port}` };
+}
+
+/** Runs nginx with these directives in its `http` block. */
+export async function runNginx(directives: string): Promise<AsyncDisposable> {
   const dir = tempDirectory();
   const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
     .map((name) => `${name}_temp_path ${dir}/${name};`).join("\n");
-  const listen = `listen 127.0.0.1:${port}; listen 127.0.0.1:${h2Port} http2;`;
   Deno.writeTextFileSync(
     `${dir}/nginx.conf`,
     `daemon off; master_process off; pid ${dir}/pid; events {}
-     http { access_log off; ${paths} server { ${listen} ${locations} } }`,
+     http { access_log off; ${paths} ${directives} }`,
   );
   const args = ["-e", "stderr", "-p", dir, "-c", `${dir}/nginx.conf`];
   const child = new Deno.Command(programPath("nginx"), { args, stdin: "null" }).spawn();
@@ -25,8 +31,6 @@ export async function startNginx(
   await until(() => hasExited || [...Deno.readDirSync(dir)].some(({ name }) => name === "pid"));
   if (hasExited) throw new Error("nginx did not start");
   return {
-    url: `http://127.0.0.1:${port}`,
-    h2Url: `http://127.0.0.1:${h2Port}`,
     async [Symbol.asyncDispose]() {
       child.kill("SIGKILL");
       await exited;

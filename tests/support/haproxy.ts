@@ -33,21 +33,32 @@ export async function startHaproxy(backend: readonly string[]): Promise<Haproxy>
   ];
   await Deno.writeTextFile(caFile, authority.certificate.cert);
   await Deno.writeTextFile(`${directory}/own.pem`, `${cert}\n${key}`);
-  await Deno.writeTextFile(`${directory}/haproxy.cfg`, `${config.join("\n")}\n`);
+  return {
+    ...await runHaproxy(config.join("\n"), https, directory),
+    ports: { http, https, http2 },
+    trust: { NODE_EXTRA_CA_CERTS: caFile, DENO_CERT: caFile },
+  };
+}
+
+/** Runs HAProxy with a whole configuration, and waits until it listens on `port`. */
+export async function runHaproxy(
+  config: string,
+  port: number,
+  directory: string = tempDirectory(),
+): Promise<AsyncDisposable> {
+  await Deno.writeTextFile(`${directory}/haproxy.cfg`, `${config}\n`);
   const child = new Deno.Command(programPath("haproxy"), {
     args: ["-db", "-q", "-n", "500", "-f", "haproxy.cfg"],
     cwd: directory,
     stdin: "null",
   }).spawn();
   await until(() =>
-    Deno.connect({ hostname: "127.0.0.1", port: https }).then(
+    Deno.connect({ hostname: "127.0.0.1", port }).then(
       (it) => (it.close(), true),
       () => false,
     )
   );
   return {
-    ports: { http, https, http2 },
-    trust: { NODE_EXTRA_CA_CERTS: caFile, DENO_CERT: caFile },
     async [Symbol.asyncDispose]() {
       child.kill("SIGKILL");
       await child.status;
