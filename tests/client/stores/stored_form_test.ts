@@ -261,6 +261,22 @@ Deno.test("update() refuses a change that readers would not get, or that loses h
   }
 });
 
+Deno.test("update() accepts each key that is typed into a list of tidied texts", () => {
+  const cases = [
+    { tidy: (it) => it.replace(/\D/g, ""), typed: "+1 555", shown: "1555" },
+    { tidy: (it) => it.replace(/^#/, ""), typed: "#news", shown: "news" },
+  ];
+  for (const { tidy, typed, shown } of cases) {
+    const schema = z.array(z.string().transform(tidy));
+    let stored = [""];
+    for (const key of typed) {
+      const text = schema.parse(stored)[0] + key;
+      stored = updated(schema, stored, (items) => items.with(0, text));
+    }
+    assertEquals(schema.parse(stored), [shown]);
+  }
+});
+
 Deno.test("set() stores a tidied field beside a parsed one, but no converted unit", () => {
   const form = { email: "Ann@example.com", age: "5" };
   const schema = z.object({ email: lower, age: z.string().transform(Number) });
