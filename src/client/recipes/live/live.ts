@@ -171,7 +171,7 @@ export class Live<T> extends EventTarget implements AsyncDisposable {
       live.close();
     });
     live.ended.addEventListener("abort", caller.release);
-    await untilStarted(client, live, options, () => true);
+    await untilStarted(client, live, options, (signal) => live.until(() => true, { signal }));
     return live;
   }
 
@@ -338,15 +338,15 @@ function warnOfQuery(given: LiveOptions): void {
   }
 }
 
-/** Waits for the first value that `isStarted` accepts. A failure closes the view. */
+/** Waits for `started` within the caller's limits. A failure closes the view. */
 export async function untilStarted<T>(
   client: KvorumClient,
   live: Live<T>,
   options: RecipeOptions,
-  isStarted: (value: T) => boolean,
+  started: (signal: AbortSignal) => Promise<unknown>,
 ): Promise<void> {
   try {
-    await withWaitLimits(client, options, null, (signal) => live.until(isStarted, { signal }));
+    await withWaitLimits(client, options, null, started);
   } catch (error) {
     // Not awaited: during an outage, revoking a session would outlast the caller's deadline.
     live.close();

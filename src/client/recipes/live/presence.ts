@@ -1,6 +1,5 @@
 import { checkClient, checkNames, checkString, checkWait } from "../../calls/arguments.ts";
 import type { KvorumClient } from "../../client.ts";
-import { runInSessions } from "../sessions/hold.ts";
 import { Live, untilStarted } from "./live.ts";
 import { Registrar } from "./registrar.ts";
 import { endpointsIn, type ServiceEndpoint } from "./services.ts";
@@ -27,7 +26,8 @@ export interface PresenceOptions {
 /**
  * One participant of a group, with a live list of all participants in `value`. Each participant's
  * data is in its `metadata`. A participant rejoins automatically after a disconnection, or if its
- * key is deleted. `T` is the type of that data, which is not validated.
+ * key is deleted; if the store is then full, it rejoins once there is room. `T` is the type of that
+ * data, which is not validated.
  *
  * It uses the keys of `registerService`, so it also lists the servers of a service.
  *
@@ -58,19 +58,15 @@ export class Presence<T = unknown> extends Live<readonly ServiceEndpoint<T>[]> {
     options: Pick<PresenceOptions, "ttlSeconds">,
   ) {
     const id = uniqueName(client);
+    const registrar = new Registrar(client, group, id, data);
     super(
       client,
       { prefix: `${group}/` },
       (keys) => endpointsIn(keys, `${group}/`) as ServiceEndpoint<T>[],
-      (signal) =>
-        runInSessions(
-          client,
-          { ...options, signal },
-          (session, signal) => this.#registrar.stay(session, this, () => this.#isListed, signal),
-        ),
+      (signal) => registrar.stay(() => this, () => this.#isListed, { ...options, signal }),
     );
     this.id = id;
-    this.#registrar = new Registrar(client, group, id, data);
+    this.#registrar = registrar;
   }
 
   /**
@@ -95,7 +91,7 @@ export class Presence<T = unknown> extends Live<readonly ServiceEndpoint<T>[]> {
       client,
       presence,
       { ...signal && { signal }, deadlineMs },
-      () => presence.#isListed,
+      (signal) => presence.until(() => presence.#isListed, { signal }),
     );
     return presence;
   }

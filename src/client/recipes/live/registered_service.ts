@@ -1,3 +1,4 @@
+import { abortable } from "../../../platform/abortable.ts";
 import { warnOnce } from "../../../platform/warnings.ts";
 import {
   checkClient,
@@ -7,7 +8,6 @@ import {
   invalidArgument,
 } from "../../calls/arguments.ts";
 import type { KvorumClient } from "../../client.ts";
-import { runInSessions } from "../sessions/hold.ts";
 import { Live, untilStarted } from "./live.ts";
 import type { PresenceOptions } from "./presence.ts";
 import { Registrar } from "./registrar.ts";
@@ -19,7 +19,7 @@ export interface RegisteredService extends AsyncDisposable {
   readonly key: string;
   /**
    * Aborts with the cause when the registration has ended for good: after `close`, when its client
-   * closes, or when the store refuses it. An outage does not end it.
+   * closes, or when the store refuses it. An outage or a full store does not end it.
    */
   readonly ended: AbortSignal;
   /** Replaces the metadata, at once or after reconnecting. */
@@ -30,8 +30,11 @@ export interface RegisteredService extends AsyncDisposable {
 
 /**
  * Registers an address for service discovery until `close`. After a freeze or an outage that has
- * outlasted `ttlSeconds`, or if its key is deleted, it registers again. If another process
- * registers the same address, that process keeps the key for as long as it runs.
+ * outlasted `ttlSeconds`, or if its key is deleted, it registers again. If the store is then full,
+ * it retries until there is room.
+ *
+ * Processes that register the same address share one key, which has the metadata of the last to
+ * register. A process that resumes after its session has expired overwrites its successor's key.
  *
  * `signal` and `deadlineMs` apply only to the first registration.
  *
@@ -64,21 +67,19 @@ export async function registerService(
   const { metadata, signal, deadlineMs = client.deadlineMs, ...lease } = options;
   signal?.throwIfAborted();
   const registrar = new Registrar(client, service, address, metadata);
-  // The view's value is the key's lease. It follows no other address of the service.
-  const view: Live<bigint | undefined> = new Live(
+  // The view's value is whether the key exists. It follows no other address of the service.
+  const view: Live<boolean> = new Live(
     client,
     key,
-    (keys) => [...keys.values()][0]?.lease,
-    (signal) =>
-      runInSessions(
-        client,
-        { ...lease, signal },
-        (session, signal) => registrar.stay(session, view, (it) => it !== undefined, signal),
-      ),
+    (keys) => keys.size > 0,
+    (signal) => registrar.stay(() => view, (exists) => exists, { ...lease, signal }),
   );
-  // A crashed process may have left the key, on its own lease.
-  const isOwn = (lease: bigint | undefined) => lease === registrar.lease;
-  await untilStarted(client, view, { ...signal && { signal }, deadlineMs }, isOwn);
+  // The view may never show this process's own put, because another process with the same address
+  // can overwrite it at once. So only the put's response proves the registration.
+  await untilStarted(client, view, { ...signal && { signal }, deadlineMs }, async (signal) => {
+    const revision = await abortable(abortable(registrar.firstRevision, view.ended), signal);
+    await view.until(() => view.revision >= revision, { signal });
+  });
   const warn = () => {
     if (client.status.ended.aborted) return;
     warnOnce(`The store has refused the registration of a service: ${view.ended.reason}`);

@@ -1,19 +1,25 @@
+import { backoffMs } from "../../../base/backoff.ts";
 import { pause } from "../../../platform/wait.ts";
 import type { KvorumClient } from "../../client.ts";
 import { SESSION_RETRY_MS } from "../../limits.ts";
-import { isTransient } from "../sessions/hold.ts";
+import { isStoreFull } from "../server_errors.ts";
+import { type HoldOptions, isTransient, runInSessions } from "../sessions/hold.ts";
 import type { Session } from "../sessions/session.ts";
 import type { Live } from "./live.ts";
 import { Registration } from "./services.ts";
 
+/** The pause before a full store gets the next registration. Freeing space may take an operator. */
+const FULL_RETRY = { minMs: SESSION_RETRY_MS, maxMs: 10_000 };
+
 /** Keeps one address registered with its latest metadata, in one session after another. */
 export class Registrar<T> {
-  /** The lease of the current session, or null before the first. */
-  lease: bigint | null = null;
   readonly #client: KvorumClient;
   readonly #service: string;
   readonly #address: string;
+  readonly #first = Promise.withResolvers<number>();
   #data: T;
+  /** The registrations that a full store has refused since the last that succeeded. */
+  #refusals = 0;
   #registration: Registration | null = null;
   #publishing: Promise<void> | null = null;
   /** The next write, shared by all updates made while the current one is in flight. */
@@ -26,17 +32,43 @@ export class Registrar<T> {
     this.#data = data;
   }
 
+  /** Resolves with the revision of the first registration. It never rejects. */
+  get firstRevision(): Promise<number> {
+    return this.#first.promise;
+  }
+
   /**
    * Writes the key, and rewrites it after each deletion, until the signal aborts.
-   * @param isListed Whether a value of `view` includes the key.
+   * @param view Returns the view that follows the key. It is first called once a session is open.
+   * @param isListed Whether a value of that view includes the key.
    */
   async stay<V>(
+    view: () => Live<V>,
+    isListed: (value: V) => boolean,
+    options: HoldOptions & { readonly signal: AbortSignal },
+  ): Promise<void> {
+    const { clock, prng } = this.#client;
+    for (;;) {
+      try {
+        return await runInSessions(
+          this.#client,
+          options,
+          (session, signal) => this.#stayIn(session, view(), isListed, signal),
+        );
+      } catch (error) {
+        // The first registration has a caller, which gets the error.
+        if (this.#registration === null || !isStoreFull(error)) throw error;
+        await pause(clock, backoffMs(FULL_RETRY, this.#refusals++, prng), options.signal);
+      }
+    }
+  }
+
+  async #stayIn<V>(
     session: Session,
     view: Live<V>,
     isListed: (value: V) => boolean,
     signal: AbortSignal,
   ): Promise<void> {
-    this.lease = session.lease;
     while (!signal.aborted) {
       const metadata = this.#data;
       this.#registration = await Registration.register(session, this.#service, this.#address, {
@@ -44,6 +76,8 @@ export class Registrar<T> {
         signal,
       });
       const { revision } = this.#registration;
+      this.#first.resolve(revision);
+      this.#refusals = 0;
       // Publish an update that was made during the registration.
       if (this.#data !== metadata) await this.update(this.#data);
       await view.until((value) => view.revision >= revision && !isListed(value), { signal });

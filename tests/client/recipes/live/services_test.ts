@@ -1,13 +1,17 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import {
+  disarm,
   endpointsOf,
   KvorumError,
   observeEndpoints,
+  Presence,
   registerService,
   Registration,
   Session,
   SessionLostError,
 } from "../../../../src/client/mod.ts";
+import { KV } from "../../../../src/proto/kv.ts";
+import { AlarmAction, AlarmType, MAINTENANCE } from "../../../../src/proto/maintenance.ts";
 import { captureWarnings } from "../../../support/warnings.ts";
 import { countBelow, testOnBoth, until, withClient } from "../fixture.ts";
 
@@ -154,3 +158,45 @@ Deno.test("registerService() warns when the store refuses it, but not when it is
     await until(() => service.ended.aborted);
     assertEquals(warnings.lines.length, 1);
   }));
+
+Deno.test("registerService() succeeds if its view first reads a rival's put of the address", () =>
+  withClient(async ({ client, connect }) => {
+    const rival = connect();
+    await using session = await Session.open(rival);
+    const late = connect();
+    const overwritten = Promise.withResolvers<void>();
+    const call = late.transport.call.bind(late.transport);
+    late.transport.call = async (method, ...rest) => {
+      if (method === KV.Range) await overwritten.promise;
+      return await call(method, ...rest);
+    };
+    const registering = registerService(late, "web", "a:1", { metadata: "first" });
+    await until(async () => (await listed(client)).length > 0);
+    await Registration.register(session, "web", "a:1", { metadata: "second" });
+    overwritten.resolve();
+    await using _service = await registering;
+    assertEquals(await listed(client), ["a:1 second"]);
+  }));
+
+for (const join of [registerService, Presence.join]) {
+  Deno.test(`${join.name}() waits for room in a full store, but only after it has succeeded`, () =>
+    withClient(async ({ client, pass }) => {
+      await using entry = await join(client, "web", "a:1");
+      const alarm = { memberId: 1n, alarm: AlarmType.NOSPACE };
+      await client.call(
+        MAINTENANCE.Alarm,
+        () => ({ ...alarm, action: AlarmAction.ACTIVATE }),
+        String,
+      );
+      await assertRejects(() => join(client, "web", "b:1"), KvorumError, "space exceeded");
+      await client.delete({ prefix: "web/" });
+      await pass(30_000);
+      assertEquals({ listed: await listed(client), hasEnded: entry.ended.aborted }, {
+        listed: [],
+        hasEnded: false,
+      });
+      await disarm(client, { memberId: 1n, type: "NOSPACE" });
+      await pass(10_000);
+      await until(async () => (await listed(client)).length === 1);
+    }));
+}
