@@ -3,6 +3,7 @@ import type { Prng } from "../base/prng.ts";
 import { PortChannel } from "../net/channel/port_channel.ts";
 import { DelayLine } from "./delay_line.ts";
 import { type Delivery, hasMessages, readMessages } from "./delivery.ts";
+import { onTestAction } from "./fake_intervals.ts";
 import { TEST_CLOCK } from "./test_clock.ts";
 
 /** The delay before two members are reconnected after one closes the connection. */
@@ -119,11 +120,13 @@ export class PortLink {
 
   /** Drops everything that `from` sends. */
   cutFrom(from: string): void {
+    onTestAction();
     for (const direction of this.#directions) direction.isCut ||= direction.from === from;
   }
 
   /** Restores both directions with a new connection, because the old one has lost messages. */
   heal(): void {
+    onTestAction();
     if (!this.isCut) return;
     for (const direction of this.#directions) direction.isCut = false;
     this.connect();

@@ -4,6 +4,7 @@ import type { Clock } from "../base/clock.ts";
 import { TIMER_MS_MAX } from "../base/limits.ts";
 import { PLATFORM_CLOCK } from "../platform/clock.ts";
 import { isHidden } from "../platform/page_events.ts";
+import { FakeInterval, onTestAction } from "./fake_intervals.ts";
 
 /**
  * Real time replaces at most this much of a later advance of fake time. A fake clock that advances
@@ -62,28 +63,23 @@ function testClock(): Clock {
       return { stop };
     },
     every(periodMs, fn) {
-      const clearFake = clearInterval;
       const cappedMs = Math.min(periodMs, TIMER_MS_MAX);
       // The real interval only stands in for the fake one, so that periods do not count twice.
       let hasFakeRun = false;
-      let isDue = false;
-      // A synchronous advance counts as one period. Members exchange no messages during it, so a
-      // burst of ticks would depose their leader, whose successor restarts every TTL.
       const onFakePeriod = () => {
-        hasFakeRun = isDue = true;
-        Promise.resolve().then(() => {
-          if (!isDue) return;
-          isDue = false;
-          fn();
-        });
+        hasFakeRun = true;
+        fn();
       };
-      const fake = setInterval === repeat ? undefined : setInterval(onFakePeriod, cappedMs);
-      const real = repeat(() => hasFakeRun ? hasFakeRun = false : fn(), cappedMs);
+      const fake = setInterval === repeat ? null : new FakeInterval(cappedMs, onFakePeriod);
+      const real = repeat(() => {
+        fake?.onRealPeriod();
+        if (hasFakeRun) hasFakeRun = false;
+        else fn();
+      }, cappedMs);
       return {
         stop() {
-          isDue = false;
           stopRepeating(real);
-          clearFake(fake);
+          fake?.stop();
         },
       };
     },
@@ -92,3 +88,12 @@ function testClock(): Clock {
 
 /** Follows real time. A test's fake timers can move it ahead, but cannot stop it or set it back. */
 export const TEST_CLOCK: Clock = /* @__PURE__ */ testClock();
+
+/** The same clock for clients. Each call sets a timer for its deadline, which reveals the call. */
+export const TEST_CLIENT_CLOCK: Clock = {
+  ...TEST_CLOCK,
+  after(delayMs, fn) {
+    onTestAction();
+    return TEST_CLOCK.after(delayMs, fn);
+  },
+};

@@ -7,8 +7,9 @@ import * as ChannelCode from "../proto/multiplex/channel_code.ts";
 import { MemoryDisk } from "../storage/memory/memory_disk.ts";
 import { memoryLogStore } from "../storage/memory/memory_log_store.ts";
 import type { Delivery } from "./delivery.ts";
+import { onTestAction } from "./fake_intervals.ts";
 import { PortNetwork } from "./port_network.ts";
-import { TEST_CLOCK } from "./test_clock.ts";
+import { TEST_CLIENT_CLOCK, TEST_CLOCK } from "./test_clock.ts";
 import { inProcessCaller } from "../host/embedded/in_process_caller.ts";
 import { warnOfMistakes } from "../platform/unknown_options.ts";
 
@@ -139,6 +140,7 @@ export class TestCluster implements AsyncDisposable {
     const { member } = slot;
     if (member === null) return;
     slot.member = null;
+    onTestAction();
     await member.close();
     this.network.leave(slot.name);
   }
@@ -156,6 +158,7 @@ export class TestCluster implements AsyncDisposable {
     });
     this.network.join(slot.name, member);
     slot.member = member;
+    onTestAction();
   }
 
   /** Partitions a member from its peers. Clients can still reach it. */
@@ -207,7 +210,8 @@ export class TestCluster implements AsyncDisposable {
 function withTestClock(options: ConnectOptions): ConnectOptions {
   // A proxy must report a frozen target's own values, so its target is a copy.
   return new Proxy(Object.setPrototypeOf({ ...options }, options), {
-    get: (_, name) => name === "clock" ? options.clock ?? TEST_CLOCK : Reflect.get(options, name),
+    get: (_, name) =>
+      name === "clock" ? options.clock ?? TEST_CLIENT_CLOCK : Reflect.get(options, name),
   });
 }
 

@@ -6,6 +6,7 @@ import { installedPackage } from "../support/bundle_program.ts";
 
 const CASES = `
 import { afterEach, expect, test, vi } from "vitest";
+import { Session } from "@kvorum/kvorum";
 afterEach(() => vi.useRealTimers());
 
 async function check(cluster) {
@@ -40,6 +41,41 @@ test("real time does not replace a later advance", async () => {
   const before = cluster.client.clock.nowMs();
   vi.advanceTimersByTime(2_000);
   expect(cluster.client.clock.nowMs() - before).toBeGreaterThan(1_800);
+  await cluster.close();
+});
+
+for (const advance of ["advanceTimersByTimeAsync", "advanceTimersByTime"]) {
+  test(advance + " skips an hour with few messages, and expires a key", async () => {
+    vi.useFakeTimers();
+    let deliveries = 0;
+    const cluster = await TestCluster.start({ onDelivery: () => deliveries++ });
+    await cluster.client.put("hour", "", { ttlSeconds: 3_600 });
+    await cluster.client.put("day", "", { ttlSeconds: 86_400 });
+    const watch = cluster.client.watch("hour");
+    await watch.opened();
+    for (let minute = 0; minute < 60; minute++) await vi[advance](60_000);
+    await vi[advance](1_000);
+    for await (const _ of watch) break;
+    const { kvs } = await cluster.client.range({ all: true });
+    expect(kvs.map(({ name }) => name)).toEqual(["day"]);
+    // A heartbeat every 20 ms would make 720,000 deliveries.
+    expect(deliveries).toBeLessThan(72_000);
+    await cluster.close();
+  });
+}
+
+test("a session outlasts an asynchronous advance, and an election then runs on time", async () => {
+  vi.useFakeTimers();
+  const cluster = await TestCluster.start();
+  const session = await Session.open(cluster.client);
+  await vi.advanceTimersByTimeAsync(900_000);
+  expect(session.lost.aborted).toBe(false);
+  await session.close();
+  await vi.advanceTimersByTimeAsync(300_000);
+  const old = cluster.leader;
+  cluster.isolate(old);
+  await vi.advanceTimersByTimeAsync(3_000);
+  expect([0, 1, 2].filter((index) => index !== old)).toContain(cluster.leader);
   await cluster.close();
 });
 
@@ -78,5 +114,5 @@ Deno.test("TestCluster runs under vi.useFakeTimers()", { ignore }, async () => {
   const { success, stdout, stderr } = await new Deno.Command(await newestNode(), options).output();
   const output = [stdout, stderr].map((bytes) => new TextDecoder().decode(bytes)).join("");
   assert(success, output);
-  assertMatch(output, /Tests +28 passed \(28\)/);
+  assertMatch(output, /Tests +34 passed \(34\)/);
 });
