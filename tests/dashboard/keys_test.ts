@@ -23,7 +23,7 @@ import {
   NeedsStepsError,
   planMove,
 } from "../../src/dashboard/keys/key_move.ts";
-import { keyToText, textToKey } from "../../src/dashboard/keys/key_text.ts";
+import { keyToText, textToKey } from "../../src/base/key_text.ts";
 import { formatsOf, formatValue, parseValue } from "../../src/dashboard/keys/value_format.ts";
 import { readableRanges } from "../../src/dashboard/session/permitted_ranges.ts";
 import { KV } from "../../src/proto/kv.ts";

@@ -77,23 +77,34 @@ export async function keyHistory(
   key: Data,
   options: KeyHistoryOptions = {},
 ): Promise<KeyHistory> {
+  const changes: KeyChange[] = [];
+  const end = await visitHistory(client, key, options, (change) => changes.push(change));
+  return { changes, ...end };
+}
+
+/** Like {@linkcode keyHistory}, but passes each change to `visit` instead of keeping it. */
+export async function visitHistory(
+  client: KvorumClient,
+  key: Data,
+  options: KeyHistoryOptions,
+  visit: (change: KeyChange) => void,
+): Promise<Omit<KeyHistory, "changes">> {
   checkClient(client);
   checkNames(options, ["limit", "revision"]);
   checkWait(options);
   const limit = atLeast(0, options.limit ?? DEFAULT_LIMIT, "limit") || Infinity;
   const revision = atLeast(0, options.revision ?? 0, "revision");
   const source = changesOf(client, toBytes(key), { ...waitOf(options), revision });
-  const changes: KeyChange[] = [];
   try {
-    for (;;) {
+    for (let count = 0;; count++) {
       const { done, value } = await source.next();
-      if (done) return { changes, more: false, compactRevision: value };
-      if (changes.length >= limit) return { changes, more: true, compactRevision: 0 };
-      changes.push(value);
+      if (done) return { more: false, compactRevision: value };
+      if (count >= limit) return { more: true, compactRevision: 0 };
+      visit(value);
     }
   } catch (error) {
     if (!(error instanceof CompactedError)) throw error;
-    return { changes, more: false, compactRevision: error.compactRevision };
+    return { more: false, compactRevision: error.compactRevision };
   }
 }
 

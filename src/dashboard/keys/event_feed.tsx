@@ -6,7 +6,7 @@ import { Problem } from "../ui/problem.tsx";
 import { plural } from "../ui/units.ts";
 import type { KeyContext } from "./key_context.ts";
 import { PaneTitle } from "./key_pane.tsx";
-import { keyToText } from "./key_text.ts";
+import { keyToText } from "../../base/key_text.ts";
 import { previewOf } from "./value_format.ts";
 
 const EVENTS_MAX = 200;

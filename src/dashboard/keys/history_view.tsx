@@ -8,7 +8,7 @@ import { useAttempt } from "../ui/hooks.ts";
 import { Problem } from "../ui/problem.tsx";
 import type { KeyContext } from "./key_context.ts";
 import { LOCAL } from "./key_listing.ts";
-import { keyToText } from "./key_text.ts";
+import { keyToText } from "../../base/key_text.ts";
 import { saveKey } from "./key_writes.ts";
 import { previewOf } from "./value_format.ts";
 

@@ -14,7 +14,7 @@ import { Problem } from "../ui/problem.tsx";
 import { formatExact, plural } from "../ui/units.ts";
 import { KeyList } from "./key_list.tsx";
 import { startsWith } from "./key_listing.ts";
-import { keyToText, textToKey } from "./key_text.ts";
+import { keyToText, textToKey } from "../../base/key_text.ts";
 import type { PrefixDialogProps } from "./prefix_dialogs.tsx";
 
 /** Checks a key file, previews what it would change, and imports it. */

@@ -1,7 +1,7 @@
 import type { VNode } from "preact";
 import { latin1 } from "../../base/bytes.ts";
 import { formatExact } from "../ui/units.ts";
-import { keyToText } from "./key_text.ts";
+import { keyToText } from "../../base/key_text.ts";
 
 const NAMED_KEYS_MAX = 200;
 

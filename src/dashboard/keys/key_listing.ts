@@ -5,7 +5,7 @@ import { childrenOf, type FolderChild } from "../../client/browse/list_folder.ts
 import { keyAfter } from "../../client/recipes/jobs/layout/queue_items.ts";
 import type { KeyValue, KvorumClient } from "../../client/mod.ts";
 import { clip, endOfPrefix, type Span } from "../session/permitted_ranges.ts";
-import { keyToText } from "./key_text.ts";
+import { keyToText } from "../../base/key_text.ts";
 
 /** The rows of one page of a folder, and the matches of one page of a search. */
 const PAGE_ROWS = 50;

@@ -14,7 +14,7 @@ import { contains, editableRanges, readableRanges } from "../session/permitted_r
 import type { Principal } from "../session/session.ts";
 import { formatExact, plural } from "../ui/units.ts";
 import { countKeys, scanKeys } from "./key_listing.ts";
-import { keyToText } from "./key_text.ts";
+import { keyToText } from "../../base/key_text.ts";
 
 /** Each key takes two comparisons, and two operations in a rename. */
 const STEP_KEYS_MAX = TXN_OPERATIONS_MAX / 2;

@@ -12,7 +12,7 @@ import { formatExact } from "../ui/units.ts";
 import { HistoryView } from "./history_view.tsx";
 import type { KeyContext } from "./key_context.ts";
 import { LOCAL } from "./key_listing.ts";
-import { keyToText, textToKey } from "./key_text.ts";
+import { keyToText, textToKey } from "../../base/key_text.ts";
 import { deleteKey } from "./key_writes.ts";
 import { MoveDialog } from "./move_dialog.tsx";
 import { ValueForm } from "./value_form.tsx";

@@ -8,7 +8,7 @@ import { Problem } from "../ui/problem.tsx";
 import { formatExact } from "../ui/units.ts";
 import type { KeyContext } from "./key_context.ts";
 import { countKeys, folderPage, type Row, startsWith } from "./key_listing.ts";
-import { keyToText } from "./key_text.ts";
+import { keyToText } from "../../base/key_text.ts";
 
 /** A chain of folders with one entry each opens automatically, down to this depth. */
 const AUTO_OPEN_DEPTH_MAX = 8;

@@ -18,7 +18,7 @@ import { ImportDialog } from "./import_dialog.tsx";
 import type { KeyContext } from "./key_context.ts";
 import { countKeys } from "./key_listing.ts";
 import { KeyPane, NewKeyPane } from "./key_pane.tsx";
-import { keyToText, textToKey } from "./key_text.ts";
+import { keyToText, textToKey } from "../../base/key_text.ts";
 import { KeyTree } from "./key_tree.tsx";
 import { MoveDialog } from "./move_dialog.tsx";
 import { DeletePrefixDialog, ExportDialog, type PrefixDialogProps } from "./prefix_dialogs.tsx";

@@ -10,7 +10,7 @@ import type { KeyContext } from "./key_context.ts";
 import { KeyList } from "./key_list.tsx";
 import { countKeys, startsWith } from "./key_listing.ts";
 import { moveKeys, type NamePair, NamesTakenError, NeedsStepsError, planMove } from "./key_move.ts";
-import { keyToText, textToKey } from "./key_text.ts";
+import { keyToText, textToKey } from "../../base/key_text.ts";
 import { submitHandler } from "../ui/forms.ts";
 
 interface MoveDialogProps {

@@ -11,7 +11,7 @@ import { Problem } from "../ui/problem.tsx";
 import { plural } from "../ui/units.ts";
 import type { KeyContext } from "./key_context.ts";
 import { countKeys, matcherOf } from "./key_listing.ts";
-import { keyToText } from "./key_text.ts";
+import { keyToText } from "../../base/key_text.ts";
 import { deleteSpans } from "./key_writes.ts";
 
 /** Deleting more keys than this, or all keys, has to be confirmed by typing. */

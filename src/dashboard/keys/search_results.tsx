@@ -7,7 +7,7 @@ import { Problem } from "../ui/problem.tsx";
 import { formatExact, plural } from "../ui/units.ts";
 import type { KeyContext } from "./key_context.ts";
 import { LOCAL, type Search, searchKeys, type SearchProgress } from "./key_listing.ts";
-import { keyToText } from "./key_text.ts";
+import { keyToText } from "../../base/key_text.ts";
 import { KeyLink } from "./key_tree.tsx";
 
 interface SearchResultsProps {

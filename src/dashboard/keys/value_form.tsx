@@ -8,7 +8,7 @@ import { contains, editableRanges } from "../session/permitted_ranges.ts";
 import { useAttempt, useFocus } from "../ui/hooks.ts";
 import { Problem } from "../ui/problem.tsx";
 import type { Draft, KeyContext } from "./key_context.ts";
-import { keyToText } from "./key_text.ts";
+import { keyToText } from "../../base/key_text.ts";
 import { type Expiry, saveKey } from "./key_writes.ts";
 import { formatsOf, formatValue, parseValue, type ValueFormat } from "./value_format.ts";
 import { encodeUtf8 } from "../../base/utf8.ts";

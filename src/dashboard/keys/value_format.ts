@@ -4,7 +4,7 @@ import { toHex } from "../../base/hex.ts";
 import { decodeUtf8, encodeUtf8 } from "../../base/utf8.ts";
 import { indentJson, jsonSyntaxError } from "../../client/admin/json_syntax.ts";
 import { lineBreakOf, withLineBreak } from "../editor/line_endings.ts";
-import { keyToText } from "./key_text.ts";
+import { keyToText } from "../../base/key_text.ts";
 
 /** A way to show a value. */
 export type ValueFormat = "text" | "json" | "hex";

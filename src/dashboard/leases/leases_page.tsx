@@ -1,6 +1,6 @@
 /** The Leases page. The address holds the open `lease`. */
 import type { VNode } from "preact";
-import { keyToText } from "../keys/key_text.ts";
+import { keyToText } from "../../base/key_text.ts";
 import type { PageProps } from "../page_props.ts";
 import { readableRanges } from "../session/permitted_ranges.ts";
 import { usePolledQuery } from "../ui/hooks.ts";

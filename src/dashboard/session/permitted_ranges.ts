@@ -6,7 +6,7 @@ import { compareBytes, EMPTY_BYTES, equalBytes, keyAfter, prefixEnd } from "../.
 import { toInterval } from "../../client/kv/key_range.ts";
 import type { Access, KeyRange } from "../../client/mod.ts";
 import { DATABASE_KEYS } from "../../core/state_machine/databases/layout.ts";
-import { keyToText } from "../keys/key_text.ts";
+import { keyToText } from "../../base/key_text.ts";
 import type { Principal } from "./session.ts";
 
 /** A half-open key interval, which is also a valid `KeyRange`. Without `to` it has no end. */

@@ -1,7 +1,7 @@
 /** Keys as text that names exactly one byte string, so that binary keys stay distinct. */
-import { concatBytes, latin1 } from "../../base/bytes.ts";
-import { toHex } from "../../base/hex.ts";
-import { decodeUtf8, encodeUtf8 } from "../../base/utf8.ts";
+import { concatBytes, latin1 } from "./bytes.ts";
+import { toHex } from "./hex.ts";
+import { decodeUtf8, encodeUtf8 } from "./utf8.ts";
 
 /** One well-formed UTF-8 sequence, or any single byte. Ref: RFC 3629 §4. */
 const SEQUENCE =
