@@ -1,5 +1,5 @@
 /** Combines what the members report into one diagnosis, for `kvorum doctor` and the dashboard. */
-import { reportsCondition } from "../../proto/conditions.ts";
+import { reportsCondition, reportsHostCondition } from "../../proto/conditions.ts";
 import type { Problem, Status } from "./maintenance.ts";
 
 /** The outcome of asking one member for its status. */
@@ -40,6 +40,8 @@ export function diagnoseCluster(reports: readonly MemberReport[]): Problem[] {
     if (report.status !== null || problems.has(`member-down ${report.memberId}`)) continue;
     const problem = !hasLeader && reportsCondition(report.error, "no leader")
       ? leaderless(report)
+      : lacksLogin(report)
+      ? loginRefused(report, statuses.length === 0)
       : unreachable(report, statuses.length === 0);
     problems.set(problem.message, problem);
   }
@@ -112,12 +114,33 @@ function leaderless({ url, memberId }: MemberReport): Problem {
   };
 }
 
+function lacksLogin({ error }: MemberReport): boolean {
+  return reportsCondition(error, "login required") || reportsHostCondition(error, "wrong password");
+}
+
+function loginRefused({ url, memberId, error }: MemberReport, isTotal: boolean): Problem {
+  return {
+    kind: "login",
+    severity: isTotal ? "critical" : "warning",
+    memberId,
+    message: `${url} is running, but needs a valid login: ${error}`,
+    advice: "Log in as any user, such as with --user NAME.",
+  };
+}
+
+/** An error may start with the endpoint, which then has a scheme even if `url` has none. */
+function withoutSubject(error: string, url: string): string {
+  return error.replace(/(\S+) (?:is )?/g, (words, subject: string) => {
+    return subject === url || subject.endsWith(`://${url}`) ? "" : words;
+  });
+}
+
 function unreachable({ url, memberId, error }: MemberReport, isTotal: boolean): Problem {
   return {
     kind: "unreachable",
     severity: isTotal ? "critical" : "warning",
     memberId,
-    message: `No status from ${url}: ${error.replace(`${url} is `, "").replace(`${url} `, "")}`,
+    message: `No status from ${url}: ${withoutSubject(error, url)}`,
     advice: "Check the member's process, its client URL, and your credentials and TLS settings." +
       (isTotal
         ? " Other members may be up: open the dashboard of another, or list them all in --endpoints."

@@ -1,6 +1,8 @@
 import { assertEquals, assertMatch } from "@std/assert";
+import { diagnoseCluster } from "../../../src/client/admin/diagnosis.ts";
 import { InProcessMember } from "../../../src/host/embedded/mod.ts";
 import { memoryLogStore } from "../../../src/storage/memory/memory_log_store.ts";
+import { cheapHashes } from "../../support/cheap_hashes.ts";
 import { CliRunner } from "./fake_terminal.ts";
 
 Deno.test("kvorum doctor checks embedded members at their peer URLs, or says that it cannot", async () => {
@@ -31,5 +33,33 @@ Deno.test("kvorum doctor checks embedded members at their peer URLs, or says tha
   assertEquals(await doctor(), "Healthy: checked 3 members, found no problems\n");
   servesClients = false;
   assertMatch(await doctor(), /^Checked 2 of 3 members, .*\nCould not check c: .*--endpoints\n$/);
-  assertEquals(JSON.parse(await doctor("--json")).unchecked.length, 1);
+  const { healthy, unchecked } = JSON.parse(await doctor("--json"));
+  assertEquals({ healthy, uncheckedCount: unchecked.length }, {
+    healthy: false,
+    uncheckedCount: 1,
+  });
+});
+
+Deno.test("kvorum doctor tells a missing or wrong login from an unreachable member", async () => {
+  using _hashes = cheapHashes();
+  await using member = await InProcessMember.open({
+    storage: memoryLogStore(),
+    rootPassword: "right",
+  });
+  await member.ready;
+  await using server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, member.fetch);
+  const cli = new CliRunner(`127.0.0.1:${server.addr.port}`);
+  for (const login of [[], ["--user", "root:wrong"]]) {
+    const { code, text } = await cli.run(["doctor", "--json", "--command-timeout=60s", ...login]);
+    const kinds = JSON.parse(text).problems.map(({ kind }) => kind);
+    assertEquals({ code, kinds }, { code: 1, kinds: ["login"] });
+  }
+});
+
+Deno.test("diagnoseCluster() names an endpoint once, with or without its scheme", () => {
+  for (const url of ["127.0.0.1:2379", "http://127.0.0.1:2379"]) {
+    const error = "http://127.0.0.1:2379 is unavailable; it may be starting";
+    const [{ message }] = diagnoseCluster([{ url, memberId: 0n, status: null, error }]);
+    assertEquals(message, `No status from ${url}: unavailable; it may be starting`);
+  }
 });

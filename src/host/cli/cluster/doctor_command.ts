@@ -178,7 +178,7 @@ async function doctor(invocation: Invocation): Promise<number> {
   const count = new Set(reports.map(({ memberId }) => memberId)).size;
   if (invocation.isJson) {
     invocation.printJson({
-      healthy: problems.length === 0,
+      healthy: problems.length === 0 && unchecked.length === 0,
       problems: problems.map(problemToJson),
       ...unchecked.length > 0 && { unchecked: unchecked.map(({ id }) => formatId(id)) },
     });
@@ -197,8 +197,8 @@ async function doctor(invocation: Invocation): Promise<number> {
   }
   for (const { id, name } of invocation.isJson ? [] : unchecked) {
     invocation.print(
-      `Could not check ${printable(name) || formatId(id)}: it lists no client URL, and responds ` +
-        "at no peer URL. If it is running, add it to --endpoints",
+      `Could not check ${printable(name) || formatId(id)}: it may be down. It lists no client ` +
+        "URL, and responds at no peer URL. If it is running, add it to --endpoints",
     );
   }
   suggestJobsLevel(invocation, reports.map(({ status }) => status));
