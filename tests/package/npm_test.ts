@@ -56,7 +56,7 @@ async function install(t, source, manualRuntime) {
     "--no-audit",
     "--no-fund",
     // The tarball is installed without Deno, and the git URL with it.
-    ...source === "git" ? [] : ["--omit=optional"],
+    source === "git" ? "--allow-git=root" : "--omit=optional",
     specifier,
   );
   const node = await RUNTIMES[0][1]();

@@ -1,6 +1,6 @@
 /**
  * Builds dist/package, the contents of the package that package.json describes. npm runs this for
- * `npm pack` and for an install from git.
+ * an install from git, and pack.ts for the tarball.
  */
 import { cpSync, existsSync, readdirSync, rmSync, statSync } from "node:fs";
 import { posix, sep } from "node:path";
