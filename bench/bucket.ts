@@ -6,7 +6,7 @@
  * deno task bench bucket [--seed N]
  */
 import { lock, type Store } from "../src/host/serverless/mod.ts";
-import { type Counts, ModelBucket } from "../tests/backend/serverless/bucket/model_bucket.ts";
+import { type Counts, ModelBucket } from "../tests/extras/bucket/model_bucket.ts";
 import { flag } from "../tools/program.ts";
 import { say } from "../tools/say.ts";
 

@@ -6,7 +6,7 @@
  * deno task bench durable_object [--only puts,wake,memory,bundle] [--rounds N] [--stores N]
  */
 import { gzipSync } from "node:zlib";
-import { Workerd } from "../tests/host/cloudflare/workerd.ts";
+import { Workerd } from "../tests/integrations/cloudflare/workerd.ts";
 import { bundleProgram } from "../tests/support/bundle_program.ts";
 import { sleep } from "../tests/support/sleep.ts";
 import { flag } from "../tools/program.ts";
@@ -107,7 +107,11 @@ async function measureMemory(): Promise<void> {
 
 async function measureBundle(): Promise<void> {
   const flags = ["--quiet", "--minify", "--platform=browser", "--external=cloudflare:workers"];
-  const { stdout } = await runDeno(".", ["bundle", ...flags, "src/host/cloudflare/slim.ts"]);
+  const { stdout } = await runDeno(".", [
+    "bundle",
+    ...flags,
+    "src/integrations/cloudflare/slim.ts",
+  ]);
   const [plainKb, gzipKb] = [stdout, gzipSync(stdout)].map(({ length }) =>
     Math.round(length / 1_000)
   );

@@ -7,7 +7,7 @@
  *
  * deno task bench object_costs [--count N]
  */
-import { Workerd } from "../tests/host/cloudflare/workerd.ts";
+import { Workerd } from "../tests/integrations/cloudflare/workerd.ts";
 import { bundleProgram } from "../tests/support/bundle_program.ts";
 import { sleep } from "../tests/support/sleep.ts";
 import { flag } from "../tools/program.ts";
@@ -20,7 +20,7 @@ const PAUSE_MS = 20;
 const RARE_PAUSE_MS = 250;
 const count = Number(flag("count", "2000"));
 
-const worker = new URL("../tests/host/cloudflare/costs_worker.js", import.meta.url);
+const worker = new URL("../tests/integrations/cloudflare/costs_worker.js", import.meta.url);
 await using workerd = await Workerd.start(await bundleProgram(worker), { Store: "Store" });
 const run = (action: string, name: string, parameters: object = {}) =>
   workerd.run(action, `Store/${name}`, JSON.stringify(parameters));

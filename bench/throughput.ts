@@ -13,7 +13,7 @@
  *
  * Rows: put-cold, put-64, put-1, put-1000, get-1, get-1000, put-large, tls-64, tls-1.
  */
-import type { RuntimeName } from "../src/host/runtime/runtime.ts";
+import type { RuntimeName } from "../src/server/runtime/runtime.ts";
 import { kvorumCommand } from "../tests/support/server_runtime.ts";
 import { LocalCluster, type Program } from "../tests/support/local_cluster.ts";
 import { CA, issue } from "../tests/net/x509/openssl.ts";

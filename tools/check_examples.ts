@@ -9,7 +9,7 @@ import { sourceFiles } from "./source_files.ts";
 import { failuresIn } from "./tally.ts";
 
 /** Deno cannot load this module, so its examples are type-checked but not run. */
-export const WORKERS_ONLY = "src/host/cloudflare";
+export const WORKERS_ONLY = "src/integrations/cloudflare";
 
 const BLOCK = /^ *\* ```ts\n(.*?)^ *\* ```$/gms;
 const MARGIN = /^ *\* ?/gm;

@@ -5,7 +5,7 @@
  */
 import { parseArgs } from "node:util";
 import { notFound } from "../src/api/gateway/responses.ts";
-import { withDashboard } from "../src/host/server/ports/dashboard.ts";
+import { withDashboard } from "../src/server/serve/ports/dashboard.ts";
 import { buildSite } from "./build_site.ts";
 import { checkArguments } from "./program.ts";
 import { say } from "./say.ts";

@@ -1,6 +1,6 @@
 /** The page of `bench/list.ts`. */
 import { connect, Live } from "../../mod.ts";
-import { listStore } from "../../src/client/stores/mod.ts";
+import { listStore } from "../../src/integrations/stores/mod.ts";
 
 /** Follows a prefix. `finish` then waits for `count` keys, and returns the longest task. */
 async function follow(kind: string, url: string, prefix: string, count: number): Promise<void> {

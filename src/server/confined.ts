@@ -12,17 +12,17 @@
  */
 import { type ChildProcess, spawn, type SpawnOptions } from "node:child_process";
 import process from "node:process";
-import { configVariables } from "../host/flags/config_file.ts";
-import { NAMES_VARIABLE, processEnvironment } from "../host/flags/environment.ts";
-import { denoProgram } from "../host/installation.ts";
-import { CAN_SIGNAL, exitOf } from "../host/runtime/child_process.ts";
-import { controlGroupLimit, MEMORY_LIMIT_VARIABLE } from "../host/runtime/control_group.ts";
-import { lacksKvFlag } from "../host/runtime/deno_kv.ts";
-import { dieByInterrupt } from "../host/runtime/exit.ts";
-import { RUNTIME } from "../host/runtime/runtime.ts";
-import { runProgram, untilSignal } from "../host/server/program.ts";
-import { serveProcess } from "../host/server/serve_process.ts";
-import { startingEnvironment } from "../host/runtime/caller_environment.ts";
+import { configVariables } from "./flags/config_file.ts";
+import { NAMES_VARIABLE, processEnvironment } from "./flags/environment.ts";
+import { denoProgram } from "./installation.ts";
+import { CAN_SIGNAL, exitOf } from "./runtime/child_process.ts";
+import { controlGroupLimit, MEMORY_LIMIT_VARIABLE } from "./runtime/control_group.ts";
+import { lacksKvFlag } from "./runtime/deno_kv.ts";
+import { dieByInterrupt } from "./runtime/exit.ts";
+import { RUNTIME } from "./runtime/runtime.ts";
+import { runProgram, untilSignal } from "./serve/program.ts";
+import { serveProcess } from "./serve/serve_process.ts";
+import { startingEnvironment } from "./runtime/caller_environment.ts";
 
 /** Runs a member in the sandbox and returns its exit code. */
 async function serveConfined(flags: readonly string[]): Promise<number> {

@@ -3,7 +3,7 @@
  * bundle with shared chunks `import.meta.main` cannot tell which entry point is running.
  */
 import process from "node:process";
-import { kvorum } from "../host/kvorum.ts";
-import { runProgram } from "../host/server/program.ts";
+import { kvorum } from "./kvorum.ts";
+import { runProgram } from "./serve/program.ts";
 
 await runProgram("kvorum", () => kvorum(process.argv.slice(2)));

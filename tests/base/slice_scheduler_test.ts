@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { SliceScheduler, SlicesTimeoutError } from "../../src/base/slice_scheduler.ts";
-import { HibernatingClock } from "../../src/host/cloudflare/store/hibernating_clock.ts";
+import { HibernatingClock } from "../../src/integrations/cloudflare/store/hibernating_clock.ts";
 import { ManualClock, TurningClock } from "../support/manual_clock.ts";
 import { turn } from "../support/until.ts";
 

@@ -2,7 +2,7 @@
  * Runs chaos for longer than the tests do. `deno task chaos --minutes 30` uses simulated time and
  * one seed per minute, from `--seed` on. `deno task contract` runs real hosts.
  */
-import { parseFlags } from "../../src/host/flags/flags.ts";
+import { parseFlags } from "../../src/server/flags/flags.ts";
 import { checkArguments } from "../../tools/program.ts";
 import { say } from "../../tools/say.ts";
 import { simulateChaos } from "./simulated_environment.ts";

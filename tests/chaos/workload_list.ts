@@ -1,7 +1,7 @@
 /** The workloads. One that is listed here runs on every host, under every fault. */
 import { CompactedError, type KvorumClient } from "@kvorum/kvorum";
-import { GUARANTEES } from "../../src/host/verify/guarantees.ts";
-import { Verification } from "../../src/host/verify/verification.ts";
+import { GUARANTEES } from "../../src/server/verify/guarantees.ts";
+import { Verification } from "../../src/server/verify/verification.ts";
 import { Bulk } from "./bulk.ts";
 import { Callers, NAMES } from "./callers.ts";
 import type { Environment, Findings, Seen } from "./environment.ts";

@@ -2,7 +2,7 @@
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { ConnectionStatus } from "../../src/client/transport/connection_status.ts";
 import { connect, FetchTransport, KvorumError } from "../../src/client/mod.ts";
-import { rejectPage } from "../../src/host/server/ports/client_access.ts";
+import { rejectPage } from "../../src/server/serve/ports/client_access.ts";
 import { TestCluster } from "../../src/testing/mod.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { ServedHttp1 } from "../net/http1/served_http1.ts";

@@ -1,7 +1,7 @@
 /** A directly connected client whose tokens expire, hang or are rejected, in virtual time. */
 import { assertEquals, assertLess } from "@std/assert";
 import { Session } from "../../src/client/mod.ts";
-import { connectionStore, keyStore } from "../../src/client/stores/mod.ts";
+import { connectionStore, keyStore } from "../../src/integrations/stores/mod.ts";
 import { withSite } from "../host/browser/simulation/site.ts";
 
 function recordStates(client): string[] {

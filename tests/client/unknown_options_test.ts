@@ -4,7 +4,7 @@ import { assertEquals, assertStringIncludes } from "@std/assert";
 import * as K from "../../src/client/mod.ts";
 import { warnOfMistakes } from "../../src/platform/unknown_options.ts";
 import { until, withClient } from "./recipes/fixture.ts";
-import { take, texts } from "./recipes/jobs/job_fixture.ts";
+import { take, texts } from "../extras/jobs/job_fixture.ts";
 
 async function warningsOf(run) {
   const warnings = [];

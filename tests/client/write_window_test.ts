@@ -5,7 +5,7 @@ import { GrpcCode } from "../../src/base/rpc_error.ts";
 import { connect, FetchTransport } from "../../src/client/mod.ts";
 import { WriteWindow } from "../../src/client/transport/write_window.ts";
 import { IDENTITY_WINDOW } from "../../src/core/state_machine/client_results.ts";
-import { BindingTransport } from "../../src/host/cloudflare/client/binding_transport.ts";
+import { BindingTransport } from "../../src/integrations/cloudflare/client/binding_transport.ts";
 import { REQUEST_IDENTITY_HEADER } from "../../src/proto/request_identity.ts";
 import { TurningClock } from "../support/manual_clock.ts";
 import { rawFixture } from "./raw_server.ts";

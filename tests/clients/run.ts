@@ -3,7 +3,7 @@
  * python,go`. Skips, and reports, languages that cannot be built.
  */
 import { messageOf } from "../../src/base/error_message.ts";
-import { parseFlags } from "../../src/host/flags/flags.ts";
+import { parseFlags } from "../../src/server/flags/flags.ts";
 import { checkArguments } from "../../tools/program.ts";
 import { say } from "../../tools/say.ts";
 import { LANGUAGES, LoadProgram } from "./programs.ts";

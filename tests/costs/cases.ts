@@ -1,7 +1,7 @@
 /** The rows of the table of costs. */
 import { SeededPrng } from "../../src/base/prng.ts";
 import * as kvorum from "../../src/client/mod.ts";
-import { listStore, writableListStore } from "../../src/client/stores/mod.ts";
+import { listStore, writableListStore } from "../../src/integrations/stores/mod.ts";
 import { type Case, type Rig, times, VALUE } from "./rig.ts";
 
 const { Leadership, Lock, op, Queue, ReadLock, Session, WriteLock } = kvorum;

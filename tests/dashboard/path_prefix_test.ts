@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { authEnable, connect, op, Users } from "../../src/client/mod.ts";
 import { startNginx } from "../e2e/nginx.ts";
-import { Workerd } from "../host/cloudflare/workerd.ts";
+import { Workerd } from "../integrations/cloudflare/workerd.ts";
 import { runtimesIgnored } from "../runtimes/runtimes.ts";
 import { copySite } from "../support/built_site.ts";
 import { bundleProgram } from "../support/bundle_program.ts";
@@ -113,7 +113,7 @@ Deno.test("The dashboard works behind the manual's nginx block", {
 async function workerWithSite(): Promise<string> {
   const site = tempDirectory();
   const [script] = await Promise.all([
-    bundleProgram(new URL("../host/cloudflare/store/paged_worker.ts", import.meta.url)),
+    bundleProgram(new URL("../integrations/cloudflare/store/paged_worker.ts", import.meta.url)),
     copySite(site),
   ]);
   const files = ["cluster.html", "dashboard.js", "editor.js", "style.css", "tab_replica.js"]

@@ -6,7 +6,7 @@ import { run } from "../../tools/release/npm_package.ts";
 import { axeViolations, isTooWide, PHONE, picture } from "../dashboard/page_checks.ts";
 import type { Tab } from "../host/browser/driven_page.ts";
 import { COPY_COUNT } from "../host/browser/life_site.ts";
-import { blocksOf } from "../host/cloudflare/guide.ts";
+import { blocksOf } from "../integrations/cloudflare/guide.ts";
 import { node, runtimesIgnored } from "../runtimes/runtimes.ts";
 import { ROOT } from "../support/built_once.ts";
 import { ChromiumPage } from "../support/chromium.ts";

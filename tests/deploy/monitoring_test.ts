@@ -2,7 +2,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { parse } from "yaml";
 import { connect, databaseCreate, databaseUrl, memberList } from "../../src/client/mod.ts";
-import { ADVICE } from "../../src/host/server/monitoring/diagnose.ts";
+import { ADVICE } from "../../src/server/serve/monitoring/diagnose.ts";
 import { LocalCluster } from "../support/local_cluster.ts";
 import { lacks } from "../support/programs.ts";
 import { tempDirectory } from "../support/temp_directory.ts";

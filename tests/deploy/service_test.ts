@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import { fileURLToPath } from "node:url";
-import { parseServeOptions } from "../../src/host/flags/serve_flags.ts";
+import { parseServeOptions } from "../../src/server/flags/serve_flags.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { lacks } from "../support/programs.ts";
 import { tempDirectory } from "../support/temp_directory.ts";

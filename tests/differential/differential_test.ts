@@ -11,7 +11,7 @@ import { etcdctl } from "../etcdctl/etcdctl.ts";
 import { postgresIgnored, PostgresServer } from "../backend/serverless/postgres_server.ts";
 import { scaled } from "../support/soak.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
-import { Workerd } from "../host/cloudflare/workerd.ts";
+import { Workerd } from "../integrations/cloudflare/workerd.ts";
 import { runtimesIgnored } from "../runtimes/runtimes.ts";
 import { type Comparison, report } from "./comparison.ts";
 import { callSequence, historySequence, watchSequence } from "./generator.ts";

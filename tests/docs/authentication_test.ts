@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
-import { ctl } from "../../src/host/cli/ctl.ts";
+import { ctl } from "../../src/server/cli/ctl.ts";
 import { LocalCluster } from "../support/local_cluster.ts";
-import { FakeTerminal } from "../host/cli/fake_terminal.ts";
+import { FakeTerminal } from "../server/cli/fake_terminal.ts";
 
 const PAGE = new URL("../../docs/operate/authentication.md", import.meta.url);
 const QUICK = ["--storage", "memory", "--heartbeat-interval", "10", "--election-timeout", "50"];

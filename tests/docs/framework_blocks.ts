@@ -1,6 +1,6 @@
 /** The code blocks of the guides to frameworks and rate limits. */
 import { pathToFileURL } from "node:url";
-import { blocksOf } from "../host/cloudflare/guide.ts";
+import { blocksOf } from "../integrations/cloudflare/guide.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import type { loadPackage } from "./load_package.ts";
 

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { pathToFileURL } from "node:url";
 import { TestCluster } from "../../src/testing/mod.ts";
 import { run } from "../../tools/release/npm_package.ts";
-import { Workerd } from "../host/cloudflare/workerd.ts";
+import { Workerd } from "../integrations/cloudflare/workerd.ts";
 import { npmPackage, npmProgram } from "../runtimes/npm_program.ts";
 import { runtimesIgnored as ignore } from "../runtimes/runtimes.ts";
 import { bundleProgram } from "../support/bundle_program.ts";

@@ -4,7 +4,7 @@ import {
   postgresIgnored as ignore,
   PostgresServer,
 } from "../backend/serverless/postgres_server.ts";
-import { blocksOf } from "../host/cloudflare/guide.ts";
+import { blocksOf } from "../integrations/cloudflare/guide.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { until } from "../support/until.ts";
 import { DENO } from "./run_page.ts";

@@ -2,7 +2,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { compare, lock, op, SessionLostError } from "../../src/client/mod.ts";
 import { withRig } from "../client/situations/rig.ts";
-import { blocksOf } from "../host/cloudflare/guide.ts";
+import { blocksOf } from "../integrations/cloudflare/guide.ts";
 
 /** Returns the guide's `accessToken`. The provider awaits `duringRefresh` before it responds. */
 async function example({ open }, duringRefresh) {

@@ -1,8 +1,8 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { EntryKind } from "../../src/core/raft/entry.ts";
-import { ctl } from "../../src/host/cli/ctl.ts";
-import { openStorage } from "../../src/host/server/data/data_directory.ts";
-import { FakeTerminal } from "../host/cli/fake_terminal.ts";
+import { ctl } from "../../src/server/cli/ctl.ts";
+import { openStorage } from "../../src/server/serve/data/data_directory.ts";
+import { FakeTerminal } from "../server/cli/fake_terminal.ts";
 import { LocalCluster } from "../support/local_cluster.ts";
 
 interface DataResult {

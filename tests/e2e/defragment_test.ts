@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import fs from "node:fs";
 import { connect, defragment } from "../../src/client/mod.ts";
-import { serveProcess } from "../../src/host/server/serve_process.ts";
+import { serveProcess } from "../../src/server/serve/serve_process.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { ServerProcess } from "../support/local_cluster.ts";

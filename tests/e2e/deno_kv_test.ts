@@ -2,7 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import { databaseCreate, databaseList } from "../../src/client/mod.ts";
 import { connect } from "../../src/client/connect.ts";
 import { DATABASES } from "../../src/proto/database.ts";
-import { CliRunner } from "../host/cli/fake_terminal.ts";
+import { CliRunner } from "../server/cli/fake_terminal.ts";
 import { until } from "../support/until.ts";
 import { KVORUM, LocalCluster } from "../support/local_cluster.ts";
 

@@ -1,5 +1,5 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import { CliRunner } from "../host/cli/fake_terminal.ts";
+import { CliRunner } from "../server/cli/fake_terminal.ts";
 import { KVORUM, LocalCluster } from "../support/local_cluster.ts";
 import { canMount, OWN_MOUNTS } from "../support/own_mounts.ts";
 import { until } from "../support/until.ts";

@@ -1,8 +1,8 @@
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { connect, memberList } from "../../src/client/mod.ts";
 import { CommandError } from "../../src/base/command_error.ts";
-import { gateway } from "../../src/host/server/gateway.ts";
-import { parseReadReplicaFlags } from "../../src/host/server/read_replica_flags.ts";
+import { gateway } from "../../src/server/serve/gateway.ts";
+import { parseReadReplicaFlags } from "../../src/server/serve/read_replica_flags.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { ETCD, KVORUM, type Program, ServerProcess } from "../support/local_cluster.ts";

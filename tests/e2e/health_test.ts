@@ -9,7 +9,7 @@ import {
 import { connect, Lock, memberList, Session, status } from "../../src/client/mod.ts";
 import { copySite } from "../support/built_site.ts";
 import { axeViolations, isTooWide, openWithSlowAnimations } from "../dashboard/page_checks.ts";
-import { CliRunner } from "../host/cli/fake_terminal.ts";
+import { CliRunner } from "../server/cli/fake_terminal.ts";
 import { Authority, validity, writeFiles } from "../support/certificate_authority.ts";
 import { ChromiumPage } from "../support/chromium.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
@@ -20,7 +20,7 @@ import { lacks } from "../support/programs.ts";
 const QUOTA_BYTES = 25_000_000;
 /** Each run of `kvorum doctor` connects to every member, and with a password also logs in. */
 const DOCTOR_INTERVAL_MS = 500;
-const FAULTY_DISK = new URL("../host/server/monitoring/faulty_disk.ts", import.meta.url).href;
+const FAULTY_DISK = new URL("../server/serve/monitoring/faulty_disk.ts", import.meta.url).href;
 const PROGRAM = [KVORUM[0], "run", "--preload", FAULTY_DISK, ...KVORUM.slice(2)] as const;
 
 Deno.test("A cluster reports its health problems", { ignore: lacks("chromium") }, async (t) => {

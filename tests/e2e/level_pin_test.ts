@@ -1,7 +1,7 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { LEVEL } from "../../src/base/level.ts";
-import { processEnvironment } from "../../src/host/flags/environment.ts";
-import { parseServeOptions } from "../../src/host/flags/serve_flags.ts";
+import { processEnvironment } from "../../src/server/flags/environment.ts";
+import { parseServeOptions } from "../../src/server/flags/serve_flags.ts";
 import { kvorumOutput, runKvorum } from "../support/kvorum_command.ts";
 import { LocalCluster } from "../support/local_cluster.ts";
 import { kvorumCommand, SERVER_RUNTIME } from "../support/server_runtime.ts";

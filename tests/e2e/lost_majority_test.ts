@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { tempDirectory } from "../support/temp_directory.ts";
-import { CliRunner } from "../host/cli/fake_terminal.ts";
+import { CliRunner } from "../server/cli/fake_terminal.ts";
 import { LocalCluster } from "../support/local_cluster.ts";
 
 Deno.test("kvorum lists the members and saves a snapshot after quorum is lost", async () => {

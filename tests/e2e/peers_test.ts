@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import fs from "node:fs";
 import * as kvorum from "../../src/client/mod.ts";
-import { parseServeOptions } from "../../src/host/flags/serve_flags.ts";
+import { parseServeOptions } from "../../src/server/flags/serve_flags.ts";
 import { Authority, writeFiles } from "../support/certificate_authority.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { KVORUM, LocalCluster, ServerProcess } from "../support/local_cluster.ts";

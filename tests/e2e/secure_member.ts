@@ -1,4 +1,4 @@
-import { serveProcess } from "../../src/host/server/serve_process.ts";
+import { serveProcess } from "../../src/server/serve/serve_process.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { KVORUM, type Program, ServerProcess } from "../support/local_cluster.ts";

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { connect, memberAdd, memberList } from "../../src/client/mod.ts";
-import { parseServeOptions } from "../../src/host/flags/serve_flags.ts";
+import { parseServeOptions } from "../../src/server/flags/serve_flags.ts";
 import { Authority, writeFiles } from "../support/certificate_authority.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { freePorts } from "../support/free_ports.ts";

@@ -2,7 +2,7 @@ import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { SeededPrng } from "../../src/base/prng.ts";
 import { SEED } from "../support/seed.ts";
 import { ETCD, KVORUM, LocalCluster } from "../support/local_cluster.ts";
-import { CliRunner } from "../host/cli/fake_terminal.ts";
+import { CliRunner } from "../server/cli/fake_terminal.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { etcdctl } from "./etcdctl.ts";
 import { lacks } from "../support/programs.ts";

@@ -1,6 +1,6 @@
 import { SeededPrng } from "../../src/base/prng.ts";
 import { decodeIdentity } from "../../src/backend/member/membership/identity.ts";
-import { openStorage } from "../../src/host/server/data/data_directory.ts";
+import { openStorage } from "../../src/server/serve/data/data_directory.ts";
 import type { Identity } from "../../src/net/peer/hello.ts";
 import { encodeMessagesFrame } from "../../src/net/peer/peer_codec.ts";
 import { LocalCluster, type ServerProcess } from "../support/local_cluster.ts";

@@ -1,13 +1,13 @@
 /** Habits with the command: its arguments, flags and variables. */
-import { COMMAND_GROUPS, ctl } from "../../src/host/cli/ctl.ts";
-import { SHARED_FLAGS } from "../../src/host/cli/command.ts";
-import { emptyFlagWarnings } from "../../src/host/cli/unset_flags.ts";
-import { parseFlags } from "../../src/host/flags/flags.ts";
-import { parseServeOptions, SERVE_FLAGS } from "../../src/host/flags/serve_flags.ts";
-import { planStart, START_FLAGS } from "../../src/host/flags/start_flags.ts";
-import { formatLine } from "../../src/host/server/monitoring/log.ts";
-import { parseReadReplicaFlags, REPLICA_FLAGS } from "../../src/host/server/read_replica_flags.ts";
-import { FakeTerminal } from "../host/cli/fake_terminal.ts";
+import { COMMAND_GROUPS, ctl } from "../../src/server/cli/ctl.ts";
+import { SHARED_FLAGS } from "../../src/server/cli/command.ts";
+import { emptyFlagWarnings } from "../../src/server/cli/unset_flags.ts";
+import { parseFlags } from "../../src/server/flags/flags.ts";
+import { parseServeOptions, SERVE_FLAGS } from "../../src/server/flags/serve_flags.ts";
+import { planStart, START_FLAGS } from "../../src/server/flags/start_flags.ts";
+import { formatLine } from "../../src/server/serve/monitoring/log.ts";
+import { parseReadReplicaFlags, REPLICA_FLAGS } from "../../src/server/serve/read_replica_flags.ts";
+import { FakeTerminal } from "../server/cli/fake_terminal.ts";
 import { ServedMember } from "../support/served_member.ts";
 import { KEYS, type Row, SECRET } from "./row.ts";
 

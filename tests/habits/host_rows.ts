@@ -1,17 +1,17 @@
 /** Habits with hosts and their storage. */
 import { assertEquals } from "@std/assert";
-import { bucketDatabase } from "../../src/backend/serverless/adapters/bucket/mod.ts";
+import { bucketDatabase } from "../../src/extras/bucket/mod.ts";
 import { indexedDbDatabase } from "../../src/backend/serverless/adapters/indexeddb/mod.ts";
 import { postgresDatabase } from "../../src/backend/serverless/adapters/postgres/mod.ts";
 import { sqliteDatabase } from "../../src/backend/serverless/adapters/sqlite/mod.ts";
 import * as browser from "../../src/host/browser/mod.ts";
 import { withDefaults } from "../../src/host/browser/options.ts";
-import * as cloudflare from "../../src/host/cloudflare/client.ts";
-import { storeOptionsOf } from "../../src/host/cloudflare/options.ts";
+import * as cloudflare from "../../src/integrations/cloudflare/client.ts";
+import { storeOptionsOf } from "../../src/integrations/cloudflare/options.ts";
 import * as embedded from "../../src/host/embedded/mod.ts";
 import { ReadReplica } from "../../src/host/read_replica/mod.ts";
-import { openBackendDatabase } from "../../src/host/server/data/backend_database.ts";
-import { CommandError } from "../../src/host/server/mod.ts";
+import { openBackendDatabase } from "../../src/server/serve/data/backend_database.ts";
+import { CommandError } from "../../src/server/serve/mod.ts";
 import * as serverless from "../../src/host/serverless/mod.ts";
 import { openDenoKvLogStore } from "../../src/storage/deno_kv/mod.ts";
 import { fileLogStore } from "../../src/storage/file/mod.ts";

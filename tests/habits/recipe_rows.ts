@@ -1,7 +1,7 @@
 /** Habits with locks, elections, live views and the extras. */
 import * as K from "../../mod.ts";
-import * as kv from "../../src/client/deno_kv/mod.ts";
-import * as stores from "../../src/client/stores/mod.ts";
+import * as kv from "../../src/extras/deno_kv/mod.ts";
+import * as stores from "../../src/integrations/stores/mod.ts";
 import { until } from "../client/recipes/fixture.ts";
 import { readRows } from "./key_rows.ts";
 import { each, SECRET, type Table } from "./row.ts";

@@ -12,7 +12,7 @@ Deno.test("The client loads by its path, without an import map", async () => {
 });
 
 Deno.test("The client imports the version of Croner that the npm package depends on", () => {
-  const source = Deno.readTextFileSync(`${ROOT}/src/client/recipes/schedules/cron.ts`);
+  const source = Deno.readTextFileSync(`${ROOT}/src/extras/schedules/cron.ts`);
   assert(source.includes(`"${config.imports.croner}"`));
 });
 

@@ -1,7 +1,7 @@
 /** The tarball of `deno task pack`, installed outside the checkout. */
 import { dirname } from "node:path";
 import denoJson from "../../deno.json" with { type: "json" };
-import type { RuntimeName } from "../../src/host/runtime/runtime.ts";
+import type { RuntimeName } from "../../src/server/runtime/runtime.ts";
 import { run } from "../../tools/release/npm_package.ts";
 import { bun, node, runtimesIgnored } from "../runtimes/runtimes.ts";
 import { builtOnce } from "../support/built_once.ts";

@@ -5,7 +5,7 @@ import { dirname } from "node:path";
 import { connect } from "../../mod.ts";
 import { fetchWhenReady } from "../../tools/release/fetch_when_ready.ts";
 import { untilEquals } from "../host/browser/life_site.ts";
-import { blocksOf } from "../host/cloudflare/guide.ts";
+import { blocksOf } from "../integrations/cloudflare/guide.ts";
 import { npmPackage, npmProgram } from "../runtimes/npm_program.ts";
 import { node, runtimesIgnored } from "../runtimes/runtimes.ts";
 import { ChromiumPage } from "../support/chromium.ts";

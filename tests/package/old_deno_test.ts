@@ -1,5 +1,5 @@
 import { assertRejects } from "@std/assert";
-import { VERSIONS_MIN } from "../../src/host/runtime/runtime.ts";
+import { VERSIONS_MIN } from "../../src/server/runtime/runtime.ts";
 import { npmProgram } from "../runtimes/npm_program.ts";
 import { runtimesIgnored } from "../runtimes/runtimes.ts";
 import { tempDirectory } from "../support/temp_directory.ts";

@@ -10,10 +10,10 @@ import {
 import { spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { connect, lock } from "../../src/client/mod.ts";
-import { ProcessTree } from "../../src/host/cli/programs/process_tree.ts";
-import { StartedProgram } from "../../src/host/runtime/started_program.ts";
-import { Watchdog } from "../../src/host/cli/programs/watchdog.ts";
-import { listFromPs, listProcesses } from "../../src/host/runtime/process_table.ts";
+import { ProcessTree } from "../../src/server/cli/programs/process_tree.ts";
+import { StartedProgram } from "../../src/server/runtime/started_program.ts";
+import { Watchdog } from "../../src/server/cli/programs/watchdog.ts";
+import { listFromPs, listProcesses } from "../../src/server/runtime/process_table.ts";
 import { LocalMember } from "../support/local_member.ts";
 import { lacks } from "../support/programs.ts";
 import { ServedMember } from "../support/served_member.ts";

@@ -1,7 +1,7 @@
 /** Members on different runtimes in one cluster, and data that moves between runtimes. */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { connect } from "../../src/client/mod.ts";
-import type { RuntimeName } from "../../src/host/runtime/runtime.ts";
+import type { RuntimeName } from "../../src/server/runtime/runtime.ts";
 import { sourceFiles } from "../../tools/source_files.ts";
 import { Authority, writeFiles } from "../support/certificate_authority.ts";
 import { kvorumOutput, runKvorum } from "../support/kvorum_command.ts";

@@ -13,14 +13,14 @@ import "../client/recipes/locks/lead_test.ts";
 import "../client/recipes/live/live_test.ts";
 import "../client/recipes/locks/lock_call_test.ts";
 import "../client/recipes/locks/lock_test.ts";
-import "../client/recipes/jobs/queue_test.ts";
-import "../client/recipes/rate_limits/rate_limit_test.ts";
+import "../extras/jobs/queue_test.ts";
+import "../extras/rate_limits/rate_limit_test.ts";
 import "../client/recipes/locks/read_write_lock_test.ts";
-import "../client/recipes/schedules/schedule_test.ts";
+import "../extras/schedules/schedule_test.ts";
 import "../client/recipes/live/services_test.ts";
 import "../client/recipes/sessions/session_test.ts";
 import "../client/recipes/stm/stm_test.ts";
-import "../client/recipes/jobs/work_test.ts";
+import "../extras/jobs/work_test.ts";
 import "../testing/test_cluster_test.ts";
 import { testSockets } from "./sockets.ts";
 

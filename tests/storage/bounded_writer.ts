@@ -4,7 +4,7 @@
  */
 import { denoKvLogStore, openDenoKvLogStore } from "../../src/storage/deno_kv/deno_kv_log_store.ts";
 import { fileLogStore } from "../../src/storage/file/file_log_store.ts";
-import { openStorage } from "../../src/host/server/data/data_directory.ts";
+import { openStorage } from "../../src/server/serve/data/data_directory.ts";
 import type { LogStore } from "../../src/storage/log_store.ts";
 import { batchOf, entriesOf } from "../../src/storage/conformance/fixtures.ts";
 

@@ -58,7 +58,7 @@ async function sharedFromPackage(entry: URL): Promise<string> {
 /** Bundles the program's own files in the checkout, and then the package in the project. */
 async function fromPackage(entry: URL): Promise<string> {
   const packaged = ["@kvorum/kvorum", "@kvorum/kvorum/*", "*/client/mod.ts"];
-  // The checker in `src/host/verify/` imports the client's entry point by its path.
+  // The checker in `src/server/verify/` imports the client's entry point by its path.
   const program = (await fromSource(entry, [...EXTERNAL, ...packaged]))
     .replaceAll(/from "[^"]*\/client\/mod\.ts"/g, 'from "@kvorum/kvorum"');
   assertMatch(program, /from "@kvorum\/kvorum/, `${entry} must import the package by name`);

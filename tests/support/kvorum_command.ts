@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { RuntimeName } from "../../src/host/runtime/runtime.ts";
+import type { RuntimeName } from "../../src/server/runtime/runtime.ts";
 import { kvorumCommand } from "./server_runtime.ts";
 
 /** Runs `kvorum` on a runtime to its end. */

@@ -3,7 +3,7 @@ import { createFetchHandler } from "./fetch_handler.ts";
 import { createServices } from "../../src/api/services/services.ts";
 import type { Backend } from "../../src/backend/backend.ts";
 import { type MultiplexOptions, MultiplexServer } from "./multiplex_server.ts";
-import { withClientSockets } from "../host/server/ports/client_sockets.ts";
+import { withClientSockets } from "../server/serve/ports/client_sockets.ts";
 import { ServedHttp1 } from "../net/http1/served_http1.ts";
 
 /** A member behind a port of its own. */

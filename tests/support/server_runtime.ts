@@ -3,8 +3,8 @@
  * Deno. `KVORUM_TEST_RUNTIME=node` or `bun` selects another runtime, and `KVORUM_TEST_SOURCE=1`
  * runs the source on Deno, as JSR does. `Deno.test` always drives the tests.
  */
-import { DENO_HEAP_FLAG } from "../../src/host/installation.ts";
-import type { RuntimeName } from "../../src/host/runtime/runtime.ts";
+import { DENO_HEAP_FLAG } from "../../src/server/installation.ts";
+import type { RuntimeName } from "../../src/server/runtime/runtime.ts";
 import { bun, node } from "../runtimes/runtimes.ts";
 import { builtOnce, ROOT } from "./built_once.ts";
 import "./no_aws.ts";

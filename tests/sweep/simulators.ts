@@ -25,7 +25,7 @@ export const SIMULATORS: Readonly<Record<string, () => Promise<Simulator>>> = {
   "tabs": async () => (await import("../host/browser/simulation/simulation.ts")).TABS,
   "pages": async () => (await import("../simulator/pages/simulation.ts")).PAGES,
   "jobs": async () => {
-    const jobs = await import("../client/recipes/jobs/simulation/simulate.ts");
+    const jobs = await import("../extras/jobs/simulation/simulate.ts");
     return { run: jobs.simulateJobs, requiredEvents: jobs.REQUIRED_EVENTS };
   },
   "shared-log": async () =>
@@ -36,7 +36,7 @@ export const SIMULATORS: Readonly<Record<string, () => Promise<Simulator>>> = {
     (await import("../backend/serverless/ordered_simulation.ts")).ORDERED_APPENDS,
   "paged": async () =>
     oneOf((await import("../backend/serverless/paged/simulation.ts")).PAGED_STORES),
-  "bucket": async () => (await import("../backend/serverless/bucket/simulation.ts")).BUCKET,
+  "bucket": async () => (await import("../extras/bucket/simulation.ts")).BUCKET,
   "properties": async () => (await import("./properties.ts")).PROPERTIES,
 };
 

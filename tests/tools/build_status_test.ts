@@ -1,5 +1,5 @@
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
-import { withDashboard } from "../../src/host/server/ports/dashboard.ts";
+import { withDashboard } from "../../src/server/serve/ports/dashboard.ts";
 import { withStatusPage } from "../../tools/build_status.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 

@@ -17,9 +17,9 @@ Deno.test("checkBundle() follows an entry point to the server code that it reach
 
 Deno.test("checkBundle() accepts a browser entry point and skips server entry points", async () => {
   await using tree = new FixtureTree({
-    "deno.json": `{ "exports": { ".": "./mod.ts", "./server": "./src/host/server/mod.ts" } }`,
+    "deno.json": `{ "exports": { ".": "./mod.ts", "./server": "./src/server/serve/mod.ts" } }`,
     "mod.ts": "// Deno.cwd() in a comment is fine.\nexport const node = { node: 1 };",
-    "src/host/server/mod.ts": "export const cwd = (): string => Deno.cwd();",
+    "src/server/serve/mod.ts": "export const cwd = (): string => Deno.cwd();",
   });
   assertEquals(await checkBundle(tree.root), []);
 });

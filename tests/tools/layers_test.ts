@@ -77,7 +77,7 @@ Deno.test("checkLayers() reports a package that the module may not use", async (
     {
       "src/core/raft/a.ts": `import "node:fs";`,
       "src/client/a.ts": `import "npm:yaml@2.9.1";`,
-      "src/host/flags/a.ts": `import "yaml/parse";`,
+      "src/server/flags/a.ts": `import "yaml/parse";`,
       "deno.json": JSON.stringify({
         exports: "./mod.ts",
         imports: { "yaml/parse": "./parse.ts" },

@@ -23,7 +23,7 @@ Deno.test("kvorum/pure keeps clocks, randomness, output and locale out of pure m
   ];
   for (const source of impure) {
     assertEquals(broken("src/core/raft/a.ts", source), ["kvorum/pure"], source);
-    assertEquals(broken("src/host/server/a.ts", source), [], source);
+    assertEquals(broken("src/server/serve/a.ts", source), [], source);
   }
 });
 
@@ -92,20 +92,20 @@ Deno.test("kvorum/no-silent-catch reports a swallowed rejection", () => {
     "p.catch((_error) => {});",
   ];
   for (const source of silent) {
-    assertEquals(broken("src/host/server/a.ts", source), ["kvorum/no-silent-catch"], source);
+    assertEquals(broken("src/server/serve/a.ts", source), ["kvorum/no-silent-catch"], source);
     assertEquals(broken("tests/server/a_test.ts", source), ["kvorum/no-silent-catch"], source);
   }
   for (const source of ["p.catch(report);", "p.catch((error) => report(error));", "void 0;"]) {
     assertEquals(broken("tests/server/a_test.ts", source), [], source);
   }
-  assertEquals(broken("src/host/server/a.ts", "void p;"), ["kvorum/no-silent-catch"]);
+  assertEquals(broken("src/server/serve/a.ts", "void p;"), ["kvorum/no-silent-catch"]);
 });
 
 Deno.test("kvorum/no-silent-catch reports a rejection replaced by a constant, outside tests", () => {
   const constants = ['"gone"', "`gone`", "null", "false", "-1", "[]", "({})", "({ ok: false })"];
   for (const constant of [...constants, "void 0", '"gone" as const', '{ return "gone"; }']) {
     for (const source of [`p.catch(() => ${constant});`, `p.then(f, (_error) => ${constant});`]) {
-      for (const path of ["src/host/server/a.ts", "tools/a.ts", "bench/a.ts"]) {
+      for (const path of ["src/server/serve/a.ts", "tools/a.ts", "bench/a.ts"]) {
         assertEquals(broken(path, source), ["kvorum/no-silent-catch"], source);
       }
       assertEquals(broken("tests/server/a_test.ts", source), [], source);
@@ -116,7 +116,7 @@ Deno.test("kvorum/no-silent-catch reports a rejection replaced by a constant, ou
     "p.catch(() => retry());",
     "p.then(() => 1);",
   ];
-  for (const source of handled) assertEquals(broken("src/host/server/a.ts", source), [], source);
+  for (const source of handled) assertEquals(broken("src/server/serve/a.ts", source), [], source);
 });
 
 Deno.test("kvorum/no-silent-catch reports allSettled() of one promise whose outcome is not read", () => {

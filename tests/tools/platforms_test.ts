@@ -46,7 +46,7 @@ Deno.test("checkPlatform() gives a server module Deno but not the DOM", async ()
   await using tree = new FixtureTree({
     "deno.json": `{ "unstable": ["kv"], "compilerOptions": { "lib": ["deno.window", "dom"] } }`,
     "src/storage/deno_kv/fine.ts": "export const open = (): Promise<Deno.Kv> => Deno.openKv();",
-    "src/host/server/names_document.ts": "export const title: string = document.title;",
+    "src/server/serve/names_document.ts": "export const title: string = document.title;",
   });
   const [problem] = await checkPlatform(tree.root, "server");
   assertStringIncludes(problem, "names_document.ts");

@@ -2,7 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { runDeno } from "../../tools/run_deno.ts";
 import { postgresIgnored, PostgresServer } from "../backend/serverless/postgres_server.ts";
-import { Workerd } from "../host/cloudflare/workerd.ts";
+import { Workerd } from "../integrations/cloudflare/workerd.ts";
 import { runtimesIgnored } from "../runtimes/runtimes.ts";
 import { ChromiumPage } from "../support/chromium.ts";
 import { lacks } from "../support/programs.ts";

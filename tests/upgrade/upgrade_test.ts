@@ -9,7 +9,7 @@ import { SOURCE_COMMAND } from "../support/server_runtime.ts";
 import { until } from "../support/until.ts";
 import { COMMANDS_LEVEL } from "../../src/base/level.ts";
 import { Member } from "../../src/backend/member/member.ts";
-import { openStorage } from "../../src/host/server/data/data_directory.ts";
+import { openStorage } from "../../src/server/serve/data/data_directory.ts";
 import { REMINDED } from "../chaos/reminders.ts";
 import { onceCapable } from "./once_capable.ts";
 import { cachedRelease, hasHistory, LEVEL_2, PREVIOUS, RELEASES } from "./releases.ts";

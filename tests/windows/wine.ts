@@ -4,7 +4,7 @@
 import { assertEquals } from "@std/assert";
 import { spawn } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
-import { exitOf } from "../../src/host/runtime/child_process.ts";
+import { exitOf } from "../../src/server/runtime/child_process.ts";
 import { npmPackage } from "../runtimes/npm_program.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { until } from "../support/until.ts";

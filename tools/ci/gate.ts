@@ -13,7 +13,7 @@ const ONLY_MUTANTS: readonly string[] = [];
  */
 const GATE_TESTS: Readonly<Record<string, readonly string[]>> = {
   // Regression seeds
-  "client/recipes/jobs/job_simulation": ["regression seeds"],
+  "extras/jobs/job_simulation": ["regression seeds"],
   "differential/differential": ["Kvorum responds"],
   "fuzz/fuzz": ["hostile input"],
   "host/browser/simulation/simulation": WHOLE,
@@ -21,7 +21,7 @@ const GATE_TESTS: Readonly<Record<string, readonly string[]>> = {
   "simulator/simulation": WHOLE,
 
   // Each release's stored data
-  "host/cloudflare/previous_object": WHOLE,
+  "integrations/cloudflare/previous_object": WHOLE,
   "upgrade/data": ["opens whole", "restores whole"],
   "upgrade/serverless": WHOLE,
 
@@ -32,7 +32,7 @@ const GATE_TESTS: Readonly<Record<string, readonly string[]>> = {
   "runtimes/upgrade_offer": WHOLE,
 
   // Mutants
-  "backend/serverless/bucket/conditions": ONLY_MUTANTS,
+  "extras/bucket/conditions": ONLY_MUTANTS,
   "backend/serverless/deno_kv": ONLY_MUTANTS,
   "backend/serverless/expiry_backlog": ONLY_MUTANTS,
   "backend/serverless/indexeddb/indexeddb": ONLY_MUTANTS,
@@ -48,14 +48,14 @@ const GATE_TESTS: Readonly<Record<string, readonly string[]>> = {
   "host/browser/leaving": ONLY_MUTANTS,
   "host/browser/simulation/sign_out": ONLY_MUTANTS,
   "host/browser/simulation/user_scope": ONLY_MUTANTS,
-  "host/cli/signal_targets": ONLY_MUTANTS,
-  "host/cloudflare/access": ONLY_MUTANTS,
-  "host/cloudflare/client/ended_requests": ONLY_MUTANTS,
-  "host/cloudflare/client/tenants": ONLY_MUTANTS,
-  "host/cloudflare/object": ONLY_MUTANTS,
-  "host/cloudflare/overrides/plain_object": ONLY_MUTANTS,
-  "host/cloudflare/overrides/subclass": ONLY_MUTANTS,
-  "host/cloudflare/store/same_store": ONLY_MUTANTS,
+  "server/cli/signal_targets": ONLY_MUTANTS,
+  "integrations/cloudflare/access": ONLY_MUTANTS,
+  "integrations/cloudflare/client/ended_requests": ONLY_MUTANTS,
+  "integrations/cloudflare/client/tenants": ONLY_MUTANTS,
+  "integrations/cloudflare/object": ONLY_MUTANTS,
+  "integrations/cloudflare/overrides/plain_object": ONLY_MUTANTS,
+  "integrations/cloudflare/overrides/subclass": ONLY_MUTANTS,
+  "integrations/cloudflare/store/same_store": ONLY_MUTANTS,
   "runtimes/lock_command": ONLY_MUTANTS,
   "simulator/bad_links": ONLY_MUTANTS,
   "simulator/client_links": ONLY_MUTANTS,

@@ -1,9 +1,9 @@
 /** Writes the reference of commands, flags, metrics and limits as Markdown, from the source. */
 import * as limits from "../../src/base/limits.ts";
-import { describeFlag, type FlagSpec } from "../../src/host/flags/flags.ts";
-import { SERVE_FLAG_SECTIONS } from "../../src/host/flags/serve_flags.ts";
-import { IGNORED_FLAGS, REFUSED_FLAGS } from "../../src/host/flags/unsupported_flags.ts";
-import { helpFor } from "../../src/host/help.ts";
+import { describeFlag, type FlagSpec } from "../../src/server/flags/flags.ts";
+import { SERVE_FLAG_SECTIONS } from "../../src/server/flags/serve_flags.ts";
+import { IGNORED_FLAGS, REFUSED_FLAGS } from "../../src/server/flags/unsupported_flags.ts";
+import { helpFor } from "../../src/server/help.ts";
 import { fetchWhenReady } from "../release/fetch_when_ready.ts";
 
 /** The supported flags that etcd has too, in some release from 3.4 to 3.7. */

@@ -11,7 +11,7 @@ const PROGRAMS = ["src/server/confined.ts", "src/server/main.ts"];
  * Bundled apart, in one piece. AWS's packages import each other dynamically, and as separate chunks
  * their CommonJS modules would lose their named exports.
  */
-const AWS_PROFILE = "src/host/server/data/aws_profile.ts";
+const AWS_PROFILE = "src/server/serve/data/aws_profile.ts";
 
 /**
  * Builds the npm package `kvorum` in `directory`: the bundled command and the site. The layout

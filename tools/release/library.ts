@@ -16,7 +16,7 @@ export const NOT_ON_NPM: Readonly<Record<string, string>> = {
 /**
  * AWS's credential providers belong to the command. The library's `serve()` needs exported keys.
  */
-const AWS_PROFILE_MODULE = "src/host/server/data/aws_profile";
+const AWS_PROFILE_MODULE = "src/server/serve/data/aws_profile";
 const NO_AWS_PROFILE = `export function loadAwsProfile() {
   throw new Error("set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or run the kvorum command, which also finds profiles and roles");
 }

@@ -1,5 +1,5 @@
-import { decodeKey } from "../../client/deno_kv/keys.ts";
-import type { KvKeyPart } from "../../client/deno_kv/types.ts";
+import { decodeKey } from "../../extras/deno_kv/keys.ts";
+import type { KvKeyPart } from "../../extras/deno_kv/types.ts";
 
 /** Writes a Deno KV key as JavaScript, such as `["visits", 7n]`, or as bytes if it is malformed. */
 export function keyText(key: Uint8Array): string {

@@ -5,7 +5,7 @@
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { encodeUtf8 } from "../../base/utf8.ts";
 import type { KeyValue, KvorumClient } from "../../client/mod.ts";
-import { keyAfter } from "../../client/recipes/jobs/layout/queue_items.ts";
+import { keyAfter } from "../../extras/jobs/layout/queue_items.ts";
 import { countKeys, readKeys } from "../keys/key_listing.ts";
 import { clip, endOfPrefix, INTERNAL_KEYS, type Span } from "../session/permitted_ranges.ts";
 

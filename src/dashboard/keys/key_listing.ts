@@ -2,7 +2,7 @@
 import { equalBytes } from "../../base/bytes.ts";
 import { decodeUtf8 } from "../../base/utf8.ts";
 import { childrenOf, type FolderChild } from "../../client/browse/list_folder.ts";
-import { keyAfter } from "../../client/recipes/jobs/layout/queue_items.ts";
+import { keyAfter } from "../../extras/jobs/layout/queue_items.ts";
 import type { KeyValue, KvorumClient } from "../../client/mod.ts";
 import { clip, endOfPrefix, type Span } from "../session/permitted_ranges.ts";
 import { keyToText } from "../../base/key_text.ts";

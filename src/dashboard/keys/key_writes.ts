@@ -5,7 +5,7 @@
 import { TXN_OPERATIONS_MAX } from "../../base/limits.ts";
 import { failedWith } from "../../client/errors.ts";
 import { compare, type KeyValue, type KvorumClient, op } from "../../client/mod.ts";
-import { keyAfter } from "../../client/recipes/jobs/layout/queue_items.ts";
+import { keyAfter } from "../../extras/jobs/layout/queue_items.ts";
 import { clip, type Span } from "../session/permitted_ranges.ts";
 import { readKeys } from "./key_listing.ts";
 

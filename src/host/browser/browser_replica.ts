@@ -6,7 +6,7 @@ import { KvorumError } from "../../client/errors.ts";
 import { leaveLeasesAtUnload, revokeLeftLeases } from "../../client/left_leases.ts";
 import { pause } from "../../platform/wait.ts";
 import { USER_LEAVING_EVENT } from "../../client/recipes/live/live.ts";
-import { setUpstream } from "../../client/stores/upstream.ts";
+import { setUpstream } from "../../client/upstream.ts";
 import { TokenRejectedError } from "../../client/transport/login.ts";
 import { abortable } from "../../platform/abortable.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";

@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { createFetchHandler } from "../../support/fetch_handler.ts";
 import { BODY_TIMEOUT_MS, BodyIntake } from "../../../src/api/gateway/body_intake.ts";
-import { HttpPort } from "../../../src/host/server/ports/http_port.ts";
+import { HttpPort } from "../../../src/server/serve/ports/http_port.ts";
 import { ConnectionLimit } from "../../../src/net/sockets/connection_limit.ts";
 import { PLATFORM_CLOCK } from "../../../src/platform/clock.ts";
 import { freePorts } from "../../support/free_ports.ts";

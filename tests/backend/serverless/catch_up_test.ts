@@ -1,6 +1,6 @@
 /** What an instance reads to catch up with a busy store, and what the database keeps for it. */
 import { assert, assertEquals, assertLess, assertRejects } from "@std/assert";
-import { errorOf } from "../../../src/backend/serverless/adapters/bucket/s3_errors.ts";
+import { errorOf } from "../../../src/extras/bucket/s3_errors.ts";
 import { DatabaseRejectedError } from "../../../src/backend/serverless/errors.ts";
 import { isNote } from "../../../src/backend/serverless/snapshots/replaced_snapshots.ts";
 import { Deployment, type Instance, NEAR } from "./deployment.ts";

@@ -3,7 +3,7 @@ import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/
 import { DatabaseSync } from "node:sqlite";
 import { sqliteDatabase } from "../../../src/backend/serverless/adapters/sqlite/mod.ts";
 import { CommandError } from "../../../src/base/command_error.ts";
-import { parseServeOptions } from "../../../src/host/flags/serve_flags.ts";
+import { parseServeOptions } from "../../../src/server/flags/serve_flags.ts";
 import {
   authEnable,
   CompactedError,
@@ -16,7 +16,7 @@ import {
   StoreDataError,
   Users,
 } from "../../../src/host/serverless/mod.ts";
-import { CliRunner } from "../../host/cli/fake_terminal.ts";
+import { CliRunner } from "../../server/cli/fake_terminal.ts";
 import { CA, issue } from "../../net/x509/openssl.ts";
 import { freePorts } from "../../support/free_ports.ts";
 import { LocalCluster, type Program } from "../../support/local_cluster.ts";

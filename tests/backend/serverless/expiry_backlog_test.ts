@@ -1,7 +1,7 @@
 /** Requests to a paged store in which thousands of leases are due at once. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { PagedLoader } from "../../../src/backend/serverless/paged/paged_loader.ts";
-import { openKv } from "../../../src/client/deno_kv/mod.ts";
+import { openKv } from "../../../src/extras/deno_kv/mod.ts";
 import { PAGED_BOUNDS } from "../../../src/core/mvcc/paged/paged_containers.ts";
 import {
   alarms,

@@ -11,7 +11,7 @@ import { KvorumError, lead, lock, semaphore, tryLock } from "../../../src/client
 import type { Store } from "../../../src/host/serverless/mod.ts";
 import type { SimClock } from "../../../src/testing/simulator/sim_clock.ts";
 import type { Simulator } from "../../sweep/simulator.ts";
-import { ModelBucket } from "./bucket/model_bucket.ts";
+import { ModelBucket } from "../../extras/bucket/model_bucket.ts";
 import { Deployment, NEAR, OrderedDeployment } from "./deployment.ts";
 
 const TTL = { ttlSeconds: 4 };

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { openBackendDatabase } from "../../../src/host/server/data/backend_database.ts";
+import { openBackendDatabase } from "../../../src/server/serve/data/backend_database.ts";
 import { openStore } from "../../../src/host/serverless/mod.ts";
 import { WriteLock } from "../../storage/deno_kv/write_lock.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";

@@ -6,10 +6,10 @@
 import { createServer, request as sendRequest } from "node:http";
 import { buffer } from "node:stream/consumers";
 import { SeededPrng } from "../../../src/base/prng.ts";
-import { S3Bucket } from "../../../src/backend/serverless/adapters/bucket/s3_bucket.ts";
-import { s3SettingsOf } from "../../../src/backend/serverless/adapters/bucket/s3_settings.ts";
-import { BUCKET, KEYS, Seaweedfs } from "../../backend/serverless/bucket/seaweedfs.ts";
-import { createSmallRing } from "../../backend/serverless/bucket/small_ring.ts";
+import { S3Bucket } from "../../../src/extras/bucket/s3_bucket.ts";
+import { s3SettingsOf } from "../../../src/extras/bucket/s3_settings.ts";
+import { BUCKET, KEYS, Seaweedfs } from "../../extras/bucket/seaweedfs.ts";
+import { createSmallRing } from "../../extras/bucket/small_ring.ts";
 import { SEED } from "../../support/seed.ts";
 import { sleep } from "../../support/sleep.ts";
 import type { Host } from "../host.ts";

@@ -1,5 +1,5 @@
 /** A Durable Object in workerd, with a paged store. Half of its clients use transactions. */
-import { Workerd } from "../../host/cloudflare/workerd.ts";
+import { Workerd } from "../../integrations/cloudflare/workerd.ts";
 import { bundleProgram } from "../../support/bundle_program.ts";
 import { sleep } from "../../support/sleep.ts";
 import type { Host, Route, RunningHost } from "../host.ts";

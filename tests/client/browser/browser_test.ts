@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { MultiplexServer } from "../../support/multiplex_server.ts";
 import type { Channel } from "../../../src/net/channel/channel.ts";
-import { withClientSockets } from "../../host/server/ports/client_sockets.ts";
+import { withClientSockets } from "../../server/serve/ports/client_sockets.ts";
 import { LocalMember } from "../../support/local_member.ts";
 import { bundle } from "../../host/browser/site.ts";
 import { ServedHttp1 } from "../../net/http1/served_http1.ts";

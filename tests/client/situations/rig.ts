@@ -9,8 +9,8 @@ import {
   KvorumError,
   Users,
 } from "../../../src/client/mod.ts";
-import { BindingTransport } from "../../../src/host/cloudflare/client/binding_transport.ts";
-import { BindingServer } from "../../../src/host/cloudflare/store/binding_server.ts";
+import { BindingTransport } from "../../../src/integrations/cloudflare/client/binding_transport.ts";
+import { BindingServer } from "../../../src/integrations/cloudflare/store/binding_server.ts";
 import { ReadReplica } from "../../../src/host/read_replica/mod.ts";
 import { deadline } from "../../../src/platform/wait.ts";
 import { Deployment, type Instance } from "../../backend/serverless/deployment.ts";

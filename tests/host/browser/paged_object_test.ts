@@ -8,7 +8,7 @@ import { ChromiumPage } from "../../support/chromium.ts";
 import { lacks } from "../../support/programs.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 import { until } from "../../support/until.ts";
-import { Workerd } from "../cloudflare/workerd.ts";
+import { Workerd } from "../../integrations/cloudflare/workerd.ts";
 import { isLive, localNames, run } from "./driven_page.ts";
 import { Site, WORKER } from "./site.ts";
 
@@ -17,7 +17,7 @@ const OPTIONS = { cors: ["*"], cacheBytes: 65_536 };
 
 Deno.test("openBrowserReplica() follows a paged Durable Object", { ignore }, async (t) => {
   const script = await bundleProgram(
-    new URL("../cloudflare/store/paged_worker.ts", import.meta.url),
+    new URL("../../integrations/cloudflare/store/paged_worker.ts", import.meta.url),
   );
   await using workerd = await Workerd.start(
     `globalThis.OPTIONS = ${JSON.stringify(OPTIONS)};\n${script}`,

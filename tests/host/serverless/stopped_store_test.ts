@@ -1,5 +1,5 @@
 import { assertEquals, assertInstanceOf, assertRejects, assertStringIncludes } from "@std/assert";
-import { openKv } from "../../../src/client/deno_kv/mod.ts";
+import { openKv } from "../../../src/extras/deno_kv/mod.ts";
 import * as kvorum from "../../../src/host/serverless/mod.ts";
 import { MemoryDatabase } from "../../backend/serverless/memory_database.ts";
 import { until } from "../../support/until.ts";

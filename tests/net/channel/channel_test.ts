@@ -12,7 +12,7 @@ import {
   webSocketUrl,
 } from "../../../src/net/channel/web_socket_channel.ts";
 import { PLATFORM_CLOCK } from "../../../src/platform/clock.ts";
-import { peerConnector } from "../../../src/host/server/peers/connect_peer.ts";
+import { peerConnector } from "../../../src/server/serve/peers/connect_peer.ts";
 import { SocketChannel } from "../../../src/net/websocket/socket_channel.ts";
 import { acceptWebSocket } from "../../../src/net/websocket/upgrade.ts";
 import { sleep } from "../../support/sleep.ts";

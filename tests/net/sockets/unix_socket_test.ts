@@ -1,7 +1,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { CommandError } from "../../../src/base/command_error.ts";
-import { dialPeer } from "../../../src/host/server/peers/connect_peer.ts";
-import { HttpPort, type HttpPortOptions } from "../../../src/host/server/ports/http_port.ts";
+import { dialPeer } from "../../../src/server/serve/peers/connect_peer.ts";
+import { HttpPort, type HttpPortOptions } from "../../../src/server/serve/ports/http_port.ts";
 import { ConnectionLimit } from "../../../src/net/sockets/connection_limit.ts";
 import { acceptWebSocket } from "../../../src/net/websocket/upgrade.ts";
 import { PLATFORM_CLOCK } from "../../../src/platform/clock.ts";

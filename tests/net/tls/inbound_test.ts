@@ -1,6 +1,6 @@
 import { lacks } from "../../support/programs.ts";
 import { assertEquals, assertStringIncludes } from "@std/assert";
-import { parseServeOptions } from "../../../src/host/flags/serve_flags.ts";
+import { parseServeOptions } from "../../../src/server/flags/serve_flags.ts";
 import { freePorts } from "../../support/free_ports.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 import { CA, issue, type Issued, issueLazily, revoke } from "../x509/openssl.ts";

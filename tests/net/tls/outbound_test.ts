@@ -3,20 +3,20 @@ import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/
 import { connect, createServer as createPlainServer, type Socket } from "node:net";
 import { createServer } from "node:tls";
 import { PLATFORM_CLOCK } from "../../../src/platform/clock.ts";
-import { ctl } from "../../../src/host/cli/ctl.ts";
+import { ctl } from "../../../src/server/cli/ctl.ts";
 import { CommandError } from "../../../src/base/command_error.ts";
-import { parseServeOptions } from "../../../src/host/flags/serve_flags.ts";
-import { dialPeer, peerTlsOptions } from "../../../src/host/server/peers/connect_peer.ts";
-import { writeInvitation } from "../../../src/host/server/secure/invitation.ts";
-import { joinCluster } from "../../../src/host/server/secure/join_cluster.ts";
-import { SecureFolder } from "../../../src/host/server/secure/secure_folder.ts";
+import { parseServeOptions } from "../../../src/server/flags/serve_flags.ts";
+import { dialPeer, peerTlsOptions } from "../../../src/server/serve/peers/connect_peer.ts";
+import { writeInvitation } from "../../../src/server/serve/secure/invitation.ts";
+import { joinCluster } from "../../../src/server/serve/secure/join_cluster.ts";
+import { SecureFolder } from "../../../src/server/serve/secure/secure_folder.ts";
 import { httpsRequest } from "../../../src/net/tls/https_request.ts";
 import { connectTls } from "../../../src/net/tls/connect_tls.ts";
 import { openTunnel, proxyFor } from "../../../src/net/tls/proxy_tunnel.ts";
 import { postgresDatabase } from "../../../src/backend/serverless/adapters/postgres/mod.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
 import { until } from "../../support/until.ts";
-import { FakeTerminal } from "../../host/cli/fake_terminal.ts";
+import { FakeTerminal } from "../../server/cli/fake_terminal.ts";
 import { CA, issue, type Issued, issueLazily, revoke } from "../x509/openssl.ts";
 
 const NEVER = new AbortController().signal;

@@ -1,6 +1,6 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { EMPTY_BYTES } from "../../../src/base/bytes.ts";
-import { peerConnector } from "../../../src/host/server/peers/connect_peer.ts";
+import { peerConnector } from "../../../src/server/serve/peers/connect_peer.ts";
 import { Http1Server } from "../../../src/net/http1/server.ts";
 import { SocketChannel } from "../../../src/net/websocket/socket_channel.ts";
 import { acceptWebSocket } from "../../../src/net/websocket/upgrade.ts";

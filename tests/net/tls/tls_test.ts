@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { fileURLToPath } from "node:url";
-import { HttpPort, type PortHandlers } from "../../../src/host/server/ports/http_port.ts";
+import { HttpPort, type PortHandlers } from "../../../src/server/serve/ports/http_port.ts";
 import { CommandError } from "../../../src/base/command_error.ts";
 import { PLATFORM_CLOCK } from "../../../src/platform/clock.ts";
 import type { TlsFiles } from "../../../src/net/tls/settings.ts";

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { assertEquals } from "@std/assert";
-import { dialPeer, peerConnector } from "../../../src/host/server/peers/connect_peer.ts";
+import { dialPeer, peerConnector } from "../../../src/server/serve/peers/connect_peer.ts";
 import { ByteBudget } from "../../../src/base/byte_budget.ts";
 import { CONNECTION_REFUSED } from "../../../src/net/channel/channel.ts";
 import { encodeFrame, Opcode } from "../../../src/net/websocket/frames.ts";

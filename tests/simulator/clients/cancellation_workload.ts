@@ -4,7 +4,7 @@ import { KvorumError } from "../../../src/client/errors.ts";
 import { snapshot, status } from "../../../src/client/admin/maintenance.ts";
 import { passBarrier } from "../../../src/client/recipes/barriers/barrier.ts";
 import { lock } from "../../../src/client/recipes/locks/lock_call.ts";
-import { Queue } from "../../../src/client/recipes/jobs/queue.ts";
+import { Queue } from "../../../src/extras/jobs/queue.ts";
 import { streamRange } from "../../../src/client/kv/stream_range.ts";
 import { op } from "../../../src/client/kv/txn.ts";
 import type { Watch } from "../../../src/client/watch/watch.ts";

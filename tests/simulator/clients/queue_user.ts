@@ -1,6 +1,6 @@
 import type { Prng } from "../../../src/base/prng.ts";
 import type { KvorumClient } from "../../../src/client/client.ts";
-import { Queue } from "../../../src/client/recipes/jobs/queue.ts";
+import { Queue } from "../../../src/extras/jobs/queue.ts";
 import { text } from "../model/kv_model.ts";
 import type { CheckedCluster } from "../cluster/checked_cluster.ts";
 

@@ -25,11 +25,11 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "two consumers dequeue the same item",
-    file: "client/recipes/jobs/queue.ts",
+    file: "extras/jobs/queue.ts",
     search: "if (chosen === null) continue;",
     replace:
       "if (chosen === null) {\n          const seen = await client.get(items[0].kv.key, { revision: items[0].kv.modRevision });\n          return { item: seen, revision };\n        }",
-    caughtBy: ["client/recipes/jobs/queue_test.ts", "Queue gives each item to one consumer"],
+    caughtBy: ["extras/jobs/queue_test.ts", "Queue gives each item to one consumer"],
   },
   {
     name: "a semaphore admits one holder too many",
@@ -43,51 +43,51 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "a rate limit counts on a shorter limit's lease",
-    file: "client/recipes/rate_limits/rate_limit.ts",
+    file: "extras/rate_limits/rate_limit.ts",
     search: "return ttlSeconds >= perSeconds;",
     replace: "return true;",
     caughtBy: [
-      "client/recipes/rate_limits/rate_window_test.ts",
+      "extras/rate_limits/rate_window_test.ts",
       "the lease of a shorter limit's new window",
     ],
   },
   {
     name: "a shorter rate limit ends a longer one's window",
-    file: "client/recipes/rate_limits/rate_clock.ts",
+    file: "extras/rate_limits/rate_clock.ts",
     search: "return ttlSeconds > smallest;",
     replace: "return false;",
     caughtBy: [
-      "client/recipes/rate_limits/rate_window_test.ts",
+      "extras/rate_limits/rate_window_test.ts",
       "rateLimit() keeps two limits of one name, whichever begins",
     ],
   },
   {
     name: "a rate limit window starts when its lease is requested",
-    file: "client/recipes/rate_limits/rate_limit.ts",
+    file: "extras/rate_limits/rate_limit.ts",
     search: "const ttlSeconds = await client.leases.renew(lease, wait);",
     replace: "const ttlSeconds = perSeconds;",
     caughtBy: [
-      "client/recipes/rate_limits/rate_limit_test.ts",
+      "extras/rate_limits/rate_limit_test.ts",
       "rateLimit() starts the window at the first call, however long the lease grant took",
     ],
   },
   {
     name: "a claimed job is lost when its worker crashes",
-    file: "client/recipes/jobs/worker/claims.ts",
+    file: "extras/jobs/worker/claims.ts",
     search: "if (movesValue) operations.push(op.put(keys.partOf(id, 0), kv.value));",
     replace: "",
     caughtBy: [
-      "client/recipes/jobs/work_test.ts",
+      "extras/jobs/work_test.ts",
       "work() hands the job of a lost worker to another",
     ],
   },
   {
     name: "missed scheduled runs are skipped",
-    file: "client/recipes/schedules/timetable.ts",
+    file: "extras/schedules/timetable.ts",
     search: "const dueMs = this.#rule.next(afterMs);",
     replace: "const dueMs = this.#rule.next(Math.max(afterMs, nowMs - 60_000));",
     caughtBy: [
-      "client/recipes/schedules/schedule_test.ts",
+      "extras/schedules/schedule_test.ts",
       "schedule() runs each due time in one process, and catches up on missed runs",
     ],
   },

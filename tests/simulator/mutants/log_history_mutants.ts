@@ -74,7 +74,7 @@ export const LOG_HISTORY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "leases follow a slow gateway",
-    file: "backend/serverless/adapters/bucket/clock_offset.ts",
+    file: "extras/bucket/clock_offset.ts",
     search: "isSlower && this.#isConfirmed",
     replace: "false",
     caughtBy: ["backend/serverless/clocks_test.ts", "slow shortens no lease"],
@@ -95,11 +95,11 @@ export const LOG_HISTORY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "leases follow a bucket's date after its correction",
-    file: "backend/serverless/adapters/bucket/clock_offset.ts",
+    file: "extras/bucket/clock_offset.ts",
     search: " && !isCorrection;",
     replace: ";",
     caughtBy: [
-      "backend/serverless/bucket/clock_offset_test.ts",
+      "extras/bucket/clock_offset_test.ts",
       "ServerClock follows a slightly faster gateway, but not a clock that was corrected",
     ],
   },

@@ -5,7 +5,7 @@ const STEPS = "host/membership/peers/steps_test.ts";
 const IDENTITY = "host/embedded/cluster_identity_test.ts";
 const PASSWORD = "host/embedded/root_password_test.ts";
 const LIFE = "host/embedded/cluster_life_test.ts";
-const JOIN = "host/server/peers/join_test.ts";
+const JOIN = "server/serve/peers/join_test.ts";
 
 /** Bugs in how members form, join and heal a cluster. */
 export const PEERS_MUTANTS: readonly Mutant[] = [
@@ -228,14 +228,14 @@ export const PEERS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "membership: a restarted empty server counts as restored",
-    file: "host/server/peers/join.ts",
+    file: "server/serve/peers/join.ts",
     search: "await startsEmpty(bootstrap)",
     replace: "bootstrap.storageIdentity === undefined",
     caughtBy: [JOIN, "beside a restored"],
   },
   {
     name: "membership: a server bootstraps beside another cluster",
-    file: "host/server/peers/join.ts",
+    file: "server/serve/peers/join.ts",
     search: "if (foreignUrls.size === 0) return;",
     replace: "return;",
     caughtBy: [JOIN, "is replaced"],
@@ -291,7 +291,7 @@ export const PEERS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "membership: --peers works without authentication",
-    file: "host/flags/peers_flag.ts",
+    file: "server/flags/peers_flag.ts",
     search: "secrets.length > 0",
     replace: "true",
     caughtBy: ["e2e/peers_test.ts", "rejected without a name or authentication"],

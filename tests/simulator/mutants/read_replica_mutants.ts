@@ -129,10 +129,10 @@ export const READ_REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "a store reports a lost lock only after its clean-up",
-    file: "client/stores/lock_store.ts",
+    file: "integrations/stores/lock_store.ts",
     search: "() => set(settled(null, held.signal.reason))",
     replace: "() => {}",
-    caughtBy: ["client/stores/stores_test.ts", "reports a lost lock at once"],
+    caughtBy: ["integrations/stores/stores_test.ts", "reports a lost lock at once"],
   },
   {
     name: "clearing localStorage cancels a sign-out",

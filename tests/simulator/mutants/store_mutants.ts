@@ -1,120 +1,120 @@
 import type { Mutant } from "./mutant_source.ts";
 
-const WRITES = "client/stores/writes_test.ts";
-const UPDATE = "client/stores/update_test.ts";
-const FALLBACKS = "client/stores/fallbacks_test.ts";
+const WRITES = "integrations/stores/writes_test.ts";
+const UPDATE = "integrations/stores/update_test.ts";
+const FALLBACKS = "integrations/stores/fallbacks_test.ts";
 const PAGES = ["simulator/pages_test.ts", "users who edit the same keys"] as const;
 
 /** Bugs in the optimistic writes of the stores for user interfaces. */
 export const STORE_MUTANTS: readonly Mutant[] = [
   {
     name: "an update stores what its schema has made of another field",
-    file: "client/stores/stored_form/encoders.ts",
+    file: "integrations/stores/stored_form/encoders.ts",
     search: "origins === null ? value",
     replace: "true ? value",
     caughtBy: [UPDATE, "changes no other field through its schema"],
   },
   {
     name: "an update takes a shared fallback for one row's data",
-    file: "client/stores/stored_form/origins.ts",
+    file: "integrations/stores/stored_form/origins.ts",
     search: "stored !== undefined && !this.#byIdentity.has(argument)",
     replace: "stored !== undefined",
     caughtBy: [FALLBACKS, "one shared fallback"],
   },
   {
     name: "an update swaps the stored values that a schema replaces",
-    file: "client/stores/stored_form/hidden_data.ts",
+    file: "integrations/stores/stored_form/hidden_data.ts",
     search: "!isRespelled(from, to)",
     replace: "to === undefined",
     caughtBy: [FALLBACKS, "refuses rebuilt rows"],
   },
   {
     name: "stores: a view that leaves ends the updates of its twin",
-    file: "client/stores/writes/observers.ts",
+    file: "integrations/stores/writes/observers.ts",
     search: "observers?.size === 0",
     replace: "true",
-    caughtBy: ["client/stores/pending_edits_test.ts", "only its namespace's pending writes"],
+    caughtBy: ["integrations/stores/pending_edits_test.ts", "only its namespace's pending writes"],
   },
   {
     name: "stores: a pending value gives way at its response",
-    file: "client/stores/range_view.ts",
+    file: "integrations/stores/range_view.ts",
     search: "stored.revision < revision && (hasEvent || differs)",
     replace: "false",
     caughtBy: [WRITES, "stays until each watch has reported it"],
   },
   {
     name: "stores: a delete that found no key shows the key again",
-    file: "client/stores/range_view.ts",
+    file: "integrations/stores/range_view.ts",
     search: "(hasEvent || differs)",
     replace: "hasEvent",
     caughtBy: [WRITES, "a delete stays shown"],
   },
   {
     name: "stores: a failed write rolls back the one that replaces it",
-    file: "client/stores/writes/write_line.ts",
+    file: "integrations/stores/writes/write_line.ts",
     search: "this.#fail(batch.length, error)",
     replace: "this.#fail(Infinity, error)",
     caughtBy: [WRITES, "typed values show in order"],
   },
   {
     name: "stores: a write with a lost lock is unconditional",
-    file: "client/stores/writes/namespace_writes.ts",
+    file: "integrations/stores/writes/namespace_writes.ts",
     search: 'if ("lock" in options && !lock) throw lockLostError();',
     replace: "",
     caughtBy: [WRITES, "a write under a lock"],
   },
   {
     name: "stores: a waiting write is sent as the next user",
-    file: "client/stores/writes/pending_writes.ts",
+    file: "integrations/stores/writes/pending_writes.ts",
     search: "this.#user.abort(userChangedError());",
     replace: "",
     caughtBy: [WRITES, "a sign-out discards pending values"],
   },
   {
     name: "stores: a lock is released before its last write",
-    file: "client/stores/writes/locked_writes.ts",
+    file: "integrations/stores/writes/locked_writes.ts",
     search: "key === lockKey",
     replace: "false",
     caughtBy: [WRITES, "until its last value is stored"],
   },
   {
     name: "stores: an update overwrites another user's write",
-    file: "client/stores/writes/commit.ts",
+    file: "integrations/stores/writes/commit.ts",
     search: "if (basis !== null) conditions",
     replace: "if (false) conditions",
     caughtBy: PAGES,
   },
   {
     name: "stores: a view applies an update that its watch has reported",
-    file: "client/stores/writes/write_line.ts",
+    file: "integrations/stores/writes/write_line.ts",
     search: "if (this.#isInFlight) return this.#basis;",
     replace: "",
     caughtBy: PAGES,
   },
   {
     name: "stores: an update runs again after an unknown outcome",
-    file: "client/stores/writes/write_line.ts",
+    file: "integrations/stores/writes/write_line.ts",
     search: "mayRetry ?",
     replace: "true ?",
     caughtBy: [UPDATE, "after an unknown outcome"],
   },
   {
     name: "stores: a waiting value undoes a direct write",
-    file: "client/stores/writes/pending_writes.ts",
+    file: "integrations/stores/writes/pending_writes.ts",
     search: "if (earlier.length === 0) return",
     replace: "return",
     caughtBy: PAGES,
   },
   {
     name: "stores: an edit overtakes a delayed direct write",
-    file: "client/stores/writes/write_line.ts",
+    file: "integrations/stores/writes/write_line.ts",
     search: "edit.after !== null || ",
     replace: "",
     caughtBy: PAGES,
   },
   {
     name: "stores: a user who keeps typing starves another",
-    file: "client/stores/writes/turns.ts",
+    file: "integrations/stores/writes/turns.ts",
     search: "turn?.isOver ?",
     replace: "false ?",
     caughtBy: [UPDATE, "keep typing"],

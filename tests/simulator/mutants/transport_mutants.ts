@@ -104,14 +104,17 @@ export const TRANSPORT_MUTANTS: readonly Mutant[] = [
     file: "client/recipes/locks/key_queue.ts",
     search: "if (undone === undefined) return",
     replace: "if (true) return",
-    caughtBy: ["host/cloudflare/store/same_store_test.ts", "a transaction uses the same store"],
+    caughtBy: [
+      "integrations/cloudflare/store/same_store_test.ts",
+      "a transaction uses the same store",
+    ],
   },
   {
     name: "transports: fetch keeps the write of an ended request",
     file: "client/transport/fetch_transport.ts",
     search: "spansRequests: true",
     replace: "spansRequests: false",
-    caughtBy: ["host/cloudflare/client/ended_requests_test.ts", "ends in mid-call"],
+    caughtBy: ["integrations/cloudflare/client/ended_requests_test.ts", "ends in mid-call"],
   },
   {
     name: "transports: fetch sends a call to an unverified endpoint",

@@ -2,7 +2,7 @@
 /** One user's page. Each value is a list of the tags of the writes that built it. */
 import { behindFence } from "../../../src/client/calls/fence.ts";
 import { connect, KvorumError, namespaced, op } from "../../../src/client/mod.ts";
-import { writableKeyStore, writableListStore } from "../../../src/client/stores/mod.ts";
+import { writableKeyStore, writableListStore } from "../../../src/integrations/stores/mod.ts";
 import { failingOfflineWrites } from "../../../src/host/browser/offline_writes.ts";
 import { CachedReplicator } from "../../../src/host/read_replica/cached_replicator.ts";
 import { ReadReplicaServer } from "../../../src/host/read_replica/read_replica_server.ts";

@@ -1,7 +1,7 @@
 // deno-lint-ignore-file explicit-module-boundary-types -- test helpers
 /** A user who keeps typing into a key of their own, for longer than a write's deadline. */
 import { OutcomeUnknownError } from "../../../src/client/mod.ts";
-import { keyStore, writableKeyStore } from "../../../src/client/stores/mod.ts";
+import { keyStore, writableKeyStore } from "../../../src/integrations/stores/mod.ts";
 
 const KEYSTROKES = 20;
 const PAUSE_MS = 700;

@@ -114,7 +114,7 @@ function chooseRuntime() {
 
 /**
  * Tells the program whether U+FFFD in an argument was typed, or replaces bytes that are not UTF-8.
- * A process that this one starts could not find out. See src/host/runtime/arguments.ts.
+ * A process that this one starts could not find out. See src/server/runtime/arguments.ts.
  */
 function vouchForArguments() {
   if (!process.argv.slice(2).some((arg) => arg.includes("\uFFFD"))) return;
@@ -151,7 +151,7 @@ function readStart(path, byteLength) {
 
 /**
  * Reads a configuration file that is given as a descriptor, which Deno's sandbox could not open.
- * See src/host/flags/config_file.ts.
+ * See src/server/flags/config_file.ts.
  */
 function passConfigFile(bytesMax) {
   const args = process.argv.slice(2);
@@ -220,7 +220,7 @@ function runAsChild(path, args, descriptors) {
 // Deno would otherwise ask its own servers for a newer release.
 if (!process.env.DENO_NO_UPDATE_CHECK) {
   process.env.DENO_NO_UPDATE_CHECK = "1";
-  // See src/host/runtime/caller_environment.ts.
+  // See src/server/runtime/caller_environment.ts.
   process.env.KVORUM_LAUNCHER_ADDED = "DENO_NO_UPDATE_CHECK";
 }
 vouchForArguments();

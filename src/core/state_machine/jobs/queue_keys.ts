@@ -1,5 +1,5 @@
 /**
- * The keys of a queue, as `client/recipes/jobs/layout/keys.ts` describes them. Names and IDs are
+ * The keys of a queue, as `extras/jobs/layout/keys.ts` describes them. Names and IDs are
  * strings with one character per byte.
  *
  * Safety: everything in this folder is part of the log's format. Other behaviour needs another

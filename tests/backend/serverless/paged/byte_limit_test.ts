@@ -7,10 +7,10 @@ import { FileDriver } from "../../../../src/backend/serverless/adapters/sqlite/f
 import { sqliteDatabase } from "../../../../src/backend/serverless/adapters/sqlite/mod.ts";
 import { settingsOf } from "../../../../src/backend/serverless/options.ts";
 import { SharedLog } from "../../../../src/backend/serverless/shared_log.ts";
-import { openKv } from "../../../../src/client/deno_kv/mod.ts";
+import { openKv } from "../../../../src/extras/deno_kv/mod.ts";
 import { rangeRequest } from "../../../../src/client/kv/operation.ts";
 import * as kvorum from "../../../../src/host/serverless/mod.ts";
-import { CliRunner } from "../../../host/cli/fake_terminal.ts";
+import { CliRunner } from "../../../server/cli/fake_terminal.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";
 
 const LARGE = "x".repeat(1_400_000);

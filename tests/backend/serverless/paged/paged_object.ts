@@ -1,7 +1,7 @@
 /** A paged store on a Durable Object's storage, in virtual time. */
 import { SqlDatabase } from "../../../../src/backend/serverless/adapters/sql_database.ts";
 import type { PagingPolicy } from "../../../../src/backend/serverless/paged/page_storage.ts";
-import { storageDriver } from "../../../../src/host/cloudflare/store/storage_driver.ts";
+import { storageDriver } from "../../../../src/integrations/cloudflare/store/storage_driver.ts";
 import {
   type KvorumClient,
   op,

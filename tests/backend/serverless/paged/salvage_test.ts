@@ -10,7 +10,7 @@ import { hash } from "node:crypto";
 import { copyFileSync, readFileSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
 import { sqliteDatabase } from "../../../../src/backend/serverless/adapters/sqlite/mod.ts";
-import { openKv } from "../../../../src/client/deno_kv/mod.ts";
+import { openKv } from "../../../../src/extras/deno_kv/mod.ts";
 import {
   compare,
   defragment,
@@ -22,7 +22,7 @@ import {
   salvageStore,
   StoreDataError,
 } from "../../../../src/host/serverless/mod.ts";
-import { CliRunner } from "../../../host/cli/fake_terminal.ts";
+import { CliRunner } from "../../../server/cli/fake_terminal.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";
 import { lacksSymlinks } from "../../../support/system.ts";
 import { sized } from "../../../support/size.ts";

@@ -1,7 +1,7 @@
 /** Runs a paged store on simulated storage, and opens it again whenever it has stopped. */
 import { SqlDatabase } from "../../../../src/backend/serverless/adapters/sql_database.ts";
 import type { PagingPolicy } from "../../../../src/backend/serverless/paged/page_storage.ts";
-import { storageDriver } from "../../../../src/host/cloudflare/store/storage_driver.ts";
+import { storageDriver } from "../../../../src/integrations/cloudflare/store/storage_driver.ts";
 import {
   type KvorumClient,
   openStore,

@@ -1,7 +1,7 @@
 /** A Durable Object's storage in virtual time: real SQLite, with the faults of that host. */
 import { DatabaseSync } from "node:sqlite";
 import type { Prng } from "../../../../src/base/prng.ts";
-import type { ObjectStorage } from "../../../../src/host/cloudflare/platform.ts";
+import type { ObjectStorage } from "../../../../src/integrations/cloudflare/platform.ts";
 import type { SimClock } from "../../../../src/testing/simulator/sim_clock.ts";
 
 const PAGES = '"kvorum:default:pages"';

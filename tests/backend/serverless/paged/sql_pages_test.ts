@@ -6,7 +6,7 @@ import { SqlDatabase } from "../../../../src/backend/serverless/adapters/sql_dat
 import { SqlPages } from "../../../../src/backend/serverless/adapters/sql_pages.ts";
 import { BLOB_BYTES_MAX } from "../../../../src/backend/serverless/adapters/sql_driver.ts";
 import { CorruptedPageError } from "../../../../src/core/mvcc/paged/pager.ts";
-import { storageDriver } from "../../../../src/host/cloudflare/store/storage_driver.ts";
+import { storageDriver } from "../../../../src/integrations/cloudflare/store/storage_driver.ts";
 
 const MIB = 1_048_576;
 const SMALL = Uint8Array.of(1);

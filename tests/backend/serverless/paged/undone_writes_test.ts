@@ -4,7 +4,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { DatabaseSync } from "node:sqlite";
 import { SqlDatabase } from "../../../../src/backend/serverless/adapters/sql_database.ts";
-import { storageDriver } from "../../../../src/host/cloudflare/store/storage_driver.ts";
+import { storageDriver } from "../../../../src/integrations/cloudflare/store/storage_driver.ts";
 import { StoreDataError } from "../../../../src/host/serverless/mod.ts";
 
 const FIRST = { generation: 1, index: 0, manifest: "1/m" };

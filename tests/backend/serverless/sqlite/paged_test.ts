@@ -5,7 +5,7 @@ import { BLOB_BYTES_MAX } from "../../../../src/backend/serverless/adapters/sql_
 import { SqlDatabase } from "../../../../src/backend/serverless/adapters/sql_database.ts";
 import { FileDriver } from "../../../../src/backend/serverless/adapters/sqlite/file_driver.ts";
 import { sqliteDatabase } from "../../../../src/backend/serverless/adapters/sqlite/mod.ts";
-import { openKv } from "../../../../src/client/deno_kv/mod.ts";
+import { openKv } from "../../../../src/extras/deno_kv/mod.ts";
 import { Machine } from "../../../../src/core/state_machine/machine.ts";
 import { restoreMachine } from "../../../../src/host/serverless/backup.ts";
 import {

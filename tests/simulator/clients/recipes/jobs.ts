@@ -1,6 +1,6 @@
-import { JobKeys } from "../../../../src/client/recipes/jobs/layout/keys.ts";
-import { Queue } from "../../../../src/client/recipes/jobs/queue.ts";
-import { work } from "../../../../src/client/recipes/jobs/work.ts";
+import { JobKeys } from "../../../../src/extras/jobs/layout/keys.ts";
+import { Queue } from "../../../../src/extras/jobs/queue.ts";
+import { work } from "../../../../src/extras/jobs/work.ts";
 import { KEYS as KEYS_SERVICE } from "../../../../src/proto/keys.ts";
 import { text } from "../../model/kv_model.ts";
 import type { CheckedCluster } from "../../cluster/checked_cluster.ts";

@@ -1,4 +1,4 @@
-import { rateLimit } from "../../../../src/client/recipes/rate_limits/rate_limit.ts";
+import { rateLimit } from "../../../../src/extras/rate_limits/rate_limit.ts";
 import type { CheckedCluster } from "../../cluster/checked_cluster.ts";
 import type { Scenario, ScenarioContext } from "./scenario.ts";
 import { WAIT } from "./scenario.ts";

@@ -1,4 +1,4 @@
-import { schedule } from "../../../../src/client/recipes/schedules/schedule.ts";
+import { schedule } from "../../../../src/extras/schedules/schedule.ts";
 import { text } from "../../model/kv_model.ts";
 import type { CheckedCluster } from "../../cluster/checked_cluster.ts";
 import {

@@ -1,0 +1,78 @@
+/**
+ * What releases 0.2 and 0.3 have left in a queue. Those jobs must still run.
+ *
+ * - A worker of 0.2 keeps no record. It moves an item to `__name/taken/ITEM`, and holds it with
+ *   `__name/hands/ITEM`, where later releases use the job's ID.
+ * - A producer of 0.2 draws the end of an item's key at random, so only revisions tell the order.
+ * - A worker of 0.3 ignores `jobId`, and so leaves that key behind.
+ *
+ * Release 0.2 also ran keys that are not items; see `producer/stranded_jobs.ts`.
+ */
+import type { KvorumClient, WaitOptions } from "../../../client/client.ts";
+import type { KeyValue } from "../../../client/kv/key_value.ts";
+import { compare, type Comparison, op } from "../../../client/kv/txn.ts";
+
+/** The last ten digits of a timed item's key are below this if release 0.2 or 0.3 wrote it. */
+export const LEGACY_SUFFIX_END = 0x1_0000_0000;
+const TIME_DIGITS = 13;
+/**
+ * Such items are sorted by revision in a queue up to this length, and per millisecond beyond it.
+ */
+const SORTED_KEYS_MAX = 1_000;
+
+/** Whether an item may have arrived before others whose keys are smaller. */
+export function isLegacyItem(itemId: string): boolean {
+  return itemId.length === 23 && Number(itemId.slice(TIME_DIGITS)) < LEGACY_SUFFIX_END;
+}
+
+/** The ID before which to search for items that have arrived before a legacy item. */
+export function legacySearchEnd(itemId: string, queueLength: number): string {
+  return `${queueLength <= SORTED_KEYS_MAX ? "" : itemId.slice(0, TIME_DIGITS)}:`;
+}
+
+/** The claims of workers of release 0.2. Each method takes an item's key after `name/`. */
+export class LegacyClaims {
+  /** The prefix of the items that they have claimed. */
+  readonly prefix: string;
+  readonly #claims: string;
+
+  /** @param statePrefix `__name/` */
+  constructor(statePrefix: string) {
+    this.prefix = `${statePrefix}taken/`;
+    this.#claims = `${statePrefix}hands/`;
+  }
+
+  /** The key of a claimed item, and the key that exists while its worker holds it. */
+  keysOf(itemId: string): [item: string, claim: string] {
+    return [this.prefix + itemId, this.#claims + itemId];
+  }
+
+  /** The item's ID, or null if the key is not that of a claimed item. */
+  itemIdOf({ name }: KeyValue): string | null {
+    return name.startsWith(this.prefix) ? name.slice(this.prefix.length) : null;
+  }
+
+  /** Holds unless such a worker is copying or running the item. */
+  isUnheld(itemId: string): Comparison {
+    return compare.missing(this.#claims + itemId);
+  }
+}
+
+/**
+ * Deletes the key of a `jobId` if a worker of release 0.3 has ended its job.
+ * @param isUnfinished Holds while the job that the key names is waiting, delayed or running.
+ * @returns false if the job is unfinished
+ */
+export async function freeStaleJobId(
+  client: KvorumClient,
+  idKey: KeyValue,
+  isUnfinished: readonly Comparison[],
+  options: WaitOptions,
+): Promise<boolean> {
+  if ((await client.txn().when(...isUnfinished).commit(options)).succeeded) return false;
+  await client.txn()
+    .when(compare.modRevision(idKey.key, "==", idKey.modRevision))
+    .do(op.delete(idKey.key))
+    .commit(options);
+  return true;
+}

@@ -1,0 +1,434 @@
+import { assert } from "../../base/assert.ts";
+import { abortOnReturn } from "../../client/watch/abort_on_return.ts";
+import { warnOfNames } from "../../client/calls/arguments.ts";
+import type { KvorumClient, WaitOptions } from "../../client/client.ts";
+import type { Data } from "../../client/data.ts";
+import { sharedDeadline } from "../../client/calls/deadline.ts";
+import type { KeyValue } from "../../client/kv/key_value.ts";
+import type { DeleteResult } from "../../client/kv/results.ts";
+import type { StandardSchema } from "../../client/wrappers/standard_schema.ts";
+import { asOperation } from "../../client/tracing/trace_context.ts";
+import { compare, op, type Operation } from "../../client/kv/txn.ts";
+import type { Codec } from "../../client/wrappers/typed.ts";
+import { isTooLarge } from "../../client/recipes/server_errors.ts";
+import { nextChange, type RecipeOptions, withWaitLimits } from "../../client/recipes/wait.ts";
+import { DeadLetters } from "./producer/dead_letters.ts";
+import {
+  dueMsOf,
+  type EnqueuedJob,
+  jobIdOf,
+  type JobOptions,
+  type JobTiming,
+} from "./producer/direct_jobs.ts";
+import { type Append, appendNumbered, appendTimed } from "./producer/enqueue.ts";
+import { cancelJob, rescheduleJob } from "./producer/changes.ts";
+import { JobKeys } from "./layout/keys.ts";
+import { getJob, type JobRef } from "./layout/lookup.ts";
+import { purgeJobs, type PurgeOptions } from "./producer/purge.ts";
+import {
+  countJobs,
+  type JobCounts,
+  type JobInfo,
+  type JobState,
+  listJobs,
+} from "./layout/states.ts";
+import { CHOICES_MAX, firstChoice } from "./layout/nested_txn.ts";
+import { type EnqueueOptions, Producer } from "./producer/producer.ts";
+import { HEAD_SIZE } from "./layout/queue_items.ts";
+import { type AdoptOptions, adoptStranded } from "./producer/stranded_jobs.ts";
+import { asWholeWrite } from "../../client/calls/whole_write.ts";
+
+/** Where a queue keeps its codec for `work`, also for that of another copy of the library. */
+export const QUEUE_CODEC: unique symbol = /* @__PURE__ */ Symbol.for("kvorum.queueCodec");
+
+/**
+ * The consumer side of {@linkcode Queue} and {@linkcode PriorityQueue}. Each item is delivered to
+ * one consumer. Other keys below the queue's name are left alone.
+ *
+ * @example Drain a queue of either kind
+ * ```ts
+ * import { type ItemQueue, PriorityQueue, Queue } from "@kvorum/kvorum";
+ * import { TestCluster } from "@kvorum/kvorum/testing";
+ *
+ * async function drain(queue: ItemQueue): Promise<string[]> {
+ *   const items: string[] = [];
+ *   for (let item = await queue.tryDequeue(); item !== null; item = await queue.tryDequeue()) {
+ *     items.push(item.text());
+ *   }
+ *   return items;
+ * }
+ *
+ * await using cluster = await TestCluster.start({ members: 1 });
+ * const pages = new Queue(cluster.client, "pages");
+ * await pages.enqueue("/");
+ * const mails = new PriorityQueue(cluster.client, "mails");
+ * await mails.enqueue("hello", 7);
+ * console.log(await drain(pages), await drain(mails)); // ["/"] ["hello"]
+ * ```
+ */
+export abstract class ItemQueue {
+  /** The client that sends the queue's requests. */
+  readonly client: KvorumClient;
+  /** The queue's name. Its items are stored below `name/`. */
+  readonly name: string;
+  /** The jobs that `work` has given up on. */
+  readonly deadLetters: DeadLetters;
+  readonly #keys: JobKeys;
+  readonly #append: Append;
+
+  /** @internal */
+  constructor(client: KvorumClient, name: string, append: Append) {
+    this.client = client;
+    this.name = name;
+    this.#keys = new JobKeys(name);
+    this.deadLetters = new DeadLetters(client, name);
+    this.#append = append;
+  }
+
+  /**
+   * Removes and returns the next item, waiting for one if the queue is empty. An item that was
+   * already removed is returned even if the signal aborts.
+   *
+   * Delivery is at most once: an item is lost if its consumer crashes. Use `work` for at-least-once
+   * delivery, and for delayed, deduplicated and retried jobs, which this does not see.
+   *
+   * @throws {KvorumError} `DEADLINE_EXCEEDED` if no item arrives within `deadlineMs`
+   * @throws {OutcomeUnknownError} if an item may have been removed but no response arrived
+   */
+  dequeue(options: RecipeOptions = {}): Promise<KeyValue> {
+    return withWaitLimits(this.client, options, null, async (signal) => {
+      warnOfNames(options, []);
+      for (;;) {
+        const take = () => this.#take(signal, this.client.shutdown.signal);
+        const { item, revision } = await asOperation("dequeue", take);
+        if (item !== null) return item;
+        await nextChange(this.client, this.#keys.items.range, {
+          without: "deletes",
+          startRevision: revision + 1,
+          signal,
+        });
+      }
+    });
+  }
+
+  /** Like {@linkcode ItemQueue.dequeue}, but returns null if the queue is empty. */
+  tryDequeue(options: RecipeOptions = {}): Promise<KeyValue | null> {
+    const taking = withWaitLimits(this.client, options, null, async (signal) => {
+      warnOfNames(options, []);
+      return (await asOperation("dequeue", () => this.#take(signal))).item;
+    });
+    return asWholeWrite(this.client, taking);
+  }
+
+  /**
+   * Dequeues items for as long as the caller iterates. An item that is removed after the caller has
+   * stopped, as when a stream is cancelled, is enqueued again.
+   */
+  items(options: { readonly signal?: AbortSignal } = {}): AsyncGenerator<KeyValue> {
+    warnOfNames(options, []);
+    const dequeue = (signal: AbortSignal) => this.dequeue({ signal });
+    // It gets a new key, since another item may have taken the old one.
+    const putBack = ({ name, value, lease }: KeyValue) =>
+      this.#append(this.client, name.slice(0, name.lastIndexOf("/")), [{ value, lease }], {});
+    return abortOnReturn(options, async function* (signal, left) {
+      for (;;) {
+        const item = await dequeue(signal);
+        if (left.aborted) return void await putBack(item);
+        yield item;
+      }
+    });
+  }
+
+  /**
+   * Counts the jobs in each state, at one revision and at a cost that does not grow with the
+   * backlog. Past the first 1,000 keys, other data below `name/` that begins with a digit counts as
+   * waiting.
+   */
+  counts(options: WaitOptions = {}): Promise<JobCounts> {
+    return countJobs(this.client, this.#keys, options);
+  }
+
+  /** Yields the jobs in a state, page by page. Jobs that change state meanwhile may be missed. */
+  list(state: JobState, options: WaitOptions = {}): AsyncGenerator<JobInfo> {
+    return listJobs(this.client, this.#keys, state, options);
+  }
+
+  /**
+   * Reads one job and its state. A `jobId` names the newest job that had it, also if that is a dead
+   * letter.
+   * @returns null if there is no such job, as after it has succeeded or was cancelled
+   */
+  async get(job: JobRef, options: WaitOptions = {}): Promise<JobInfo | null> {
+    warnOfNames(options, []);
+    const wait = sharedDeadline(this.client, options);
+    return await asOperation("get job", () => getJob(this.client, this.#keys, job, wait));
+  }
+
+  /**
+   * Removes a waiting or delayed job, and frees its `jobId`. No attempt starts after that.
+   * A running job finishes its attempt, and is not retried.
+   * @returns false if the job is running, dead or unknown
+   */
+  async cancel(job: JobRef, options: WaitOptions = {}): Promise<boolean> {
+    warnOfNames(options, []);
+    const wait = sharedDeadline(this.client, options);
+    return await asOperation(
+      "cancel job",
+      () => asWholeWrite(this.client, cancelJob(this.client, this.#keys, job, wait)),
+    );
+  }
+
+  /**
+   * Gives a waiting or delayed job another due time; `delayMs: 0` lets it run now. It keeps its
+   * `id` and its attempts. Only `work` delivers a job that has been delayed.
+   * @returns false, and changes nothing, if the job is running, dead or unknown
+   * @throws {TypeError} unless the options have exactly one of `delayMs` and `runAt`
+   */
+  async reschedule(job: JobRef, options: JobTiming & WaitOptions): Promise<boolean> {
+    if (options?.delayMs === undefined && options?.runAt === undefined) {
+      throw new TypeError("Cannot reschedule a job: pass delayMs or runAt");
+    }
+    warnOfNames(options, ["delayMs", "runAt"]);
+    const { client } = this;
+    const [dueMs, wait] = [dueMsOf(client, options), sharedDeadline(client, options)];
+    return await asOperation(
+      "reschedule job",
+      () => asWholeWrite(this.client, rescheduleJob(client, this.#keys, job, dueMs, wait)),
+    );
+  }
+
+  /**
+   * Removes the waiting, delayed and dead jobs, 100 per transaction. Running jobs stay, and so may
+   * those that are enqueued or fail meanwhile.
+   * @returns the number of removed jobs
+   */
+  purge(options: PurgeOptions = {}): Promise<number> {
+    return asOperation(
+      "purge jobs",
+      () => asWholeWrite(this.client, purgeJobs(this.client, this.#keys, options)),
+    );
+  }
+
+  /**
+   * Turns keys that were stored below `name/` with a plain `put` into jobs for `work`, as release
+   * 0.2 treated them. Each keeps its key as `item.name`. Leased keys and other queues are left
+   * alone.
+   * @returns the number of adopted jobs
+   */
+  adopt(options: AdoptOptions = {}): Promise<number> {
+    return asWholeWrite(this.client, adoptStranded(this.client, this.#keys, options));
+  }
+
+  /** @param closing Prevents a claim, which a Worker's client could still send after `close`. */
+  async #take(
+    signal: AbortSignal,
+    closing?: AbortSignal,
+  ): Promise<{ item: KeyValue | null; revision: number }> {
+    const { client } = this;
+    const { range } = this.#keys.items;
+    const head = { limit: HEAD_SIZE, keysOnly: true };
+    let page = await client.range(range, { ...head, signal });
+    let { revision } = page;
+    for (let depth = 1, depthMax = CHOICES_MAX;; depth = depthMax) {
+      const items = await this.#keys.items.first(client, page, true, signal);
+      if (items.length === 0) return { item: null, revision };
+      signal.throwIfAborted();
+      closing?.throwIfAborted();
+      const choices = items.slice(0, depth).map(({ kv: { key, modRevision } }) => ({
+        conditions: [compare.modRevision(key, "==", modRevision)],
+        operations: [op.delete(key, { previous: true })],
+      }));
+      try {
+        // Safety: no signal. Cancelling a claim in flight would lose its item.
+        const claim = await client.txn().do(firstChoice(choices), op.range(range, head)).commit();
+        assert(claim.succeeded, "A transaction without conditions succeeds");
+        const [chosen] = claim.results;
+        ({ revision, results: [, page] } = claim);
+        if (chosen === null) continue;
+        return { item: (chosen.results[0] as DeleteResult).previous[0], revision };
+      } catch (error) {
+        if (!isTooLarge(error) || depth === 1) throw error;
+        depthMax = 1;
+      }
+    }
+  }
+}
+
+/**
+ * A first-in, first-out queue for any number of producers and consumers. Its keys are compatible
+ * with etcd's `recipe.Queue`.
+ *
+ * @example Distribute items among consumers
+ * ```ts
+ * import { Queue } from "@kvorum/kvorum";
+ * import { TestCluster } from "@kvorum/kvorum/testing";
+ *
+ * await using cluster = await TestCluster.start({ members: 1 });
+ *
+ * const producer = new Queue(cluster.client, "pages");
+ * for (const page of ["/", "/about"]) await producer.enqueue(page);
+ *
+ * // A queue can have any number of consumers.
+ * for await (const item of new Queue(cluster.client, "pages").items()) {
+ *   console.log("visiting", item.text());
+ *   if (item.text() === "/about") break; // a real consumer keeps iterating
+ * }
+ * ```
+ */
+export class Queue<T = Data, Decoded = T> extends ItemQueue {
+  readonly #producer: Producer<T>;
+
+  /**
+   * Refers to a new or existing queue. Sends no request.
+   * @param codec A codec or Standard Schema that encodes and validates the values, as for `typed`.
+   */
+  constructor(
+    client: KvorumClient,
+    name: string,
+    codec?:
+      | Codec<Decoded, T>
+      | StandardSchema<T, Decoded>
+      | Codec<unknown, T>
+      | StandardSchema<T, unknown>,
+  ) {
+    super(client, name, appendTimed);
+    this.#producer = new Producer(client, name, codec);
+    Object.defineProperty(this, QUEUE_CODEC, { value: codec });
+  }
+
+  /**
+   * Appends a job, unless one with this `jobId` is waiting, delayed or running. With `replace`,
+   * it is always added.
+   * @returns false if it is a duplicate
+   */
+  // Why generic: TypeScript erases `Added` when it checks an override, which may thus return
+  // nothing.
+  enqueue<Added extends boolean = boolean>(
+    value: T,
+    options: EnqueueOptions & { readonly jobId: string },
+  ): Promise<NoInfer<Added>>;
+  /**
+   * Appends an item. Concurrent calls of one client keep their order.
+   * @throws {TypeError} for an invalid value or option
+   * @throws {KvorumError} if the write fails
+   */
+  enqueue(value: T, options?: EnqueueOptions): Promise<void>;
+  async enqueue(value: T, options: EnqueueOptions = {}): Promise<boolean | void> {
+    const { isAdded } = await this.#producer.enqueue(value, null, options);
+    if (jobIdOf(options) !== undefined) return isAdded;
+  }
+
+  /**
+   * Like {@linkcode Queue.enqueue}, but returns a reference for `get`, `cancel` and `reschedule`.
+   */
+  async enqueueJob(value: T, options: EnqueueOptions = {}): Promise<EnqueuedJob> {
+    return await this.#producer.enqueue(value, null, options);
+  }
+
+  /**
+   * Returns an operation that enqueues a job when its transaction commits, for `txn().do()` and
+   * `transact`. Its result is false for a duplicate `jobId`. Create a new one for each commit.
+   *
+   * On every store, this process's clock chooses the job's place before the commit. It may
+   * therefore overtake jobs from a producer whose clock is ahead; `enqueue` tolerates a day.
+   */
+  enqueueOp(value: T, options: JobOptions = {}): Operation<boolean> {
+    return this.#producer.operation(value, null, options);
+  }
+}
+
+const PRIORITY_MAX = 65_535;
+const PRIORITY_DIGITS = 5;
+
+/**
+ * A queue that delivers the lowest priority number first, and equal priorities in arrival order.
+ * Its keys are compatible with etcd's `recipe.PriorityQueue`.
+ *
+ * @example Deliver an urgent item first
+ * ```ts
+ * import { PriorityQueue } from "@kvorum/kvorum";
+ * import { TestCluster } from "@kvorum/kvorum/testing";
+ *
+ * await using cluster = await TestCluster.start({ members: 1 });
+ * const mails = new PriorityQueue(cluster.client, "mails");
+ *
+ * await mails.enqueue("newsletter", 9);
+ * await mails.enqueue("fire in the server room", 0);
+ * const first = await mails.dequeue();
+ * console.log(first.text()); // fire in the server room
+ * ```
+ */
+export class PriorityQueue<T = Data, Decoded = T> extends ItemQueue {
+  readonly #producer: Producer<T>;
+
+  /**
+   * Refers to a new or existing queue. Sends no request.
+   * @param codec A codec or Standard Schema that encodes and validates the values, as for `typed`.
+   */
+  constructor(
+    client: KvorumClient,
+    name: string,
+    codec?:
+      | Codec<Decoded, T>
+      | StandardSchema<T, Decoded>
+      | Codec<unknown, T>
+      | StandardSchema<T, unknown>,
+  ) {
+    super(client, name, appendNumbered);
+    this.#producer = new Producer(client, name, codec);
+    Object.defineProperty(this, QUEUE_CODEC, { value: codec });
+  }
+
+  /**
+   * Appends a job, unless one with this `jobId` is waiting, delayed or running. With `replace`,
+   * it is always added.
+   * @returns false if it is a duplicate
+   */
+  // Generic for the same reason as in `Queue`.
+  enqueue<Added extends boolean = boolean>(
+    value: T,
+    priority: number,
+    options: EnqueueOptions & { readonly jobId: string },
+  ): Promise<NoInfer<Added>>;
+  /**
+   * Appends an item. Concurrent calls of one client keep their order.
+   * @param priority An integer from 0 (delivered first) to 65535.
+   * @throws {TypeError} for an invalid value or option
+   * @throws {RangeError} if the priority is out of range
+   * @throws {KvorumError} if the write fails
+   */
+  enqueue(value: T, priority: number, options?: EnqueueOptions): Promise<void>;
+  async enqueue(value: T, priority: number, options: EnqueueOptions = {}): Promise<boolean | void> {
+    const { isAdded } = await this.#producer.enqueue(value, priorityDigits(priority), options);
+    if (jobIdOf(options) !== undefined) return isAdded;
+  }
+
+  /**
+   * Like {@linkcode PriorityQueue.enqueue}, but returns a reference for `get`, `cancel` and
+   * `reschedule`.
+   */
+  async enqueueJob(value: T, priority: number, options: EnqueueOptions = {}): Promise<EnqueuedJob> {
+    return await this.#producer.enqueue(value, priorityDigits(priority), options);
+  }
+
+  /**
+   * Returns an operation that enqueues a job when its transaction commits, for `txn().do()` and
+   * `transact`. Its result is false for a duplicate `jobId`. Create a new one for each commit.
+   * Only `work` delivers such a job.
+   *
+   * On every store, this process's clock chooses the job's place before the commit. It may
+   * therefore overtake jobs from a producer whose clock is ahead; `enqueue` tolerates a day.
+   */
+  enqueueOp(value: T, priority: number, options: JobOptions = {}): Operation<boolean> {
+    return this.#producer.operation(value, priorityDigits(priority), options);
+  }
+}
+
+function priorityDigits(priority: number): string {
+  if (Number.isInteger(priority) && priority >= 0 && priority <= PRIORITY_MAX) {
+    return String(priority).padStart(PRIORITY_DIGITS, "0");
+  }
+  throw new RangeError(
+    `Cannot enqueue with priority ${priority}: use an integer from 0 to ${PRIORITY_MAX}`,
+  );
+}

@@ -1,0 +1,94 @@
+import { pause } from "../../platform/wait.ts";
+import type { KvorumClient } from "../../client/client.ts";
+import { SESSION_RETRY_MS } from "../../client/limits.ts";
+import { type Live, USER_LEAVING_EVENT } from "../../client/recipes/live/live.ts";
+import { isTransient } from "../../client/recipes/sessions/hold.ts";
+import { aborted } from "../../client/recipes/wait.ts";
+import { withSignals } from "../../client/calls/signals.ts";
+import { LOGIN_EVENT, REFUSAL_EVENT } from "../../client/transport/connection_status.ts";
+import { type LiveState, loading, type SetState, settled } from "./live_store.ts";
+import { UPSTREAM_EVENT } from "../../client/upstream.ts";
+
+/** The events after which a store's error may no longer apply. */
+const USER_EVENTS = ["userchange", REFUSAL_EVENT];
+
+/** Describes the live view from which a UI store gets its values. */
+interface ViewSource<T> {
+  /** The store's value while no live view is open. */
+  readonly empty: T;
+  readonly open: () => Promise<Live<T>>;
+  readonly set: SetState<T>;
+}
+
+/**
+ * Reports a view's values and failures until the signal aborts. A UI component cannot retry, so a
+ * failed view is reopened here: shortly after an outage, or, if the server rejected it, after the
+ * next reconnection or change of user.
+ */
+export async function followView<T>(
+  client: KvorumClient,
+  source: ViewSource<T>,
+  signal: AbortSignal,
+): Promise<void> {
+  const { clock, status } = client;
+  const { empty } = source;
+  let hasValue = false;
+  const set: SetState<T> = (state, options) => {
+    hasValue = !state.isLoading && state.error === null;
+    source.set(state, options);
+  };
+  const replaceError = () => {
+    if (!hasValue) set(stateWithoutValue(status, empty));
+  };
+  for (const type of USER_EVENTS) status.addEventListener(type, replaceError);
+  while (!signal.aborted) {
+    try {
+      await reportValues(status, await source.open(), { ...source, set }, signal);
+    } catch (error) {
+      set(settled(empty, error as Error));
+      if (status.ended.aborted) break;
+      await withSignals(
+        [signal, status.ended],
+        (over) =>
+          isTransient(error, over) ? pause(clock, SESSION_RETRY_MS, over) : nextLogin(status, over),
+      );
+    }
+  }
+  for (const type of USER_EVENTS) status.removeEventListener(type, replaceError);
+}
+
+/** An open view retries a refusal without an error, so the store itself reports it. */
+function stateWithoutValue<T>({ refusal }: KvorumClient["status"], empty: T): LiveState<T> {
+  return refusal ? settled(empty, refusal) : loading(empty);
+}
+
+/** Reports each value until the signal aborts. Throws if the view ends first. */
+async function reportValues<T>(
+  status: KvorumClient["status"],
+  live: Live<T>,
+  { empty, set }: ViewSource<T>,
+  signal: AbortSignal,
+): Promise<void> {
+  const report = () => set(live.hasValue ? settled(live.value) : stateWithoutValue(status, empty));
+  const onUserLeaving = () => set(loading(empty), { isSilent: true });
+  status.addEventListener(USER_LEAVING_EVENT, onUserLeaving);
+  live.subscribe(report);
+  report();
+  try {
+    await withSignals([signal, live.ended], aborted);
+    live.ended.throwIfAborted();
+  } finally {
+    status.removeEventListener(USER_LEAVING_EVENT, onUserLeaving);
+    await live.close();
+  }
+}
+
+/** Resolves at a reconnection, at a change of the user or refusal, or when the signal aborts. */
+async function nextLogin(status: EventTarget, signal: AbortSignal): Promise<void> {
+  const happened = new AbortController();
+  for (const type of ["connected", LOGIN_EVENT, UPSTREAM_EVENT, ...USER_EVENTS]) {
+    status.addEventListener(type, () => happened.abort(), { signal: happened.signal });
+  }
+  await withSignals([signal, happened.signal], aborted);
+  happened.abort();
+}

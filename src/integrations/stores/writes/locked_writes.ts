@@ -1,0 +1,39 @@
+/** Delays the release of a store's lock, because the server would then reject its last writes. */
+import { waitAtMost } from "../../../platform/wait.ts";
+import { withSignals } from "../../../client/calls/signals.ts";
+import type { KvorumClient } from "../../../client/client.ts";
+import { aborted } from "../../../client/recipes/wait.ts";
+import { RELEASE_MS_MAX, type Shutdown } from "../../../client/shutdown.ts";
+
+/** The time that a closing client keeps for sending the release. */
+const RELEASE_RESERVE_MS = 200;
+
+/** The lock's key of each pending write. A client and its wrappers share one `Shutdown`. */
+const byClient = /* @__PURE__ */ new WeakMap<Shutdown, Map<Promise<unknown>, string>>();
+
+/** Remembers a write under a lock until it has ended. Its caller handles a failure. */
+export function trackWrite(client: KvorumClient, lockKey: string, write: Promise<unknown>): void {
+  const writes = byClient.get(client.shutdown) ?? new Map();
+  byClient.set(client.shutdown, writes.set(write, lockKey));
+  const forget = () => writes.delete(write);
+  write.then(forget, forget);
+}
+
+/**
+ * Waits until the writes that are now pending under a lock have been stored, or have failed.
+ * @param pageLeft Ends the wait, because the page then receives no more responses.
+ */
+export async function untilWritten(
+  { shutdown, clock }: KvorumClient,
+  lockKey: string,
+  pageLeft: Promise<void>,
+): Promise<void> {
+  const writes = [...byClient.get(shutdown) ?? []].filter(([, key]) => key === lockKey);
+  if (writes.length === 0) return;
+  const ended = Promise.race([Promise.allSettled(writes.map(([write]) => write)), pageLeft]);
+  await withSignals([shutdown.signal], (closing) => Promise.race([ended, aborted(closing)]));
+  if (!shutdown.signal.aborted) return;
+  // A client of an earlier release has a fixed wait.
+  await (shutdown.waitFor?.(clock, ended, RELEASE_RESERVE_MS) ??
+    waitAtMost(clock, RELEASE_MS_MAX - RELEASE_RESERVE_MS, ended));
+}

@@ -1,0 +1,62 @@
+import { snapshot } from "../../../client/mod.ts";
+import { describeSnapshot, readSnapshotFile } from "../../serve/data/snapshot_files.ts";
+import { STORE_FLAGS } from "../../flags/backend_flags.ts";
+import { textFlag } from "../../flags/flags.ts";
+import { BACKUP_COMMAND } from "./backup_command.ts";
+import type { Command, Invocation } from "../command.ts";
+import { byteProgress } from "../io/progress.ts";
+import { RESTORE_COMMAND } from "./restore_command.ts";
+import { SALVAGE_COMMAND } from "./salvage_command.ts";
+import { rejectBackendFile, saveSnapshot } from "./save_snapshot.ts";
+import { withClient } from "../connection/store_client.ts";
+
+function save(invocation: Invocation): Promise<number> {
+  const [path] = invocation.args;
+  rejectBackendFile(invocation, path);
+  const one = invocation.flags.get("endpoint");
+  return withClient(invocation, async (client, source) => {
+    const byteLength = await saveSnapshot(invocation, path, snapshot(client, invocation.wait));
+    const text = `Saved ${byteLength} bytes from ${source} to ${path}`;
+    return invocation.done(text, { path, byteLength });
+  }, one === "" ? invocation.endpoints : [one]);
+}
+
+async function status(invocation: Invocation): Promise<number> {
+  const onProgress = byteProgress(invocation, "Reading");
+  const read = await readSnapshotFile(invocation.args[0], onProgress, invocation.terminal.signal);
+  invocation.printFields(describeSnapshot(read));
+  return 0;
+}
+
+/** Backup and restore. */
+export const SNAPSHOT_COMMANDS: readonly Command[] = [
+  {
+    name: "snapshot save",
+    usage: "FILE",
+    help: "Save a backup of a running cluster to a file",
+    description:
+      "The snapshot has all keys, history, leases, users and roles of one member. Saving it " +
+      "needs no quorum, but logging in with a password does. If you cannot log in, stop the " +
+      "member and use kvorum data DIR --snapshot FILE. The snapshot has no certificates: for " +
+      'a --secure cluster, also keep a copy of ca.pem and ca-key.pem from the "secure" ' +
+      "directory.",
+    examples: [
+      ["Save a backup", "kvorum snapshot save backup.snapshot"],
+      ["Write it to standard output", "kvorum snapshot save - | gzip > backup.snapshot.gz"],
+      ["Save a serverless store", "kvorum snapshot save backup.snapshot --backend sqlite:app.db"],
+    ],
+    flags: [textFlag("endpoint", "Alias of --endpoints."), ...STORE_FLAGS],
+    run: save,
+  },
+  {
+    name: "snapshot status",
+    usage: "FILE",
+    help: "Verify a snapshot file and summarize its contents",
+    examples: [["Verify a backup", "kvorum snapshot status backup.snapshot"]],
+    isOffline: true,
+    run: status,
+  },
+  SALVAGE_COMMAND,
+  RESTORE_COMMAND,
+  BACKUP_COMMAND,
+];

@@ -1,0 +1,123 @@
+/** Writes through a schema that replaces stored data, or that renames a field. */
+import { assertEquals, assertThrows } from "@std/assert";
+import { z } from "../../support/packages/zod.ts";
+import { toBytes, toText } from "../../../src/client/data.ts";
+import {
+  storeEncoder,
+  transformOf,
+} from "../../../src/integrations/stores/stored_form/encoders.ts";
+import { blocksOf } from "../cloudflare/guide.ts";
+
+const updated = (schema, json, change) =>
+  JSON.parse(toText(transformOf(change, schema)(toBytes(JSON.stringify(json)))));
+const replaced = (schema, json, change) => {
+  const shown = schema.parse(json);
+  return JSON.parse(toText(storeEncoder(schema, () => shown)(change(shown))));
+};
+const rowsOf = (f) => z.array(z.object({ id: z.number(), place: z.number(), f }));
+const rowsWith = (...values) => values.map((f, id) => ({ id, place: id, f }));
+const rebuilt = (rows) => rows.toReversed().map(({ id, f }, place) => ({ id, place, f }));
+/** Returns one object for all invalid input, as some versions of Zod's `catch` do. */
+const withShared = (schema, fallback) =>
+  z.unknown().transform((it) => schema.safeParse(it).data ?? fallback);
+
+Deno.test("update() keeps the stored data of each place that shows one shared fallback", () => {
+  const labels = withShared(z.array(z.string()), []);
+  const move = (rows) => rows.map((row) => row.id === 0 ? { ...row, place: 9 } : row);
+  for (const rows of [rowsWith("red,blue", "green"), rowsWith(["red", 1], null)]) {
+    assertEquals(updated(rowsOf(labels), rows, move), move(rows));
+  }
+  const size = withShared(z.object({ cm: z.number() }), { cm: 0 });
+  const box = z.object({ count: z.number(), width: size, height: size });
+  const stored = { count: 1, width: { cm: "3" }, height: { cm: "4" } };
+  assertEquals(updated(box, stored, (it) => ({ ...it, count: 2 })), { ...stored, count: 2 });
+});
+
+Deno.test("update() refuses to change a shared fallback in place", () => {
+  const schema = rowsOf(withShared(z.array(z.string()), []));
+  const push = (rows) => (rows[0].f.push("new"), rows);
+  assertThrows(() => updated(schema, rowsWith("red"), push), TypeError, "fallback");
+});
+
+Deno.test("update() refuses rebuilt rows if the schema replaces a stored value", () => {
+  const renamed = z.preprocess((it) => it === "todo" ? "open" : it, z.enum(["open", "done"]));
+  const cases = [
+    [z.enum(["open", "done"]).catch("open"), "open", "archived"],
+    [z.enum(["👍", "👎"]).catch("👍"), "👍", "🎉"],
+    [z.number().transform((it) => Math.abs(it)), 5, -5],
+    [z.boolean().catch(true), true, "sometimes"],
+    [z.coerce.date().catch(new Date(0)), "1970-01-01", "soon"],
+    // This is harmless, but looks the same as the first case.
+    [renamed, "open", "todo"],
+  ];
+  for (const [f, ...values] of cases) {
+    const rows = rowsWith(...values);
+    assertThrows(() => updated(rowsOf(f), rows, rebuilt), TypeError, "codec", `${values}`);
+    const copies = (all) => all.toReversed().map((row, place) => ({ ...row, place }));
+    assertEquals(updated(rowsOf(f), rows, copies), copies(rows));
+  }
+});
+
+Deno.test("update() accepts rebuilt rows if the schema only normalises a value", () => {
+  const text = (map) => z.string().nullable().transform(map);
+  const cases = [
+    [text((it) => it || null), "", "a", ""],
+    [text((it) => it.replaceAll(" ", "")), "12 34", "5 6", "7"],
+    [text((it) => it.toLowerCase().replaceAll(" ", "-")), "A b", "c", "D e"],
+    [z.coerce.boolean(), 1, 0, "yes"],
+    [z.coerce.number(), "1.50", 2, "3"],
+    [z.coerce.date(), "2027-01-01", 0, "2027-01-03"],
+  ];
+  for (const [f, ...values] of cases) {
+    const [schema, rows] = [rowsOf(f), rowsWith(...values)];
+    for (const change of [rebuilt, (all) => rebuilt(all.slice(1))]) {
+      assertEquals(schema.parse(updated(schema, rows, change)), change(schema.parse(rows)));
+    }
+  }
+});
+
+Deno.test("update() replaces a row by one that lacks the value that its schema has replaced", () => {
+  const schema = rowsOf(z.enum(["open", "done"]).catch("open"));
+  const rows = rowsWith("archived", "done");
+  const keepTwo = (f) => (all) => [...all, { id: 2, place: 2, f }].slice(-2);
+  assertEquals(updated(schema, rows, keepTwo("done")), keepTwo("done")(rows));
+  assertThrows(() => updated(schema, rows, keepTwo("open")), TypeError, "codec");
+});
+
+Deno.test("update() refuses to overwrite an item that the schema hides behind padding", () => {
+  const twoNames = z.array(z.string())
+    .transform((all) => [...all.filter((it) => it !== "admin"), "", ""].slice(0, 2));
+  const fill = (all) => all.with(1, "Bob");
+  assertThrows(() => updated(twoNames, ["Ann", "admin"], fill), TypeError, "stored data");
+  assertEquals(updated(twoNames, ["Ann"], fill), ["Ann", "Bob"]);
+});
+
+Deno.test("set() refuses a value with a field that the schema has renamed", () => {
+  for (const zip_code of [z.string().optional(), z.string().nullish(), z.string().default("")]) {
+    const schema = z.object({ city: z.string(), zip_code })
+      .transform((it) => ({ city: it.city, zipCode: it.zip_code }));
+    const stored = { city: "Oslo", zip_code: "0150" };
+    const move = (it) => ({ ...it, city: "Bergen" });
+    assertThrows(() => replaced(schema, stored, move), TypeError, "codec");
+    assertEquals(replaced(schema, stored, () => move(stored)), move(stored));
+  }
+  const schema = z.object({ a_b: z.string().optional() }).transform((it) => ({ aB: it.a_b }));
+  assertThrows(() => replaced(schema, { a_b: "a" }, () => ({ aB: "b" })), TypeError, "codec");
+});
+
+Deno.test("set() switches to a variant of a union that lacks a field", () => {
+  const order = z.discriminatedUnion("kind", [
+    z.object({ kind: z.literal("delivery"), address: z.string() }),
+    z.object({ kind: z.literal("pickup") }),
+  ]);
+  const stored = { kind: "delivery", address: "1 Main Street" };
+  const json = replaced(order, stored, (it) => ({ ...it, kind: "pickup" }));
+  assertEquals(order.parse(json), { kind: "pickup" });
+});
+
+Deno.test("The manual's adapter writes through Zod's own codec", () => {
+  const block = blocksOf("build/react.md", "js").find((text) => text.includes("z.codec"));
+  const price = new Function("z", block.replace(/^import .*|^export /gm, "") + "\nreturn price")(z);
+  assertEquals(updated(price, 1_999, (euros) => euros + 5), 2_499);
+  assertEquals(toText(storeEncoder(price)(30)), "3000");
+});

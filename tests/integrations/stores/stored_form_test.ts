@@ -1,0 +1,295 @@
+/** The JSON that `update` and `set` store through a schema. */
+import { assertEquals, assertNotEquals, assertThrows } from "@std/assert";
+import * as v from "../../support/packages/valibot.ts";
+import { z } from "../../support/packages/zod.ts";
+import { SeededPrng } from "../../../src/base/prng.ts";
+import { toBytes, toText } from "../../../src/client/data.ts";
+import {
+  storeEncoder,
+  transformOf,
+} from "../../../src/integrations/stores/stored_form/encoders.ts";
+import { SEED } from "../../support/seed.ts";
+
+const updated = (schema, json, change) =>
+  JSON.parse(toText(transformOf(change, schema)(toBytes(JSON.stringify(json)))));
+
+const LIBRARIES = {
+  Zod: {
+    object: z.object,
+    array: z.array,
+    mapped: (map) => z.unknown().transform(map),
+    withDefault: (text) => z.string().default(text),
+    withFallback: (names) => z.enum(names).catch(names[0]),
+  },
+  Valibot: {
+    object: v.object,
+    array: v.array,
+    mapped: (map) => v.pipe(v.unknown(), v.transform(map)),
+    withDefault: (text) => v.optional(v.string(), text),
+    withFallback: (names) => v.fallback(v.picklist(names), names[0]),
+  },
+};
+
+/** Schemas of a field, each with stored values that it shows in another form. */
+const fieldsOf = ({ mapped, withDefault, withFallback }) => [
+  [mapped((it) => it.toLowerCase()), ["McDonald", "MCDONALD", "mcdonald"]],
+  [mapped((it) => it ?? undefined), [null, "a"]],
+  [mapped(Number), ["1.50", "01234", 1.5]],
+  [mapped((it) => new Date(it)), ["2027-01-01T10:00", "2027-01-01T10:00:00+02:00", 0]],
+  [mapped((it) => new URL(it)), ["https://a.test", "https://a.test/"]],
+  [mapped((it) => it / 100), [1999, 0]],
+  [mapped((it) => it.split(",")), ["a,b", ""]],
+  [mapped((it) => new Set(it)), [["a", "a"], []]],
+  [withDefault("none"), ["other", "none"]],
+  [withFallback(["open", "done"]), ["archived", "open", null]],
+];
+
+/** Each works on the shown value and on the stored JSON alike, so the latter is the oracle. */
+const EDITS = [
+  (it, note) => ({ ...it, note }),
+  (it, note) => ({ ...it, open: it.open.map((item) => ({ ...item, note })) }),
+  (it, note) => ({ ...it, open: it.open.map((item, at) => at === 1 ? { ...item, note } : item) }),
+  (it, note) => (it.done.forEach((item) => item.note = note), it),
+  (it) => ({ ...it, open: it.open.toReversed() }),
+  (it) => ({ ...it, open: it.open.slice(1) }),
+  (it) => ({ ...it, open: it.open.slice(1), done: [...it.open.slice(0, 1), ...it.done] }),
+];
+
+for (const [name, library] of Object.entries(LIBRARIES)) {
+  Deno.test(`update() keeps the stored form of untouched fields, with ${name}`, () => {
+    const prng = new SeededPrng(SEED);
+    const pick = (list) => list[prng.between(0, list.length)];
+    const some = (make) => Array.from({ length: prng.between(1, 4) }, make);
+    for (let round = 0; round < 300; round++) {
+      const fields = some((_, at) => [`field${at}`, ...pick(fieldsOf(library))]);
+      const shape = { ...Object.fromEntries(fields), note: library.mapped((it) => it.trim()) };
+      const list = library.array(library.object(shape));
+      const schema = library.object({ ...shape, open: list, done: list });
+      const record = (_, at) => ({
+        ...Object.fromEntries(fields.map(([field, , values]) => [field, pick(values)])),
+        note: `note ${at}`,
+        unknown: pick([undefined, prng.next()]),
+      });
+      const text = JSON.stringify({ ...record(), open: some(record), done: some(record) });
+      const edits = some(() => [pick(EDITS), pick(["new", "half a "])]);
+      const change = (value) => edits.reduce((it, [edit, note]) => edit(it, note), value);
+      assertEquals(
+        updated(schema, JSON.parse(text), change),
+        change(JSON.parse(text)),
+        `${text} ${edits}`,
+      );
+    }
+  });
+}
+
+const lower = z.string().toLowerCase();
+const items = z.array(z.object({ id: z.number(), tag: lower }));
+const seconds = z.number().transform((ms) => Math.round(ms / 1_000));
+const renamed = z.object({ a_b: z.string().optional() }).transform((it) => ({ aB: it.a_b }));
+const sorted = items.transform((list) => list.toSorted((a, b) => a.id - b.id));
+const union = z.discriminatedUnion("kind", [
+  z.object({ kind: z.literal(1), a: z.coerce.number(), b: z.number().default(5) }),
+  z.object({ kind: z.literal(2), a: z.number(), b: z.number() }),
+]);
+const [a, b] = [{ id: 1, tag: "A" }, { id: 2, tag: "B" }];
+
+Deno.test("update() stores a change that reads back, or is only tidied", () => {
+  const derived = z.object({ n: z.number() }).transform(({ n }) => ({ n, twice: 2 * n }));
+  const cases = [
+    [lower, "a", () => "Bob", "Bob"],
+    [z.string().trim().default(""), "a", () => " ", " "],
+    [z.stringbool().catch(false), "true", () => "false", "false"],
+    [derived, { n: 1 }, (it) => ({ ...it, n: 2 }), { n: 2 }],
+    [union, { kind: 1, a: "1" }, (it) => ({ ...it, kind: 2 }), { kind: 2, a: 1, b: 5 }],
+    [items, [a, b], (it) => it.map(({ tag }) => ({ id: 0, tag })), [{ ...a, id: 0 }, {
+      ...b,
+      id: 0,
+    }]],
+    [items, [a, b], () => [{ id: 3, tag: "c" }], [{ id: 3, tag: "c" }]],
+    [items, [a, b], (it) => structuredClone(it).reverse(), [b, a]],
+    [z.array(lower), ["A", "B"], (it) => [it[1], "c"], ["B", "c"]],
+    [z.array(z.string()).transform((it) => it.toSorted()), ["c", "a"], (it) => it.slice(1), ["c"]],
+    [z.record(z.string(), lower), { a: "A", b: "B" }, (it) => ({ b: it.b, a: it.a }), {
+      b: "B",
+      a: "A",
+    }],
+  ];
+  for (const [schema, json, change, expected] of cases) {
+    assertEquals(JSON.stringify(updated(schema, json, change)), JSON.stringify(expected));
+  }
+});
+
+Deno.test("update() stores a default that differs at each read", () => {
+  let count = 0;
+  const schema = z.object({ id: z.number().default(() => count++), tag: lower });
+  assertNotEquals(updated(schema, { tag: "A" }, (it) => ({ ...it, tag: "B" })).id, undefined);
+  assertEquals(updated(z.array(schema), [a], (it) => [...it, { tag: "b" }]), [a, { tag: "b" }]);
+});
+
+Deno.test("update() stores defaults that are valid input, because it may have assigned them", () => {
+  const day = z.string().default(() => "today");
+  const schema = z.object({ start: day, end: day, isOn: z.stringbool().default(false) });
+  const expected = { start: "today", end: "today" };
+  assertEquals(updated(schema, {}, (it) => ({ ...it, end: it.start })), expected);
+  assertEquals(updated(z.array(schema), [{}], ([it]) => [{ ...it, end: "today" }]), [expected]);
+  const caught = z.object({ day: z.iso.date().catch("2027-01-01") });
+  assertEquals(updated(caught, {}, (it) => it), { day: "2027-01-01" });
+});
+
+Deno.test("update() stores an assigned time, whenever the clock of its default advances", () => {
+  for (let readsBeforeTick = 0; readsBeforeTick < 10; readsBeforeTick++) {
+    let count = 0;
+    const schema = z.object({ at: z.number().default(() => count++ < readsBeforeTick ? 1 : 2) });
+    assertEquals(updated(schema, {}, () => ({ at: 1 })), { at: 1 }, `${readsBeforeTick}`);
+  }
+});
+
+Deno.test("update() stores a tidied edit, whenever the clock of a default advances", () => {
+  for (let readsBeforeTick = 0; readsBeforeTick < 20; readsBeforeTick++) {
+    let count = 0;
+    const at = z.number().default(() => count++ < readsBeforeTick ? 1 : 2);
+    const json = updated(z.object({ tag: lower, at }), { tag: "a" }, (it) => ({ ...it, tag: "B" }));
+    assertEquals(json.tag, "B");
+  }
+});
+
+Deno.test("update() changes a field that its schema adds to an old value", () => {
+  const added = { version: 2, done: false, note: "imported" };
+  const migrated = z.union([
+    z.object({ id: z.number(), version: z.literal(2), done: z.boolean(), note: lower.optional() }),
+    z.object({ id: z.number() }).transform((it) => ({ ...it, ...added })),
+  ]);
+  const tick = (it) => ({ ...it, done: true });
+  const [old, ticked] = [{ id: 1 }, { id: 1, ...added, done: true }];
+  assertEquals(updated(migrated, old, tick), ticked);
+  assertEquals(updated(z.array(migrated), [old], (it) => it.map(tick)), [ticked]);
+  assertEquals(updated(migrated, old, ({ note: _, ...it }) => it), {
+    id: 1,
+    version: 2,
+    done: false,
+  });
+  assertEquals(updated(migrated, old, (it) => ({ ...it, note: "New" })).note, "New");
+  const derived = migrated.transform((it) => ({ ...it, hasNote: "note" in it }));
+  assertEquals(derived.parse(updated(derived, old, ({ note: _, ...it }) => it)).hasNote, false);
+  const caught = z.object({ x: z.number(), y: z.number() }).catch({ x: 1, y: 2 });
+  assertEquals(updated(caught, {}, (it) => ({ ...it, x: 5 })), { x: 5, y: 2 });
+});
+
+Deno.test("update() completes no migration that would change an untouched field", () => {
+  let count = 0;
+  const schemaWith = (added) =>
+    z.looseObject({ price: z.number() }).transform((it) =>
+      it.version === 2 ? it : { ...it, version: 2, price: it.price / 100, ...added() }
+    );
+  const withFlag = schemaWith(() => ({ done: false }));
+  const tick = (it) => ({ ...it, done: true });
+  assertThrows(() => updated(withFlag, { price: 500 }, tick), TypeError);
+  const withId = schemaWith(() => ({ id: count++ }));
+  assertThrows(() => updated(withId, { price: 500 }, tick), TypeError);
+  const upgrade = (it) => ({ ...it, state: "new" });
+  const states = z.union([
+    z.object({ state: z.literal("new"), price: z.number() }),
+    z.object({ state: z.literal("old"), price: z.number().transform((it) => it / 100) }),
+  ]);
+  assertThrows(() => updated(states, { state: "old", price: 500 }, upgrade), TypeError);
+});
+
+Deno.test("update() stores no default that changes how another field is read", () => {
+  const schema = z.object({ price: z.number(), version: z.number().optional() })
+    .transform((it) => it.version ? it : { price: 100 * it.price, version: 2 });
+  assertEquals(updated(schema, { price: 5 }, (it) => it), { price: 5 });
+});
+
+Deno.test("update() runs its function once if the schema respells nothing", () => {
+  const schema = z.array(z.object({ at: z.coerce.date(), runs: z.number().default(0) }));
+  const at = "2027-01-01T00:00:00.000Z";
+  let runs = 0;
+  assertEquals(updated(schema, [{ at }], ([it]) => [{ ...it, runs: ++runs }]), [{ at, runs: 1 }]);
+});
+
+Deno.test("update() stores the last run of its function, which gets the value as it is shown", () => {
+  const runs = [];
+  const [{ id }] = updated(items, [a], ([it]) => [{ ...it, id: -runs.push(it) }]);
+  assertEquals([-id, runs.at(-1)], [runs.length, { id: 1, tag: "a" }]);
+});
+
+const pair = z.object({ x: items.element, y: items.element });
+const board = z.object({ x: items, y: items });
+const [byAnn, byBob] = [{ ...a, by: "Ann" }, { ...b, by: "Bob" }];
+
+Deno.test("update() moves hidden fields with a copy of their object", () => {
+  const swap = ({ x, y }) => ({ x: { ...y }, y: { ...x } });
+  assertEquals(updated(pair, { x: byAnn, y: byBob }, swap), { x: byBob, y: byAnn });
+  const byName = z.record(z.string(), items.element);
+  assertEquals(updated(byName, { x: byAnn }, ({ x }) => ({ y: { ...x } })), { y: byAnn });
+  let time = 10;
+  const move = ({ x }) => ({ x: [], y: [{ ...x[0], id: ++time }] });
+  assertEquals(updated(board, { x: [byAnn], y: [] }, move).y, [{ ...byAnn, id: time }]);
+});
+
+Deno.test("update() refuses a change that readers would not get, or that loses hidden data", () => {
+  let turn = 0;
+  let kept;
+  const zeroed = (it) => ({
+    ...Object.fromEntries(Object.keys(it).map((name) => [name, 0])),
+    tag: "",
+  });
+  const cases = [
+    [pair, { x: byAnn, y: byBob }, ({ x, y }) => ({ x, y: zeroed(y) }), "stored data"],
+    [board, { x: [byAnn], y: [] }, () => ({ x: [], y: [{ id: 1, tag: "a" }] }), "stored data"],
+    [items, [a], ([it]) => [kept ??= { ...it, id: 2 }], "must not keep"],
+    [pair, { x: byAnn, y: b }, (it) => ({ ...it, x: { id: 3, tag: "c" } }), "stored data"],
+    [board, { x: [byAnn, byBob], y: [] }, ({ x }) => ({ x, y: [{ ...x[turn++] }] }), "stored data"],
+    [
+      sorted,
+      [byBob, byAnn],
+      (it) => it.map((row) => ({ ...row, id: row.id + 5, tag: "" })),
+      "stored data",
+    ],
+    [z.coerce.date(), "2027-01-01", () => new Date(""), "drops or replaces"],
+    [seconds, 0, () => 45, "every save"],
+    [z.string().transform((it) => `/${it}`), "a", () => "/b", "every save"],
+    [z.object({}), {}, () => ({ city: "Oslo" }), "drops or replaces"],
+    [z.enum(["open", "done"]).catch("open"), "done", () => "other", "drops or replaces"],
+    [renamed, { a_b: "a" }, () => ({ aB: "b" }), "drops or replaces"],
+    [renamed, { a_b: "a" }, () => ({}), "stored data"],
+    [items, [{ ...a, by: "Ann" }], () => [{ id: 3, tag: "a" }], "stored data"],
+    [items.transform((it) => it.slice(1)), [a, b], () => [], "stored data"],
+    [sorted, [b, a], (it) => it.slice(1), "reorders"],
+    [sorted, [b, a], (it) => it.with(0, { ...it[0], tag: "c" }), "reorders"],
+    [items, [a], (it) => [{ ...it[0], id: "1" }], "does not match"],
+  ];
+  for (const [schema, json, change, message] of cases) {
+    assertThrows(() => updated(schema, json, change), TypeError, message, `${change}`);
+  }
+});
+
+Deno.test("update() accepts each key that is typed into a list of tidied texts", () => {
+  const cases = [
+    { tidy: (it) => it.replace(/\D/g, ""), typed: "+1 555", shown: "1555" },
+    { tidy: (it) => it.replace(/^#/, ""), typed: "#news", shown: "news" },
+  ];
+  for (const { tidy, typed, shown } of cases) {
+    const schema = z.array(z.string().transform(tidy));
+    let stored = [""];
+    for (const key of typed) {
+      const text = schema.parse(stored)[0] + key;
+      stored = updated(schema, stored, (items) => items.with(0, text));
+    }
+    assertEquals(schema.parse(stored), [shown]);
+  }
+});
+
+Deno.test("set() stores a tidied field beside a parsed one, but no converted unit", () => {
+  const form = { email: "Ann@example.com", age: "5" };
+  const schema = z.object({ email: lower, age: z.string().transform(Number) });
+  assertEquals(JSON.parse(toText(storeEncoder(schema)(form))), form);
+  assertThrows(() => storeEncoder(seconds, () => 30)(30), TypeError, "every save");
+});
+
+Deno.test("set() replaces a text that its schema would tidy again, but does not keep one", () => {
+  const schema = z.object({ text: z.string().transform((it) => it.replace("  ", " ")) });
+  const encode = storeEncoder(schema, () => schema.parse({ text: "a   b" }));
+  assertEquals(JSON.parse(toText(encode({ text: "x  y" }))), { text: "x  y" });
+  assertThrows(() => encode({ text: "a  b" }), TypeError, "every save");
+});

@@ -1,0 +1,54 @@
+import { assertEquals, assertStringIncludes } from "@std/assert";
+import { resolve } from "node:path";
+import { serveProcess } from "../../../src/server/serve/serve_process.ts";
+
+Deno.test("serveProcess() allows listing network interfaces only for a wildcard address", async () => {
+  const facts = async (...flags: string[]) =>
+    (await serveProcess(flags, {})).args.filter((arg) => arg.startsWith("--allow-sys"));
+  assertEquals(await facts("--listen-peer-urls", "http://0.0.0.0:2380"), [
+    "--allow-sys=statfs,systemMemoryInfo,networkInterfaces",
+  ]);
+  assertEquals(await facts("--listen-peer-urls=http://127.0.0.1:2380"), [
+    "--allow-sys=statfs,systemMemoryInfo",
+  ]);
+});
+
+Deno.test("serveProcess() lets a member without a CA file read the runtime's roots", async () => {
+  const flags = ["--initial-cluster=a=https://127.0.0.1:2380", "--peer-cert-file=a.crt"];
+  const { path, args } = await serveProcess(flags, {});
+  const permissions = args.filter((arg) => arg.startsWith("--allow-"));
+  const program = `data:text/javascript,(await import("node:tls")).getCACertificates("default")`;
+  const run = new Deno.Command(path, { args: ["run", ...permissions, program], clearEnv: true });
+  assertEquals(new TextDecoder().decode((await run.output()).stderr), "");
+  const confined = await serveProcess([...flags, "--peer-trusted-ca-file=ca.crt"], {});
+  assertEquals(confined.args.filter((arg) => arg.startsWith("--allow-sys")), [
+    "--allow-sys=statfs,systemMemoryInfo",
+  ]);
+});
+
+Deno.test("serveProcess() grants Unix sockets by absolute path", async () => {
+  const flags = ["--data-dir", "data", "--listen-peer-urls", "unix://data/peer.sock"];
+  const { args } = await serveProcess(flags, {});
+  const net = args.find((arg) => arg.startsWith("--allow-net"));
+
+  assertStringIncludes(net!, `unix:${resolve("data/peer.sock")}`);
+});
+
+Deno.test("serveProcess() lets --secure listen on all addresses unless flags name both", async () => {
+  const isOpen = async (...flags: string[]) =>
+    (await serveProcess(["--secure", ...flags], {})).args.includes("--allow-net");
+  const clients = "--listen-client-urls=https://127.0.0.1:2379";
+  const peers = "--listen-peer-urls=https://127.0.0.1:2380";
+  assertEquals(await Promise.all([isOpen(), isOpen(clients), isOpen(peers)]), [true, true, true]);
+  assertEquals(await isOpen(clients, peers), false);
+});
+
+Deno.test("serveProcess() grants the same for --peers as for --initial-cluster", async () => {
+  const permissions = async (flags: string[], environment = {}) =>
+    (await serveProcess(flags, environment)).args.filter((arg) => arg.startsWith("--allow-"));
+  assertEquals(
+    await permissions(["--peers=https://b.example"], { ETCD_PEER_SECRET: "secret" }),
+    await permissions(["--initial-cluster=b=https://b.example"]),
+  );
+  assertEquals(await permissions([], { ETCD_PEERS: "https://b.example" }), await permissions([]));
+});
