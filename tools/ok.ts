@@ -83,7 +83,7 @@ export const CHECKS: readonly Step[] = [
   },
   {
     name: "web modules",
-    advice: "use what browsers and Deno share, or move it to an adapter or src/host",
+    advice: "use what browsers and Deno share, or move it to an adapter or src/server",
     run: (root) => checkPlatform(root, "web"),
   },
   {

@@ -126,6 +126,19 @@ Deno.test("checkLayers() reports an import between two folders of one rank", asy
   );
 });
 
+Deno.test("checkLayers() lets only the client's entry point import an extra, and only three", async () => {
+  await assertProblems(
+    {
+      "src/extras/jobs/mod.ts": value,
+      "src/extras/deno_kv/mod.ts": value,
+      "src/client/mod.ts": `import "../extras/jobs/mod.ts";\nimport "../extras/deno_kv/mod.ts";`,
+      "src/client/a.ts": `import "../extras/jobs/mod.ts";`,
+    },
+    "src/client/mod.ts:2 imports ../extras/deno_kv/mod.ts",
+    "src/client/a.ts:1 imports ../extras/jobs/mod.ts",
+  );
+});
+
 Deno.test("checkLayers() lets the services import the backend interface but no backend", async () => {
   await assertProblems(
     {

@@ -70,6 +70,7 @@ const GATE_TESTS: Readonly<Record<string, readonly string[]>> = {
 
   // The rules of the gate
   "tools/gate": WHOLE,
+  "tools/path_tables": WHOLE,
 };
 
 /** Whether the gate has a job for a test file. */

@@ -30,7 +30,7 @@ interface Draft {
 
 const PACKAGE = "@kvorum/kvorum";
 /** The main entry point is too large for one page. The first match of an export's path decides. */
-const CLIENT_PAGES = [
+export const CLIENT_PAGES: readonly { file: string; title: string; path: string }[] = [
   { file: "recipes.md", title: "Recipes", path: "/client/recipes/" },
   { file: "index.md", title: "Client", path: "" },
 ];
