@@ -1,6 +1,6 @@
 /**
  * Cluster membership, as one member sees it. `MemberChanges` proposes and applies changes, `Roster`
- * decides which peers to accept and dial, `Departure` stops a removed member, and `Levels` raises
+ * decides which peers to accept and dial, `OwnRemoval` stops a removed member, and `Levels` raises
  * the feature level. `identity.ts` encodes the identity that a member stores.
  */
 import { type MemberId, NO_MEMBER } from "../../../base/ids.ts";

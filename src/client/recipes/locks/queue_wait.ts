@@ -18,7 +18,7 @@ import { toBytes } from "../../data.ts";
 import { CompactedError } from "../../errors.ts";
 import { type Session, SessionLostError } from "../sessions/session.ts";
 import { busyIfTimedOut, firstOf, nextChange, outlastOverload } from "../wait.ts";
-import type { untilAnyLeaves } from "./departures.ts";
+import type { untilAnyLeaves } from "./deletion_watches.ts";
 import { isStalled, OverdueQueueError } from "./overdue_queue.ts";
 import { type QueueRange, type QueueRead, readQueue } from "./queue_reads.ts";
 

@@ -1,7 +1,7 @@
 import { atLeast, checkClient, checkNames, waitOf } from "../../calls/arguments.ts";
 import type { KvorumClient } from "../../client.ts";
 import { type Held, type HoldOptions, runWhileHeld } from "../sessions/hold.ts";
-import { untilAnyLeaves } from "./departures.ts";
+import { untilAnyLeaves } from "./deletion_watches.ts";
 import { checkLabel, type LabelOptions } from "./labels.ts";
 import { untilPermitted } from "./queue_wait.ts";
 

@@ -12,7 +12,7 @@ import { OTHER_USER_EVENT } from "../../../client/transport/token_source.ts";
 import type { Receipt } from "./commit.ts";
 import { writtenBy } from "../../../client/kv/written_keys.ts";
 import { ClosingWait } from "./closing_wait.ts";
-import { Departure, isLastChance, onLastChance } from "./departure.ts";
+import { isLastChance, onLastChance, PageExit } from "./page_exit.ts";
 import { overlap, replacedBy, sendAfter } from "./direct_writes.ts";
 import { type Basis, type Edit, isUpdate, newerOf, type Value } from "./edit.ts";
 import { ObserversByPrefix } from "./observers.ts";
@@ -79,7 +79,7 @@ export class PendingWrites {
   readonly #turns: Turns;
   readonly #closingWait: ClosingWait;
   readonly #observers = new ObserversByPrefix<WriteObserver>();
-  #departure: Departure | null = null;
+  #pageExit: PageExit | null = null;
   #lastChance: Stoppable | null = null;
   #user = new AbortController();
   /** The edits and delayed direct writes that have not ended, including discarded ones. */
@@ -213,7 +213,7 @@ export class PendingWrites {
     for (const { line } of edits) line.yieldTo(write.ended);
     this.#directWrites.add(write);
     this.#track(write.ended);
-    if (this.#departure?.hasBegun) this.#sendDirectWrites();
+    if (this.#pageExit?.hasBegun) this.#sendDirectWrites();
     // A new promise, so that the runtime still reports a rejection that the caller ignores.
     return call.result.then((result) => result);
   };
@@ -291,10 +291,10 @@ export class PendingWrites {
     this.#client.status[update](USER_LEAVING_EVENT, this.#discard);
     this.#client.status[update]("userchange", this.#onUserChange);
     this.#client.status[update](OTHER_USER_EVENT, this.#onOtherUser);
-    if (isUsed) this.#departure ??= new Departure(() => this.#sendDirectWrites());
+    if (isUsed) this.#pageExit ??= new PageExit(() => this.#sendDirectWrites());
     else {
-      this.#departure?.stop();
-      this.#departure = null;
+      this.#pageExit?.stop();
+      this.#pageExit = null;
     }
   }
 

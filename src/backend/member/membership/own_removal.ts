@@ -18,7 +18,7 @@ const EXPELLED_GRACE_ELECTIONS = 3;
  * restarted) may be the only one that knows that the removal committed. The others may need its
  * vote to commit it themselves, so it keeps running until one of them rejects it as removed.
  */
-export class Departure {
+export class OwnRemoval {
   readonly #raft: RaftNode;
   readonly #clock: Clock;
   readonly #expelledGraceMs: number;

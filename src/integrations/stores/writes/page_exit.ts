@@ -23,7 +23,7 @@ export function onLastChance(listener: () => void): Stoppable {
 }
 
 /** Follows the page from `pagehide` until it returns from the back/forward cache. */
-export class Departure implements Stoppable {
+export class PageExit implements Stoppable {
   readonly #listeners: readonly Stoppable[];
   #hasBegun = false;
 

@@ -17,14 +17,14 @@ const WAITER_WATCHES_MAX = 128;
 const SHARED_WATCHES_MAX = 1_000;
 
 /** The watch of one entry. */
-interface Departure {
+interface DeletionWatch {
   readonly ended: Promise<unknown>;
   readonly stop: AbortController;
   waiterCount: number;
 }
 
 /** The shared watches, keyed by connection and then by the entry's `idOf`. */
-const departures = /* @__PURE__ */ new WeakMap<object, Map<string, Departure>>();
+const sharedWatches = /* @__PURE__ */ new WeakMap<object, Map<string, DeletionWatch>>();
 
 /**
  * Resolves when one of the entries is deleted, or when a compaction may have hidden a deletion.
@@ -38,7 +38,7 @@ export function untilAnyLeaves(
   revision: number,
   signal: AbortSignal,
 ): Promise<void> | null {
-  const watched = departuresOf(client);
+  const watched = watchesOf(client);
   const addedCount = entries.filter((entry) => !watched.has(idOf(entry))).length;
   // Watching the whole range instead would also take a stream, so one new watch is always allowed.
   const isAffordable = addedCount <= 1 || watched.size + addedCount <= SHARED_WATCHES_MAX;
@@ -63,10 +63,10 @@ function idOf({ createRevision, lease, name }: KeyValue): string {
  * Returns a connection's shared watches. They are keyed by `status`, because wrappers such as
  * `namespaced` share that object with their client.
  */
-function departuresOf(client: KvorumClient): Map<string, Departure> {
+function watchesOf(client: KvorumClient): Map<string, DeletionWatch> {
   const scope = scopeOf(client, client.status);
-  if (!departures.has(scope)) departures.set(scope, new Map());
-  return departures.get(scope)!;
+  if (!sharedWatches.has(scope)) sharedWatches.set(scope, new Map());
+  return sharedWatches.get(scope)!;
 }
 
 /**
@@ -79,23 +79,23 @@ async function untilLeaves(
   revision: number,
   signal: AbortSignal,
 ): Promise<void> {
-  const watched = departuresOf(client);
+  const watched = watchesOf(client);
   const id = idOf(entry);
-  const departure = watched.get(id) ?? watchDeparture(client, entry.key, revision);
-  watched.set(id, departure);
-  departure.waiterCount++;
+  const shared = watched.get(id) ?? watchDeletion(client, entry.key, revision);
+  watched.set(id, shared);
+  shared.waiterCount++;
   try {
-    await withSignals([signal], (linked) => Promise.race([departure.ended, aborted(linked)]));
+    await withSignals([signal], (linked) => Promise.race([shared.ended, aborted(linked)]));
     signal.throwIfAborted();
   } finally {
-    if (--departure.waiterCount === 0) {
+    if (--shared.waiterCount === 0) {
       watched.delete(id);
-      departure.stop.abort();
+      shared.stop.abort();
     }
   }
 }
 
-function watchDeparture(client: KvorumClient, key: Uint8Array, revision: number): Departure {
+function watchDeletion(client: KvorumClient, key: Uint8Array, revision: number): DeletionWatch {
   const stop = new AbortController();
   const options = { without: "puts", startRevision: revision + 1, signal: stop.signal } as const;
   return { ended: nextChange(client, key, options), stop, waiterCount: 0 };
