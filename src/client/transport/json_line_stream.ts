@@ -23,7 +23,7 @@ export interface SilenceLimits {
   readonly reportMs?: number;
 }
 
-interface Line {
+interface JsonLine {
   readonly delay?: Delay;
   readonly result?: { readonly cancel_reason?: string };
   readonly error?: { readonly code?: number; readonly message?: string };
@@ -79,7 +79,7 @@ export class JsonLineStream<A extends object, Q = never> implements ClientStream
       for (;;) {
         const text = this.#lines.shift() ?? await this.#readLine(this.#reader);
         if (text === null) return null;
-        const line: Line = JSON.parse(text);
+        const line: JsonLine = JSON.parse(text);
         if (line.delay === undefined) return this.#message(line);
         this.#silenceMs = this.#limits.reportMs ?? this.#silenceMs;
         this.onDelay(line.delay);
@@ -141,7 +141,7 @@ export class JsonLineStream<A extends object, Q = never> implements ClientStream
     return response.body.pipeThrough(new TextDecoderStream(), { signal }).getReader();
   }
 
-  #message({ result, error }: Line): A {
+  #message({ result, error }: JsonLine): A {
     const mayLogIn = this.#dropToken !== null;
     if (result) this.onResult(result);
     if (result?.cancel_reason) {

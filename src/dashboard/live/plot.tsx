@@ -12,7 +12,7 @@ const COLORS = ["--series-0", "--series-1", "--series-2", "--series-3", "--serie
 const DASH_PX = [6, 4];
 
 /** One line of a plot. */
-export interface Line {
+export interface PlotSeries {
   /** Empty for the only line of a plot. */
   readonly name: string;
   /** One per time; null if unknown. */
@@ -24,7 +24,7 @@ export interface PlotProps {
   readonly title: string;
   /** Seconds since 1970, ascending. */
   readonly times: readonly number[];
-  readonly lines: readonly Line[];
+  readonly lines: readonly PlotSeries[];
   /** Writes a value with its unit. */
   readonly format: (value: number) => string;
 }
@@ -94,7 +94,11 @@ export function Plot(props: PlotProps): VNode {
   );
 }
 
-function formatAt(values: Line["values"], index: number, format: PlotProps["format"]): string {
+function formatAt(
+  values: PlotSeries["values"],
+  index: number,
+  format: PlotProps["format"],
+): string {
   const value = values.at(index) ?? null;
   return value === null ? "–" : format(value);
 }

@@ -1,6 +1,6 @@
 import type { VNode } from "preact";
 import { formatBytes } from "../../base/format_bytes.ts";
-import { type Line, Plot, type PlotProps } from "./plot.tsx";
+import { Plot, type PlotProps, type PlotSeries } from "./plot.tsx";
 import type { Latency, Sample } from "./sample.ts";
 import { formatCount, formatMs } from "../ui/units.ts";
 
@@ -21,7 +21,7 @@ export function Plots({ samples }: { readonly samples: readonly Sample[] }): VNo
 
 function plotsOf(samples: readonly Sample[]): Omit<PlotProps, "times">[] {
   const plot = (title: string, format: PlotProps["format"], readings: Record<string, Reading>) => {
-    const lines = Object.entries(readings).map(([name, read]): Line => ({
+    const lines = Object.entries(readings).map(([name, read]): PlotSeries => ({
       name,
       values: samples.map(read),
     }));

@@ -15,7 +15,7 @@ import { aborted } from "../wait.ts";
 const STALL_MS_MAX = 1_000;
 
 /** The calls that contend for one key. */
-interface Line {
+interface TurnQueue {
   /** The last turn, until it is over. */
   last: Turn | null;
   /** The calls that have joined and not ended, including those whose turn has stalled. */
@@ -25,13 +25,13 @@ interface Line {
 }
 
 /** The line of each contended key, by client. */
-const lines = /* @__PURE__ */ new WeakMap<object, Map<string, Line>>();
+const lines = /* @__PURE__ */ new WeakMap<object, Map<string, TurnQueue>>();
 
 /** One call's place in the lines of its contended keys. A turn waits only for older turns. */
 export class Turn {
   readonly #client: KvorumClient;
-  readonly #lines: Map<string, Line>;
-  readonly #joined = new Map<string, Line>();
+  readonly #lines: Map<string, TurnQueue>;
+  readonly #joined = new Map<string, TurnQueue>();
   /** Aborts when the call ends or stalls. Null until it is in line. */
   #over: AbortController | null = null;
   #stall: Stoppable | null = null;
