@@ -8,7 +8,7 @@ import { HEADER, type ResponseHeader } from "./header.ts";
 import { KeyValue, readKeyValue } from "./key_value.ts";
 import { QueueRead, QueueState } from "./queue_read.ts";
 import { RangePage } from "./range_page.ts";
-import { RangeSample } from "./range_sample.ts";
+import { RangeSample } from "./job_sample.ts";
 import { Done, serverStream, service, unary } from "./rpc.ts";
 import {
   bool,

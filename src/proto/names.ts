@@ -13,7 +13,7 @@ import * as kvConnect from "./kv_connect.ts";
 import * as lease from "./lease.ts";
 import * as lock from "./lock.ts";
 import * as maintenance from "./maintenance.ts";
-import * as rangeSample from "./range_sample.ts";
+import * as rangeSample from "./job_sample.ts";
 import * as rpc from "./rpc.ts";
 import { MessageSchema } from "./schema.ts";
 import * as watch from "./watch.ts";

@@ -17,7 +17,7 @@ import type { Done } from "../../proto/rpc.ts";
 import { type CallContext, proposeOptions, requireServing } from "../call_context.ts";
 import { rpcError } from "../errors.ts";
 import { responseHeader } from "./header.ts";
-import { reserveHeadroom } from "./headroom.ts";
+import { reserveHeadroom } from "./job_headroom.ts";
 import { IdleWorkers, type Offer } from "./idle_workers.ts";
 import { hasHiddenInterruptedJob } from "./interrupted_jobs.ts";
 import type { KvService } from "./kv_service.ts";

@@ -38,8 +38,8 @@ import { abortCheckOf, type CallContext, proposeOptions, requireServing } from "
 import { rpcError } from "../errors.ts";
 import type { Histogram } from "../metrics/metric.ts";
 import type { Backend } from "../../backend/backend.ts";
-import { isHeadroomTxn } from "../../proto/headroom.ts";
-import { proposeInHeadroom } from "./headroom.ts";
+import { isHeadroomTxn } from "../../proto/job_headroom.ts";
+import { proposeInHeadroom } from "./job_headroom.ts";
 import { putCost, reclaimSpaceOrThrow, txnCost, waitForCompaction } from "./quota.ts";
 import { checkWriteBytes } from "./byte_limits.ts";
 import { queueFilter, readIndexedQueue, withQueueState } from "./queue_reads.ts";
@@ -47,7 +47,7 @@ import { readWithoutExpired, refuseExpired } from "./expired_keys.ts";
 import { responseHeader } from "./header.ts";
 import { LongReads } from "./long_reads.ts";
 import { partsInPages, partsOf, requireStreamable } from "./range_parts.ts";
-import { hasSamples, withSamples } from "./range_samples.ts";
+import { hasSamples, withSamples } from "./job_samples.ts";
 import {
   checkDeleteRangeRequest,
   checkPutRequest,

@@ -1,7 +1,7 @@
 import type { MemberId } from "../../../src/base/ids.ts";
 import { decode } from "../../../src/proto/codec.ts";
 import { CommandKind } from "../../../src/proto/command.ts";
-import { isHeadroomLease } from "../../../src/proto/headroom.ts";
+import { isHeadroomLease } from "../../../src/proto/job_headroom.ts";
 import { LeaseGrantRequest } from "../../../src/proto/lease.ts";
 import { AlarmAction, AlarmRequest, AlarmType } from "../../../src/proto/maintenance.ts";
 import type { Member } from "../../../src/backend/member/member.ts";

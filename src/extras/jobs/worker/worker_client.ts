@@ -1,4 +1,4 @@
-import { HEADROOM_KEY_SUFFIX, headroomLeaseId } from "../../../proto/headroom.ts";
+import { HEADROOM_KEY_SUFFIX, headroomLeaseId } from "../../../proto/job_headroom.ts";
 import { KEYS } from "../../../proto/keys.ts";
 import { KV, type TxnRequest } from "../../../proto/kv.ts";
 import { LEASE, type LeaseGrantRequest } from "../../../proto/lease.ts";

@@ -1,5 +1,5 @@
 /** Creates an object's store from a backup. */
-import { headroomBytesOf } from "../../../api/services/headroom.ts";
+import { headroomBytesOf } from "../../../api/services/job_headroom.ts";
 import {
   type BackupSource,
   chunksOf,

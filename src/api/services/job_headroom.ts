@@ -1,6 +1,7 @@
 /**
- * Admits the writes that job workers mark (`proto/headroom.ts`) to a full store. A worker cannot
- * claim a job without a write, and a backlog that has filled the store shrinks only if workers run.
+ * Admits the writes that job workers mark (`proto/job_headroom.ts`) to a full store. A worker
+ * cannot claim a job without a write, and a backlog that has filled the store shrinks only if
+ * workers run.
  */
 import type { Backend } from "../../backend/backend.ts";
 import { MemberError } from "../../backend/errors.ts";
