@@ -4,6 +4,7 @@ import { LEASE } from "../../proto/lease.ts";
 import { writeCallHead } from "../../proto/multiplex/frame.ts";
 import type { Rpc } from "../../proto/rpc.ts";
 import { KvorumError } from "../errors.ts";
+import { LOGIN } from "./login.ts";
 import type { RelayedCall } from "./transport.ts";
 import { DEADLINE_MAX_MS } from "../limits.ts";
 import type { WriteAge } from "./write_age.ts";
@@ -17,6 +18,16 @@ export function awaitsEvent({ waits, retry }: Pick<Rpc, "waits" | "retry">): boo
 /** Whether a call renews a lease. A lock is lost if such a call waits for long. */
 export function isRenewal({ method }: { readonly method: Pick<Rpc, "number"> }): boolean {
   return method.number === LEASE.LeaseKeepAlive.number;
+}
+
+/** Whether a program waits for the call, and expects its response at once. */
+export function keepsCallerWaiting(call: PendingCall): boolean {
+  return !call.isOver && !isRenewal(call) && !awaitsEvent(call.method);
+}
+
+/** Whether the end of its connection would fail the call, because it cannot be sent again. */
+export function isUnrepeatable({ method, isOver }: PendingCall): boolean {
+  return method.retry === "never" && method !== LOGIN && !isOver;
 }
 
 /** A call that awaits its response. One object serves all its attempts. */
