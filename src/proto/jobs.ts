@@ -1,4 +1,4 @@
-/** Kvorum's own service that hands out the jobs of a queue. See `docs/internals/jobs.md`. */
+/** Kvorum's own service that hands out the jobs of a queue. See `src/extras/jobs/README.md`. */
 import { HEADER } from "./header.ts";
 import { KeyValue, TxnRequest, TxnResponse } from "./kv.ts";
 import { Done, service, unary } from "./rpc.ts";

@@ -17,7 +17,7 @@ const isCheckout = isSource && MAIN.protocol === "file:";
 
 /**
  * Limits V8's young generation, which otherwise grows past 50 MB under load. A smaller limit costs
- * throughput: see docs/internals/decisions/performance.md. `tools/etcd` repeats this flag.
+ * throughput: see src/backend/member/README.md. `tools/etcd` repeats this flag.
  */
 export const DENO_HEAP_FLAG = "--v8-flags=--max-semi-space-size=8";
 

@@ -1,4 +1,5 @@
 /** Reads the examples out of the README and the manual. CONTRIBUTING.md describes the format. */
+import { isFile } from "../../tools/source_files.ts";
 
 /** A `ts` block, or one command of a `console` block. */
 export interface Example {
@@ -18,13 +19,15 @@ const BLOCK = /^```(\w*)\n(.*?)^```$/gms;
 const RUNTIME_LINE =
   /^\/\/ (Deno(?:(?:,| and) (?:Bun|Node \d+))*|Browser(?: worker)?)(?:[:.].*)?\n/;
 
-/** The README and every page below `docs/`. */
+/** The README, `UPGRADING.md`, and every page below `docs/` and `src/`. */
 export function pagesOf(root: string): string[] {
   const below = (folder: string): string[] =>
     [...Deno.readDirSync(`${root}/${folder}`)].flatMap(({ name, isDirectory }) =>
       isDirectory ? below(`${folder}/${name}`) : name.endsWith(".md") ? [`${folder}/${name}`] : []
     );
-  return ["README.md", ...below("docs").sort()];
+  // Releases before 0.14 have no UPGRADING.md.
+  const atRoot = ["README.md", "UPGRADING.md"].filter((page) => isFile(root, page));
+  return [...atRoot, ...below("docs").sort(), ...below("src").sort()];
 }
 
 /** The examples of one page, in order. */

@@ -16,7 +16,7 @@ function testsBelow(directory: URL): string {
 Deno.test("the tables of failures name tests that exist", () => {
   const tests = testsBelow(new URL("tests/", ROOT)) +
     testsBelow(new URL("src/storage/conformance/", ROOT));
-  const rows = ["tests/README.md", "docs/internals/safety.md"]
+  const rows = ["tests/README.md", "src/host/membership/README.md"]
     .flatMap((page) => Deno.readTextFileSync(new URL(page, ROOT)).split("\n\n"))
     .filter((block) => /^\| Failure /m.test(block))
     .flatMap((table) => table.split("\n").filter((line) => /^\| (?!Failure|-)/.test(line)));

@@ -54,7 +54,7 @@ Deno.test("the manual's site", { ignore: lacks("chromium") }, async (t) => {
 
   await t.step("lists the internals in its navigation", () => {
     const html = Deno.readTextFileSync(`${site}/start/install.html`);
-    for (const path of ["internals/raft.html", "repository/CONTRIBUTING.html"]) {
+    for (const path of ["repository/src/core/raft/README.html", "repository/CONTRIBUTING.html"]) {
       assertStringIncludes(html, `href="${BASE}${path}"`);
     }
   });

@@ -70,7 +70,7 @@ export interface MemberOptions {
   readonly attributes: Attributes;
   readonly timing?: Partial<Timing>;
   /**
-   * How linearizable reads are confirmed. docs/internals/raft.md states the clock assumptions of
+   * How linearizable reads are confirmed. src/core/raft/README.md states the clock assumptions of
    * "lease". Default "readIndex".
    */
   readonly readMode?: ReadMode;

@@ -4,7 +4,7 @@
  * {@linkcode RaftNode} is the entry point: the caller feeds it ticks, messages and proposals, and
  * carries out the {@linkcode Ready} that it returns. `RaftState` holds the data and `RaftLog` the
  * log; the other files each implement one part of the protocol as functions on that state. "Raft §"
- * cites the extended Raft paper and "thesis §" Ongaro's dissertation. `docs/internals/raft.md`
+ * cites the extended Raft paper and "thesis §" Ongaro's dissertation. `src/core/raft/README.md`
  * lists the departures from them and the caller's obligations.
  *
  * @module

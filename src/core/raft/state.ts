@@ -23,7 +23,7 @@ export class RaftState {
   role: Role = "follower";
   leader: MemberId = NO_MEMBER;
   /**
-   * The last applied configuration. `docs/internals/raft.md` explains why a change takes effect
+   * The last applied configuration. `src/core/raft/README.md` explains why a change takes effect
    * when applied, not when appended.
    */
   configuration: Configuration;

@@ -1,5 +1,5 @@
 /**
- * Decides what a tab's replica does next. `docs/internals/browsers.md` has the states in a table.
+ * Decides what a tab's replica does next. `src/host/browser/README.md` has the states in a table.
  *
  * Invariant: a scope belongs to one user for life. Every token and every identification passes
  * through `enter`, which ends the scope unless the user is provably the same.

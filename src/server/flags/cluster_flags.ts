@@ -98,7 +98,7 @@ export interface ClusterSettings {
   readonly joinsExisting: boolean;
   readonly heartbeatIntervalMs: number;
   readonly electionTimeoutMs: number;
-  /** "lease" relies on the members' clocks; docs/internals/raft.md states the assumptions. */
+  /** "lease" relies on the members' clocks; src/core/raft/README.md states the assumptions. */
   readonly readMode: ReadMode;
   readonly learnersMax: number;
   readonly isStrict: boolean;

@@ -21,7 +21,7 @@ export function loseStorage(
   const ups = cluster.upNodes().filter(({ id }) => oracle.isMember(id));
   const node = ups[prng.between(0, ups.length)];
   // Lose one storage at a time, and only if the other members that know the full membership form a
-  // quorum and have learned of the last replacement. docs/internals/raft.md describes the risk
+  // quorum and have learned of the last replacement. src/core/raft/README.md describes the risk
   // otherwise.
   const lost = cluster.nodes.filter(({ state, disk }) => state === "lost" || disk.hasFlippedBits);
   const hasLostMember = ({ member }: CheckedNode) =>

@@ -1,5 +1,6 @@
 /**
- * A reference model of the `Next` command, written from `docs/internals/jobs.md` with whole scans.
+ * A reference model of the `Next` command, written from `src/extras/jobs/README.md` with whole
+ * scans.
  */
 import { type NextRequest, NextStop } from "../../../src/proto/jobs.ts";
 import type { KeyValue, RequestOp, TxnRequest } from "../../../src/proto/kv.ts";

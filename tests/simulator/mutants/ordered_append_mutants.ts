@@ -9,7 +9,9 @@ const SIMULATION = [
 const SCENARIOS = "backend/serverless/ordered_append_test.ts";
 const ON_POSTGRES = "backend/serverless/postgres_ordered_test.ts";
 
-/** Bugs in the guarantees of ordered appends, in the order of `docs/internals/safety.md`. */
+/**
+ * Bugs in the guarantees of ordered appends, in the order of `src/backend/serverless/README.md`.
+ */
 export const ORDERED_APPEND_MUTANTS: readonly Mutant[] = [
   {
     name: "an ordered entry of another history is applied",

@@ -1,7 +1,7 @@
 /**
  * The checks of an entry that the database has placed after entries that its writer had not
  * applied. A conditional append makes them unnecessary, so its entry passes them all.
- * Ref: `docs/internals/safety.md`, "Ordered appends".
+ * Ref: `src/backend/serverless/README.md`, "Ordered appends".
  *
  * Safety: all instances must skip the same batches. Each decision therefore depends only on the
  * entry, on replicated state and on this window, which snapshots hold.
