@@ -88,7 +88,8 @@ export const KEYWORDS = {
   "operate/backup#take-a-backup": "snapshot save export dump",
   "operate/backup#replace-a-member": "dead failed broken node",
   "operate/backup#recover-a-lost-quorum": "majority two three nodes died disaster",
-  "operate/backup#reclaim-disk-space": "compact compaction defrag growing size shrink history",
+  "operate/cluster#history-compaction-and-quota": "cron automatic retention growing size",
+  "operate/cluster#reclaim-disk-space": "compact compaction defrag size shrink history",
   "operate/upgrades#rolling-upgrade": "update new version zero downtime",
   "operate/etcd#coming-from-etcd":
     "migrate migration move switch replace existing etcdctl client compatible",
