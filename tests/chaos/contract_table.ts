@@ -1,4 +1,4 @@
-/** The part of `docs/reference/contract.md` that follows from the suite's definitions. */
+/** The part of `README.md` that follows from the suite's definitions. */
 import {
   COMMON_FAULTS,
   type FaultName,

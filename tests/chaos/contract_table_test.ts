@@ -5,10 +5,10 @@ import { WORKLOADS } from "./workload_list.ts";
 import { CONTRACT_RUNS } from "../../tools/contract_runs.ts";
 import { FAULTS } from "./host.ts";
 
-const PAGE = new URL("../../docs/reference/contract.md", import.meta.url);
+const PAGE = new URL("README.md", import.meta.url);
 const GENERATED = /(?<=<!-- deno-fmt-ignore-start -->\n\n).*(?=\n\n<!-- deno-fmt-ignore-end -->)/s;
 
-Deno.test("the manual's table of guarantees by host is current", () => {
+Deno.test("the README's table of guarantees by host is current", () => {
   const tables = contractTables(HOSTS, WORKLOADS);
   if (Deno.env.has("KVORUM_REWRITE_CONTRACT")) {
     Deno.writeTextFileSync(PAGE, Deno.readTextFileSync(PAGE).replace(GENERATED, () => tables));

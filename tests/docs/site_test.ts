@@ -143,7 +143,7 @@ Deno.test("the manual's site", { ignore: lacks("chromium") }, async (t) => {
     await page.goto(`${url}reference/errors.html`);
     assert(await table.evaluate((it) => it.scrollWidth <= it.clientWidth), "The fixes are cut off");
     await picture(page, "errors_phone");
-    for (const path of ["reference/contract", "reference/benchmarks", "build/react"]) {
+    for (const path of ["repository/tests/chaos/README", "reference/benchmarks", "build/react"]) {
       await page.goto(`${url}${path}.html`);
       const cutOff = await page.locator(".vp-doc table").evaluateAll((all) =>
         all.filter((it) => it.scrollWidth > it.clientWidth).length
