@@ -28,7 +28,7 @@ function processTerm(term) {
 /** Ranks the pages that explain a task or an error above those that only use its words. */
 function boostDocument(url) {
   if (url.includes("/start/")) return 1.8;
-  if (/\/(?:internals|repository)\/|\/(?:benchmarks|upgrades)\./.test(url)) {
+  if (/\/(?:internals|repository)\/|\/(?:benchmarks|known_issues|upgrades)\./.test(url)) {
     return 0.5;
   }
   if (/\/(?:build|hosts|operate)\/|\/errors\./.test(url)) return 1.5;
