@@ -62,7 +62,7 @@ Deno.test("the manual's site", { ignore: lacks("chromium") }, async (t) => {
   await t.step("has the generated commands, flags, metrics and limits", () => {
     for (
       const [page, text] of [
-        ["commands", 'id="kvorum-role-grant-permission"'],
+        ["command", 'id="kvorum-role-grant-permission"'],
         ["flags", "--quota-backend-bytes</code></td>"],
         ["flags", "--unsafe-no-fsync</code></td>"],
         ["metrics", "etcd_server_has_leader</code></td><td>gauge</td>"],
