@@ -1,14 +1,15 @@
 /** Intervals on a test framework's fake timers, which fire less often during a long advance. */
 // deno-lint-ignore-file kvorum/simulated -- these are a test's timers, which no simulator uses
 import type { Stoppable } from "../base/clock.ts";
+import { TIMER_MS_MAX } from "../base/limits.ts";
 
 /**
- * A period stretches to this share of the fake time that has passed since the test last acted. A
+ * Every period grows by its own length for each such span of fake time since the test last acted. A
  * member ticks every 5 ms, so an hour would otherwise have 720,000 ticks.
  */
-const STRETCH_SHARE = 0.002;
-/** The longest stretched period. Keys expire at most this late, and sessions still get renewed. */
-const STRETCHED_MS_MAX = 800;
+const STRETCH_SPAN_MS = 2_500;
+/** A member then ticks every 0.8 s. Keys expire at most that late, and sessions get renewed. */
+const STRETCH_MAX = 160;
 /**
  * A synchronous advance counts as one period, and only this many in a row count. Members exchange
  * no messages meanwhile, so more ticks would depose their leader, and leases would not age.
@@ -38,6 +39,7 @@ export class FakeInterval implements Stoppable {
   readonly #fn: () => void;
   #timer: ReturnType<typeof setInterval> | undefined;
   #delayMs = 0;
+  #isDue = false;
   #passedMs = 0;
   #synchronousPeriods = 0;
 
@@ -51,7 +53,7 @@ export class FakeInterval implements Stoppable {
   /** Returns to the interval's own period. */
   restart(): void {
     this.#passedMs = this.#synchronousPeriods = 0;
-    if (this.#delayMs > this.#periodMs) this.#arm();
+    this.#arm();
   }
 
   /** Records that the event loop has run, and so has delivered the members' messages. */
@@ -61,21 +63,33 @@ export class FakeInterval implements Stoppable {
 
   stop(): void {
     running.delete(this);
-    this.#clear(this.#timer);
+    this.#disarm();
   }
 
+  /** Sets the fake timer, unless it is already running with the right delay. */
   #arm(): void {
+    const stretch = Math.min(STRETCH_MAX, 1 + Math.floor(this.#passedMs / STRETCH_SPAN_MS));
+    const delayMs = Math.min(TIMER_MS_MAX, stretch * this.#periodMs);
+    if (this.#timer !== undefined && this.#delayMs === delayMs) return;
+    this.#disarm();
+    this.#delayMs = delayMs;
+    this.#timer = this.#set(() => this.#onTimer(), delayMs);
+  }
+
+  #disarm(): void {
     this.#clear(this.#timer);
-    const stretchedMs = Math.min(STRETCHED_MS_MAX, Math.floor(this.#passedMs * STRETCH_SHARE));
-    this.#delayMs = Math.max(this.#periodMs, stretchedMs);
-    this.#timer = this.#set(() => {
-      this.#clear(this.#timer);
-      // This runs at the same fake time in an asynchronous advance, but after a synchronous one.
-      Promise.resolve().then(() => this.#onPeriod());
-    }, this.#delayMs);
+    this.#timer = undefined;
+  }
+
+  #onTimer(): void {
+    // Only a synchronous advance fires the timer again before a microtask has run.
+    if (this.#isDue) return this.#disarm();
+    this.#isDue = true;
+    Promise.resolve().then(() => this.#onPeriod());
   }
 
   #onPeriod(): void {
+    this.#isDue = false;
     if (!running.has(this)) return;
     this.#passedMs += this.#delayMs;
     this.#arm();
