@@ -1,7 +1,7 @@
 import type { Channel } from "../../net/channel/channel.ts";
 import { HeldLeases } from "../../proto/multiplex/held_leases.ts";
 import { Connection, type ConnectionOptions } from "./connection.ts";
-import type { MultiplexTransportOptions } from "./multiplex_transport.ts";
+import type { MultiplexTransportOptions } from "./multiplex_options.ts";
 import type { EndpointDiscovery } from "./transport.ts";
 
 /** The discovery of a `MultiplexTransport`. It is apart, so that small pages need not bundle it. */
