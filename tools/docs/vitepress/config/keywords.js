@@ -5,6 +5,7 @@
 export const KEYWORDS = {
   "start/getting_started#getting-started": "quick start tutorial hello world first example",
   "start/getting_started#connect": "client endpoint url",
+  "start/everyday_calls#everyday-calls": "cheat sheet cheatsheet overview common examples",
   "start/install#with-npm":
     "install package node bun import Cannot find module ERR_MODULE_NOT_FOUND",
   "start/hosts#choose-a-host":
