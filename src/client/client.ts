@@ -184,7 +184,8 @@ export class KvorumClient implements AsyncDisposable {
    */
   callInOrder?: CallInOrder | undefined;
   /**
-   * For a result of `namespaced`: the client below all namespaces, and their joined prefix.
+   * To prefix every key, call `namespaced(client, prefix)`. On its result, this internal field
+   * holds the client below all namespaces, and their joined prefix.
    * @internal
    */
   namespace?: { readonly root: KvorumClient; readonly prefix: Uint8Array };

@@ -7,12 +7,20 @@ import { warnOnce } from "./warnings.ts";
 /** Shorter names differ by one letter too often to call that a typo. */
 const TYPO_LENGTH_MIN = 5;
 
-/** @throws {TypeError} if an option is not one of `names` */
-export function rejectUnknownOptions(options: object | undefined, names: readonly string[]): void {
+/**
+ * Rejects an unknown option.
+ * @param hints Advice by option name, for options that belong to another call or another library.
+ * @throws {TypeError} if an option is not one of `names`
+ */
+export function rejectUnknownOptions(
+  options: object | undefined,
+  names: readonly string[],
+  hints: Readonly<Record<string, string>> = {},
+): void {
   const name = Object.keys(options ?? {}).find((name) => !names.includes(name));
-  if (name !== undefined) {
-    throw new TypeError(`Unknown option ${name}: expected ${names.join(", ")}`);
-  }
+  if (name === undefined) return;
+  const advice = Object.hasOwn(hints, name) ? `; ${hints[name]}` : "";
+  throw new TypeError(`Unknown option ${name}: expected ${names.join(", ")}${advice}`);
 }
 
 /**

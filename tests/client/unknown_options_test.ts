@@ -1,6 +1,6 @@
 // deno-lint-ignore-file no-console -- a test captures what is logged
 /** Calls that accept a larger object than they read. */
-import { assertEquals, assertStringIncludes } from "@std/assert";
+import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import * as K from "../../src/client/mod.ts";
 import { warnOfMistakes } from "../../src/platform/unknown_options.ts";
 import { until, withClient } from "./recipes/fixture.ts";
@@ -105,3 +105,39 @@ Deno.test("lock() warns at once inside a scheduled job of the same name", () =>
     });
     assertStringIncludes(`${warnings}`, "a scheduled job of the same name");
   }));
+
+Deno.test("the error for another library's option names the right call", () =>
+  withClient(async ({ client }) => {
+    const adviceOf = async (call) => (await assertRejects(call, TypeError)).message.split("; ")[1];
+    const useMissing = "use txn().when(compare.missing(key))";
+    const useRange = "use range({ prefix }) or entries({ prefix })";
+    for (
+      const [call, advice] of [
+        [() => client.put("a", "1", { nx: true }), useMissing],
+        [() => client.put("a", "1", { ifAbsent: true, ttlSeconds: 5 }), useMissing],
+        [() => client.put("a", "1", { EX: 5 }), "use ttlSeconds"],
+        [() => client.put("a", "1", { keepTtl: true }), "use keepLease"],
+        [() => client.delete("a/", { prefix: true }), "pass { prefix } instead of the key"],
+        [() => client.get("a/", { prefix: true }), useRange],
+        [() => client.range("a/", { prefix: true }), useRange],
+        [() => client.range("a", { reverse: true }), "use range() with descending"],
+        [() => client.entries("a", { reverse: true }).next(), "use range() with descending"],
+        [() => client.get("a", { nx: true }), undefined],
+        [() => client.put("a", "1", { constructor: 1 }), undefined],
+        [() => K.work(client, "q", { timeout: 5 }, () => {}), undefined],
+        [
+          () => new K.Queue(client, "q").enqueue({ to: "ann" }),
+          'for other values, import jsonCodec from "@kvorum/kvorum" and use ' +
+          "new Queue(client, name, jsonCodec())",
+        ],
+      ]
+    ) assertEquals(await adviceOf(call), advice, `${call}`);
+  }));
+
+Deno.test("the advice that only errors give adds no warning to an operation", async () => {
+  const warnings = await warningsOf(() => {
+    K.op.put("a", "1", { ifAbsent: true, keepTtl: true });
+    K.op.range("a", { reverse: true });
+  });
+  assertEquals(warnings, []);
+});

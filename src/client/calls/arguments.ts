@@ -2,10 +2,9 @@
  * Argument validation. It runs before a request is queued, so an invalid argument fails only its
  * own call, in the same way on every transport, and later code can trust the declared types.
  */
-import { rejectUnknownOptions } from "../../platform/unknown_options.ts";
 import type { Field, MessageSchema } from "../../proto/schema.ts";
 import { warnOnce } from "../../platform/warnings.ts";
-import { warnOfOptions } from "./option_warnings.ts";
+import { rejectOptions, warnOfOptions } from "./option_hints.ts";
 import { isBytes } from "../realms.ts";
 
 /** The public argument name for each request field that is named differently. */
@@ -114,7 +113,7 @@ export function waitOf({ signal, deadlineMs }: Wait): Wait {
  * @throws {TypeError} with the name of the unknown option
  */
 export function checkNames(options: object | undefined, names: readonly string[]): void {
-  if (hasOthers(options, names)) rejectUnknownOptions(options, ["signal", "deadlineMs", ...names]);
+  if (hasOthers(options, names)) rejectOptions(options, names);
 }
 
 /**

@@ -24,7 +24,10 @@ const INSPECT: unique symbol = Symbol.for("nodejs.util.inspect.custom") as never
  * ```
  */
 export class KeyValue {
-  /** The key's bytes. Like `value`, this is a view of a shared buffer. */
+  /**
+   * For the key as a string, use {@linkcode KeyValue.name}. This holds the key's bytes, and like
+   * `value` is a view of a shared buffer.
+   */
   readonly key: Uint8Array;
   /**
    * The value's bytes, as a view of a shared buffer. Copy it with `value.slice()` before using its

@@ -222,5 +222,8 @@ function runsOf(calls: readonly EnqueueCall[]): EnqueueCall[][] {
 function checkData(value: unknown): Data {
   if (typeof value === "string" || isBytes(value)) return value;
   const { message } = invalidArgument("value", value, "a string or bytes");
-  throw new TypeError(`${message}; for other values use new Queue(client, name, jsonCodec())`);
+  throw new TypeError(
+    `${message}; for other values, import jsonCodec from "@kvorum/kvorum" and use ` +
+      "new Queue(client, name, jsonCodec())",
+  );
 }
