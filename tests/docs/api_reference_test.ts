@@ -1,9 +1,17 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { fileURLToPath } from "node:url";
-import { inIndexOrder, listedPages, withPageLinks } from "../../tools/docs/api_index.ts";
+import {
+  inIndexOrder,
+  linkedName,
+  listedPages,
+  sectionOfExport,
+  withPageLinks,
+} from "../../tools/docs/api_index.ts";
 import { apiPages } from "../../tools/docs/api_reference.ts";
 import { exportList, readEntryPoints } from "../../tools/docs/exports.ts";
+import { linksIn } from "../../tools/docs/links.ts";
 import { oneLine, signatureAt } from "../../tools/docs/signature.ts";
+import { pagesOf } from "./examples.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url)).slice(0, -1);
 const ENTRY_POINTS = await readEntryPoints(ROOT);
@@ -71,4 +79,46 @@ Deno.test("the API index describes and links every entry point, the core first",
   assertEquals(paths[0], ".");
   assertEquals(paths.filter((path) => sample.includes(path)), sample);
   assertEquals(withPageLinks(index, PAGES).match(/\]\(api\//g).length, ENTRY_POINTS.length);
+});
+
+Deno.test("the main page of the API starts with connect, the client and lock", () => {
+  const { markdown } = PAGES.find(({ file }) => file === "index.md")!;
+  assertEquals(markdown.match(/(?<=^## )\w+/gm)!.slice(0, 3), ["connect", "KvorumClient", "lock"]);
+});
+
+Deno.test("a function or method lists its own and its inherited options", () => {
+  const optionsOf = (anchor: string) => {
+    const [section] = ALL.split(`{#${anchor}}\n`)[1].split(/^#+ /m);
+    return section.split("**Options**")[1]?.match(/(?<=^- \*\*`` (?:readonly )?)\w+(?=\??[:(])/gm);
+  };
+  assertEquals(optionsOf("lock"), ["mode", "ttlSeconds", "signal", "deadlineMs", "label"]);
+  assertEquals(optionsOf("lead"), ["value", "ttlSeconds", "signal"]);
+  assertEquals(optionsOf("KvorumClient-put"), ["lease", "previous", "keepLease", "ttlSeconds"]);
+  assertEquals(optionsOf("namespaced"), undefined);
+});
+
+Deno.test("sectionOfExport() finds the section of an export by its name and its file", () => {
+  const sectionOf = (markdown: string) =>
+    sectionOfExport(ROOT, PAGES, linksIn("docs/a.md", markdown)[0]);
+  for (
+    const [markdown, section] of [
+      ["[`lock`](../src/client/recipes/locks/lock_call.ts)", "index.md#lock"],
+      ["[`tryLock()`](../src/client/recipes/locks/lock_call.ts)", "recipes.md#tryLock"],
+      ["[`KvorumClient.put`](../src/client/client.ts)", "index.md#KvorumClient-put"],
+      ["[`KvorumClient.status`](../src/client/client.ts)", "index.md#KvorumClient"],
+      ["[`lock`](../src/client/client.ts)", null],
+      ["[the client](../src/client/client.ts)", null],
+    ]
+  ) assertEquals(sectionOf(markdown), section, markdown);
+});
+
+Deno.test("each link from the manual to an export leads to the file that declares it", () => {
+  const wrong = pagesOf(ROOT).flatMap((page) =>
+    linksIn(page, Deno.readTextFileSync(`${ROOT}/${page}`)).filter((link) => {
+      const name = linkedName(link)?.split(".")[0];
+      return /^src\/.*\.ts$/.test(link.path) && PAGES.some(({ sources }) => sources.has(name)) &&
+        sectionOfExport(ROOT, PAGES, link) === null;
+    }).map(({ text, path }) => `${page}: ${text} is not in ${path}`)
+  );
+  assertEquals(wrong, []);
 });

@@ -1,5 +1,11 @@
 /** Builds the manual's site below a path, and uses it in Chromium. */
-import { assert, assertEquals, assertNotEquals, assertStringIncludes } from "@std/assert";
+import {
+  assert,
+  assertEquals,
+  assertMatch,
+  assertNotEquals,
+  assertStringIncludes,
+} from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { buildManual } from "../../tools/docs/build_manual.ts";
 import { staticFiles } from "../../tools/docs/static_files.ts";
@@ -59,6 +65,11 @@ Deno.test("the manual's site", { ignore: lacks("chromium") }, async (t) => {
     }
   });
 
+  await t.step("links a guide to the API reference of an export", () => {
+    const html = Deno.readTextFileSync(`${site}/build/locks.html`);
+    assertMatch(html, /href="[./]*reference\/api\/(index\.html)?#lock"/);
+  });
+
   await t.step("has the generated commands, flags, metrics and limits", () => {
     for (
       const [page, text] of [
@@ -79,6 +90,17 @@ Deno.test("the manual's site", { ignore: lacks("chromium") }, async (t) => {
     staticFiles(site, BASE),
   );
   const url = `http://127.0.0.1:${server.addr.port}${BASE}`;
+
+  await t.step("serves llms.txt, and the Markdown of each page that it lists", async () => {
+    const targets = (await (await fetch(`${url}llms.txt`)).text()).match(/(?<=\]\()[^)]+/g)!;
+    assertEquals(targets[0], "start/everyday_calls.md");
+    for (const target of targets) {
+      const response = await fetch(url + target);
+      assertEquals(response.headers.get("content-type"), "text/markdown; charset=utf-8", target);
+      assertMatch(await response.text(), /^# /m, target);
+    }
+  });
+
   await using chromium = await ChromiumPage.open(tempDirectory(), url);
   const { page } = chromium;
   page.setDefaultTimeout(120_000);

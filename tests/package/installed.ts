@@ -9,7 +9,7 @@ import { SITE_INPUTS } from "../support/built_site.ts";
 import { cloneCheckout } from "./project.ts";
 
 /** The folders that the package is built from, besides the product. */
-const INPUTS = [...SITE_INPUTS, "docs", "std"];
+const INPUTS = [...SITE_INPUTS, "deploy", "docs", "std", "tools/docs"];
 
 /** An installation that all test files share. Do not write to it. */
 export interface InstalledTarball {
@@ -27,6 +27,8 @@ export async function installedTarball(): Promise<InstalledTarball> {
     const clone = `${cwd}/clone`;
     await cloneCheckout(clone);
     await run(Deno.execPath(), ["task", "pack"], { cwd: clone });
+    const changes = await run("git", ["status", "--porcelain"], { cwd: clone });
+    if (changes !== "") throw new Error(`Packing has changed the checkout:\n${changes}`);
     await Deno.rename(`${clone}/dist/${name}`, `${cwd}/${name}`);
     await Deno.remove(clone, { recursive: true });
     await Deno.writeTextFile(`${cwd}/package.json`, '{ "type": "module" }');

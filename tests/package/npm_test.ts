@@ -10,6 +10,7 @@ import { freePorts } from "../support/free_ports.ts";
 import { compareSize } from "../../tools/sizes.ts";
 import { npmProgram } from "../runtimes/npm_program.ts";
 import { bun, RUNTIMES, runtimesIgnored } from "../runtimes/runtimes.ts";
+import { assertHasManual } from "./installed_manual.ts";
 import { installedTarball } from "./installed.ts";
 import { cloneCheckout, Project, ROOT } from "./project.ts";
 
@@ -68,6 +69,10 @@ async function install(t, source, manualRuntime) {
       await project.run(node, attw, "--profile=esm-only", specifier);
     });
   }
+  await t.step(
+    "the package has the manual once, with llms.txt and no dead link",
+    () => assertHasManual(`${project.directory}/node_modules/@kvorum/kvorum`),
+  );
   if (source === "git") await Deno.remove(clone, { recursive: true });
   const kvorum = `${project.directory}/node_modules/.bin/kvorum`;
   const hasDeno = source === "git";

@@ -1,5 +1,6 @@
 import { assertEquals } from "@std/assert";
-import { withoutTablePadding, withPureNamespaces } from "../../tools/release/library.ts";
+import { withPureNamespaces } from "../../tools/release/library.ts";
+import { withoutTablePadding } from "../../tools/release/manual.ts";
 
 /** What esbuild emits for a namespace import. */
 const HELPER = `var __defProp = Object.defineProperty;

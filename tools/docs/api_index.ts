@@ -1,5 +1,7 @@
-/** Connects the manual's list of entry points to the generated reference. */
+/** Connects the manual to the generated reference. */
+import { pathToFileURL } from "node:url";
 import type { ApiPage } from "./api_reference.ts";
+import type { Link } from "./links.ts";
 
 /** An entry point in the first cell of a table's row. */
 const ROW_START = /^\| `(\.[\w/-]*)`/gm;
@@ -39,4 +41,26 @@ export function clientParts(pages: readonly ApiPage[]): string {
   const links = pages.filter(({ path }) => path === ".")
     .map(({ title, file }) => `[${title}](api/${file})`);
   return `The main entry point has several pages: ${links.join(", ")}.`;
+}
+
+/** The name in the text of a link, such as `lock` or `Queue.enqueue`, if the text is code. */
+export function linkedName({ text }: Link): string | undefined {
+  return /^`([\w.]+)(?:\(.*\))?`$/.exec(text)?.[1];
+}
+
+/**
+ * The page and anchor of the export that a link names, or null for any other link. A link to an
+ * export has its name as code, and leads to the file that declares it.
+ */
+export function sectionOfExport(
+  root: string,
+  pages: readonly ApiPage[],
+  link: Link,
+): string | null {
+  const [name, member] = linkedName(link)?.split(".") ?? [];
+  const url = pathToFileURL(`${root}/${link.path}`).href;
+  const page = pages.find(({ sources }) => sources.get(name) === url);
+  if (page === undefined) return null;
+  const hasSection = page.markdown.includes(`{#${name}-${member}}`);
+  return `${page.file}#${hasSection ? `${name}-${member}` : name}`;
 }

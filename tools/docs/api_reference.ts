@@ -18,6 +18,8 @@ export interface ApiPage {
   /** Its entry point, as `deno.json` names it. */
   readonly path: string;
   readonly markdown: string;
+  /** The URL of the file that declares each of its exports, by the export's name. */
+  readonly sources: ReadonlyMap<string, string>;
 }
 
 interface Draft {
@@ -34,6 +36,8 @@ export const CLIENT_PAGES: readonly { file: string; title: string; path: string 
   { file: "recipes.md", title: "Recipes", path: "/client/recipes/" },
   { file: "index.md", title: "Client", path: "" },
 ];
+/** The main page starts with these exports, because a first program needs them. */
+const LEADING = ["connect", "KvorumClient", "lock"];
 /** These entry points describe the exports that others repeat. */
 const FIRST = [
   "/admin",
@@ -63,10 +67,12 @@ export function apiPages(entryPoints: readonly EntryPoint[]): ApiPage[] {
   for (const { file, own } of drafts) {
     for (const { name } of own) if (!links.has(name)) links.set(name, `${file}#${name}`);
   }
+  const all = drafts.flatMap(({ own }) => own);
   return drafts.map((draft) => {
-    const { file, title, entryPoint: { specifier } } = draft;
+    const { file, title, entryPoint: { specifier }, own } = draft;
     const path = `.${specifier.slice(PACKAGE.length)}`;
-    return { file, title, path, markdown: new PageWriter(draft, links).write() };
+    const sources = new Map(own.map((it) => [it.name, it.declarations[0].location.filename]));
+    return { file, title, path, sources, markdown: new PageWriter(draft, links, all).write() };
   });
 }
 
@@ -87,7 +93,9 @@ function assignPages(entryPoints: readonly EntryPoint[]): Draft[] {
       if (described.has(key)) continue;
       described.add(key);
       const pages = drafts.filter((draft) => draft.entryPoint === entryPoint);
-      const { file } = CLIENT_PAGES.find(({ path }) => location.filename.includes(path))!;
+      const { file } = LEADING.includes(each.name)
+        ? CLIENT_PAGES.at(-1)!
+        : CLIENT_PAGES.find(({ path }) => location.filename.includes(path))!;
       (pages.find((page) => page.file === file) ?? pages[0]).own.push(each);
     }
   }
@@ -98,9 +106,12 @@ class PageWriter {
   readonly #draft: Draft;
   /** The page and anchor of each export, by its name. */
   readonly #links: Map<string, string>;
+  /** The exports of all pages, by name. */
+  readonly #exports: ReadonlyMap<string, Export>;
 
-  constructor(draft: Draft, links: ReadonlyMap<string, string>) {
+  constructor(draft: Draft, links: ReadonlyMap<string, string>, all: readonly Export[]) {
     this.#draft = draft;
+    this.#exports = new Map([...all, ...draft.own].map((each) => [each.name, each]));
     // Two entry points may use one name for different things, so this page's own come first.
     const own = draft.own.map(({ name }) => [name, `#${name}`] as const);
     this.#links = new Map([...links, ...own]);
@@ -109,7 +120,8 @@ class PageWriter {
   write(): string {
     const { file, title, entryPoint: { specifier, jsDoc }, own } = this.#draft;
     const isClientPart = specifier === PACKAGE && file !== "index.md";
-    const sorted = own.toSorted((a, b) => a.name.localeCompare(b.name));
+    const rank = ({ name }: Export) => [...LEADING, name].indexOf(name);
+    const sorted = own.toSorted((a, b) => rank(a) - rank(b) || a.name.localeCompare(b.name));
     const current = sorted.filter((each) => !isDeprecated(each));
     return paragraphs([
       `# API: ${title}`,
@@ -141,7 +153,8 @@ class PageWriter {
   }
 
   #export({ name, declarations }: Export, heading: string): string {
-    const parts = withoutImplementation(declarations, "function").map((declaration) => {
+    const overloads = withoutImplementation(declarations, "function");
+    const parts = overloads.map((declaration) => {
       const signature = exportSignatureOf(declaration);
       return paragraphs([
         `\`\`\`ts\n${signature}\n\`\`\``,
@@ -150,7 +163,8 @@ class PageWriter {
         this.#members(name, declaration, `${heading}#`),
       ]);
     });
-    return paragraphs([`${heading} ${name} {#${name}}`, ...parts]);
+    const options = this.#options(overloads.filter(({ kind }) => kind === "function"));
+    return paragraphs([`${heading} ${name} {#${name}}`, ...parts, options]);
   }
 
   #members(owner: string, { kind, def }: Declaration, heading: string): string {
@@ -167,17 +181,30 @@ class PageWriter {
       const isSection = kind === "class" && members[0].kind === "method" && /^\w+$/.test(name);
       if (isSection) sections.push(`${heading} ${owner}.${name} {#${owner}-${name}}`);
       for (const member of shown) {
-        const signature = oneLine(signatureOf(member));
-        const text = paragraphs([
-          `**\`\` ${signature} \`\`**`,
-          this.#comment(member.jsDoc),
-          this.#typesIn(signature, owner),
-        ]);
+        const text = this.#member(owner, member);
         if (isSection) sections.push(text);
-        else items.push(`- ${text.replaceAll("\n", "\n  ")}`);
+        else items.push(listItem(text));
       }
+      if (isSection) sections.push(this.#options(shown));
     }
     return paragraphs([...items, ...sections]);
+  }
+
+  #member(owner: string, member: Member): string {
+    const signature = oneLine(signatureOf(member));
+    return paragraphs([
+      `**\`\` ${signature} \`\`**`,
+      this.#comment(member.jsDoc),
+      this.#typesIn(signature, owner),
+    ]);
+  }
+
+  /** The options of a function or a method, including those that their types inherit. */
+  #options(overloads: readonly Documented[]): string {
+    const all = overloads.flatMap((overload) => optionsIn(signatureOf(overload), this.#exports));
+    const items = [...Map.groupBy(all, ({ name }) => name).values()]
+      .map(([option]) => listItem(this.#member("", option)));
+    return items.length === 0 ? "" : paragraphs(["**Options**", ...items]);
   }
 
   /** Links to the exports that a signature names, because code cannot hold links. */
@@ -203,6 +230,27 @@ class PageWriter {
     const target = this.#links.get(name.split(".")[0]);
     return target === undefined ? `\`${name}\`` : `[\`${name}\`](${target})`;
   }
+}
+
+/**
+ * The current properties of each type in a signature that is named `…Options`, and then those that
+ * it inherits. `WaitOptions` is left out, because every call of the client has it.
+ */
+function optionsIn(signature: string, exports: ReadonlyMap<string, Export>): Member[] {
+  const uses = signature.matchAll(/\b(Omit|Pick)<\s*(\w+Options),([^>]*)>|\b(\w+Options)\b/g);
+  return [...uses].flatMap(([, operator, operand, keys, name = operand]) => {
+    const declaration = exports.get(name)?.declarations[0];
+    if (declaration === undefined || name === "WaitOptions") return [];
+    const bases = exportSignatureOf(declaration).replace(name, "");
+    const { properties = [], methods = [] } = declaration.def;
+    return [...properties, ...methods, ...optionsIn(bases, exports)]
+      .filter((option) => !hasTag(option, "internal") && !hasTag(option, "deprecated"))
+      .filter(({ name }) => !operator || keys.includes(`"${name}"`) === (operator === "Pick"));
+  });
+}
+
+function listItem(text: string): string {
+  return `- ${text.replaceAll("\n", "\n  ")}`;
 }
 
 function isValue({ declarations }: Export): boolean {

@@ -41,21 +41,31 @@ export async function buildManual(options: ManualOptions): Promise<void> {
 
   const source = `${workFolder}/site`;
   rmSync(source, { recursive: true, force: true });
-  const { pages, sidebar } = await readSiteSource(root);
-  for (const [path, markdown] of pages) {
-    await Deno.mkdir(dirname(`${source}/${path}`), { recursive: true });
-    await Deno.writeTextFile(`${source}/${path}`, markdown);
-  }
+  const { pages, sidebar, llms } = await readSiteSource(root);
+  await writePages(source, pages);
   cpSync(`${root}/docs/images`, `${source}/images`, { recursive: true });
   cpSync(`${template}/config`, `${source}/.vitepress`, { recursive: true });
   await Deno.writeTextFile(`${source}/.vitepress/site.json`, JSON.stringify({ base, sidebar }));
   const vitePress = `${workFolder}/node_modules/vitepress/bin/vitepress.js`;
   await run("node", [vitePress, "build", source, "--outDir", output], { cwd: workFolder });
 
+  // Coding assistants read each page's Markdown, beside its HTML.
+  await writePages(output, pages);
+  await Deno.writeTextFile(`${output}/llms.txt`, llms);
+  // VitePress renames the images, but the Markdown does not know that.
+  cpSync(`${root}/docs/images`, `${output}/images`, { recursive: true });
+
   await options.writePlayground(`${output}/playground`);
   await Deno.writeTextFile(`${output}/playground/guide.html`, TO_MANUAL);
   // A server would prefer the compressed copy of the page that was just replaced.
   await Deno.remove(`${output}/playground/guide.html.gz`);
+}
+
+async function writePages(folder: string, pages: ReadonlyMap<string, string>): Promise<void> {
+  for (const [path, markdown] of pages) {
+    await Deno.mkdir(dirname(`${folder}/${path}`), { recursive: true });
+    await Deno.writeTextFile(`${folder}/${path}`, markdown);
+  }
 }
 
 async function installVitePress(template: string, folder: string): Promise<void> {

@@ -4,9 +4,17 @@
  */
 import { posix } from "node:path";
 import { sourceFiles } from "../source_files.ts";
-import { clientParts, inIndexOrder, listedPages, withPageLinks } from "./api_index.ts";
+import {
+  clientParts,
+  inIndexOrder,
+  listedPages,
+  sectionOfExport,
+  withPageLinks,
+} from "./api_index.ts";
 import { apiPages } from "./api_reference.ts";
 import { readEntryPoints } from "./exports.ts";
+import { type Link, relativeTarget, rewriteLinks } from "./links.ts";
+import { INDEX, listedLinks, llmsText, sectionsOf } from "./manual_index.ts";
 import { MOVED_PAGES } from "./moved_pages.ts";
 import { commandSections, limitTable } from "./server_reference.ts";
 
@@ -23,14 +31,12 @@ export interface SiteSource {
   /** The Markdown of each page, by its path in the site. */
   readonly pages: ReadonlyMap<string, string>;
   readonly sidebar: readonly NavigationItem[];
+  /** The text of `llms.txt`, which links to the Markdown of the pages. */
+  readonly llms: string;
 }
 
-/** The manual's index, which also defines the navigation. */
-const INDEX = "docs/README.md";
 const INTERNALS_INDEX = "docs/internals/README.md";
 const API_INDEX = "reference/api.md";
-/** A code block, which stays as it is, or the target of a link within the repository. */
-const LINK = /^ *```[^]*?^ *```$|\]\((?!\w+:|#)([^)#\s]+)/gm;
 /** A comment on a line of its own. `<!-- site: NAME -->` marks the place of a generated part. */
 const COMMENT = /^<!-- (?:site: ([\w-]+)|.*) -->\n/gm;
 const UNSEARCHED = "---\nsearch: false\n---\n\n";
@@ -59,11 +65,12 @@ export async function readSiteSource(root: string): Promise<SiteSource> {
       pages.set(sitePathOf(file), sourcePage(file, text));
       continue;
     }
-    const linked = text.replace(LINK, (match, target?: string) => {
-      if (target === undefined) return match;
-      const path = posix.join(posix.dirname(file), target);
-      if (!path.startsWith("docs/")) files.add(path);
-      return `](./${posix.relative(posix.dirname(sitePathOf(file)), sitePathOf(path))}`;
+    const linked = rewriteLinks(file, text, (link) => {
+      const from = sitePathOf(file);
+      const section = sectionOfExport(root, api, link);
+      if (section !== null) return `./${relativeTarget(from, `reference/api/${section}`)}`;
+      if (!link.path.startsWith("docs/")) files.add(link.path);
+      return `./${relativeTarget(from, sitePathOf(link.path))}${link.hash}`;
     });
     const filled = linked.replace(COMMENT, (_, name?: string) => {
       if (name === undefined) return "";
@@ -79,9 +86,12 @@ export async function readSiteSource(root: string): Promise<SiteSource> {
     .map(({ title, file }) => ({ text: title, link: `/reference/api/${file}` }));
   const children = new Map([
     [`/${API_INDEX}`, apiItems],
-    [`/${sitePathOf(INTERNALS_INDEX)}`, listedLinks(INTERNALS_INDEX, internals)],
+    [
+      `/${sitePathOf(INTERNALS_INDEX)}`,
+      listedLinks(INTERNALS_INDEX, internals).map(navigationItem),
+    ],
   ]);
-  return { pages, sidebar: sidebarOf(index, children) };
+  return { pages, sidebar: sidebarOf(index, children), llms: llmsText(index, sitePathOf) };
 }
 
 /** The path in the site of a file of the repository. */
@@ -101,12 +111,8 @@ function sourcePage(file: string, text: string): string {
   }\n${text}${fence}\n`;
 }
 
-/** The links of the lists in `markdown`, which is part of `file`. */
-function listedLinks(file: string, markdown: string): { text: string; link: string }[] {
-  return [...markdown.matchAll(/^- \[(.*)\]\((.*)\)/gm)].map(([, text, target]) => ({
-    text,
-    link: `/${sitePathOf(posix.join(posix.dirname(file), target))}`,
-  }));
+function navigationItem({ text, path }: Link): { text: string; link: string } {
+  return { text, link: `/${sitePathOf(path)}` };
 }
 
 /**
@@ -117,10 +123,10 @@ function sidebarOf(
   index: string,
   children: ReadonlyMap<string, readonly NavigationItem[]>,
 ): NavigationItem[] {
-  return index.split(/^## /m).slice(1).map((section, at) => ({
-    text: section.split(/\r?\n/)[0],
+  return sectionsOf(index).map(({ title, links }, at) => ({
+    text: title,
     collapsed: at > 0,
-    items: listedLinks(INDEX, section).map((item) => {
+    items: links.map(navigationItem).map((item) => {
       const items = children.get(item.link);
       return items === undefined ? item : { ...item, collapsed: true, items };
     }),

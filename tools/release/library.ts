@@ -163,7 +163,6 @@ export async function buildLibrary(
     peerDependenciesMeta: { react: { optional: true } },
   });
   await Deno.copyFile(`${root}/LICENSE`, `${directory}/LICENSE`);
-  await copyGuide(root, directory);
   return used;
 }
 
@@ -230,42 +229,5 @@ async function keepTypes(from: string, to: string, entries: readonly string[]): 
     const head = (entries.includes(path) ? TYPES_HEAD : "") +
       (/[:<] ?MessagePort\b/.test(text) ? MESSAGE_PORT : "");
     await Deno.writeTextFile(file, head + text);
-  }
-}
-
-/**
- * Removes the padding of Markdown tables, which is a large part of the manual. Code blocks keep
- * theirs.
- */
-export function withoutTablePadding(markdown: string): string {
-  return markdown.replace(
-    /^```[^]*?^```$|^\|.*/gm,
-    (match) =>
-      match.startsWith("|")
-        ? match.replace(/ {2,}\|/g, " |").replace(/-{4,}(?=:? \|)/g, "---")
-        : match,
-  );
-}
-
-/** Copies the README and the guide, without images, for offline reading. */
-async function copyGuide(root: string, directory: string, path = ""): Promise<void> {
-  const copy = async (file: string) => {
-    // The package's command prints the same help, so the manual need not repeat it.
-    const text = (await Deno.readTextFile(`${root}/${file}`))
-      .replace(/^<!-- generated: commands -->.*<!-- deno-fmt-ignore-end -->/ms, "");
-    await Deno.writeTextFile(
-      `${directory}/${file}`,
-      withoutTablePadding(text).replace(/^!\[[^\]]*\]\([^)]*\)\n\n/gm, ""),
-    );
-  };
-  if (path === "") {
-    await copy("README.md");
-    return await copyGuide(root, directory, "docs");
-  }
-  await Deno.mkdir(`${directory}/${path}`);
-  for await (const { name, isDirectory } of Deno.readDir(`${root}/${path}`)) {
-    if (name === "images") continue;
-    if (isDirectory) await copyGuide(root, directory, `${path}/${name}`);
-    else await copy(`${path}/${name}`);
   }
 }

@@ -9,6 +9,7 @@ import { basename } from "node:path";
 import packageJson from "../../package.json" with { type: "json" };
 import { checkArguments } from "../program.ts";
 import { say } from "../say.ts";
+import { copyManual } from "./manual.ts";
 import { deno, packInto, writeJson } from "./npm_package.ts";
 
 checkArguments(import.meta.url);
@@ -18,9 +19,10 @@ const { scripts: _scripts, ...manifest } = packageJson;
 const staged = await Deno.makeTempDir({ prefix: "kvorum-pack-" });
 try {
   // npm chooses among these files as it would in the checkout.
-  for (const path of ["README.md", "LICENSE", "node_modules", ...manifest.files]) {
+  for (const path of ["LICENSE", "node_modules", "dist/package"]) {
     cpSync(`${root}/${path}`, `${staged}/${path}`, { recursive: true });
   }
+  await copyManual(root, staged, "dist/package/library/types");
   await writeJson(`${staged}/package.json`, manifest);
   say(basename(await packInto(staged, `${root}/dist`)));
 } finally {

@@ -10,6 +10,7 @@ import { buildCommand } from "./command.ts";
 import { withSite } from "./embed_site.ts";
 import type { InnerPackage } from "./inner_packages.ts";
 import { buildLibrary } from "./library.ts";
+import { selectManual } from "./manual.ts";
 import { emptyDirectory } from "./npm_package.ts";
 
 /** Files of dependencies that no runtime loads. Their licences stay. */
@@ -51,6 +52,7 @@ const [used] = await withSite(
 await sharePages();
 await bundleDependencies(used);
 await dropInnerManifest();
+await selectManual(root, "dist/package");
 
 /** Makes the command serve the pages that the library embeds, so that they ship once. */
 async function sharePages(): Promise<void> {

@@ -18,6 +18,7 @@ import { buildCommand } from "./command.ts";
 import { withSite } from "./embed_site.ts";
 import { installedPackage } from "./inner_packages.ts";
 import { buildLibrary } from "./library.ts";
+import { copyManual } from "./manual.ts";
 import { emptyDirectory, type Identity, packInto, run, writeJson } from "./npm_package.ts";
 import { SourceTree } from "./source_tree.ts";
 
@@ -36,7 +37,7 @@ async function makeRelease(root: string, source: string, into: string): Promise<
       const parts = await build(source, site, directory);
       if (name === "kvorum") {
         parts.push(installedPackage(await npmPackage("deno", Deno.version.deno)));
-      }
+      } else await copyManual(root, directory, "types");
       const tarball = await packInto(directory, into);
       const bill = billOfMaterials(name, identity, parts, lock);
       await writeJson(tarball.replace(/\.tgz$/, ".cdx.json"), bill);

@@ -6,7 +6,6 @@ const PATHS = [
   "mod.ts",
   "src",
   "demo",
-  "docs",
   "tests/simulator",
   "tests/support",
   "tools/release/command",
