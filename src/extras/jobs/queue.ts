@@ -45,6 +45,9 @@ export const QUEUE_CODEC: unique symbol = /* @__PURE__ */ Symbol.for("kvorum.que
  * The consumer side of {@linkcode Queue} and {@linkcode PriorityQueue}. Each item is delivered to
  * one consumer. Other keys below the queue's name are left alone.
  *
+ * The queues `x` and `x/y` are independent. A full store rejects new jobs, but workers keep
+ * draining its queues.
+ *
  * @example Drain a queue of either kind
  * ```ts
  * import { type ItemQueue, PriorityQueue, Queue } from "@kvorum/kvorum";
@@ -91,6 +94,9 @@ export abstract class ItemQueue {
    *
    * Delivery is at most once: an item is lost if its consumer crashes. Use `work` for at-least-once
    * delivery, and for delayed, deduplicated and retried jobs, which this does not see.
+   *
+   * This also does not see adopted jobs. If some jobs of the queue have a `jobId`, it can miss jobs
+   * without one too; see the known issues in the manual.
    *
    * @throws {KvorumError} `DEADLINE_EXCEEDED` if no item arrives within `deadlineMs`
    * @throws {OutcomeUnknownError} if an item may have been removed but no response arrived
@@ -156,6 +162,9 @@ export abstract class ItemQueue {
   /**
    * Reads one job and its state. A `jobId` names the newest job that had it, also if that is a dead
    * letter.
+   *
+   * To find an older dead letter that had the same `jobId`, pass its `id`.
+   *
    * @returns null if there is no such job, as after it has succeeded or was cancelled
    */
   async get(job: JobRef, options: WaitOptions = {}): Promise<JobInfo | null> {
@@ -167,6 +176,10 @@ export abstract class ItemQueue {
   /**
    * Removes a waiting or delayed job, and frees its `jobId`. No attempt starts after that.
    * A running job finishes its attempt, and is not retried.
+   *
+   * If that attempt fails or crashes, the job is deleted and leaves no dead letter. A cancellation
+   * is atomic with respect to a worker's claim, and so is `reschedule`.
+   *
    * @returns false if the job is running, dead or unknown
    */
   async cancel(job: JobRef, options: WaitOptions = {}): Promise<boolean> {
@@ -213,6 +226,11 @@ export abstract class ItemQueue {
    * Turns keys that were stored below `name/` with a plain `put` into jobs for `work`, as release
    * 0.2 treated them. Each keeps its key as `item.name`. Leased keys and other queues are left
    * alone.
+   *
+   * The jobs are enqueued in the order in which their keys were written. Without this call, a
+   * worker runs only the keys that `enqueue`, `enqueueOp` and etcd's recipes write: `name/` and 19
+   * or 23 digits, or `name/`, five digits, a slash and 16 digits.
+   *
    * @returns the number of adopted jobs
    */
   adopt(options: AdoptOptions = {}): Promise<number> {
@@ -309,6 +327,11 @@ export class Queue<T = Data, Decoded = T> extends ItemQueue {
   ): Promise<NoInfer<Added>>;
   /**
    * Appends an item. Concurrent calls of one client keep their order.
+   *
+   * Jobs of different clients keep their order of arrival while the producers' clocks differ by
+   * less than a day. With a `jobId`, this process's clock chooses the job's place, as for
+   * `enqueueOp`.
+   *
    * @throws {TypeError} for an invalid value or option
    * @throws {KvorumError} if the write fails
    */
@@ -331,6 +354,13 @@ export class Queue<T = Data, Decoded = T> extends ItemQueue {
    *
    * On every store, this process's clock chooses the job's place before the commit. It may
    * therefore overtake jobs from a producer whose clock is ahead; `enqueue` tolerates a day.
+   *
+   * If the order across machines matters, use `enqueue`, or let the handler read the current state
+   * from the keys that the transaction wrote.
+   *
+   * A transaction holds about 120 jobs (`--max-txn-ops`), and fails with `INVALID_ARGUMENT` if it
+   * has the same `jobId` twice. The value can count twice toward `--max-request-bytes`, because the
+   * operation may include a fallback write in case its key is taken.
    */
   enqueueOp(value: T, options: JobOptions = {}): Operation<boolean> {
     return this.#producer.operation(value, null, options);

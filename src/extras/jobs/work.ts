@@ -85,6 +85,10 @@ export interface WorkOptions extends Omit<HoldOptions, "deadlineMs"> {
    * Time (ms) that running jobs have to finish after `signal` aborts. The worker claims no further
    * job, and aborts the jobs' own signals when this time has passed.
    *
+   * `work` outlasts this time if a handler ignores its `signal`. During an outage, it also tries to
+   * record finished jobs for up to `ttlSeconds` plus the client's `deadlineMs`. Unrecorded jobs run
+   * again.
+   *
    * @default {0}
    */
   readonly gracePeriodMs?: number;
@@ -93,15 +97,19 @@ export interface WorkOptions extends Omit<HoldOptions, "deadlineMs"> {
    * true, `onError` gets one of them as a job whose `attempt` is 0. With false, the worker does not
    * search for them.
    *
+   * A worker searches when it starts, and at most once a minute while those keys change.
+   *
    * @default {logs one with console.error}
    */
   readonly reportStranded?: boolean;
   /**
    * Returns when no job is due, instead of waiting for more. It does not wait for delayed jobs, for
-   * retries that are not yet due, or for jobs that other workers are running.
+   * retries that are not yet due, or for jobs that other workers are running. It does wait for a
+   * job that has replaced one of its own running jobs.
    *
-   * While the store is unreachable, it logs a warning and waits. If `signal` ends that wait, it
-   * rejects.
+   * While the store is unreachable, it logs a warning after 5 s and waits. If `signal` ends that
+   * wait, it rejects with `UNAVAILABLE`, or with `DEADLINE_EXCEEDED` for a timeout. If `signal`
+   * aborts while the store is reachable, it resolves, although jobs may be left.
    *
    * @default {false}
    */
@@ -149,6 +157,9 @@ export function work<T>(
  *
  * Workers keep draining a full store, using the headroom that the server keeps for claims. Where
  * there is none, as on etcd, they wait until the store accepts writes.
+ *
+ * Once a worker has been idle for two seconds, it holds no lease and sends no request until a job
+ * arrives.
  *
  * @throws {KvorumError} on a permanent failure of the worker's own requests, such as
  * `PERMISSION_DENIED`

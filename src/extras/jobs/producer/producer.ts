@@ -50,11 +50,20 @@ const WRITES_PER_SWEEP = 16;
  */
 const RUNS_MAX = 8;
 
-/** Options of `enqueue`. */
+/**
+ * Options of `enqueue`.
+ *
+ * A handler may pass its own job as the options, to forward the `signal`. The new job then inherits
+ * the `jobId` only if `replace` is set too.
+ */
 export interface EnqueueOptions extends JobOptions, WaitOptions {
   /**
    * Replaces the waiting or delayed job that has the same `jobId`, with its value and due time. If
    * that job is running, this one starts after it, and takes the place of its retries.
+   *
+   * The new job has a new set of attempts. Behind a running job, it starts within about two seconds
+   * after that attempt ends. The replaced job is not retried and leaves no dead letter, even if the
+   * new one is cancelled or purged.
    *
    * @default {false}
    */
