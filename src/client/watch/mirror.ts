@@ -39,6 +39,8 @@ export interface MirrorOptions {
    * A key at the target that stores the last mirrored revision. A restarted mirror checks the
    * target against that revision and replays the changes since. It must not start with
    * `destPrefix`.
+   *
+   * The check corrects any key that differs, in case the source was restored from a backup.
    */
   readonly progressKey?: Data;
   /** Stops the mirror with the signal's reason. */

@@ -15,6 +15,9 @@ import { nextChange, type RecipeOptions } from "../wait.ts";
  * The leadership of a leader election. `etcdctl elect` and etcd's clients take part in the same
  * election.
  *
+ * The next candidate wins at once if the leader resigns, or closes its session or its client. If
+ * the leader crashes, that takes up to the session's `ttlSeconds`.
+ *
  * @example Campaign, then resign
  * ```ts
  * import { Leadership, Session } from "@kvorum/kvorum";

@@ -26,7 +26,10 @@ export const KEYWORDS = {
   "build/keys#synchronous-and-asynchronous-writes":
     "sync async fsync flush batch bulk pipeline fire forget hiqlite",
   "build/locks#locks-and-leader-election":
-    "distributed mutex critical section holder holding process crashes dies released stuck",
+    "distributed mutex critical section holder holding process crashes dies released",
+  "build/locks#limit-a-stuck-holder":
+    "hung hangs forever maximum hold time force release break unlock",
+  "build/locks#take-several-locks": "multiple deadlock order",
   "build/locks#try-a-lock-or-set-a-timeout": "trylock without waiting non blocking busy taken",
   "build/locks#fencing-tokens": "two holders lost expired paused stale holder",
   "build/locks#semaphores": "limit concurrent concurrency most permits",
