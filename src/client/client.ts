@@ -246,6 +246,10 @@ export class KvorumClient implements AsyncDisposable {
 
   /**
    * Reads a key together with the time until it expires.
+   *
+   * The read is linearizable, and is never served from a replica's copy. It works at every feature
+   * level.
+   *
    * @returns null if the key does not exist
    * @throws {KvorumError} `UNIMPLEMENTED` on etcd, or a server before 0.6.0
    */
@@ -259,6 +263,9 @@ export class KvorumClient implements AsyncDisposable {
    * Adds to a counter atomically, in one request. The key holds the count as decimal text, and a
    * missing key counts as 0. Its first use raises the store to feature level 5, which releases
    * before 0.6.0 cannot read.
+   *
+   * A count is at most 2^53 − 1 in magnitude. An increment that fails also fails its transaction,
+   * which then changes nothing.
    *
    * @throws {KvorumError} `FAILED_PRECONDITION` if the value is not an integer, or the level cannot
    * be raised; `OUT_OF_RANGE` if the count would not be a safe integer; `UNIMPLEMENTED` on etcd, or
@@ -286,6 +293,9 @@ export class KvorumClient implements AsyncDisposable {
    * that was written with `ttlSeconds`, this creates no revision and no watch event. Any other key
    * is rewritten once, with the same value, and leaves its lease: a shared lease is never extended.
    * Like {@linkcode KvorumClient.increment}, it raises the feature level.
+   *
+   * A key is also rewritten if other keys have been attached to its lease. The call rejects a
+   * `ttlSeconds` of null, and fails in a store that has reached its quota.
    *
    * @returns whether the key existed
    */

@@ -10,7 +10,8 @@ const WARNINGS_MAX = 100;
 
 /**
  * Passes the library's warnings to a function instead of the console, for the whole process, page
- * or worker. A store or member with its own `onEvent` or `onError` still reports there.
+ * or worker. It also receives the warnings of a store without `onEvent`, and of an embedded member
+ * without `onError`.
  *
  * If the handler throws or rejects, the warning and that error go to the console, and the call that
  * warned is unaffected.

@@ -31,6 +31,10 @@ export interface PutOptions {
   readonly keepLease?: boolean;
   /**
    * Deletes the key after this many seconds, unless it is overwritten. Null means no expiry.
+   *
+   * A TTL above 9,000,000,000 fails with `OUT_OF_RANGE`. One that is `Infinity` or above 2^53 − 1
+   * is a `TypeError`.
+   *
    * @default {never}
    */
   readonly ttlSeconds?: number;
@@ -47,6 +51,8 @@ export interface IncrementOptions {
   /**
    * If the increment creates the key, deletes it after this many seconds. An existing key keeps its
    * expiry.
+   *
+   * Null means no expiry. A TTL above 9,000,000,000 fails with `OUT_OF_RANGE`.
    *
    * @default {never}
    */

@@ -68,8 +68,10 @@ export class Leases<O> {
 
   /**
    * Creates a lease.
-   * @param ttlSeconds The time until it expires unless renewed, rounded up to whole seconds.
-   * @throws {KvorumError} `OUT_OF_RANGE` if the TTL exceeds the maximum
+   * @param ttlSeconds The time until it expires unless renewed, rounded up to whole seconds. Null
+   * logs a warning, and gives the shortest TTL.
+   * @throws {KvorumError} `OUT_OF_RANGE` if the TTL exceeds 9,000,000,000
+   * @throws {TypeError} if the TTL is `Infinity` or above 2^53 − 1
    */
   grant(ttlSeconds: number, options?: O): Promise<LeaseGrant> {
     // The client chooses the ID, so that a retry cannot create a second lease.

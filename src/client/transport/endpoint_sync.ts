@@ -46,6 +46,9 @@ export interface SyncEndpointsOptions {
  * The client keeps the URLs that it was given. It adds a URL only after it has reached its own
  * cluster there, and one without TLS only if none of the given URLs has TLS.
  *
+ * A client that may not list the members, such as the bearer of a scoped token, keeps its URLs and
+ * logs one warning.
+ *
  * @throws {TypeError} if the client does not come from `connect`
  *
  * @example Start with one member, and learn the others

@@ -167,6 +167,9 @@ export interface TypedOptions {
  * Wraps a client so that values are encoded and decoded automatically. For a live view of such
  * values, use `liveList`.
  *
+ * A value must still match its schema after conversion to JSON. A `Date` becomes a string, so use
+ * Zod's `z.coerce.date()` for it.
+ *
  * @param type A codec, or a Standard Schema such as Zod's or Valibot's. With a schema, values are
  * stored as JSON and validated on both writes and reads. `put` rejects a value that could not be
  * read back. Defaults to JSON.

@@ -34,7 +34,7 @@ const PROBE_MS = 1_000;
 /** Options of recipes that keep their own session. */
 export interface HoldOptions extends RecipeOptions {
   /**
-   * Seconds after a crash until other processes can take over.
+   * Seconds after a crash until other processes can take over. Null means the default.
    *
    * @default {10}
    */

@@ -48,6 +48,10 @@ export interface Transacted<T> {
  *
  * It can read and write at most `--max-txn-ops` keys, 128 by default.
  *
+ * Calls of separate clients, or of separate requests of a Cloudflare Worker, do not take turns, and
+ * retry after a delay instead. Waiting for a turn counts only toward a `deadlineMs` that is passed
+ * to this call. A commit that is in flight at the deadline gets at least a second to finish.
+ *
  * @throws whatever the function throws
  * @throws {KvorumError} `DEADLINE_EXCEEDED` if no attempt commits within `deadlineMs` or, without
  * that option, if it conflicts for the client's `deadlineMs` while no other call of the client
