@@ -146,8 +146,8 @@ export class BrowserReplica implements AsyncDisposable {
   }
 
   /**
-   * Calls the `token` function now. When this resolves, the tab's next calls have the new token's
-   * user and permissions. Other tabs follow at their own next token.
+   * Calls the `token` function now, and waits until it returns. The tab's next calls then have the
+   * new token's user and permissions. Other tabs follow at their own next token.
    *
    * @throws {TypeError} if `token` is not a function
    * @throws {KvorumError} if the replica is closed, or the function returns no token for its

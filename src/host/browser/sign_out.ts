@@ -44,6 +44,8 @@ const running = /* @__PURE__ */ new Map<string, Promise<unknown>>();
  *
  * Live views drop their keys and notify their subscribers.
  *
+ * The user's locks expire by their TTL.
+ *
  * @param name The `name` option of {@linkcode openBrowserReplica}.
  * @throws {StorageLockedError} if a frozen tab, or one that runs 0.2.0, keeps a copy from being
  * erased. The other tabs are signed out, and the next open or sign-out completes the erasure.
