@@ -17,8 +17,8 @@ import { until } from "../support/until.ts";
 import { installedTarball } from "./installed.ts";
 import { Project } from "./project.ts";
 
-const [provider, layout, page, replicaProvider] = blocksOf("build/next_js.md", "jsx");
-const { scripts } = JSON.parse(blocksOf("build/next_js.md", "json")[0]);
+const [provider, layout, page, replicaProvider] = blocksOf("build/react.md", "jsx").slice(-4);
+const { scripts } = JSON.parse(blocksOf("build/react.md", "json")[0]);
 
 Deno.test("the manual's Next.js application edits a key through a client and a replica", {
   ignore: runtimesIgnored || lacks("chromium"),
