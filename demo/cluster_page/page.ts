@@ -9,7 +9,7 @@ const options: BrowserReplicaOptions = {
   select: "greeting",
   onStatus: ({ state }) => element("state").textContent = state,
 };
-// An application gives its pages scoped tokens instead of a password: see docs/build/board.md.
+// An application gives its pages scoped tokens instead of a password: see demo/board/README.md.
 const auth = await fetch("/v3/auth/status", { method: "POST", body: "{}" });
 const isOpen = auth.ok && !(await auth.json()).enabled;
 const login = isOpen ? {} : { user: "root", password: prompt("The root password") ?? "" };

@@ -6,7 +6,6 @@ import { run } from "../../tools/release/npm_package.ts";
 import { axeViolations, isTooWide, PHONE, picture } from "../dashboard/page_checks.ts";
 import type { Tab } from "../host/browser/driven_page.ts";
 import { COPY_COUNT } from "../host/browser/life_site.ts";
-import { blocksOf } from "../integrations/cloudflare/guide.ts";
 import { node, runtimesIgnored } from "../runtimes/runtimes.ts";
 import { ROOT } from "../support/built_once.ts";
 import { ChromiumPage } from "../support/chromium.ts";
@@ -22,13 +21,10 @@ import { expectNoWarnings } from "../support/no_warnings.ts";
 const DEMO = `${ROOT}/demo/board`;
 const TITLE = 'document.querySelector("li input").value';
 
-Deno.test("board.md shows the demo's files", () => {
-  const shown = ["js", "jsx", "html"].flatMap((language) => blocksOf("build/board.md", language));
-  const files = [...Deno.readDirSync(DEMO)].filter(({ name }) => /\.(jsx?|html)$/.test(name));
-  assertEquals(
-    shown.sort(),
-    files.map(({ name }) => Deno.readTextFileSync(`${DEMO}/${name}`)).sort(),
-  );
+Deno.test("the board's README links to each of its files", () => {
+  const readme = Deno.readTextFileSync(`${DEMO}/README.md`);
+  const names = Array.from(Deno.readDirSync(DEMO), ({ name }) => name);
+  assertEquals(names.filter((name) => !readme.includes(`](${name})`)), ["README.md"]);
 });
 
 /** Starts an instance of the server in `cwd`. Disposing of it kills the process. */

@@ -31,6 +31,7 @@ const PAGES = [
   "CONTRIBUTING.md",
   "SECURITY.md",
   "bench/README.md",
+  "demo/board/README.md",
   "tests/README.md",
   "tests/chaos/README.md",
   "tests/core/raft/README.md",
