@@ -22,6 +22,13 @@ export interface InstallDenoKvOptions {
  * Call it in a module of its own, and import that module before any library that opens a database
  * while it loads.
  *
+ * On Deno it also replaces `Kv`, so open any local database first. It leaves Deno's own `KvU64` in
+ * place. `Deno.AtomicOperation` and `Deno.KvListIterator` are provided for `instanceof`.
+ *
+ * Packages such as chalk and better-auth read `args` and `env`. The created global has no `version`
+ * or `build`, so packages that check those still detect their real runtime. A package that checks
+ * only for the global, such as std-env, reports Deno: import it before this call.
+ *
  * @param client A client, or a function that creates one for each operation, as for
  * {@linkcode openKv}.
  * @throws {TypeError} if the client or an option is invalid

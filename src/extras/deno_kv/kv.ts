@@ -18,6 +18,9 @@ import type {
  * Opens a Deno KV database of the client's store. It makes no request, and the first write creates
  * the database. While authentication is enabled, the client must be root or have full access.
  *
+ * A function that is passed as `client` must not return a shared client. With such a function,
+ * writes that run concurrently apply in any order.
+ *
  * @param client A client, or a function that creates one for each operation, which is closed
  * afterwards. In a Worker, the function lets all requests share one database object.
  * @param name Up to 64 letters, digits, `-`, `_` and `.`.
