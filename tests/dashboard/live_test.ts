@@ -3,7 +3,7 @@ import { formatBytes } from "../../src/base/format_bytes.ts";
 import { MemberMetrics } from "../../src/dashboard/live/metrics_text.ts";
 import { shortNames } from "../../src/dashboard/live/member_view.ts";
 import { added, joined, measure, quantile } from "../../src/dashboard/live/sample.ts";
-import { formatMs } from "../../src/dashboard/ui/units.ts";
+import { formatCount, formatMs } from "../../src/dashboard/ui/units.ts";
 import { Counter, gauge, Histogram, Metrics } from "../../src/api/metrics/metric.ts";
 
 /** The metrics of a member with `puts` puts and the given fsync durations. */
@@ -70,6 +70,11 @@ Deno.test("shortNames() gives every member a unique name", () => {
     { id: 5n, name: "n1" },
   ]);
   assertEquals([...names.values()], ["n1", "abcd", "…ion-1", "…ion-2", "n1 2"]);
+});
+
+Deno.test("formatCount() gives a rate at most one decimal", () => {
+  const rates = [0.974, 0.33, 12.34, 1_234];
+  assertEquals(rates.map(formatCount), ["1", "0.3", "12.3", "1.23K"]);
 });
 
 Deno.test("formatMs() and formatBytes() choose a unit", () => {

@@ -32,7 +32,7 @@ export function LeasesPage({ client, principal, params }: PageProps): VNode {
           rows={leases.map((lease) => [
             linkTo(lease.id),
             `${lease.remainingSeconds} of ${lease.ttlSeconds} s`,
-            keysOf(lease),
+            breakAtSlashes(keysOf(lease)),
           ])}
         />
         {leases.length > 0 && <p class="hint">Select a lease to see its keys or revoke it.</p>}
@@ -53,6 +53,11 @@ export function LeasesPage({ client, principal, params }: PageProps): VNode {
 
 function linkTo(lease: string): VNode {
   return <a href={hrefOf("leases", { lease })}>{lease}</a>;
+}
+
+/** Lets a long key wrap between its segments. */
+function breakAtSlashes(text: string): (string | VNode)[] {
+  return text.split(/(?<=\/)/).flatMap((segment, i) => [segment, <wbr key={i} />]);
 }
 
 function keysOf({ keys }: LeaseRow): string {

@@ -1,9 +1,9 @@
 /** Number formats for the page. */
 const COUNT = new Intl.NumberFormat("en", { maximumSignificantDigits: 3, notation: "compact" });
 
-/** Such as "1.2K" or "0.5". */
+/** Such as "1.2K" or "0.5". A rate is measured over about a second, so it gets one decimal. */
 export function formatCount(count: number): string {
-  return COUNT.format(count);
+  return COUNT.format(Math.round(10 * count) / 10);
 }
 
 /** Such as "4 ms" or "1.2 s". */
