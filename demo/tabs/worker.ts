@@ -1,47 +1,95 @@
 /**
- * One tab's Raft member, which has the name of this worker. It runs in a worker because browsers
- * slow down the timers of a hidden page, and with them its heartbeats and elections.
+ * Runs one tab's member, carries out the page's commands, and sends the page its state. The name of
+ * this worker is the member that the page prefers. `member.ts` forms the cluster.
  */
-import { Live } from "@kvorum/kvorum";
-import { InProcessMember } from "@kvorum/kvorum/embedded";
-import { indexedDbLogStore } from "@kvorum/kvorum/storage/indexeddb";
-import { linkTabs } from "./links.ts";
+import { type InProcessMember, type MemberEvent, SessionLostError } from "@kvorum/kvorum/embedded";
+import { openMember, takeName } from "./member.ts";
+import { exchangeReports } from "./reports.ts";
+import { holdLock, watchData, write } from "./shared_data.ts";
+import { type Command, INITIAL_STATE, type MemberView, type TabState } from "./state.ts";
 
-const NAMES = ["a", "b", "c"];
+const tab = crypto.randomUUID();
+const peers = new Set<string>();
+let state = INITIAL_STATE;
+let member: InProcessMember | null = null;
+/** Ends this tab's wait for the lock, or its hold. */
+let unlocking: AbortController | null = null;
 
-/** Sets the text of an element of the page. */
-function show(id: string, text: string): void {
-  postMessage({ id, text });
+function update(change: Partial<TabState>): void {
+  const next = { ...state, ...change };
+  if (JSON.stringify(next) !== JSON.stringify(state)) postMessage(state = next);
 }
 
-function showError({ message }: Error): void {
-  show("error", message);
+function showError(error: Error): void {
+  const lost = "This tab lost the lock, because it could not renew its lease with a majority.";
+  update({ error: error instanceof SessionLostError ? lost : error.message });
 }
 
-function showState(hasLeader: boolean, role: string): void {
-  const waiting = "Waiting for other tabs: two of the three members must be open";
-  show("state", !hasLeader ? waiting : role === "leader" ? "Leader" : "Follower");
+/** Ends this worker, which frees its member's name for another tab. */
+function stop({ message }: Error): void {
+  update({ ...INITIAL_STATE, phase: "stopped", error: message });
+  close();
 }
 
-async function main(name: string): Promise<void> {
-  showState(false, "");
-  // Every tab passes the same members. They have no URLs, because `linkTabs` connects them.
-  const member = await InProcessMember.open({
-    name,
-    members: NAMES.map((name) => ({ name })),
-    storage: indexedDbLogStore(`member-${name}`),
-    onEvent: (event) => event.type === "leader" && showState(event.leader !== 0n, event.role),
-    onError: showError,
-  });
-  linkTabs(member, name, NAMES);
-
-  const client = member.connect();
-  onmessage = () => client.increment("count").then(() => show("error", ""), showError);
-  const count = await Live.follow(client, "count", (keys) => keys.get("count")?.text() ?? "0", {
-    deadlineMs: Infinity,
-  });
-  count.subscribe(() => show("count", count.value));
-  show("count", count.value);
+function trackPeers(event: MemberEvent): void {
+  if (event.type === "peerConnected") peers.add(`${event.peer}`);
+  if (event.type === "peerDisconnected") peers.delete(`${event.peer}`);
 }
 
-main(self.name).catch(showError);
+/** An error describes the cluster as it was, so it goes when a tab opens, closes or is elected. */
+function showMembers(members: readonly MemberView[]): void {
+  const outline = (members: readonly MemberView[]) =>
+    members.map(({ isOpen, report }) => [isOpen, report?.term]).join();
+  update({ members, error: outline(members) === outline(state.members) ? state.error : "" });
+}
+
+async function start(): Promise<InProcessMember> {
+  exchangeReports(() => {
+    if (member === null) return null;
+    const { role, term, memberId } = member.status;
+    return [state.name, { tab, role, term, id: `${memberId}`, peers: [...peers] }];
+  }, showMembers);
+  const name = await takeName(self.name, () => update({ phase: "spare" }));
+  update({ phase: "starting", name });
+  member = await openMember(name, { onEvent: trackPeers, onError: showError });
+  member.closed.then((failure) => failure && stop(failure));
+  update({ phase: "running" });
+  return member;
+}
+
+const connecting = start().then((member) => member.connect());
+connecting.then((client) => watchData(client, (data) => update({ data }))).catch(stop);
+
+async function takeLock(): Promise<void> {
+  const { signal } = unlocking = new AbortController();
+  update({ lock: "waiting" });
+  try {
+    const client = await connecting;
+    await holdLock(client, { member: state.name, tab }, signal, () => update({ lock: "holding" }));
+  } catch (error) {
+    if (error !== signal.reason) throw error;
+  } finally {
+    if (unlocking?.signal === signal) releaseLock();
+  }
+}
+
+function releaseLock(): void {
+  unlocking?.abort();
+  unlocking = null;
+  update({ lock: "none" });
+}
+
+/** A command that arrives while the tab starts waits for the member. */
+async function carryOut(command: Command): Promise<void> {
+  update({ error: "" });
+  if (command.type === "unlock") return releaseLock();
+  if (command.type === "lock") return unlocking === null ? await takeLock() : undefined;
+  update({ pendingWrites: state.pendingWrites + 1 });
+  try {
+    await write(await connecting, state.name, command);
+  } finally {
+    update({ pendingWrites: state.pendingWrites - 1 });
+  }
+}
+
+onmessage = ({ data }: MessageEvent<Command>) => carryOut(data).catch(showError);

@@ -13,6 +13,7 @@ const DOCUMENTED = [
   "playground",
   "playground_phone",
   "replay",
+  "tabs",
   "users",
 ];
 

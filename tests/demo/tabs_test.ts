@@ -1,91 +1,160 @@
-/** `demo/tabs/` in three real tabs of every engine. */
+/** `demo/tabs/` in real tabs of every engine. */
 import { assertEquals } from "@std/assert";
-import { bundleForAll } from "../runtimes/runtimes.ts";
+import { serveFile } from "../../demo/tabs/files.ts";
 import { bundleProgram } from "../support/bundle_program.ts";
 import { ENGINES } from "../support/engines.ts";
 import { lacks } from "../support/programs.ts";
-import { tempDirectory } from "../support/temp_directory.ts";
 import { until } from "../support/until.ts";
 
-const DEMO = new URL("../../demo/tabs/", import.meta.url);
+const WORKER = new URL("../../demo/tabs/worker.ts", import.meta.url);
 
-const textOf = (tab, id) => tab.evaluate(`document.getElementById("${id}")?.textContent ?? ""`);
-const untilShown = (tab, id, pattern) => until(async () => pattern.test(await textOf(tab, id)));
+const textsOf = (tab, selector) =>
+  tab.evaluate(`[...document.querySelectorAll("${selector}")].map((each) => each.textContent)`);
+const textOf = async (tab, selector) => (await textsOf(tab, selector)).join();
+const nameOf = (tab) => textOf(tab, ".own .name");
+const click = (tab, id) => tab.evaluate(`document.getElementById("${id}").click()`);
 
-/** Waits until every tab shows a count. A tab that is loading may fail to respond. */
-async function untilCount(tabs, count) {
+async function untilShown(tab, selector, pattern) {
+  let text;
+  // A tab that is loading may fail to respond.
+  await until(async () => pattern.test(text = await textOf(tab, selector).catch(String)))
+    .catch((cause) => {
+      throw new Error(`${selector} shows "${text}" instead of ${pattern}`, { cause });
+    });
+}
+
+async function untilData(tabs, { count, items }) {
   for (const tab of tabs) {
-    await until(async () => await textOf(tab, "count").catch(() => "") === `${count}`);
+    await untilShown(tab, "#count", new RegExp(`^${count}$`));
+    await untilShown(tab, "#items span", new RegExp(`^${items.join()}$`));
   }
 }
 
-async function addOne(tabs, count) {
-  await tabs[0].evaluate('document.getElementById("add").click()');
-  await untilCount(tabs, count);
+async function addItem(tab, text) {
+  await tab.evaluate(`document.getElementById("item").value = "${text}"`);
+  await click(tab, "add-item");
 }
 
 async function leaderAmong(tabs) {
   let leader;
   await until(async () => {
-    for (const tab of tabs) if (/^Leader/.test(await textOf(tab, "state"))) leader = tab;
+    for (const tab of tabs) if (await textOf(tab, ".own .what") === "leader") leader = tab;
     return leader !== undefined;
   });
   return leader;
 }
 
-for (const [name, { needs, start }] of Object.entries(ENGINES)) {
-  Deno.test(`A cluster of tabs survives a reload and the end of its leader in ${name}`, {
+for (const [engine, { needs, start }] of Object.entries(ENGINES)) {
+  Deno.test(`A cluster of tabs keeps its data while tabs close and reload in ${engine}`, {
     ignore: lacks(...needs),
-  }, async () => {
+  }, async (t) => {
     // Only the worker imports the package.
-    const page = `${tempDirectory()}/page.js`;
-    await bundleForAll(new URL("page.ts", DEMO).href, page);
-    const files = {
-      "/": await Deno.readTextFile(new URL("index.html", DEMO)),
-      "/page.js": await Deno.readTextFile(page),
-      "/worker.js": await bundleProgram(new URL("worker.ts", DEMO)),
-      "/gone": '<script src="empty.js"></script>',
-    };
-    let scriptCount = 0;
+    const worker = await bundleProgram(WORKER);
+    let loadCount = 0;
     await using site = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, ({ url }) => {
-      if (/(page|empty).js$/.test(url)) scriptCount++;
-      const { pathname } = new URL(url);
-      const type = pathname.endsWith(".js") ? "javascript" : "html";
-      return new Response(files[pathname] ?? "", {
-        headers: { "content-type": `text/${type}`, "cache-control": "no-store" },
-      });
+      const name = new URL(url).pathname.slice(1);
+      if (name === "") loadCount++;
+      if (name !== "worker.js") return serveFile(name);
+      return new Response(worker, { headers: { "content-type": "text/javascript" } });
     });
     await using resources = new AsyncDisposableStack();
-    const open = await start(resources);
-    const openMember = (member) => open(`http://127.0.0.1:${site.addr.port}/?member=${member}`);
-    /** Firefox never responds to a script that it gets while it navigates, so this runs none. */
-    async function navigate(tab, script) {
-      const before = scriptCount;
-      await tab.evaluate(`void setTimeout(() => ${script}, 100)`);
-      await until(() => scriptCount > before);
+    const openUrl = await start(resources);
+    let tabs = [];
+    async function open(search = "") {
+      const tab = await openUrl(`http://127.0.0.1:${site.addr.port}/${search}`);
+      tabs.push(tab);
+      return tab;
     }
-    const close = (tab) => tab.close?.() ?? navigate(tab, 'location.replace("/gone")');
+    /** Chromium clicks the button. The other drivers do not report a page's own windows. */
+    async function openAnother() {
+      if (engine !== "Chromium") return await open();
+      const opening = tabs[0].context().waitForEvent("page");
+      await tabs[0].getByRole("button", { name: "Open another window" }).click();
+      tabs.push(await opening);
+      return tabs.at(-1);
+    }
+    async function close(tab) {
+      tabs = tabs.filter((other) => other !== tab);
+      await tab.close();
+    }
+    /** Firefox never responds to a script that it gets while it navigates, so this runs none. */
+    async function reload(tab) {
+      const before = loadCount;
+      await tab.evaluate("void setTimeout(() => location.reload(), 100)");
+      await until(() => loadCount > before);
+      await until(() => tab.evaluate("!globalThis.isOld").catch(() => false));
+    }
 
-    const tabs = [await openMember("b")];
-    await untilShown(tabs[0], "state", /^Waiting for other tabs/);
-    tabs.push(await openMember("a"), await openMember("c"));
-    await untilCount(tabs, 0);
-    await addOne(tabs, 1);
+    await t.step("a lone tab takes the requested name, and its write waits", async () => {
+      const first = await open("?member=b");
+      await untilShown(first, "#add", /Add one/);
+      await click(first, "add");
+      await untilShown(first, "#state", /^One of three members is open/);
+      assertEquals(await nameOf(first), "b");
+      assertEquals(await textOf(first, "#pending"), "1 write waits for a majority.");
+    });
 
-    await navigate(await leaderAmong(tabs), "location.reload()");
-    await untilCount(tabs, 1);
-    await addOne(tabs, 2);
+    await t.step("further tabs take the free names, and the fourth waits", async () => {
+      await untilShown(await openAnother(), ".own .name", /^a$/);
+      await untilData(tabs, { count: 1, items: [] });
+      // The requested name is taken.
+      await untilShown(await open("?member=a"), ".own .name", /^c$/);
+      await addItem(tabs[2], "milk");
+      await untilData(tabs, { count: 1, items: ["milk"] });
+      await untilShown(tabs[0], ".reach", /^reachable,this tab,reachable$/);
+      await untilShown(await openAnother(), "#state", /^All three members are taken/);
+    });
 
-    const leader = await leaderAmong(tabs);
-    const member = await textOf(leader, "name");
-    await close(leader);
-    const [first, second] = tabs.filter((tab) => tab !== leader);
-    await addOne([first, second], 3);
+    await t.step("the fourth tab takes over when the leader's tab closes", async () => {
+      const leader = await leaderAmong(tabs);
+      const name = await nameOf(leader);
+      await close(leader);
+      await untilShown(tabs[2], ".own .name", new RegExp(`^${name}$`));
+      await click(tabs[2], "add");
+      await untilData(tabs, { count: 2, items: ["milk"] });
+    });
 
-    await close(second);
-    await untilShown(first, "state", /^Waiting for other tabs/);
-    await untilCount([await openMember(member)], 3);
-    await untilShown(first, "state", /^(Leader|Follower)/);
-    assertEquals(await textOf(first, "error"), "");
+    await t.step("the lock passes on when its holder's tab closes", async () => {
+      const [holder, waiter] = tabs;
+      await click(holder, "lock");
+      await untilShown(waiter, "#holder", new RegExp(`^Held by member ${await nameOf(holder)}$`));
+      await click(waiter, "lock");
+      await untilShown(waiter, "#waiters", /^Next is this tab/);
+      assertEquals(await textOf(waiter, "#lock"), "Stop waiting");
+      await close(holder);
+      await untilShown(waiter, "#lock", /^Release$/);
+      await untilShown(tabs[1], "#holder", new RegExp(`^Held by member ${await nameOf(waiter)}$`));
+      await click(waiter, "lock");
+      await untilShown(tabs[1], "#holder", /^Free$/);
+      await addItem(waiter, "tea");
+      await untilData(tabs, { count: 2, items: ["milk", "tea"] });
+    });
+
+    await t.step("each tab keeps its name and the data across a reload", async () => {
+      for (const tab of tabs) {
+        const name = await nameOf(tab);
+        await tab.evaluate("globalThis.isOld = true");
+        await reload(tab);
+        await untilData([tab], { count: 2, items: ["milk", "tea"] });
+        await untilShown(tab, ".own .name", new RegExp(`^${name}$`));
+      }
+    });
+
+    await t.step("a lost lock is reported until the majority returns", async () => {
+      const [survivor, other] = tabs;
+      await click(survivor, "lock");
+      await untilShown(survivor, "#lock", /^Release$/);
+      await close(other);
+      await untilShown(survivor, "#error", /^This tab lost the lock/);
+      await open();
+      await open();
+      await untilShown(survivor, "#error", /^$/);
+      await click(survivor, "add");
+      await untilData(tabs, { count: 3, items: ["milk", "tea"] });
+      for (const tab of tabs) {
+        await untilShown(tab, "#state", /^All three members are open/);
+        assertEquals(await textOf(tab, "#error"), "");
+      }
+    });
   });
 }

@@ -85,13 +85,19 @@ export class WebKit implements AsyncDisposable {
   }
 
   /** Loads `url` in a new window. Each call of the result makes that the current one. */
-  async openWindow(url: string): Promise<Pick<WebKit, "evaluate">> {
+  async openWindow(url: string): Promise<Pick<WebKit, "evaluate"> & { close(): Promise<void> }> {
     await this.openTab(url);
     const handle = await command<string>("GET", `${this.#session}/window`);
     return {
       evaluate: async (expression) => {
         await command("POST", `${this.#session}/window`, { handle });
         return await this.evaluate(expression);
+      },
+      close: async () => {
+        await command("POST", `${this.#session}/window`, { handle });
+        const [remaining] = await command<string[]>("DELETE", `${this.#session}/window`);
+        // The driver opens a new window only from one that exists.
+        await command("POST", `${this.#session}/window`, { handle: remaining });
       },
     };
   }

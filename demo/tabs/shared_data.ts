@@ -1,0 +1,68 @@
+/** The demo's use of the store: a counter, a list and a lock. These calls work on any host. */
+import { type KeysByName, type KvorumClient, Live, lock } from "@kvorum/kvorum";
+import { type Command, LOCK_TTL_SECONDS, type SharedData } from "./state.ts";
+
+/** Calls wait for as long as too few tabs are open. */
+const NO_DEADLINE = { deadlineMs: Infinity };
+
+/** Watches the store, and calls `show` with its contents now and after each change. */
+export async function watchData(
+  client: KvorumClient,
+  show: (data: SharedData) => void,
+): Promise<void> {
+  const data = await Live.follow(client, { all: true }, toData, NO_DEADLINE);
+  data.subscribe(() => show(data.value));
+  show(data.value);
+}
+
+function toData(keys: KeysByName): SharedData {
+  const oldestFirst = (prefix: string) =>
+    [...keys.values()].filter(({ name }) => name.startsWith(prefix))
+      .sort((a, b) => a.createRevision - b.createRevision);
+  return {
+    count: Number(keys.get("count")?.text() ?? 0),
+    items: oldestFirst("list/").map((item) => ({ ...JSON.parse(item.text()), key: item.name })),
+    // Each caller of `lock` has a key whose value is its label. The oldest key holds the lock.
+    claims: oldestFirst("lock/").map((claim) => ({
+      ...JSON.parse(claim.text()),
+      token: claim.createRevision,
+    })),
+  };
+}
+
+/** Changes the counter or the list. Resolves once a majority has stored the change. */
+export function write(
+  client: KvorumClient,
+  author: string,
+  command: Exclude<Command, { type: "lock" | "unlock" }>,
+): Promise<unknown> {
+  switch (command.type) {
+    case "increment":
+      return client.increment("count", NO_DEADLINE);
+    case "addItem": {
+      const item = JSON.stringify({ text: command.text, author });
+      return client.put(`list/${crypto.randomUUID()}`, item, NO_DEADLINE);
+    }
+    case "removeItem":
+      return client.delete(command.key, NO_DEADLINE);
+  }
+}
+
+/**
+ * Waits for the lock, calls `onHeld`, and holds the lock until `signal` aborts.
+ * @throws {SessionLostError} if the lock is lost first
+ */
+export async function holdLock(
+  client: KvorumClient,
+  caller: { readonly member: string; readonly tab: string },
+  signal: AbortSignal,
+  onHeld: () => void,
+): Promise<void> {
+  const label = JSON.stringify(caller);
+  const options = { ...NO_DEADLINE, ttlSeconds: LOCK_TTL_SECONDS, label, signal };
+  await lock(client, "lock", options, async (held) => {
+    held.signal.throwIfAborted();
+    onHeld();
+    await new Promise((resolve) => held.signal.addEventListener("abort", resolve));
+  });
+}

@@ -1,0 +1,91 @@
+/** The counter and the list, which every tab watches. */
+import type { VNode } from "preact";
+import { useRef } from "preact/hooks";
+import type { Command, TabState } from "../state.ts";
+
+/** Keeps the list short enough for a small window. */
+const ITEMS_MAX = 5;
+const ITEM_LENGTH_MAX = 60;
+
+/** The properties of each card. */
+export interface CardProps {
+  readonly state: TabState;
+  readonly send: (command: Command) => void;
+}
+
+/** Says why a tab has no data to show. */
+export function whyNoData({ phase }: TabState): string {
+  return phase === "spare" || phase === "stopped"
+    ? "This tab runs no member."
+    : "Waiting for a majority.";
+}
+
+/** One key, which any tab increments. */
+export function CounterCard({ state, send }: CardProps): VNode {
+  const { data, pendingWrites } = state;
+  const writes = pendingWrites === 1 ? "1 write waits" : `${pendingWrites} writes wait`;
+  return (
+    <section aria-labelledby="counter-title">
+      <h2 id="counter-title">
+        Counter <code>client.increment("count")</code>
+      </h2>
+      <div class="row">
+        <output id="count" aria-label="Count">{data?.count ?? "–"}</output>
+        <p id="pending">{pendingWrites > 0 && <span>{writes} for a majority.</span>}</p>
+        <button id="add" type="button" onClick={() => send({ type: "increment" })}>Add one</button>
+      </div>
+    </section>
+  );
+}
+
+/** One key per item. */
+export function ListCard({ state, send }: CardProps): VNode {
+  const field = useRef<HTMLInputElement>(null);
+  const items = state.data?.items ?? [];
+  const isFull = items.length >= ITEMS_MAX;
+  const add = (event: Event) => {
+    event.preventDefault();
+    send({ type: "addItem", text: field.current!.value.trim() });
+    field.current!.value = "";
+  };
+  const remove = (key: string) => {
+    send({ type: "removeItem", key });
+    // The focused button is about to disappear.
+    field.current!.form!.focus();
+  };
+  return (
+    <section aria-labelledby="list-title">
+      <h2 id="list-title">
+        Shared list <code>Live.follow(client, …)</code>
+      </h2>
+      <form class="row" tabIndex={-1} onSubmit={add}>
+        <input
+          id="item"
+          ref={field}
+          aria-label="New item"
+          placeholder={isFull ? "Remove an item first" : "Buy milk"}
+          autocomplete="off"
+          required
+          pattern=".*\S.*"
+          maxLength={ITEM_LENGTH_MAX}
+        />
+        <button id="add-item" type="submit" disabled={isFull}>Add item</button>
+      </form>
+      <ul id="items" aria-live="polite">
+        {items.map(({ key, text, author }) => (
+          <li key={key}>
+            <span>{text}</span> <small>from {author}</small>
+            <button type="button" aria-label={`Remove ${text}`} onClick={() => remove(key)}>
+              ×
+            </button>
+          </li>
+        ))}
+      </ul>
+      {items.length === 0 && (
+        <p class="hint">
+          {state.data === null ? whyNoData(state) : "A watch shows each new item in every tab."}
+        </p>
+      )}
+    </section>
+  );
+}

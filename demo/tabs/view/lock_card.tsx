@@ -1,0 +1,59 @@
+/** The lock, with its holder and its waiters. */
+import type { VNode } from "preact";
+import { type Claim, LOCK_TTL_SECONDS, type TabState } from "../state.ts";
+import { type CardProps, whyNoData } from "./data_cards.tsx";
+
+const BUTTON_LABELS = { none: "Take the lock", waiting: "Stop waiting", holding: "Release" };
+
+/** Shows who holds the lock, and lets this tab wait for it. */
+export function LockCard({ state, send }: CardProps): VNode {
+  const { lock, data } = state;
+  const isTaken = (data?.claims.length ?? 0) > 0;
+  const [title, detail] = describe(state);
+  return (
+    <section class={`lock ${lock}`} aria-labelledby="lock-title">
+      <h2 id="lock-title">
+        Lock <code>lock(client, "lock", …)</code>
+      </h2>
+      <div class="row">
+        <svg viewBox="0 0 26 32" aria-hidden="true">
+          <path d={isTaken ? "M7 15V10a6 6 0 0 1 12 0v5" : "M7 15V7a6 6 0 0 1 12 0v1"} />
+          <rect x="2" y="15" width="22" height="16" rx="3" />
+        </svg>
+        <p role="status">
+          <strong id="holder">{title}</strong> <small id="waiters">{detail}</small>
+        </p>
+        <button
+          id="lock"
+          type="button"
+          onClick={() => send({ type: lock === "none" ? "lock" : "unlock" })}
+        >
+          {lock === "none" && isTaken ? "Wait for it" : BUTTON_LABELS[lock]}
+        </button>
+      </div>
+    </section>
+  );
+}
+
+function describe(state: TabState): [title: string, detail: string] {
+  const { data, lock, members, name } = state;
+  if (data === null) return ["Unknown", whyNoData(state)];
+  if (data.claims.length === 0) {
+    return ["Free", lock === "none" ? "One tab can hold it at a time." : "This tab is taking it."];
+  }
+  const isOpen = ({ tab }: Claim) => members.some(({ report }) => report?.tab === tab);
+  const [holder, ...waiters] = data.claims;
+  if (!isOpen(holder)) {
+    const expiry = `Its lease expires after ${LOCK_TTL_SECONDS} s with a leader.`;
+    return ["The holder's tab has closed", expiry];
+  }
+  // Without a majority, the store cannot delete the key of a lock that was released or lost.
+  if (holder.member === name && lock === "none") {
+    return ["No longer held", "It is free once a majority agrees."];
+  }
+  const nameOf = ({ member }: Claim) => member === name ? "this tab" : `member ${member}`;
+  const title = `Held by ${nameOf(holder)}`;
+  const waiting = waiters.filter(isOpen).map(nameOf).join(", then ");
+  if (waiting === "") return [title, `Fencing token ${holder.token}. No tab waits.`];
+  return [title, `Next is ${waiting}. Close the holder's tab to pass it on.`];
+}

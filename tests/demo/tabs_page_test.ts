@@ -1,0 +1,122 @@
+/** The page of `demo/tabs/` in Chromium, as `deno task demo` serves it. */
+import { assertEquals, assertStringIncludes } from "@std/assert";
+import { demoSite } from "../../tools/demo_site.ts";
+import { axeViolations, isTooWide, PHONE, picture } from "../dashboard/page_checks.ts";
+import { copySite } from "../support/built_site.ts";
+import { ChromiumPage } from "../support/chromium.ts";
+import { lacks } from "../support/programs.ts";
+import { tempDirectory } from "../support/temp_directory.ts";
+import { until } from "../support/until.ts";
+import "../support/no_warnings.ts";
+
+/** A 1366×768 screen, less the browser's toolbars. */
+const LAPTOP = { width: 1366, height: 680 };
+/** The Web Lock that protects the database of member a. */
+const STORAGE_LOCK = "kvorum-indexeddb-member-a";
+
+/** Checks the layout and the accessibility of a state, on both screens and in both schemes. */
+async function check(page, state) {
+  for (const colorScheme of ["dark", "light"]) {
+    await page.emulateMedia({ colorScheme, reducedMotion: "reduce" });
+    for (const screen of [PHONE, LAPTOP]) {
+      await page.setViewportSize(screen);
+      assertEquals(await isTooWide(page), false);
+      await picture(page, `tabs_${state}_${screen.width}_${colorScheme}`, screen === PHONE);
+    }
+    assertEquals(await axeViolations(page), []);
+  }
+}
+
+Deno.test("The page of the cluster of tabs explains each state, and is accessible", {
+  ignore: lacks("chromium"),
+}, async (t) => {
+  const directory = tempDirectory();
+  await copySite(directory);
+  const options = { hostname: "127.0.0.1", port: 0, onListen() {} };
+  await using site = Deno.serve(options, demoSite(directory));
+  const url = `http://127.0.0.1:${site.addr.port}`;
+  await using chromium = await ChromiumPage.open(tempDirectory(), `${url}/guide.html`);
+  const { page } = chromium;
+  const problems = [];
+  page.context().on("weberror", (error) => problems.push(error.error().message));
+  const button = (tab, name) => tab.getByRole("button", { name });
+  async function openTab(path = "/tabs") {
+    const tab = await page.context().newPage();
+    await tab.goto(url + path);
+    return tab;
+  }
+  let second, third;
+
+  await t.step("only this server links the playground to it", async () => {
+    assertStringIncludes(await (await fetch(url)).text(), 'href="tabs/"');
+    assertEquals(Deno.readTextFileSync(`${directory}/index.html`).includes("tabs/"), false);
+  });
+
+  await t.step("waits while its storage is taken, and keeps a click from that time", async () => {
+    const blocker = await openTab("/guide.html");
+    await blocker.evaluate(`new Promise((held) =>
+      navigator.locks.request("${STORAGE_LOCK}", () => new Promise(held)))`);
+    await page.getByRole("link", { name: "Tabs" }).click();
+    await button(page, "Add one").click();
+    await page.getByText("1 write waits").waitFor();
+    // A request for the storage that has timed out is followed by another.
+    await check(page, "starting");
+    await page.waitForTimeout(3_500);
+    assertEquals(await page.locator("#state").innerText(), "This tab is starting its member.");
+    await blocker.close();
+    await page.getByText("One of three members is open").waitFor();
+    await check(page, "alone");
+    second = await openTab();
+    await page.getByText("Two of three members are a majority").waitFor();
+    await until(async () => await second.locator("#count").innerText() === "1");
+    await check(second, "two");
+  });
+
+  await t.step("works with a keyboard", async () => {
+    third = await openTab();
+    await third.getByText("All three members are open").waitFor();
+    await button(third, "Open another window").focus();
+    for (const key of ["Tab", "Enter", "Tab", "Enter", "Tab"]) await third.keyboard.press(key);
+    for (const item of ["Close the leader's tab", "Count the votes", "Mistake"]) {
+      await third.keyboard.type(`${item}\n`);
+      await page.getByRole("listitem").getByText(item).waitFor();
+    }
+    await button(third, "Remove Mistake").press("Enter");
+    await page.getByText("Mistake").waitFor({ state: "detached" });
+    await page.getByText("Held by member c").waitFor();
+    assertEquals(await page.locator("#count").innerText(), "2");
+  });
+
+  await t.step("shows the lock's holder and its waiter", async () => {
+    await button(page, "Wait for it").click();
+    await third.getByText("Next is member a").waitFor();
+    await check(page, "waiting");
+    await check(third, "holding");
+    await picture(third, "tabs");
+  });
+
+  await t.step("a spare tab refuses input", async () => {
+    const spare = await openTab();
+    await spare.getByText("All three members are taken").waitFor();
+    assertEquals(await button(spare, "Add one").isDisabled(), true);
+    await check(spare, "spare");
+    await spare.close();
+  });
+
+  await t.step("reports a lost lock", async () => {
+    await third.close();
+    await page.getByText("Held by this tab").waitFor();
+    await second.close();
+    await page.getByText("This tab lost the lock").waitFor();
+    await check(page, "lost_lock");
+  });
+
+  await t.step("a member that has lost its storage stops, and says why", async () => {
+    await chromium.clearData(url);
+    await openTab("/tabs/?member=b");
+    await page.getByText("This tab's member has stopped").waitFor();
+    assertStringIncludes(await page.locator("#error").innerText(), 'IndexedDB "member-a"');
+    await check(page, "stopped");
+  });
+  assertEquals(problems, []);
+});
