@@ -2,11 +2,7 @@
  * Forms a Raft cluster of tabs. Copy this file and `links.ts`, and call them in a worker: browsers
  * slow down the timers of a hidden page, and with them its heartbeats and elections.
  */
-import {
-  type EmbeddedOptions,
-  InProcessMember,
-  StorageLockedError,
-} from "@kvorum/kvorum/embedded";
+import { type EmbeddedOptions, InProcessMember, StorageLockedError } from "@kvorum/kvorum/embedded";
 import { indexedDbLogStore } from "@kvorum/kvorum/storage/indexeddb";
 import { linkTabs } from "./links.ts";
 

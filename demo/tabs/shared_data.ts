@@ -1,16 +1,13 @@
 /** The demo's use of the store: a counter, a list and a lock. These calls work on any host. */
-import { type KeysByName, type KvorumClient, Live, lock } from "@kvorum/kvorum";
+import { type KeysByName, type KvorumClient, Live, lock, transact } from "@kvorum/kvorum";
 import { type Command, LOCK_TTL_SECONDS, type SharedData } from "./state.ts";
-
-/** Calls wait for as long as too few tabs are open. */
-const NO_DEADLINE = { deadlineMs: Infinity };
 
 /** Watches the store, and calls `show` with its contents now and after each change. */
 export async function watchData(
   client: KvorumClient,
   show: (data: SharedData) => void,
 ): Promise<void> {
-  const data = await Live.follow(client, { all: true }, toData, NO_DEADLINE);
+  const data = await Live.follow(client, { all: true }, toData);
   data.subscribe(() => show(data.value));
   show(data.value);
 }
@@ -38,13 +35,17 @@ export function write(
 ): Promise<unknown> {
   switch (command.type) {
     case "increment":
-      return client.increment("count", NO_DEADLINE);
+      // `client.increment` needs a feature level that a new cluster gets once all members have run.
+      return transact(client, async (memory) => {
+        const count = Number((await memory.get("count"))?.text() ?? 0);
+        memory.put("count", `${count + 1}`);
+      });
     case "addItem": {
       const item = JSON.stringify({ text: command.text, author });
-      return client.put(`list/${crypto.randomUUID()}`, item, NO_DEADLINE);
+      return client.put(`list/${crypto.randomUUID()}`, item);
     }
     case "removeItem":
-      return client.delete(command.key, NO_DEADLINE);
+      return client.delete(command.key);
   }
 }
 
@@ -59,7 +60,7 @@ export async function holdLock(
   onHeld: () => void,
 ): Promise<void> {
   const label = JSON.stringify(caller);
-  const options = { ...NO_DEADLINE, ttlSeconds: LOCK_TTL_SECONDS, label, signal };
+  const options = { ttlSeconds: LOCK_TTL_SECONDS, label, signal };
   await lock(client, "lock", options, async (held) => {
     held.signal.throwIfAborted();
     onHeld();

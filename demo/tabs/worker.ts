@@ -57,7 +57,8 @@ async function start(): Promise<InProcessMember> {
   return member;
 }
 
-const connecting = start().then((member) => member.connect());
+// Calls have no deadline, so that they wait for as long as too few tabs are open.
+const connecting = start().then((member) => member.connect({ deadlineMs: Infinity }));
 connecting.then((client) => watchData(client, (data) => update({ data }))).catch(stop);
 
 async function takeLock(): Promise<void> {

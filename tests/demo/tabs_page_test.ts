@@ -1,7 +1,7 @@
 /** The page of `demo/tabs/` in Chromium, as `deno task demo` serves it. */
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { demoSite } from "../../tools/demo_site.ts";
-import { axeViolations, isTooWide, PHONE, picture } from "../dashboard/page_checks.ts";
+import { axeViolations, isTooWide, picture } from "../dashboard/page_checks.ts";
 import { copySite } from "../support/built_site.ts";
 import { ChromiumPage } from "../support/chromium.ts";
 import { lacks } from "../support/programs.ts";
@@ -11,6 +11,8 @@ import "../support/no_warnings.ts";
 
 /** A 1366×768 screen, less the browser's toolbars. */
 const LAPTOP = { width: 1366, height: 680 };
+/** As wide as a phone, and tall enough for the whole page. */
+const PHONE = { width: 390, height: 1_040 };
 /** The Web Lock that protects the database of member a. */
 const STORAGE_LOCK = "kvorum-indexeddb-member-a";
 
@@ -21,7 +23,7 @@ async function check(page, state) {
     for (const screen of [PHONE, LAPTOP]) {
       await page.setViewportSize(screen);
       assertEquals(await isTooWide(page), false);
-      await picture(page, `tabs_${state}_${screen.width}_${colorScheme}`, screen === PHONE);
+      await picture(page, `tabs_${state}_${screen.width}_${colorScheme}`);
     }
     assertEquals(await axeViolations(page), []);
   }
@@ -59,13 +61,15 @@ Deno.test("The page of the cluster of tabs explains each state, and is accessibl
     await page.getByRole("link", { name: "Tabs" }).click();
     await button(page, "Add one").click();
     await page.getByText("1 write waits").waitFor();
-    // A request for the storage that has timed out is followed by another.
     await check(page, "starting");
+    // The first attempt to open the storage fails after 3 s.
     await page.waitForTimeout(3_500);
     assertEquals(await page.locator("#state").innerText(), "This tab is starting its member.");
     await blocker.close();
     await page.getByText("One of three members is open").waitFor();
     await check(page, "alone");
+    // The write outlasts a client's default deadline.
+    await page.waitForTimeout(10_000);
     second = await openTab();
     await page.getByText("Two of three members are a majority").waitFor();
     await until(async () => await second.locator("#count").innerText() === "1");
@@ -91,6 +95,7 @@ Deno.test("The page of the cluster of tabs explains each state, and is accessibl
     await button(page, "Wait for it").click();
     await third.getByText("Next is member a").waitFor();
     await check(page, "waiting");
+    await third.evaluate("document.activeElement.blur()");
     await check(third, "holding");
     await picture(third, "tabs");
   });
@@ -112,11 +117,12 @@ Deno.test("The page of the cluster of tabs explains each state, and is accessibl
   });
 
   await t.step("a member that has lost its storage stops, and says why", async () => {
-    await chromium.clearData(url);
-    await openTab("/tabs/?member=b");
-    await page.getByText("This tab's member has stopped").waitFor();
-    assertStringIncludes(await page.locator("#error").innerText(), 'IndexedDB "member-a"');
-    await check(page, "stopped");
+    await page.evaluate(`new Promise((deleted) =>
+      indexedDB.deleteDatabase("member-b").onsuccess = () => deleted())`);
+    const emptied = await openTab("/tabs/?member=b");
+    await emptied.getByText("This tab's member has stopped").waitFor();
+    assertStringIncludes(await emptied.locator("#error").innerText(), "storage");
+    await check(emptied, "stopped");
   });
   assertEquals(problems, []);
 });

@@ -18,7 +18,7 @@ export function ClusterPanel({ state }: { readonly state: TabState }): VNode {
   const own = members.find((member) => member.name === name);
   const openCount = members.filter(({ isOpen }) => isOpen).length;
   return (
-    <div class="cluster">
+    <div class={state.phase === "stopped" ? "cluster has-stopped" : "cluster"}>
       <div class="triangle">
         <svg aria-hidden="true">
           {members.length > 0 && LINKS.map(([from, to]) => (

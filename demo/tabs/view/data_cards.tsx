@@ -24,14 +24,17 @@ export function whyNoData({ phase }: TabState): string {
 export function CounterCard({ state, send }: CardProps): VNode {
   const { data, pendingWrites } = state;
   const writes = pendingWrites === 1 ? "1 write waits" : `${pendingWrites} writes wait`;
+  const awaited = state.phase === "spare" ? "a free member" : "a majority";
   return (
     <section aria-labelledby="counter-title">
       <h2 id="counter-title">
-        Counter <code>client.increment("count")</code>
+        Counter <code>transact(client, …)</code>
       </h2>
       <div class="row">
-        <output id="count" aria-label="Count">{data?.count ?? "–"}</output>
-        <p id="pending">{pendingWrites > 0 && <span>{writes} for a majority.</span>}</p>
+        <output id="count" aria-label="Count">
+          {data?.count ?? <span class="unknown">?</span>}
+        </output>
+        <p id="pending">{pendingWrites > 0 && <span>{writes} for {awaited}.</span>}</p>
         <button id="add" type="button" onClick={() => send({ type: "increment" })}>Add one</button>
       </div>
     </section>
@@ -48,17 +51,17 @@ export function ListCard({ state, send }: CardProps): VNode {
     send({ type: "addItem", text: field.current!.value.trim() });
     field.current!.value = "";
   };
-  const remove = (key: string) => {
+  const remove = (key: string, { detail: clickCount }: MouseEvent) => {
     send({ type: "removeItem", key });
-    // The focused button is about to disappear.
-    field.current!.form!.focus();
+    // The button is about to disappear, so a keyboard's user needs another place.
+    if (clickCount === 0) field.current!.focus();
   };
   return (
     <section aria-labelledby="list-title">
       <h2 id="list-title">
         Shared list <code>Live.follow(client, …)</code>
       </h2>
-      <form class="row" tabIndex={-1} onSubmit={add}>
+      <form class="row" onSubmit={add}>
         <input
           id="item"
           ref={field}
@@ -75,7 +78,11 @@ export function ListCard({ state, send }: CardProps): VNode {
         {items.map(({ key, text, author }) => (
           <li key={key}>
             <span>{text}</span> <small>from {author}</small>
-            <button type="button" aria-label={`Remove ${text}`} onClick={() => remove(key)}>
+            <button
+              type="button"
+              aria-label={`Remove ${text}`}
+              onClick={(event) => remove(key, event)}
+            >
               ×
             </button>
           </li>

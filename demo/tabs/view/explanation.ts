@@ -15,7 +15,10 @@ export function areLinked({ report: a }: MemberView, { report: b }: MemberView):
 /** Explains the state as this tab sees it. */
 export function explain({ phase, name, members }: TabState): Explanation {
   if (phase === "stopped") {
-    return { sentence: "This tab's member has stopped.", hint: "Reload the page to start again." };
+    return {
+      sentence: "This tab's member has stopped.",
+      hint: "Reload the page. If it stops again, close all its tabs and clear this site's data.",
+    };
   }
   if (phase === "spare") {
     return {
@@ -30,7 +33,7 @@ export function explain({ phase, name, members }: TabState): Explanation {
   const openCount = members.filter(({ isOpen }) => isOpen).length;
   if (openCount === 1) {
     return {
-      sentence: "One of three members is open, so writes wait for a second.",
+      sentence: "One of three members is open, so writes wait for a second one.",
       hint: "Raft commits a write only when a majority has stored it.",
     };
   }
@@ -50,12 +53,12 @@ export function explain({ phase, name, members }: TabState): Explanation {
   }
   if (openCount === 2) {
     return {
-      sentence: `Two of three members are a majority, and ${leader.name} is their leader.`,
+      sentence: `Two of three members are a majority, and member ${leader.name} leads.`,
       hint: "Writes succeed. With a third member, the cluster survives the loss of any tab.",
     };
   }
   return {
-    sentence: `All three members are open, and ${leader.name} is their leader.`,
+    sentence: `All three members are open, and member ${leader.name} leads.`,
     hint: `Close ${leader === own ? "this" : "the leader's"} tab. ` +
       "The other two elect a new leader, and lose no write.",
   };

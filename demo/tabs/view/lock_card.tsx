@@ -20,9 +20,7 @@ export function LockCard({ state, send }: CardProps): VNode {
           <path d={isTaken ? "M7 15V10a6 6 0 0 1 12 0v5" : "M7 15V7a6 6 0 0 1 12 0v1"} />
           <rect x="2" y="15" width="22" height="16" rx="3" />
         </svg>
-        <p role="status">
-          <strong id="holder">{title}</strong> <small id="waiters">{detail}</small>
-        </p>
+        <p id="holder" role="status">{title}</p>
         <button
           id="lock"
           type="button"
@@ -31,6 +29,7 @@ export function LockCard({ state, send }: CardProps): VNode {
           {lock === "none" && isTaken ? "Wait for it" : BUTTON_LABELS[lock]}
         </button>
       </div>
+      <p id="waiters" class="hint">{detail}</p>
     </section>
   );
 }
@@ -55,5 +54,6 @@ function describe(state: TabState): [title: string, detail: string] {
   const title = `Held by ${nameOf(holder)}`;
   const waiting = waiters.filter(isOpen).map(nameOf).join(", then ");
   if (waiting === "") return [title, `Fencing token ${holder.token}. No tab waits.`];
-  return [title, `Next is ${waiting}. Close the holder's tab to pass it on.`];
+  const closing = holder.member === name ? "this tab" : "the holder's tab";
+  return [title, `Next is ${waiting}. Close ${closing} to pass it on.`];
 }
