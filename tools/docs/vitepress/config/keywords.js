@@ -56,15 +56,14 @@ export const KEYWORDS = {
   "hosts/serverless#back-up-and-restore":
     "move migrate switch data another backend sqlite postgres",
   "hosts/postgresql#postgresql":
-    "existing database instead without cluster backend connection string",
+    "existing database instead without cluster backend FATAL sorry too many clients already remaining connection slots pool",
   "hosts/postgresql#providers":
     "supabase neon rds pgbouncer pooler vercel lambda prepared statement",
   "hosts/postgresql#errors":
     "FATAL password authentication failed user pg_hba read only transaction",
-  "hosts/postgresql#options":
-    "FATAL sorry too many clients already remaining connection slots pool",
-  "hosts/postgresql#before-production":
-    "permission denied schema public relation does not exist ssl",
+  "hosts/postgresql#connection-urls": "connection string ssl",
+  "hosts/postgresql#privileges-and-row-security":
+    "permission denied schema public relation does not exist",
   "hosts/sqlite#sqlite-file":
     "SQLITE_BUSY database locked ERR_UNKNOWN_BUILTIN_MODULE no such built module node single machine multiple processes share",
   "hosts/bucket#bucket":

@@ -2,7 +2,15 @@
 import { warnOfMistakes } from "../../../../platform/unknown_options.ts";
 import { checkStoreName } from "../../database.ts";
 
-/** The part of a `pg.Pool` that a store uses. */
+/**
+ * The part of a `pg.Pool` that a store uses. The pool must be of `pg` 8.3 or later, without
+ * `pg.native` or the option `pipeline`. Its own TLS settings and connection timeouts apply. For a
+ * password that changes, such as an IAM token, give it a function as its `password`.
+ *
+ * The store borrows at most `poolSize` connections, and closes any that has an open transaction.
+ * While the pool is exhausted, the store opens them beyond the pool's `max`, so the database must
+ * allow that many more.
+ */
 export interface PostgresPool {
   /** Checks out a client. */
   connect(): Promise<PostgresPoolClient>;
