@@ -23,7 +23,7 @@ export interface StoreLocation {
   readonly kv?: KvHandle;
   /**
    * With `kv`, separates several stores in one database. A store uses the keys under
-   * `["kvorum", name]`.
+   * `["kvorum", name]`. With `database`, pass the name to the adapter instead, or opening throws.
    *
    * @default {"default"}
    */
