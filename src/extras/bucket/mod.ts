@@ -30,7 +30,17 @@ export interface BucketOptions extends S3Options {
  * Keeps a store in a bucket, which must exist. `openStore` creates the store's objects on first
  * use.
  *
- * @param bucket `s3://BUCKET/PREFIX`, or a Worker's R2 binding.
+ * The URL takes these parameters:
+ *
+ * - `addressing_style` is `path` or `virtual`, and puts the bucket's name in a request's path or in
+ *   its host name. The default is the host name on Amazon S3, but the path if the name has a dot or
+ *   you set an endpoint.
+ * - `sse` is `AES256`, `aws:kms` or `aws:kms:dsse`. Every write sends it as the header
+ *   `x-amz-server-side-encryption`.
+ * - `sse_kms_key_id` is the ID or ARN of a KMS key, and implies `sse=aws:kms`.
+ *
+ * @param bucket `s3://BUCKET/PREFIX`, or a Worker's R2 binding. A prefix has letters, digits, `_`,
+ * `.`, `=`, `-` and slashes.
  * @throws {TypeError} if the URL or an option is invalid, or there are no keys
  *
  * @example Usage

@@ -28,7 +28,9 @@ export interface S3Options {
   readonly endpoint?: string | undefined;
   /**
    * The keys, or a function that returns the current ones. It is called for every request, unless
-   * its last result has an `expiration`.
+   * its last result has an `expiration` over five minutes away. If the server refuses the keys, the
+   * function is called again and the request is repeated. If it throws, the store retries as in an
+   * outage.
    *
    * @default {`AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY` and `AWS_SESSION_TOKEN`}
    */
