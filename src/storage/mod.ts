@@ -1,7 +1,8 @@
 /**
  * Build a custom storage backend: implement {@linkcode Medium} and pass it to
- * {@linkcode JournalLogStore}. `demo/sqlite_storage.ts` in the repository is an example, and the
- * `storage/conformance` export tests it.
+ * {@linkcode JournalLogStore}. If the medium stores each frame of the log as a separate value,
+ * {@linkcode readFrames} helps to read them back. `demo/sqlite_storage.ts` in the repository is an
+ * example. Test the result with `logStoreSuite` from `@kvorum/kvorum/storage/conformance`.
  *
  * @module
  */

@@ -98,9 +98,10 @@ export interface EmbeddedOptions {
    */
   readonly clusterToken?: string;
   /**
-   * The only cluster that this member may belong to: `status.clusterId`, or that ID in hexadecimal.
-   * The member then never forms a cluster, so the loss of all disks waits for a restore. Set it
-   * after the cluster's first start. This option requires `peers`.
+   * The only cluster that this member may belong to: `status.clusterId`, or that ID in hexadecimal,
+   * as `kvorum status` and the log show it. The member then never forms a cluster, so the loss of
+   * all disks waits for a restore. Set it after the cluster's first start. This option requires
+   * `peers`.
    *
    * @default {none}
    */
