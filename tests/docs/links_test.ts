@@ -32,6 +32,7 @@ const PAGES = [
   "SECURITY.md",
   "bench/README.md",
   "demo/board/README.md",
+  "demo/README.md",
   "tests/README.md",
   "tests/chaos/README.md",
   "tests/core/raft/README.md",
