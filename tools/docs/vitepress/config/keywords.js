@@ -100,7 +100,7 @@ export const KEYWORDS = {
   "operate/guarantees#guarantees": "durability lose data loss safe",
   "reference/limits#overview": "maximum max size value key large big how many",
   "reference/benchmarks#benchmarks": "performance fast speed",
-  "reference/comparison#comparison-with-etcd3-redlock-and-nats-kv": "redis vs versus alternative",
+  "start/hosts#compared-with-other-libraries": "redis vs versus alternative",
   "reference/errors#cannot-connect":
     "ECONNREFUSED UNAVAILABLE connection refused established ENOTFOUND fetch failed self signed " +
     "certificate unknown authority x509 blocked CORS policy",
