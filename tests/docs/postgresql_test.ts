@@ -10,6 +10,7 @@ import { until } from "../support/until.ts";
 import { DENO } from "./run_page.ts";
 
 const [FIRST, SERVICE] = blocksOf("hosts/postgresql.md", "js");
+const [GRANTS, POLICIES] = blocksOf("hosts/postgresql.md", "sql");
 
 function start(program: string, databaseUrl: string) {
   const path = `${tempDirectory()}/program.mjs`;
@@ -50,4 +51,29 @@ Deno.test("postgresql.md: two services share a schedule, and stop on SIGTERM", {
   const firstRuns = runs().toSorted().slice(0, 2);
   // The run that a stop interrupts may be repeated by the other service.
   assertEquals(new Set(firstRuns).size, 2);
+});
+
+Deno.test("postgresql.md: its grants and policies let a second role run the first program", {
+  ignore,
+}, async () => {
+  await using server = await PostgresServer.create();
+  await server.sql(`CREATE ROLE owner LOGIN; CREATE ROLE worker LOGIN;
+    CREATE DATABASE plain; CREATE DATABASE hidden; GRANT CREATE ON DATABASE plain, hidden TO owner`);
+  const runAs = (role: string, database: string) =>
+    start(FIRST, `postgres://${role}@127.0.0.1:${server.port}/${database}`).exitCode;
+  const asOwner = (sql: string, database: string) =>
+    server.sql(sql, server.socketUrl("owner", database));
+
+  assertEquals(await runAs("owner", "plain"), 0);
+  assertEquals(await runAs("worker", "plain"), 1);
+  await asOwner(GRANTS, "plain");
+  assertEquals(await runAs("worker", "plain"), 0);
+
+  // Row security hides the rows from a role that default privileges name.
+  await asOwner("ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO worker", "hidden");
+  assertEquals(await runAs("owner", "hidden"), 0);
+  await asOwner(GRANTS, "hidden");
+  assertEquals(await runAs("worker", "hidden"), 1);
+  await asOwner(POLICIES, "hidden");
+  assertEquals(await runAs("worker", "hidden"), 0);
 });
