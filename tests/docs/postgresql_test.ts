@@ -57,8 +57,11 @@ Deno.test("postgresql.md: its grants and policies let a second role run the firs
   ignore,
 }, async () => {
   await using server = await PostgresServer.create();
-  await server.sql(`CREATE ROLE owner LOGIN; CREATE ROLE worker LOGIN;
-    CREATE DATABASE plain; CREATE DATABASE hidden; GRANT CREATE ON DATABASE plain, hidden TO owner`);
+  await server.sql("CREATE ROLE owner LOGIN; CREATE ROLE worker LOGIN");
+  for (const database of ["plain", "hidden"]) {
+    await server.sql(`CREATE DATABASE ${database}`);
+    await server.sql(`GRANT CREATE ON DATABASE ${database} TO owner`);
+  }
   const runAs = (role: string, database: string) =>
     start(FIRST, `postgres://${role}@127.0.0.1:${server.port}/${database}`).exitCode;
   const asOwner = (sql: string, database: string) =>
