@@ -36,4 +36,6 @@ show(INITIAL_STATE);
 
 // A page in the back/forward cache would keep its member's name without running the member.
 addEventListener("pagehide", () => worker.terminate());
-addEventListener("pageshow", ({ persisted }) => persisted && location.reload());
+addEventListener("pageshow", (event) => {
+  if ((event as PageTransitionEvent).persisted) location.reload();
+});
