@@ -258,6 +258,13 @@ Deno.test("update() refuses a change that readers would not get, or that loses h
     [sorted, [b, a], (it) => it.slice(1), "reorders"],
     [sorted, [b, a], (it) => it.with(0, { ...it[0], tag: "c" }), "reorders"],
     [items, [a], (it) => [{ ...it[0], id: "1" }], "does not match"],
+    [z.array(z.number().catch(0)), ["12,50", 5], (it) => it.map((n) => n + 1), "stored data"],
+    [
+      z.array(z.union([z.string(), z.looseObject({}).transform(({ name }) => name)])),
+      [{ name: "ann", mail: "ann@example.com" }],
+      (it) => it.with(0, "anne"),
+      "stored data",
+    ],
   ];
   for (const [schema, json, change, message] of cases) {
     assertThrows(() => updated(schema, json, change), TypeError, message, `${change}`);

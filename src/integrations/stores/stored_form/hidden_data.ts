@@ -37,8 +37,13 @@ export function hidesData(
     Array.isArray(from) && Array.isArray(to)
       ? !showsAllItems(from, to)
       : (from ?? null) !== null && !isRespelled(from, to) &&
-        (to === undefined || path.length === 0 && isObject(to) || counts(to))
+        (to === undefined || path.length === 0 && !areTexts(from, to) || counts(to))
   );
+}
+
+/** A schema that shows a text as another text may only have tidied what a user has typed. */
+function areTexts(stored: unknown, shown: unknown): boolean {
+  return typeof stored === "string" && typeof shown === "string";
 }
 
 /** The fingerprints of some values, and of all their parts. */
