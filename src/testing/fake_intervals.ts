@@ -4,11 +4,11 @@ import type { Stoppable } from "../base/clock.ts";
 import { TIMER_MS_MAX } from "../base/limits.ts";
 
 /**
- * Every period grows by its own length for each such span of fake time since the test last acted. A
- * member ticks every 5 ms, so an hour would otherwise have 720,000 ticks.
+ * Every period grows by its own length for each such span of fake time since the last call or
+ * fault. A member ticks every 5 ms, so an hour would otherwise have 720,000 ticks.
  */
 const STRETCH_SPAN_MS = 2_500;
-/** A member then ticks every 0.8 s. Keys expire at most that late, and sessions get renewed. */
+/** A member then ticks every 0.8 s. Watches see an expiry that late, but sessions get renewed. */
 const STRETCH_MAX = 160;
 /**
  * A synchronous advance counts as one period, and only this many in a row count. Members exchange
@@ -23,12 +23,21 @@ function isAdvancing(): boolean {
   return Object(setTimeout).clock?.duringTick === true;
 }
 
+/** Returns all intervals to their own periods, so that the cluster reacts to a fault on time. */
+export function onFault(): void {
+  for (const interval of running) interval.restart();
+}
+
 /**
- * Returns all intervals to their own periods, so that the cluster reacts on time to what the test
- * has just done. It has no effect during an advance, in which only timers act.
+ * The same for a call between advances. A call during an advance may be a session's renewal, which
+ * would keep every period from stretching.
+ * @returns whether the members have missed ticks
  */
-export function onTestAction(): void {
-  if (!isAdvancing()) running.forEach((interval) => interval.restart());
+export function onCall(): boolean {
+  if (isAdvancing()) return false;
+  const isBehind = [...running].some((interval) => interval.isBehind);
+  onFault();
+  return isBehind;
 }
 
 /** Calls a function at intervals of the fake timers that are installed now. */
@@ -50,9 +59,15 @@ export class FakeInterval implements Stoppable {
     running.add(this);
   }
 
-  /** Returns to the interval's own period. */
+  /** Whether it has left out calls, in a long advance or in a run of synchronous ones. */
+  get isBehind(): boolean {
+    return this.#delayMs > this.#periodMs || this.#synchronousPeriods > SYNCHRONOUS_PERIODS_MAX;
+  }
+
+  /** Returns to the interval's own period, and makes up for a call that the stretch has delayed. */
   restart(): void {
-    this.#passedMs = this.#synchronousPeriods = 0;
+    if (this.isBehind && !this.#isDue) this.#onTimer();
+    this.#passedMs = 0;
     this.#arm();
   }
 

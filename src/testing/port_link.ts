@@ -3,7 +3,7 @@ import type { Prng } from "../base/prng.ts";
 import { PortChannel } from "../net/channel/port_channel.ts";
 import { DelayLine } from "./delay_line.ts";
 import { type Delivery, hasMessages, readMessages } from "./delivery.ts";
-import { onTestAction } from "./fake_intervals.ts";
+import { onFault } from "./fake_intervals.ts";
 import { TEST_CLOCK } from "./test_clock.ts";
 
 /** The delay before two members are reconnected after one closes the connection. */
@@ -120,13 +120,13 @@ export class PortLink {
 
   /** Drops everything that `from` sends. */
   cutFrom(from: string): void {
-    onTestAction();
+    onFault();
     for (const direction of this.#directions) direction.isCut ||= direction.from === from;
   }
 
   /** Restores both directions with a new connection, because the old one has lost messages. */
   heal(): void {
-    onTestAction();
+    onFault();
     if (!this.isCut) return;
     for (const direction of this.#directions) direction.isCut = false;
     this.connect();
@@ -184,8 +184,10 @@ export class PortLink {
     const sentMs = TEST_CLOCK.nowMs();
     const arrivesMs = line.arrivalMs(this.delayMs ?? delayMs);
     const frame = message !== null && hasMessages(message) ? message : null;
-    const isLost = direction.isCut || this.#host.member(direction.to) === undefined ||
-      (frame !== null && prng.chance(this.lossRate ?? lossRate));
+    const isBlocked = direction.isCut || this.#host.member(direction.to) === undefined;
+    const isDropped = !isBlocked && frame !== null && prng.chance(this.lossRate ?? lossRate);
+    const isLost = isBlocked || isDropped;
+    if (isDropped) onFault();
     if (frame !== null && onDelivery !== null) {
       const { from, to } = direction;
       onDelivery({ from, to, messages: readMessages(frame), sentMs, arrivesMs, isLost });

@@ -4,7 +4,7 @@ import type { Clock } from "../base/clock.ts";
 import { TIMER_MS_MAX } from "../base/limits.ts";
 import { PLATFORM_CLOCK } from "../platform/clock.ts";
 import { isHidden } from "../platform/page_events.ts";
-import { FakeInterval, onTestAction } from "./fake_intervals.ts";
+import { FakeInterval } from "./fake_intervals.ts";
 
 /**
  * Real time replaces at most this much of a later advance of fake time. A fake clock that advances
@@ -88,12 +88,3 @@ function testClock(): Clock {
 
 /** Follows real time. A test's fake timers can move it ahead, but cannot stop it or set it back. */
 export const TEST_CLOCK: Clock = /* @__PURE__ */ testClock();
-
-/** The same clock for clients. Each call sets a timer for its deadline, which reveals the call. */
-export const TEST_CLIENT_CLOCK: Clock = {
-  ...TEST_CLOCK,
-  after(delayMs, fn) {
-    onTestAction();
-    return TEST_CLOCK.after(delayMs, fn);
-  },
-};

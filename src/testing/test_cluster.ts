@@ -6,10 +6,11 @@ import { type Channel, channelPair } from "../net/channel/channel.ts";
 import * as ChannelCode from "../proto/multiplex/channel_code.ts";
 import { MemoryDisk } from "../storage/memory/memory_disk.ts";
 import { memoryLogStore } from "../storage/memory/memory_log_store.ts";
+import { withCatchUp } from "./catch_up_channel.ts";
 import type { Delivery } from "./delivery.ts";
-import { onTestAction } from "./fake_intervals.ts";
+import { onFault } from "./fake_intervals.ts";
 import { PortNetwork } from "./port_network.ts";
-import { TEST_CLIENT_CLOCK, TEST_CLOCK } from "./test_clock.ts";
+import { TEST_CLOCK } from "./test_clock.ts";
 import { inProcessCaller } from "../host/embedded/in_process_caller.ts";
 import { warnOfMistakes } from "../platform/unknown_options.ts";
 
@@ -140,7 +141,7 @@ export class TestCluster implements AsyncDisposable {
     const { member } = slot;
     if (member === null) return;
     slot.member = null;
-    onTestAction();
+    onFault();
     await member.close();
     this.network.leave(slot.name);
   }
@@ -158,7 +159,7 @@ export class TestCluster implements AsyncDisposable {
     });
     this.network.join(slot.name, member);
     slot.member = member;
-    onTestAction();
+    onFault();
   }
 
   /** Partitions a member from its peers. Clients can still reach it. */
@@ -210,14 +211,13 @@ export class TestCluster implements AsyncDisposable {
 function withTestClock(options: ConnectOptions): ConnectOptions {
   // A proxy must report a frozen target's own values, so its target is a copy.
   return new Proxy(Object.setPrototypeOf({ ...options }, options), {
-    get: (_, name) =>
-      name === "clock" ? options.clock ?? TEST_CLIENT_CLOCK : Reflect.get(options, name),
+    get: (_, name) => name === "clock" ? options.clock ?? TEST_CLOCK : Reflect.get(options, name),
   });
 }
 
 /** Connects to a member. If it is stopped, the connection closes immediately. */
 function dial({ member }: Slot, caller: number): Channel {
-  if (member !== null) return member.dialAs(caller);
+  if (member !== null) return withCatchUp(member.dialAs(caller));
   const [lost, other] = channelPair();
   other.close(ChannelCode.Unavailable, "the member is stopped");
   return lost;

@@ -79,6 +79,33 @@ test("a session outlasts an asynchronous advance, and an election then runs on t
   await cluster.close();
 });
 
+test("a partition in the middle of a long advance fails no call, and costs no session", async () => {
+  vi.useFakeTimers();
+  const cluster = await TestCluster.start();
+  const old = cluster.leader;
+  const client = cluster.connect({}, (old + 1) % 3);
+  const session = await Session.open(client);
+  let outcome = "pending";
+  setTimeout(() => {
+    cluster.isolate(old);
+    client.put("after", "").then(() => outcome = "stored", (error) => outcome = error.code);
+  }, 120_000);
+  await vi.advanceTimersByTimeAsync(135_000);
+  expect({ outcome, isLost: session.lost.aborted }).toEqual({ outcome: "stored", isLost: false });
+  await cluster.close();
+});
+
+for (const members of [1, 3]) {
+  test("a key has expired right after a long advance just past its TTL", async () => {
+    vi.useFakeTimers();
+    const cluster = await TestCluster.start({ members });
+    await cluster.client.put("session", "", { ttlSeconds: 600 });
+    await vi.advanceTimersByTimeAsync(600_110);
+    expect(await cluster.client.get("session")).toBeNull();
+    await cluster.close();
+  });
+}
+
 // Jest fakes microtasks by default.
 const toFake = ["setTimeout", "clearTimeout", "setInterval", "clearInterval", "performance", "queueMicrotask"];
 for (const members of [1, 3]) {
@@ -114,5 +141,5 @@ Deno.test("TestCluster runs under vi.useFakeTimers()", { ignore }, async () => {
   const { success, stdout, stderr } = await new Deno.Command(await newestNode(), options).output();
   const output = [stdout, stderr].map((bytes) => new TextDecoder().decode(bytes)).join("");
   assert(success, output);
-  assertMatch(output, /Tests +34 passed \(34\)/);
+  assertMatch(output, /Tests +40 passed \(40\)/);
 });
