@@ -258,6 +258,7 @@ Deno.test("update() refuses a change that readers would not get, or that loses h
     [sorted, [b, a], (it) => it.slice(1), "reorders"],
     [sorted, [b, a], (it) => it.with(0, { ...it[0], tag: "c" }), "reorders"],
     [items, [a], (it) => [{ ...it[0], id: "1" }], "does not match"],
+    [z.array(z.enum(["open", "done"]).catch("open")), ["archived"], () => ["done"], "stored data"],
     [z.array(z.number().catch(0)), ["12,50", 5], (it) => it.map((n) => n + 1), "stored data"],
     [
       z.array(z.union([z.string(), z.looseObject({}).transform(({ name }) => name)])),
@@ -274,6 +275,8 @@ Deno.test("update() refuses a change that readers would not get, or that loses h
 Deno.test("update() accepts each key that is typed into a list of tidied texts", () => {
   const cases = [
     { tidy: (it) => it.replace(/\D/g, ""), typed: "+1 555", shown: "1555" },
+    { tidy: (it) => it.replace(/\D/g, ""), typed: "555 ext. 12", shown: "55512" },
+    { tidy: (it) => z.string().slugify().parse(it), typed: "Q&A", shown: "qa" },
     { tidy: (it) => it.replace(/^#/, ""), typed: "#news", shown: "news" },
   ];
   for (const { tidy, typed, shown } of cases) {

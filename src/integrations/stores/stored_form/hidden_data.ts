@@ -37,13 +37,24 @@ export function hidesData(
     Array.isArray(from) && Array.isArray(to)
       ? !showsAllItems(from, to)
       : (from ?? null) !== null && !isRespelled(from, to) &&
-        (to === undefined || path.length === 0 && !areTexts(from, to) || counts(to))
+        (to === undefined || path.length === 0 && !isTidied(from, to) || counts(to))
   );
 }
 
-/** A schema that shows a text as another text may only have tidied what a user has typed. */
-function areTexts(stored: unknown, shown: unknown): boolean {
-  return typeof stored === "string" && typeof shown === "string";
+/**
+ * Whether a schema has only taken characters out of a text, as it does while a user types.
+ * Safety: a word that is shown as an empty text may be hidden behind a list's padding.
+ */
+function isTidied(stored: unknown, shown: unknown): boolean {
+  if (typeof stored !== "string" || typeof shown !== "string") return false;
+  const [typed, kept] = [stored, shown].map(lettersAndDigitsOf);
+  let foundCount = 0;
+  for (const character of typed) if (character === kept[foundCount]) foundCount++;
+  return foundCount === kept.length && (foundCount > 0 || typed.length === 0);
+}
+
+function lettersAndDigitsOf(text: string): string[] {
+  return text.normalize("NFKD").toLowerCase().match(/[\p{L}\p{N}]/gu) ?? [];
 }
 
 /** The fingerprints of some values, and of all their parts. */
