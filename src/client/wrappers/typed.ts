@@ -150,7 +150,10 @@ export interface TypedKeys<T, I = T> {
     range: KeyRange,
     options?: Omit<PageOptions, "keysOnly" | "countOnly">,
   ): AsyncGenerator<TypedKeyValue<T>>;
-  /** Watches a range for changes. */
+  /**
+   * Watches a range for changes. Unlike the client's `watch`, it starts only at the first iteration
+   * and has no `opened()`. Pass `startRevision` to receive earlier changes too.
+   */
   watch(range: KeyRange, options?: WatchOptions): AsyncGenerator<TypedBatch<T>, void, undefined>;
 }
 
