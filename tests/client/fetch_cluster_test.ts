@@ -259,7 +259,7 @@ for (const status of [200, 403, 503]) {
   });
 }
 
-Deno.test("FetchTransport sends no write to a gateway that reports an outage, and leaves it after one timeout", async () => {
+Deno.test("FetchTransport sends no write to a gateway that reports an outage, and leaves it after one response", async () => {
   const clock = new TurningClock();
   const { serve } = clusterOf(1n);
   const paths: string[] = [];
@@ -276,7 +276,55 @@ Deno.test("FetchTransport sends no write to a gateway that reports an outage, an
   const startMs = clock.nowMs();
   while (put.state === "pending") await turn(), clock.advance(50);
   assertEquals([put.state, paths.includes("/v3/kv/put")], ["resolved", false]);
-  assertLessOrEqual(clock.nowMs() - startMs, 4_000);
+  assertLessOrEqual(clock.nowMs() - startMs, 2_500);
+});
+
+Deno.test("FetchTransport sends no write to an address that responds with a page", async () => {
+  const [ours, other] = [clusterOf(1n), clusterOf(2n)];
+  const hosts = { a: ours.serve, b: onlyPuts(other, 200, "<html>") };
+  await using client = clientOf(hosts);
+  await client.put("k", "1");
+  await leaveFirst(client, hosts);
+  let probeCount = 0;
+  hosts.b = (request) => {
+    if (++probeCount > 8) hosts.a = ours.serve;
+    return onlyPuts(other, 200, "<html>")(request);
+  };
+  await client.put("k", "2");
+  assertEquals(other.paths, []);
+});
+
+for (const status of [403, 503]) {
+  Deno.test(`FetchTransport sends no password to another cluster behind ${status} pages`, async () => {
+    using _hashes = cheapHashes();
+    const [ours, other] = [clusterOf(1n), clusterOf(2n)];
+    for (const cluster of [ours, other]) await enableAuth(cluster, ROOT.password);
+    let requestCount = 0;
+    const b = (request) => {
+      if (++requestCount > 12) hosts.a = ours.serve;
+      return /\/v3\/kv\/|authenticate/.test(request.url)
+        ? other.serve(request)
+        : new Response("<html>", { status });
+    };
+    const hosts = { a: ours.serve, b };
+    await using client = clientOf(hosts, ROOT);
+    await client.put("k", "1");
+    hosts.a = down;
+    await client.get("k", { deadlineMs: 60_000 });
+    assertEquals(other.paths.filter((path) => path.endsWith("/authenticate")), []);
+  });
+}
+
+Deno.test("FetchTransport fails over to a gateway that refuses any query", async () => {
+  const ours = clusterOf(1n);
+  const exact = (request) =>
+    request.url.endsWith("/v3/kv/put") ? ours.serve(request) : new Response("", { status: 404 });
+  const hosts = { a: exact, b: exact };
+  await using client = clientOf(hosts);
+  await client.put("k", "1");
+  await leaveFirst(client, hosts);
+  await client.put("k", "2");
+  assertEquals(ours.writeCount(), 2);
 });
 
 for (const names of [["a"], ["a", "b"], ["a", "b", "c"]]) {

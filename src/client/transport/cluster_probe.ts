@@ -1,8 +1,7 @@
 /** Finds out over the JSON API which cluster a server belongs to. */
 import { ResponseHeader } from "../../proto/header.ts";
 import { fromJson } from "../../proto/json.ts";
-import type { KvorumError } from "../errors.ts";
-import { errorOf, type HttpResult, isFromStore, tryResultOf } from "./json_response.ts";
+import { errorOf, type HttpResult, isFromStore, resultOf, tryResultOf } from "./json_response.ts";
 
 /** A request that changes nothing, and whose response has a header. */
 export interface ClusterProbe {
@@ -27,48 +26,76 @@ const PROBES: readonly ClusterProbe[] = [
   { path: "/v3/kv/range", body: '{"key":"AA==","serializable":true,"count_only":true}' },
 ];
 
-/** The statuses with which a gateway refuses a path, or serves its own page there. */
-const NOT_FORWARDED = [200, 400, 401, 403, 404, 405];
+/** The statuses with which a gateway refuses a path that it does not forward. */
+const NOT_FORWARDED = [400, 401, 403, 404, 405];
 
 /** The cluster ID in a JSON response, or zero if it has none. */
 export function clusterIdOf({ header }: { readonly header?: object }): bigint {
   return header ? fromJson(ResponseHeader, header).clusterId : 0n;
 }
 
+/** Sends one probe to a server. */
+type SendProbe = (probe: ClusterProbe) => Promise<HttpResult>;
+
 /**
  * Returns a server's cluster ID, or "hidden" if a gateway forwards no request for it that the
- * client may make, or else the response that best explains the failure.
- * @param send Its second argument says that a gateway has reported an outage for an earlier probe.
- * @throws {KvorumError} if the server is unavailable
+ * client may make, or else the server's first response.
+ * @throws {KvorumError} if the server is unavailable, or its gateway serves a page instead
  */
-export async function requestClusterId(
-  send: (probe: ClusterProbe, mayBeDown: boolean) => Promise<HttpResult>,
-): Promise<ProbeOutcome> {
-  let storeResponse: HttpResult | undefined;
-  let gatewayResponse: HttpResult | undefined;
-  let outage: KvorumError | undefined;
-  let hasReachedStore = false;
+export async function requestClusterId(send: SendProbe): Promise<ProbeOutcome> {
+  const responses: HttpResult[] = [];
   for (const probe of PROBES) {
-    const response = await send(probe, outage !== undefined);
-    const { status } = response;
-    const result = tryResultOf(response, probe.path);
-    if (result !== null) {
-      const clusterId = clusterIdOf(result);
+    const response = await send(probe);
+    responses.push(response);
+    if (response.status === 200) {
+      const clusterId = clusterIdOf(resultOf(response, probe.path, false));
       if (clusterId !== 0n) return clusterId;
-      storeResponse ??= response;
-      continue;
+    } else if (response.status >= 500) {
+      const error = errorOf(response, false);
+      if (error.retryable) throw error;
     }
-    const error = errorOf(response, false);
-    const isOutage = status >= 500 && error.retryable;
-    if (isFromStore(error)) {
-      if (isOutage) throw error;
-      if (error.code === "PERMISSION_DENIED") hasReachedStore = true;
-      else if (error.code !== "UNIMPLEMENTED") storeResponse ??= response;
-    } else if (isOutage) {
-      // HAProxy also sends 503 for a path without a backend, so a later probe may succeed.
-      outage ??= error;
-    } else if (!NOT_FORWARDED.includes(status)) gatewayResponse ??= response;
   }
-  if (storeResponse === undefined && outage !== undefined && !hasReachedStore) throw outage;
-  return storeResponse ?? gatewayResponse ?? "hidden";
+  const isHidden = responses.every((it) => isNotForwarded(it) || isDenied(it));
+  return isHidden ? "hidden" : responses[0];
+}
+
+/**
+ * Like {@linkcode requestClusterId}, for a gateway that has responded with 5xx or its own page. It
+ * may do so only for the paths that it does not forward, so this considers every probe. They are
+ * sent together, because a gateway whose server is down can take seconds for each.
+ */
+export async function requestClusterIdAtOnce(send: SendProbe): Promise<ProbeOutcome> {
+  const sent = new Map(PROBES.map((probe) => [probe, send(probe)]));
+  const outcomes = await Promise.allSettled(sent.values());
+  const responses = outcomes.map((it) => it.status === "fulfilled" ? it.value : null);
+  for (const [at, response] of responses.entries()) {
+    const clusterId = clusterIdOf((response && tryResultOf(response, PROBES[at].path)) ?? {});
+    if (clusterId !== 0n) return clusterId;
+  }
+  // Safety: without a response from a store, nothing shows that the gateway forwards writes.
+  if (responses.some((it) => it !== null && isDenied(it))) return "hidden";
+  return await requestClusterId((probe) => sent.get(probe)!);
+}
+
+/** Whether a gateway has responded to a probe with 5xx or its own page. */
+export function isGatewayFailure(response: HttpResult, path: string): boolean {
+  if (response.status === 200) return tryResultOf(response, path) === null;
+  return response.status >= 500 && !isFromStore(errorOf(response, false));
+}
+
+/** Whether a gateway has refused a request itself, or the server does not have its path. */
+function isNotForwarded(response: HttpResult): boolean {
+  return isRefusedByGateway(response) ||
+    NOT_FORWARDED.includes(response.status) && errorOf(response, false).code === "UNIMPLEMENTED";
+}
+
+/** Whether a gateway has refused a request, and so has not passed it to its server. */
+export function isRefusedByGateway(response: HttpResult): boolean {
+  return NOT_FORWARDED.includes(response.status) && !isFromStore(errorOf(response, false));
+}
+
+/** Whether a store has accepted the client's token, but its user may not make the request. */
+function isDenied(response: HttpResult): boolean {
+  const error = errorOf(response, false);
+  return isFromStore(error) && error.code === "PERMISSION_DENIED";
 }

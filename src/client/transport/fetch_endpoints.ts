@@ -9,7 +9,13 @@ import { linkSignals, withSignals } from "../calls/signals.ts";
 import { KvorumError } from "../errors.ts";
 import { absoluteEndpoint } from "./absolute_endpoint.ts";
 import { FOREIGN } from "./cluster_identity.ts";
-import { type ClusterProbe, type ProbeOutcome, requestClusterId } from "./cluster_probe.ts";
+import {
+  type ClusterProbe,
+  isGatewayFailure,
+  type ProbeOutcome,
+  requestClusterId,
+  requestClusterIdAtOnce,
+} from "./cluster_probe.ts";
 import { ConnectionStatus, describeFailure } from "./connection_status.ts";
 import { errorOf, type HttpResult, isFromStore, readResponse } from "./json_response.ts";
 import { isRenewal } from "./pending_call.ts";
@@ -55,6 +61,8 @@ export class FetchEndpoints {
   /** Whether this is a browser in which streams may have taken all connections to a server. */
   mayLackConnections = false;
   readonly #options: FetchEndpointsOptions;
+  /** The endpoints at which a gateway has responded to a probe with 5xx or its own page. */
+  readonly #failingGateways = new Set<string>();
   readonly #fetch: (request: Request, isLocalRead: boolean) => Promise<Response>;
   readonly #clock: Clock;
   readonly #attemptMs: number;
@@ -206,11 +214,11 @@ export class FetchEndpoints {
   ): Promise<ProbeOutcome> {
     const send = ({ path, body, isAnonymous }: ClusterProbe, signal: AbortSignal) =>
       this.post(base, path, body, headersOf(isAnonymous ? null : token), signal);
-    const endMs = this.#clock.nowMs() + timeoutMs;
-    return requestClusterId((probe, mayBeDown) => {
-      // A gateway may take seconds for each 503, and must delay a failover no more than silence.
-      const probeMs = mayBeDown ? Math.max(0, endMs - this.#clock.nowMs()) : timeoutMs;
-      return this.exchange(base, (signal) => send(probe, signal), probeMs, ended);
+    const request = this.#failingGateways.has(base) ? requestClusterIdAtOnce : requestClusterId;
+    return request(async (probe) => {
+      const response = await this.exchange(base, (it) => send(probe, it), timeoutMs, ended);
+      if (isGatewayFailure(response, probe.path)) this.#failingGateways.add(base);
+      return response;
     });
   }
 
