@@ -106,3 +106,17 @@ Deno.test("A client whose sole URL has led to another member keeps its pauses sh
     // Each attempt takes 1.5 s, and each pause at most 8 s.
     assertGreater(dials.given, 3);
   }));
+
+Deno.test("A client that was given several URLs does not redial the one in use", () =>
+  play(async ({ cluster, own }) => {
+    const dialled: string[] = [];
+    const client = new ClientPorts(cluster).connectThrough(["http://a", "http://b"], (host) => {
+      dialled.push(host);
+      return own;
+    });
+    await Session.open(client, { ttlSeconds: 600 });
+    const inUse = dialled.pop();
+    FAULTS["cut from all"](own, cluster);
+    await cluster.sleep(20_000);
+    assertEquals([...new Set(dialled)], [inUse === "a" ? "b" : "a"]);
+  }));

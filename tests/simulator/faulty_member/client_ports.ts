@@ -109,12 +109,12 @@ export class ClientPorts {
     return connect(endpoints, options);
   }
 
-  /** Creates a client of one URL. `route` returns the member for each dial of a host. */
-  connectThrough(url: string, route: (host: string) => SimNode): KvorumClient {
+  /** Creates a client of some URLs. `route` returns the member for each dial of a host. */
+  connectThrough(urls: string | string[], route: (host: string) => SimNode): KvorumClient {
     const webSocket = (dialled: string) =>
       new DialledWebSocket(this.#wires.dial(this.#machine, route(new URL(dialled).host).id));
     const prng = this.#cluster.prng.fork("client");
-    return connect(url, { clock: this.#machine.clock, prng, webSocket });
+    return connect(urls, { clock: this.#machine.clock, prng, webSocket });
   }
 
   /** Creates a client with its own connection, which starts on `first`. */

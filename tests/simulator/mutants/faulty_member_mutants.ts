@@ -181,6 +181,13 @@ export const FAULTY_MEMBER_MUTANTS: readonly Mutant[] = [
     caughtBy: ["simulator/sole_url_test.ts", "although it has learned"],
   },
   {
+    name: "faulty member: a client with several URLs redials the one in use",
+    file: "client/transport/server_search.ts",
+    search: "configured.length === 1 && server === configured[0] && ",
+    replace: "",
+    caughtBy: ["simulator/sole_url_test.ts", "given several URLs"],
+  },
+  {
     name: "faulty member: a waiting call sits out the long pause",
     file: "client/transport/server_search.ts",
     search: "this.#client.isWaiting()",
