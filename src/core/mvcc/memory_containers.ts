@@ -5,6 +5,14 @@ import type { KeyTree } from "./index/key_tree.ts";
 import type { KeyInterval } from "./key_interval.ts";
 import type { RevisionLog } from "./revision_log.ts";
 
+/**
+ * A record of history counts as this many scanned keys. It costs about two, and the range may have
+ * to scan its interval afterwards anyway.
+ */
+const RECORD_COST_KEYS = 4;
+/** A record's key is compared with both bounds. This many of their bytes cost one further key. */
+const BOUND_BYTES_PER_KEY = 64;
+
 /** Results refer to the store's own records, so their size costs a read nothing. */
 const BOUNDS: ReadBounds = {
   unitBytes: Infinity,
@@ -65,8 +73,10 @@ export class MemoryContainers implements Containers {
   isHistoryCheaper(revision: number, interval: KeyInterval): boolean {
     // Counting in a restored tree would first finish its sorting, in one turn of the event loop.
     if (!this.tree.isOrdered) return false;
-    const keyCount = this.tree.countAlive(interval);
-    return this.log.countFrom(revision + 1, keyCount) < keyCount;
+    const boundBytes = interval.start.length + (interval.end?.length ?? 0);
+    const keysPerRecord = RECORD_COST_KEYS + boundBytes / BOUND_BYTES_PER_KEY;
+    const recordsMax = this.tree.countAlive(interval) / keysPerRecord;
+    return this.log.countFrom(revision + 1, recordsMax) < recordsMax;
   }
 
   findReplaced(): null {

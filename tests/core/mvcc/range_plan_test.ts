@@ -173,13 +173,13 @@ for (const [kind, options] of Object.entries(LISTINGS)) {
 }
 
 Deno.test("RangePass visits no key twice if the last keys are newer than its revision", () => {
-  const harness = filled(3_000);
+  const harness = filled(9_000);
   const { revision } = harness.store;
   const newCount = 1_000;
-  for (let i = 0; i < newCount; i++) harness.put(nameOf(3_000 + i));
+  for (let i = 0; i < newCount; i++) harness.put(nameOf(9_000 + i));
   const request = allKeys({ ...DESCENDING, limit: 1, revision });
   const { result, visitedCount } = measured(harness.store, request);
-  assertEquals(result.kvs.map(({ key }) => key), [keyOf(2_999)]);
+  assertEquals(result.kvs.map(({ key }) => key), [keyOf(8_999)]);
   // The count reads each new key's record, and the scan passes it.
   assert(visitedCount < 2.1 * newCount, `${visitedCount} records`);
 });
@@ -190,6 +190,73 @@ Deno.test("RangePass counts by a scan if the history is longer than its interval
   for (let i = 0; i < 5_000; i++) harness.put("elsewhere");
   const { result, visitedCount } = measured(harness.store, allKeys({ limit: 1, revision }));
   assertEquals({ count: result.count, visitedCount }, { count: 10, visitedCount: 10 });
+});
+
+Deno.test("RangePass counts from history only if that is short, above all with long bounds", () => {
+  function countPlan({ prefixBytes, newCount }) {
+    const prefix = "p".repeat(prefixBytes);
+    const harness = new StoreHarness(100_000);
+    for (let i = 0; i < 200; i++) harness.put(prefix + nameOf(i));
+    const { revision } = harness.store;
+    for (let i = 0; i < newCount; i++) harness.put(prefix + nameOf(200 + i));
+    const [start, end] = ["k", "l"].map((bound) => bytesOf(prefix + bound));
+    return new RangePass(harness.store, rangeRequest(start, end, { limit: 1, revision })).plan
+      .count;
+  }
+  assertEquals(countPlan({ prefixBytes: 0, newCount: 20 }), "from history");
+  assertEquals(countPlan({ prefixBytes: 0, newCount: 200 }), "from scan");
+  assertEquals(countPlan({ prefixBytes: 1_000, newCount: 20 }), "from scan");
+});
+
+Deno.test("RangePass holds no more bytes for a descending page than a full scan does", () => {
+  const store = STORES["in pages"]();
+  const reader = new SteppedReader(store);
+  let count = 0;
+  function append(keyCount: number, valueBytes: number) {
+    for (let i = 0; i < keyCount; i++) {
+      const put = { key: keyOf(count++), value: new Uint8Array(valueBytes) };
+      reader.act(txnOf([{ requestPut: create(PutRequest, put) }]));
+    }
+  }
+  // Only the second group of large keys is in the result, but the first lies in an earlier part.
+  const LARGE = 500_000;
+  append(10, 1);
+  append(7, LARGE);
+  append(25, 1);
+  append(7, LARGE);
+  const { revision } = store;
+  append(9, 1);
+  const pass = new RangePass(store, allKeys({ ...DESCENDING, limit: 15, revision }));
+  assertEquals(pass.plan.scan, "from end");
+  let [result, peakBytes] = [null, 0];
+  while ((result = pass.step({ units: 1 })) === null) {
+    peakBytes = Math.max(peakBytes, pass.byteCount);
+  }
+  assertEquals(
+    result.kvs.map(({ key }) => key),
+    Array.from({ length: 15 }, (_, i) => keyOf(48 - i)),
+  );
+  assert(peakBytes < 11 * LARGE, `${peakBytes} bytes`);
+});
+
+Deno.test("RangePass counts the keys of every part that a scan from the end holds", () => {
+  const harness = filled(2_000);
+  const { revision } = harness.store;
+  for (let i = 0; i < 50; i++) harness.put(nameOf(2_000 + i));
+  const pass = new RangePass(harness.store, allKeys({ ...DESCENDING, limit: 100, revision }));
+  const counts: number[] = [];
+  while (pass.step({ units: 10 }) === null) counts.push(pass.keyCount);
+  assertEquals(counts, counts.toSorted((a, b) => a - b));
+});
+
+Deno.test("planRange() does not prune for a limit whose keys take long to sort", () => {
+  const prunes = (limit: number) =>
+    planRange(allKeys({ ...DESCENDING, sortTarget: SortTarget.MOD, limit }), {
+      knownCount: 1_000_000,
+      isHistoryCheaper: false,
+      budgetsBytes: false,
+    }).prunes;
+  assertEquals({ small: prunes(500), large: prunes(500_000) }, { small: true, large: false });
 });
 
 Deno.test("RangePass holds few keys for a limit with a sort by revision", () => {

@@ -8,6 +8,20 @@ const PASS = "core/mvcc/range_pass.ts";
 /** Bugs in the plans of a range, which change its result or its cost. */
 export const RANGE_MUTANTS: readonly Mutant[] = [
   {
+    name: "ranges: a scan from the end keeps large keys beside an earlier part",
+    file: "core/mvcc/range_pass.ts",
+    search: "if (this.byteCount >= this.#store.parts.bounds.surplusBytesMax) this",
+    replace: "if (false) this",
+    caughtBy: [TEST, "no more bytes for a descending page"],
+  },
+  {
+    name: "ranges: the keys of completed parts do not count",
+    file: "core/mvcc/range_pass.ts",
+    search: "this.#kvs.length + this.#laterKvs.length",
+    replace: "this.#kvs.length",
+    caughtBy: [TEST, "the keys of every part"],
+  },
+  {
     name: "ranges: a count by a scan does not scan",
     file: PLAN,
     search: 'scan === "from start" ? scan : "full"',
