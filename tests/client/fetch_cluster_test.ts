@@ -6,7 +6,6 @@ import {
   FetchTransport,
   KvorumError,
   OutcomeUnknownError,
-  Roles,
   Users,
 } from "../../src/client/mod.ts";
 import { createFetchHandler } from "../support/fetch_handler.ts";
@@ -234,17 +233,9 @@ Deno.test("FetchTransport adopts no cluster for concurrent responses from one ad
 for (const status of [200, 403, 503]) {
   Deno.test(`FetchTransport fails over to a gateway whose other paths get a ${status} page`, async () => {
     using _hashes = cheapHashes();
-    // Without a role, a user may not read the key of the last probe.
-    for (const login of [{}, { user: "ada", password: "secret" }]) {
+    for (const login of [{}, ROOT]) {
       const ours = clusterOf(1n);
-      if (login.user) {
-        await enableAuth(ours, ROOT.password);
-        await using root = clientOf({ a: ours.serve }, ROOT);
-        await new Roles(root).add("writer");
-        await new Roles(root).grant("writer", "readwrite", "k");
-        await new Users(root).add(login.user, login.password);
-        await new Users(root).grant(login.user, "writer");
-      }
+      if (login.user) await enableAuth(ours, ROOT.password);
       const b = (request) =>
         /\/v3\/kv\/|authenticate/.test(request.url)
           ? ours.serve(request)
@@ -315,16 +306,39 @@ for (const status of [403, 503]) {
   });
 }
 
-Deno.test("FetchTransport fails over to a gateway that refuses any query", async () => {
-  const ours = clusterOf(1n);
-  const exact = (request) =>
-    request.url.endsWith("/v3/kv/put") ? ours.serve(request) : new Response("", { status: 404 });
-  const hosts = { a: exact, b: exact };
+Deno.test("FetchTransport does not repeat a write that a gateway's 404 may have followed", async () => {
+  const { serve, paths } = clusterOf(1n);
+  const losesResponses = {
+    serve: (request) => serve(request).then(() => new Response("<html>", { status: 404 })),
+  };
+  const hosts = { a: serve, b: onlyPuts(losesResponses) };
   await using client = clientOf(hosts);
   await client.put("k", "1");
   await leaveFirst(client, hosts);
-  await client.put("k", "2");
-  assertEquals(ours.writeCount(), 2);
+  await assertRejects(() => client.put("k", "2", { deadlineMs: 1_000 }), KvorumError);
+  assertLessOrEqual(paths.filter((path) => path === "/v3/kv/put").length, 2);
+});
+
+Deno.test("FetchTransport waits for no further probe at a gateway that has recovered", async () => {
+  const clock = new TurningClock();
+  const { serve } = clusterOf(1n);
+  const hosts = { a: serve, b: serve };
+  await using client = clientOf(hosts, { clock });
+  await client.put("k", "1");
+  hosts.a = down;
+  hosts.b = () => {
+    // A member that is cut off responds to this probe only after seconds.
+    hosts.b = (request) =>
+      request.url.endsWith("/auth/status")
+        ? abortable(new Promise(() => {}), request.signal)
+        : serve(request);
+    return new Response("<html>", { status: 502 });
+  };
+  const get = track(client.get("k"));
+  const startMs = clock.nowMs();
+  while (get.state === "pending") await turn(), clock.advance(10);
+  assertEquals(get.state, "resolved");
+  assertLessOrEqual(clock.nowMs() - startMs, 2_000);
 });
 
 for (const names of [["a"], ["a", "b"], ["a", "b", "c"]]) {

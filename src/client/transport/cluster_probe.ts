@@ -38,8 +38,8 @@ export function clusterIdOf({ header }: { readonly header?: object }): bigint {
 type SendProbe = (probe: ClusterProbe) => Promise<HttpResult>;
 
 /**
- * Returns a server's cluster ID, or "hidden" if a gateway forwards no request for it that the
- * client may make, or else the server's first response.
+ * Returns a server's cluster ID, or "hidden" if a gateway forwards none of the requests for it, or
+ * else the server's first response.
  * @throws {KvorumError} if the server is unavailable, or its gateway serves a page instead
  */
 export async function requestClusterId(send: SendProbe): Promise<ProbeOutcome> {
@@ -55,26 +55,25 @@ export async function requestClusterId(send: SendProbe): Promise<ProbeOutcome> {
       if (error.retryable) throw error;
     }
   }
-  const isHidden = responses.every((it) => isNotForwarded(it) || isDenied(it));
-  return isHidden ? "hidden" : responses[0];
+  return responses.every(isNotForwarded) ? "hidden" : responses[0];
 }
 
 /**
  * Like {@linkcode requestClusterId}, for a gateway that has responded with 5xx or its own page. It
- * may do so only for the paths that it does not forward, so this considers every probe. They are
+ * may do so only for the paths that it does not forward, so any probe may then show the ID. All are
  * sent together, because a gateway whose server is down can take seconds for each.
+ *
+ * The caller must cancel the probes that are still in flight afterwards.
  */
 export async function requestClusterIdAtOnce(send: SendProbe): Promise<ProbeOutcome> {
   const sent = new Map(PROBES.map((probe) => [probe, send(probe)]));
-  const outcomes = await Promise.allSettled(sent.values());
-  const responses = outcomes.map((it) => it.status === "fulfilled" ? it.value : null);
-  for (const [at, response] of responses.entries()) {
-    const clusterId = clusterIdOf((response && tryResultOf(response, PROBES[at].path)) ?? {});
-    if (clusterId !== 0n) return clusterId;
-  }
-  // Safety: without a response from a store, nothing shows that the gateway forwards writes.
-  if (responses.some((it) => it !== null && isDenied(it))) return "hidden";
-  return await requestClusterId((probe) => sent.get(probe)!);
+  const anyId = Promise.any([...sent].map(async ([{ path }, response]) => {
+    const clusterId = clusterIdOf(resultOf(await response, path, false));
+    return clusterId || Promise.reject(new Error("The response has no cluster ID"));
+  })).catch(() => null); // If all fail, `requestClusterId` reports the first failure.
+  const [first] = PROBES;
+  const clusterId = isGatewayFailure(await sent.get(first)!, first.path) ? await anyId : null;
+  return clusterId ?? await requestClusterId((probe) => sent.get(probe)!);
 }
 
 /** Whether a gateway has responded to a probe with 5xx or its own page. */
@@ -83,19 +82,8 @@ export function isGatewayFailure(response: HttpResult, path: string): boolean {
   return response.status >= 500 && !isFromStore(errorOf(response, false));
 }
 
-/** Whether a gateway has refused a request itself, or the server does not have its path. */
 function isNotForwarded(response: HttpResult): boolean {
-  return isRefusedByGateway(response) ||
-    NOT_FORWARDED.includes(response.status) && errorOf(response, false).code === "UNIMPLEMENTED";
-}
-
-/** Whether a gateway has refused a request, and so has not passed it to its server. */
-export function isRefusedByGateway(response: HttpResult): boolean {
-  return NOT_FORWARDED.includes(response.status) && !isFromStore(errorOf(response, false));
-}
-
-/** Whether a store has accepted the client's token, but its user may not make the request. */
-function isDenied(response: HttpResult): boolean {
+  if (!NOT_FORWARDED.includes(response.status)) return false;
   const error = errorOf(response, false);
-  return isFromStore(error) && error.code === "PERMISSION_DENIED";
+  return !isFromStore(error) || error.code === "UNIMPLEMENTED";
 }

@@ -206,7 +206,7 @@ export class FetchEndpoints {
   }
 
   /** Like `clusterIdAt`, with a timeout for each request, whose outcome the status shows. */
-  requestClusterId(
+  async requestClusterId(
     base: string,
     token: AcceptedToken | null,
     timeoutMs: number,
@@ -215,11 +215,17 @@ export class FetchEndpoints {
     const send = ({ path, body, isAnonymous }: ClusterProbe, signal: AbortSignal) =>
       this.post(base, path, body, headersOf(isAnonymous ? null : token), signal);
     const request = this.#failingGateways.has(base) ? requestClusterIdAtOnce : requestClusterId;
-    return request(async (probe) => {
-      const response = await this.exchange(base, (it) => send(probe, it), timeoutMs, ended);
-      if (isGatewayFailure(response, probe.path)) this.#failingGateways.add(base);
-      return response;
-    });
+    const { signal, abort, release } = linkSignals(ended);
+    try {
+      return await request(async (probe) => {
+        const response = await this.exchange(base, (it) => send(probe, it), timeoutMs, signal);
+        if (isGatewayFailure(response, probe.path)) this.#failingGateways.add(base);
+        return response;
+      });
+    } finally {
+      abort();
+      release();
+    }
   }
 
   /** Returns a server's cluster ID, if it reports one. It leaves the client's status alone. */
