@@ -70,7 +70,11 @@ export async function requestClusterIdAtOnce(send: SendProbe): Promise<ProbeOutc
   const anyId = Promise.any([...sent].map(async ([{ path }, response]) => {
     const clusterId = clusterIdOf(resultOf(await response, path, false));
     return clusterId || Promise.reject(new Error("The response has no cluster ID"));
-  })).catch(() => null); // If all fail, `requestClusterId` reports the first failure.
+  })).catch((error) => {
+    // All probes have failed, and `requestClusterId` reports the first failure.
+    if (error instanceof AggregateError) return null;
+    throw error;
+  });
   const [first] = PROBES;
   const clusterId = isGatewayFailure(await sent.get(first)!, first.path) ? await anyId : null;
   return clusterId ?? await requestClusterId((probe) => sent.get(probe)!);

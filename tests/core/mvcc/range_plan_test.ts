@@ -208,7 +208,7 @@ Deno.test("RangePass counts from history only if that is short, above all with l
   assertEquals(countPlan({ prefixBytes: 1_000, newCount: 20 }), "from scan");
 });
 
-Deno.test("RangePass holds no more bytes for a descending page than a full scan does", () => {
+Deno.test("RangePass does not hold the large keys of two parts of a descending page", () => {
   const store = STORES["in pages"]();
   const reader = new SteppedReader(store);
   let count = 0;

@@ -12,7 +12,7 @@ export const RANGE_MUTANTS: readonly Mutant[] = [
     file: "core/mvcc/range_pass.ts",
     search: "if (this.byteCount >= this.#store.parts.bounds.surplusBytesMax) this",
     replace: "if (false) this",
-    caughtBy: [TEST, "no more bytes for a descending page"],
+    caughtBy: [TEST, "the large keys of two parts"],
   },
   {
     name: "ranges: the keys of completed parts do not count",

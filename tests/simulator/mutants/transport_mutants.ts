@@ -142,7 +142,7 @@ export const TRANSPORT_MUTANTS: readonly Mutant[] = [
     file: "client/transport/fetch_endpoints.ts",
     search: "this.#failingGateways.has(base)",
     replace: "false",
-    caughtBy: ["client/fetch_cluster_test.ts", "other paths get a 503 page"],
+    caughtBy: ["client/fetch_cluster_test.ts", "whose other paths get a"],
   },
   {
     name: "transports: fetch accepts the response of another cluster",
