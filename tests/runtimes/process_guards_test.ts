@@ -27,7 +27,7 @@ async function resultOf(program: string, flags: string[], script: string): Promi
 }
 
 Deno.test("listProcesses() completes although Ctrl-C reaches the process group", async () => {
-  const script = `import { listProcesses } from "${SOURCE}host/runtime/process_table.ts";
+  const script = `import { listProcesses } from "${SOURCE}server/runtime/process_table.ts";
     process.on("SIGINT", () => {});
     const listing = listProcesses("none");
     process.kill(-process.pid, "SIGINT");
@@ -44,7 +44,7 @@ Deno.test(
     const directory = tempDirectory();
     assert(new Deno.Command("mkfifo", { args: [`${directory}/pipe`] }).outputSync().success);
     const script = `import fs from "node:fs";
-    import { LogOutputs } from "${SOURCE}host/server/monitoring/log_outputs.ts";
+    import { LogOutputs } from "${SOURCE}server/serve/monitoring/log_outputs.ts";
     const pipe = fs.openSync("${directory}/pipe", fs.constants.O_RDWR | fs.constants.O_NONBLOCK);
     const buffer = Buffer.alloc(4096);
     const untilBlocked = (step) => {

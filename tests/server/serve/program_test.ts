@@ -6,7 +6,7 @@ const SOURCE = new URL("../../../src/", import.meta.url).href;
 async function run(failure: string) {
   const program = `
     import { InvariantError } from "${SOURCE}base/assert.ts";
-    import { logUncaughtErrors } from "${SOURCE}host/server/program.ts";
+    import { logUncaughtErrors } from "${SOURCE}server/serve/program.ts";
     using _ = logUncaughtErrors();
     ${failure};
     // Wait two turns: under load, a timer can fire before the runtime reports a rejection.
@@ -35,7 +35,7 @@ Deno.test("logUncaughtErrors() keeps the process running, except after a broken 
 
 Deno.test("untilSignal() exits at once on a later second signal", async () => {
   const program = `
-    import { untilSignal } from "${SOURCE}host/server/program.ts";
+    import { untilSignal } from "${SOURCE}server/serve/program.ts";
     await untilSignal((signal) => {
       signal.addEventListener("abort", () => console.log("closing forever"));
       console.log("runs");
