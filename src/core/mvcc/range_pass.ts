@@ -276,10 +276,12 @@ function momentOf({ revision }: RangeRequest, moment: Moment): Moment {
 function factsOf(store: StoreView, interval: KeyInterval | null, revision: number): RangeFacts {
   const { parts, tree } = store;
   const budgetsBytes = parts.bounds.unitBytes < Infinity;
-  if (interval === null) return { knownCount: 0, isHistoryCheaper: false, budgetsBytes };
   // The tree's live counts describe the visible revision, including the open transaction's writes
   // so far.
   const isNewest = revision === store.visibleRevision;
+  if (interval === null) {
+    return { knownCount: isNewest ? 0 : null, isHistoryCheaper: false, budgetsBytes };
+  }
   return {
     knownCount: isNewest ? tree.countAlive(interval) : null,
     isHistoryCheaper: !isNewest && parts.isHistoryCheaper(revision, interval),
