@@ -191,10 +191,11 @@ Deno.test("LongReads rejects reads that cost too much, and suggests an alternati
 });
 
 Deno.test("LongReads completes a read at an older revision whose scan alone fits its budget", async () => {
-  const busy = new Busy(KEYS, { unitsMax: 1.1 * KEYS });
+  const busy = new Busy(KEYS, { unitsMax: KEYS });
   const { store, reads } = busy;
   const matchesNothing = range({ revision: store.revision, limit: 1, maxModRevision: 1 });
-  for (let i = 0; i < 0.9 * KEYS; i++) busy.harness.put("key 0");
+  // With a quarter as many records as keys, the range would count by its scan.
+  for (let i = 0; i < 0.24 * KEYS; i++) busy.harness.put("key 0");
   const alone = await busy.until(reads.read(() => store.beginRange(matchesNothing)));
   const request = { compare: [], success: [{ requestRange: matchesNothing }], failure: [] };
   const txn = await busy.until(reads.read(() => new ReadTxnPass(store, request)));

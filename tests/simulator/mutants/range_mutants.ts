@@ -40,7 +40,7 @@ export const RANGE_MUTANTS: readonly Mutant[] = [
     file: PASS,
     search: "kvs.length > this.#request.limit ? null",
     replace: "true ? null",
-    caughtBy: MODEL,
+    caughtBy: [TEST, "if the last keys are newer than its revision"],
   },
   {
     name: "ranges: a scan from the end repeats its later parts",
