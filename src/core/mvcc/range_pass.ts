@@ -49,7 +49,7 @@ export class RangePass implements Pass<RangeResult> {
   /** Null unless the count comes from history. */
   readonly #pastCount: PastCount | null;
   /** The parts of the interval that a scan from the end has not begun. Null for other scans. */
-  #earlierParts: Iterator<KeyInterval, null> | null = null;
+  readonly #earlierParts: Iterator<KeyInterval, null> | null = null;
   #scan: KeyScan;
   /** The most keys that the scan must fetch for the result, or `Infinity` if that is not known. */
   readonly #fetchMax: number;
@@ -188,21 +188,8 @@ export class RangePass implements Pass<RangeResult> {
       return false;
     }
     [this.#kvs, this.#laterKvs] = [[], kvs];
-    // Large later keys would stay held beside an earlier part's surplus, and together they could
-    // exceed a byte limit that a full scan keeps.
-    if (this.byteCount >= this.#store.parts.bounds.surplusBytesMax) this.#beginFullScan();
-    else this.#scan = new KeyScan(this.#store, part, this.#readAt);
+    this.#scan = new KeyScan(this.#store, part, this.#readAt);
     return true;
-  }
-
-  /** Drops all keys that a scan from the end has taken, and scans the whole interval instead. */
-  #beginFullScan(): void {
-    const { key, rangeEnd } = this.#request;
-    this.#earlierParts = null;
-    this.#laterKvs = [];
-    this.byteCount = 0;
-    this.#pruneAtBytes = this.#store.parts.bounds.surplusBytesMax;
-    this.#scan = new KeyScan(this.#store, keyInterval(key, rangeEnd), this.#readAt);
   }
 
   readonly #take: VisitRecord = (segment, offset) => {

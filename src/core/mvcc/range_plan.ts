@@ -54,7 +54,10 @@ export function planRange(request: RangeRequest, facts: RangeFacts): RangePlan {
     const returnsAll = scan === "from end" && knownCount <= request.limit;
     return { scan: returnsAll ? "full" : scan, count: "known", prunes };
   }
-  if (scan !== "full" && isHistoryCheaper) return { scan, count: "from history", prunes };
+  // Why: at an older revision, a scan from the end can hold more bytes at once than a full scan,
+  // and so exceed a paged store's limit.
+  const scansAll = scan === "full" || scan === "from end" && budgetsBytes;
+  if (!scansAll && isHistoryCheaper) return { scan, count: "from history", prunes };
   return { scan: scan === "from start" ? scan : "full", count: "from scan", prunes };
 }
 

@@ -121,7 +121,7 @@ for (const [where, newStore] of Object.entries(STORES)) {
         "scan from start, count from history",
         "scan from start, count from scan",
         "scan from end, count known",
-        "scan from end, count from history",
+        ...where === "in memory" ? ["scan from end, count from history"] : [],
         "scan full, count known",
         "scan full, count from scan",
       ]),
@@ -208,7 +208,18 @@ Deno.test("RangePass counts from history only if that is short, above all with l
   assertEquals(countPlan({ prefixBytes: 1_000, newCount: 20 }), "from scan");
 });
 
-Deno.test("RangePass does not hold the large keys of two parts of a descending page", () => {
+Deno.test("RangePass does not sort a restored store's keys to choose its plan", () => {
+  const harness = filled(2_000);
+  const { revision } = harness.store;
+  harness.put("later");
+  const { header, segments } = harness.store.snapshot();
+  const { store } = new StoreHarness(100_000);
+  store.restore(header, segments.map(({ bytes }) => bytes));
+  const { plan } = new RangePass(store, allKeys({ limit: 1, revision }));
+  assertEquals([plan.count, store.tree.isOrdered], ["from scan", false]);
+});
+
+Deno.test("RangePass holds no more for a descending page than a paged store's full scan", () => {
   const store = STORES["in pages"]();
   const reader = new SteppedReader(store);
   let count = 0;
@@ -218,25 +229,24 @@ Deno.test("RangePass does not hold the large keys of two parts of a descending p
       reader.act(txnOf([{ requestPut: create(PutRequest, put) }]));
     }
   }
-  // Only the second group of large keys is in the result, but the first lies in an earlier part.
+  // Only the last large key is in the result. A scan from the end would take it before the others.
   const LARGE = 500_000;
   append(10, 1);
   append(7, LARGE);
-  append(25, 1);
-  append(7, LARGE);
+  append(300, 1);
+  append(1, LARGE);
   const { revision } = store;
-  append(9, 1);
+  append(495, 1);
   const pass = new RangePass(store, allKeys({ ...DESCENDING, limit: 15, revision }));
-  assertEquals(pass.plan.scan, "from end");
   let [result, peakBytes] = [null, 0];
   while ((result = pass.step({ units: 1 })) === null) {
     peakBytes = Math.max(peakBytes, pass.byteCount);
   }
   assertEquals(
     result.kvs.map(({ key }) => key),
-    Array.from({ length: 15 }, (_, i) => keyOf(48 - i)),
+    Array.from({ length: 15 }, (_, i) => keyOf(317 - i)),
   );
-  assert(peakBytes < 11 * LARGE, `${peakBytes} bytes`);
+  assert(peakBytes < 7.5 * LARGE, `${peakBytes} bytes`);
 });
 
 Deno.test("RangePass counts the keys of every part that a scan from the end holds", () => {

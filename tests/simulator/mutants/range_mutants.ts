@@ -9,10 +9,10 @@ const PASS = "core/mvcc/range_pass.ts";
 export const RANGE_MUTANTS: readonly Mutant[] = [
   {
     name: "ranges: a scan from the end keeps large keys beside an earlier part",
-    file: "core/mvcc/range_pass.ts",
-    search: "if (this.byteCount >= this.#store.parts.bounds.surplusBytesMax) this",
-    replace: "if (false) this",
-    caughtBy: [TEST, "the large keys of two parts"],
+    file: PLAN,
+    search: ' || scan === "from end" && budgetsBytes',
+    replace: "",
+    caughtBy: [TEST, "holds no more for a descending page"],
   },
   {
     name: "ranges: the keys of completed parts do not count",
@@ -83,6 +83,13 @@ export const RANGE_MUTANTS: readonly Mutant[] = [
     search: "if (!this.tree.isOrdered) return false;",
     replace: "return false;",
     caughtBy: [TEST, "in proportion to a listing's keys"],
+  },
+  {
+    name: "ranges: choosing a plan sorts a restored store at once",
+    file: "core/mvcc/memory_containers.ts",
+    search: "if (!this.tree.isOrdered) return false;",
+    replace: "",
+    caughtBy: [TEST, "a restored store's keys"],
   },
   {
     name: "ranges: a filtered page scans the rest of its interval",
