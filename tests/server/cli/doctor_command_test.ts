@@ -33,9 +33,10 @@ Deno.test("kvorum doctor checks embedded members at their peer URLs, or says tha
   assertEquals(await doctor(), "Healthy: checked 3 members, found no problems\n");
   servesClients = false;
   assertMatch(await doctor(), /^Checked 2 of 3 members, .*\nCould not check c: .*--endpoints\n$/);
+  // The member is running, so a script that tests `healthy` must raise no alarm.
   const { healthy, unchecked } = JSON.parse(await doctor("--json"));
   assertEquals({ healthy, uncheckedCount: unchecked.length }, {
-    healthy: false,
+    healthy: true,
     uncheckedCount: 1,
   });
 });

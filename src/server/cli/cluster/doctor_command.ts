@@ -178,7 +178,7 @@ async function doctor(invocation: Invocation): Promise<number> {
   const count = new Set(reports.map(({ memberId }) => memberId)).size;
   if (invocation.isJson) {
     invocation.printJson({
-      healthy: problems.length === 0 && unchecked.length === 0,
+      healthy: problems.length === 0,
       problems: problems.map(problemToJson),
       ...unchecked.length > 0 && { unchecked: unchecked.map(({ id }) => formatId(id)) },
     });
