@@ -1,14 +1,14 @@
 /** Intervals on a test framework's fake timers, which fire less often during a long advance. */
 // deno-lint-ignore-file kvorum/simulated -- these are a test's timers, which no simulator uses
-import type { Stoppable } from "../base/clock.ts";
+import type { Clock, Stoppable } from "../base/clock.ts";
 import { TIMER_MS_MAX } from "../base/limits.ts";
 
 /**
- * Every period grows by its own length for each such span of fake time since the last call or
- * fault. A member ticks every 5 ms, so an hour would otherwise have 720,000 ticks.
+ * Every period grows by its own length for each such span of fake time since the last call,
+ * fault or expiry. A member ticks every 5 ms, so an hour would otherwise have 720,000 ticks.
  */
 const STRETCH_SPAN_MS = 2_500;
-/** A member then ticks every 0.8 s. Watches see an expiry that late, but sessions get renewed. */
+/** A member then ticks every 0.8 s, which is less than the shortest TTL. */
 const STRETCH_MAX = 160;
 /**
  * A synchronous advance counts as one period, and only this many in a row count. Members exchange
@@ -16,9 +16,18 @@ const STRETCH_MAX = 160;
  */
 const SYNCHRONOUS_PERIODS_MAX = 8;
 
+/** The stretch ends this long before an expiry, so that a stretched tick cannot pass it. */
+const EXPIRY_NOTICE_MS = 1_000;
+/** A check for an expiry visits every lease, so it runs at most this often. */
+const EXPIRY_CHECK_MS = 100;
+
 const running = /* @__PURE__ */ new Set<FakeInterval>();
 
-/** Whether an advance is under way. Vitest and Jest both use the clock of @sinonjs/fake-timers. */
+/**
+ * Whether an advance is under way. Vitest and Jest both use the clock of @sinonjs/fake-timers. It
+ * misses some advances, such as one that `shouldAdvanceTime` has interrupted, so only speed may
+ * depend on it.
+ */
 function isAdvancing(): boolean {
   return Object(setTimeout).clock?.duringTick === true;
 }
@@ -40,6 +49,17 @@ export function onCall(): boolean {
   return isBehind;
 }
 
+/** Returns a clock whose intervals have their own periods whenever a lease is about to expire. */
+export function withTimelyExpiry(clock: Clock, expiresWithin: (ms: number) => boolean): Clock {
+  let checkedMs = -Infinity;
+  function check(): void {
+    if (running.size === 0 || clock.nowMs() < checkedMs + EXPIRY_CHECK_MS) return;
+    checkedMs = clock.nowMs();
+    if (expiresWithin(EXPIRY_NOTICE_MS)) onFault();
+  }
+  return { ...clock, every: (periodMs, fn) => clock.every(periodMs, () => (check(), fn())) };
+}
+
 /** Calls a function at intervals of the fake timers that are installed now. */
 export class FakeInterval implements Stoppable {
   readonly #set = setInterval.bind(globalThis);
@@ -48,7 +68,8 @@ export class FakeInterval implements Stoppable {
   readonly #fn: () => void;
   #timer: ReturnType<typeof setInterval> | undefined;
   #delayMs = 0;
-  #isDue = false;
+  /** How often the timer has fired since the last period was handled. */
+  #firedCount = 0;
   #passedMs = 0;
   #synchronousPeriods = 0;
 
@@ -66,7 +87,7 @@ export class FakeInterval implements Stoppable {
 
   /** Returns to the interval's own period, and makes up for a call that the stretch has delayed. */
   restart(): void {
-    if (this.isBehind && !this.#isDue) this.#onTimer();
+    if (this.isBehind && this.#firedCount === 0) this.#onTimer();
     this.#passedMs = 0;
     this.#arm();
   }
@@ -98,16 +119,17 @@ export class FakeInterval implements Stoppable {
 
   #onTimer(): void {
     // Only a synchronous advance fires the timer again before a microtask has run.
-    if (this.#isDue) return this.#disarm();
-    this.#isDue = true;
+    if (++this.#firedCount > 1) return this.#disarm();
     Promise.resolve().then(() => this.#onPeriod());
   }
 
   #onPeriod(): void {
-    this.#isDue = false;
+    const isSynchronous = this.#firedCount > 1;
+    this.#firedCount = 0;
     if (!running.has(this)) return;
-    this.#passedMs += this.#delayMs;
+    if (isSynchronous) this.#synchronousPeriods++;
+    else this.#passedMs += this.#delayMs;
     this.#arm();
-    if (isAdvancing() || this.#synchronousPeriods++ < SYNCHRONOUS_PERIODS_MAX) this.#fn();
+    if (!isSynchronous || this.#synchronousPeriods <= SYNCHRONOUS_PERIODS_MAX) this.#fn();
   }
 }

@@ -8,7 +8,7 @@ import { MemoryDisk } from "../storage/memory/memory_disk.ts";
 import { memoryLogStore } from "../storage/memory/memory_log_store.ts";
 import { withCatchUp } from "./catch_up_channel.ts";
 import type { Delivery } from "./delivery.ts";
-import { onFault } from "./fake_intervals.ts";
+import { onFault, withTimelyExpiry } from "./fake_intervals.ts";
 import { PortNetwork } from "./port_network.ts";
 import { TEST_CLOCK } from "./test_clock.ts";
 import { inProcessCaller } from "../host/embedded/in_process_caller.ts";
@@ -154,7 +154,7 @@ export class TestCluster implements AsyncDisposable {
       storage: memoryLogStore(slot.disk),
       name: slot.name,
       members: this.#slots.map(({ name }) => ({ name })),
-      clock: TEST_CLOCK,
+      clock: withTimelyExpiry(TEST_CLOCK, (ms) => slot.member?.expiresLeaseWithin(ms) === true),
       timing: this.size === 1 ? TIMING_ALONE : TIMING,
     });
     this.network.join(slot.name, member);

@@ -104,6 +104,28 @@ for (const members of [1, 3]) {
     expect(await cluster.client.get("session")).toBeNull();
     await cluster.close();
   });
+
+  test.for([false, true])("a watch sees each expiry on time in a long advance", async (isNested) => {
+    vi.useFakeTimers();
+    const cluster = await TestCluster.start({ members });
+    const { client } = cluster;
+    const TTLS = [140, 150, 151];
+    for (const ttlSeconds of TTLS) await client.put(String(ttlSeconds), "", { ttlSeconds });
+    const watch = client.watch({ all: true });
+    await watch.opened();
+    let eventCount = 0;
+    const watching = (async () => {
+      for await (const _ of watch) if (++eventCount === TTLS.length) break;
+    })();
+    // With shouldAdvanceTime, a real timer advances the clock like this at any moment.
+    if (isNested) setTimeout(() => vi.advanceTimersByTime(0), 1_000);
+    const seen = [];
+    for (const seconds of TTLS) setTimeout(() => seen.push(eventCount), seconds * 1_000 + 110);
+    await vi.advanceTimersByTimeAsync(152_000);
+    await watching;
+    expect(seen).toEqual([1, 2, 3]);
+    await cluster.close();
+  });
 }
 
 // Jest fakes microtasks by default.
@@ -141,5 +163,5 @@ Deno.test("TestCluster runs under vi.useFakeTimers()", { ignore }, async () => {
   const { success, stdout, stderr } = await new Deno.Command(await newestNode(), options).output();
   const output = [stdout, stderr].map((bytes) => new TextDecoder().decode(bytes)).join("");
   assert(success, output);
-  assertMatch(output, /Tests +40 passed \(40\)/);
+  assertMatch(output, /Tests +48 passed \(48\)/);
 });
