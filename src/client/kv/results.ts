@@ -41,7 +41,7 @@ export interface RangeResult {
   readonly revision: number;
   /** The matching keys and values, in order. */
   readonly kvs: readonly KeyValue[];
-  /** The number of keys in the range, ignoring `limit`. */
+  /** The number of keys in the range, ignoring `limit` and the revision filters. */
   readonly count: number;
   /** Whether `limit` truncated the result. */
   readonly more: boolean;
