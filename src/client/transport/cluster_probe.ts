@@ -86,21 +86,6 @@ export function isGatewayFailure(response: HttpResult, path: string): boolean {
   return response.status >= 500 && !isFromStore(errorOf(response, false));
 }
 
-/**
- * Whether a gateway refuses a path only if it has a query, as one does that compares whole URLs.
- * @param send Sends a request that no server executes, with this query.
- */
-export async function refusesQuery(
-  query: string,
-  send: (query: string) => Promise<HttpResult>,
-): Promise<boolean> {
-  const response = await send(query);
-  if (!isNotForwarded(response)) return false;
-  // A gateway may also replace each of the store's errors with its own page.
-  const { status, text } = await send("");
-  return status !== response.status || text !== response.text;
-}
-
 function isNotForwarded(response: HttpResult): boolean {
   if (!NOT_FORWARDED.includes(response.status)) return false;
   const error = errorOf(response, false);

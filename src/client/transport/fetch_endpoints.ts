@@ -4,7 +4,6 @@ import { parseUrl } from "../../platform/base_url.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { FetchConnections } from "../../platform/fetch_connections.ts";
 import { waitAtMost } from "../../platform/wait.ts";
-import { CLUSTER_ID_PARAMETER } from "../../proto/request_identity.ts";
 import { scopesByRequest } from "../calls/call_scope.ts";
 import { linkSignals, withSignals } from "../calls/signals.ts";
 import { KvorumError } from "../errors.ts";
@@ -14,7 +13,6 @@ import {
   type ClusterProbe,
   isGatewayFailure,
   type ProbeOutcome,
-  refusesQuery,
   requestClusterId,
   requestClusterIdAtOnce,
 } from "./cluster_probe.ts";
@@ -29,8 +27,6 @@ import { Uploads } from "./uploads.ts";
 
 /** A small request that needs a quorum, but no permission for any key. */
 const QUORUM_PROBE = { path: "/v3/cluster/member/list", body: '{"linearizable":true}' };
-/** A body that is not JSON, so that no server executes its request. */
-const INVALID_BODY = "!";
 /** The longest wait for the explanation of a failed request. */
 const DIAGNOSIS_MS = 1_000;
 
@@ -230,25 +226,6 @@ export class FetchEndpoints {
       abort();
       release();
     }
-  }
-
-  /**
-   * Whether a gateway forwards a write to `path` that names the client's cluster.
-   * Safety: the write itself cannot be the test, because a gateway's refusal does not prove that
-   * the store has not executed it.
-   */
-  async mayNameCluster(
-    base: string,
-    path: string,
-    token: AcceptedToken | null,
-    timeoutMs: number,
-    ended?: AbortSignal,
-  ): Promise<boolean> {
-    return !await refusesQuery(`?${CLUSTER_ID_PARAMETER}=${this.choice.clusterId}`, (query) => {
-      const send = (signal: AbortSignal) =>
-        this.post(base, path + query, INVALID_BODY, headersOf(token), signal);
-      return this.exchange(base, send, timeoutMs, ended);
-    });
   }
 
   /** Returns a server's cluster ID, if it reports one. It leaves the client's status alone. */

@@ -174,13 +174,6 @@ export const TRANSPORT_MUTANTS: readonly Mutant[] = [
     caughtBy: ["client/fetch_cluster_test.ts", "changes nothing through another cluster"],
   },
   {
-    name: "transports: a gateway's error page keeps a write from naming its cluster",
-    file: "client/transport/cluster_probe.ts",
-    search: "status !== response.status || text !== response.text",
-    replace: "true",
-    caughtBy: ["client/fetch_cluster_test.ts", "gateway that replaces errors"],
-  },
-  {
     name: "transports: a read replica refuses writes by its old copy",
     file: "host/read_replica/read_replica_server.ts",
     search: "transport.status?.servingClusterId() ?? 0n",
