@@ -33,6 +33,4 @@ export interface HttpServiceSet extends ServiceSet {
   readonly health: Health;
   readonly metrics: Metrics;
   readonly kvConnect: { route(path: string, request: Request): Promise<Response> };
-  /** In a read replica, the ID of the cluster that gets its writes. Zero means that of `host`. */
-  readonly upstreamClusterId?: () => bigint;
 }

@@ -10,15 +10,6 @@ export const REQUEST_IDENTITY_HEADER = "kvorum-request-identity";
  */
 export const REQUEST_AGE_PARAMETER = "kvorum-age-ms";
 
-/**
- * The query parameter with the ID, in decimal, of the only cluster that may execute a request. Like
- * the age, it is no header. Servers before 0.14 ignore it.
- */
-export const CLUSTER_ID_PARAMETER = "kvorum-cluster-id";
-
-/** The field in which a server that refuses such a request reports the ID of its own cluster. */
-export const OWN_CLUSTER_FIELD = "own_cluster_id";
-
 const FORM = /^([0-9a-f]{1,16})-([1-9][0-9]{0,15})$/;
 
 /** Formats an identity: the client ID in hexadecimal, a dash, and the sequence number. */

@@ -11,6 +11,7 @@ import {
 import { createFetchHandler } from "../support/fetch_handler.ts";
 import { LocalMember } from "../support/local_member.ts";
 import { TurningClock } from "../support/manual_clock.ts";
+import { until } from "../support/until.ts";
 import { track } from "../support/virtual_time.ts";
 import { turn } from "./recipes/fixture.ts";
 import { abortable } from "../../src/platform/abortable.ts";
@@ -165,43 +166,24 @@ Deno.test("FetchTransport prefers an endpoint that shows its cluster", async () 
 });
 
 Deno.test("FetchTransport acknowledges no put through another cluster's gateway", async () => {
-  // A server of 0.13 ignores the cluster that a write names.
-  const { serve } = clusterOf(2n);
-  const released = { serve: (request) => serve(new Request(request.url.split("?")[0], request)) };
-  const hosts = { a: clusterOf(1n).serve, b: onlyPuts(released) };
+  const hosts = { a: clusterOf(1n).serve, b: onlyPuts(clusterOf(2n)) };
   await using client = clientOf(hosts);
   await client.put("k", "1");
   await leaveFirst(client, hosts);
   await assertRejects(() => client.put("k", "2", { deadlineMs: 300 }), OutcomeUnknownError);
 });
 
-Deno.test("FetchTransport changes nothing through another cluster's gateway", async () => {
-  const [ours, other] = [clusterOf(1n), clusterOf(2n)];
-  const hosts = { a: ours.serve, b: onlyPuts(other) };
-  await using client = clientOf(hosts);
-  await client.put("k", "1");
-  await leaveFirst(client, hosts);
-  hosts.b = (request) => {
-    if (other.paths.length > 0) hosts.a = ours.serve;
-    return onlyPuts(other)(request);
-  };
-  await client.put("k", "2");
-  assertEquals({ ours: ours.writeCount(), other: other.writeCount() }, { ours: 2, other: 0 });
-});
-
-Deno.test("FetchTransport names its cluster only with a write to a server that hides its own", async () => {
-  const { serve } = clusterOf(7n);
-  const queries: string[] = [];
-  const noting = {
-    serve: (request) => (queries.push(new URL(request.url).search), serve(request)),
-  };
-  const hosts = { a: onlyPuts(noting), b: onlyPuts(noting) };
+Deno.test("FetchTransport sends a gateway for puts only the put, at its plain URL", async () => {
+  // Such a gateway may compare whole URLs, parse each body, or limit its rate.
+  const ours = clusterOf(1n);
+  const urls: string[] = [];
+  const noting = { serve: (request) => (urls.push(request.url), ours.serve(request)) };
+  const hosts = { a: ours.serve, b: onlyPuts(noting) };
   await using client = clientOf(hosts);
   await client.put("k", "1");
   await leaveFirst(client, hosts);
   await client.put("k", "2");
-  await client.put("k", "3");
-  assertEquals(queries, ["", "?kvorum-cluster-id=7", ""]);
+  assertEquals([urls, ours.writeCount()], [["http://b/v3/kv/put"], 2]);
 });
 
 Deno.test("FetchTransport follows a restored cluster through gateways that hide it", async () => {
@@ -211,9 +193,11 @@ Deno.test("FetchTransport follows a restored cluster through gateways that hide 
   await client.put("k", "1");
   await leaveFirst(client, hosts);
   hosts.a = hosts.b = onlyPuts(restored);
-  // A refused attempt that counted as executed would leave this write in doubt.
-  await client.put("k", "2");
-  assertEquals(restored.writeCount(), 1);
+  // Until each gateway has shown the new cluster, a write's outcome stays unknown.
+  await until(() => client.put("k", "2", { deadlineMs: 500 }).then(() => true, () => false));
+  const earlierCount = restored.writeCount();
+  await client.put("k", "3");
+  assertEquals([old.writeCount(), restored.writeCount() - earlierCount], [1, 1]);
 });
 
 Deno.test("FetchTransport adopts no cluster for concurrent responses from one address", async () => {

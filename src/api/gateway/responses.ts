@@ -18,16 +18,11 @@ export function jsonResponse(text: string): Response {
   return new Response(text, { headers: JSON_HEADERS });
 }
 
-/**
- * An error response. The text appears twice: old clients read `error`, new ones `message`.
- * @param fields Further fields of its body.
- */
-export function errorResponse(
-  { message, code }: RpcError,
-  fields: Readonly<Record<string, string>> = {},
-): Response {
-  return new Response(JSON.stringify({ error: message, message, code, ...fields }), {
-    status: httpStatus(code),
+/** An error response. The text appears twice: old clients read `error`, new ones `message`. */
+export function errorResponse(error: RpcError): Response {
+  const text = JSON.stringify(error.message);
+  return new Response(`{"error":${text},"message":${text},"code":${error.code}}`, {
+    status: httpStatus(error.code),
     headers: JSON_HEADERS,
   });
 }

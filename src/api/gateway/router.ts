@@ -17,7 +17,6 @@ import { remoteOf } from "../../base/remote.ts";
 import type { HttpServiceSet } from "../served_api.ts";
 import { serveBidiStream, serveServerStream, serveUnary, serveUnaryStream } from "./shapes.ts";
 import { withDeadline } from "./deadline.ts";
-import { refuseOtherCluster } from "./named_cluster.ts";
 import { methodNotAllowed, notFound } from "./responses.ts";
 import { streamEvents, wantsEvents, type Watches } from "./sse.ts";
 
@@ -58,9 +57,6 @@ export class Router {
     const isEventStream = served.shape === "bidiStream" && served.rpc === WATCH.Watch &&
       wantsEvents(request);
     if (request.method !== "POST" && !isEventStream) return methodNotAllowed();
-    // Before the login check, or the client would send its password to the other cluster.
-    const refusal = refuseOtherCluster(request, this.#api);
-    if (refusal !== null) return refusal;
     // Clients send their last token, even an expired one, when they request a new one.
     const needsCaller = logins.isAuthEnabled && served.rpc.number !== AUTHENTICATE;
     const known = needsCaller ? logins.callerOf(credentialsIn(request)) : Login.Anonymous;

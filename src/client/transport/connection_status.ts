@@ -288,14 +288,6 @@ export class ConnectionStatus extends EventTarget {
   }
 
   /**
-   * The ID that `servedBy` last recorded for the client's only store, or zero.
-   * @internal
-   */
-  servingClusterId(): bigint {
-    return this.#stores.get("")?.clusterId ?? 0n;
-  }
-
-  /**
    * Records which cluster serves the client; 0 if the server does not know.
    * @param storeId Tells stores apart, for a Worker's client whose requests reach different ones.
    * @internal

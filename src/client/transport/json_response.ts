@@ -1,5 +1,4 @@
 /** Reads the JSON API's responses, and tells them from those of a gateway or proxy. */
-import { OWN_CLUSTER_FIELD } from "../../proto/request_identity.ts";
 import { errorFromStatus, KvorumError } from "../errors.ts";
 
 /** Identifies the errors of etcd 3.6, which does not repeat the message in the field `error`. */
@@ -99,12 +98,6 @@ export function errorOf({ status, text }: HttpResult, mayLogIn: boolean): Kvorum
     `${detail}; a proxy may have sent it (HTTP status ${status})`,
     { retryable: !isFinal, cause: body ?? status },
   );
-}
-
-/** Returns the ID of a server that has refused a request for another cluster, or else zero. */
-export function refusingClusterId({ status, text }: HttpResult): bigint {
-  const id = status === 200 ? undefined : parse(text)?.[OWN_CLUSTER_FIELD];
-  return typeof id === "string" && /^\d+$/.test(id) ? BigInt(id) : 0n;
 }
 
 function parse(text: string): Record<string, unknown> | null {

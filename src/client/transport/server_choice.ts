@@ -7,7 +7,7 @@ import { isServerFault } from "./retry_policy.ts";
 /**
  * The server in use. It is "trying" from when it is chosen, and "verified" once it has reported the
  * client's cluster. Safety: only a verified server may acknowledge a write, and no other gets one
- * unless a gateway hides its cluster. Such a write names the cluster that may execute it.
+ * unless a gateway hides its cluster.
  */
 interface Choice<S> {
   readonly is: "trying" | "verified";

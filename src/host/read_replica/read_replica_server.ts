@@ -84,8 +84,6 @@ export function readReplicaBackend(
     logins: callers,
     intake,
     host: hostOf(replicator, transport),
-    // After a restore, writes go to the new cluster before the replica has a copy of it.
-    upstreamClusterId: () => replicator.isCurrent ? 0n : transport.status?.servingClusterId() ?? 0n,
     health: healthOf(replicator),
     close() {
       feeds.close();

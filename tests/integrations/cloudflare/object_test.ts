@@ -180,16 +180,6 @@ Deno.test(
       assertEquals(await statusOf("Open/a", "/v3/kv/range"), 200);
     });
 
-    await t.step("it refuses a write that names another cluster", async () => {
-      for (const object of ["Open/a", "Secure/unused"]) {
-        const url = `${workerd.urlOf(object)}/v3/kv/put?kvorum-cluster-id=1`;
-        const response = await fetch(url, { method: "POST", body: '{"key":"aw=="}' });
-        assertMatch((await response.json()).own_cluster_id, /^\d{2,}$/);
-      }
-      await using client = connect(workerd.urlOf("Open/a"));
-      assertEquals(await client.get("k"), null);
-    });
-
     await t.step("it tells only the log and the binding why its store cannot open", async () => {
       const response = await fetch(`${workerd.urlOf("Misconfigured/a")}/health`);
       assertEquals([response.status, /quotaBytes/.test(await response.text())], [503, false]);

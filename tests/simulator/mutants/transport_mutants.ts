@@ -166,18 +166,4 @@ export const TRANSPORT_MUTANTS: readonly Mutant[] = [
     replace: "this.#missed.size > 0",
     caughtBy: ["client/fetch_cluster_test.ts", "concurrent responses from one address"],
   },
-  {
-    name: "transports: a write to a gateway that hides its cluster names none",
-    file: "client/transport/fetch_transport.ts",
-    search: 'isHidden && call.method.retry !== "always"',
-    replace: "false",
-    caughtBy: ["client/fetch_cluster_test.ts", "changes nothing through another cluster"],
-  },
-  {
-    name: "transports: a read replica refuses writes by its old copy",
-    file: "host/read_replica/read_replica_server.ts",
-    search: "transport.status?.servingClusterId() ?? 0n",
-    replace: "0n",
-    caughtBy: ["api/gateway/named_cluster_test.ts", "through a hidden read replica"],
-  },
 ];
