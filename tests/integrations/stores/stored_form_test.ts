@@ -259,6 +259,9 @@ Deno.test("update() refuses a change that readers would not get, or that loses h
     [sorted, [b, a], (it) => it.with(0, { ...it[0], tag: "c" }), "reorders"],
     [items, [a], (it) => [{ ...it[0], id: "1" }], "does not match"],
     [z.array(z.enum(["open", "done"]).catch("open")), ["archived"], () => ["done"], "stored data"],
+    [z.array(z.enum(["en", "de"]).catch("en")), ["french"], () => ["de"], "stored data"],
+    [z.array(z.enum(["👍", "👎"]).catch("👍")), ["🎉"], () => ["👎"], "stored data"],
+    [z.array(z.string().transform((it) => it.slice(0, 3))), ["Sunday"], () => ["S"], "stored data"],
     [z.array(z.number().catch(0)), ["12,50", 5], (it) => it.map((n) => n + 1), "stored data"],
     [
       z.array(z.union([z.string(), z.looseObject({}).transform(({ name }) => name)])),
@@ -275,7 +278,6 @@ Deno.test("update() refuses a change that readers would not get, or that loses h
 Deno.test("update() accepts each key that is typed into a list of tidied texts", () => {
   const cases = [
     { tidy: (it) => it.replace(/\D/g, ""), typed: "+1 555", shown: "1555" },
-    { tidy: (it) => it.replace(/\D/g, ""), typed: "555 ext. 12", shown: "55512" },
     { tidy: (it) => z.string().slugify().parse(it), typed: "Q&A", shown: "qa" },
     { tidy: (it) => it.replace(/^#/, ""), typed: "#news", shown: "news" },
   ];

@@ -42,19 +42,13 @@ export function hidesData(
 }
 
 /**
- * Whether a schema has only taken characters out of a text, as it does while a user types.
- * Safety: a word that is shown as an empty text may be hidden behind a list's padding.
+ * Whether a schema has only taken ASCII punctuation out of a text, as it does while a user types.
+ * Safety: a text that lacks any other character may be an excerpt, a mask or a fallback.
  */
 function isTidied(stored: unknown, shown: unknown): boolean {
   if (typeof stored !== "string" || typeof shown !== "string") return false;
-  const [typed, kept] = [stored, shown].map(lettersAndDigitsOf);
-  let foundCount = 0;
-  for (const character of typed) if (character === kept[foundCount]) foundCount++;
-  return foundCount === kept.length && (foundCount > 0 || typed.length === 0);
-}
-
-function lettersAndDigitsOf(text: string): string[] {
-  return text.normalize("NFKD").toLowerCase().match(/[\p{L}\p{N}]/gu) ?? [];
+  const [typed, kept] = [stored, shown].map((it) => normalised(it).replace(/[!-/:-@[-`{-~]/g, ""));
+  return typed === kept;
 }
 
 /** The fingerprints of some values, and of all their parts. */
