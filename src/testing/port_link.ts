@@ -3,7 +3,6 @@ import type { Prng } from "../base/prng.ts";
 import { PortChannel } from "../net/channel/port_channel.ts";
 import { DelayLine } from "./delay_line.ts";
 import { type Delivery, hasMessages, readMessages } from "./delivery.ts";
-import { onFault } from "./fake_intervals.ts";
 import { TEST_CLOCK } from "./test_clock.ts";
 
 /** The delay before two members are reconnected after one closes the connection. */
@@ -120,13 +119,11 @@ export class PortLink {
 
   /** Drops everything that `from` sends. */
   cutFrom(from: string): void {
-    onFault();
     for (const direction of this.#directions) direction.isCut ||= direction.from === from;
   }
 
   /** Restores both directions with a new connection, because the old one has lost messages. */
   heal(): void {
-    onFault();
     if (!this.isCut) return;
     for (const direction of this.#directions) direction.isCut = false;
     this.connect();
@@ -184,10 +181,8 @@ export class PortLink {
     const sentMs = TEST_CLOCK.nowMs();
     const arrivesMs = line.arrivalMs(this.delayMs ?? delayMs);
     const frame = message !== null && hasMessages(message) ? message : null;
-    const isBlocked = direction.isCut || this.#host.member(direction.to) === undefined;
-    const isDropped = !isBlocked && frame !== null && prng.chance(this.lossRate ?? lossRate);
-    const isLost = isBlocked || isDropped;
-    if (isDropped) onFault();
+    const isLost = direction.isCut || this.#host.member(direction.to) === undefined ||
+      (frame !== null && prng.chance(this.lossRate ?? lossRate));
     if (frame !== null && onDelivery !== null) {
       const { from, to } = direction;
       onDelivery({ from, to, messages: readMessages(frame), sentMs, arrivesMs, isLost });

@@ -4,7 +4,6 @@ import type { Clock } from "../base/clock.ts";
 import { TIMER_MS_MAX } from "../base/limits.ts";
 import { PLATFORM_CLOCK } from "../platform/clock.ts";
 import { isHidden } from "../platform/page_events.ts";
-import { FakeInterval } from "./fake_intervals.ts";
 
 /**
  * Real time replaces at most this much of a later advance of fake time. A fake clock that advances
@@ -63,23 +62,28 @@ function testClock(): Clock {
       return { stop };
     },
     every(periodMs, fn) {
+      const clearFake = clearInterval;
       const cappedMs = Math.min(periodMs, TIMER_MS_MAX);
       // The real interval only stands in for the fake one, so that periods do not count twice.
       let hasFakeRun = false;
+      let isDue = false;
+      // A synchronous advance counts as one period. Members exchange no messages during it, so a
+      // burst of ticks would depose their leader, whose successor restarts every TTL.
       const onFakePeriod = () => {
-        hasFakeRun = true;
-        fn();
+        hasFakeRun = isDue = true;
+        Promise.resolve().then(() => {
+          if (!isDue) return;
+          isDue = false;
+          fn();
+        });
       };
-      const fake = setInterval === repeat ? null : new FakeInterval(cappedMs, onFakePeriod);
-      const real = repeat(() => {
-        fake?.onRealPeriod();
-        if (hasFakeRun) hasFakeRun = false;
-        else fn();
-      }, cappedMs);
+      const fake = setInterval === repeat ? undefined : setInterval(onFakePeriod, cappedMs);
+      const real = repeat(() => hasFakeRun ? hasFakeRun = false : fn(), cappedMs);
       return {
         stop() {
+          isDue = false;
           stopRepeating(real);
-          fake?.stop();
+          clearFake(fake);
         },
       };
     },

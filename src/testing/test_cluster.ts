@@ -6,9 +6,7 @@ import { type Channel, channelPair } from "../net/channel/channel.ts";
 import * as ChannelCode from "../proto/multiplex/channel_code.ts";
 import { MemoryDisk } from "../storage/memory/memory_disk.ts";
 import { memoryLogStore } from "../storage/memory/memory_log_store.ts";
-import { withCatchUp } from "./catch_up_channel.ts";
 import type { Delivery } from "./delivery.ts";
-import { onFault, withTimelyExpiry } from "./fake_intervals.ts";
 import { PortNetwork } from "./port_network.ts";
 import { TEST_CLOCK } from "./test_clock.ts";
 import { inProcessCaller } from "../host/embedded/in_process_caller.ts";
@@ -141,7 +139,6 @@ export class TestCluster implements AsyncDisposable {
     const { member } = slot;
     if (member === null) return;
     slot.member = null;
-    onFault();
     await member.close();
     this.network.leave(slot.name);
   }
@@ -154,12 +151,11 @@ export class TestCluster implements AsyncDisposable {
       storage: memoryLogStore(slot.disk),
       name: slot.name,
       members: this.#slots.map(({ name }) => ({ name })),
-      clock: withTimelyExpiry(TEST_CLOCK, (ms) => slot.member?.expiresLeaseWithin(ms) === true),
+      clock: TEST_CLOCK,
       timing: this.size === 1 ? TIMING_ALONE : TIMING,
     });
     this.network.join(slot.name, member);
     slot.member = member;
-    onFault();
   }
 
   /** Partitions a member from its peers. Clients can still reach it. */
@@ -217,7 +213,7 @@ function withTestClock(options: ConnectOptions): ConnectOptions {
 
 /** Connects to a member. If it is stopped, the connection closes immediately. */
 function dial({ member }: Slot, caller: number): Channel {
-  if (member !== null) return withCatchUp(member.dialAs(caller));
+  if (member !== null) return member.dialAs(caller);
   const [lost, other] = channelPair();
   other.close(ChannelCode.Unavailable, "the member is stopped");
   return lost;

@@ -214,17 +214,6 @@ export class InProcessMember implements AsyncDisposable {
   }
 
   /**
-   * Whether this member leads, and would expire a lease within a time.
-   * @internal
-   */
-  expiresLeaseWithin(withinMs: number): boolean {
-    const member = this.#opened?.member;
-    if (member === undefined || member.leader !== member.memberId) return false;
-    const untilMs = member.leaseClockMs + withinMs;
-    return [...member.machine.leases.list()].some(({ endsMs }) => endsMs <= untilMs);
-  }
-
-  /**
    * Serves etcd's JSON gateway, server-sent events, KV Connect, health checks and metrics. In Deno,
    * or through `./http-server`, it also accepts clients' WebSockets, and peers' if
    * {@linkcode EmbeddedOptions.peerSecret} is set. It rejects web origins outside
