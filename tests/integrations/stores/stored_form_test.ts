@@ -260,6 +260,7 @@ Deno.test("update() refuses a change that readers would not get, or that loses h
     [items, [a], (it) => [{ ...it[0], id: "1" }], "does not match"],
     [z.array(z.enum(["open", "done"]).catch("open")), ["archived"], () => ["done"], "stored data"],
     [z.array(z.enum(["en", "de"]).catch("en")), ["french"], () => ["de"], "stored data"],
+    [z.array(z.enum(["=", "<"]).catch("=")), [">"], () => ["<"], "stored data"],
     [z.array(z.enum(["👍", "👎"]).catch("👍")), ["🎉"], () => ["👎"], "stored data"],
     [z.array(z.string().transform((it) => it.slice(0, 3))), ["Sunday"], () => ["S"], "stored data"],
     [z.array(z.number().catch(0)), ["12,50", 5], (it) => it.map((n) => n + 1), "stored data"],

@@ -42,13 +42,14 @@ export function hidesData(
 }
 
 /**
- * Whether a schema has only taken ASCII punctuation out of a text, as it does while a user types.
+ * Whether a schema has shortened a text only in its ASCII punctuation, as while a user types.
  * Safety: a text that lacks any other character may be an excerpt, a mask or a fallback.
  */
 function isTidied(stored: unknown, shown: unknown): boolean {
   if (typeof stored !== "string" || typeof shown !== "string") return false;
-  const [typed, kept] = [stored, shown].map((it) => normalised(it).replace(/[!-/:-@[-`{-~]/g, ""));
-  return typed === kept;
+  const [typed, kept] = [stored, shown].map(normalised);
+  const withoutPunctuation = (text: string) => text.replace(/[!-/:-@[-`{-~]/g, "");
+  return kept.length < typed.length && withoutPunctuation(kept) === withoutPunctuation(typed);
 }
 
 /** The fingerprints of some values, and of all their parts. */
