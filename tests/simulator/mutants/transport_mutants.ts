@@ -126,8 +126,8 @@ export const TRANSPORT_MUTANTS: readonly Mutant[] = [
   {
     name: "transports: fetch tries a gateway that hides its cluster before other endpoints",
     file: "client/transport/fetch_transport.ts",
-    search: " && !this.#choice.hasUntried) return outcome;",
-    replace: ") return outcome;",
+    search: " && !this.#choice.hasUntried) return;",
+    replace: ") return;",
     caughtBy: ["client/fetch_cluster_test.ts", "prefers an endpoint that shows its cluster"],
   },
   {
