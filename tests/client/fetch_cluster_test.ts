@@ -234,6 +234,56 @@ for (const status of [200, 403, 503]) {
   });
 }
 
+const onlyKeys = ({ serve }) => (request) =>
+  request.url.includes("/v3/kv/") ? serve(request) : new Response("<html>", { status: 503 });
+
+Deno.test("FetchTransport adopts no cluster behind gateways whose other paths get 503", async () => {
+  const [ours, other] = [clusterOf(1n), clusterOf(2n)];
+  let requestCount = 0;
+  const b = (request) => {
+    if (++requestCount > 20) hosts.a = ours.serve;
+    return onlyKeys(other)(request);
+  };
+  const hosts = { a: ours.serve, b, c: b };
+  await using client = clientOf(hosts);
+  await client.put("k", "1");
+  hosts.a = down;
+  await client.put("k", "2", { deadlineMs: 60_000 });
+  assertEquals([ours.writeCount(), other.writeCount()], [2, 0]);
+});
+
+Deno.test("FetchTransport leaves a cut-off member for a gateway despite serializable reads", async () => {
+  const { serve } = clusterOf(1n);
+  const hosts = { a: serve, b: onlyKeys({ serve }) };
+  await using client = clientOf(hosts);
+  await client.put("k", "1");
+  hosts.a = async (request) => {
+    const isLocal = /\/status$/.test(request.url) ||
+      (await request.clone().json()).serializable === true;
+    if (isLocal) return serve(request);
+    await client.get("k", { serializable: true });
+    return down();
+  };
+  assertEquals((await client.get("k", { deadlineMs: 60_000 }))?.text(), "1");
+});
+
+Deno.test("FetchTransport passes a frozen member's gateway at once in each failover", async () => {
+  const clock = new TurningClock();
+  const { serve } = clusterOf(1n);
+  const frozen = { serve: (request) => abortable(new Promise(() => {}), request.signal) };
+  const hosts = { a: serve, b: onlyKeys(frozen), c: serve };
+  await using client = clientOf(hosts, { clock });
+  await client.put("k", "1");
+  for (const failure of [{ a: down }, { c: down }, { a: down }]) {
+    Object.assign(hosts, { a: serve, c: serve }, failure);
+    const get = track(client.get("k"));
+    const startMs = clock.nowMs();
+    while (get.state === "pending") await turn(), clock.advance(10);
+    assertEquals(get.state, "resolved");
+    assertLessOrEqual(clock.nowMs() - startMs, 2_000);
+  }
+});
+
 Deno.test("FetchTransport sends no write to a gateway that reports an outage, and leaves it after one response", async () => {
   const clock = new TurningClock();
   const { serve } = clusterOf(1n);

@@ -64,19 +64,24 @@ export async function requestClusterId(send: SendProbe): Promise<ProbeOutcome> {
  * sent together, because a gateway whose server is down can take seconds for each.
  *
  * The caller must cancel the probes that are still in flight afterwards.
+ * @param ownId The client's cluster. Safety: past a failed probe, no other ID counts, because the
+ * client could take it for a restore.
  */
-export async function requestClusterIdAtOnce(send: SendProbe): Promise<ProbeOutcome> {
+export async function requestClusterIdAtOnce(
+  send: SendProbe,
+  ownId: bigint,
+): Promise<ProbeOutcome> {
   const sent = new Map(PROBES.map((probe) => [probe, send(probe)]));
-  const anyId = Promise.any([...sent].map(async ([{ path }, response]) => {
-    const clusterId = clusterIdOf(resultOf(await response, path, false));
-    return clusterId || Promise.reject(new Error("The response has no cluster ID"));
+  const shownId = Promise.any([...sent].map(async ([{ path }, response]) => {
+    const isOwn = clusterIdOf(resultOf(await response, path, false)) === ownId;
+    return isOwn ? ownId : Promise.reject(new Error("The response is not the client's cluster's"));
   })).catch((error) => {
     // All probes have failed, and `requestClusterId` reports the first failure.
     if (error instanceof AggregateError) return null;
     throw error;
   });
   const [first] = PROBES;
-  const clusterId = isGatewayFailure(await sent.get(first)!, first.path) ? await anyId : null;
+  const clusterId = isGatewayFailure(await sent.get(first)!, first.path) ? await shownId : null;
   return clusterId ?? await requestClusterId((probe) => sent.get(probe)!);
 }
 

@@ -61,7 +61,7 @@ export class FetchEndpoints {
   /** Whether this is a browser in which streams may have taken all connections to a server. */
   mayLackConnections = false;
   readonly #options: FetchEndpointsOptions;
-  /** The endpoints at which a gateway has responded to a probe with 5xx or its own page. */
+  /** Where a gateway has responded to a probe with 5xx or its own page, in the current outage. */
   readonly #failingGateways = new Set<string>();
   readonly #fetch: (request: Request, isLocalRead: boolean) => Promise<Response>;
   readonly #clock: Clock;
@@ -205,6 +205,11 @@ export class FetchEndpoints {
     this.status.servedBy(clusterId);
   }
 
+  /** Records that the cluster has served a call, so that the next failover starts afresh. */
+  noteServed(): void {
+    this.#failingGateways.clear();
+  }
+
   /** Like `clusterIdAt`, with a timeout for each request, whose outcome the status shows. */
   async requestClusterId(
     base: string,
@@ -221,7 +226,7 @@ export class FetchEndpoints {
         const response = await this.exchange(base, (it) => send(probe, it), timeoutMs, signal);
         if (isGatewayFailure(response, probe.path)) this.#failingGateways.add(base);
         return response;
-      });
+      }, this.choice.clusterId);
     } finally {
       abort();
       release();
