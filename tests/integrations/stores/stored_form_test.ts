@@ -228,6 +228,7 @@ Deno.test("update() moves hidden fields with a copy of their object", () => {
 });
 
 Deno.test("update() refuses a change that readers would not get, or that loses hidden data", () => {
+  const slugs = z.array(z.string().slugify());
   let turn = 0;
   let kept;
   const zeroed = (it) => ({
@@ -263,6 +264,13 @@ Deno.test("update() refuses a change that readers would not get, or that loses h
     [z.array(z.enum(["=", "<"]).catch("=")), [">"], () => ["<"], "stored data"],
     [z.array(z.enum(["👍", "👎"]).catch("👍")), ["🎉"], () => ["👎"], "stored data"],
     [z.array(z.string().transform((it) => it.slice(0, 3))), ["Sunday"], () => ["S"], "stored data"],
+    [slugs, ["C#", "C++"], (it) => [...it.slice(1), "go"], "stored data"],
+    [
+      z.object({ x: slugs, y: slugs }),
+      { x: ["C#"], y: ["F#"] },
+      ({ x, y }) => ({ x: [...y], y: [...x] }),
+      "stored data",
+    ],
     [z.array(z.number().catch(0)), ["12,50", 5], (it) => it.map((n) => n + 1), "stored data"],
     [
       z.array(z.union([z.string(), z.looseObject({}).transform(({ name }) => name)])),
@@ -276,7 +284,7 @@ Deno.test("update() refuses a change that readers would not get, or that loses h
   }
 });
 
-Deno.test("update() accepts each key that is typed into a list of tidied texts", () => {
+Deno.test("update() accepts each key that is typed into a list, if the program tidies the text", () => {
   const cases = [
     { tidy: (it) => it.replace(/\D/g, ""), typed: "+1 555", shown: "1555" },
     { tidy: (it) => z.string().slugify().parse(it), typed: "Q&A", shown: "qa" },
@@ -286,7 +294,7 @@ Deno.test("update() accepts each key that is typed into a list of tidied texts",
     const schema = z.array(z.string().transform(tidy));
     let stored = [""];
     for (const key of typed) {
-      const text = schema.parse(stored)[0] + key;
+      const text = tidy(schema.parse(stored)[0] + key);
       stored = updated(schema, stored, (items) => items.with(0, text));
     }
     assertEquals(schema.parse(stored), [shown]);

@@ -37,19 +37,8 @@ export function hidesData(
     Array.isArray(from) && Array.isArray(to)
       ? !showsAllItems(from, to)
       : (from ?? null) !== null && !isRespelled(from, to) &&
-        (to === undefined || path.length === 0 && !isTidied(from, to) || counts(to))
+        (to === undefined || path.length === 0 || counts(to))
   );
-}
-
-/**
- * Whether a schema has shortened a text only in its ASCII punctuation, as while a user types.
- * Safety: a text that lacks any other character may be an excerpt, a mask or a fallback.
- */
-function isTidied(stored: unknown, shown: unknown): boolean {
-  if (typeof stored !== "string" || typeof shown !== "string") return false;
-  const [typed, kept] = [stored, shown].map(normalised);
-  const withoutPunctuation = (text: string) => text.replace(/[!-/:-@[-`{-~]/g, "");
-  return kept.length < typed.length && withoutPunctuation(kept) === withoutPunctuation(typed);
 }
 
 /** The fingerprints of some values, and of all their parts. */
