@@ -39,6 +39,13 @@ function clientOf(hosts, login = {}) {
   return connect([], { transport: new FetchTransport(urls, { fetch, ...login }) });
 }
 
+/** Advances the clock until a call has settled. */
+async function settle(clock, call) {
+  const tracked = track(call);
+  while (tracked.state === "pending") await turn(), clock.advance(10);
+  return await call;
+}
+
 async function enableAuth({ serve }, password: string) {
   await using client = clientOf({ serve });
   await new Users(client).add("root", password);
@@ -214,30 +221,29 @@ Deno.test("FetchTransport adopts no cluster for concurrent responses from one ad
   }
 });
 
-for (const status of [200, 403, 503]) {
-  Deno.test(`FetchTransport fails over to a gateway whose other paths get a ${status} page`, async () => {
-    using _hashes = cheapHashes();
-    for (const login of [{}, ROOT]) {
-      const ours = clusterOf(1n);
-      if (login.user) await enableAuth(ours, ROOT.password);
-      const b = (request) =>
-        /\/v3\/kv\/|authenticate/.test(request.url)
-          ? ours.serve(request)
-          : new Response("<html>", { status });
-      const hosts = { a: b, b };
-      await using client = clientOf(hosts, login);
-      await client.put("k", "1");
-      hosts.a = down;
-      await client.put("k", "2");
-      assertEquals(ours.writeCount(), 2);
-    }
-  });
-}
+Deno.test("FetchTransport fails over to a gateway whose other paths get a 403 page", async () => {
+  using _hashes = cheapHashes();
+  for (const login of [{}, ROOT]) {
+    const ours = clusterOf(1n);
+    if (login.user) await enableAuth(ours, ROOT.password);
+    const b = (request) =>
+      /\/v3\/kv\/|authenticate/.test(request.url)
+        ? ours.serve(request)
+        : new Response("<html>", { status: 403 });
+    const hosts = { a: b, b };
+    await using client = clientOf(hosts, login);
+    await client.put("k", "1");
+    hosts.a = down;
+    await client.put("k", "2");
+    assertEquals(ours.writeCount(), 2);
+  }
+});
 
 const onlyKeys = ({ serve }) => (request) =>
   request.url.includes("/v3/kv/") ? serve(request) : new Response("<html>", { status: 503 });
 
 Deno.test("FetchTransport adopts no cluster behind gateways whose other paths get 503", async () => {
+  const clock = new TurningClock();
   const [ours, other] = [clusterOf(1n), clusterOf(2n)];
   let requestCount = 0;
   const b = (request) => {
@@ -245,43 +251,39 @@ Deno.test("FetchTransport adopts no cluster behind gateways whose other paths ge
     return onlyKeys(other)(request);
   };
   const hosts = { a: ours.serve, b, c: b };
-  await using client = clientOf(hosts);
+  await using client = clientOf(hosts, { clock });
   await client.put("k", "1");
   hosts.a = down;
-  await client.put("k", "2", { deadlineMs: 60_000 });
+  await settle(clock, client.put("k", "2", { deadlineMs: 60_000 }));
   assertEquals([ours.writeCount(), other.writeCount()], [2, 0]);
 });
 
-Deno.test("FetchTransport leaves a cut-off member for a gateway despite serializable reads", async () => {
-  const { serve } = clusterOf(1n);
-  const hosts = { a: serve, b: onlyKeys({ serve }) };
-  await using client = clientOf(hosts);
-  await client.put("k", "1");
-  hosts.a = async (request) => {
-    const isLocal = /\/status$/.test(request.url) ||
-      (await request.clone().json()).serializable === true;
-    if (isLocal) return serve(request);
-    await client.get("k", { serializable: true });
-    return down();
-  };
-  assertEquals((await client.get("k", { deadlineMs: 60_000 }))?.text(), "1");
-});
-
-Deno.test("FetchTransport passes a frozen member's gateway at once in each failover", async () => {
+Deno.test("FetchTransport passes a frozen member's gateway at once in every round", async () => {
   const clock = new TurningClock();
   const { serve } = clusterOf(1n);
   const frozen = { serve: (request) => abortable(new Promise(() => {}), request.signal) };
-  const hosts = { a: serve, b: onlyKeys(frozen), c: serve };
+  const hosts = { a: serve, b: onlyKeys(frozen) };
   await using client = clientOf(hosts, { clock });
   await client.put("k", "1");
-  for (const failure of [{ a: down }, { c: down }, { a: down }]) {
-    Object.assign(hosts, { a: serve, c: serve }, failure);
-    const get = track(client.get("k"));
-    const startMs = clock.nowMs();
-    while (get.state === "pending") await turn(), clock.advance(10);
-    assertEquals(get.state, "resolved");
-    assertLessOrEqual(clock.nowMs() - startMs, 2_000);
-  }
+  let refusalCount = 0;
+  hosts.a = (request) => ++refusalCount > 2 ? serve(request) : down();
+  const startMs = clock.nowMs();
+  await settle(clock, client.get("k"));
+  assertLessOrEqual(clock.nowMs() - startMs, 2_000);
+});
+
+Deno.test("FetchTransport sends one request per attempt to a gateway whose member is down", async () => {
+  const clock = new TurningClock();
+  // Such a gateway may limit its rate.
+  const { serve } = clusterOf(1n);
+  const hosts = { a: serve, b: serve };
+  await using client = clientOf(hosts, { clock });
+  await client.put("k", "1");
+  let [refusalCount, requestCount] = [0, 0];
+  hosts.a = (request) => ++refusalCount > 3 ? serve(request) : down();
+  hosts.b = () => (requestCount++, new Response("<html>", { status: 503 }));
+  await settle(clock, client.get("k"));
+  assertEquals(requestCount, 3);
 });
 
 Deno.test("FetchTransport sends no write to a gateway that reports an outage, and leaves it after one response", async () => {
@@ -305,17 +307,18 @@ Deno.test("FetchTransport sends no write to a gateway that reports an outage, an
 });
 
 Deno.test("FetchTransport sends no write to an address that responds with a page", async () => {
+  const clock = new TurningClock();
   const [ours, other] = [clusterOf(1n), clusterOf(2n)];
   const hosts = { a: ours.serve, b: onlyPuts(other, 200, "<html>") };
-  await using client = clientOf(hosts);
+  await using client = clientOf(hosts, { clock });
   await client.put("k", "1");
-  await leaveFirst(client, hosts);
+  await settle(clock, leaveFirst(client, hosts));
   let probeCount = 0;
   hosts.b = (request) => {
     if (++probeCount > 8) hosts.a = ours.serve;
     return onlyPuts(other, 200, "<html>")(request);
   };
-  await client.put("k", "2");
+  await settle(clock, client.put("k", "2", { deadlineMs: 60_000 }));
   assertEquals(other.paths, []);
 });
 
@@ -324,9 +327,10 @@ for (const status of [403, 503]) {
     using _hashes = cheapHashes();
     const [ours, other] = [clusterOf(1n), clusterOf(2n)];
     for (const cluster of [ours, other]) await enableAuth(cluster, ROOT.password);
-    let requestCount = 0;
+    let checkCount = 0;
     const b = (request) => {
-      if (++requestCount > 12) hosts.a = ours.serve;
+      // Each check of the gateway starts with this path.
+      if (request.url.endsWith("/maintenance/status") && ++checkCount > 3) hosts.a = ours.serve;
       return /\/v3\/kv\/|authenticate/.test(request.url)
         ? other.serve(request)
         : new Response("<html>", { status });

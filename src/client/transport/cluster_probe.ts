@@ -1,7 +1,7 @@
 /** Finds out over the JSON API which cluster a server belongs to. */
 import { ResponseHeader } from "../../proto/header.ts";
 import { fromJson } from "../../proto/json.ts";
-import { errorOf, type HttpResult, isFromStore, resultOf, tryResultOf } from "./json_response.ts";
+import { errorOf, type HttpResult, isFromStore, resultOf } from "./json_response.ts";
 
 /** A request that changes nothing, and whose response has a header. */
 export interface ClusterProbe {
@@ -34,15 +34,14 @@ export function clusterIdOf({ header }: { readonly header?: object }): bigint {
   return header ? fromJson(ResponseHeader, header).clusterId : 0n;
 }
 
-/** Sends one probe to a server. */
-type SendProbe = (probe: ClusterProbe) => Promise<HttpResult>;
-
 /**
  * Returns a server's cluster ID, or "hidden" if a gateway forwards none of the requests for it, or
  * else the server's first response.
- * @throws {KvorumError} if the server is unavailable, or its gateway serves a page instead
+ * @throws {KvorumError} if the server is unavailable
  */
-export async function requestClusterId(send: SendProbe): Promise<ProbeOutcome> {
+export async function requestClusterId(
+  send: (probe: ClusterProbe) => Promise<HttpResult>,
+): Promise<ProbeOutcome> {
   const responses: HttpResult[] = [];
   for (const probe of PROBES) {
     const response = await send(probe);
@@ -56,39 +55,6 @@ export async function requestClusterId(send: SendProbe): Promise<ProbeOutcome> {
     }
   }
   return responses.every(isNotForwarded) ? "hidden" : responses[0];
-}
-
-/**
- * Like {@linkcode requestClusterId}, for a gateway that has responded with 5xx or its own page. It
- * may do so only for the paths that it does not forward, so any probe may then show the ID. All are
- * sent together, because a gateway whose server is down can take seconds for each.
- *
- * The caller must cancel the probes that are still in flight afterwards.
- * @param ownId The client's cluster. Safety: past a failed probe, no other ID counts, because the
- * client could take it for a restore.
- */
-export async function requestClusterIdAtOnce(
-  send: SendProbe,
-  ownId: bigint,
-): Promise<ProbeOutcome> {
-  const sent = new Map(PROBES.map((probe) => [probe, send(probe)]));
-  const shownId = Promise.any([...sent].map(async ([{ path }, response]) => {
-    const isOwn = clusterIdOf(resultOf(await response, path, false)) === ownId;
-    return isOwn ? ownId : Promise.reject(new Error("The response is not the client's cluster's"));
-  })).catch((error) => {
-    // All probes have failed, and `requestClusterId` reports the first failure.
-    if (error instanceof AggregateError) return null;
-    throw error;
-  });
-  const [first] = PROBES;
-  const clusterId = isGatewayFailure(await sent.get(first)!, first.path) ? await shownId : null;
-  return clusterId ?? await requestClusterId((probe) => sent.get(probe)!);
-}
-
-/** Whether a gateway has responded to a probe with 5xx or its own page. */
-export function isGatewayFailure(response: HttpResult, path: string): boolean {
-  if (response.status === 200) return tryResultOf(response, path) === null;
-  return response.status >= 500 && !isFromStore(errorOf(response, false));
 }
 
 function isNotForwarded(response: HttpResult): boolean {

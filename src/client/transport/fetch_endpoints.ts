@@ -9,13 +9,7 @@ import { linkSignals, withSignals } from "../calls/signals.ts";
 import { KvorumError } from "../errors.ts";
 import { absoluteEndpoint } from "./absolute_endpoint.ts";
 import { FOREIGN } from "./cluster_identity.ts";
-import {
-  type ClusterProbe,
-  isGatewayFailure,
-  type ProbeOutcome,
-  requestClusterId,
-  requestClusterIdAtOnce,
-} from "./cluster_probe.ts";
+import { type ClusterProbe, type ProbeOutcome, requestClusterId } from "./cluster_probe.ts";
 import { ConnectionStatus, describeFailure } from "./connection_status.ts";
 import { errorOf, type HttpResult, isFromStore, readResponse } from "./json_response.ts";
 import { isRenewal } from "./pending_call.ts";
@@ -61,8 +55,6 @@ export class FetchEndpoints {
   /** Whether this is a browser in which streams may have taken all connections to a server. */
   mayLackConnections = false;
   readonly #options: FetchEndpointsOptions;
-  /** Where a gateway has responded to a probe with 5xx or its own page, in the current outage. */
-  readonly #failingGateways = new Set<string>();
   readonly #fetch: (request: Request, isLocalRead: boolean) => Promise<Response>;
   readonly #clock: Clock;
   readonly #attemptMs: number;
@@ -205,13 +197,8 @@ export class FetchEndpoints {
     this.status.servedBy(clusterId);
   }
 
-  /** Records that the cluster has served a call, so that the next failover starts afresh. */
-  noteServed(): void {
-    this.#failingGateways.clear();
-  }
-
   /** Like `clusterIdAt`, with a timeout for each request, whose outcome the status shows. */
-  async requestClusterId(
+  requestClusterId(
     base: string,
     token: AcceptedToken | null,
     timeoutMs: number,
@@ -219,18 +206,9 @@ export class FetchEndpoints {
   ): Promise<ProbeOutcome> {
     const send = ({ path, body, isAnonymous }: ClusterProbe, signal: AbortSignal) =>
       this.post(base, path, body, headersOf(isAnonymous ? null : token), signal);
-    const request = this.#failingGateways.has(base) ? requestClusterIdAtOnce : requestClusterId;
-    const { signal, abort, release } = linkSignals(ended);
-    try {
-      return await request(async (probe) => {
-        const response = await this.exchange(base, (it) => send(probe, it), timeoutMs, signal);
-        if (isGatewayFailure(response, probe.path)) this.#failingGateways.add(base);
-        return response;
-      }, this.choice.clusterId);
-    } finally {
-      abort();
-      release();
-    }
+    return requestClusterId((probe) =>
+      this.exchange(base, (signal) => send(probe, signal), timeoutMs, ended)
+    );
   }
 
   /** Returns a server's cluster ID, if it reports one. It leaves the client's status alone. */

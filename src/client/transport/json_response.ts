@@ -46,17 +46,11 @@ export function isFromStore(error: unknown): error is KvorumError {
  * @throws {KvorumError} for any other response
  */
 export function resultOf(response: HttpResult, path: string, mayLogIn: boolean): object {
-  const result = tryResultOf(response, path);
-  if (result === null) throw errorOf(response, mayLogIn);
-  return result;
-}
-
-/** Like {@linkcode resultOf}, but returns null for any other response. */
-export function tryResultOf(response: HttpResult, path: string): object | null {
   const body = response.status === 200 ? parse(response.text) : null;
   const result = Object(body?.result ?? body);
   // Safety: a gateway's own success must not acknowledge a write, or show a key as missing.
-  return body !== null && isResult(result, path) ? result : null;
+  if (body !== null && isResult(result, path)) return result;
+  throw errorOf(response, mayLogIn);
 }
 
 function isResult(result: { readonly header?: object }, path: string): boolean {

@@ -138,20 +138,6 @@ export const TRANSPORT_MUTANTS: readonly Mutant[] = [
     caughtBy: ["platform/fetch_connections_test.ts", "gives up a replacement"],
   },
   {
-    name: "transports: fetch never gets past the first probe of a failing gateway",
-    file: "client/transport/fetch_endpoints.ts",
-    search: "this.#failingGateways.has(base)",
-    replace: "false",
-    caughtBy: ["client/fetch_cluster_test.ts", "whose other paths get a"],
-  },
-  {
-    name: "transports: fetch waits at a failing gateway in every later failover",
-    file: "client/transport/fetch_endpoints.ts",
-    search: "this.#failingGateways.clear();",
-    replace: "",
-    caughtBy: ["client/fetch_cluster_test.ts", "at once in each failover"],
-  },
-  {
     name: "transports: fetch accepts the response of another cluster",
     file: "client/transport/fetch_transport.ts",
     search: "this.#endpoints.requireOwnCluster(base, clusterIdOf(request.result));",
