@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { excessesOf, readBounds } from "./faulty_member/bounds.ts";
-import { ROWS } from "./faulty_member/rows.ts";
+import { FAULT_ROWS, ROWS } from "./faulty_member/rows.ts";
 import { runRow } from "./faulty_member/run_row.ts";
 
 const BOUNDS = readBounds();
@@ -14,3 +14,11 @@ for (const [name, row] of Object.entries(ROWS)) {
     assertEquals(excessesOf(await runRow(row, 1), BOUNDS[name]), []);
   });
 }
+
+Deno.test("Clients with one URL stay within their bounds while a follower is cut from its leader", async () => {
+  const name = "leader: cut from one";
+  for (let seed = 1; seed <= 8; seed++) {
+    const cells = await runRow({ ...FAULT_ROWS[name], balancerLagMs: 0 }, seed);
+    assertEquals(excessesOf(cells, { response: 5_000, event: 5_000, failed: 0, lost10: 0 }), []);
+  }
+});

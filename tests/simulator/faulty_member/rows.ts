@@ -32,6 +32,8 @@ export interface Row extends ClusterSettings {
   readonly usesFetch?: boolean;
   /** Clients have one URL, whose balancer avoids the faulty member this long after its fault. */
   readonly balancerLagMs?: number;
+  /** Only a follower's link to the leader is cut, so that follower alone fails `/readyz`. */
+  readonly cutsFollower?: boolean;
 }
 
 /** Longer than any run. */
@@ -121,7 +123,10 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
 /** Each fault, of a leader and of a follower. */
 export const FAULT_ROWS: Readonly<Record<string, Row>> = Object.fromEntries(
   Object.entries(FAULTS).flatMap(([name, fault]) =>
-    (["leader", "follower"] as const).map((of) => [`${of}: ${name}`, { fault, of }])
+    (["leader", "follower"] as const).map((of) => [
+      `${of}: ${name}`,
+      { fault, of, cutsFollower: name === "cut from one" },
+    ])
   ),
 );
 

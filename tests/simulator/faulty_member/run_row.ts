@@ -29,7 +29,8 @@ export function runRow(row: Row, seed: number): Promise<Cells & { moves: number 
     cluster.network.linkOf = () => row.link ?? LOCAL;
     let avoidedFromMs = Infinity;
     if (row.balancerLagMs !== undefined) {
-      ports.balancesTo = (node) => node !== faulty || cluster.world.nowMs < avoidedFromMs;
+      const unready = row.cutsFollower ? follower : faulty;
+      ports.balancesTo = (node) => node !== unready || cluster.world.nowMs < avoidedFromMs;
     }
     if (row.hasLogins) await ports.requireLogins();
     const rival = ports.connect(leader);
