@@ -206,7 +206,14 @@ Deno.test("The playground page teaches Raft and is accessible", { ignore }, asyn
   await t.step("replays runs of the simulator", async () => {
     await page.getByRole("link", { name: "Replay" }).click();
     await page.getByText(/^All checks passed/).waitFor();
-    await press("Leader in a minority");
+    const lastCommand = await page.locator("code").textContent();
+    const story = page.getByRole("button", { name: "Leader in a minority" });
+    const shownAtOnce = await story.evaluate(async (button) => {
+      button.click();
+      await new Promise((resolve) => setTimeout(resolve));
+      return button.closest("section").textContent;
+    });
+    assert(!shownAtOnce.includes(lastCommand), "the last run's verdict goes with its title");
     await page.getByText(/^All checks passed/).waitFor();
     const [, seed] = /replay\.html#(\d+)$/.exec(page.url())!;
     assertStringIncludes(await page.locator("code").textContent() ?? "", `--seed ${seed}`);

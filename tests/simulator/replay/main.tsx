@@ -1,6 +1,6 @@
 /** A page that replays simulator runs. */
 import { render, type VNode } from "preact";
-import { useEffect, useState } from "preact/hooks";
+import { useLayoutEffect, useState } from "preact/hooks";
 import { ClusterPicture } from "../../../src/dashboard/picture/cluster_picture.tsx";
 import { History } from "../../../src/dashboard/picture/history.ts";
 import { Playhead } from "../../../src/dashboard/picture/playhead.ts";
@@ -35,7 +35,8 @@ function ReplayPage(): VNode {
   const [result, setResult] = useState<SeedResult | null>(null);
   const [problem, setProblem] = useState("");
   const [chosen, setChosen] = useState<string | null>(null);
-  useEffect(() => {
+  // Why: `useEffect` runs after the paint, which would show the last verdict under the new title.
+  useLayoutEffect(() => {
     const ending = new AbortController();
     setResult(null);
     setProblem("");
