@@ -55,6 +55,16 @@ export function subjectOf(token: string): string | null {
 }
 
 /**
+ * Returns the `quotaBytes` of a scoped token, or 0 for the default and for any other text.
+ * Ref: `src/api/auth/scoped_tokens.ts` has the format.
+ */
+export function quotaOf(token: string): number {
+  if (encodedScopeOf(token) === undefined) return 0;
+  const [_prefix, _scope, _issuer, _expiry, quota, signature] = token.split(".");
+  return signature === undefined ? Infinity : Number(quota) || 0;
+}
+
+/**
  * Checks a token against the option `userId`. The cluster rejects text that is no token.
  * @throws {KvorumError} if the token has another subject, or none
  */

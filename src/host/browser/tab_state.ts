@@ -6,6 +6,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import type { KvorumError } from "../../client/errors.ts";
+import { quotaOf, subjectOf } from "../../client/transport/token_bearer.ts";
 import { type Evidence, type Identity, isSameUser, NO_EVIDENCE } from "./identity.ts";
 import { emptyStatus, type WorkerStatus } from "./status.ts";
 import type { TabUser } from "./tab_user.ts";
@@ -120,10 +121,12 @@ function onToken(before: OpenTab, token: string, user: Identity | null): TabStep
   );
   const endsScope = isOtherUser || !mayGuess && tab.workerUser?.basis === "guess";
   if (tab.workerUser === null) return { tab, endsScope };
-  if (!endsScope && tab.workerUser.accepts(token)) {
+  if (!endsScope && keepsWorker(tab.workerUser, token)) {
     // A token confirms a guess.
-    const basis = user === null ? tab.workerUser.basis : "token";
-    return { tab: { ...tab, isUnused: false, workerUser: { ...tab.workerUser, basis } } };
+    const workerUser: TabUser = user === null
+      ? tab.workerUser
+      : { ...tab.workerUser, basis: "token", quotaBytes: quotaOf(token) };
+    return { tab: { ...tab, isUnused: false, workerUser } };
   }
   const reason = endsScope ? "the user has changed" : "the user's permissions have changed";
   const status = tab.workerUser.basis === "none" ? OPENING : emptyStatus("catching up", reason);
@@ -142,7 +145,7 @@ function onIdentified(before: OpenTab, user: TabUser): TabStep {
   // A newer token has arrived during the identification, which must therefore be repeated.
   const isOutdated = isOtherUser && user.basis !== "secret" ||
     user.basis === "guess" && !before.mayGuess ||
-    before.token !== null && !user.accepts(before.token);
+    before.token !== null && !keepsWorker(user, before.token);
   if (isOutdated) return { tab: before };
   return {
     tab: withWorkerUser({ ...tab, isUnused: false }, user),
@@ -152,6 +155,15 @@ function onIdentified(before: OpenTab, user: TabUser): TabStep {
     // The refusal concerned earlier credentials, so calls wait for the worker again.
     ...before.kind === "refused" && { status: OPENING },
   };
+}
+
+/**
+ * Whether a tab with this token can stay with a user's worker. A worker writes with the token of
+ * its own login, so another `quotaBytes` needs another worker, as other permissions do.
+ */
+function keepsWorker({ accepts, quotaBytes }: TabUser, token: string): boolean {
+  if (!accepts(token)) return false;
+  return quotaBytes === undefined || subjectOf(token) === null || quotaOf(token) === quotaBytes;
 }
 
 /** Makes `user` the user of the tab's scope. Null leaves the scope as it is. */

@@ -1,7 +1,7 @@
 /** Determines who a tab's credentials stand for, and so which worker and stored copy it may use. */
 import { KvorumError } from "../../client/errors.ts";
 import { openTransport } from "../../client/transport/open_transport.ts";
-import { bearerOf, checkUserId, subjectOf } from "../../client/transport/token_bearer.ts";
+import { bearerOf, checkUserId, quotaOf, subjectOf } from "../../client/transport/token_bearer.ts";
 import { pause, waitAtMost } from "../../platform/wait.ts";
 import { PLATFORM_CLOCK } from "../../platform/clock.ts";
 import { isStorageBlocked } from "../../platform/page.ts";
@@ -57,6 +57,8 @@ export interface TabUser extends Identity {
    * accepted.
    */
   readonly mayShare: boolean;
+  /** The `quotaBytes` of the tokens that this user's worker logs in with, once one is known. */
+  readonly quotaBytes?: number | undefined;
   /** Whether this user's worker may log in with a token. */
   readonly accepts: (token: string) => boolean;
   /** Returns a token for a login. Throws if the token has another owner. */
@@ -183,6 +185,7 @@ async function tokenUser(
     name: bearerOf(first)?.subject === "" ? "" : entry.user,
     predecessor: superseded.find((old) => old.owner.startsWith(`${scope}.`))?.owner,
     mayShare: verified !== null,
+    quotaBytes: quotaOf(first),
     afterOpen: () => superseded.length > 0 && remember(isSuperseded),
   };
 }

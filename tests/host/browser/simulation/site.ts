@@ -30,7 +30,12 @@ export interface Site {
   /** With `hasExtra`, the user may also read `extra/NAME`. */
   tokenOf(
     user: string,
-    options?: { hasExtra?: boolean; hasSubject?: boolean; ttlSeconds?: number },
+    options?: {
+      hasExtra?: boolean;
+      hasSubject?: boolean;
+      ttlSeconds?: number;
+      quotaBytes?: number;
+    },
   ): Promise<string>;
 }
 
@@ -64,11 +69,11 @@ async function startSite(deployment: Deployment): Promise<Site> {
         onDial?.(channel);
         return channel;
       }, { token, clock, prng: world.prng }),
-    async tokenOf(user, { hasExtra = false, hasSubject = true, ttlSeconds = 20 } = {}) {
+    async tokenOf(user, { hasExtra = false, hasSubject = true, ttlSeconds = 20, quotaBytes } = {}) {
       const prefixes = [`${user}/`];
       if (USERS.includes(user)) prefixes.push("team/", ...hasExtra ? [`extra/${user}`] : []);
       const permissions = prefixes.map((prefix) => ({ access: "readwrite", range: { prefix } }));
-      const options = { permissions, ttlSeconds, ...hasSubject && { subject: user } };
+      const options = { permissions, ttlSeconds, quotaBytes, ...hasSubject && { subject: user } };
       return (await issueToken(root, options)).token;
     },
   };

@@ -134,6 +134,32 @@ Deno.test(
   }),
 );
 
+for (const role of ["runs the worker", "shares a worker", "has opened without a token"]) {
+  Deno.test(
+    `renewToken() applies a new quotaBytes in a tab that ${role}`,
+    scripted(async ({ as, open, sleep }) => {
+      const withQuota = (quotaBytes: number) => as("ann", { quotaBytes, ttlSeconds: 600 });
+      const first = await open(withQuota(5_000));
+      if (role === "has opened without a token") await first.replica.close();
+      const second = await open(role === "has opened without a token" ? failing : first.token);
+      const tab = role === "runs the worker" ? first : second;
+      tab.token = first.token;
+      await sleep(15_000);
+      const holding = holdLock(tab);
+      await sleep(1_000);
+      const codes = [];
+      for (const quotaBytes of [5_000, 50_000, 5_000, Infinity]) {
+        tab.token = withQuota(quotaBytes);
+        await tab.replica.renewToken();
+        codes.push(await codeOf(tab.client.put(`ann/${codes.length}`, "x".repeat(10_000))));
+      }
+      assertEquals(codes, ["RESOURCE_EXHAUSTED", "OK", "RESOURCE_EXHAUSTED", "OK"]);
+      await sleep(15_000);
+      assertEquals([tab.shown(), tab.userChanges, holding.state], ["ann", 0, "pending"]);
+    }),
+  );
+}
+
 Deno.test(
   "renewToken() reports a failure, and keeps the login",
   scripted(async ({ as, open }) => {
