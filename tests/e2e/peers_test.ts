@@ -181,6 +181,8 @@ Deno.test("peer certificates serve in place of the secret", async () => {
 
   const plain = ["--name=a", `--peers=${all.peerUrls.a}`, ...all.flags];
   await assertRejects(() => parseServeOptions(plain, () => undefined), Error, "https:// URL");
+  const mixed = [...plain, `--listen-peer-urls=${all.peerUrls.a},http://127.0.0.1:2380`];
+  await assertRejects(() => parseServeOptions(mixed, () => undefined), Error, "authenticated");
 });
 
 Deno.test("--peers is rejected without a name or authentication, or beside its rivals", async () => {
