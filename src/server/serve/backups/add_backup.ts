@@ -9,7 +9,7 @@ import { peek } from "../../runtime/peek.ts";
 import type { FileContent } from "../data/file_content.ts";
 import { checkedSnapshot, type OnProgress } from "../data/snapshot_files.ts";
 import type { Cipher } from "./age.ts";
-import { type BackupFile, supersedes } from "./backup_file.ts";
+import { type BackupFacts, type BackupFile, supersedes } from "./backup_file.ts";
 import type { Destination } from "./destination.ts";
 import { expiredBackups, type Retention } from "./retention.ts";
 
@@ -38,7 +38,8 @@ export interface AddedBackup {
  * Stores a snapshot, compares the stored bytes with those that it wrote, and only then deletes the
  * backups that have expired. A failure before that deletes no backup.
  *
- * @param snapshot The file in pieces, the last of which is its digest.
+ * @param snapshot The file in pieces, the last of which is its digest. The snapshot must not begin
+ * before its first piece is read.
  */
 export async function addBackup(
   destination: Destination,
@@ -46,9 +47,20 @@ export async function addBackup(
   { retention, encrypt, wallMs, inspect, onProgress = () => {} }: BackupOptions,
 ): Promise<AddedBackup> {
   await using resources = new AsyncDisposableStack();
+  // Safety: a snapshot that begins after this listing has all writes of the listed backups, unless
+  // the cluster has lost them. So a lower revision proves a restart, whatever the clocks show.
+  const earlier = await destination.list();
   const checked = checkedSnapshot(snapshot, onProgress);
   const { start, chunks } = await peek(checked, SNAPSHOT_IDENTITY_BYTES, resources);
-  const facts = { ...readSnapshotIdentity(start), timeMs: wallMs(), isEncrypted: encrypt !== null };
+  const { clusterId, revision } = readSnapshotIdentity(start);
+  const previous = earlier.findLast((file) => file.clusterId === clusterId);
+  const facts: BackupFacts = {
+    timeMs: wallMs(),
+    clusterId,
+    revision,
+    followsRestart: previous !== undefined && revision < previous.revision,
+    isEncrypted: encrypt !== null,
+  };
   const written = new Digest();
   const verify = async (stored: FileContent) => {
     const read = new Digest();

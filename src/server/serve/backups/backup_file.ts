@@ -1,7 +1,8 @@
 /** The name of a backup, which is all that a listing tells about it. */
 import { formatId } from "../../../base/ids.ts";
 
-const NAME = /^kvorum-(\d{8}T\d{9}Z)-([0-9a-f]+)-r(\d+)(?:-[0-9a-f]{8})?\.snapshot(\.age)?$/;
+const NAME =
+  /^kvorum-(\d{8}T\d{9}Z)-([0-9a-f]+)-r(\d+)(-restarted)?(?:-[0-9a-f]{8})?\.snapshot(\.age)?$/;
 const TIME_PARTS = /^(\d{4})(\d\d)(\d\dT\d\d)(\d\d)(\d\d)(\d{3})Z$/;
 
 /** What a backup's name records. */
@@ -10,6 +11,8 @@ export interface BackupFacts {
   readonly timeMs: number;
   readonly clusterId: bigint;
   readonly revision: number;
+  /** Whether it is the first backup since its cluster restarted empty. */
+  readonly followsRestart: boolean;
   readonly isEncrypted: boolean;
 }
 
@@ -23,8 +26,9 @@ export interface BackupFile extends BackupFacts {
  * @param tag Eight hexadecimal digits that make the name unique.
  */
 export function backupFile(facts: BackupFacts, tag?: string): BackupFile {
-  const { timeMs, clusterId, revision, isEncrypted } = facts;
+  const { timeMs, clusterId, revision, followsRestart, isEncrypted } = facts;
   const parts = ["kvorum", formatTime(timeMs), formatId(clusterId), `r${revision}`];
+  if (followsRestart) parts.push("restarted");
   if (tag !== undefined) parts.push(tag);
   return { ...facts, name: `${parts.join("-")}.snapshot${isEncrypted ? ".age" : ""}` };
 }
@@ -32,11 +36,17 @@ export function backupFile(facts: BackupFacts, tag?: string): BackupFile {
 /** The backups among the names of files, oldest first. */
 export function backupsAmong(names: readonly string[]): BackupFile[] {
   return names.toSorted().flatMap((name) => {
-    const [, time = "", cluster, revision, age] = NAME.exec(name) ?? [];
+    const [, time = "", cluster, revision, restarted, age] = NAME.exec(name) ?? [];
     const timeMs = Date.parse(time.replace(TIME_PARTS, "$1-$2-$3:$4:$5.$6Z"));
     if (Number.isNaN(timeMs)) return [];
-    const clusterId = BigInt(`0x${cluster}`);
-    return { name, timeMs, clusterId, revision: Number(revision), isEncrypted: age !== undefined };
+    return {
+      name,
+      timeMs,
+      clusterId: BigInt(`0x${cluster}`),
+      revision: Number(revision),
+      followsRestart: restarted !== undefined,
+      isEncrypted: age !== undefined,
+    };
   });
 }
 

@@ -96,8 +96,8 @@ export class BackupSchedule implements AsyncDisposable {
     // A file from the future shows a wrong clock, so the others' times prove nothing either.
     const isRecent = monitor.ageMs < intervalMs && past.length === own.length;
     if (!await opened) return;
-    // Safety: a cluster that has restarted empty backs up at once. Retention and restores then see
-    // the fall in revisions, even after the new history has passed the old one.
+    // Safety: a cluster that has restarted empty backs up at once. That backup's name records the
+    // restart, which no revision shows once the new history has passed the old one.
     if (isRecent && await this.#hasReached(past.at(-1)!.revision)) return;
     const { file, byteLength, deleted } = await addBackup(destination, this.#snapshot(), {
       retention: DEFAULT_RETENTION,

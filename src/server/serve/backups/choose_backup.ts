@@ -2,9 +2,6 @@ import { CommandError } from "../../../base/command_error.ts";
 import { formatId } from "../../../base/ids.ts";
 import type { BackupFile } from "./backup_file.ts";
 
-/** Backups whose times differ by more than this were not taken at the same time. */
-const CONCURRENT_MS_MAX = 60_000;
-
 /**
  * The backup that a user who names only a destination must mean: the newest one.
  *
@@ -23,7 +20,7 @@ export function chooseBackup(
   const clusters = [...Map.groupBy(listed, ({ clusterId }) => clusterId).values()];
   const candidates = clusters.flatMap((files) => {
     const highest = files.reduce((best, file) => file.revision >= best.revision ? file : best);
-    const lastOfHistories = files.filter((file, at) => endsHistory(file, files[at + 1]));
+    const lastOfHistories = files.filter((_, at) => files[at + 1]?.followsRestart ?? true);
     return files.filter((file) => file === highest || lastOfHistories.includes(file));
   });
   if (candidates.length <= 1) return candidates[0] ?? null;
@@ -32,16 +29,6 @@ export function chooseBackup(
     : "a backup has a lower revision than an earlier one, as after a cluster has restarted empty";
   const lines = candidates.map((file) => `  ${locationOf(file.name)} (${describeBackup(file)})`);
   throw new CommandError(`Cannot choose a backup: ${cause}. Name one of:\n${lines.join("\n")}`);
-}
-
-/**
- * Whether a file is the newest, or the last before its cluster restarted empty. The new history may
- * pass the old one's revision later. Members that back up at the same time can also swap two close
- * revisions, which is no restart.
- */
-function endsHistory(file: BackupFile, next: BackupFile | undefined): boolean {
-  if (next === undefined || next.revision < file.revision / 2) return true;
-  return next.revision < file.revision && next.timeMs - file.timeMs > CONCURRENT_MS_MAX;
 }
 
 /** A backup's time, cluster and revision. */

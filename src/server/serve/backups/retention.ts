@@ -33,10 +33,10 @@ export function expiredBackups(
   const days = new Set([...new Set(history.map(dayOf))].reverse().slice(0, retention.days));
   return history.filter((file, at) => {
     if (history.length - at <= retention.newest) return false;
-    const [previous = file, next] = [history[at - 1], history[at + 1]];
+    const next = history[at + 1];
     // A falling revision shows that the cluster restarted empty. The backup before it is the last
-    // with the lost data, and the one after it stays so that the fall remains visible.
-    const isAtRestart = next.revision < file.revision || file.revision < previous.revision;
+    // with the lost data, and the one after it stays so that a restore sees the restart.
+    const isAtRestart = next.revision < file.revision || file.followsRestart;
     return !(days.has(dayOf(file)) && (dayOf(next) !== dayOf(file) || isAtRestart));
   });
 }

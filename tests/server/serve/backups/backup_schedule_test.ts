@@ -35,6 +35,7 @@ function scheduled(dir = tempDirectory()) {
     lines,
     place: (hour: number, clusterId = backend.clusterId, revision = 1) =>
       fs.writeFileSync(`${dir}/${backupAt(hour, revision, clusterId).name}`, ""),
+    restarts: () => backupsAmong(fs.readdirSync(dir)).map((file) => file.followsRestart),
     count: () => backupsAmong(fs.readdirSync(dir)).length,
     start(encrypt = null): void {
       const sources = { backend, monitor, logger, opened: Promise.resolve(true) };
@@ -74,7 +75,9 @@ Deno.test("BackupSchedule takes one backup at once if its cluster has restarted 
   await member.asleep();
   assertEquals(member.count(), 2);
   await member.pass(0.5);
-  assertEquals(member.count(), 2);
+  assertEquals(member.restarts(), [false, true]);
+  await member.pass(0.6);
+  assertEquals(member.restarts(), [false, true, false]);
 });
 
 Deno.test("BackupSchedule takes one backup per interval beside a file from the future", async () => {

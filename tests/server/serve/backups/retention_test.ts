@@ -6,7 +6,7 @@ import {
   DEFAULT_RETENTION,
   expiredBackups,
 } from "../../../../src/server/serve/backups/retention.ts";
-import { backupAt, HOUR_MS } from "./snapshots.ts";
+import { backupAt, HOUR_MS, restartAt } from "./snapshots.ts";
 
 const range = (from: number, before: number, step = 1) =>
   Array.from({ length: Math.ceil((before - from) / step) }, (_, at) => from + at * step);
@@ -44,7 +44,7 @@ Deno.test("expiredBackups() spares other clusters, higher revisions and later ti
 
 Deno.test("expiredBackups() keeps the last backup before an empty restart, whose revision is passed", () => {
   const files = range(0, 200).map((hour) =>
-    backupAt(hour, hour <= 5 ? 100 + hour : hour * 10 - 59)
+    hour === 6 ? restartAt(hour, 1) : backupAt(hour, hour < 6 ? 100 + hour : hour * 10 - 59)
   );
   assertEquals(hoursOf(afterAdding(files)).slice(0, 4), [5, 6, 23, 47]);
 });
@@ -72,7 +72,7 @@ Deno.test("expiredBackups() leaves a successor of every backup, with stale listi
 
 Deno.test("backupsAmong() reads the names of every release, and no others", () => {
   const names = [
-    "kvorum-20270105T120000001Z-ab-r10-0123abcd.snapshot.age",
+    "kvorum-20270105T120000001Z-ab-r10-restarted-0123abcd.snapshot.age",
     "kvorum-20270105T120000000Z-ab-r9.snapshot",
     "kvorum-20271305T120000000Z-ab-r9.snapshot",
     "kvorum-20270105T120000000Z-ab-r9.snapshot.bak",
@@ -80,8 +80,22 @@ Deno.test("backupsAmong() reads the names of every release, and no others", () =
   ];
   const timeMs = Date.UTC(2027, 0, 5, 12);
   assertEquals(backupsAmong(names), [
-    { name: names[1], timeMs, clusterId: 0xabn, revision: 9, isEncrypted: false },
-    { name: names[0], timeMs: timeMs + 1, clusterId: 0xabn, revision: 10, isEncrypted: true },
+    {
+      name: names[1],
+      timeMs,
+      clusterId: 0xabn,
+      revision: 9,
+      followsRestart: false,
+      isEncrypted: false,
+    },
+    {
+      name: names[0],
+      timeMs: timeMs + 1,
+      clusterId: 0xabn,
+      revision: 10,
+      followsRestart: true,
+      isEncrypted: true,
+    },
   ]);
 });
 
@@ -95,7 +109,7 @@ Deno.test("chooseBackup() takes the newest backup only if no other can be meant"
   assertEquals(listedBy(backupAt(1, 5), full, backupAt(3, 1), emptied), [full.name, emptied.name]);
   assertEquals(listedBy(backupAt(1, 5), full, restored), [full.name, restored.name]);
   const overtaking = backupAt(5, 31);
-  assertEquals(listedBy(full, backupAt(3, 8), overtaking), [full.name, overtaking.name]);
-  assertEquals(listedBy(full, backupAt(2.001, 1), overtaking), [full.name, overtaking.name]);
-  assertEquals(choose(full, backupAt(2.001, 8), overtaking), overtaking);
+  assertEquals(listedBy(full, restartAt(2.001, 8), overtaking), [full.name, overtaking.name]);
+  // Two members backed up at the same time, and the clock of one was an hour ahead.
+  assertEquals(choose(full, backupAt(3, 8), overtaking), overtaking);
 });

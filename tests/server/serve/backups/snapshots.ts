@@ -38,5 +38,11 @@ export function add(
 
 /** A backup that was taken this many hours after 1970 began. */
 export function backupAt(hour: number, revision: number, clusterId = 7n): BackupFile {
-  return backupFile({ timeMs: hour * HOUR_MS, revision, clusterId, isEncrypted: false });
+  const timeMs = hour * HOUR_MS;
+  return backupFile({ timeMs, revision, clusterId, followsRestart: false, isEncrypted: false });
+}
+
+/** The first backup since its cluster restarted empty. */
+export function restartAt(hour: number, revision: number): BackupFile {
+  return backupFile({ ...backupAt(hour, revision), followsRestart: true });
 }
