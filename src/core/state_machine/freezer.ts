@@ -27,6 +27,7 @@ export interface Backup {
    */
   measure(): boolean;
   readonly byteLength: number;
+  /** Call it once. */
   parts(): Iterable<Uint8Array>;
   release(): void;
 }
@@ -42,13 +43,13 @@ export interface FrozenData {
   release(): void;
 }
 
-/** A machine in memory shares its immutable segments, so it has nothing to release. */
+/** A machine in memory shares its immutable segments with its readers. */
 export function memoryFreezer(machine: Machine): Freezer {
   return {
     beginBackup(origin) {
       const parts = encodeSnapshotFile({ ...origin, ...machine.snapshot({ isBackup: true }) });
       const byteLength = parts.reduce((sum, part) => sum + part.length, 0);
-      return { measure: () => true, byteLength, parts: () => parts, release() {} };
+      return { measure: () => true, byteLength, ...machine.backups.add(parts) };
     },
     beginFrozenHash(revision) {
       return { pass: machine.store.beginHash(revision), msMax: SLICED_WORK_MS_MAX, release() {} };

@@ -50,6 +50,7 @@ import type { MembershipChange } from "./membership_change.ts";
 import { MembersTable } from "./members.ts";
 import type { MachineState } from "./outcome.ts";
 import type { CommandResult, Reason } from "./result.ts";
+import { OpenBackups } from "./open_backups.ts";
 import { ProposerTable } from "./proposer_table.ts";
 
 /**
@@ -118,6 +119,8 @@ export class Machine {
   readonly alarms: AlarmTable = new AlarmTable();
   /** Users, roles and permissions. */
   readonly auth: AuthTable;
+  /** The backups that are being sent. They are local, and no part of the replicated state. */
+  readonly backups: OpenBackups;
 
   /** The tables in the snapshot header, in stored order. The leases come first. */
   readonly tables: readonly SnapshotPart[];
@@ -140,6 +143,7 @@ export class Machine {
     this.#compactionStepBytes = compactionStepBytes ?? COMPACTION_STEP_BYTES;
     this.#levelMax = levelMax ?? LEVEL;
     this.store = new HashedStore(options, start);
+    this.backups = new OpenBackups(this.store);
     this.#onLeaseGrowth = options.onLeaseGrowth ?? (() => {});
     const { leases, beginRevocation } = start ??
       revocableInBulk(this.store, new LeaseTable(this.#onLeaseGrowth));
@@ -255,6 +259,7 @@ export class Machine {
     this.#state.prepared = null;
     this.auth.noteStore();
     this.store.compactStep(this.#compactionStepBytes);
+    this.backups.noteStore();
     return { origin, incarnation, number, duplicate, results };
   }
 
@@ -343,6 +348,7 @@ export class Machine {
       this.#state.prepared = null;
       this.store.endRestore(pass);
       restore(this);
+      this.backups.cancelExcess();
     };
   }
 

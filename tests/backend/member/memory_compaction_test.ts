@@ -1,9 +1,9 @@
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { ANONYMOUS_CONTEXT } from "../../../src/api/call_context.ts";
 import { toRpcError } from "../../../src/api/errors.ts";
 import { createServices } from "../../../src/api/services/services.ts";
 import type { Member } from "../../../src/backend/member/member.ts";
-import { EMPTY_BYTES } from "../../../src/base/bytes.ts";
+import { concatBytes, EMPTY_BYTES } from "../../../src/base/bytes.ts";
 import { encodeUtf8 } from "../../../src/base/utf8.ts";
 import { create } from "../../../src/proto/codec.ts";
 import { DeleteRangeRequest, PutRequest } from "../../../src/proto/kv.ts";
@@ -134,3 +134,27 @@ for (const [name, retention] of Object.entries(RETENTIONS)) {
     assert(!hasCompacted(member), "history was compacted");
   });
 }
+
+/** Reads the first `partCount` parts of a backup, overwrites all 60 keys twice, and reads on. */
+async function backUpDuringOverwrites(residentBytes: number, partCount: number): Promise<void> {
+  await using cluster = await start(1, { ...LARGE, memory: { ...MEMORY, residentBytes } });
+  const [{ member }] = cluster.nodes;
+  const keyOf = (i) => `live/${i % 60}`;
+  await put(cluster, member, 60, keyOf);
+  const backup = member.freezer.beginBackup({ clusterId: 1n, index: 1, term: 1 });
+  const unread = backup.parts()[Symbol.iterator]();
+  const parts = Array.from({ length: partCount }, () => unread.next().value);
+  assertEquals(await put(cluster, member, 120, keyOf), []);
+  assert(member.machine.store.compactRevision > 61);
+  parts.push(...unread);
+  assertEquals(concatBytes(parts).length, backup.byteLength);
+}
+
+Deno.test("a backup fails if the records that only it keeps exceed a member's memory", async () => {
+  await assertRejects(() => backUpDuringOverwrites(130_000, 1), Error, "at its memory limit");
+});
+
+Deno.test("a backup outlasts compactions while its unsent records fit a member's memory", async () => {
+  await backUpDuringOverwrites(170_000, 1);
+  await backUpDuringOverwrites(130_000, 16);
+});
