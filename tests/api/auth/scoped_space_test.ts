@@ -29,6 +29,8 @@ import { PASSWORD } from "../users.ts";
 
 const QUOTA_BYTES = 2_000_000;
 const VALUE = "x".repeat(10_000);
+/** What a key such as "ann/a" with `VALUE` counts as. */
+const KEY_BYTES = 10_261;
 const URLS = ["http://localhost"];
 
 const permissionsOf = (subject: string) =>
@@ -36,6 +38,9 @@ const permissionsOf = (subject: string) =>
 
 const refused = (call: () => Promise<unknown>, text: string) =>
   assertRejects(call, KvorumError, text);
+
+const rename = (client: KvorumClient, from: string, to: string) =>
+  client.txn().do(op.delete(from), op.put(to, VALUE)).commit();
 
 interface Limits {
   readonly keepsHistory?: boolean;
@@ -162,6 +167,53 @@ for (const host of ["member", "Deno KV"] as const) {
     for (const write of growing) await refused(write, "quotaBytes is 15000");
     await ann.delete("ann/b");
     for (const write of growing) await write();
+  });
+
+  Deno.test(`A tenant at its allowance can take a lock, and rename a key: ${host}`, async () => {
+    await using site = await setUp(host);
+    const ann = await site.tenant("ann", KEY_BYTES);
+    await ann.put("ann/a", VALUE);
+    await rename(ann, "ann/a", "ann/b");
+    await lock(ann, "ann/lock", { label: "x".repeat(256) }, async () => {
+      await rename(ann, "ann/b", "ann/c");
+      await refused(() => ann.put("ann/d", ""), "quotaBytes is");
+      await ann.put("ann/c", "short");
+    });
+    assertEquals((await site.root.range({ prefix: "ann/" })).count, 1);
+    assertEquals((await site.root.get("ann/c"))?.text(), "short");
+  });
+
+  Deno.test(`Leased keys exceed an allowance by at most 8 KiB: ${host}`, async () => {
+    await using site = await setUp(host);
+    const ann = await site.tenant("ann", KEY_BYTES);
+    await ann.put("ann/a", VALUE);
+    const { id: lease } = await ann.leases.grant(600);
+    const withData = ann.txn().do(op.put("ann/b", "", { lease }), op.put("ann/c", ""));
+    await refused(() => withData.commit(), "quotaBytes is");
+    // Each key counts as 512 bytes.
+    const putLeased = (n: number) => ann.put(`ann/${100 + n}`, "x".repeat(249), { lease });
+    assertEquals((await flood(putLeased, 40))[0], 16);
+    // Taking the keys off their lease makes no room for others.
+    for (let n = 0; n < 16; n++) await ann.put(`ann/${100 + n}`, "x".repeat(249));
+    await refused(() => putLeased(16), "quotaBytes is");
+  });
+
+  Deno.test(`A delete pays once, for puts in its own range and branch: ${host}`, async () => {
+    await using site = await setUp(host);
+    const permissions = [...permissionsOf("ann"), ...permissionsOf("bob")];
+    const { token } = await issueToken(site.root, { permissions, quotaBytes: KEY_BYTES });
+    const ann = site.bearer(token);
+    for (const key of ["ann/a", "bob/a"]) await ann.put(key, VALUE);
+    const [remove, put] = [op.delete("ann/a"), op.put("ann/b", VALUE)];
+    const growing = [
+      ann.txn().do(remove, op.put("ann/b", `${VALUE}x`)),
+      ann.txn().do(remove, remove, put, op.put("ann/c", VALUE)),
+      ann.txn().do(op.delete("ann/missing"), put),
+      ann.txn().do(op.delete("bob/a"), put),
+      ann.txn().when(compare.missing("ann/a")).do(remove).otherwise(put),
+    ];
+    for (const txn of growing) await refused(() => txn.commit(), "quotaBytes is");
+    assertEquals((await flood((n) => rename(ann, "ann/a", `ann/${n}`), 10))[0], 1);
   });
 
   Deno.test(`Tokens without an allowance leave a reserve, and rations: ${host}`, async () => {

@@ -1,21 +1,26 @@
 import { type Backend, NO_LEASES } from "../../../backend/backend.ts";
 import type { KeyInterval } from "../../../core/mvcc/key_interval.ts";
-import type { PutRequest } from "../../../proto/kv.ts";
+import type { PutRequest, TxnRequest } from "../../../proto/kv.ts";
 import { measureInterval } from "../../services/interval_size.ts";
-import { KEY_OVERHEAD_BYTES, putCost } from "../../services/quota.ts";
+import { KEY_OVERHEAD_BYTES, txnCost } from "../../services/quota.ts";
 import { SpaceRefusal } from "./refusal.ts";
-import { growthOf } from "./write_cost.ts";
+import { growthOf, netCostOf } from "./write_cost.ts";
 
 /** How long a measured size is trusted. It misses other servers' writes, and those of users. */
 const SIZE_TTL_MS = 2_000;
 /** The scans of one range start at least this many times their duration apart. */
 const SCAN_SPACING = 10;
+/**
+ * How far a range may exceed its allowance through writes that grow it only by keys on a lease.
+ * That is about 28 entries of locks, which a tenant may need in order to shrink its data.
+ */
+const LOCK_HEADROOM_BYTES = 8_192;
 
 /** The part of a write that falls into one range. */
 export interface RangeWrite {
   readonly quotaBytes: number;
-  /** Sums a weight over its puts. */
-  weigh(weightOf: (put: PutRequest) => number): number;
+  /** An outline with its puts and deletes. */
+  readonly txn: TxnRequest;
   /** Resolves once the write has succeeded or failed. */
   readonly settled: Promise<void>;
   readonly signal: AbortSignal | undefined;
@@ -55,7 +60,7 @@ export class RangeAccount {
   admit(write: RangeWrite): Promise<void> | null {
     const { store } = this.#backend.machine;
     const isFirst = this.#finishedTicket === this.#lastTicket;
-    const costBytes = write.weigh(putCost);
+    const costBytes = txnCost(write.txn);
     // No range is larger than the store, so a small store needs no lookup and no measurement.
     const storeBytes = store.bytesTotal + KEY_OVERHEAD_BYTES * store.keyCount;
     if (isFirst && storeBytes + this.#inFlightBytes + costBytes <= write.quotaBytes) {
@@ -77,19 +82,31 @@ export class RangeAccount {
     if (this.#chargeIfKnown(write, this.#growthOf(write))) return;
     // One measurement serves all the writes that were waiting for it.
     if (ticket > this.#measuredTicket || this.#addedBytes > 0) await this.#measure();
-    const { bytes } = this.#measured;
     const grownBytes = this.#growthOf(write);
-    if (grownBytes > 0 && bytes + grownBytes > write.quotaBytes) {
-      throw new SpaceRefusal(
-        `the token's range holds ${bytes} bytes, the write adds ${grownBytes} and ` +
-          `the token's quotaBytes is ${write.quotaBytes}`,
-      );
-    }
+    if (grownBytes > 0) this.#checkFits(write);
+    // Safety: the charge ignores the write's deletes. The next write near the allowance therefore
+    // waits for this one and measures again, so two writes cannot both count one deleted key.
     this.#charge(write, grownBytes);
   }
 
+  /** @throws {SpaceRefusal} if a write does not fit, by the measurement that it has waited for */
+  #checkFits({ txn, quotaBytes }: RangeWrite): void {
+    const { store } = this.#backend.machine;
+    const { bytes } = this.#measured;
+    const growth = (put: PutRequest): number => growthOf(store, put);
+    const netBytes = netCostOf(store, txn, growth);
+    const unleasedBytes = netCostOf(store, txn, (put) => put.lease === 0n ? growth(put) : 0);
+    // Safety: a rename has a limit too, because several servers may each rename the same key.
+    const limitBytes = unleasedBytes > 0 ? quotaBytes : quotaBytes + LOCK_HEADROOM_BYTES;
+    if (bytes + netBytes <= limitBytes) return;
+    throw new SpaceRefusal(
+      `the token's range holds ${bytes} bytes, the write adds ${netBytes} and ` +
+        `the token's quotaBytes is ${quotaBytes}`,
+    );
+  }
+
   #growthOf(write: RangeWrite): number {
-    return write.weigh((put) => growthOf(this.#backend.machine.store, put));
+    return txnCost(write.txn, (put) => growthOf(this.#backend.machine.store, put));
   }
 
   /** Counts a write and returns true, if it fits by a recent measurement. */

@@ -7,10 +7,9 @@ import type { Backend } from "../../../backend/backend.ts";
 import { compareBytes, latin1 } from "../../../base/bytes.ts";
 import type { KeyInterval } from "../../../core/mvcc/key_interval.ts";
 import type { ScopedRights } from "../../../core/state_machine/auth/scoped_logins.ts";
-import { operationsOf } from "../../../proto/keys.ts";
+import { mapOperations, operationsOf } from "../../../proto/keys.ts";
 import type { TxnRequest } from "../../../proto/kv.ts";
 import type { Rpc } from "../../../proto/rpc.ts";
-import { txnCost } from "../../services/quota.ts";
 import { LeaseAllowance } from "./lease_allowance.ts";
 import { RangeAccount, type RangeWrite } from "./range_account.ts";
 import { SpaceRefusal } from "./refusal.ts";
@@ -61,9 +60,8 @@ export class ScopedSpace {
     try {
       const ranges = txn === null || quotaBytes === Infinity ? [] : rangesOf(bearer, txn);
       for (const range of ranges) {
-        const weigh: RangeWrite["weigh"] = (weightOf) =>
-          txnCost(txn!, (put) => bearer.writable.around(put.key) === range ? weightOf(put) : 0);
-        const admitted = this.#accountOf(range).admit({ quotaBytes, weigh, settled, signal });
+        const write: RangeWrite = { quotaBytes, txn: partOf(bearer, txn!, range), settled, signal };
+        const admitted = this.#accountOf(range).admit(write);
         if (admitted !== null) await admitted;
       }
       if (cost === GRANT_COST && quotaBytes !== Infinity) {
@@ -105,4 +103,12 @@ function rangesOf({ writable }: ScopedRights, txn: TxnRequest): KeyInterval[] {
   const ranges = operationsOf(txn)
     .flatMap(({ requestPut }) => (requestPut && writable.around(requestPut.key)) ?? []);
   return [...new Set(ranges)].sort((a, b) => compareBytes(a.start, b.start));
+}
+
+/** A transaction without its puts and deletes in the bearer's other ranges. */
+function partOf({ writable }: ScopedRights, txn: TxnRequest, range: KeyInterval): TxnRequest {
+  return mapOperations(txn, (operation) => {
+    const write = operation.requestPut ?? operation.requestDeleteRange;
+    return write !== undefined && writable.around(write.key) === range ? operation : {};
+  });
 }

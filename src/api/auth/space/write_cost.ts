@@ -1,10 +1,11 @@
 /** Estimates what a bearer's write adds to the store. */
+import { latin1 } from "../../../base/bytes.ts";
 import { LEASE_BYTES } from "../../../base/limits.ts";
 import { ATTACHMENT_BYTES } from "../../../core/lease/lease_table.ts";
 import type { StoreView } from "../../../core/mvcc/store_view.ts";
 import { JOBS, NEXT_JOBS_MAX, type NextRequest } from "../../../proto/jobs.ts";
 import { type ExtendedOp, operationsOf, outlineOfTxn, txnOfCall } from "../../../proto/keys.ts";
-import type { PutRequest, TxnRequest } from "../../../proto/kv.ts";
+import type { PutRequest, RequestOp, TxnRequest } from "../../../proto/kv.ts";
 import type { Rpc } from "../../../proto/rpc.ts";
 import { CLAIM_BYTES, KEY_OVERHEAD_BYTES, putCost, txnCost } from "../../services/quota.ts";
 
@@ -49,6 +50,26 @@ export function costOfCall(store: StoreView, rpc: Rpc, request: object): WriteCo
 /** How much a put adds to the live size of its range. */
 export function growthOf(store: StoreView, put: PutRequest): number {
   return put.ignoreValue ? 0 : Math.max(0, putCost(put) - sizeOfKey(store, put.key));
+}
+
+/**
+ * The weight of a transaction's puts, less the size of the keys that the same branch deletes. The
+ * delete of a range would need a scan, and a nested delete may not run, so neither counts.
+ */
+export function netCostOf(store: StoreView, txn: TxnRequest, weigh: typeof putCost): number {
+  const costOfBranch = (success: RequestOp[]): number =>
+    txnCost({ compare: [], success, failure: [] }, weigh) - deletedBytesOf(store, success);
+  return Math.max(costOfBranch(txn.success), costOfBranch(txn.failure));
+}
+
+function deletedBytesOf(store: StoreView, operations: readonly RequestOp[]): number {
+  // A branch may delete a key more than once.
+  const sizes = new Map<string, number>();
+  for (const { requestDeleteRange: deletion } of operations) {
+    if (deletion?.rangeEnd.length !== 0) continue;
+    sizes.set(latin1(deletion.key), sizeOfKey(store, deletion.key));
+  }
+  return [...sizes.values()].reduce((sum, bytes) => sum + bytes, 0);
 }
 
 function sizeOfKey({ table }: StoreView, key: Uint8Array): number {
