@@ -52,12 +52,22 @@ export function diagnoseCluster(reports: readonly MemberReport[]): Problem[] {
   return [...problems.values()].sort((a, b) => a.severity.localeCompare(b.severity));
 }
 
+/**
+ * The newest backup that any member knows of, or null if none takes backups. As in a member's
+ * status, the age is null while no backup is known.
+ */
+export function newestBackup(reports: readonly MemberReport[]): { ageMs: number | null } | null {
+  const backups = reports.flatMap(({ status }) => status?.backup ?? []);
+  if (backups.length === 0) return null;
+  const ages = backups.flatMap(({ ageMs }) => ageMs ?? []);
+  return { ageMs: ages.length === 0 ? null : Math.min(...ages) };
+}
+
 /** A line on the newest backup that any member knows of, or "" if none takes backups. */
 export function describeBackups(reports: readonly MemberReport[]): string {
-  const backups = reports.flatMap(({ status }) => status?.backup ?? []);
-  if (backups.length === 0) return "";
-  const ageMs = Math.min(...backups.map(({ ageMs }) => ageMs ?? Infinity));
-  return `Newest backup: ${ageMs === Infinity ? "none" : `${formatAge(ageMs)} ago`}`;
+  const backup = newestBackup(reports);
+  if (backup === null) return "";
+  return `Newest backup: ${backup.ageMs === null ? "none" : `${formatAge(backup.ageMs)} ago`}`;
 }
 
 /** Finds two endpoints that belong to different clusters, whether or not their IDs differ. */

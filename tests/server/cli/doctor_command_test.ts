@@ -1,8 +1,11 @@
 import { assertEquals, assertMatch } from "@std/assert";
+import { createServices } from "../../../src/api/services/services.ts";
 import { diagnoseCluster } from "../../../src/client/admin/diagnosis.ts";
 import { InProcessMember } from "../../../src/host/embedded/mod.ts";
 import { memoryLogStore } from "../../../src/storage/memory/memory_log_store.ts";
 import { cheapHashes } from "../../support/cheap_hashes.ts";
+import { LocalMember } from "../../support/local_member.ts";
+import { ServedMember } from "../../support/served_member.ts";
 import { CliRunner } from "./fake_terminal.ts";
 
 Deno.test("kvorum doctor checks embedded members at their peer URLs, or says that it cannot", async () => {
@@ -61,6 +64,25 @@ Deno.test("kvorum doctor tells a missing or wrong login from an unreachable memb
     const { code, text } = await cli.run(["doctor", "--json", "--command-timeout=60s", ...login]);
     const kinds = JSON.parse(text).problems.map(({ kind }) => kind);
     assertEquals({ code, kinds }, { code: 1, kinds: ["login"] });
+  }
+});
+
+Deno.test("kvorum doctor --json has the age of the newest backup", async () => {
+  using member = new LocalMember();
+  let status;
+  const backups = { status: () => status, problems: () => [] };
+  await using served = new ServedMember(member, { services: createServices(member, { backups }) });
+  const cli = new CliRunner(served.url);
+  for (
+    const [reported, expected] of [
+      [undefined, undefined],
+      [{ exists: false, ageMs: 0, error: "" }, { ageMs: null }],
+      [{ exists: true, ageMs: 90_000, error: "" }, { ageMs: 90_000 }],
+    ]
+  ) {
+    status = reported;
+    const { text } = await cli.run(["doctor", "--json", "--command-timeout=60s"]);
+    assertEquals(JSON.parse(text).backup, expected);
   }
 });
 

@@ -5,6 +5,7 @@ import {
   describeBackups,
   diagnoseCluster,
   type MemberReport,
+  newestBackup,
 } from "../../../client/admin/diagnosis.ts";
 import {
   KvorumError,
@@ -181,9 +182,11 @@ async function doctor(invocation: Invocation): Promise<number> {
   const problems = diagnoseCluster(reports.map(printableReport));
   const count = new Set(reports.map(({ memberId }) => memberId)).size;
   if (invocation.isJson) {
+    const backup = newestBackup(reports);
     invocation.printJson({
       healthy: problems.length === 0,
       problems: problems.map(problemToJson),
+      ...backup !== null && { backup },
       ...unchecked.length > 0 && { unchecked: unchecked.map(({ id }) => formatId(id)) },
     });
   } else if (problems.length === 0 && unchecked.length > 0) {
