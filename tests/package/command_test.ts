@@ -2,6 +2,7 @@
  * What the installed command does with arguments and files, on each runtime behind the launcher.
  */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { generateIdentity, identityToRecipient } from "age-encryption";
 import fs from "node:fs";
 import { type Machine, machines, RESTART, runOn } from "../e2e/documented_commands.ts";
 import { runtimesIgnored } from "../runtimes/runtimes.ts";
@@ -21,6 +22,7 @@ for (const runtime of ["deno", "node", "bun"] as const) {
     await t.step("writes to links, pipes and standard output", () => writesOutputs(machine));
     await t.step("waits for a slow reader", () => waitsForReader(machine));
     await t.step("changes no argument", () => keepsArguments(machine));
+    await t.step("reads --identity from a pipe", () => readsIdentity(machine));
     await t.step("reads --config-file from a descriptor", () => readsConfig(machine));
   });
 }
@@ -78,6 +80,17 @@ async function waitsForReader(machine: Machine): Promise<void> {
     ]
   ) await machine.run(`{ ${line}; } | cmp - expected`);
   await machine.run("kvorum del large");
+}
+
+async function readsIdentity(machine: Machine): Promise<void> {
+  const identity = await generateIdentity();
+  await machine.run(`kvorum snapshot backup b --recipient ${await identityToRecipient(identity)}`);
+  for (
+    const line of [
+      `echo ${identity} | kvorum snapshot status b --identity /dev/stdin`,
+      `kvorum snapshot status b --identity <(echo ${identity})`,
+    ]
+  ) assertMatch(await machine.run(line), /^revision +\d+$/m);
 }
 
 async function readsConfig(machine: Machine): Promise<void> {

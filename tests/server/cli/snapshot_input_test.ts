@@ -1,6 +1,13 @@
-import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import {
+  assert,
+  assertEquals,
+  assertMatch,
+  assertRejects,
+  assertStringIncludes,
+} from "@std/assert";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import fs from "node:fs";
+import { decryptionWith, encryptionFor } from "../../../src/server/serve/backups/age.ts";
 import { LocalMember } from "../../support/local_member.ts";
 import { ServedMember } from "../../support/served_member.ts";
 import { tempDirectory } from "../../support/temp_directory.ts";
@@ -40,12 +47,51 @@ Deno.test("kvorum snapshot restores an encrypted backup only with its identity",
   assertStringIncludes(await cli.succeeds(`snapshot save ${dir}/copy ${paged}`), "Saved");
   assertEquals(JSON.parse(await cli.succeeds(`snapshot status ${dir}/copy --json`)).keys, 1);
 
-  fs.truncateSync(path, fs.statSync(path).size - 1);
-  assertStringIncludes(
-    await cli.fails(`${restore} --data-dir ${dir}/cut`),
-    "Cannot read the snapshot",
-  );
-  assert(!fs.existsSync(`${dir}/cut`));
+  // The second cut is within age's header.
+  for (const length of [fs.statSync(path).size - 1, 100]) {
+    fs.truncateSync(path, length);
+    assertStringIncludes(
+      await cli.fails(`${restore} --data-dir ${dir}/cut`),
+      `Cannot read the snapshot ${path}: the encrypted file is truncated or corrupted`,
+    );
+    assert(!fs.existsSync(`${dir}/cut`));
+  }
+});
+
+Deno.test("decryptionWith() does not report a failed read as corruption", async () => {
+  const { identity, recipient } = await newKey(`${tempDirectory()}/key`);
+  const plain = new Blob([new Uint8Array(200_000)]).stream();
+  const chunks = await Array.fromAsync(encryptionFor([recipient], "recipient")(plain));
+  const decrypt = decryptionWith([{ path: "key", text: identity }]);
+  for (const count of [0, 3]) {
+    const interrupted = async function* () {
+      yield* chunks.slice(0, count);
+      throw new Error("connection reset");
+    };
+    const error = await assertRejects(() => Array.fromAsync(decrypt(interrupted())));
+    assertEquals(error.message, "connection reset");
+  }
+});
+
+Deno.test("kvorum snapshot status tries every --identity, and reads one from a pipe", async () => {
+  await using served = new ServedMember(new LocalMember());
+  const cli = new CliRunner(served.url);
+  const dir = tempDirectory();
+  const [key] = await Promise.all([newKey(`${dir}/key`), newKey(`${dir}/other`)]);
+  await cli.succeeds(`snapshot backup ${dir}/b --recipient ${key.recipient}`);
+  for (const paths of [[`${dir}/key`, `${dir}/other`], [`${dir}/other`, "-"], ["/dev/stdin"]]) {
+    const flags = paths.map((path) => `--identity ${path}`).join(" ");
+    const facts = await cli.succeeds(`snapshot status ${dir}/b ${flags} --json`, key.identity);
+    assertEquals(JSON.parse(facts).revision, 1);
+  }
+  const error = await cli.fails("snapshot status - --identity /dev/stdin", key.identity);
+  assertStringIncludes(error, "Standard input can carry only one");
+});
+
+Deno.test("kvorum snapshot save refers a bucket's URL to snapshot backup", async () => {
+  await using served = new ServedMember(new LocalMember());
+  const error = await new CliRunner(served.url).fails("snapshot save s3://bucket/prod");
+  assertStringIncludes(error, '"kvorum snapshot backup"');
 });
 
 Deno.test("kvorum snapshot backup encrypts for every --recipient", async () => {
@@ -67,12 +113,17 @@ Deno.test("kvorum snapshot refuses a misplaced or invalid key, and never prints 
   const dir = tempDirectory();
   const { identity } = await newKey(`${dir}/key`);
   fs.writeFileSync(`${dir}/mistyped`, identity.slice(0, -1));
+  const plugin = identity.replace("SECRET-KEY", "PLUGIN-YUBIKEY");
+  fs.writeFileSync(`${dir}/plugin`, plugin);
   for (
     const [line, advice] of [
       [`backup ${dir} --recipient ${identity}`, "must be a public key"],
       [`backup ${dir} --recipient ,`, "--recipient is empty"],
       [`status ${dir} --identity ${identity}`, "takes the path of a file"],
       [`status ${dir} --identity ${dir}/mistyped`, "must hold private keys"],
+      [`backup ${dir} --recipient age1yubikey1qwt50d05nh5vutpdzmlg5wn80xq5`, "no age plugins"],
+      [`status ${dir} --identity ${dir}/plugin`, "no age plugins"],
+      [`status ${dir} --identity ${plugin}`, "takes the path of a file"],
     ]
   ) {
     const error = await cli.fails(`snapshot ${line}`);

@@ -1,10 +1,10 @@
 /** The argument of `kvorum snapshot restore` and `status`: a file, or a destination of backups. */
 import { readFile, stat } from "node:fs/promises";
 import { CommandError, reasonOf } from "../../../base/command_error.ts";
-import { type FlagSpec, textFlag } from "../../flags/flags.ts";
+import { type FlagSpec, partsOf, textFlag } from "../../flags/flags.ts";
 import { peek } from "../../runtime/peek.ts";
 import { STDIN_NAMES } from "../../runtime/stdio.ts";
-import type { Cipher } from "../../serve/backups/age.ts";
+import type { Cipher, IdentityFile } from "../../serve/backups/age.ts";
 import type { BackupFile } from "../../serve/backups/backup_file.ts";
 import { chooseBackup, describeBackup } from "../../serve/backups/choose_backup.ts";
 import { isBucketUrl, openDestination } from "../../serve/backups/open_destination.ts";
@@ -19,15 +19,19 @@ import {
 } from "../../serve/data/snapshot_files.ts";
 import type { Invocation } from "../command.ts";
 import { byteProgress } from "../io/progress.ts";
+import type { Terminal } from "../io/terminal.ts";
 
 /** The URL of one object. Any other `s3://` URL is a destination. */
 const OBJECT_URL = /^(s3:\/\/[^?]+)\/([\w.=-]+\.(?:snapshot|age|gz|db))(\?.*)?$/;
 
-/** The private key of encrypted backups. */
-export const IDENTITY_FLAG: FlagSpec = textFlag(
-  "identity",
-  "File with the age private key that decrypts the backup.",
-);
+/** The private keys of encrypted backups. */
+export const IDENTITY_FLAG: FlagSpec = {
+  ...textFlag(
+    "identity",
+    "Comma-separated files with age private keys that decrypt the backup; - is standard input.",
+  ),
+  accumulates: true,
+};
 
 /** A snapshot that is open and decrypted. Call one of its functions, once. */
 export interface SnapshotInput {
@@ -58,7 +62,7 @@ export async function openSnapshotInput(
   resources: AsyncDisposableStack,
 ): Promise<SnapshotInput> {
   const [argument] = invocation.args;
-  const decrypt = await readIdentity(invocation.flags.get(IDENTITY_FLAG.name));
+  const decrypt = await readIdentities(invocation);
   const { location, content, chosen } = await openSource(invocation, resources)
     .catch(failsAt(argument));
   if (chosen !== undefined && !invocation.isJson) {
@@ -120,16 +124,30 @@ async function openSource(
   };
 }
 
-async function readIdentity(path: string): Promise<Cipher | null> {
-  if (path === "") return null;
-  if (path.startsWith("AGE-SECRET-KEY-")) {
+async function readIdentities({ args, flags, terminal }: Invocation): Promise<Cipher | null> {
+  const paths = partsOf(flags.get(IDENTITY_FLAG.name));
+  if (paths.length === 0) return null;
+  if ([...args, ...paths].filter((path) => STDIN_NAMES.includes(path)).length > 1) {
+    throw new CommandError("Standard input can carry only one file: the snapshot or one identity");
+  }
+  const files: IdentityFile[] = [];
+  for (const path of paths) files.push(await readIdentity(path, terminal));
+  const { decryptionWith } = await import("../../serve/backups/age.ts");
+  return decryptionWith(files);
+}
+
+async function readIdentity(path: string, terminal: Terminal): Promise<IdentityFile> {
+  if (/^AGE-(?:SECRET-KEY|PLUGIN)-/.test(path)) {
     throw new CommandError("--identity takes the path of a file, not the key itself");
   }
-  const text = await readFile(path, "utf8").catch((error) => {
+  try {
+    const text = STDIN_NAMES.includes(path)
+      ? await new Response(terminal.input).text()
+      : await readFile(path, "utf8");
+    return { path, text };
+  } catch (error) {
     throw new CommandError(`Cannot read the identity file ${path}: ${reasonOf(error)}`);
-  });
-  const { decryptionWith } = await import("../../serve/backups/age.ts");
-  return decryptionWith(text, path);
+  }
 }
 
 function failsAt(location: string): (error: unknown) => never {

@@ -4,7 +4,16 @@
  * Safety: the package's errors for an invalid key quote that key, so they are never passed on.
  */
 import { Decrypter, Encrypter } from "age-encryption";
-import { CommandError } from "../../../base/command_error.ts";
+import { CommandError, reasonOf } from "../../../base/command_error.ts";
+
+/** The start of the package's error for a file that is encrypted for other keys. */
+const WRONG_KEY = "no identity matched";
+
+/** A file of private keys, as `age-keygen` writes it. */
+export interface IdentityFile {
+  readonly path: string;
+  readonly text: string;
+}
 
 /** Transforms a file's content. */
 export type Cipher = (content: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>;
@@ -19,7 +28,8 @@ export function encryptionFor(recipients: readonly string[], flag: string): Ciph
     for (const recipient of recipients) encrypter.addRecipient(recipient);
   } catch {
     throw new CommandError(
-      `--${flag} must be a public key that starts with "age1", as age-keygen -y FILE prints it`,
+      `--${flag} must be a public key that starts with "age1", as age-keygen -y FILE prints it. ` +
+        'Kvorum runs no age plugins, so it cannot use a key such as "age1yubikey1..."',
     );
   }
   return async function* (content) {
@@ -28,16 +38,41 @@ export function encryptionFor(recipients: readonly string[], flag: string): Ciph
 }
 
 /**
- * Decrypts with the private keys in the text of an identity file.
- * @throws {CommandError} if it has none, or a line that is neither a key nor a comment
+ * Decrypts with any private key of these files.
+ * @throws {CommandError} if a file has none, or a line that is neither a key nor a comment
  */
-export function decryptionWith(identities: string, path: string): Cipher {
+export function decryptionWith(files: readonly IdentityFile[]): Cipher {
   const decrypter = new Decrypter();
-  const keys = identities.split("\n").map((line) => line.trim())
+  for (const file of files) addIdentities(decrypter, file);
+  return async function* (content) {
+    let hasReadFailed = false;
+    async function* stored(): AsyncGenerator<Uint8Array> {
+      try {
+        yield* content;
+      } catch (error) {
+        hasReadFailed = true;
+        throw error;
+      }
+    }
+    try {
+      yield* await decrypter.decrypt(streamOf(stored()));
+    } catch (cause) {
+      const reason = reasonOf(cause);
+      if (hasReadFailed || reason.startsWith(WRONG_KEY)) throw cause;
+      const message =
+        `the encrypted file is truncated or corrupted (${reason}): use another backup`;
+      throw new Error(message, { cause });
+    }
+  };
+}
+
+function addIdentities(decrypter: Decrypter, { path, text }: IdentityFile): void {
+  const keys = text.split("\n").map((line) => line.trim())
     .filter((line) => line !== "" && !line.startsWith("#"));
   const invalid = new CommandError(
     `The identity file ${path} must hold private keys that start with "AGE-SECRET-KEY-", as ` +
-      "age-keygen writes them",
+      'age-keygen writes them. Kvorum runs no age plugins: for an "AGE-PLUGIN-" key, decrypt the ' +
+      "backup with age --decrypt first",
   );
   if (keys.length === 0) throw invalid;
   try {
@@ -45,9 +80,6 @@ export function decryptionWith(identities: string, path: string): Cipher {
   } catch {
     throw invalid;
   }
-  return async function* (content) {
-    yield* await decrypter.decrypt(streamOf(content));
-  };
 }
 
 /** Not every supported runtime has `ReadableStream.from`. */
