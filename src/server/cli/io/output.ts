@@ -121,8 +121,7 @@ const TEXT_ADVICE: readonly (readonly [part: string, advice: string])[] = [
   ["CertificateRequired", "the server requires a client certificate; set --cert and --key"],
   ["the connection was closed", "the server may have rejected --cert; see its log"],
   ["unknown authority", "set --cacert to the server's CA"],
-  ["--use-system-ca", "set --cacert to the server's CA instead"],
-  ["UnknownIssuer", "set --cacert to the server's CA"],
+  ["untrusted certificate", "if a private CA has signed it, set --cacert to that CA"],
 ];
 
 /** An error in one line, with advice if there is any. */
