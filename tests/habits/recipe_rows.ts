@@ -240,6 +240,11 @@ export const RECIPE_ROWS: Table = {
       ({ client }) => stores.writableKeyStore(client, "a").remove(null),
       { fails: "{ lock }" },
     ],
+    [
+      "the false of `isHeld && { lock }` as the options",
+      ({ client }) => stores.writableKeyStore(client, "a").remove(false),
+      { fails: "{ lock }" },
+    ],
   ],
   ...each("lockStore presenceStore", "It passes its arguments to lock or to Presence.join."),
   ...each(

@@ -79,8 +79,8 @@ export class NamespaceWrites {
     isBlind = false,
   ): Promise<boolean> {
     // Safety: the value of `useLock` has a signal, or is null while another user holds the lock.
-    // Both would pass for options without a fence.
-    if (options === null || "signal" in Object(options)) {
+    // Both would pass for options without a fence, and so would `isHeld && { lock }`.
+    if (!options || "signal" in Object(options)) {
       throw new TypeError("Invalid options: pass a lock as { lock }");
     }
     // Safety: a misspelled `lock` must not make the write unconditional.
