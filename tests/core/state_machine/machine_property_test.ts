@@ -179,7 +179,8 @@ function modelResult(
     case "leaseRevoke":
       if (!model.leases.has(request.id)) return refused("lease not found");
       revoke(model, times, request.id);
-      return { reason: null, response: {}, revision: model.revision };
+      // No random key is the entry of a lock.
+      return { reason: null, response: { entry: { existed: false } }, revision: model.revision };
     case "leaseRenew": {
       const response = { id: request.id, ttl: times.renew(request.id) };
       return { reason: null, response, revision: model.revision };
@@ -197,7 +198,7 @@ Deno.test("Machine agrees with the models on keys, transactions, compaction, lea
     elapsedMs: fc.integer({ min: -1_000, max: 40_000 }),
   });
   fc.assert(
-    fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
+    fc.property(fc.array(step, { maxLength: 60, size: "max" }), (steps) => {
       let machine = smallMachine();
       const model = new KvModel();
       const times = new LeaseModel();
