@@ -132,13 +132,15 @@ function leasedKeys(model: KvModel, lease: bigint): Uint8Array[] {
 }
 
 /** Revokes a lease in the model, deleting its keys in one transaction. */
-function revoke(model: KvModel, times: LeaseModel, lease: bigint): void {
+function revoke(model: KvModel, times: LeaseModel, lease: bigint): CommandResult {
   const success = leasedKeys(model, lease).map((key) => ({
     requestDeleteRange: { key, rangeEnd: new Uint8Array(0), prevKv: false },
   }));
   model.leases.delete(lease);
   times.end(lease);
   model.txn({ compare: [], success, failure: [] });
+  // No random key is the entry of a lock.
+  return { reason: null, response: { entry: { existed: false } }, revision: model.revision };
 }
 
 /** The model's result for a command. */
@@ -178,15 +180,13 @@ function modelResult(
       return { reason: null, response: { ...request, error: "" }, revision: model.revision };
     case "leaseRevoke":
       if (!model.leases.has(request.id)) return refused("lease not found");
-      revoke(model, times, request.id);
-      // No random key is the entry of a lock.
-      return { reason: null, response: { entry: { existed: false } }, revision: model.revision };
+      return revoke(model, times, request.id);
     case "leaseRenew": {
       const response = { id: request.id, ttl: times.renew(request.id) };
       return { reason: null, response, revision: model.revision };
     }
     case "leaseExpire":
-      if (times.isOver(request.id)) revoke(model, times, request.id);
+      if (times.isOver(request.id)) return revoke(model, times, request.id);
       return { reason: null, response: {}, revision: model.revision };
   }
 }
