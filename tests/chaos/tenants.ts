@@ -56,4 +56,18 @@ export async function checkTenants(stage: Stage, endpoints: readonly string[]): 
   await runaway.delete({ prefix: "tenants/runaway/" });
   await runaway.put("tenants/runaway/again", VALUE);
   await kvorum.authDisable(root);
+  for (const endpoint of endpoints) await untilOpen(stage, endpoint);
+}
+
+/** An anonymous call never makes a server catch up, so each one is refused until it has. */
+async function untilOpen({ kvorum, until }: Stage, endpoint: string): Promise<void> {
+  await using client = kvorum.connect(endpoint, { deadlineMs: DEADLINE_MS });
+  await until(
+    `${endpoint} to disable authentication`,
+    () =>
+      client.get("tenants/").then(() => true, (error) => {
+        if (!error.message.includes("user name is empty")) throw error;
+        return false;
+      }),
+  );
 }
