@@ -5,9 +5,9 @@ import { installedPackage } from "../../support/bundle_program.ts";
 import type { Program } from "../../support/local_cluster.ts";
 import { cachedRelease, PREVIOUS, RELEASES, ROOT } from "../../upgrade/releases.ts";
 import type { Host } from "../host.ts";
-import { loseOneDisk, remove } from "./membership.ts";
+import { remove } from "./membership.ts";
 import { Cluster, CLUSTER_FAULTS } from "./raft.ts";
-import { type Server, started, upgrade } from "./servers.ts";
+import { type Server, started } from "./servers.ts";
 
 const PROGRAM = fileURLToPath(new URL("embedded_program.mjs", import.meta.url));
 const SERVING = "serving client traffic";
@@ -75,8 +75,10 @@ function embeddedHost(
   previousRole: "founder" | "rollback",
 ): Host<Cluster> {
   let current: Program;
+  /** A member with `peers` forms no new cluster with one that has a member list. */
+  let isFounding = false;
   const commandOf: Server["commandOf"] = async (isPrevious) => {
-    if (!isPrevious) return current;
+    if (!isPrevious && !isFounding) return current;
     const previous = onDeno((await cachedRelease(RELEASES[PREVIOUS])).root);
     return previousRole === "founder" ? [...previous, "--static"] : previous;
   };
@@ -88,19 +90,17 @@ function embeddedHost(
       current = await program();
       const isStatic = withPreviousRelease && previousRole === "founder";
       const options = { withPreviousRelease: isStatic };
+      isFounding = isStatic;
       const cluster = await Cluster.start(3, ["--storage", storage], options, commandOf);
-      if (isStatic || !withPreviousRelease) return cluster;
-      cluster.stores[0].isPrevious = true;
-      return await started(cluster, () => cluster.stores[0].restart());
+      isFounding = false;
+      if (!withPreviousRelease) return cluster;
+      const [first, ...others] = cluster.stores;
+      first.isPrevious = true;
+      return await started(cluster, async () => {
+        for (const server of isStatic ? others : [first]) await server.restart();
+      });
     },
-    faults: {
-      ...CLUSTER_FAULTS,
-      ...PEERS_FAULTS,
-      async previousRelease(cluster, stage) {
-        await upgrade(cluster, stage);
-        if (previousRole === "founder") await loseOneDisk(cluster, stage);
-      },
-    },
+    faults: { ...CLUSTER_FAULTS, ...PEERS_FAULTS },
     survivesErasure: true,
   };
 }
