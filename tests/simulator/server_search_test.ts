@@ -133,6 +133,8 @@ Deno.test("A quiet watch leaves a read replica although the cluster has compacte
     const { leader, followers: [upstream] } = cluster;
     const client = await ports.connectToReplicaOr(upstream, leader);
     const writer = ports.connect(leader, [leader]);
+    // The replica forwards a watch until it knows the client's rights.
+    await client.get("quiet");
     const watch = client.watch("quiet");
     await watch.opened();
     for (let i = 0; i < 5; i++) await writer.put("other", "");
@@ -319,7 +321,10 @@ Deno.test("Idle clients never redial a sole server, and watching ones ever more 
       const [upstream] = cluster.followers;
       const client = await ports.connectToReplicasAtOneUrl([upstream]);
       await client.get("k");
-      if (isWatching) await client.watch("k").opened();
+      const watch = isWatching ? client.watch("k") : null;
+      await watch?.opened();
+      // Only a watch that is being read opens its stream again after a refusal.
+      const reading = watch?.[Symbol.asyncIterator]().next();
       FAULTS["cut from all"](upstream, cluster);
       const dialCounts = [];
       for (const durationMs of [30_000, 200_000]) {
@@ -329,7 +334,10 @@ Deno.test("Idle clients never redial a sole server, and watching ones ever more 
       }
       const limits = isWatching ? [8, 4] : [0, 0];
       assertEquals(dialCounts.map((count, i) => Math.max(count, limits[i])), limits);
+      assertEquals(dialCounts.map((count) => count > 0), [isWatching, isWatching]);
       assertEquals(client.status.connectionCount, 1);
+      await watch?.close();
+      await reading;
     });
   }
 });

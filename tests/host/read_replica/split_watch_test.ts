@@ -22,6 +22,8 @@ async function begin(fields = {}) {
   const select = { prefix: "local/" };
   const replica = stack.use(await ReadReplica.open({ endpoints: cluster.dial, select }));
   const client = stack.use(connect(() => replica.dial()));
+  // The replica forwards a watch until it knows the client's rights.
+  await client.get("far/");
   const stream = client.transport.open(WATCH.Watch, creation(LOCAL, "local", fields));
   await stream.next();
   stream.send(creation(FORWARDED, "far", fields));
