@@ -67,7 +67,7 @@ Deno.test("the manual's site", { ignore: lacks("chromium") }, async (t) => {
 
   await t.step("links a guide to the API reference of an export", () => {
     const html = Deno.readTextFileSync(`${site}/build/locks.html`);
-    assertMatch(html, /href="[./]*reference\/api\/(index\.html)?#lock"/);
+    assertMatch(html, /href="[./]*reference\/api\/recipes\.html#queryLock"/);
   });
 
   await t.step("has the generated commands, flags, metrics and limits", () => {

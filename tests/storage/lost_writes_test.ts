@@ -77,8 +77,8 @@ for (const [kind, { mark }] of Object.entries(STORES)) {
     for (const fault of ["deleted", "emptied", "flipped bit"]) {
       const dir = await crashed(kind, 3);
       FAULTS[fault](`${dir}/${mark}`, 30);
-      const { entries, notes, epoch } = await recover(kind, dir);
-      assertEquals([entries.length, epoch], [3, 2]);
+      const { entries, notes, incarnation } = await recover(kind, dir);
+      assertEquals([entries.length, incarnation], [3, 2]);
       assertEquals(notes.some((note) => note.includes("watermark")), fault === "flipped bit");
       assertEquals(Deno.statSync(`${dir}/${mark}`).size, 56);
       assertEquals((await recover(kind, dir)).notes, []);

@@ -1,10 +1,14 @@
 import { assertEquals } from "@std/assert";
+import { concatBytes } from "../../../src/base/bytes.ts";
+import { SNAPSHOT_MAGIC } from "../../../src/core/state_machine/snapshot_file.ts";
 import { freePorts } from "../../support/free_ports.ts";
 import { kvorumCommand, SERVER_RUNTIME } from "../../support/server_runtime.ts";
 
 const [PROGRAM, ...PROGRAM_ARGS] = await kvorumCommand(SERVER_RUNTIME);
 /** More than a pipe holds, so the write ends only once the command is reading. */
 const INPUT = new Uint8Array(2_097_152).fill(32);
+/** The command rejects any other snapshot by its first bytes. */
+const SNAPSHOT = concatBytes([SNAPSHOT_MAGIC, INPUT]);
 
 const CASES = [["import -", "SIGINT"], ["put key", "SIGTERM"], ["snapshot status -", "SIGINT"]];
 
@@ -18,7 +22,7 @@ for (const [line, signal] of CASES) {
       stderr: "piped",
     }).spawn();
     const input = child.stdin.getWriter();
-    await input.write(INPUT);
+    await input.write(line.startsWith("snapshot") ? SNAPSHOT : INPUT);
     child.kill(signal);
     const { code, stdout, stderr } = await child.output();
     await input.close();
