@@ -12,6 +12,8 @@ import {
 } from "../../../src/host/read_replica/mod.ts";
 import { connect } from "../../../src/client/connect.ts";
 import * as ChannelCode from "../../../src/proto/multiplex/channel_code.ts";
+import { channelPair } from "../../../src/net/channel/channel.ts";
+import { Login } from "../../../src/proto/login.ts";
 import { StorageError } from "../../../src/storage/errors.ts";
 import { MemoryDisk } from "../../../src/storage/memory/memory_disk.ts";
 import { memoryLogStore } from "../../../src/storage/memory/memory_log_store.ts";
@@ -90,28 +92,39 @@ Deno.test("ReadReplica returns bytes that the caller may modify", async () => {
   assertEquals((await client.get("c", LOCAL))?.text(), "c!");
 });
 
-Deno.test("ReadReplica.dial() applies a write once when it is retried through another replica", async () => {
-  await using fixture = await begin();
-  const { member } = fixture.cluster;
-  const channels: Channel[] = [];
-  const ways = [await fixture.open(), await fixture.open()].map((way) => () => {
-    channels.push(way.dial());
-    return channels[channels.length - 1];
+/** Connects with the replica's own rights, as a tab connects to a browser replica. */
+function dialAsOwner(replica: ReadReplica): Channel {
+  const [ours, theirs] = channelPair();
+  replica.attach(ours, Login.Internal);
+  return theirs;
+}
+
+const DIALS = { "a client": (replica: ReadReplica) => replica.dial(), "its owner": dialAsOwner };
+
+for (const [caller, dial] of Object.entries(DIALS)) {
+  Deno.test(`ReadReplica applies a write once when ${caller} retries it through another replica`, async () => {
+    await using fixture = await begin();
+    const { member } = fixture.cluster;
+    const channels: Channel[] = [];
+    const ways = [await fixture.open(), await fixture.open()].map((way) => () => {
+      channels.push(dial(way));
+      return channels[channels.length - 1];
+    });
+    await using client = connect(ways);
+    await client.get("c");
+    const propose = member.propose.bind(member);
+    member.propose = async (...args) => {
+      member.propose = propose;
+      const response = await propose(...args);
+      for (const channel of channels) channel.close(ChannelCode.Unavailable, "broken");
+      return response;
+    };
+    const { revision } = await client.put("once", "");
+    assertEquals(channels.length, 2);
+    const kv = await client.get("once");
+    assertEquals([kv?.version, kv?.modRevision], [1, revision]);
   });
-  await using client = connect(ways);
-  await client.get("c");
-  const propose = member.propose.bind(member);
-  member.propose = async (...args) => {
-    member.propose = propose;
-    const response = await propose(...args);
-    for (const channel of channels) channel.close(ChannelCode.Unavailable, "broken");
-    return response;
-  };
-  const { revision } = await client.put("once", "");
-  assertEquals(channels.length, 2);
-  const kv = await client.get("once");
-  assertEquals([kv?.version, kv?.modRevision], [1, revision]);
-});
+}
 
 Deno.test("ReadReplica sends a lock none of the data below its name", async () => {
   await using fixture = await begin();

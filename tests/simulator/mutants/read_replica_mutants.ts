@@ -124,7 +124,7 @@ export const READ_REPLICA_MUTANTS: readonly Mutant[] = [
     replace: "requestIdentity && undefined",
     caughtBy: [
       "host/read_replica/read_replica_test.ts",
-      "ReadReplica.dial() applies a write once when it is retried through another replica",
+      "retries it through another replica",
     ],
   },
   {
