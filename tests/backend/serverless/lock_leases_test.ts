@@ -62,6 +62,16 @@ test("a new instance keeps a lock whose date passed under five minutes ago", asy
   assertLess(await durationOf(it, async () => assert(!await acquires(client))), 4_000);
 });
 
+test("a step of a gateway's clock does not shorten a running countdown", async (it) => {
+  await crashHolder(it);
+  const { client } = await open(it);
+  assert(await isHeld(client));
+  Object.assign(it.database, { clockOffsetMs: HOUR_MS });
+  assert(await isHeld(client));
+  await it.sleep(10_500);
+  assert(!await isHeld(client));
+});
+
 test("clocks that keep correcting each other do not age a lock in a snapshot", async (it) => {
   const { client } = await hold(it);
   for (let i = 0; i < 8; i++) {

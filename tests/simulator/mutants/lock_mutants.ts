@@ -199,11 +199,11 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     caughtBy: ["backend/serverless/lock_leases_test.ts", "records no renewals"],
   },
   {
-    name: "a step of the wall clock shortens a running countdown",
+    name: "a step of a gateway's clock shortens a running countdown",
     file: "backend/serverless/log/lock_leases.ts",
     search: "this.#dates.clear();",
     replace: "",
-    caughtBy: ["backend/serverless/lock_leases_test.ts", "under five minutes ago"],
+    caughtBy: ["backend/serverless/lock_leases_test.ts", "a step of a gateway's clock"],
   },
   {
     name: "a key with a TTL counts as a lock by its name",
