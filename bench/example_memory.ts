@@ -8,8 +8,10 @@
  */
 import { connect } from "@kvorum/kvorum";
 import { fileURLToPath } from "node:url";
-import { LocalCluster } from "../tests/support/local_cluster.ts";
+import { installedPackage } from "../tests/support/bundle_program.ts";
+import { LocalCluster, type Program } from "../tests/support/local_cluster.ts";
 import { integerFlag } from "../tools/program.ts";
+import { run } from "../tools/release/npm_package.ts";
 import { say } from "../tools/say.ts";
 import { peakMemoryBytes } from "./support/process_usage.ts";
 
@@ -42,9 +44,15 @@ async function measure(cluster: LocalCluster, putCount: number): Promise<void> {
   say(`After ${putCount} puts: memory ${memory}; disk ${disk}`);
 }
 
+/** Puts the member's program into a project in which the package is installed. */
+async function installedMember(): Promise<Program> {
+  const path = `${await installedPackage()}/member.js`;
+  await run(Deno.execPath(), ["bundle", "--external=@kvorum/kvorum/*", `--output=${path}`, MEMBER]);
+  return [Deno.execPath(), "run", "-A", "--unstable-kv", path];
+}
+
 const putCount = integerFlag("puts", 40_000);
-const program = [Deno.execPath(), "run", "-A", MEMBER] as const;
-await using cluster = new LocalCluster(3, ["--root-password", PASSWORD], program);
+await using cluster = new LocalCluster(3, ["--root-password", PASSWORD], await installedMember());
 await cluster.start();
 await measure(cluster, putCount);
 for (const member of cluster.members) {

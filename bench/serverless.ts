@@ -12,6 +12,8 @@ import { distantLink } from "../tests/support/shaped_link.ts";
 import { TcpProxy } from "../tests/support/tcp_proxy.ts";
 import { flag } from "../tools/program.ts";
 import { say } from "../tools/say.ts";
+// Installs the package once, before the instances start.
+import "./support/installed_library.ts";
 import type { Job } from "./support/serverless_instance.ts";
 
 const INSTANCE = new URL("support/serverless_instance.ts", import.meta.url).href;

@@ -1,8 +1,10 @@
 /** Runs the job load on a cluster of its own. Arguments: the number of members, and their flags. */
-import { PriorityQueue, Queue, work } from "../../mod.ts";
+import type * as kvorum from "../../mod.ts";
+import { importInstalled } from "./installed_library.ts";
 import { serveScenarios } from "./job_load.ts";
 import { MeteredCluster } from "./metered_cluster.ts";
 
+const { PriorityQueue, Queue, work } = await importInstalled<typeof kvorum>("@kvorum/kvorum");
 const [members, ...flags] = Deno.args;
 await using cluster = await new MeteredCluster(Number(members), flags).start();
 const producer = await cluster.connect();

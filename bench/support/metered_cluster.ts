@@ -1,7 +1,10 @@
 /** Durable members, and clients whose requests and bytes are counted. */
-import { connect, type KvorumClient } from "../../mod.ts";
+import type * as kvorum from "../../mod.ts";
 import { LocalCluster } from "../../tests/support/local_cluster.ts";
 import { cpuMs, type Meter } from "./cost.ts";
+import { importInstalled } from "./installed_library.ts";
+
+const { connect } = await importInstalled<typeof kvorum>("@kvorum/kvorum");
 
 /** The payload of all WebSocket messages of this process, in both directions. */
 let socketBytes = 0;
@@ -20,7 +23,7 @@ globalThis.WebSocket = class extends WebSocket {
 /** A cluster whose clients connect to its members in turn. */
 export class MeteredCluster implements AsyncDisposable {
   readonly #cluster: LocalCluster;
-  readonly #clients: KvorumClient[] = [];
+  readonly #clients: kvorum.KvorumClient[] = [];
   #requests = 0;
 
   constructor(members: number, flags: readonly string[] = []) {
@@ -39,7 +42,7 @@ export class MeteredCluster implements AsyncDisposable {
     bytes: socketBytes,
   });
 
-  async connect(): Promise<KvorumClient> {
+  async connect(): Promise<kvorum.KvorumClient> {
     const { members } = this.#cluster;
     const { clientUrl } = members[this.#clients.length % members.length];
     const client = connect(clientUrl, { deadlineMs: 60_000 });

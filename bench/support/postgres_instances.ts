@@ -1,9 +1,10 @@
 /** Instances of this checkout and of the previous release on PostgreSQL, all in this process. */
 import { pathToFileURL } from "node:url";
-import * as postgres from "../../src/backend/serverless/adapters/postgres/mod.ts";
-import * as sqlite from "../../src/backend/serverless/adapters/sqlite/mod.ts";
-import * as serverless from "../../src/host/serverless/mod.ts";
+import type * as postgres from "../../src/backend/serverless/adapters/postgres/mod.ts";
+import type * as sqlite from "../../src/backend/serverless/adapters/sqlite/mod.ts";
+import type * as serverless from "../../src/host/serverless/mod.ts";
 import { checkOut, PREVIOUS, RELEASES } from "../../tests/upgrade/releases.ts";
+import { importInstalled } from "./installed_library.ts";
 
 /** What a benchmark uses of a release. */
 export type Release =
@@ -11,8 +12,12 @@ export type Release =
   & Pick<typeof postgres, "postgresDatabase">
   & Pick<typeof sqlite, "sqliteDatabase">;
 
-/** The code of this checkout. */
-export const CURRENT: Release = { ...serverless, ...postgres, ...sqlite };
+/** This checkout, as its package installs it. */
+export const CURRENT: Release = {
+  ...await importInstalled<typeof serverless>("@kvorum/kvorum/serverless"),
+  ...await importInstalled<typeof postgres>("@kvorum/kvorum/serverless/postgres"),
+  ...await importInstalled<typeof sqlite>("@kvorum/kvorum/serverless/sqlite"),
+};
 
 let storeCount = 0;
 

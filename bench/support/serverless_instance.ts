@@ -4,15 +4,17 @@
  */
 import pg from "pg";
 import { DenoKvDatabase } from "../../src/backend/serverless/adapters/deno_kv_database.ts";
-import {
-  type Append,
-  openStore,
-  type SharedDatabase,
-  type Store,
-} from "../../src/host/serverless/mod.ts";
-import { postgresDatabase } from "../../src/backend/serverless/adapters/postgres/mod.ts";
+import type { Append, SharedDatabase, Store } from "../../src/host/serverless/mod.ts";
+import type * as serverless from "../../src/host/serverless/mod.ts";
+import type * as postgres from "../../src/backend/serverless/adapters/postgres/mod.ts";
 import { say } from "../../tools/say.ts";
 import { sleep } from "../../tests/support/sleep.ts";
+import { importInstalled } from "./installed_library.ts";
+
+const { openStore } = await importInstalled<typeof serverless>("@kvorum/kvorum/serverless");
+const { postgresDatabase } = await importInstalled<typeof postgres>(
+  "@kvorum/kvorum/serverless/postgres",
+);
 
 /** What an instance does. */
 export interface Job {
