@@ -84,6 +84,9 @@ Deno.test("kvorum snapshot status tries every --identity, and reads one from a p
     const facts = await cli.succeeds(`snapshot status ${dir}/b ${flags} --json`, key.identity);
     assertEquals(JSON.parse(facts).revision, 1);
   }
+  // PowerShell 5 saves the output of age-keygen like this.
+  fs.writeFileSync(`${dir}/utf16`, `\uFEFF# created\r\n${key.identity}\r\n`, "utf16le");
+  assertMatch(await cli.succeeds(`snapshot status ${dir}/b --identity ${dir}/utf16`), /^keys +0$/m);
   const error = await cli.fails("snapshot status - --identity /dev/stdin", key.identity);
   assertStringIncludes(error, "Standard input can carry only one");
 });
@@ -120,6 +123,7 @@ Deno.test("kvorum snapshot refuses a misplaced or invalid key, and never prints 
       [`backup ${dir} --recipient ${identity}`, "must be a public key"],
       [`backup ${dir} --recipient ,`, "--recipient is empty"],
       [`status ${dir} --identity ${identity}`, "takes the path of a file"],
+      [`status ${dir} --identity #created\n${identity}`, "takes the path of a file"],
       [`status ${dir} --identity ${dir}/mistyped`, "must hold private keys"],
       [`backup ${dir} --recipient age1yubikey1qwt50d05nh5vutpdzmlg5wn80xq5`, "no age plugins"],
       [`status ${dir} --identity ${dir}/plugin`, "no age plugins"],

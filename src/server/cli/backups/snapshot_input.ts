@@ -1,6 +1,7 @@
 /** The argument of `kvorum snapshot restore` and `status`: a file, or a destination of backups. */
 import { readFile, stat } from "node:fs/promises";
 import { CommandError, reasonOf } from "../../../base/command_error.ts";
+import { decodeTextFile } from "../../../platform/text_file.ts";
 import { type FlagSpec, partsOf, textFlag } from "../../flags/flags.ts";
 import { peek } from "../../runtime/peek.ts";
 import { STDIN_NAMES } from "../../runtime/stdio.ts";
@@ -137,14 +138,14 @@ async function readIdentities({ args, flags, terminal }: Invocation): Promise<Ci
 }
 
 async function readIdentity(path: string, terminal: Terminal): Promise<IdentityFile> {
-  if (/^AGE-(?:SECRET-KEY|PLUGIN)-/.test(path)) {
+  if (/AGE-(?:SECRET-KEY|PLUGIN)-/.test(path)) {
     throw new CommandError("--identity takes the path of a file, not the key itself");
   }
   try {
-    const text = STDIN_NAMES.includes(path)
-      ? await new Response(terminal.input).text()
-      : await readFile(path, "utf8");
-    return { path, text };
+    const bytes = STDIN_NAMES.includes(path)
+      ? new Uint8Array(await new Response(terminal.input).arrayBuffer())
+      : await readFile(path);
+    return { path, text: decodeTextFile(bytes, "it") };
   } catch (error) {
     throw new CommandError(`Cannot read the identity file ${path}: ${reasonOf(error)}`);
   }
