@@ -2,6 +2,9 @@ import { InvariantError } from "../../src/base/assert.ts";
 import { MalformedBytesError } from "../../src/base/byte_reader.ts";
 import { ByteWriter } from "../../src/base/byte_writer.ts";
 import type { Prng } from "../../src/base/prng.ts";
+import { decodeConfigurationChange } from "../../src/core/raft/configuration_change.ts";
+import { EntryKind } from "../../src/core/raft/entry.ts";
+import { decodeMembershipChanges } from "../../src/core/state_machine/membership_change.ts";
 import { encodeMemberAttributes } from "../../src/core/state_machine/member.ts";
 import { type Command, CommandKind, encodeBatch } from "../../src/proto/command.ts";
 import { SENDERS } from "../../src/backend/member/validation/message_rights.ts";
@@ -43,6 +46,8 @@ export async function injectByzantineMessages(cluster: CheckedCluster): Promise<
   if (sender === undefined || verdict.violation !== null) return;
   verdict.checkedRules = CHECKED_RULES;
   sender.crash("process");
+  // A member treats a peer as a learner as soon as its log says so, before it applies that entry.
+  const misled = new Set<CheckedNode>();
   for (let i = 1; i <= INJECTED_MESSAGES; i++) {
     const recipient = anyOf(prng, cluster.upNodes());
     if (recipient === undefined) return;
@@ -54,13 +59,14 @@ export async function injectByzantineMessages(cluster: CheckedCluster): Promise<
     if (message === undefined) continue;
     const forged = structuredClone(message);
     if (leads) lead(forged, recipient);
+    if (addsAsLearner(forged, sender)) misled.add(recipient);
     send(sender, recipient, altered(prng, forged));
     if (i % MESSAGES_PER_BURST === 0) {
       await world.runUntil(world.nowMs + prng.between(1, PAUSE_MS_MAX));
     }
   }
   for (const recipient of cluster.upNodes()) {
-    const fault = whyNotFollowing(sender, recipient);
+    const fault = misled.has(recipient) ? null : whyNotFollowing(sender, recipient);
     if (fault !== null) verdict.report("byzantine", `${recipient.name} ${fault}`);
   }
 }
@@ -72,6 +78,16 @@ const NAMES: ReadonlySet<string> = new Set(["type", "from", "to"]);
 /** Whether only a leader sends this message. */
 function isLeaderMessage({ type }: PeerMessage): boolean {
   return !SENDERS[type].includes("voter");
+}
+
+/** Whether a message replays the entry that once added a member as a learner. */
+function addsAsLearner(message: PeerMessage, { id }: CheckedNode): boolean {
+  return message.type === "append" && message.entries.some(({ kind, data }) => {
+    if (kind !== EntryKind.Configuration) return false;
+    const { context } = decodeConfigurationChange(data);
+    return context.length > 0 &&
+      decodeMembershipChanges(context).some((it) => it.kind === "addLearner" && it.id === id);
+  });
 }
 
 /**
