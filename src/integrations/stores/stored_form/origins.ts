@@ -36,8 +36,6 @@ export class Origins {
    * shown. A mark names an index in here.
    */
   readonly #marked: (Origin & { readonly path: Path })[] = [];
-  /** The items of the other arrays. Each is stored as it is shown, perhaps in another place. */
-  readonly #plainItems: (Origin & { readonly path: Path })[] = [];
   /** The objects that the schema returns for every read, with their contents before the update. */
   readonly #shared = new Map<unknown, string>();
   readonly #trialResult: unknown;
@@ -51,10 +49,6 @@ export class Origins {
     this.hasHiddenFields = this.#marked.some(hidesField);
     if (this.#marked.every(keepsSpelling)) this.#marked.length = 0;
     else this.#trialResult = this.#runMarked(runTrial);
-    if (this.#plainItems.length === 0 || !this.dropsHiddenFields) return;
-    // Without a mark, an edited item would look like the dropped object, built again elsewhere.
-    for (const item of this.#plainItems) this.#marked.push(item);
-    this.#trialResult = this.#runMarked(runTrial);
   }
 
   #collect(origin: Origin, argument: unknown, path: Path): void {
@@ -65,13 +59,7 @@ export class Origins {
     if (argument === shown && isKnown) this.#shared.set(shown, fingerprint(shown));
     if (!isObject(stored)) return;
     const isList = Array.isArray(stored) && Array.isArray(shown);
-    if (isList && showsAllItems(stored, shown)) {
-      for (const [at, item] of shown.entries()) {
-        if (!isRecord(item)) continue;
-        this.#plainItems.push({ stored: item, shown: item, path: [...path, `${at}`] });
-      }
-      return;
-    }
+    if (isList && showsAllItems(stored, shown)) return;
     for (const name of Object.keys(argument)) {
       if (!isObject(argument[name])) continue;
       const [from, to] = [partOf(stored, name), partOf(shown, name)];
