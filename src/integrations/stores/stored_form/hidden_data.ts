@@ -83,6 +83,16 @@ export function hidesField({ stored, shown }: Origin): boolean {
     Object.keys(stored).some((name) => !Object.hasOwn(shown, name));
 }
 
+/** Whether the schema drops or replaces one of an object's own fields that `other` lacks. */
+export function hidesFieldBeyond({ stored, shown }: Origin, other: object): boolean {
+  return isRecord(stored) && Object.keys(stored).some((name) => {
+    if (Object.hasOwn(other, name)) return false;
+    const field = { stored: stored[name], shown: partOf(shown, name) };
+    // A nested object has an origin of its own, which keeps its hidden data.
+    return !(isObject(field.stored) && isObject(field.shown)) && hidesData(field);
+  });
+}
+
 /** Whether a field's stored value is shown in another item than its own, as after a sort. */
 export function areMispaired(items: readonly Origin[]): boolean {
   const names = new Set(items.flatMap(({ shown }) => isRecord(shown) ? Object.keys(shown) : []));

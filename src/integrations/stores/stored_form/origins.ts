@@ -1,7 +1,9 @@
 /** Finds the stored object from which an update's function has made an object of its result. */
 import {
   hiddenDataError,
+  hidesData,
   hidesField,
+  hidesFieldBeyond,
   keepsSpelling,
   type Origin,
   showsAllItems,
@@ -19,6 +21,9 @@ import {
 
 /** The field that marks an object. Unlike a symbol, it survives `structuredClone`. */
 const MARK = "\0kvorum";
+
+/** Whether a field is a mark, or the _witness_ that an object with hidden data has beside it. */
+const isMark = (name: string | undefined): boolean => name?.startsWith(MARK) === true;
 
 /** Runs an update's function on a new argument, which has passed through `mark`. */
 type TrialRun = (mark: (argument: unknown) => unknown) => unknown;
@@ -82,11 +87,21 @@ export class Origins {
     if (isRecord(twin)) {
       if (!(MARK in twin)) return undefined;
       const origin = this.#originOfMark(twin);
+      if (origin && this.#losesInMerge(twin, origin)) throw hiddenDataError();
       if (origin && keepsSameFields(part, twin, origin)) return origin;
     }
     // Safety: chance or the marks have changed what the function does.
     if (this.hasHiddenFields) throw hiddenDataError();
     return undefined;
+  }
+
+  /** Safety: `{ ...a, ...b }` has only the mark of `b`, but the witnesses of both. */
+  #losesInMerge(twin: object, { stored }: Origin): boolean {
+    return Object.keys(twin).some((name) => {
+      if (name === MARK || !isMark(name)) return false;
+      const merged = this.#marked[Number(name.slice(MARK.length))];
+      return merged !== undefined && hidesFieldBeyond(merged, stored as object);
+    });
   }
 
   /** @throws {TypeError} if the function has changed a shared object, which a patch misses */
@@ -118,7 +133,10 @@ export class Origins {
   }
 
   #runMarked(runTrial: TrialRun): unknown {
-    const marks = this.#marked.map(({ path }, at) => ({ path: [...path, MARK], to: `<${at}>` }));
+    const marks = this.#marked.flatMap((origin, at) => {
+      const names = hidesData(origin) ? [MARK, `${MARK}${at}`] : [MARK];
+      return names.map((name) => ({ path: [...origin.path, name], to: `<${at}>` }));
+    });
     try {
       return runTrial((argument) => withParts(argument, marks));
     } catch {
@@ -131,11 +149,11 @@ export class Origins {
 /** Whether a copy has all fields that its twin has kept. An assigned one may be a timestamp. */
 function keepsSameFields(copy: object, twin: Record<string, unknown>, { shown }: Origin): boolean {
   return Object.keys(twin).every((name) =>
-    name === MARK || differsOnlyInMarks(partOf(copy, name), twin[name]) ||
+    isMark(name) || differsOnlyInMarks(partOf(copy, name), twin[name]) ||
     !differsOnlyInMarks(partOf(shown, name), twin[name])
   );
 }
 
 function differsOnlyInMarks(a: unknown, b: unknown): boolean {
-  return a === b || differences(a, b).every(({ path }) => path.at(-1) === MARK);
+  return a === b || differences(a, b).every(({ path }) => isMark(path.at(-1)));
 }
