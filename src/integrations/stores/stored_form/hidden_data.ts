@@ -84,13 +84,21 @@ export function hidesField({ stored, shown }: Origin): boolean {
 }
 
 /** Whether the schema drops or replaces one of an object's own fields that `other` lacks. */
-export function hidesFieldBeyond({ stored, shown }: Origin, other: object): boolean {
+export function hidesFieldBeyond({ stored, shown }: Origin, other: unknown): boolean {
   return isRecord(stored) && Object.keys(stored).some((name) => {
-    if (Object.hasOwn(other, name)) return false;
-    const field = { stored: stored[name], shown: partOf(shown, name) };
+    const [from, to] = [stored[name], partOf(shown, name)];
     // A nested object has an origin of its own, which keeps its hidden data.
-    return !(isObject(field.stored) && isObject(field.shown)) && hidesData(field);
+    if (from === to || isObject(from) && isObject(to)) return false;
+    return partOf(other, name) === undefined && hidesData({ stored: from, shown: to });
   });
+}
+
+/** Whether the schema drops one of an object's own fields that `other` lacks. */
+export function dropsFieldBeyond({ stored, shown }: Origin, other: unknown): boolean {
+  return isRecord(stored) &&
+    Object.keys(stored).some((name) =>
+      [shown, other].every((it) => partOf(it, name) === undefined)
+    );
 }
 
 /** Whether a field's stored value is shown in another item than its own, as after a sort. */

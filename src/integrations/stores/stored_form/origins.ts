@@ -1,7 +1,7 @@
 /** Finds the stored object from which an update's function has made an object of its result. */
 import {
+  dropsFieldBeyond,
   hiddenDataError,
-  hidesData,
   hidesField,
   hidesFieldBeyond,
   keepsSpelling,
@@ -22,7 +22,10 @@ import {
 /** The field that marks an object. Unlike a symbol, it survives `structuredClone`. */
 const MARK = "\0kvorum";
 
-/** Whether a field is a mark, or the _witness_ that an object with hidden data has beside it. */
+/**
+ * Whether a field is a mark or a _witness_. `{ ...a, ...b }` has only the mark of `b`, so an object
+ * with hidden data also gets a witness, whose name is its own.
+ */
 const isMark = (name: string | undefined): boolean => name?.startsWith(MARK) === true;
 
 /** Runs an update's function on a new argument, which has passed through `mark`. */
@@ -41,6 +44,8 @@ export class Origins {
    * shown. A mark names an index in here.
    */
   readonly #marked: (Origin & { readonly path: Path })[] = [];
+  /** The objects with hidden data of their own, by the name of their witness. */
+  readonly #witnessed = new Map<string, Origin & { readonly path: Path }>();
   /** The objects that the schema returns for every read, with their contents before the update. */
   readonly #shared = new Map<unknown, string>();
   readonly #trialResult: unknown;
@@ -70,6 +75,9 @@ export class Origins {
       const [from, to] = [partOf(stored, name), partOf(shown, name)];
       const part = { stored: from, shown: to, path: [...path, name] };
       if (isList ? from !== undefined && isRecord(to) : hidesField(part)) this.#marked.push(part);
+      if (isRecord(to) && hidesFieldBeyond(part, {})) {
+        this.#witnessed.set(`${MARK}${this.#witnessed.size}`, part);
+      }
       this.#collect(part, partOf(argument, name), part.path);
     }
   }
@@ -95,13 +103,33 @@ export class Origins {
     return undefined;
   }
 
-  /** Safety: `{ ...a, ...b }` has only the mark of `b`, but the witnesses of both. */
+  /** Whether a merged object has hidden data that the origin of its mark would not replace. */
   #losesInMerge(twin: object, { stored }: Origin): boolean {
     return Object.keys(twin).some((name) => {
-      if (name === MARK || !isMark(name)) return false;
-      const merged = this.#marked[Number(name.slice(MARK.length))];
-      return merged !== undefined && hidesFieldBeyond(merged, stored as object);
+      const merged = this.#witnessed.get(name);
+      return merged !== undefined && hidesFieldBeyond(merged, stored);
     });
+  }
+
+  /**
+   * A patch does not ask for the origin of a part that looks unchanged or is changed in place.
+   * @throws {TypeError} if `value` has a copy of an object whose hidden field `patched` lacks
+   */
+  checkMerged(value: unknown, patched: unknown): void {
+    const isKept = new Map<Origin, boolean>();
+    const visit = (twin: unknown, part: unknown, json: unknown): void => {
+      if (!isRecord(twin) && !Array.isArray(twin)) return;
+      for (const [name, inner] of Object.entries(twin)) {
+        const origin = this.#witnessed.get(name);
+        if (origin === undefined) visit(inner, partOf(part, name), partOf(json, name));
+        else if (!isKept.get(origin)) {
+          // A twin that differs says nothing about the real run.
+          isKept.set(origin, !dropsFieldBeyond(origin, json) || !differsOnlyInMarks(part, twin));
+        }
+      }
+    };
+    visit(this.#trialResult, value, patched);
+    if ([...isKept.values()].includes(false)) throw hiddenDataError();
   }
 
   /** @throws {TypeError} if the function has changed a shared object, which a patch misses */
@@ -133,10 +161,8 @@ export class Origins {
   }
 
   #runMarked(runTrial: TrialRun): unknown {
-    const marks = this.#marked.flatMap((origin, at) => {
-      const names = hidesData(origin) ? [MARK, `${MARK}${at}`] : [MARK];
-      return names.map((name) => ({ path: [...origin.path, name], to: `<${at}>` }));
-    });
+    const marks = this.#marked.map(({ path }, at) => ({ path: [...path, MARK], to: `<${at}>` }));
+    for (const [name, { path }] of this.#witnessed) marks.push({ path: [...path, name], to: "" });
     try {
       return runTrial((argument) => withParts(argument, marks));
     } catch {
