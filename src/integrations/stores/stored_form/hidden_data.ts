@@ -83,22 +83,14 @@ export function hidesField({ stored, shown }: Origin): boolean {
     Object.keys(stored).some((name) => !Object.hasOwn(shown, name));
 }
 
-/** Whether the schema drops or replaces one of an object's own fields that `other` lacks. */
-export function hidesFieldBeyond({ stored, shown }: Origin, other: unknown): boolean {
-  return isRecord(stored) && Object.keys(stored).some((name) => {
+/** The names of an object's own fields that the schema drops or replaces. */
+export function hiddenFieldsOf({ stored, shown }: Origin): string[] {
+  return !isRecord(stored) ? [] : Object.keys(stored).filter((name) => {
     const [from, to] = [stored[name], partOf(shown, name)];
     // A nested object has an origin of its own, which keeps its hidden data.
     if (from === to || isObject(from) && isObject(to)) return false;
-    return partOf(other, name) === undefined && hidesData({ stored: from, shown: to });
+    return hidesData({ stored: from, shown: to });
   });
-}
-
-/** Whether the schema drops one of an object's own fields that `other` lacks. */
-export function dropsFieldBeyond({ stored, shown }: Origin, other: unknown): boolean {
-  return isRecord(stored) &&
-    Object.keys(stored).some((name) =>
-      [shown, other].every((it) => partOf(it, name) === undefined)
-    );
 }
 
 /** Whether a field's stored value is shown in another item than its own, as after a sort. */

@@ -1,9 +1,8 @@
 /** Finds the stored object from which an update's function has made an object of its result. */
 import {
-  dropsFieldBeyond,
   hiddenDataError,
+  hiddenFieldsOf,
   hidesField,
-  hidesFieldBeyond,
   keepsSpelling,
   type Origin,
   showsAllItems,
@@ -13,6 +12,7 @@ import {
   fingerprint,
   isObject,
   isRecord,
+  isSame,
   partAt,
   partOf,
   type Path,
@@ -75,7 +75,7 @@ export class Origins {
       const [from, to] = [partOf(stored, name), partOf(shown, name)];
       const part = { stored: from, shown: to, path: [...path, name] };
       if (isList ? from !== undefined && isRecord(to) : hidesField(part)) this.#marked.push(part);
-      if (isRecord(to) && hidesFieldBeyond(part, {})) {
+      if (isRecord(to) && hiddenFieldsOf(part).length > 0) {
         this.#witnessed.set(`${MARK}${this.#witnessed.size}`, part);
       }
       this.#collect(part, partOf(argument, name), part.path);
@@ -103,32 +103,42 @@ export class Origins {
     return undefined;
   }
 
+  /** The objects with hidden data that the function has copied into a twin, in that order. */
+  #sourcesOf(twin: object): Origin[] {
+    return Object.keys(twin).flatMap((name) => this.#witnessed.get(name) ?? []);
+  }
+
   /** Whether a merged object has hidden data that the origin of its mark would not replace. */
-  #losesInMerge(twin: object, { stored }: Origin): boolean {
-    return Object.keys(twin).some((name) => {
-      const merged = this.#witnessed.get(name);
-      return merged !== undefined && hidesFieldBeyond(merged, stored);
-    });
+  #losesInMerge(twin: object, origin: Origin): boolean {
+    return this.#sourcesOf(twin).some((source) =>
+      source !== origin && hiddenFieldsOf(source).some((name) => !stores(origin, name))
+    );
   }
 
   /**
    * A patch does not ask for the origin of a part that looks unchanged or is changed in place.
-   * @throws {TypeError} if `value` has a copy of an object whose hidden field `patched` lacks
+   * @throws {TypeError} if `value` has copies of an object, and none keeps its hidden data
    */
   checkMerged(value: unknown, patched: unknown): void {
     const isKept = new Map<Origin, boolean>();
     const visit = (twin: unknown, part: unknown, json: unknown): void => {
-      if (!isRecord(twin) && !Array.isArray(twin)) return;
-      for (const [name, inner] of Object.entries(twin)) {
-        const origin = this.#witnessed.get(name);
-        if (origin === undefined) visit(inner, partOf(part, name), partOf(json, name));
-        else if (!isKept.get(origin)) {
-          // A twin that differs says nothing about the real run.
-          isKept.set(origin, !dropsFieldBeyond(origin, json) || !differsOnlyInMarks(part, twin));
-        }
+      if (!isObject(twin) || !isRecord(twin) && !Array.isArray(twin)) return;
+      const sources = this.#sourcesOf(twin);
+      for (const [at, source] of sources.entries()) {
+        if (isKept.get(source)) continue;
+        const keepsAll = hiddenFieldsOf(source).every((name) =>
+          isSame(partOf(json, name), partOf(source.stored, name)) ||
+          !isSame(twin[name], partOf(source.shown, name)) ||
+          sources.slice(at + 1).some((later) => stores(later, name))
+        );
+        // A twin of another object, as after a shuffle, says nothing about the real run.
+        isKept.set(source, keepsAll || !keepsSameFields(part, twin, source));
+      }
+      for (const name of Object.keys(twin)) {
+        visit(twin[name], partOf(part, name), partOf(json, name));
       }
     };
-    visit(this.#trialResult, value, patched);
+    if (this.#witnessed.size > 0) visit(this.#trialResult, value, patched);
     if ([...isKept.values()].includes(false)) throw hiddenDataError();
   }
 
@@ -172,8 +182,12 @@ export class Origins {
   }
 }
 
+function stores({ stored }: Origin, name: string): boolean {
+  return partOf(stored, name) !== undefined;
+}
+
 /** Whether a copy has all fields that its twin has kept. An assigned one may be a timestamp. */
-function keepsSameFields(copy: object, twin: Record<string, unknown>, { shown }: Origin): boolean {
+function keepsSameFields(copy: unknown, twin: Record<string, unknown>, { shown }: Origin): boolean {
   return Object.keys(twin).every((name) =>
     isMark(name) || differsOnlyInMarks(partOf(copy, name), twin[name]) ||
     !differsOnlyInMarks(partOf(shown, name), twin[name])
