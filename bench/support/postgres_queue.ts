@@ -12,7 +12,7 @@ interface Queue {
 }
 
 // Not in the import map: only this benchmark needs them.
-const [PG_BOSS, GRAPHILE] = ["npm:pg-boss@12.40.0", "npm:graphile-worker@0.18.0"];
+const [PG_BOSS, GRAPHILE] = ["npm:pg-boss@12.45.0", "npm:graphile-worker@0.18.1"];
 const PAYLOAD = "x".repeat(256);
 const PRODUCERS = 50;
 /** How long a worker of pg-boss waits after it has found no job. */

@@ -56,7 +56,7 @@ export async function axeViolations(page: Page): Promise<string[]> {
   // Evaluated directly, because the page's CSP forbids injected script elements.
   if (!await page.evaluate(`"axe" in globalThis`)) {
     await page.evaluate(
-      await Deno.readTextFile(await npmProgram("axe-core", "4.14.1", "axe.min.js")),
+      await Deno.readTextFile(await npmProgram("axe-core", "4.14.2", "axe.min.js")),
     );
   }
   // All rules still run, but axe does not describe each element that passes them.

@@ -8,13 +8,13 @@ import { tempDirectory } from "../support/temp_directory.ts";
 /** Each package with its version, and the peers that must be installed beside it. */
 const PACKAGES = {
   "@vitejs/plugin-react": ["6.4.0"],
-  "hono": ["4.13.28"],
+  "hono": ["5.0.9"],
   "preact": ["11.3.0"],
   "react-dom": ["19.3.1", "react@19.3.1"],
-  "svelte": ["5.63.0"],
+  "svelte": ["5.66.0"],
   "vite-plugin-pwa": ["2.0.0", "vite@8.4.6"],
-  "vue": ["3.5.48"],
-  "zod": ["4.6.7"],
+  "vue": ["3.5.49"],
+  "zod": ["4.7.3"],
 };
 
 /** Returns a new directory in which the tarball and these packages are installed. */

@@ -7,7 +7,7 @@ import { tempDirectory } from "../support/temp_directory.ts";
 // deno-lint-ignore no-explicit-any -- each package has its own exports
 export async function loadPackage(name: string, version: string): Promise<any> {
   const path = `${tempDirectory()}/package.cjs`;
-  const esbuild = await npmProgram("@esbuild/linux-x64", "0.25.5", "bin/esbuild");
+  const esbuild = await npmProgram("@esbuild/linux-x64", "0.28.2", "bin/esbuild");
   const entry = createRequire(`${await npmPackage(name, version)}/`).resolve(name);
   await run(esbuild, [
     entry,

@@ -15,7 +15,7 @@ Deno.test("only a page's bundle and the slim object omit the dashboard", {
   ignore: runtimesIgnored,
 }, async () => {
   const { project } = await installedTarball();
-  const esbuild = await npmProgram("@esbuild/linux-x64", "0.25.5", "bin/esbuild");
+  const esbuild = await npmProgram("@esbuild/linux-x64", "0.28.2", "bin/esbuild");
   const hasDashboard = async (entry: string, ...flags: string[]) => {
     const outdir = tempDirectory();
     const options = ["--bundle", "--splitting", "--format=esm", "--external:cloudflare:workers"];

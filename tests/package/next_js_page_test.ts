@@ -52,7 +52,7 @@ Deno.test("the manual's Next.js application edits a key through a client and a r
       await project.write(`app/${name}/${file}.jsx`, text);
     }
   }
-  const esbuild = await npmProgram("@esbuild/linux-x64", "0.25.5", "bin/esbuild");
+  const esbuild = await npmProgram("@esbuild/linux-x64", "0.28.2", "bin/esbuild");
   await project.run(esbuild, ...scripts.worker.split(" ").slice(1));
   const [program, script] = [await node(), `${next}/dist/bin/next`];
   await project.run(program, script, "build");

@@ -65,7 +65,7 @@ async function install(t, source, manualRuntime) {
     await t.step("publint and attw report no problem", async () => {
       const publint = await npmProgram("publint", "0.3.25", "src/cli.js");
       await project.run(node, publint, "run", "--strict", specifier);
-      const attw = await npmProgram("@arethetypeswrong/cli", "0.18.5", "dist/index.js");
+      const attw = await npmProgram("@arethetypeswrong/cli", "0.18.6", "dist/index.js");
       await project.run(node, attw, "--profile=esm-only", specifier);
     });
   }

@@ -40,7 +40,7 @@ export async function bundleForAll(entry: string, path: string): Promise<void> {
   const bundle = ["bundle", "--quiet", "--platform=browser", ...imports.flags];
   await run(Deno.execPath(), ...bundle, `--output=${path}`, entry);
   // Node.js 22 lacks `using`, so lower it as the package build does.
-  const esbuild = await npmProgram("@esbuild/linux-x64", "0.25.5", "bin/esbuild");
+  const esbuild = await npmProgram("@esbuild/linux-x64", "0.28.2", "bin/esbuild");
   const flags = ["--target=es2022", "--log-level=error", "--allow-overwrite"];
   await run(esbuild, path, ...flags, `--outfile=${path}`);
 }

@@ -64,7 +64,7 @@ async function fromPackage(entry: URL): Promise<string> {
   assertMatch(program, /from "@kvorum\/kvorum/, `${entry} must import the package by name`);
   const path = `${tempDirectory()}/program.js`;
   await Deno.writeTextFile(path, program);
-  const esbuild = await npmProgram("@esbuild/linux-x64", "0.25.5", "bin/esbuild");
+  const esbuild = await npmProgram("@esbuild/linux-x64", "0.28.2", "bin/esbuild");
   const flags = ["--bundle", "--format=esm", "--target=es2024", "--log-level=error"];
   const external = EXTERNAL.map((name) => `--external:${name}`);
   const { project } = await installedTarball();

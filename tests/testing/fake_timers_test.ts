@@ -83,7 +83,7 @@ const FILES = {
 
 Deno.test("TestCluster runs under vi.useFakeTimers()", { ignore }, async () => {
   const cwd = await installedPackage();
-  const vitest = await npmPackage("vitest", "4.1.12");
+  const vitest = await npmPackage("vitest", "5.1.2");
   await Deno.symlink(vitest, `${cwd}/node_modules/vitest`);
   for (const [name, text] of Object.entries(FILES)) {
     await Deno.writeTextFile(`${cwd}/${name}`, text);

@@ -1,5 +1,5 @@
 // deno-lint-ignore no-import-prefix -- the client must load without an import map
-import { Cron } from "npm:croner@11.0.1";
+import { Cron } from "npm:croner@11.2.3";
 import { checkString } from "../../client/calls/arguments.ts";
 import { withStrictSteps } from "./strict_steps.ts";
 

@@ -5,7 +5,7 @@ import { tempDirectory } from "../../support/temp_directory.ts";
 import { useDatabase } from "./calls.js";
 import { ServedDatabases } from "./served_databases.ts";
 
-const PACKAGE = "@deno/kv@0.14.0";
+const PACKAGE = "@deno/kv@0.14.2";
 
 const onNode = (calls: string) => `
 import { KvU64, openKv } from "@deno/kv";

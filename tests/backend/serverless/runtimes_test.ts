@@ -136,7 +136,7 @@ Deno.test("the demo runs on Deno 2.5 with only the KV flag, and without the Post
 async function portableBundle(entry: string): Promise<string> {
   const path = await bundle(entry);
   // Node 22 has no `using`.
-  const esbuild = await npmProgram("@esbuild/linux-x64", "0.25.5", "bin/esbuild");
+  const esbuild = await npmProgram("@esbuild/linux-x64", "0.28.2", "bin/esbuild");
   await run(esbuild, path, "--target=es2022", "--allow-overwrite", `--outfile=${path}`);
   return path;
 }

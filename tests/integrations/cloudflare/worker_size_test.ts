@@ -13,7 +13,7 @@ Deno.test(
   async () => {
     const project = await installedPackage();
     await Deno.writeTextFile(`${project}/worker.js`, blocksOf("hosts/cloudflare.md", "js")[0]);
-    const esbuild = await npmProgram("@esbuild/linux-x64", "0.25.5", "bin/esbuild");
+    const esbuild = await npmProgram("@esbuild/linux-x64", "0.28.2", "bin/esbuild");
     const flags = ["--bundle", "--minify", "--format=esm", "--external:cloudflare:workers"];
     const args = ["worker.js", ...flags, "--conditions=workerd,worker,browser"];
     const { length } = gzipSync(await run(esbuild, args, { cwd: project }));

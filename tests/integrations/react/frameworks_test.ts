@@ -78,7 +78,7 @@ Deno.test("Hooks and stores work in their frameworks", {
   ignore: runtimesIgnored || lacks("chromium"),
 }, async (t) => {
   const cwd = await webProject("react-dom", "preact", "svelte", "vue");
-  const esbuild = await npmProgram("@esbuild/linux-x64", "0.25.5", "bin/esbuild");
+  const esbuild = await npmProgram("@esbuild/linux-x64", "0.28.2", "bin/esbuild");
   const bundle = (...args) =>
     run(esbuild, ["--bundle", "--format=esm", "--jsx=automatic", ...args], { cwd });
   const inNode = async (script: string) => await run(await node(), [script], { cwd });

@@ -32,7 +32,7 @@ const show = (tab, name: string, props = {}) =>
 
 async function startSite() {
   const cwd = await webProject("react-dom", "zod");
-  const esbuild = await npmProgram("@esbuild/linux-x64", "0.25.5", "bin/esbuild");
+  const esbuild = await npmProgram("@esbuild/linux-x64", "0.28.2", "bin/esbuild");
   const bundle = (entry) =>
     run(esbuild, ["--bundle", "--format=esm", "--jsx=automatic", entry], { cwd });
   Deno.copyFileSync(new URL("typing_page.jsx", import.meta.url), `${cwd}/page.jsx`);

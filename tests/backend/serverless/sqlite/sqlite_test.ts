@@ -33,7 +33,7 @@ function open(path: string) {
 async function portableProgram(): Promise<string> {
   const path = `${IS_PACKED ? await installedPackage() : tempDirectory()}/program.mjs`;
   if (!IS_PACKED) await run(Deno.execPath(), ["bundle", "--quiet", `--output=${path}`, PROGRAM]);
-  const esbuild = await npmProgram("@esbuild/linux-x64", "0.25.5", "bin/esbuild");
+  const esbuild = await npmProgram("@esbuild/linux-x64", "0.28.2", "bin/esbuild");
   const flags = ["--target=es2022", "--allow-overwrite", "--log-level=error", `--outfile=${path}`];
   await run(esbuild, [IS_PACKED ? PROGRAM : path, ...flags]);
   return path;

@@ -11,7 +11,7 @@ import { Workerd } from "../workerd.ts";
 /** Programs that bundle `in.mjs` into `dist/out.mjs`. */
 const BUILDS = {
   webpack: async () =>
-    `require("${await npmPackage("webpack", "5.114.4")}")({
+    `require("${await npmPackage("webpack", "5.114.6")}")({
       mode: "production",
       target: "es2022",
       entry: "./in.mjs",
