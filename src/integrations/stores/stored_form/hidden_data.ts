@@ -89,7 +89,7 @@ export function hiddenFieldsOf({ stored, shown }: Origin): string[] {
     const [from, to] = [stored[name], partOf(shown, name)];
     // A nested object has an origin of its own, which keeps its hidden data.
     if (from === to || isObject(from) && isObject(to)) return false;
-    return hidesData({ stored: from, shown: to });
+    return !Object.hasOwn(shown as object, name) || hidesData({ stored: from, shown: to });
   });
 }
 

@@ -1,32 +1,14 @@
 /** Finds the stored object from which an update's function has made an object of its result. */
 import {
   hiddenDataError,
-  hiddenFieldsOf,
   hidesField,
   keepsSpelling,
   type Origin,
   showsAllItems,
 } from "./hidden_data.ts";
-import {
-  differences,
-  fingerprint,
-  isObject,
-  isRecord,
-  isSame,
-  partAt,
-  partOf,
-  type Path,
-  withParts,
-} from "./parts.ts";
-
-/** The field that marks an object. Unlike a symbol, it survives `structuredClone`. */
-const MARK = "\0kvorum";
-
-/**
- * Whether a field is a mark or a _witness_. `{ ...a, ...b }` has only the mark of `b`, so an object
- * with hidden data also gets a witness, whose name is its own.
- */
-const isMark = (name: string | undefined): boolean => name?.startsWith(MARK) === true;
+import { keepsSameFields, MARK } from "./marks.ts";
+import { Merges } from "./merges.ts";
+import { fingerprint, isObject, isRecord, partAt, partOf, type Path, withParts } from "./parts.ts";
 
 /** Runs an update's function on a new argument, which has passed through `mark`. */
 type TrialRun = (mark: (argument: unknown) => unknown) => unknown;
@@ -44,8 +26,7 @@ export class Origins {
    * shown. A mark names an index in here.
    */
   readonly #marked: (Origin & { readonly path: Path })[] = [];
-  /** The objects with hidden data of their own, by the name of their witness. */
-  readonly #witnessed = new Map<string, Origin & { readonly path: Path }>();
+  readonly #merges = new Merges();
   /** The objects that the schema returns for every read, with their contents before the update. */
   readonly #shared = new Map<unknown, string>();
   readonly #trialResult: unknown;
@@ -57,7 +38,7 @@ export class Origins {
   constructor(root: Origin, argument: unknown, runTrial: TrialRun) {
     this.#collect(root, argument, []);
     this.hasHiddenFields = this.#marked.some(hidesField);
-    if (this.#marked.every(keepsSpelling)) this.#marked.length = 0;
+    if (this.#merges.isEmpty && this.#marked.every(keepsSpelling)) this.#marked.length = 0;
     else this.#trialResult = this.#runMarked(runTrial);
   }
 
@@ -75,9 +56,7 @@ export class Origins {
       const [from, to] = [partOf(stored, name), partOf(shown, name)];
       const part = { stored: from, shown: to, path: [...path, name] };
       if (isList ? from !== undefined && isRecord(to) : hidesField(part)) this.#marked.push(part);
-      if (isRecord(to) && hiddenFieldsOf(part).length > 0) {
-        this.#witnessed.set(`${MARK}${this.#witnessed.size}`, part);
-      }
+      this.#merges.add(part, argument[name]);
       this.#collect(part, partOf(argument, name), part.path);
     }
   }
@@ -95,7 +74,7 @@ export class Origins {
     if (isRecord(twin)) {
       if (!(MARK in twin)) return undefined;
       const origin = this.#originOfMark(twin);
-      if (origin && this.#losesInMerge(twin, origin)) throw hiddenDataError();
+      if (origin && this.#merges.exceedsOrigin(twin, origin)) throw hiddenDataError();
       if (origin && keepsSameFields(part, twin, origin)) return origin;
     }
     // Safety: chance or the marks have changed what the function does.
@@ -103,43 +82,17 @@ export class Origins {
     return undefined;
   }
 
-  /** The objects with hidden data that the function has copied into a twin, in that order. */
-  #sourcesOf(twin: object): Origin[] {
-    return Object.keys(twin).flatMap((name) => this.#witnessed.get(name) ?? []);
-  }
-
-  /** Whether a merged object has hidden data that the origin of its mark would not replace. */
-  #losesInMerge(twin: object, origin: Origin): boolean {
-    return this.#sourcesOf(twin).some((source) =>
-      source !== origin && hiddenFieldsOf(source).some((name) => !stores(origin, name))
-    );
-  }
-
   /**
    * A patch does not ask for the origin of a part that looks unchanged or is changed in place.
-   * @throws {TypeError} if `value` has copies of an object, and none keeps its hidden data
+   * @throws {TypeError} if a merge in `value` may have hidden data that `patched` lacks
    */
   checkMerged(value: unknown, patched: unknown): void {
-    const isKept = new Map<Origin, boolean>();
-    const visit = (twin: unknown, part: unknown, json: unknown): void => {
-      if (!isObject(twin) || !isRecord(twin) && !Array.isArray(twin)) return;
-      const sources = this.#sourcesOf(twin);
-      for (const [at, source] of sources.entries()) {
-        if (isKept.get(source)) continue;
-        const keepsAll = hiddenFieldsOf(source).every((name) =>
-          isSame(partOf(json, name), partOf(source.stored, name)) ||
-          !isSame(twin[name], partOf(source.shown, name)) ||
-          sources.slice(at + 1).some((later) => stores(later, name))
-        );
-        // A twin of another object, as after a shuffle, says nothing about the real run.
-        isKept.set(source, keepsAll || !keepsSameFields(part, twin, source));
-      }
-      for (const name of Object.keys(twin)) {
-        visit(twin[name], partOf(part, name), partOf(json, name));
-      }
-    };
-    if (this.#witnessed.size > 0) visit(this.#trialResult, value, patched);
-    if ([...isKept.values()].includes(false)) throw hiddenDataError();
+    if (this.#merges.isEmpty) return;
+    // Safety: if the trial has failed, a missing object may have been merged into another.
+    const mayLose = this.#trialResult === undefined
+      ? this.#merges.dropsObject(value)
+      : this.#merges.losesData(this.#trialResult, value, patched);
+    if (mayLose) throw hiddenDataError();
   }
 
   /** @throws {TypeError} if the function has changed a shared object, which a patch misses */
@@ -172,28 +125,11 @@ export class Origins {
 
   #runMarked(runTrial: TrialRun): unknown {
     const marks = this.#marked.map(({ path }, at) => ({ path: [...path, MARK], to: `<${at}>` }));
-    for (const [name, { path }] of this.#witnessed) marks.push({ path: [...path, name], to: "" });
     try {
-      return runTrial((argument) => withParts(argument, marks));
+      return runTrial((argument) => withParts(argument, [...marks, ...this.#merges.witnesses()]));
     } catch {
       // This only leaves the copies without origins. The real run reports its own error.
       return undefined;
     }
   }
-}
-
-function stores({ stored }: Origin, name: string): boolean {
-  return partOf(stored, name) !== undefined;
-}
-
-/** Whether a copy has all fields that its twin has kept. An assigned one may be a timestamp. */
-function keepsSameFields(copy: unknown, twin: Record<string, unknown>, { shown }: Origin): boolean {
-  return Object.keys(twin).every((name) =>
-    isMark(name) || differsOnlyInMarks(partOf(copy, name), twin[name]) ||
-    !differsOnlyInMarks(partOf(shown, name), twin[name])
-  );
-}
-
-function differsOnlyInMarks(a: unknown, b: unknown): boolean {
-  return a === b || differences(a, b).every(({ path }) => isMark(path.at(-1)));
 }
