@@ -25,6 +25,9 @@ import type { Terminal } from "../io/terminal.ts";
 /** The URL of one object. Any other `s3://` URL is a destination. */
 const OBJECT_URL = /^(s3:\/\/[^?]+)\/([\w.=-]+\.(?:snapshot|age|gz|db))(\?.*)?$/;
 
+/** A key of age, or the start of one. A file may be named like a key in lowercase. */
+const PRIVATE_KEY = /AGE-(?:SECRET-KEY|PLUGIN)-|age-(?:secret-key|plugin)-[\w-]*1[a-z0-9]{20}/;
+
 /** The private keys of encrypted backups. */
 export const IDENTITY_FLAG: FlagSpec = {
   ...textFlag(
@@ -138,7 +141,7 @@ async function readIdentities({ args, flags, terminal }: Invocation): Promise<Ci
 }
 
 async function readIdentity(path: string, terminal: Terminal): Promise<IdentityFile> {
-  if (/AGE-(?:SECRET-KEY|PLUGIN)-/.test(path)) {
+  if (PRIVATE_KEY.test(path)) {
     throw new CommandError("--identity takes the path of a file, not the key itself");
   }
   try {
