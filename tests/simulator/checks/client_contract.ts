@@ -340,6 +340,8 @@ class ClientChannel implements Channel {
   /** Calls in flight, by ID. */
   readonly #inFlight = new Map<number, { readonly method: number; readonly bytes: number }>();
   #inFlightBytes = 0;
+  /** The calls that have ended since the last frame. A cancel may already be in the next one. */
+  readonly #justEnded = new Set<number>();
   /** Open streams, with the received bytes not yet returned as credit. */
   readonly #streams = new Map<number, number>();
   /** The streams that have added their extra credit. */
@@ -432,7 +434,7 @@ class ClientChannel implements Channel {
         // Only streams count: the caller of a unary call may have stopped waiting.
         if (this.#streams.has(id)) this.#refused(item);
       }
-      this.#inFlight.delete(id);
+      if (this.#inFlight.delete(id)) this.#justEnded.add(id);
       const waiting = this.#streams.get(id);
       if (type === "message" && waiting !== undefined) {
         this.#streams.set(id, waiting + item.body.length);
@@ -492,7 +494,7 @@ class ClientChannel implements Channel {
     const { callsMax = 0, callBytesMax = 0 } = this.#hello ?? {};
     for (const item of decodeRequests(frame)) {
       const { id, type } = item;
-      if (type === "follow delay") continue;
+      if (type === "follow delay" || type === "cancel" && this.#justEnded.has(id)) continue;
       this.#hasCalled = true;
       if (type === "call") {
         if (this.#inFlight.has(id)) this.#report(`sends a duplicate call to method ${item.method}`);
@@ -518,6 +520,7 @@ class ClientChannel implements Channel {
         this.#report(`sends on stream ${id}, which is not open`);
       } else if (type === "cancel") this.#streams.delete(id);
     }
+    this.#justEnded.clear();
   }
 
   close(code: number, reason: string): void {
