@@ -125,6 +125,7 @@ Deno.test("kvorum snapshot refuses a misplaced or invalid key, and never prints 
       [`status ${dir} --identity ${identity}`, "takes the path of a file"],
       [`status ${dir} --identity #created\n${identity}`, "takes the path of a file"],
       [`status ${dir} --identity ${identity.toLowerCase()}`, "takes the path of a file"],
+      [`status ${dir} --identity A${identity.toLowerCase().slice(1)}`, "takes the path of a file"],
       [`status ${dir} --identity ${dir}/age-secret-key-prod.txt`, "Cannot read the identity file"],
       [`status ${dir} --identity ${dir}/mistyped`, "must hold private keys"],
       [`backup ${dir} --recipient age1yubikey1qwt50d05nh5vutpdzmlg5wn80xq5`, "no age plugins"],

@@ -25,8 +25,8 @@ import type { Terminal } from "../io/terminal.ts";
 /** The URL of one object. Any other `s3://` URL is a destination. */
 const OBJECT_URL = /^(s3:\/\/[^?]+)\/([\w.=-]+\.(?:snapshot|age|gz|db))(\?.*)?$/;
 
-/** A key of age, or the start of one. A file may be named like a key in lowercase. */
-const PRIVATE_KEY = /AGE-(?:SECRET-KEY|PLUGIN)-|age-(?:secret-key|plugin)-[\w-]*1[a-z0-9]{20}/;
+/** A key of age. It needs the key's digits, because a file may be named `age-secret-key-prod`. */
+const PRIVATE_KEY = /age-(?:secret-key|plugin)-[\w-]*1[a-z0-9]{20}/i;
 
 /** The private keys of encrypted backups. */
 export const IDENTITY_FLAG: FlagSpec = {
