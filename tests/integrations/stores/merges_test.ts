@@ -94,6 +94,28 @@ Deno.test("update() takes no hidden field from a row, even if another copy keeps
   assertThrows(() => updated(items, json, merge), TypeError, "drops or replaces");
 });
 
+Deno.test("update() sees the merges and edits of a function that skips blank values", () => {
+  const json = [{ ...a, x: 1 }, b];
+  const compact = (row) => Object.fromEntries(Object.entries(row).filter(([, part]) => part));
+  const merge = ([row, other]) => [compact({ ...row, ...other })];
+  assertThrows(() => updated(items, json, merge), TypeError, "drops or replaces");
+
+  const edit = (it) => it.map((row) => Object.values(row).every(Boolean) ? { ...row, id: 3 } : row);
+  assertEquals(updated(items, json, edit), json.map((row) => ({ ...row, id: 3 })));
+});
+
+Deno.test("update() maps the values of a record in which one is a fallback", () => {
+  const schema = z.object({ lists: z.record(z.string(), z.array(z.number()).catch([])) });
+  const mapping = (map) => ({ lists }) => ({
+    lists: Object.fromEntries(Object.entries(lists).map(([name, list]) => [name, map(list)])),
+  });
+  const json = { lists: { open: [1, 2], done: "invalid" } };
+  const removes = mapping((list) => list.filter((id) => id !== 1));
+  assertEquals(updated(schema, json, removes), { lists: { open: [2], done: "invalid" } });
+  const adds = mapping((list) => list.toSpliced(0, 0, 3));
+  assertEquals(updated(schema, json, adds), { lists: { open: [3, 1, 2], done: [3] } });
+});
+
 /** Each works on the shown rows and on the stored JSON alike, so the latter is the oracle. */
 const EDITS = [
   (rows, at, other) => rows.with(at, { ...rows[at], ...rows[other] }),

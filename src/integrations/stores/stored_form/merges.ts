@@ -1,7 +1,15 @@
 /** Finds the merges of stored objects that would lose data which the schema hides. */
 import { hiddenFieldsOf, type Origin } from "./hidden_data.ts";
 import { keepsSameFields, MARK } from "./marks.ts";
-import { isObject, isRecord, isSame, partOf, type Path, type Replacement } from "./parts.ts";
+import {
+  isObject,
+  isRecord,
+  isSame,
+  partAt,
+  partOf,
+  type Path,
+  type Replacement,
+} from "./parts.ts";
 
 /** An object with hidden data of its own. */
 interface Source extends Origin {
@@ -30,7 +38,8 @@ export class Merges {
 
   /** The fields to add to the argument of the trial run. */
   witnesses(): Replacement[] {
-    return [...this.#byWitness].map(([name, { path }]) => ({ path: [...path, name], to: "" }));
+    // A function may skip blank values, so a witness has a text, as a mark does.
+    return [...this.#byWitness].map(([name, { path }]) => ({ path: [...path, name], to: "<>" }));
   }
 
   /** Whether an object in a twin has a hidden field that the origin of the twin's mark lacks. */
@@ -53,8 +62,7 @@ export class Merges {
       for (const [at, source] of sources.entries()) {
         if (isKept.get(source)) continue;
         const keepsAll = hiddenFieldsOf(source).every((name) =>
-          isSame(partOf(json, name), partOf(source.stored, name)) ||
-          !isSame(twin[name], partOf(source.shown, name)) ||
+          keepsField(source, name, twin, json) ||
           sources.slice(at + 1).some((later) => stores(later, name))
         );
         // A twin of another object, as after a shuffle, says nothing about the real run.
@@ -68,15 +76,21 @@ export class Merges {
     return [...isKept.values()].includes(false);
   }
 
-  /** Whether the result of the real run lacks one of the objects with hidden data. */
-  dropsObject(value: unknown): boolean {
-    const dropped = new Set([...this.#byWitness.values()].map(({ argument }) => argument));
+  /** Whether the real run's result has neither such an object, nor its hidden data in its place. */
+  dropsObject(value: unknown, patched: unknown): boolean {
+    const present = new Set<unknown>();
     const visit = (part: unknown): void => {
-      dropped.delete(part);
-      if (isContainer(part)) Object.values(part).forEach(visit);
+      if (!isContainer(part)) return;
+      present.add(part);
+      Object.values(part).forEach(visit);
     };
     visit(value);
-    return dropped.size > 0;
+    return [...this.#byWitness.values()].some((source) => {
+      if (present.has(source.argument)) return false;
+      const [copy, json] = [partAt(value, source.path), partAt(patched, source.path)];
+      return !isRecord(copy) ||
+        !hiddenFieldsOf(source).every((name) => keepsField(source, name, copy, json));
+    });
   }
 
   /** The objects with hidden data that the function has copied into a twin, in that order. */
@@ -87,6 +101,12 @@ export class Merges {
 
 function isContainer(part: unknown): part is Record<string, unknown> {
   return isObject(part) && (Array.isArray(part) || isRecord(part));
+}
+
+/** Whether the JSON of a copy has a hidden field, unless the function has assigned that field. */
+function keepsField({ stored, shown }: Origin, name: string, copy: object, json: unknown): boolean {
+  return isSame(partOf(json, name), partOf(stored, name)) ||
+    !isSame(partOf(copy, name), partOf(shown, name));
 }
 
 function stores({ stored }: Origin, name: string): boolean {

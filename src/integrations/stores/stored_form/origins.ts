@@ -90,7 +90,7 @@ export class Origins {
     if (this.#merges.isEmpty) return;
     // Safety: if the trial has failed, a missing object may have been merged into another.
     const mayLose = this.#trialResult === undefined
-      ? this.#merges.dropsObject(value)
+      ? this.#merges.dropsObject(value, patched)
       : this.#merges.losesData(this.#trialResult, value, patched);
     if (mayLose) throw hiddenDataError();
   }
