@@ -1,6 +1,6 @@
 /** Tests gateway clients that assume more than HTTP/1.1 guarantees, on every kind of port. */
 import { assertEquals } from "@std/assert";
-import { fileURLToPath } from "node:url";
+import { CA, issueLazily } from "../net/x509/openssl.ts";
 import { freePorts } from "../support/free_ports.ts";
 import { ServerProcess } from "../support/local_cluster.ts";
 import { lacks } from "../support/programs.ts";
@@ -10,7 +10,9 @@ import { buildPython, type CommandLine } from "./programs.ts";
 const EVENTS = 2_000;
 /** Concurrent puts, so that events are produced faster than they are read. */
 const WRITERS = 50;
-const TLS = fileURLToPath(new URL("../vectors/tls/", import.meta.url));
+/** Python rejects a CA without `keyUsage`, such as the one in `tests/vectors/tls/`. */
+const ROOT = issueLazily("root", { extensions: `${CA}\nkeyUsage=critical,keyCertSign` });
+const LEAF = issueLazily("server", { by: ROOT });
 
 /**
  * A member that serves JSON over HTTP and HTTPS, on the shared client port or on separate ports.
@@ -30,9 +32,9 @@ function newMember(isSplit: boolean) {
     clientUrls[0],
     ...(isSplit ? ["--listen-client-http-urls", jsonUrls.join()] : []),
     "--cert-file",
-    `${TLS}server.crt`,
+    `${LEAF.path}.crt`,
     "--key-file",
-    `${TLS}server.key`,
+    `${LEAF.path}.key`,
     "--listen-peer-urls",
     `http://127.0.0.1:${peer}`,
     "--initial-advertise-peer-urls",
@@ -59,7 +61,7 @@ async function putAll(server: ServerProcess): Promise<void> {
 async function watch(line: CommandLine, url: string, onWatching: () => void): Promise<number[]> {
   const child = new Deno.Command(line.command, {
     args: [...line.args, url, String(EVENTS)],
-    env: { ...line.env, REQUESTS_CA_BUNDLE: `${TLS}ca.crt` },
+    env: { ...line.env, REQUESTS_CA_BUNDLE: `${ROOT.path}.crt` },
     stdout: "piped",
   }).spawn();
   let output = "";
@@ -75,7 +77,7 @@ for (const isSplit of [false, true]) {
   const where = isSplit ? "separate ports" : "the shared client port";
   Deno.test({
     name: `etcd3gw receives every event over HTTP and HTTPS, on ${where}`,
-    ignore: lacks("python3", "pip3"),
+    ignore: lacks("python3", "pip3", "openssl"),
     fn: async () => {
       const program = await buildPython("gateway_watch", tempDirectory(), "etcd3gw");
       const { server, jsonUrls } = newMember(isSplit);
