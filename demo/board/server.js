@@ -1,7 +1,7 @@
+import { serveStatic } from "@hono/deno";
 import { issueToken, openStore } from "@kvorum/kvorum/serverless";
 import { Hono } from "hono";
 import { getCookie, setCookie } from "hono/cookie";
-import { serveStatic } from "hono/deno";
 
 const SESSION_SECONDS = 86_400;
 

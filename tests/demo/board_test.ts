@@ -191,8 +191,8 @@ Deno.test("The board: two users, a killed instance, a lost lock and an offline r
   ignore: runtimesIgnored || lacks("chromium", "firefox", "webkit", "xvfb"),
 }, async (t) => {
   const project = await webProject(
+    "@hono/deno",
     "@vitejs/plugin-react",
-    "hono",
     "react-dom",
     "vite-plugin-pwa",
     "zod",

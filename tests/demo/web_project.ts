@@ -7,8 +7,8 @@ import { tempDirectory } from "../support/temp_directory.ts";
 
 /** Each package with its version, and the peers that must be installed beside it. */
 const PACKAGES = {
+  "@hono/deno": ["1.0.6", "hono@5.0.9"],
   "@vitejs/plugin-react": ["6.4.0"],
-  "hono": ["5.0.9"],
   "preact": ["11.3.0"],
   "react-dom": ["19.3.1", "react@19.3.1"],
   "svelte": ["5.66.0"],
