@@ -69,7 +69,8 @@ async function buildJava(name: string, directory: string): Promise<CommandLine> 
   const list = `${directory}/classpath`;
   await run({
     command: "mvn",
-    args: ["-q", "-B", "dependency:build-classpath", `-Dmdep.outputFile=${list}`],
+    // `validate` checks the versions of Java and Maven.
+    args: ["-q", "-B", "validate", "dependency:build-classpath", `-Dmdep.outputFile=${list}`],
     cwd: `${HERE}java`,
   });
   const classpath = await Deno.readTextFile(list);

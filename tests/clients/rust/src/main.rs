@@ -2,8 +2,8 @@
 //!
 //! load ADDRESS SECONDS CALLS: see ../programs.ts for what it does and prints.
 
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 use etcd_client::{Client, WatchOptions};
