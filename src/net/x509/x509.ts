@@ -26,6 +26,8 @@ export interface ParsedCertificate {
   readonly notAfter: Date;
   /** SubjectPublicKeyInfo in DER. */
   readonly publicKey: Uint8Array;
+  /** The value of its subject key identifier in DER, or null. Verification does not use it. */
+  readonly keyIdentifier: Uint8Array | null;
   readonly signedBytes: Uint8Array;
   readonly signatureAlgorithm: DerValue;
   readonly signature: Uint8Array;
@@ -80,6 +82,7 @@ const Extension = {
   InhibitAnyPolicy: "551d36",
 } as const;
 const KNOWN_EXTENSIONS: readonly string[] = Object.values(Extension);
+const SUBJECT_KEY_IDENTIFIER = "551d0e";
 const COMMON_NAME = "550403";
 const VERSION_TAG = 0xa0;
 const EXTENSIONS_TAG = 0xa3;
@@ -115,6 +118,7 @@ export function parseCertificate(raw: Uint8Array): ParsedCertificate {
     notBefore: dateOf(notBefore),
     notAfter: dateOf(notAfter),
     publicKey: publicKey.whole,
+    keyIdentifier: extensions.values.get(SUBJECT_KEY_IDENTIFIER) ?? null,
     signedBytes: signed.whole,
     signatureAlgorithm: algorithm,
     signature: signatureBits.subarray(1),
