@@ -1,4 +1,4 @@
-/** The packed package on the Windows build of Node.js 22, under Wine. */
+/** The packed package on the Windows build of Node.js 26, under Wine. */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { cpSync, existsSync } from "node:fs";
 import { connect } from "../../src/client/mod.ts";
