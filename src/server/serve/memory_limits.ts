@@ -30,11 +30,9 @@ const LOADING_KEY_BYTES = 320;
 /**
  * The young generation, which V8's limit includes: at most by default, and with `DENO_HEAP_FLAG`.
  */
-const YOUNG_BYTES = { deno: 96 * MIB, node: 192 * MIB, flagged: 24 * MIB } as const;
+const YOUNG_BYTES = { deno: 96 * MIB, node: 96 * MIB, flagged: 24 * MIB } as const;
 /** On Node.js, the young generation takes at most this share of the limit. */
-const YOUNG_SHARE_MAX = 3 / 19;
-/** The default limit of Node.js in a container of up to 512 MiB, and its young generation. */
-const SMALL_HEAP = { bytes: 259 * MIB, youngBytes: 3 * MIB } as const;
+const YOUNG_SHARE_MAX = 3 / 35;
 
 const HEAP_ADVICE = RUNTIME === "deno"
   ? "raise the heap limit with DENO_V8_FLAGS=--max-old-space-size=MIB"
@@ -78,9 +76,7 @@ export function nodeHeapBytes(reportedBytes: number, flags: string): number {
   };
   // The young generation is three semi-spaces. V8 sizes it by the old one, and that by the
   // container.
-  const byDefault = reportedBytes <= SMALL_HEAP.bytes
-    ? SMALL_HEAP.youngBytes
-    : Math.min(YOUNG_SHARE_MAX * reportedBytes, YOUNG_BYTES.node);
+  const byDefault = Math.min(YOUNG_SHARE_MAX * reportedBytes, YOUNG_BYTES.node);
   return given("old") || reportedBytes - (3 * given("semi") || byDefault);
 }
 

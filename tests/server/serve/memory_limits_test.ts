@@ -44,8 +44,9 @@ Deno.test("LeaseTable.heapBytes counts the text of keys until they leave, in any
 });
 
 Deno.test("nodeHeapBytes() leaves out the young generation, and little more", () => {
-  // What Node.js 24 reports in containers of 512 MiB to 4 GiB, and its old generation there.
-  for (const [reported, old] of [[259, 256], [348, 300], [560, 512], [864, 768], [2_240, 2_048]]) {
+  // What Node.js 26 reports in containers of 256 MiB to 4 GiB, and its old generation there.
+  const small = [[262, 256], [268, 256], [281, 257], [324, 300], [536, 512]];
+  for (const [reported, old] of [...small, [816, 768], [1_632, 1_536], [2_144, 2_048]]) {
     const estimate = nodeHeapBytes(reported * MIB, "") / MIB;
     assert(estimate <= old && estimate >= 0.9 * old, `${estimate} of ${old} MiB`);
   }
