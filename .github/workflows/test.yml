@@ -28,7 +28,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - run: npx -y deno@2.9.6 task test
 
   # The gate for each change, also `changed` for a pull request, and the full run each night.
@@ -37,7 +37,7 @@ jobs:
     timeout-minutes: ${{ github.event_name == 'push' && 60 || 360 }}
     container:
       # .ci/install needs root on Debian. Some tests mount a disk, and count on orphans being reaped.
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init --shm-size=2g --volume=/dev:/dev
     steps:
       - uses: actions/checkout@v5
@@ -47,7 +47,7 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
@@ -67,5 +67,5 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - run: npx -y deno@2.9.6 task sweep --minutes 60

@@ -1,14 +1,14 @@
-/** Runs the installed npm package as a user does: from Node.js 24, with no unusual variable. */
+/** Runs the installed npm package as a user does: from Node.js, with no unusual variable. */
 import { dirname } from "node:path";
 import { installedTarball } from "../../tests/package/installed.ts";
-import { RUNTIMES } from "../../tests/runtimes/runtimes.ts";
+import { node } from "../../tests/runtimes/runtimes.ts";
 import type { Program } from "../../tests/support/local_cluster.ts";
 import { flag } from "../../tools/program.ts";
 
 /** The project of `--project`, or else one in which the checkout is packed and installed. */
 export const PROJECT: string = flag("project", "") || (await installedTarball()).project;
 
-export const NODE: string = await new Map(RUNTIMES).get("Node 24")!();
+export const NODE: string = await node();
 
 /** The `kvorum` command. */
 export const COMMAND: Program = [NODE, `${PROJECT}/node_modules/.bin/kvorum`];

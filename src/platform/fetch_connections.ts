@@ -1,5 +1,5 @@
 /**
- * Takes `fetch` off a dead HTTP/2 connection. Deno and Node.js 26 send all requests to an origin
+ * Takes `fetch` off a dead HTTP/2 connection. Deno and Node.js send all requests to an origin
  * over one connection, and an aborted request does not close it. Browsers detect that themselves.
  *
  * Behind a load balancer, a connection that brings only errors is as good as dead.

@@ -13,12 +13,6 @@ interface Dispatcher {
   dispatch(options: object, handler: Handler): boolean;
 }
 
-interface Globals {
-  readonly process?: { readonly versions?: { readonly undici?: string } };
-}
-
-/** Node.js 26 has the first version of undici that negotiates HTTP/2 by default. */
-const HTTP2_UNDICI = 8;
 /** How a server that speaks only HTTP/2 fails a request: it closes, or sends frames or an alert. */
 const REFUSAL = /SocketError|Parser|RESET|PROTOCOL/;
 
@@ -33,9 +27,7 @@ const REFUSAL = /SocketError|Parser|RESET|PROTOCOL/;
  * It must call `repeat`, which sends the request again and allows HTTP/2.
  */
 export function http1Dispatcher(onRefused?: (repeat: () => void) => void): object | null {
-  const version = (globalThis as Globals).process?.versions?.undici ?? "0";
-  const isNode = globalThis.navigator?.userAgent?.startsWith("Node.js");
-  if (!isNode || parseInt(version) < HTTP2_UNDICI) return null;
+  if (!globalThis.navigator?.userAgent?.startsWith("Node.js")) return null;
   const current = globalDispatcher(2);
   if (current === undefined) return null;
   const dispatch = (options: object, handler: Handler) => {

@@ -4,7 +4,7 @@
  * - It waits without a timeout for a server to confirm a close, which keeps the process alive. It
  *   reveals the TCP socket only on diagnostics channels. Bun waits for half a minute, and Deno
  *   offers no way to end its wait.
- * - From version 26, it puts all WebSockets to a server on one HTTP/2 connection, even a dead one.
+ * - It puts all WebSockets to a server on one HTTP/2 connection, even a dead one.
  */
 import { http1Dispatcher } from "./node_dispatcher.ts";
 

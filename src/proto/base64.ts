@@ -7,7 +7,7 @@ declare function btoa(text: string): string;
 
 const URL_SAFE = /[-_]/;
 
-/** The engine's conversions, which Node.js 24 lacks. */
+/** The engine's conversions, which older browsers lack. */
 interface NativeBase64 {
   toBase64?: () => string;
   fromBase64?: (text: string) => Uint8Array;

@@ -4,8 +4,8 @@ import { runProgram } from "./serve/program.ts";
 import { sandboxedMember } from "./serve/sandboxed_member.ts";
 
 /**
- * Replaces this process with a sandboxed member, which then needs no parent. The caller must check
- * that `process.execve` exists.
+ * Replaces this process with a sandboxed member, which then needs no parent. Windows cannot
+ * replace a process.
  */
 export function becomeMember(denoPath: string, flags: readonly string[]): Promise<never> {
   return runProgram("kvorum", async () => {

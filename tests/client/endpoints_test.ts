@@ -99,7 +99,7 @@ Deno.test("connect() names the supported runtimes where WebSocket is missing", (
   const descriptor = Object.getOwnPropertyDescriptor(globalThis, "WebSocket")!;
   Reflect.deleteProperty(globalThis, "WebSocket");
   try {
-    assertThrows(() => connect("http://127.0.0.1:1"), TypeError, "requires Node.js 22.12 or later");
+    assertThrows(() => connect("http://127.0.0.1:1"), TypeError, "requires Node.js 26 or later");
   } finally {
     Object.defineProperty(globalThis, "WebSocket", descriptor);
   }

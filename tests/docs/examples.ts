@@ -16,8 +16,7 @@ export interface Example {
 }
 
 const BLOCK = /^```(\w*)\n(.*?)^```$/gms;
-const RUNTIME_LINE =
-  /^\/\/ (Deno(?:(?:,| and) (?:Bun|Node \d+))*|Browser(?: worker)?)(?:[:.].*)?\n/;
+const RUNTIME_LINE = /^\/\/ (Deno(?:(?:,| and) (?:Bun|Node))*|Browser(?: worker)?)(?:[:.].*)?\n/;
 
 /** The README, `UPGRADING.md`, and every page below `docs/` and `src/`. */
 export function pagesOf(root: string): string[] {

@@ -1,7 +1,7 @@
-/** The install guide's commands, with the newest Node.js and npm. */
+/** The install guide's commands, with the newest npm. */
 import { assert, assertEquals, assertNotMatch } from "@std/assert";
 import { dirname } from "node:path";
-import { newestNode, newestNpm, runtimesIgnored as ignore } from "../runtimes/runtimes.ts";
+import { newestNpm, node, runtimesIgnored as ignore } from "../runtimes/runtimes.ts";
 import { IS_GATE } from "../support/gate.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { installedTarball } from "./installed.ts";
@@ -16,10 +16,10 @@ function fromGuide(pattern) {
   return match[1];
 }
 
-/** An empty project, whose PATH starts with the newest Node.js, npm and npx. */
+/** An empty project, whose PATH starts with Node.js, and the newest npm and npx. */
 async function newProject() {
   const [bin, npm] = [tempDirectory(), await newestNpm()];
-  await Deno.symlink(await newestNode(), `${bin}/node`);
+  await Deno.symlink(await node(), `${bin}/node`);
   await Deno.symlink(npm, `${bin}/npm`);
   await Deno.symlink(`${dirname(npm)}/npx-cli.js`, `${bin}/npx`);
   const project = new Project(tempDirectory(), {
@@ -34,7 +34,7 @@ async function newProject() {
 }
 
 const assertWorks = async (project) =>
-  project.assertWorks([`${project.directory}/node_modules/.bin/kvorum`], [await newestNode()]);
+  project.assertWorks([`${project.directory}/node_modules/.bin/kvorum`], [await node()]);
 
 Deno.test("the newest npm installs the tarball, and warns of no script", { ignore }, async () => {
   const project = await newProject();
@@ -57,6 +57,6 @@ if (!IS_GATE) {
     await project.write(".npmrc", fromGuide(/the line `(.*?)`/));
     await project.run("sh", "-c", "npm ci");
     const program = 'console.log(typeof (await import("@kvorum/kvorum")).connect)';
-    assertEquals(await project.run(await newestNode(), "--eval", program), "function\n");
+    assertEquals(await project.run(await node(), "--eval", program), "function\n");
   });
 }

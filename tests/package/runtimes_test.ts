@@ -25,7 +25,7 @@ for (const [name, pathOf] of [["Deno", Deno.execPath], ...RUNTIMES] as const) {
     const project = await installedPackage();
     const [path, flags] = [await pathOf(), name === "Deno" ? ["run", "-A"] : []];
     // The command would otherwise prefer a Deno on PATH.
-    const choice = `KVORUM_RUNTIME=${name.split(" ")[0].toLowerCase()}`;
+    const choice = `KVORUM_RUNTIME=${name.toLowerCase()}`;
     const kvorum = await Deno.realPath(`${project}/node_modules/.bin/kvorum`);
     await using cluster = new LocalCluster(1, [], ["env", choice, path, ...flags, kvorum, "serve"]);
     await cluster.start();

@@ -68,7 +68,7 @@ const USES = {
     const name = Symbol.for("undici.globalDispatcher.2");
     let dispatchCount = 0;
     const original = WebSocket && globalThis[name];
-    const isWrapped = navigator.userAgent === "Node.js/26";
+    const isWrapped = navigator.userAgent.startsWith("Node.js");
     if (isWrapped) {
       globalThis[name] = original.compose(
         (next) => (options, handler) => (dispatchCount++, next(options, handler)),

@@ -8,7 +8,7 @@ import { lacks } from "../support/programs.ts";
 import { ServedMember } from "../support/served_member.ts";
 import { tempDirectory } from "../support/temp_directory.ts";
 import { npmProgram } from "./npm_program.ts";
-import { bundleForAll, newestNode, RUNTIMES, runtimesIgnored } from "./runtimes.ts";
+import { bundleForAll, node, RUNTIMES, runtimesIgnored } from "./runtimes.ts";
 
 const ignore = runtimesIgnored || lacks("haproxy");
 /** A program that is stuck for good is killed after this time. */
@@ -79,7 +79,7 @@ for (const use of ["socket", "fetch", "upload", "peer"]) {
   );
 }
 
-Deno.test("Node.js 26 uses HTTP/2 where it must, and returns to it", { ignore }, async () => {
+Deno.test("Node.js uses HTTP/2 where it must, and returns to it", { ignore }, async () => {
   const script = `${tempDirectory()}/program.mjs`;
   await bundleForAll(new URL("dead_connections.ts", import.meta.url).href, script);
   await using server = new ServedMember(new LocalMember());
@@ -89,7 +89,7 @@ Deno.test("Node.js 26 uses HTTP/2 where it must, and returns to it", { ignore },
   ]);
   const outputOf = async (use: string, port: number) => {
     const options = { args: [script, use, `https://127.0.0.1:${port}`], env: proxy.trust };
-    const { stdout, stderr } = await new Deno.Command(await newestNode(), options).output();
+    const { stdout, stderr } = await new Deno.Command(await node(), options).output();
     return new TextDecoder().decode(stdout.length > 0 ? stdout : stderr);
   };
   assertEquals(await outputOf("versions", proxy.ports.https), "2,1,2\ndone\n");
@@ -97,7 +97,7 @@ Deno.test("Node.js 26 uses HTTP/2 where it must, and returns to it", { ignore },
 });
 
 Deno.test(
-  "Node.js 26 connects over TLS with the WebSocket of an older undici",
+  "Node.js connects over TLS with the WebSocket of an older undici",
   { ignore },
   async () => {
     const directory = tempDirectory();
@@ -112,7 +112,7 @@ Deno.test(
       await Deno.writeTextFile(`${directory}/preload.cjs`, preload);
       const url = `https://127.0.0.1:${proxy.ports.https}`;
       const args = ["--require", `${directory}/preload.cjs`, script, "put", url];
-      const command = new Deno.Command(await newestNode(), { args, env: proxy.trust });
+      const command = new Deno.Command(await node(), { args, env: proxy.trust });
       const { stdout, stderr } = await command.output();
       assertEquals(
         new TextDecoder().decode(stdout.length > 0 ? stdout : stderr),

@@ -21,8 +21,6 @@ Deno.test({
     await bundleForAll(SUITE, suite);
     await bundleForAll(WRITER, writer);
     for (const [name, program] of RUNTIMES) {
-      // Node.js 24 makes the same calls as 22, so skip it to save time.
-      if (name === "Node 24") continue;
       await t.step(name, async () => {
         const { stdout, stderr } = await new Deno.Command(await program(), { args: [suite] })
           .output();

@@ -3,7 +3,7 @@ import { ChromiumPage } from "../../tests/support/chromium.ts";
 import { pagesOf, programsOf, tasksOf } from "../../tests/docs/examples.ts";
 import { runPages } from "../../tests/docs/run_page.ts";
 import { freePortBlock } from "../../tests/support/free_ports.ts";
-import { RUNTIMES } from "../../tests/runtimes/runtimes.ts";
+import { node, RUNTIMES } from "../../tests/runtimes/runtimes.ts";
 import { entryPoints } from "../check_layers.ts";
 import { CHECKS, type Step } from "../ok.ts";
 import { say } from "../say.ts";
@@ -32,10 +32,10 @@ class FreshProject implements AsyncDisposable {
     this.environment = { PATH, HOME: directory, npm_config_cache: `${directory}/.npm` };
   }
 
-  static async create(runtime = 0): Promise<FreshProject> {
+  static async create(): Promise<FreshProject> {
     const directory = await Deno.makeTempDir({ prefix: "kvorum-project-" });
     const npm = (await run("npm", ["root", "--global"])).trim();
-    return new FreshProject(directory, await RUNTIMES[runtime][1](), `${npm}/npm/bin`);
+    return new FreshProject(directory, await node(), `${npm}/npm/bin`);
   }
 
   run(program: string, ...args: readonly string[]): Promise<string> {
@@ -118,7 +118,7 @@ const PAGE = { module: "esnext", moduleResolution: "bundler", lib: ["es2023", "d
 
 async function checkTypes(root: string): Promise<string[]> {
   await using project = await FreshProject.create();
-  await project.install(root, "kvorum-kvorum", "typescript@5.9", "@types/node@22");
+  await project.install(root, "kvorum-kvorum", "typescript@7", "@types/node@26");
   const programs = programsOf(root).filter(({ onlyIn }) => onlyIn === null);
   for (const { name, text } of programs) await project.write(name, text);
   const isForPages = (name: string) => name.includes("browser");
@@ -143,7 +143,7 @@ const { status } = await fetch(worker);
 
 /** Builds a page that runs the guide's programs in sequence, and opens it in Chromium. */
 async function checkVite(root: string): Promise<string[]> {
-  await using project = await FreshProject.create(1);
+  await using project = await FreshProject.create();
   await project.install(root, "kvorum-kvorum", "vite@8");
   await project.write("index.html", `<script type="module" src="/page.js"></script>`);
   const tasks = tasksOf(root);
@@ -180,7 +180,7 @@ async function checkVite(root: string): Promise<string[]> {
 
 /** Checks that bundlers tree-shake the package. */
 async function checkPageSize(root: string): Promise<string[]> {
-  await using project = await FreshProject.create(1);
+  await using project = await FreshProject.create();
   await project.install(root, "kvorum-kvorum", "vite@8");
   const page = await Deno.readTextFile(`${root}/tests/client/browser/small_page.ts`);
   await project.write("page.ts", page.replace(/"[^"]*mod\.ts"/, `"@kvorum/kvorum"`));
@@ -202,7 +202,7 @@ TestCluster.start({ members: 1 }).then(async (cluster) => {
 
 async function checkWebpack(root: string): Promise<string[]> {
   await using project = await FreshProject.create();
-  await project.install(root, "kvorum-kvorum", "webpack@5", "webpack-cli@6");
+  await project.install(root, "kvorum-kvorum", "webpack@5", "webpack-cli@8");
   await project.write("main.cjs", REQUIRING);
   await project.npx("webpack", "--mode=production", "--target=node", "--entry=./main.cjs");
   const outputs = [

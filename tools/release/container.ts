@@ -79,7 +79,8 @@ export async function checkContainer(root: string): Promise<string[]> {
   const directory = await Deno.makeTempDir({ prefix: "kvorum-container-" });
   try {
     const debian = `${directory}/debian`;
-    await run("debootstrap", ["--variant=minbase", "bookworm", debian]);
+    // Node.js needs libatomic, which its image includes.
+    await run("debootstrap", ["--variant=minbase", "--include=libatomic1", "bookworm", debian]);
     if (CERTIFICATES !== undefined) await Deno.copyFile(CERTIFICATES, `${debian}/trusted.crt`);
     const problems: string[] = [];
     for (const file of ["Containerfile", "Containerfile.node"]) {

@@ -33,7 +33,7 @@ export async function deno(root: string, ...args: readonly string[]): Promise<st
   return stdout;
 }
 
-/** Runs esbuild with an ES2022 target, because Node.js 22 lacks `using`. */
+/** Runs esbuild with an ES2022 target, because WebKit lacks `using`. */
 export async function esbuild(directory: string, ...args: readonly string[]): Promise<void> {
   const program = ["run", "-A", "--quiet", "--no-config", "--no-lock", "npm:esbuild@0.28.2"];
   await deno(directory, ...program, ...args, "--target=es2022", "--log-level=error");

@@ -16,8 +16,8 @@ function onAbort({ target }: Event): void {
 }
 
 /**
- * Like `AbortSignal.any`, which on Node 22 retains memory in a long-lived source for every call.
- * The caller must release the result.
+ * Like `AbortSignal.any`, whose result stays in memory as long as it has a listener and a source
+ * lives. The caller must release the result.
  */
 export function linkSignals(...given: readonly (AbortSignal | null | undefined)[]): LinkedSignal {
   const controller = new AbortController();

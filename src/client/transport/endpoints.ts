@@ -134,7 +134,7 @@ function serverAt(
 ): Server {
   if (webSocket === undefined && typeof WebSocket === "undefined") {
     throw new TypeError(
-      "Cannot connect: this runtime has no WebSocket; Kvorum requires Node.js 22.12 or later, Deno, Bun or a browser",
+      "Cannot connect: this runtime has no WebSocket; Kvorum requires Node.js 26 or later, Deno, Bun or a browser",
     );
   }
   const httpUrl = url.replace(/^ws/, "http");

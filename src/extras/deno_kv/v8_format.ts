@@ -5,7 +5,7 @@
 
 /** The first byte of a value. Its format version follows. */
 export const HEADER = 0xff;
-/** The newest version that every supported Node.js reads. */
+/** The newest version that every supported runtime reads. */
 export const VERSION_WRITTEN = 15;
 export const VERSION_MIN = 13;
 /** Version 16 differs from 15 only for buffers above 4 GiB. */

@@ -22,9 +22,8 @@ export function headersOf({ rawHeaders }: IncomingMessage): [string, string][] {
 /**
  * Restores a request that offers an upgrade, wherever the runtime has put its body.
  *
- * Node.js 24 leaves the body in `head` and on the socket. Node.js 26 and Bun parse it into the
- * request, and may pass a stream in place of the socket if more of it is to come. Deno parses only
- * the part that has arrived with the header.
+ * Node.js and Bun parse the body into the request, and may pass a stream in place of the socket if
+ * more of it is to come. Deno parses only the part that has arrived with the header.
  */
 export function restoreConnection(
   incoming: IncomingMessage,
@@ -55,9 +54,7 @@ function parsedPart(incoming: IncomingMessage, isChunked: boolean): Uint8Array[]
   const parts: Uint8Array[] = [];
   for (let part = incoming.read(); part !== null; part = incoming.read()) parts.push(part);
   if (!isChunked) return parts;
-  // Only the version tells an empty body from one that the runtime has left on the socket.
-  const wasParsed = parts.length > 0 || parseInt(process.versions.node) >= 26;
-  const end = incoming.complete && wasParsed ? [Buffer.from(LAST_CHUNK)] : [];
+  const end = incoming.complete ? [Buffer.from(LAST_CHUNK)] : [];
   return [...parts.map(toChunk), ...end];
 }
 

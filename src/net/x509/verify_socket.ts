@@ -99,7 +99,7 @@ function anchorsOf(ca: string | undefined, purpose: Purpose): ParsedCertificate[
 /** The roots that `fetch` trusts. */
 function runtimeRoots(): string {
   const extraFile = process.env[HAS_DENO_LIMITS ? "DENO_CERT" : "NODE_EXTRA_CA_CERTS"];
-  // Node.js has this function since 22.15.
+  // Deno 2.5 lacks this function.
   const roots = tls.getCACertificates?.("default") ?? tls.rootCertificates;
   return `${roots.join("\n")}\n${extraFile ? readFileSync(extraFile, "utf8") : ""}`;
 }

@@ -34,7 +34,7 @@ export function exitNow(code: number): never {
 
 /**
  * Node.js joins its threads when it exits. Only a fatal signal, which would lose the exit code, or
- * `execve` ends them sooner. Node.js has `execve` since 22.15.
+ * `execve` ends them sooner.
  */
 function abandonThreads(code: number): void {
   if (!process.getActiveResourcesInfo().some((kind) => BLOCKING.includes(kind))) return;
@@ -42,5 +42,5 @@ function abandonThreads(code: number): void {
   // A failed `execve` aborts the process, and an upgrade may have removed the program.
   if (process.permission?.has("child") === false || !existsSync(execPath)) return;
   const args = [execPath, "--eval", `process.exit(${code})`];
-  process.execve?.(execPath, args, { ...env, NODE_OPTIONS: "" });
+  process.execve!(execPath, args, { ...env, NODE_OPTIONS: "" });
 }

@@ -8,7 +8,7 @@ import { RUNTIME } from "./runtime.ts";
  * process.
  */
 export function fetchTrusting(ca: string[]): typeof fetch {
-  if (RUNTIME === "node") Reflect.get(tls, "setDefaultCACertificates")?.(ca);
+  if (RUNTIME === "node") Reflect.get(tls, "setDefaultCACertificates")(ca);
   const options = RUNTIME === "deno"
     ? { client: Deno.createHttpClient({ caCerts: ca }) }
     : { tls: { ca } };

@@ -8,10 +8,10 @@
  *
  * @module
  */
-import { prepareRuntime } from "./program.ts";
+import { checkRuntime } from "./program.ts";
 
 // Fails at import on a runtime that is too old.
-prepareRuntime();
+checkRuntime();
 
 export { CommandError } from "../../base/command_error.ts";
 export { serve } from "./serve.ts";

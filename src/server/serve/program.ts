@@ -9,7 +9,6 @@ import { argumentProblem } from "../runtime/arguments.ts";
 import { exitNow } from "../runtime/exit.ts";
 import { runtimeProblem } from "../runtime/runtime.ts";
 import { mayUseEnvironment } from "../runtime/sandbox.ts";
-import { installStandardApis } from "../runtime/standard_apis.ts";
 import { CommandError } from "../../base/command_error.ts";
 import { overrideVariables } from "../runtime/caller_environment.ts";
 
@@ -145,13 +144,12 @@ function ignoreSignals(): void {
 }
 
 /**
- * Adds the standard APIs that the runtime lacks.
+ * Checks the version of the runtime.
  * @throws {CommandError} if it is too old
  */
-export function prepareRuntime(): void {
+export function checkRuntime(): void {
   const problem = runtimeProblem();
   if (problem !== null) throw new CommandError(problem);
-  installStandardApis();
 }
 
 /**
@@ -163,7 +161,7 @@ export async function runProgram(name: string, program: () => Promise<number>): 
   ignoreSignals();
   stopWithLauncher();
   try {
-    prepareRuntime();
+    checkRuntime();
     const problem = argumentProblem();
     if (problem !== null) throw new CommandError(problem);
     exitNow(await program());

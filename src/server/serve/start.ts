@@ -16,7 +16,7 @@ import {
 import { CORRUPTED } from "../../storage/journal/object_record.ts";
 import type { ExitStatus } from "../runtime/child_process.ts";
 import { typedCommand } from "../installation.ts";
-import { prepareRuntime } from "./program.ts";
+import { checkRuntime } from "./program.ts";
 import { reasonOf } from "../../base/command_error.ts";
 import { DATA_GONE } from "./data/data_directory.ts";
 import { JOINING, OTHER_CLUSTER } from "./peers/join.ts";
@@ -61,7 +61,7 @@ const REPLACE_RETRY_MS = 500;
  * ```
  */
 export async function start(args: readonly string[], signal: AbortSignal): Promise<number> {
-  prepareRuntime();
+  checkRuntime();
   const { dataDir, fixedFlags, members, secureDir } = planStart(
     args,
     (name) => env[name],

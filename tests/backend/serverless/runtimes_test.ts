@@ -28,7 +28,7 @@ Deno.test("a store on PostgreSQL runs in Node and Bun, and exits once closed", {
   ignore: runtimesIgnored || postgresIgnored,
 }, async (t) => {
   await using server = await PostgresServer.create();
-  const path = await portableBundle("portable_program.ts");
+  const path = await bundle("portable_program.ts");
   for (const [name, program] of RUNTIMES) {
     await t.step(name, async () => {
       const output = await run(await program(), path, server.url, name.replace(" ", ""));
@@ -64,7 +64,7 @@ Deno.test("TLS to PostgreSQL is verified and bound in Node, Bun and Deno 2.5", {
   const urls = cases.map(([host, query]) =>
     `postgres://kvorum:secret@${host}:${server.port}/postgres?${query}`
   );
-  const path = await portableBundle("tls_program.ts");
+  const path = await bundle("tls_program.ts");
   const oldDeno = () => npmProgram("@deno/linux-x64-glibc", "2.5.6", "deno");
   // The runtimes trust this root as they would a public one.
   const roots = [`DENO_CERT=${root.path}.crt`, `NODE_EXTRA_CA_CERTS=${root.path}.crt`];
@@ -132,11 +132,3 @@ Deno.test("the demo runs on Deno 2.5 with only the KV flag, and without the Post
     for (const instance of instances) if (instance.isRunning) await instance.end("SIGKILL");
   }
 });
-
-async function portableBundle(entry: string): Promise<string> {
-  const path = await bundle(entry);
-  // Node 22 has no `using`.
-  const esbuild = await npmProgram("@esbuild/linux-x64", "0.28.2", "bin/esbuild");
-  await run(esbuild, path, "--target=es2022", "--allow-overwrite", `--outfile=${path}`);
-  return path;
-}

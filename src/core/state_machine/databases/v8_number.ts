@@ -8,8 +8,8 @@ import { ByteWriter } from "../../../base/byte_writer.ts";
 
 const HEADER = 0xff;
 /**
- * The format version written. Node.js 20 can read it, and later versions encode these values
- * identically.
+ * The format version written. Every supported runtime can read it, and later versions encode these
+ * values identically.
  */
 const VERSION = 15;
 const INT32 = 0x49;

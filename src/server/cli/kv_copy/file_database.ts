@@ -42,10 +42,7 @@ export class FileDatabase implements RawDatabase {
    */
   static async open(path: string, role: "source" | "target"): Promise<FileDatabase> {
     if (role === "source" && !existsSync(path)) throw new Error(`${path} does not exist`);
-    const { DatabaseSync } = await import("node:sqlite").catch((cause) => {
-      const advice = "use Node.js 22.13 or later, or set NODE_OPTIONS=--experimental-sqlite";
-      throw new Error(`node:sqlite is unavailable: ${advice}`, { cause });
-    });
+    const { DatabaseSync } = await import("node:sqlite");
     const file = new FileDatabase(new DatabaseSync(path));
     try {
       file.#prepare(path, role);

@@ -16,8 +16,7 @@ import { warn } from "../../../platform/warnings.ts";
 const ADVICE = {
   expiredKeys:
     "log in again, or use a profile or role in place of exported keys, which cannot be renewed",
-  untrustedServer:
-    "name its CA's file in AWS_CA_BUNDLE, or before Node.js 22.19 in NODE_EXTRA_CA_CERTS",
+  untrustedServer: "name its CA's file in AWS_CA_BUNDLE",
 };
 
 /**
@@ -95,7 +94,7 @@ async function readAuthorities(profilePath?: string): Promise<string[] | null> {
   try {
     // Deno skips a certificate after a byte order mark. Joined files can have several.
     const bundle = (await readFile(path, "utf8")).replaceAll("\ufeff", "");
-    return [...tls.getCACertificates?.("default") ?? tls.rootCertificates, bundle];
+    return [...tls.getCACertificates("default"), bundle];
   } catch (error) {
     const setting = path === profilePath ? "ca_bundle" : "AWS_CA_BUNDLE";
     warnOfSetting(`Ignoring ${setting} ${path}: ${reasonOf(error)}`);

@@ -113,7 +113,7 @@ export class FileDriver implements SoleSqlDriver {
     const sqlite = process.getBuiltinModule?.("node:sqlite");
     if (sqlite === undefined) {
       throw new Error(
-        "Cannot open a SQLite file: this runtime has no node:sqlite; use Node.js 22.13, Deno 2.5, " +
+        "Cannot open a SQLite file: this runtime has no node:sqlite; use Node.js 26, Deno 2.5, " +
           "Bun 1.4 or later",
       );
     }
