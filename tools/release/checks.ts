@@ -115,12 +115,22 @@ async function checkGuide(root: string): Promise<string[]> {
 const STRICT = { strict: true, noEmit: true, target: "es2022", exactOptionalPropertyTypes: true };
 const NODE = { module: "nodenext", lib: ["es2023"], types: ["node"] };
 const PAGE = { module: "esnext", moduleResolution: "bundler", lib: ["es2023", "dom"], types: [] };
+/** The global that `installDenoKv` defines. The package leaves its declaration to Deno's types. */
+const DENO_GLOBAL = `import type * as installed from "@kvorum/kvorum/kv";
+declare const Deno: {
+  openKv(): ReturnType<typeof installed.openKv>;
+  Kv: Function;
+  KvU64: typeof installed.KvU64;
+};
+`;
 
 async function checkTypes(root: string): Promise<string[]> {
   await using project = await FreshProject.create();
   await project.install(root, "kvorum-kvorum", "typescript@7", "@types/node@26");
   const programs = programsOf(root).filter(({ onlyIn }) => onlyIn === null);
-  for (const { name, text } of programs) await project.write(name, text);
+  for (const { name, text } of programs) {
+    await project.write(name, text.includes("installDenoKv(") ? text + DENO_GLOBAL : text);
+  }
   const isForPages = (name: string) => name.includes("browser");
   const problems: string[] = [];
   for (
