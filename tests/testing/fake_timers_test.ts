@@ -1,7 +1,7 @@
 /** The packed package's `TestCluster` under the fake timers of the real Vitest. */
 import { assert, assertMatch } from "@std/assert";
 import { npmPackage } from "../runtimes/npm_program.ts";
-import { newestNode, runtimesIgnored as ignore } from "../runtimes/runtimes.ts";
+import { node, runtimesIgnored as ignore } from "../runtimes/runtimes.ts";
 import { installedPackage } from "../support/bundle_program.ts";
 
 const CASES = `
@@ -90,7 +90,7 @@ Deno.test("TestCluster runs under vi.useFakeTimers()", { ignore }, async () => {
   }
   const args = [`${vitest}/vitest.mjs`, "run", "--testTimeout=60000"];
   const options = { args, cwd, env: { NO_COLOR: "1" }, stdin: "null" } as const;
-  const { success, stdout, stderr } = await new Deno.Command(await newestNode(), options).output();
+  const { success, stdout, stderr } = await new Deno.Command(await node(), options).output();
   const output = [stdout, stderr].map((bytes) => new TextDecoder().decode(bytes)).join("");
   assert(success, output);
   assertMatch(output, /Tests +30 passed \(30\)/);
