@@ -10,6 +10,7 @@ import {
 import { CommandError, reasonOf } from "../../../base/command_error.ts";
 import { isFor, isWithinValidity, namesOf } from "../../../net/tls/certificate_rules.ts";
 import { DAY_MS, issueCertificate, readIssuer } from "../../../net/tls/certificate.ts";
+import { parseCertificate } from "../../../net/x509/x509.ts";
 import { retryWhileInUse } from "../../../storage/file/windows_sharing.ts";
 
 /**
@@ -124,10 +125,12 @@ export class SecureFolder {
   async #isUsable(authority: Authority, hosts: readonly string[]): Promise<boolean> {
     const [cert, key] = [await this.read("cert.pem"), await this.read("key.pem")];
     if (!cert?.includes("-----END ") || !key?.includes("-----END ")) return false;
-    const certificate = new X509Certificate(cert);
+    const [certificate, issuer] = [new X509Certificate(cert), new X509Certificate(authority.cert)];
     return isWithinValidity(certificate, RENEWED_BEFORE_DAYS * DAY_MS) &&
       certificate.checkPrivateKey(createPrivateKey(key)) &&
-      certificate.verify(new X509Certificate(authority.cert).publicKey) &&
+      certificate.verify(issuer.publicKey) &&
+      // A member that joined with a release before 0.15.0 issued its certificate without one.
+      (hasKeyIdentifier(certificate) || !hasKeyIdentifier(issuer)) &&
       hosts.every((host) => isFor(certificate, host));
   }
 
@@ -186,4 +189,8 @@ export async function generateAuthority(): Promise<Authority> {
     isAuthority: true,
   });
   return { cert, key };
+}
+
+function hasKeyIdentifier({ raw }: X509Certificate): boolean {
+  return parseCertificate(raw).keyIdentifier !== null;
 }

@@ -13,6 +13,7 @@ import {
 } from "../../../../src/server/serve/secure/secure_folder.ts";
 import { issueCertificate, readIssuer } from "../../../../src/net/tls/certificate.ts";
 import { isFor } from "../../../../src/net/tls/certificate_rules.ts";
+import { validity } from "../../../support/certificate_authority.ts";
 import { LocalMember } from "../../../support/local_member.ts";
 import { tempDirectory } from "../../../support/temp_directory.ts";
 import { cheapHashes } from "../../../support/cheap_hashes.ts";
@@ -183,4 +184,21 @@ Deno.test("SecureFolder.renew() replaces a certificate issued with a wrong clock
     1970,
     9999,
   ]);
+});
+
+Deno.test("SecureFolder.renew() replaces a certificate without its CA's key identifier", async () => {
+  const folder = await secureFolder();
+  const { cert, key } = await folder.authority() as Authority;
+  const request = { commonName: "kvorum", hosts: ["localhost"], ...validity(-1, 365) };
+  const old = await issueCertificate(request, {
+    ...await readIssuer(cert, key),
+    keyIdentifier: null,
+  });
+  await folder.write("key.pem", old.key);
+  await folder.write("cert.pem", old.cert);
+  await folder.renew(["localhost"]);
+  const renewed = await folder.read("cert.pem");
+  assert(renewed !== old.cert);
+  await folder.renew(["localhost"]);
+  assertEquals(await folder.read("cert.pem"), renewed);
 });
