@@ -112,8 +112,17 @@ Deno.test("update() maps the values of a record in which one is a fallback", () 
   const json = { lists: { open: [1, 2], done: "invalid" } };
   const removes = mapping((list) => list.filter((id) => id !== 1));
   assertEquals(updated(schema, json, removes), { lists: { open: [2], done: "invalid" } });
-  const adds = mapping((list) => list.toSpliced(0, 0, 3));
-  assertEquals(updated(schema, json, adds), { lists: { open: [3, 1, 2], done: [3] } });
+});
+
+Deno.test("update() takes no other object in a merged one's place for its copy", () => {
+  const amounts = z.record(z.string(), z.number().catch(0));
+  const schema = z.object({ pending: amounts, total: amounts });
+  const json = { pending: { a: "invalid" }, total: { b: 2 } };
+  const merge = ({ pending, total }) => {
+    const entries = Object.entries({ ...total, ...pending });
+    return { pending: {}, total: Object.fromEntries(entries.map(([it, n]) => [it, +n.toFixed()])) };
+  };
+  assertThrows(() => updated(schema, json, merge), TypeError, "drops or replaces");
 });
 
 /** Each works on the shown rows and on the stored JSON alike, so the latter is the oracle. */

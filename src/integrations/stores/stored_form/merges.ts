@@ -62,7 +62,8 @@ export class Merges {
       for (const [at, source] of sources.entries()) {
         if (isKept.get(source)) continue;
         const keepsAll = hiddenFieldsOf(source).every((name) =>
-          keepsField(source, name, twin, json) ||
+          keepsField(source, name, json) ||
+          !isSame(twin[name], partOf(source.shown, name)) ||
           sources.slice(at + 1).some((later) => stores(later, name))
         );
         // A twin of another object, as after a shuffle, says nothing about the real run.
@@ -86,10 +87,9 @@ export class Merges {
     };
     visit(value);
     return [...this.#byWitness.values()].some((source) => {
-      if (present.has(source.argument)) return false;
-      const [copy, json] = [partAt(value, source.path), partAt(patched, source.path)];
-      return !isRecord(copy) ||
-        !hiddenFieldsOf(source).every((name) => keepsField(source, name, copy, json));
+      const json = partAt(patched, source.path);
+      return !present.has(source.argument) &&
+        !hiddenFieldsOf(source).every((name) => keepsField(source, name, json));
     });
   }
 
@@ -103,10 +103,8 @@ function isContainer(part: unknown): part is Record<string, unknown> {
   return isObject(part) && (Array.isArray(part) || isRecord(part));
 }
 
-/** Whether the JSON of a copy has a hidden field, unless the function has assigned that field. */
-function keepsField({ stored, shown }: Origin, name: string, copy: object, json: unknown): boolean {
-  return isSame(partOf(json, name), partOf(stored, name)) ||
-    !isSame(partOf(copy, name), partOf(shown, name));
+function keepsField({ stored }: Origin, name: string, json: unknown): boolean {
+  return isSame(partOf(json, name), partOf(stored, name));
 }
 
 function stores({ stored }: Origin, name: string): boolean {
