@@ -92,7 +92,10 @@ export class GuestStore {
       expiresOnDemand: true,
       hasRoot: isStoreOpen,
       // The open store reports any lasting problem, and a caller gets that of its own call.
-      isReported: ({ type }) => type === "internalError",
+      // A read that outlasts the section is rejected, which is no fault.
+      isReported: (event) =>
+        event.type === "internalError" &&
+        !(this.isClosed && event.error instanceof DatabaseRejectedError),
     });
     await context.onOpened?.(log, isNew);
     return { log, server: new BindingServer(log, services) };
