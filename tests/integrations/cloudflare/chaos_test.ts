@@ -40,7 +40,9 @@ function plainStore(url: string, gate: Gate): PlainStore {
   const call = async (path: string, request: object) => {
     await gate.opened;
     try {
-      const response = await fetch(url + path, { method: "POST", body: JSON.stringify(request) });
+      // Deno resends any other body if a reused connection closes, which would repeat a write.
+      const body = new Blob([JSON.stringify(request)]).stream().pipeThrough(new TransformStream());
+      const response = await fetch(url + path, { method: "POST", body });
       const text = await response.text();
       assert(response.ok, text);
       const { kvs } = JSON.parse(text);
