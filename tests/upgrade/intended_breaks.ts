@@ -3,6 +3,4 @@
  * example's name, as `examplesIn` gives it, or a demo's path. Its value is a part of the entry in
  * the changelog that gives the upgrade step.
  */
-export const INTENDED_BREAKS: Readonly<Record<string, string>> = {
-  "docs-reference-client-1.mts": "A delete, grant or token with an empty or `undefined` `prefix`",
-};
+export const INTENDED_BREAKS: Readonly<Record<string, string>> = {};
