@@ -1,9 +1,10 @@
-/** Warns of a member whose history grows towards the default quota of 2 GiB, in memory. */
+/** Warns of a member whose history grows towards the default quota, below `HISTORY_LEVEL`. */
 import type { MaintenanceOptions } from "../../backend/member/maintenance/maintenance.ts";
 import type { Member } from "../../backend/member/member.ts";
 import { assert } from "../../base/assert.ts";
 import { keyAfter } from "../../base/bytes.ts";
 import type { Stoppable } from "../../base/clock.ts";
+import { HISTORY_LEVEL } from "../../base/level.ts";
 import { create } from "../../proto/codec.ts";
 import { RangeRequest } from "../../proto/kv.ts";
 
@@ -34,7 +35,8 @@ export function watchHistory(
   let dueBytes = STORE_BYTES_MIN;
   let scan: { key: Uint8Array; liveBytes: number; readonly storeBytes: number } | null = null;
   const timer = clock.every(STEP_MS, () => {
-    const { store } = machine;
+    const { store, level } = machine;
+    if (level >= HISTORY_LEVEL) return timer.stop();
     if (store.bytesInUse < dueBytes || !store.tree.isOrdered) return void (scan = null);
     scan ??= { key: ZERO, liveBytes: 0, storeBytes: store.bytesInUse };
     const request = { key: scan.key, rangeEnd: ZERO, limit: KEYS_PER_STEP };
@@ -51,7 +53,8 @@ export function watchHistory(
     timer.stop();
     warn(
       `History takes about ${Math.round((storeBytes - liveBytes) / MIB)} MiB of this member's ` +
-        "memory, and is not compacted until the store nears 2 GiB",
+        `memory. Below feature level ${HISTORY_LEVEL}, it is not compacted until the store ` +
+        "nears 2 GiB",
     );
   });
   return timer;

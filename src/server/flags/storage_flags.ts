@@ -59,8 +59,9 @@ export const STORAGE_FLAGS: readonly FlagSpec[] = [
   textFlag(
     "auto-compaction-retention",
     "How much history to keep. In periodic mode, a number of hours or a duration such as " +
-      "30m; in revision mode, a number of revisions. 0 keeps all. If unset, old history is " +
-      "compacted when the store nears its quota, or a voter its memory limit.",
+      "30m; in revision mode, a number of revisions. 0 keeps all. If unset, a member keeps " +
+      "five minutes, or 32 MiB, or a quarter of the store's size, whichever is most, and less " +
+      "when the store nears its quota or a voter its memory limit.",
   ),
   numberFlag(
     "quota-backend-bytes",

@@ -1,5 +1,5 @@
 /** What a store does with a write that does not fit. */
-import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { op, status } from "../../../src/host/serverless/mod.ts";
 import { Deployment } from "./deployment.ts";
 
@@ -55,6 +55,35 @@ Deno.test("StoreSpace.problems() reports an instance at its memory limit", () =>
     await assertRejects(() => instance.put("second", VALUE), Error, "memory limit");
     const [{ kind, message }] = instance.log.whenFull.problems();
     assertMatch(`${kind}: ${message}`, /^quota-full: The instance's memory is full/);
+  }));
+
+const SMALL_MEMORY = { leaseBytes: 1_000_000, residentBytes: 9_000_000, storeBytes: 3_000_000 };
+
+Deno.test("history never fills an instance's memory", () =>
+  new Deployment().run(async (deployment) => {
+    const instance = await deployment.start({ memory: SMALL_MEMORY });
+    for (let i = 0; i < 100; i++) await instance.put("key", VALUE);
+    const { revision, compactRevision } = instance.log.machine.store;
+    assertEquals(revision, 101);
+    assert(compactRevision > 70 && compactRevision < revision, `compacted to ${compactRevision}`);
+  }));
+
+Deno.test("an instance that starts with more history than memory drops it for a write", () =>
+  new Deployment().run(async (deployment) => {
+    const large = await deployment.start();
+    for (let i = 0; i < 40; i++) await large.put("key", VALUE);
+    const small = await deployment.start({ memory: SMALL_MEMORY });
+    assertEquals(await small.put("key", "fits"), 42);
+  }));
+
+Deno.test("leases that fill an instance's memory, or a write that exceeds it, drop no history", () =>
+  new Deployment().run(async (deployment) => {
+    const memory = { leaseBytes: 100, residentBytes: 9_000_000, storeBytes: 90_000 };
+    const instance = await deployment.start({ memory });
+    await instance.put("key", "old");
+    await assertRejects(() => instance.put("key", VALUE), Error, "memory limit");
+    await assertRejects(() => instance.putFor("key", 60), Error, "leases on the heap");
+    assertEquals(instance.log.machine.store.compactRevision, -1);
   }));
 
 Deno.test("an instance at its memory limit names that limit", () =>

@@ -428,11 +428,18 @@ Deno.test("kvorum uses --cacert, --cert and --key with a TLS server", async () =
   );
 });
 
+Deno.test("kvorum level raise 7 says that it shortens the default history", () =>
+  withCli(async (cli) => {
+    const notice = /five minutes[^]*--auto-compaction-retention/;
+    assertMatch(await cli.succeeds("level raise --help"), /five\s+minutes/);
+    assertMatch(await cli.succeeds("level raise 7"), notice);
+  }));
+
 Deno.test("kvorum increments and touches keys, and raises the feature level on purpose", () =>
   withCli(async (cli, { machine }) => {
     assertEquals(await cli.succeeds("put k v --ttl 60"), "OK\n");
     assertEquals([machine.level, machine.leases.size], [2, 1]);
-    assertStringIncludes(await cli.fails("level raise 7"), "expected 5 to 6");
+    assertStringIncludes(await cli.fails("level raise 8"), "expected 5 to 7");
     assertEquals(await cli.succeeds("level raise 5"), "The feature level is 5\n");
     assertEquals(machine.level, 5);
     assertEquals(await cli.succeeds("increment n --ttl 60"), "1\n");

@@ -1,0 +1,99 @@
+import { assert, assertEquals } from "@std/assert";
+import { HistoryBudget } from "../../../src/backend/member/maintenance/history_budget.ts";
+import { HISTORY_LEVEL } from "../../../src/base/level.ts";
+import { encodeUtf8 } from "../../../src/base/utf8.ts";
+import { HashedStore } from "../../../src/core/mvcc/hashed_store.ts";
+import { create, encodeToBytes } from "../../../src/proto/codec.ts";
+import { CommandKind } from "../../../src/proto/command.ts";
+import { PutRequest } from "../../../src/proto/kv.ts";
+import { VirtualCluster } from "./virtual_cluster.ts";
+
+const MIB = 1_048_576;
+const VALUE = new Uint8Array(MIB / 2);
+
+/** A store that compacts as a leader would, with a tick every ten seconds. */
+class Timeline {
+  readonly store = new HashedStore();
+  readonly #budget = new HistoryBudget(this.store);
+  nowMs = 0;
+  compactionCount = 0;
+
+  put(key: string, value = VALUE): void {
+    const txn = this.store.begin();
+    txn.put(encodeUtf8(key), value, 0n);
+    txn.end();
+  }
+
+  pass(seconds: number, eachTick = () => {}): void {
+    for (let passed = 0; passed < seconds; passed += 10) {
+      eachTick();
+      const revision = this.#budget.due(this.nowMs += 10_000);
+      if (revision === null) continue;
+      assertEquals(this.store.compact(revision), null);
+      this.store.compactStep(Infinity);
+      this.compactionCount++;
+    }
+  }
+
+  get sizeMib(): number {
+    return Math.round(this.store.bytesInUse / MIB);
+  }
+}
+
+Deno.test("HistoryBudget keeps 32 MiB of writes, however old", () => {
+  const it = new Timeline();
+  for (let i = 0; i < 60; i++) it.put("key");
+  it.pass(86_400);
+  assertEquals(it.compactionCount, 0);
+});
+
+Deno.test("HistoryBudget keeps five minutes of a busy store, and the budget of an idle one", () => {
+  const it = new Timeline();
+  const perTick = 4;
+  it.pass(1_200, () => {
+    for (let i = 0; i < perTick; i++) it.put("key");
+    const { revision, compactRevision } = it.store;
+    assert(compactRevision <= Math.max(-1, revision - 30 * perTick), "compacted a recent write");
+    assert(it.sizeMib <= 105, `the store holds ${it.sizeMib} MiB`);
+  });
+  assert(it.compactionCount <= 6, `${it.compactionCount} compactions`);
+  it.pass(400);
+  assert(it.sizeMib >= 32 && it.sizeMib <= 34, `the store holds ${it.sizeMib} MiB`);
+});
+
+Deno.test("HistoryBudget keeps the state before a delete of every key", () => {
+  const it = new Timeline();
+  for (let i = 0; i < 100; i++) it.put(`key/${i}`);
+  const txn = it.store.begin();
+  txn.deleteRange(Uint8Array.of(0), Uint8Array.of(0));
+  const { revision } = txn.end();
+  it.pass(3_600);
+  assert(it.store.compactRevision < revision);
+  assertEquals(it.sizeMib, 50);
+});
+
+/** Overwrites a key with 40 MiB, waits, and returns whether the history was compacted. */
+async function compactsAfterBurst(cluster: VirtualCluster): Promise<boolean> {
+  const put = create(PutRequest, { key: encodeUtf8("key"), value: new Uint8Array(MIB) });
+  const body = encodeToBytes(PutRequest, put);
+  for (let i = 0; i < 40; i++) await cluster.propose(cluster.leader!, CommandKind.Put, body);
+  await cluster.run(400_000);
+  return cluster.leader!.member.machine.store.compactRevision > 0;
+}
+
+Deno.test("a member applies the budget only once its cluster has the level", async () => {
+  await using cluster = await VirtualCluster.start(1, { maintenance: { compactsNearQuota: true } });
+  const { member } = cluster.leader!;
+  await cluster.wait(member.reachLevel(HISTORY_LEVEL - 1));
+  assertEquals(await compactsAfterBurst(cluster), false);
+  await cluster.wait(member.reachLevel(HISTORY_LEVEL));
+  await cluster.run(31_000);
+  assert(member.machine.store.compactRevision > 0);
+});
+
+Deno.test("a member that keeps all history ignores the budget", async () => {
+  const options = { maintenance: { compactsNearQuota: false }, startsAtNewestLevel: true };
+  await using cluster = await VirtualCluster.start(1, options);
+  await cluster.wait(cluster.leader!.member.reachLevel(HISTORY_LEVEL));
+  assertEquals(await compactsAfterBurst(cluster), false);
+});
