@@ -49,12 +49,24 @@ for (const storage of ["file", "deno-kv"]) {
     await n3.run(RESTART);
     await n3.server.line("cluster ID mismatch");
     await n3.kill();
-    await n1.kill();
-    await runOn([n1], RESTART);
     n2.env = { ...n2.env, KVORUM_ENDPOINTS: n1.url, CLUSTER: `n1=${n1.peerUrl},n2=${n2.peerUrl}` };
     await runOn([n2], procedure("Replace a member").replace(/^kvorum member remove.*\n/, ""));
     await n2.put("d");
     assertEquals(await n2.keys(), ["a", "b", "c", "d"]);
+
+    // The forgotten flag drops no member, which could then not commit.
+    await n1.kill();
+    await runOn([n1], procedure("Recover a lost quorum"));
+    await n1.server.line("has already acted");
+    await n2.put("e");
+    await n1.kill();
+    await runOn([n1], RESTART);
+    assertEquals(await n1.keys(), ["a", "b", "c", "d", "e"]);
+
+    // After a start without the flag, it acts again.
+    await Promise.all([n1.kill(), n2.kill()]);
+    await runOn([n1], procedure("Recover a lost quorum"));
+    assertStringIncludes(await n1.server.line("forced a new"), "n2");
   });
 }
 

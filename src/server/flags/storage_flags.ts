@@ -34,7 +34,7 @@ export const STORAGE_FLAGS: readonly FlagSpec[] = [
   booleanFlag(
     "force-new-cluster",
     "Drop all other members and continue as a new one-member cluster with this member's data. " +
-      "Use it once, after a permanent loss of quorum.",
+      "Use it after a permanent loss of quorum. It acts once, until a start without it.",
   ),
   numberFlag(
     "snapshot-count",
