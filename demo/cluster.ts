@@ -35,7 +35,6 @@ if (restore !== undefined) {
   await restoreMember(backup, {
     ...self,
     storage,
-    bumpRevision: 1_000_000,
     onClusterId: (id) => clusterId = id,
   });
   // deno-lint-ignore no-console -- the operator must pin the new ID
