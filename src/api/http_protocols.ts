@@ -23,6 +23,8 @@ export function dataRoutes(services: HttpServiceSet): Route {
       // Waits as long as a read waits for a leader, and fails as that read does.
       if (!host.isReady) {
         await Promise.race([host.ready, health.linearize({ signal: request.signal })]);
+        // A restored cluster first skips the old cluster's revisions.
+        if (host.awaitsResume) await host.ready;
       }
       return await router.route(path, request);
     } catch (thrown) {

@@ -25,7 +25,9 @@ const WAIT_MS_MAX = 60_000;
 /** Only a hang makes a step last this long. */
 const STEP_MS_MAX = 240_000;
 const COMPACTION_INTERVAL_MS = 1_500;
-/** A new store starts at level 6, unless the `kvorum` command finds this variable. */
+/** How long a release that is cut off waits for the store. */
+const RELEASE_MS = 3_000;
+/** A new store starts at level 7, unless the `kvorum` command finds this variable. */
 const LEVEL_VARIABLE = "ETCD_FEATURE_LEVEL";
 
 /** Options of {@linkcode runContract}. */
@@ -39,9 +41,9 @@ export interface ContractOptions {
   readonly workloads?: readonly string[];
   /**
    * Runs every fault at this feature level. By default a store that the previous release's command
-   * creates is killed once at level 5, and then raised to 6 under its workloads.
+   * creates is killed once at level 6, and then raised to 7 under its workloads.
    */
-  readonly level?: 5 | 6;
+  readonly level?: 6 | 7;
   /** Receives a line for each step. */
   readonly log: (line: string) => void;
 }
@@ -50,10 +52,10 @@ export interface ContractOptions {
 export async function runContract(host: Host, options: ContractOptions): Promise<Findings> {
   const load = await (IS_PACKED ? importPackedLoad() : import("./load.ts"));
   const faults = faultsOf(host, options);
-  // A browser host restarts only its tabs, so its server would stay pinned to level 5.
+  // A browser host restarts only its tabs, so its server would stay pinned to level 6.
   const isBrowser = "backAndForward" in host.faults;
-  const level = options.level ?? (faults.includes("previousRelease") && !isBrowser ? 5 : 6);
-  if (level === 5) Deno.env.set(LEVEL_VARIABLE, "5");
+  const level = options.level ?? (faults.includes("previousRelease") && !isBrowser ? 6 : 7);
+  if (level === 6) Deno.env.set(LEVEL_VARIABLE, "6");
   await using running = await host.start({
     withPreviousRelease: faults.includes("previousRelease"),
   });
@@ -146,7 +148,7 @@ class ContractRun {
       }
       this.#step("final checks");
       const { level } = await this.#stage.kvorum.status(truth);
-      if (level !== (this.#options.level ?? 6)) findings.report(`the run ended at level ${level}`);
+      if (level !== (this.#options.level ?? 7)) findings.report(`the run ended at level ${level}`);
     };
     this.#step("starting the workloads");
     try {
@@ -158,6 +160,7 @@ class ContractRun {
         scenario: () => scenario().catch((error) => findings.report(error.stack)),
       });
       await this.#checkServersAgree();
+      await this.#checkRevocation();
       if (faults.includes("twoDisksLost")) await this.#checkLostMajority();
       await this.#checkTenants();
       for (const name of lastFaults) {
@@ -168,17 +171,17 @@ class ContractRun {
     }
   }
 
-  /** Restarts a store at level 5 without its pin, and raises it to 6. */
+  /** Restarts a store at level 6 without its pin, and raises it to 7. */
   async #raiseLevel(): Promise<void> {
     const { truth, kvorum } = this.#stage;
     Deno.env.delete(LEVEL_VARIABLE);
-    if ((await kvorum.status(truth)).level === 6) return;
+    if ((await kvorum.status(truth)).level === 7) return;
     await this.#survive("kill");
-    this.#step("raising the feature level to 6");
+    this.#step("raising the feature level to 7");
     await until(
-      "feature level 6",
+      "feature level 7",
       () =>
-        truth.call(KEYS.RaiseLevel, () => ({ level: 6 }), () => true).catch((error) => {
+        truth.call(KEYS.RaiseLevel, () => ({ level: 7 }), () => true).catch((error) => {
           if (!(error instanceof kvorum.KvorumError)) throw error;
           return false;
         }),
@@ -236,7 +239,10 @@ class ContractRun {
     } while (!healed.aborted);
   }
 
-  /** Checks that a backup restores to the same HashKV, and that no restore repeats a revision. */
+  /**
+   * Checks that a backup restores to the same HashKV, and that no restore repeats a revision
+   * or frees a lock.
+   */
   async #checkBackup(): Promise<void> {
     const { truth, kvorum, findings } = this.#stage;
     await until("a backup", async () => {
@@ -255,6 +261,8 @@ class ContractRun {
           findings.report(`a backup has HashKV ${restored.hash}, and the store ${original.hash}`);
         }
         const first = await copy.client.put("backup", "");
+        const held = await kvorum.tryLock(copy.client, "restored", { ttlSeconds: 600 }, () => {});
+        if (held.isAcquired) findings.report("a restore has freed a lock whose holder may run");
         await kvorum.restoreStore(backup, { kv, name: "second" });
         await using secondCopy = await kvorum.openStore({ kv, name: "second" });
         const second = await secondCopy.client.put("backup", "");
@@ -291,6 +299,31 @@ class ContractRun {
     }
   }
 
+  /** A holder that is revoked during an outage must not report that it held its lock. */
+  async #checkRevocation(): Promise<void> {
+    const { truth, kvorum, findings } = this.#stage;
+    const { links } = this.#running;
+    this.#step("a revocation during an outage");
+    const { endpoints, ...rest } = this.#running.route();
+    await using client = kvorum.connect(endpoints, { ...rest, deadlineMs: RELEASE_MS });
+    let isRevoked = false;
+    const runRevoked = async ({ key }) => {
+      await truth.leases.revoke((await truth.get(key)).lease);
+      isRevoked = true;
+      for (const link of links) link.trouble = "refuse", link.cut();
+    };
+    await until("a revoked lock", async () => {
+      await kvorum.lock(client, "revoked", runRevoked).then(
+        () => findings.report("a lock resolved although it was revoked"),
+        (error) => {
+          if (!(error instanceof kvorum.KvorumError)) throw error;
+        },
+      );
+      return isRevoked;
+    });
+    for (const link of links) link.trouble = null;
+  }
+
   /** The pages of a browser host cannot log in, so it is left out. */
   async #checkTenants(): Promise<void> {
     const isBrowser = "backAndForward" in this.#host.faults;
@@ -314,6 +347,8 @@ class ContractRun {
     // The lost members may have acknowledged later writes, whose fencing tokens must not return.
     const next = await truth.range("before the loss");
     if (next.revision < revision + 1e9) findings.report("the recovered cluster reuses revisions");
+    const held = await kvorum.tryLock(truth, "forced", { ttlSeconds: 600 }, () => {});
+    if (held.isAcquired) findings.report("the recovery has freed a lock whose holder may run");
   }
 
   /**

@@ -6,9 +6,9 @@ import {
   compare,
   connect,
   keyHistory,
-  lock,
   op,
   snapshot,
+  status,
 } from "../../src/client/mod.ts";
 import { forceNewCluster, InProcessMember, restoreMember } from "../../src/host/embedded/mod.ts";
 import { ReadReplica } from "../../src/host/read_replica/mod.ts";
@@ -56,7 +56,8 @@ const HOSTS = {
   "paged SQLite": inSqlite({ paged: true }),
 };
 
-const tokenOf = (client) => lock(client, "publish", ({ token }) => token);
+/** A lock's token is the revision that created its entry. */
+const tokenOf = async (client) => (await client.put("publish", "")).revision;
 
 async function firstEvents(client, startRevision, count) {
   const values: string[] = [];
@@ -135,7 +136,32 @@ Deno.test("restoreMember() with bumpRevision 0 keeps the backup's revision", asy
   assertEquals((await client.range("k")).revision, BACKUP_REVISION);
 });
 
-Deno.test("a restore of several members omits the clock, and forcing a cluster skips once", async () => {
+Deno.test("a restore of several members refuses a lower pin, before and at the start", async () => {
+  const backup = await takeBackup();
+  const disk = new MemoryDisk();
+  const options = () => ({
+    storage: memoryLogStore(disk),
+    name: "a",
+    members: [{ name: "a" }, { name: "b" }],
+  });
+  const advice = "restore one member";
+  await assertRejects(
+    () => restoreMember(backup, { ...options(), featureLevel: 6 }),
+    Error,
+    advice,
+  );
+  await restoreMember(backup, options());
+  await assertRejects(() => InProcessMember.open({ ...options(), featureLevel: 6 }), Error, advice);
+});
+
+Deno.test("a restore of one member keeps the backup's feature level", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { client } = await openMember(stack, new MemoryDisk(), { featureLevel: 6 });
+  const restored = await HOSTS["a member"](stack, snapshot(client));
+  assertEquals((await status(restored)).level, 6);
+});
+
+Deno.test("forcing a cluster skips revisions once", async () => {
   const members = [{ name: "a" }, { name: "b" }];
   const disk = new MemoryDisk();
   await restoreMember(await takeBackup(), { storage: memoryLogStore(disk), name: "a", members });

@@ -19,6 +19,8 @@ export const SIMULATORS: Readonly<Record<string, () => Promise<Simulator>>> = {
   "client-links": async () => (await import("../simulator/endurance/client_links.ts")).CLIENT_LINKS,
   "counters": async () => (await import("../simulator/counters.ts")).COUNTERS,
   "peers": async () => (await import("../host/embedded/simulation/peers_simulation.ts")).PEERS,
+  "restore": async () =>
+    (await import("../host/embedded/simulation/restore_simulation.ts")).RESTORE,
   "clients": async () => (await import("../chaos/simulated_environment.ts")).CLIENTS,
   "late-requests": async () => (await import("../chaos/simulated_environment.ts")).LATE_REQUESTS,
   "tabs": async () => (await import("../host/browser/simulation/simulation.ts")).TABS,

@@ -7,6 +7,7 @@ import type { Backend } from "../../backend/backend.ts";
 import { counterOf, doublings, gauge, gauges, Histogram, type Metric } from "./metric.ts";
 import { alarmName, AlarmType } from "../../proto/maintenance.ts";
 import type { OperationCounts } from "../../core/mvcc/store_view.ts";
+import { grantedLeaseCount } from "../../core/lease/restore_lease.ts";
 
 /**
  * The metrics that are read from a backend's state, under etcd's names where the meaning is the
@@ -244,7 +245,7 @@ function leaseMetrics({ machine }: Backend): readonly Metric[] {
       "Leases expired.",
       () => counts.expired,
     ),
-    gauge("kvorum_leases", "Active leases.", () => machine.leases.size),
+    gauge("kvorum_leases", "Active leases.", () => grantedLeaseCount(machine.leases)),
   ];
 }
 

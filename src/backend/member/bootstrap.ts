@@ -1,3 +1,5 @@
+import { RESUME_LEVEL } from "../../base/level.ts";
+import { noteRestore } from "../../core/lease/restore_lease.ts";
 import type { Machine } from "../../core/state_machine/machine.ts";
 import type { MemberRecord } from "../../core/state_machine/member.ts";
 import { configurationOf, sortedIds } from "../../core/raft/configuration.ts";
@@ -63,6 +65,7 @@ export async function bootstrapFromSnapshot(
         "Cannot restore the backup: the storage holds data. Use empty storage",
       );
     }
+    noteRestore(machine.leases);
     machine.resetMembership(initialMemberRecords(identity.initialMembers));
     const { manifest, segments } = bootstrapSnapshot(machine, identity.initialMembers);
     const totalBytes = segments.reduce((sum, { byteLength }) => sum + byteLength, 0);
@@ -79,4 +82,18 @@ export async function bootstrapFromSnapshot(
   } finally {
     await storage.close();
   }
+}
+
+/**
+ * Checks that a pinned feature level lets the members that are restored together agree on their
+ * first revision.
+ * @throws {StorageError} if it is too low
+ */
+export function checkResumePin(featureLevel: number | undefined): void {
+  if (featureLevel === undefined || featureLevel >= RESUME_LEVEL) return;
+  throw new StorageError(
+    `A restore of several members needs feature level ${RESUME_LEVEL}, but the level is pinned ` +
+      `to ${featureLevel}. To keep that level, restore one member to empty storage, and let the ` +
+      "others join it",
+  );
 }

@@ -1,3 +1,5 @@
+import { countToSkip } from "../../core/mvcc/skipped_revisions.ts";
+import { CommandKind, encodeNumberBody } from "../../proto/command.ts";
 import type { Backend } from "../backend.ts";
 import { MemberError } from "../errors.ts";
 import type { Loop } from "./loop.ts";
@@ -14,16 +16,18 @@ const RETRY_MS = 100;
  * truncated that log, a linearizable read suffices instead. Ref: etcd server/etcdserver/server.go,
  * publishV3.
  *
+ * A cluster whose members were restored together first skips the old cluster's revisions.
+ *
  * The startup corruption check, if enabled, runs afterwards, when a quorum is known to be up. A
  * mismatch stops the member.
  * @returns false if the member stops first.
  */
 export async function untilReady(
-  member: Pick<Backend, "linearize" | "reachLevel">,
+  member: Pick<Backend, "linearize" | "propose" | "reachLevel">,
   parts: OpenedParts,
   loop: Loop,
 ): Promise<boolean> {
-  const { raft, barriers, options } = parts;
+  const { raft, barriers, machine, options } = parts;
   const { checksDataAtStart } = options;
   const recoveredIndex = raft.lastIndex;
   const applied = loop.caughtUp.then((commitIndex) => {
@@ -34,6 +38,11 @@ export async function untilReady(
     try {
       if (isRetry) await loop.wait(RETRY_MS);
       await Promise.race([applied, member.linearize()]);
+      while (machine.awaitsResume) {
+        const { revision } = machine.store;
+        const next = revision + countToSkip(revision, options.clock.wallMs());
+        await member.propose(CommandKind.Resume, encodeNumberBody(next));
+      }
       if (checksDataAtStart === true) await loop.maintenance.hashes.checkOwn();
       await reachStartingLevel(member, parts, loop);
       return true;

@@ -11,8 +11,8 @@
 import type { RequestOp, TxnRequest } from "../../proto/kv.ts";
 import type { StoreView } from "./store_view.ts";
 
-/** A restore skips at least this many revisions. */
-const RESTORE_SKIP_MIN = 1_000_000_000;
+/** A restore skips this many revisions if the clock is behind the backup's revision. */
+const CLOCKLESS_SKIP = 1_000_000_000;
 /** A shorter run without records comes from writes that changed no key. */
 const SKIPPED_RUN_MIN = 1_000_000;
 /** The start of 2026, from which a restore counts microseconds. */
@@ -25,12 +25,13 @@ export const BUMP_REVISION_MAX: number = 2 ** 52;
  *
  * @param revision The revision of the backup.
  * @param wallMs The time of the restore, which lets a second restore of one file continue above the
- * first. Null if several machines must get the same result.
+ * first.
  */
-export function countToSkip(revision: number, wallMs: number | null): number {
-  if (wallMs === null) return RESTORE_SKIP_MIN;
+export function countToSkip(revision: number, wallMs: number): number {
   const microseconds = Math.min(Math.floor((wallMs - EPOCH_MS) * 1_000), BUMP_REVISION_MAX);
-  return Math.max(RESTORE_SKIP_MIN, microseconds - revision);
+  if (microseconds <= revision) return CLOCKLESS_SKIP;
+  // Safety: a larger minimum would put the store ahead of the clock, and so of the next restore.
+  return Math.max(SKIPPED_RUN_MIN, microseconds - revision);
 }
 
 /** If a restore has skipped `revision`, returns the one at which it continued. Otherwise null. */

@@ -3,7 +3,7 @@ import type { ByteWriter } from "../../base/byte_writer.ts";
 import type { LeaseId } from "../../base/ids.ts";
 import { AuthCommand } from "../../proto/auth_command.ts";
 import { decode, encode } from "../../proto/codec.ts";
-import { CommandKind, decodeLevel } from "../../proto/command.ts";
+import { CommandKind, decodeNumberBody } from "../../proto/command.ts";
 import {
   CompactionRequest,
   DeleteRangeRequest,
@@ -145,7 +145,7 @@ const HANDLERS: Readonly<Record<CommandKind, Handler>> = {
     Empty,
     internalOnly,
   ),
-  [CommandKind.Level]: handler(decodeLevel, applyLevel, Empty, internalOnly),
+  [CommandKind.Level]: handler(decodeNumberBody, applyLevel, Empty, internalOnly),
   [CommandKind.AuthEnable]: handler(Empty, applyAuthEnable, Empty, rootOnly),
   [CommandKind.AuthDisable]: handler(Empty, applyAuthDisable, Empty, rootOnly),
   [CommandKind.TokenSecret]: handler((body) => body, applyTokenSecret, Empty, rootOnly),
@@ -162,6 +162,7 @@ const HANDLERS: Readonly<Record<CommandKind, Handler>> = {
     mayExtendedTxn,
   ),
   [CommandKind.Next]: handler(NextRequest, applyNext, NextResponse, mayNext),
+  [CommandKind.Resume]: handler(decodeNumberBody, applyResume, Empty, internalOnly),
 };
 
 /**
@@ -223,5 +224,10 @@ function applyMemberAttributes(state: MachineState, attributes: MemberAttributes
  */
 function applyLevel(state: MachineState, level: number): Outcome {
   state.level = Math.max(state.level, level);
+  return {};
+}
+
+function applyResume({ resumption, store }: MachineState, revision: number): Outcome {
+  resumption.resume(store, revision);
   return {};
 }

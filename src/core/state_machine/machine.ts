@@ -11,7 +11,7 @@
  */
 import { ByteReader, MalformedBytesError } from "../../base/byte_reader.ts";
 import type { LeaseId } from "../../base/ids.ts";
-import { LEVEL, LEVEL_FIRST } from "../../base/level.ts";
+import { LEVEL, LEVEL_FIRST, RESUME_LEVEL } from "../../base/level.ts";
 import { LARGE_LEASE_KEYS } from "../../base/limits.ts";
 import type { StepBudget } from "../../base/step_budget.ts";
 import { ATTACHMENT_BYTES, LeaseTable } from "../lease/lease_table.ts";
@@ -52,6 +52,7 @@ import type { MachineState } from "./outcome.ts";
 import type { CommandResult, Reason } from "./result.ts";
 import { OpenBackups } from "./open_backups.ts";
 import { ProposerTable } from "./proposer_table.ts";
+import { Resumption } from "./resumption.ts";
 
 /**
  * The bytes of records that compaction scans after each batch.
@@ -103,8 +104,8 @@ export interface AppliedBatch extends BatchOrigin {
  * timestamps in the log, so members that have applied the same entries have identical state.
  *
  * Invariant: `apply` and `applyMembershipChange` are called once per committed entry, in log order.
- * The only other mutations are `restore` and, before the first entry, `members.bootstrap` and
- * `resetMembership`.
+ * The only other mutations are `restore` and, before the first entry, `members.bootstrap`,
+ * `resetMembership` and `requireResume`.
  */
 export class Machine {
   /** Keys and values. */
@@ -154,8 +155,10 @@ export class Machine {
     const leaseExists = (lease: LeaseId) => leases.has(lease);
     const level = start?.level ?? LEVEL_FIRST;
     const databases = new KnownDatabases(store);
+    const resumption = new Resumption();
     this.#state = {
       level,
+      resumption,
       store,
       leases,
       beginRevocation,
@@ -168,12 +171,23 @@ export class Machine {
       prepared: null,
     };
     this.#runner = new CommandRunner(this.#state, this.identities);
-    this.tables = [leases, members, alarms, this.#proposers, this.identities, auth];
+    this.tables = [leases, members, alarms, this.#proposers, this.identities, resumption, auth];
   }
 
   /** The cluster's feature level. Commands of this level or lower may be proposed. */
   get level(): number {
     return this.#state.level;
+  }
+
+  /** Whether a `Resume` command must precede every request: see {@linkcode Resumption}. */
+  get awaitsResume(): boolean {
+    return this.#state.resumption.isPending;
+  }
+
+  /** Makes a restored state wait for a `Resume` command, and raises it to that command's level. */
+  requireResume(): void {
+    this.#state.level = Math.max(this.#state.level, RESUME_LEVEL);
+    this.#state.resumption.isPending = true;
   }
 
   /**

@@ -6,11 +6,13 @@ import type { MembersTable } from "./members.ts";
 import type { MvccStore } from "../mvcc/store.ts";
 import type { LeaseExists, TxnLimits } from "../mvcc/txn.ts";
 import type { PartialResponse, Reason } from "./result.ts";
+import type { Resumption } from "./resumption.ts";
 
 /** The state that commands read and modify. */
 export interface MachineState extends RevocableLeases {
   /** The cluster's feature level. The state contains nothing from a higher level. */
   level: number;
+  readonly resumption: Resumption;
   readonly store: MvccStore;
   readonly members: MembersTable;
   readonly alarms: AlarmTable;

@@ -1,7 +1,7 @@
 /** Builders for the commands that a member or serverless instance proposes itself. */
 import type { LeaseId, MemberId } from "../../base/ids.ts";
 import { encodeToBytes } from "../../proto/codec.ts";
-import { type Command, CommandKind, encodeLevel } from "../../proto/command.ts";
+import { type Command, CommandKind, encodeNumberBody } from "../../proto/command.ts";
 import { CompactionRequest } from "../../proto/kv.ts";
 import { AlarmAction, AlarmRequest, type AlarmType } from "../../proto/maintenance.ts";
 import {
@@ -31,7 +31,7 @@ export function clearAlarmCommand(memberId: MemberId, alarm: AlarmType): Command
 
 /** The command that raises the cluster's feature level. */
 export function raiseLevelCommand(level: number): Command {
-  return { kind: CommandKind.Level, body: encodeLevel(level), identity: null };
+  return { kind: CommandKind.Level, body: encodeNumberBody(level), identity: null };
 }
 
 /** The command that revokes a lease if it has expired by the time the command is applied. */

@@ -87,13 +87,23 @@ export function parseBackend(
   raftFlags: readonly string[],
 ): BackendSettings | null {
   const backend = parseStore(flags, raftFlags);
-  if (backend !== null || parseFeatureLevel(flags) === undefined) return backend;
+  if (backend === null) refuseLevelForCluster(flags);
+  return backend;
+}
+
+/** @throws {CommandError} if `--feature-level` is given, which only a cluster's members take */
+export function refuseLevelForCluster(flags: FlagValues): void {
+  if (parseFeatureLevel(flags) === undefined) return;
   throw new CommandError(
     "--feature-level requires --backend; for a cluster, pass it to the members",
   );
 }
 
-function parseStore(flags: FlagValues, raftFlags: readonly string[]): BackendSettings | null {
+/** Like {@linkcode parseBackend}, but accepts `--feature-level` without `--backend`. */
+export function parseStore(
+  flags: FlagValues,
+  raftFlags: readonly string[],
+): BackendSettings | null {
   requirePostgres(flags, "backend-schema");
   const isPaged = flags.boolean("backend-paged");
   if (isPaged && backendTarget(flags.get("backend"))?.kind !== "sqlite") {

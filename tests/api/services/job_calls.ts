@@ -3,7 +3,7 @@ import type { Backend } from "../../../src/backend/backend.ts";
 import { encodeUtf8 } from "../../../src/base/utf8.ts";
 import type { KvorumClient } from "../../../src/client/mod.ts";
 import { create } from "../../../src/proto/codec.ts";
-import { CommandKind, encodeLevel } from "../../../src/proto/command.ts";
+import { CommandKind, encodeNumberBody } from "../../../src/proto/command.ts";
 import {
   FinishedJob,
   JOBS,
@@ -26,7 +26,7 @@ type Fields = Partial<Omit<NextRequest, "queue" | "finished"> & { queue: string;
 export const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 
 export async function raiseTo6<T extends Backend>(member: T): Promise<T> {
-  await member.propose(CommandKind.Level, encodeLevel(6));
+  await member.propose(CommandKind.Level, encodeNumberBody(6));
   return member;
 }
 

@@ -8,7 +8,7 @@ import { RpcError } from "../../../src/base/rpc_error.ts";
 import { Machine } from "../../../src/core/state_machine/machine.ts";
 import { decodeSnapshotFile } from "../../../src/core/state_machine/snapshot_file.ts";
 import { create } from "../../../src/proto/codec.ts";
-import { CommandKind, encodeLevel } from "../../../src/proto/command.ts";
+import { CommandKind, encodeNumberBody } from "../../../src/proto/command.ts";
 import { DeleteRangeRequest, PutRequest, TxnRequest } from "../../../src/proto/kv.ts";
 import { AlarmAction, AlarmType, DowngradeAction } from "../../../src/proto/maintenance.ts";
 import { LocalMember } from "../../support/local_member.ts";
@@ -130,7 +130,7 @@ Deno.test("MaintenanceService.downgrade() reports whether a rollback is possible
   }
   assertEquals((await send(DowngradeAction.ENABLE, "3.5")).version, "3.6");
   // 0.2.0 supports level 3.
-  await member.propose(CommandKind.Level, encodeLevel(3));
+  await member.propose(CommandKind.Level, encodeNumberBody(3));
   assertEquals((await send(DowngradeAction.VALIDATE, "3.5")).version, "3.6");
   Object.defineProperty(member.machine, "level", { value: LEVEL_BEFORE + 1 });
   for (const action of [DowngradeAction.VALIDATE, DowngradeAction.ENABLE]) {

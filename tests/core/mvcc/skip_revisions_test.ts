@@ -46,12 +46,13 @@ Deno.test("HashedStore.skipRevisions() survives compaction and snapshots", () =>
   assertEquals(copy.snapshot().header, store.snapshot().header);
 });
 
-Deno.test("countToSkip() is a billion, or reaches the microseconds since 2026", () => {
+Deno.test("countToSkip() reaches the microseconds since 2026, or a billion if they are behind", () => {
   const at = (time: string) => Date.parse(time);
-  assertEquals(countToSkip(7, null), 1e9);
   assertEquals(countToSkip(7, 0), 1e9);
   assertEquals(countToSkip(7, at("2026-01-02T00:00:00Z")), 86_400e6 - 7);
   assertEquals(countToSkip(86_400e6, at("2026-01-02T00:00:00Z")), 1e9);
+  assertEquals(countToSkip(86_400e6, at("2026-01-02T00:00:00.001Z")), 1e6);
+  assertEquals(countToSkip(86_400e6, at("2026-01-02T00:01:00Z")), 60e6);
   assertEquals(countToSkip(7, at("9999-01-01T00:00:00Z")), 2 ** 52 - 7);
 });
 

@@ -8,7 +8,7 @@ import { encodeMemberAttributes } from "../../../src/core/state_machine/member.t
 import { NO_STORAGE_ID } from "../../../src/core/state_machine/membership_change.ts";
 import { AuthCommand } from "../../../src/proto/auth_command.ts";
 import { create, encodeToBytes } from "../../../src/proto/codec.ts";
-import { type Command, CommandKind, encodeLevel } from "../../../src/proto/command.ts";
+import { type Command, CommandKind, encodeNumberBody } from "../../../src/proto/command.ts";
 import { Login } from "../../../src/proto/login.ts";
 import { Compare, type PutResponse, RangeRequest, type RequestOp } from "../../../src/proto/kv.ts";
 import * as make from "./batches.ts";
@@ -33,7 +33,11 @@ class AuthFixture {
   #number = 0;
 
   constructor() {
-    this.request(Login.Internal, { kind: CommandKind.Level, body: encodeLevel(3), identity: null });
+    this.request(Login.Internal, {
+      kind: CommandKind.Level,
+      body: encodeNumberBody(3),
+      identity: null,
+    });
     this.auth({ userAdd: { name: "root", password: "", hashedPassword: btoa("secret") } });
     this.auth({ userGrantRole: { user: "root", role: "root" } });
   }

@@ -9,7 +9,7 @@ import {
 } from "../../../src/core/state_machine/databases/layout.ts";
 import { toVersionstamp } from "../../../src/core/state_machine/databases/versionstamp.ts";
 import { create, encodeToBytes } from "../../../src/proto/codec.ts";
-import { CommandKind, encodeLevel } from "../../../src/proto/command.ts";
+import { CommandKind, encodeNumberBody } from "../../../src/proto/command.ts";
 import {
   DatabaseRecord,
   DatabaseWriteRequest,
@@ -29,7 +29,7 @@ import { sized } from "../../support/size.ts";
 
 const { applyAll, applyOne, batch, bytes, restarted, smallMachine } = make;
 
-const LEVEL = { kind: CommandKind.Level, body: encodeLevel(DATABASES_LEVEL), identity: null };
+const LEVEL = { kind: CommandKind.Level, body: encodeNumberBody(DATABASES_LEVEL), identity: null };
 
 Deno.test("Machine.apply() applies database writes identically after restarts, even over malformed keys", () => {
   const step = fc.record({

@@ -9,7 +9,7 @@ import {
   canWithhold,
   CommandKind,
   encodeBatch,
-  encodeLevel,
+  encodeNumberBody,
   stampBatch,
   WITHHELD_BODY,
 } from "../../../src/proto/command.ts";
@@ -149,7 +149,7 @@ Deno.test("Machine.apply() gives a withheld command of any kind no effect", () =
     encodeBatch({ origin: 0n, incarnation: 0, number: 0, commands }, writer);
     return machine.apply(stampBatch(writer.view(), 0)).results[0].reason;
   };
-  apply(CommandKind.Level, encodeLevel(LEVEL));
+  apply(CommandKind.Level, encodeNumberBody(LEVEL));
   const before = machine.hash();
   for (const kind of Object.values(CommandKind).filter(canWithhold)) {
     assertEquals(apply(kind, WITHHELD_BODY), "malformed command", String(kind));

@@ -3,7 +3,7 @@ import fc from "../../support/packages/fast_check.ts";
 import { Machine } from "../../../src/core/state_machine/machine.ts";
 import { AuthCommand } from "../../../src/proto/auth_command.ts";
 import { encodeToBytes } from "../../../src/proto/codec.ts";
-import { type Command, CommandKind, encodeLevel } from "../../../src/proto/command.ts";
+import { type Command, CommandKind, encodeNumberBody } from "../../../src/proto/command.ts";
 import { Login } from "../../../src/proto/login.ts";
 import * as make from "./batches.ts";
 import { sized } from "../../support/size.ts";
@@ -70,7 +70,7 @@ Deno.test("Machine.apply() survives arbitrary auth commands, and the result can 
     fc.array(fc.tuple(login, command), { maxLength: 40 }),
     (requested) => {
       const machine = new Machine();
-      const level = commandOf(CommandKind.Level, encodeLevel(3));
+      const level = commandOf(CommandKind.Level, encodeNumberBody(3));
       const root = { name: "root", password: "", hashedPassword: btoa("x") };
       const first = [{ userAdd: root }, { userGrantRole: { user: "root", role: "root" } }]
         .map((change) => commandOf(CommandKind.Auth, encodeToBytes(AuthCommand, change)));

@@ -3,7 +3,7 @@ import { crc32 } from "../../../src/base/crc32.ts";
 import { LEVEL, UnknownLevelError } from "../../../src/base/level.ts";
 import { Machine } from "../../../src/core/state_machine/machine.ts";
 import { CorruptedSnapshotError } from "../../../src/core/mvcc/segment.ts";
-import { CommandKind, encodeLevel } from "../../../src/proto/command.ts";
+import { CommandKind, encodeNumberBody } from "../../../src/proto/command.ts";
 import { AlarmAction, AlarmType } from "../../../src/proto/maintenance.ts";
 import * as make from "./batches.ts";
 
@@ -12,7 +12,7 @@ const { applyAll, batch, bytes, contents, putText, restarted, smallMachine } = m
 /** A machine with data in every table and several segments. */
 function fullMachine(): Machine {
   const machine = smallMachine();
-  applyAll(machine, { kind: CommandKind.Level, body: encodeLevel(LEVEL), identity: null });
+  applyAll(machine, { kind: CommandKind.Level, body: encodeNumberBody(LEVEL), identity: null });
   machine.apply(batch([putText("own", "1")], { origin: 1n, number: 4, clockMs: 5_000 }));
   applyAll(
     machine,
@@ -145,7 +145,7 @@ Deno.test("Machine.restore() rejects a corrupted snapshot and leaves the machine
 
 Deno.test("Machine.restore() rejects a snapshot from a newer release with a clear error", () => {
   const machine = smallMachine();
-  const body = encodeLevel(LEVEL);
+  const body = encodeNumberBody(LEVEL);
   applyAll(machine, { kind: CommandKind.Level, body, identity: null });
   const { header, segments } = machine.snapshot();
   const before = new Machine({ levelMax: LEVEL - 1 });

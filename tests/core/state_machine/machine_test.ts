@@ -13,7 +13,7 @@ import {
   CommandKind,
   decodeBatchHead,
   decodeStamp,
-  encodeLevel,
+  encodeNumberBody,
 } from "../../../src/proto/command.ts";
 import * as kv from "../../../src/proto/kv.ts";
 import { AlarmAction, AlarmType } from "../../../src/proto/maintenance.ts";
@@ -165,7 +165,7 @@ Deno.test("Machine.apply() rejects a command above the cluster's feature level a
   assertEquals(applyOne(machine, write).reason, "malformed command");
   assertEquals(machine.hash(), before, "older members can still read the state");
   const raise = (level: number): Command => {
-    return { kind: CommandKind.Level, body: encodeLevel(level), identity: null };
+    return { kind: CommandKind.Level, body: encodeNumberBody(level), identity: null };
   };
   // The lower level comes from a proposer that had not seen the higher one yet.
   applyAll(machine, raise(DATABASES_LEVEL), raise(DATABASES_LEVEL - 1));

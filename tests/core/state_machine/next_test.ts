@@ -6,7 +6,7 @@ import { covers, footprintOfCommands } from "../../../src/core/state_machine/foo
 import { Machine } from "../../../src/core/state_machine/machine.ts";
 import { PagedMachine } from "../../../src/core/state_machine/paged/paged_machine.ts";
 import { create, decode } from "../../../src/proto/codec.ts";
-import { CommandKind, encodeLevel } from "../../../src/proto/command.ts";
+import { CommandKind, encodeNumberBody } from "../../../src/proto/command.ts";
 import { NextRequest } from "../../../src/proto/jobs.ts";
 import { PutRequest } from "../../../src/proto/kv.ts";
 import { KvModel, text } from "../../simulator/model/kv_model.ts";
@@ -32,7 +32,7 @@ const putsOf = (entries) => ({
 });
 
 function prepared(machine) {
-  applyOne(machine, { kind: CommandKind.Level, body: encodeLevel(6), identity: null });
+  applyOne(machine, { kind: CommandKind.Level, body: encodeNumberBody(6), identity: null });
   applyOne(machine, make.leaseGrant({ id: LEASE, ttl: 60 }));
   return machine;
 }

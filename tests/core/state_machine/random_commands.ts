@@ -12,7 +12,7 @@ import { create, encodeToBytes } from "../../../src/proto/codec.ts";
 import {
   type Command,
   CommandKind,
-  encodeLevel,
+  encodeNumberBody,
   type RequestIdentity,
 } from "../../../src/proto/command.ts";
 import { DatabaseRecord, DatabaseWriteRequest } from "../../../src/proto/database.ts";
@@ -178,7 +178,7 @@ const databaseKey = fc.oneof(
 export const databaseCommand: fc.Arbitrary<Command> = fc.oneof(
   fc.constant({
     kind: CommandKind.Level,
-    body: encodeLevel(DATABASES_LEVEL),
+    body: encodeNumberBody(DATABASES_LEVEL),
     identity: null,
   }),
   databaseKey.map((fields) => make.put(create(kv.PutRequest, fields))),

@@ -16,7 +16,7 @@ import {
   type Command,
   CommandKind,
   encodeBatch,
-  encodeLevel,
+  encodeNumberBody,
   type RequestIdentity,
   stampBatch,
 } from "../../../src/proto/command.ts";
@@ -95,7 +95,7 @@ export class OldLog {
   /** The first entry: enables every feature level and creates the users. */
   first(): Uint8Array {
     return this.acceptedEntry([
-      { kind: CommandKind.Level, body: encodeLevel(COMMANDS_LEVEL) },
+      { kind: CommandKind.Level, body: encodeNumberBody(COMMANDS_LEVEL) },
       ...USERS,
     ]);
   }

@@ -106,7 +106,8 @@ export class LeaseKeeper {
   /** Proposes the expiry of due leases. */
   tick(): void {
     const { machine, raft, proposeAsLeader } = this.#context;
-    if (!this.#isOpen || machine.leases.size === 0) return;
+    // Safety: an expiry before the `Resume` command would reuse a revision of the old cluster.
+    if (!this.#isOpen || machine.leases.size === 0 || machine.awaitsResume) return;
     const clockMs = this.clockMs();
     const limit = raft.commit >= this.#proposedIndex ? EXPIRED_PER_TICK : EXPIRED_PER_SLOW_TICK;
     // Stamps are rounded down, so a lease may have started up to 1 ms after its stamp.

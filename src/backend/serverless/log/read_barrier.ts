@@ -134,6 +134,11 @@ export class ReadBarrier implements OnDemandState {
     return this.#context.leases.locks.overdueExpiry(ids);
   }
 
+  /** Implements `OnDemandState.certainAgeMs`. */
+  certainAgeMs(clockedMs: number): number {
+    return this.#context.leases.locks.certainAgeMs(clockedMs);
+  }
+
   /** The error of a request during an outage. The request starts a read that may find it over. */
   failFast(): Error | null {
     const { database } = this.#context;

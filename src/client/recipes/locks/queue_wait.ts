@@ -16,6 +16,7 @@ import { compareBytes, concatBytes, equalBytes } from "../../../base/bytes.ts";
 import type { KvorumClient } from "../../client.ts";
 import { toBytes } from "../../data.ts";
 import { CompactedError } from "../../errors.ts";
+import { HoldOffError } from "../sessions/hold_off.ts";
 import { type Session, SessionLostError } from "../sessions/session.ts";
 import { busyIfTimedOut, firstOf, nextChange, outlastOverload } from "../wait.ts";
 import type { untilAnyLeaves } from "./deletion_watches.ts";
@@ -63,7 +64,8 @@ interface Admission {
 /**
  * Waits until no entry that blocks this one is ahead.
  * @throws {SessionLostError} if the entry has been deleted
- * @throws {OverdueQueueError} at the start, if the caller should wait outside the queue
+ * @throws {OverdueQueueError | HoldOffError} at the start, if the caller should wait outside the
+ * queue
  * @throws {LockBusyError} if the caller's deadline passes behind another entry
  */
 export function untilFront(
@@ -78,10 +80,11 @@ export function untilFront(
 /** Like {@linkcode untilFront}, but waits until fewer than `permits` entries are ahead. */
 export async function untilPermitted(
   admission: Admission,
-  { client }: Session,
+  { client, holdOffMs }: Session,
   entry: QueueEntry,
   signal: AbortSignal,
 ): Promise<void> {
+  if (holdOffMs > 0) throw new HoldOffError();
   const { permits } = admission;
   const limit = permits + SHORT_QUEUE_WAITERS;
   const read = () => outlastOverload(client, signal, () => readAhead(client, entry, limit, signal));
@@ -118,10 +121,11 @@ function leaveIfOverdue(range: QueueEntry, permits: number, limit: number, queue
  * the queue again.
  */
 async function untilNoWriter(
-  { client }: Session,
+  { client, holdOffMs }: Session,
   entry: QueueEntry,
   signal: AbortSignal,
 ): Promise<void> {
+  if (holdOffMs > 0) throw new HoldOffError();
   const read = () => outlastOverload(client, signal, () => readAhead(client, entry, 1, signal));
   if (entry.otherCount === 0) return;
   let queue = await read();
@@ -142,14 +146,15 @@ async function untilNoWriter(
 }
 
 /**
- * Whether no entry is ahead.
+ * Whether no entry is ahead, and no holder from before a restore can still run.
  * @throws {SessionLostError} if the entry has been deleted
  */
 export async function isAtFront(
-  { client }: Session,
+  { client, holdOffMs }: Session,
   entry: QueueEntry,
   signal: AbortSignal,
 ): Promise<boolean> {
+  if (holdOffMs > 0) return false;
   if (entry.otherCount === 0) return true;
   return (await readAhead(client, entry, 1, signal)).entries.length === 0;
 }

@@ -20,6 +20,7 @@ import {
   writeNumber,
   writeRevision,
 } from "./schema.ts";
+import { RESTORE_LEASE } from "../../lease/restore_lease.ts";
 
 /**
  * With a `confState` and a term, etcd 3.6 recognizes the file as version 3.5. A restore replaces
@@ -69,7 +70,7 @@ export function exportToEtcd(
       [encodeUtf8("revision"), encodeNumber(revision)],
       [encodeUtf8("leaseClockMs"), encodeNumber(leases.clockMs)],
     ]),
-    ...leaseBuckets(frozen.leases),
+    ...leaseBuckets(() => Iterator.from(frozen.leases()).filter(({ id }) => id !== RESTORE_LEASE)),
     key: () => historyOf(frozen.records(), revision, compactRevision),
   };
   return (function* () {

@@ -11,6 +11,7 @@ import {
   isTransient,
   runInSessions,
 } from "../../../client/recipes/sessions/hold.ts";
+import { untilMayHold } from "../../../client/recipes/sessions/hold_off.ts";
 import { isRejectedAsFull } from "../../../client/recipes/server_errors.ts";
 import { nextDueMs, untilDue } from "./due.ts";
 import type { IdleState } from "./claimer.ts";
@@ -76,6 +77,7 @@ async function runUntilIdle(
       workerClient(client, context.keys),
       { ...options, signal: over.signal },
       async (session, ended) => {
+        await untilMayHold(session, ended);
         idle = await new JobWorker(session, ended, context).run();
         over.abort();
       },

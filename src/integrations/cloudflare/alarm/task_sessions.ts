@@ -12,7 +12,7 @@ import { ConnectionStatus } from "../../../client/transport/connection_status.ts
 import type { ClientTransport } from "../../../client/transport/transport.ts";
 import { JOBS } from "../../../proto/jobs.ts";
 import { KV } from "../../../proto/kv.ts";
-import { LEASE, type LeaseGrantRequest } from "../../../proto/lease.ts";
+import { LEASE, type LeaseGrantRequest, type LeaseGrantResponse } from "../../../proto/lease.ts";
 import { OBJECT_CONTEXT } from "../client/binding_transport.ts";
 import type { ObjectStorage } from "../platform.ts";
 import { ObjectNote } from "../store/object_notes.ts";
@@ -101,6 +101,8 @@ export class TaskSessions implements AlarmTask {
           granted.add(id);
           this.#hold(id, ttl);
           request = { ...request, id, ttl: ttl + COMPUTE_SECONDS_MAX };
+          const original = toResult;
+          toResult = (response) => original(withOwnHoldOff(response));
         }
         const deadlineMs = Math.max(options.deadlineMs, 1_000 * COMPUTE_SECONDS_MAX);
         const result = await inner.call(method, request, toResult, { ...options, deadlineMs });
@@ -143,4 +145,12 @@ export class TaskSessions implements AlarmTask {
     this.#live.get(id)?.stop();
     return this.#live.delete(id);
   }
+}
+
+/** After a restore, a task waits for the TTL that it chose, and not for its longer lease. */
+function withOwnHoldOff<R>(response: R): R {
+  const { holdOff } = response as LeaseGrantResponse;
+  return holdOff
+    ? { ...response, holdOff: { ms: holdOff.ms - 1_000 * COMPUTE_SECONDS_MAX } }
+    : response;
 }

@@ -19,6 +19,7 @@ import { importEtcdBytes } from "./etcd_snapshot.ts";
 import { type FileContent, inBlocks } from "./file_content.ts";
 import { readSnapshotContent } from "./snapshot_content.ts";
 import { retryWhileInUse } from "../../../storage/file/windows_sharing.ts";
+import { grantedLeaseCount } from "../../../core/lease/restore_lease.ts";
 
 /** Receives the bytes processed so far, and the total if it is known. */
 export type OnProgress = (doneBytes: number, totalBytes?: number) => void;
@@ -198,7 +199,7 @@ export function describeSnapshot(snapshot: ReadSnapshot): SnapshotFacts {
   return {
     revision: store.revision,
     keys: store.keyCount,
-    leases: [...leases.list()].length,
+    leases: grantedLeaseCount(leases),
     bytes: byteLength,
     hash: typeof hash === "string" ? hash : hash.hash.toString(16),
     cluster: formatId(clusterId),

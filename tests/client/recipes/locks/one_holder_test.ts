@@ -1,6 +1,7 @@
 /** A lock has one holder, even if its callers share a session or its entry is deleted. */
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import {
+  KvorumError,
   lead,
   Leadership,
   Lock,
@@ -15,6 +16,7 @@ import {
 import { aborted } from "../../../../src/client/recipes/wait.ts";
 import { MemberError } from "../../../../src/backend/errors.ts";
 import { turn, watched, withClient } from "../fixture.ts";
+import { intercept } from "../intercept.ts";
 
 const DELETED = "a key under the lock's name was deleted";
 const SHARED_SESSION = "this session already holds or awaits it";
@@ -38,6 +40,21 @@ for (const [name, call] of Object.entries(CALLS)) {
   test(`${name} rejects if its lease was revoked`, async ({ client }) => {
     const revoke = async ({ key }) => client.leases.revoke((await client.get(key)).lease);
     await assertRejects(() => call(client, revoke), SessionLostError);
+  });
+
+  test(`${name} rejects with its result if the release gets no response`, async ({ client }) => {
+    const finishOffline = () => {
+      intercept(client, () => Promise.reject(new KvorumError("UNAVAILABLE", "no connection")));
+      return "the secret result";
+    };
+    const finished = "the function has finished";
+    const error = await assertRejects(
+      () => call(client, finishOffline),
+      SessionLostError,
+      finished,
+    );
+    assertEquals(error.finished, { result: "the secret result" });
+    assertEquals(Deno.inspect(error).includes("secret"), false);
   });
 
   test(`${name} aborts its signal at the renewal after a delete`, async ({ client, pass }) => {

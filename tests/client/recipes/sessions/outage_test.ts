@@ -13,6 +13,7 @@ import {
   Registration,
   semaphore,
   Session,
+  SessionLostError,
 } from "../../../../src/client/mod.ts";
 import { countBelow, withClient } from "../fixture.ts";
 import { intercept } from "../intercept.ts";
@@ -93,7 +94,8 @@ Deno.test("a lock is released after an outage that outlasts its TTL, in which it
   withClient(async ({ client, connect, pass }) => {
     const caller = connect();
     let reconnect;
-    await lock(caller, "held", { ttlSeconds: 5 }, () => void (reconnect = cutOff(caller)));
+    const run = () => void (reconnect = cutOff(caller));
+    await assertRejects(() => lock(caller, "held", { ttlSeconds: 5 }, run), SessionLostError);
     await pass(20_000);
     reconnect();
     await pass(1_000);
