@@ -19,6 +19,9 @@ export const REQUEST_BYTES_LIMIT: number = 32 * 1_048_576;
 export const REQUEST_OVERHEAD_BYTES = 524_288;
 /** The most operations in one transaction, compares counted separately: etcd's `--max-txn-ops`. */
 export const TXN_OPERATIONS_MAX = 128;
+
+/** The highest setting of that limit. Applying a longer transaction would delay heartbeats. */
+export const TXN_OPERATIONS_LIMIT = 10_000;
 /**
  * Nested messages and strings in one request. Far above real requests; decoding them takes 50 ms.
  */

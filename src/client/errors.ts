@@ -171,7 +171,8 @@ export function errorFromStatus(status: number, message: string, mayLogIn = fals
     reportsCondition(message, "busy") || mayLogIn && reportsCondition(message, "login required");
   // etcd's clients match this text, so the server cannot add to it.
   const advice = message.endsWith("operations in txn request")
-    ? ": split it, or raise --max-txn-ops, which is 128 by default"
+    ? ": split it, or raise the limit, which is 128 by default: maxTxnOps in a program, or " +
+      "max-txn-ops in a server's configuration"
     : "";
   return new KvorumError(code, message + advice, { retryable });
 }

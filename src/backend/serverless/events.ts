@@ -16,6 +16,8 @@ export type StoreEvent =
   | { readonly type: "snapshotFailed"; readonly error: unknown }
   /** The log was trimmed past this instance, so it reloaded the snapshot at `index`. */
   | { readonly type: "snapshotLoaded"; readonly index: number }
+  /** A backup for the option `backup` failed, or its destination is unusable. It is retried. */
+  | { readonly type: "backupFailed"; readonly error: Error }
   /** A scoped token's write found no space. At most one is reported in 10 s. */
   | { readonly type: "tokenRefused"; readonly error: Error }
   /** A request hit a bug. Its client received "internal error". */

@@ -226,7 +226,7 @@ Deno.test("transact() rejects more operations than the server allows", () =>
     const many = transact(client, (memory) => {
       for (let i = 0; i < 129; i++) memory.put(`${i}`, "");
     });
-    const text = "in txn request: split it, or raise --max-txn-ops, which is 128 by default";
+    const text = "in txn request: split it, or raise the limit, which is 128 by default";
     await assertRejects(() => many, KvorumError, `etcdserver: too many operations ${text}`);
   }));
 
