@@ -5,7 +5,7 @@ import {
   isLackOfSpace,
   lackOfSpace,
   prepareJournal,
-  shareJournal,
+  shareCompanions,
   sizeOf,
   truncationOf,
 } from "../../../../src/backend/serverless/adapters/sqlite/files.ts";
@@ -38,10 +38,10 @@ Deno.test("only a file that a group shares gets its journal in advance, with its
 }, () => {
   const path = `${tempDirectory()}/db`;
   createPrivateFile(path);
-  shareJournal(path);
+  shareCompanions(path);
   assertEquals(sizeOf(`${path}-journal`), null);
   Deno.chmodSync(path, 0o660);
-  shareJournal(path);
+  shareCompanions(path);
   assertEquals(Deno.statSync(`${path}-journal`).mode! & 0o777, 0o660);
   Deno.writeTextFileSync(`${path}-journal`, "hot");
   assertEquals(Deno.readTextFileSync(prepareJournal(path)), "hot");

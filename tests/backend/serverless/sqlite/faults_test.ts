@@ -63,10 +63,11 @@ Deno.test("a process keeps its lock on a SQLite file while it inspects and watch
   try {
     await owner.transaction("write", (query) => query("INSERT INTO t VALUES (1)"));
     await changed.promise;
-    const { createPrivateFile, prepareJournal, shareJournal, truncationOf } = files;
-    for (const inspect of [createPrivateFile, prepareJournal, shareJournal, truncationOf]) {
+    const { createPrivateFile, prepareJournal, shareCompanions, truncationOf } = files;
+    for (const inspect of [createPrivateFile, prepareJournal, shareCompanions, truncationOf]) {
       inspect(path);
     }
+    files.prepareLockFile(files.lockFileOf(path), path);
     files.lackOfSpace(path, 1);
     const read = `import { DatabaseSync } from "node:sqlite";
       new DatabaseSync(Deno.args[0]).exec("SELECT * FROM t")`;
@@ -90,7 +91,8 @@ Deno.test("a SQLite store names a lack of space, and works once there is space",
   await using store = await open(path);
   assertEquals((await store.client.get("key"))?.value.length, 20_000);
   await store.client.put("key", "v");
-  assertEquals([...Deno.readDirSync(directory)].length, 2);
+  const names = [...Deno.readDirSync(directory)].map(({ name }) => name);
+  assertEquals(names.sort(), ["store.db", "store.db-journal", "store.db-lock"]);
 });
 
 Deno.test("without space, SQLite rejects only the write after an I/O error of unknown effect", async () => {

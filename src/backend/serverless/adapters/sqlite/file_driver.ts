@@ -24,18 +24,18 @@ import {
   inodeOf,
   lackOfSpace,
   prepareJournal,
-  shareJournal,
+  shareCompanions,
   sizeOf,
   truncationOf,
 } from "./files.ts";
+import { LockFile } from "./lock_file.ts";
+import { BUSY, commit, isBusy, rollBack } from "./locks.ts";
 import { ownershipError, renewReserve, takeOwnership } from "./sole_owner.ts";
 
 /** Shorter than the timeout of a store's calls, so that the error names the lock. */
 const LOCK_WAIT_MS_MAX = 3_000;
 /** A commit takes about one sync, and a longer pause would lose the lock to its next writer. */
 const LOCK_RETRY_MS = 1;
-/** A commit blocks the event loop for at most this long while other processes finish reading. */
-const READER_WAIT_MS = 50;
 /**
  * SQLite's lock has no queue. After holding it this long, a writer pauses to let other processes
  * in.
@@ -65,12 +65,6 @@ const SALVAGE_PRAGMAS =
 /** A defensive connection, the default of newer runtimes, ignores `writable_schema`. */
 const SALVAGE_OPTIONS = { open: true, defensive: false };
 
-/** Deno's errors carry no SQLite result code, so all runtimes are matched on SQLite's messages. */
-const BUSY = /database is locked|database is busy/;
-/**
- * Deno 2.5 hides why a statement cannot be prepared. Usually another process has locked the schema.
- */
-const MAYBE_BUSY = /^failed to prepare statement$/i;
 const CORRUPT =
   /malformed|not a database|unsupported file format|no such (table|column)|constraint failed|too large|too big/i;
 const IO_ERROR = /disk I\/O error/;
@@ -89,6 +83,7 @@ export class FileDriver implements SoleSqlDriver {
   readonly #path: string;
   readonly #Database: typeof DatabaseSync;
   readonly #statements = new Map<string, StatementSync>();
+  readonly #lockFile: LockFile;
   #connection: DatabaseSync | null = null;
   /** The inode of the file that was first opened. */
   #inode: bigint | null = null;
@@ -120,6 +115,7 @@ export class FileDriver implements SoleSqlDriver {
     this.isExclusive = isExclusive;
     this.#path = path;
     this.#Database = sqlite.DatabaseSync;
+    this.#lockFile = new LockFile(path, sqlite.DatabaseSync);
   }
 
   async transaction<T>(mode: "read" | "write", work: (query: Query) => T): Promise<T> {
@@ -133,15 +129,18 @@ export class FileDriver implements SoleSqlDriver {
     if (this.#connection === null) {
       await this.#rejectTruncatedFile().catch((error) => Promise.reject(classify(error)));
     }
+    return await this.#retryWhileBusy(() => this.#attempt(mode, work));
+  }
+
+  async #retryWhileBusy<T>(attempt: () => T): Promise<T> {
     const deadlineAtMs = performance.now() + LOCK_WAIT_MS_MAX;
     for (;;) {
       try {
-        return this.#attempt(mode, work);
+        return attempt();
       } catch (error) {
         // In WAL mode, an open connection would keep the operator from leaving that mode.
         if (error instanceof WalModeError) this.#disconnect();
-        const isBusy = BUSY.test(messageOf(error)) || MAYBE_BUSY.test(messageOf(error));
-        if (!isBusy) throw this.#failureOf(error);
+        if (!isBusy(error)) throw this.#failureOf(error);
         if (performance.now() > deadlineAtMs) {
           throw ownershipError(this.#path, this.isExclusive) ?? classify(error);
         }
@@ -168,7 +167,9 @@ export class FileDriver implements SoleSqlDriver {
         (freePageCount(query) > 0 || !vacuumsInSteps(query)) &&
         query("SELECT 1 FROM sqlite_master WHERE tbl_name NOT GLOB 'kvorum:*'").length === 0,
     );
-    if (isWorthwhile && !this.#vacuum()) await this.#vacuumInSteps();
+    if (!isWorthwhile) return;
+    const vacuum = () => this.#whileLocked("write", () => this.#vacuum());
+    if (!await this.#retryWhileBusy(vacuum)) await this.#vacuumInSteps();
   }
 
   /**
@@ -176,7 +177,7 @@ export class FileDriver implements SoleSqlDriver {
    * there is no room for a copy of a file that can shrink in steps.
    */
   #vacuum(): boolean {
-    const connection = this.#connect();
+    const connection = this.#connection!;
     let hasSteps = false;
     try {
       connection.exec(`PRAGMA busy_timeout = ${LOCK_WAIT_MS_MAX}`);
@@ -188,7 +189,7 @@ export class FileDriver implements SoleSqlDriver {
       const message = messageOf(error);
       const mayLackRoom = REJECTED.test(message) || IO_ERROR.test(message);
       if (VACUUM_FORBIDDEN.test(message) || hasSteps && mayLackRoom) return false;
-      throw this.#failureOf(error);
+      throw error;
     } finally {
       connection.exec("PRAGMA busy_timeout = 0");
     }
@@ -264,6 +265,7 @@ export class FileDriver implements SoleSqlDriver {
     this.#statements.clear();
     this.#connection?.close();
     this.#connection = null;
+    this.#lockFile.close();
   }
 
   #attempt<T>(mode: "read" | "write", work: (query: Query) => T): T {
@@ -271,7 +273,7 @@ export class FileDriver implements SoleSqlDriver {
     this.#boundBytes = 0;
     this.#hasDeleted = false;
     try {
-      const result = this.#run(this.#connect(), mode, work);
+      const result = this.#whileLocked(mode, () => this.#run(this.#connection!, mode, work));
       if (mode === "write") this.#heldMs += performance.now() - startedMs;
       return result;
     } catch (error) {
@@ -279,11 +281,27 @@ export class FileDriver implements SoleSqlDriver {
     }
   }
 
+  /** Connects and runs `use` under the second lock, which the file's owner then keeps. */
+  #whileLocked<T>(mode: "read" | "write", use: () => T): T {
+    this.#checkFile();
+    const isOwner = this.isExclusive && !this.#isSalvaging;
+    // Connecting writes the first page of a new file.
+    const mayWrite = mode === "write" || isOwner || !this.#isConfigured && sizeOf(this.#path) === 0;
+    this.#lockFile.acquire(mayWrite ? "write" : "read");
+    try {
+      this.#connect();
+      return use();
+    } finally {
+      const keepsLock = (isOwner || this.#isSalvaging) && this.#isConfigured;
+      if (!keepsLock) this.#lockFile.release();
+    }
+  }
+
   #run<T>(connection: DatabaseSync, mode: "read" | "write", work: (query: Query) => T): T {
     connection.exec(mode === "write" ? "BEGIN IMMEDIATE" : "BEGIN");
     try {
       // Under the write lock, no other process deletes the journal before SQLite opens it.
-      if (mode === "write") shareJournal(this.#path);
+      if (mode === "write") shareCompanions(this.#path);
       const result = work(this.#query);
       // Another program can change the mode between any two transactions.
       rejectWalMode(this.#query("PRAGMA journal_mode"));
@@ -310,7 +328,7 @@ export class FileDriver implements SoleSqlDriver {
     return rows;
   };
 
-  #connect(): DatabaseSync {
+  #checkFile(): void {
     if (this.#isClosed) throw closedError(this.kind);
     if (this.#inode === null) {
       createPrivateFile(this.#path);
@@ -322,17 +340,19 @@ export class FileDriver implements SoleSqlDriver {
         "The SQLite file was deleted or replaced while the store was open. Open the store again",
       );
     }
+  }
+
+  #connect(): void {
     this.#connection ??= this.#isSalvaging
       ? new this.#Database(this.#path, SALVAGE_OPTIONS)
       : new this.#Database(this.#path);
-    if (this.#isConfigured) return this.#connection;
+    if (this.#isConfigured) return;
     if (this.#isSalvaging) this.#connection.exec(SALVAGE_PRAGMAS);
     else {
       configure(this.#connection, this.#path);
       if (this.isExclusive) takeOwnership(this.#connection, this.#path);
     }
     this.#isConfigured = true;
-    return this.#connection;
   }
 
   /** SQLite would open the remains of a file as a new database. */
@@ -407,32 +427,6 @@ function writeHeader(connection: DatabaseSync, path: string): void {
     if (sizeOf(path) === 0) commit(connection);
   } finally {
     rollBack(connection);
-  }
-}
-
-/**
- * Waits briefly for readers. New ones are locked out meanwhile, so they cannot starve the writer.
- */
-function commit(connection: DatabaseSync): void {
-  try {
-    connection.exec("COMMIT");
-  } catch (error) {
-    if (!BUSY.test(messageOf(error))) throw error;
-    try {
-      connection.exec(`PRAGMA busy_timeout = ${READER_WAIT_MS}; COMMIT`);
-    } finally {
-      connection.exec("PRAGMA busy_timeout = 0");
-    }
-  }
-}
-
-function rollBack(connection: DatabaseSync): void {
-  try {
-    connection.exec("ROLLBACK");
-  } catch (error) {
-    // SQLite rolls back automatically after some errors, such as a full disk, and a commit ends it
-    // too.
-    if (!/no transaction is active/.test(messageOf(error))) throw error;
   }
 }
 

@@ -15,6 +15,7 @@ const FILE_BYTES_MIN = 512;
  * §3
  */
 const JOURNAL_PAGE_COUNT_AT = 16;
+const OWNER_PERMISSIONS = 0o600;
 const GROUP_PERMISSIONS = 0o060;
 const PERMISSIONS = 0o777;
 /** Deno gives some of these no code, so the system's messages are matched too. */
@@ -59,14 +60,16 @@ export function sizeOf(path: string): number | null {
 }
 
 /**
- * Prepares the journal of a file that a group shares.
+ * Prepares the journal and the lock file of a database that a group shares.
  *
  * Why: SQLite deletes the journal when it recovers from a crash, and creates the next one with the
  * process's primary group, which locks out the file's other users.
  */
-export function shareJournal(path: string): void {
+export function shareCompanions(path: string): void {
   try {
-    if ((fs.statSync(path).mode & GROUP_PERMISSIONS) !== 0) prepareJournal(path);
+    if ((fs.statSync(path).mode & GROUP_PERMISSIONS) === 0) return;
+    prepareLockFile(lockFileOf(path), path);
+    prepareJournal(path);
   } catch (error) {
     // SQLite reports a problem of the file system at its first write. It needs no Deno permission
     // for the journal.
@@ -93,6 +96,28 @@ export function prepareJournal(path: string): string {
     fs.closeSync(file);
   }
   return journal;
+}
+
+/** The path of a database's second lock. All links to the database lead to the same one. */
+export function lockFileOf(path: string): string {
+  const isLink = fs.lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink();
+  return `${isLink ? fs.realpathSync(path) : path}-lock`;
+}
+
+/**
+ * Creates the lock file if it is missing, and gives it the database's owner, group and mode. Like
+ * the database, it is never opened once it exists.
+ */
+export function prepareLockFile(lockPath: string, databasePath: string): void {
+  const { uid, gid, mode } = fs.statSync(databasePath);
+  const existing = statOf(lockPath);
+  // The lock must stay writable, in case the database becomes so again.
+  const wanted = mode & PERMISSIONS | OWNER_PERMISSIONS;
+  if (existing?.gid === gid && (existing.mode & PERMISSIONS) === wanted) return;
+  if (existing === undefined) createPrivateFile(lockPath);
+  ifPermitted(() => fs.chownSync(lockPath, fs.statSync(lockPath).uid, gid));
+  ifPermitted(() => fs.chmodSync(lockPath, wanted));
+  ifPermitted(() => fs.chownSync(lockPath, uid, gid));
 }
 
 /** Why a file that SQLite would open as a new database is the remains of an old one, or null. */

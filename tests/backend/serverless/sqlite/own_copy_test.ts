@@ -1,0 +1,37 @@
+/** A process that copies its own SQLite file loses SQLite's locks on it, but not the store's. */
+import { assertEquals, assertStringIncludes } from "@std/assert";
+import { FileDriver } from "../../../../src/backend/serverless/adapters/sqlite/file_driver.ts";
+import { tempDirectory } from "../../../support/temp_directory.ts";
+
+/** Whether another process gets both locks for a write. */
+function isWritableByOther(path: string): boolean {
+  const module = new URL("../../../../src/backend/serverless/adapters/sqlite/", import.meta.url);
+  const script = `import { LockFile } from "${module}lock_file.ts";
+    import { DatabaseSync } from "node:sqlite";
+    new LockFile(Deno.args[0], DatabaseSync).acquire("write");
+    new DatabaseSync(Deno.args[0]).exec("BEGIN IMMEDIATE");`;
+  const { success, stderr } = new Deno.Command(Deno.execPath(), { args: ["eval", script, path] })
+    .outputSync();
+  if (!success) assertStringIncludes(new TextDecoder().decode(stderr), "database is locked");
+  return success;
+}
+
+for (const isExclusive of [false, true]) {
+  Deno.test(`FileDriver keeps others out while its process copies the file, ${isExclusive ? "paged" : "shared"}`, async () => {
+    const path = `${tempDirectory()}/store.db`;
+    const driver = new FileDriver(path, isExclusive);
+    try {
+      for (const mode of ["write", "read"]) {
+        const isWritable = await driver.transaction(mode, (query) => {
+          query(mode === "write" ? "CREATE TABLE t (id INTEGER)" : "SELECT * FROM t");
+          Deno.copyFileSync(path, `${path}.copy`);
+          return isWritableByOther(path);
+        });
+        assertEquals(isWritable, false);
+      }
+      assertEquals(isWritableByOther(path), !isExclusive);
+    } finally {
+      driver.close();
+    }
+  });
+}
